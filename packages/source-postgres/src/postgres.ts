@@ -1,6 +1,6 @@
 import type { Source } from '@strandline/core';
 import { sourceOnDemand } from '@strandline/source-kit';
-import { parsePostgresOptions, type PostgresOptions } from './config.js';
+import { parsePostgresOptions, type PostgresOptions } from './config/config.js';
 
 /**
  * An outbox table (or logical messages) of a Postgres database, read from its logical replication stream.

@@ -14,23 +14,23 @@ import {
   type Source,
   type SourceStream,
 } from '@strandline/core';
-import { connectError, isTransient } from './connect-errors.js';
-import type { PostgresConfig } from './config.js';
-import { createConnector, endClient } from './connection.js';
+import { connectError, isTransient } from './connection/connect-errors.js';
+import type { PostgresConfig } from './config/config.js';
+import { createConnector, endClient } from './connection/connection.js';
 import { diagnose } from './diagnose/index.js';
-import { inspectLog } from './inspect.js';
-import { LiveLog } from './live-log.js';
-import { createPending } from './pending.js';
-import { compareLog, parsePosition } from './position.js';
+import { inspectLog } from './diagnose/inspect.js';
+import { LiveLog } from './stream/live-log.js';
+import { createPending } from './stream/pending.js';
+import { compareLog, parsePosition } from './position/position.js';
 import { openPruner } from './prune/pruner.js';
-import { HeldLog } from './retention/held-log.js';
+import { HeldLog } from './stream/held-log.js';
 import { openLogReader } from './reader/open-reader.js';
-import { openSession, type SessionRequest } from './session.js';
-import { isSlotInUse, waitForSlot } from './slot-owner.js';
-import { inSnapshot, snapshotIdentityOf, SnapshotPhase } from './snapshot-phase.js';
-import { StartOverError, startingPoint, type StartingPoint } from './starting-point.js';
-import { PostgresStream } from './stream.js';
-import { streamError } from './stream-errors.js';
+import { openSession, type SessionRequest } from './continuity/session.js';
+import { isSlotInUse, waitForSlot } from './catalog/slot-owner.js';
+import { inSnapshot, snapshotIdentityOf, SnapshotPhase } from './snapshot/snapshot-phase.js';
+import { StartOverError, startingPoint, type StartingPoint } from './stream/starting-point.js';
+import { PostgresStream } from './stream/stream.js';
+import { streamError } from './stream/stream-errors.js';
 
 /** Milliseconds before everything is looked at anew when another process got in between. */
 const START_OVER_DELAY = 100;

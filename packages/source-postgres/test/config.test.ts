@@ -1,7 +1,7 @@
 import { inspect } from 'node:util';
 import { describe, expect, it } from 'vitest';
-import { parsePostgresOptions, type PostgresOptions, type RetentionOptions } from '../src/config.js';
-import { PostgresSourceError } from '../src/errors.js';
+import { parsePostgresOptions, type PostgresOptions, type RetentionOptions } from '../src/config/config.js';
+import { PostgresSourceError } from '../src/config/errors.js';
 import { postgres } from '../src/postgres.js';
 import { matching } from './matchers.js';
 

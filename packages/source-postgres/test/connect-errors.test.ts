@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { connectError, errorCodeOf, isTransient } from '../src/connect-errors.js';
-import { postgresError } from '../src/errors.js';
+import { connectError, errorCodeOf, isTransient } from '../src/connection/connect-errors.js';
+import { postgresError } from '../src/config/errors.js';
 import { containing } from './matchers.js';
 
 const TARGET = 'db.example:5432/shop';

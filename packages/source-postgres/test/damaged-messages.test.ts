@@ -1,8 +1,8 @@
 import { StrandlineError } from '@strandline/core';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { Decoder } from '../src/decoder.js';
-import type { PostgresEvent } from '../src/event.js';
+import { Decoder } from '../src/protocol/decoder.js';
+import type { PostgresEvent } from '../src/protocol/event.js';
 import { begin, commit, insert, message, OID, relation, tuple } from './messages.js';
 import { outboxTable } from './outbox.js';
 

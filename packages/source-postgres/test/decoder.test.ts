@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import { Decoder, type DecoderOptions, type ResumePoint } from '../src/decoder.js';
-import type { PostgresEvent, TransactionContext } from '../src/event.js';
-import { formatLsn } from '../src/lsn.js';
-import type { RelationColumn } from '../src/pgoutput.js';
+import { Decoder, type DecoderOptions, type ResumePoint } from '../src/protocol/decoder.js';
+import type { PostgresEvent, TransactionContext } from '../src/protocol/event.js';
+import { formatLsn } from '../src/position/lsn.js';
+import type { RelationColumn } from '../src/protocol/pgoutput.js';
 import { begin, Bytes, commit, insert, message, OID, relation } from './messages.js';
 import { outboxTable } from './outbox.js';
 import { containing } from './matchers.js';

@@ -1,6 +1,6 @@
 import { findingsOf, type Finding, type Offset } from '@strandline/core';
 import { describe, expect, it } from 'vitest';
-import { parsePostgresOptions, type PostgresOptions } from '../src/config.js';
+import { parsePostgresOptions, type PostgresOptions } from '../src/config/config.js';
 import type {
   PostgresFacts,
   ServerState,

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { PostgresEvent, type TransactionContext } from '../src/event.js';
-import { createPending, type PostgresPending } from '../src/pending.js';
-import { logPosition } from '../src/position.js';
+import { PostgresEvent, type TransactionContext } from '../src/protocol/event.js';
+import { createPending, type PostgresPending } from '../src/stream/pending.js';
+import { logPosition } from '../src/position/position.js';
 import { FromTime } from '../src/reader/from-time.js';
 
 const transaction = (commitMicros: number): TransactionContext => ({

@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { ByteReader } from '../src/byte-reader.js';
-import { MessageMapper } from '../src/message-mapper.js';
-import { RowMapper } from '../src/row-mapper.js';
+import { ByteReader } from '../src/protocol/byte-reader.js';
+import { MessageMapper } from '../src/protocol/message-mapper.js';
+import { RowMapper } from '../src/protocol/row-mapper.js';
 import { OID, tuple } from './messages.js';
 import { outboxTable } from './outbox.js';
 

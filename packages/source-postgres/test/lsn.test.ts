@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { formatLsn, parseLsn } from '../src/lsn.js';
+import { formatLsn, parseLsn } from '../src/position/lsn.js';
 
 const anyLsn = fc.bigInt({ min: 0n, max: 0xffff_ffff_ffff_ffffn });
 

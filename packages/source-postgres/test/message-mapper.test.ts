@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import type { PostgresEvent } from '../src/event.js';
-import { MessageMapper } from '../src/message-mapper.js';
+import type { PostgresEvent } from '../src/protocol/event.js';
+import { MessageMapper } from '../src/protocol/message-mapper.js';
 import { containing, matching, notContaining } from './matchers.js';
 
 const FIELDS = { prefix: 'shop', id: 'id', key: 'key', type: 'type', payload: 'payload', headers: 'headers' };

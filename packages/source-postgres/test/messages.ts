@@ -1,4 +1,4 @@
-import type { RelationColumn } from '../src/pgoutput.js';
+import type { RelationColumn } from '../src/protocol/pgoutput.js';
 
 /** Builds protocol messages byte by byte, as the server would send them. */
 export class Bytes {

@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { PostgresEvent, type TransactionContext } from '../src/event.js';
-import { createPending, type PostgresPending } from '../src/pending.js';
-import { logPosition } from '../src/position.js';
+import { PostgresEvent, type TransactionContext } from '../src/protocol/event.js';
+import { createPending, type PostgresPending } from '../src/stream/pending.js';
+import { logPosition } from '../src/position/position.js';
 
 const always = (): boolean => true;
 

@@ -1,13 +1,13 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { ByteReader } from '../src/byte-reader.js';
+import { ByteReader } from '../src/protocol/byte-reader.js';
 import {
   visitMessage,
   type Begin,
   type LogicalMessage,
   type PgoutputVisitor,
   type Relation,
-} from '../src/pgoutput.js';
+} from '../src/protocol/pgoutput.js';
 import { begin, Bytes, commit, insert, message, OID, relation } from './messages.js';
 
 /** Notes every call, and reads the first cell of a tuple. */

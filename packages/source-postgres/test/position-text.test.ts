@@ -1,7 +1,7 @@
 import { SNAPSHOT_START, snapshotPosition } from '@strandline/source-kit';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { comparePositions, logPosition, parsePosition } from '../src/position.js';
+import { comparePositions, logPosition, parsePosition } from '../src/position/position.js';
 
 interface Place {
   readonly lsn: bigint;

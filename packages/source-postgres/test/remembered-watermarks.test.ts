@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { RememberedWatermarks } from '../src/retention/remembered-watermarks.js';
+import { RememberedWatermarks } from '../src/stream/remembered-watermarks.js';
 
 describe('by age', () => {
   it('releases the newest watermark that is older than the age, and holds the others', () => {

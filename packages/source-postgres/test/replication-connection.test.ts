@@ -1,8 +1,8 @@
 import { once } from 'node:events';
 import { createServer, type AddressInfo, type Server, type Socket } from 'node:net';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import type { Connector } from '../src/connection.js';
-import { ReplicationConnection, type ReplicationListener } from '../src/replication-connection.js';
+import type { Connector } from '../src/connection/connection.js';
+import { ReplicationConnection, type ReplicationListener } from '../src/protocol/replication-connection.js';
 
 /** Messages of the server: a letter, the length with itself, the content. */
 function message(letter: string, content: Buffer = Buffer.alloc(0)): Buffer {

@@ -1,10 +1,10 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { ByteReader } from '../src/byte-reader.js';
+import { ByteReader } from '../src/protocol/byte-reader.js';
 import type { OutboxTable } from '@strandline/source-kit';
-import type { PostgresEvent } from '../src/event.js';
-import type { RelationColumn } from '../src/pgoutput.js';
-import { RowMapper } from '../src/row-mapper.js';
+import type { PostgresEvent } from '../src/protocol/event.js';
+import type { RelationColumn } from '../src/protocol/pgoutput.js';
+import { RowMapper } from '../src/protocol/row-mapper.js';
 import { OID, tuple } from './messages.js';
 import { outboxTable } from './outbox.js';
 import { containing, matching } from './matchers.js';

@@ -1,7 +1,7 @@
 import type pg from 'pg';
 import { expect, it } from 'vitest';
 import { SnapshotOrder } from '@strandline/source-kit';
-import { SnapshotReader } from '../src/snapshot-reader.js';
+import { SnapshotReader } from '../src/snapshot/snapshot-reader.js';
 import { outboxTable } from './outbox.js';
 
 const MIB = 1024 * 1024;

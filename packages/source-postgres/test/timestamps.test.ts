@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { formatMicros, parseMicros, toPostgresMicros } from '../src/timestamps.js';
+import { formatMicros, parseMicros, toPostgresMicros } from '../src/position/timestamps.js';
 
 describe('commit times', () => {
   it.each([

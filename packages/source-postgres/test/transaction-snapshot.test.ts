@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { TransactionSnapshot } from '../src/transaction-snapshot.js';
+import { TransactionSnapshot } from '../src/position/transaction-snapshot.js';
 
 const SPAN = 2 ** 32;
 

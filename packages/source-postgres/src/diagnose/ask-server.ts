@@ -1,11 +1,11 @@
 import type { StrandlineError } from '@strandline/core';
 import { QUESTION_LIMIT, type Asking } from '@strandline/source-kit';
 import pg from 'pg';
-import { connectError } from '../connect-errors.js';
-import { endClient, NO_TRANSACTION_LIMIT } from '../connection.js';
-import { quoteName } from '../quote.js';
-import { parseDuration } from '../server.js';
-import type { SessionRequest } from '../session.js';
+import { connectError } from '../connection/connect-errors.js';
+import { endClient, NO_TRANSACTION_LIMIT } from '../connection/connection.js';
+import { quoteName } from '../connection/quote.js';
+import { parseDuration } from '../catalog/server.js';
+import type { SessionRequest } from '../continuity/session.js';
 import type { PostgresFacts, ServerState } from './facts.js';
 import { serviceOf, serviceOfHost, type Service } from './service.js';
 

@@ -1,5 +1,5 @@
 import type pg from 'pg';
-import { parseLsn } from '../lsn.js';
+import { parseLsn } from '../position/lsn.js';
 import type { SlotsState, SlotState, StandbysState, TransactionsState } from './facts.js';
 
 const COUNTS = `

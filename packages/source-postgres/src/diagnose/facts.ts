@@ -1,6 +1,6 @@
 import type { Asked, ClockReading, Offset } from '@strandline/core';
-import type { PostgresConfig } from '../config.js';
-import type { Lsn } from '../lsn.js';
+import type { PostgresConfig } from '../config/config.js';
+import type { Lsn } from '../position/lsn.js';
 import type { Service } from './service.js';
 
 /** What was found of a server, a pipeline's table and what it makes. Checks judge it, and ask nothing. */

@@ -7,9 +7,9 @@ import {
   type Finding,
 } from '@strandline/core';
 import { Asking, unlessUnasked } from '@strandline/source-kit';
-import { connectError, errorCodeOf } from '../connect-errors.js';
-import { applicationNamePrefix, endClient } from '../connection.js';
-import type { SessionRequest } from '../session.js';
+import { connectError, errorCodeOf } from '../connection/connect-errors.js';
+import { applicationNamePrefix, endClient } from '../connection/connection.js';
+import type { SessionRequest } from '../continuity/session.js';
 import { askReplication, askServer, askService } from './ask-server.js';
 import { askSlots, askStandbys, askTransactions } from './ask-slots.js';
 import { askPublication, askPublications, askTable } from './ask-table.js';

@@ -8,8 +8,8 @@ import {
   type Check,
   type Verdict,
 } from '@strandline/core';
-import { OLDEST_VERSION } from '../server.js';
-import { namesEveryone } from '../synchronous-names.js';
+import { OLDEST_VERSION } from '../catalog/server.js';
+import { namesEveryone } from '../catalog/synchronous-names.js';
 import type { PostgresFacts } from './facts.js';
 import { changeSetting, directAddress, grantReplication, isPoolerHost, logicalLog } from './service.js';
 

@@ -1,6 +1,6 @@
 import { answerOf, fail, pass, warn, type Check, type Verdict } from '@strandline/core';
-import { parseLsn } from '../lsn.js';
-import { parsePosition } from '../position.js';
+import { parseLsn } from '../position/lsn.js';
+import { parsePosition } from '../position/position.js';
 import type { PostgresFacts, SlotState } from './facts.js';
 import { changeSetting } from './service.js';
 import { bytesText, LOST } from './texts.js';

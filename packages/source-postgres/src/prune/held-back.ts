@@ -6,9 +6,9 @@ import type {
   Relation,
   SourceIdentity,
 } from '@strandline/core';
-import { formatLsn, type Lsn } from '../lsn.js';
-import { parsePosition } from '../position.js';
-import type { PostgresIdentity } from '../identity.js';
+import { formatLsn, type Lsn } from '../position/lsn.js';
+import { parsePosition } from '../position/position.js';
+import type { PostgresIdentity } from '../continuity/identity.js';
 import type { Family } from './family.js';
 
 /** The outbox, as offsets name it. */

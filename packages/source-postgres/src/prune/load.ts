@@ -1,6 +1,6 @@
 import type { ServerLoad } from '@strandline/core';
 import type pg from 'pg';
-import { postgresError } from '../errors.js';
+import { postgresError } from '../config/errors.js';
 
 /** Our own sessions and readers: a pipeline confirms what it has settled, and later where it keeps log for replays. */
 const OURS = "application_name like 'strandline/%'";

@@ -1,7 +1,7 @@
 import type { Position } from '@strandline/core';
 import type pg from 'pg';
-import { parseLsn, type Lsn } from '../lsn.js';
-import { logPosition } from '../position.js';
+import { parseLsn, type Lsn } from '../position/lsn.js';
+import { logPosition } from '../position/position.js';
 
 const WAL_PAGE = 8_192n;
 /** SizeOfXLogLongPHD. */

@@ -1,8 +1,8 @@
 import type { Logger, OldPartition } from '@strandline/core';
 import type pg from 'pg';
-import { errorCodeOf } from '../connect-errors.js';
-import type { TableFacts } from '../outbox-table.js';
-import { quoteName, quoteText } from '../quote.js';
+import { errorCodeOf } from '../connection/connect-errors.js';
+import type { TableFacts } from '../catalog/outbox-table.js';
+import { quoteName, quoteText } from '../connection/quote.js';
 import type { AgeTest } from './row-time.js';
 
 /** Milliseconds that writers may have to queue up behind us for a lock on the table. */

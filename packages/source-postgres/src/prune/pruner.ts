@@ -12,12 +12,12 @@ import type {
   SourceIdentity,
 } from '@strandline/core';
 import type pg from 'pg';
-import { endClient, socketOf } from '../connection.js';
-import { postgresError } from '../errors.js';
-import { parseLsn } from '../lsn.js';
-import { findOutboxTable, type TableFacts } from '../outbox-table.js';
-import { inspectServer } from '../server.js';
-import type { SessionRequest } from '../session.js';
+import { endClient, socketOf } from '../connection/connection.js';
+import { postgresError } from '../config/errors.js';
+import { parseLsn } from '../position/lsn.js';
+import { findOutboxTable, type TableFacts } from '../catalog/outbox-table.js';
+import { inspectServer } from '../catalog/server.js';
+import type { SessionRequest } from '../continuity/session.js';
 import { findFamily } from './family.js';
 import {
   pipelinesBehind,

@@ -1,6 +1,6 @@
 import type pg from 'pg';
-import { postgresError } from '../errors.js';
-import type { TableFacts } from '../outbox-table.js';
+import { postgresError } from '../config/errors.js';
+import type { TableFacts } from '../catalog/outbox-table.js';
 
 export interface KeyColumn {
   readonly name: string;

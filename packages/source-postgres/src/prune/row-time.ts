@@ -1,8 +1,8 @@
 import type { RowTime } from '@strandline/core';
 import { leastUlid, leastUuid } from '@strandline/source-kit';
-import { postgresError } from '../errors.js';
-import type { TableFacts } from '../outbox-table.js';
-import { quoteName, quoteText } from '../quote.js';
+import { postgresError } from '../config/errors.js';
+import type { TableFacts } from '../catalog/outbox-table.js';
+import { quoteName, quoteText } from '../connection/quote.js';
 import type { KeyColumn } from './row-key.js';
 
 /** How the age of a row is told in SQL; the table's alias is `o`. */

@@ -1,10 +1,10 @@
 import type { RowKey, RowsLook } from '@strandline/core';
 import type pg from 'pg';
-import { errorCodeOf } from '../connect-errors.js';
-import { unhurried } from '../connection.js';
-import type { TableFacts } from '../outbox-table.js';
-import { postgresError } from '../errors.js';
-import { quoteName } from '../quote.js';
+import { errorCodeOf } from '../connection/connect-errors.js';
+import { unhurried } from '../connection/connection.js';
+import type { TableFacts } from '../catalog/outbox-table.js';
+import { postgresError } from '../config/errors.js';
+import { quoteName } from '../connection/quote.js';
 import type { KeyColumn } from './row-key.js';
 import type { AgeTest } from './row-time.js';
 

@@ -1,7 +1,7 @@
-import type { DecoderSink } from '../decoder.js';
-import type { PostgresEvent, TransactionContext } from '../event.js';
-import type { Lsn } from '../lsn.js';
-import type { PostgresPending } from '../pending.js';
+import type { DecoderSink } from '../protocol/decoder.js';
+import type { PostgresEvent, TransactionContext } from '../protocol/event.js';
+import type { Lsn } from '../position/lsn.js';
+import type { PostgresPending } from '../stream/pending.js';
 
 /**
  * Leaves out what committed before a time. The first transaction at that time or later and everything behind it are

@@ -1,5 +1,5 @@
-import { postgresError } from '../errors.js';
-import { formatLsn, type Lsn } from '../lsn.js';
+import { postgresError } from '../config/errors.js';
+import { formatLsn, type Lsn } from '../position/lsn.js';
 
 const REMEDY =
   'What was released to the server is gone for good. For the next time set postgres({ retention: { age, bytes } }): the slot is then held back so far behind the saved offset. ' +

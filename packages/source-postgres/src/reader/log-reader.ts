@@ -1,13 +1,13 @@
 import type { Logger, LogReader, Position, SourceBatch, SourceIdentity } from '@strandline/core';
-import { endClient } from '../connection.js';
-import { checkHistory, isSamePublication, publicationChanged } from '../identity.js';
-import { liveBatches } from '../live-batches.js';
-import { LiveLog } from '../live-log.js';
-import type { PostgresPending } from '../pending.js';
-import { bytesBetween, comparePositions, logPosition, parsePosition } from '../position.js';
-import { connectAgain } from '../reconnecting.js';
-import { openSession, type SessionRequest } from '../session.js';
-import { streamError } from '../stream-errors.js';
+import { endClient } from '../connection/connection.js';
+import { checkHistory, isSamePublication, publicationChanged } from '../continuity/identity.js';
+import { liveBatches } from '../stream/live-batches.js';
+import { LiveLog } from '../stream/live-log.js';
+import type { PostgresPending } from '../stream/pending.js';
+import { bytesBetween, comparePositions, logPosition, parsePosition } from '../position/position.js';
+import { connectAgain } from '../connection/reconnecting.js';
+import { openSession, type SessionRequest } from '../continuity/session.js';
+import { streamError } from '../stream/stream-errors.js';
 import { SlotCopy } from './temporary-slot.js';
 
 export interface LogReaderParts {

@@ -1,6 +1,6 @@
 import type pg from 'pg';
-import { parseLsn, type Lsn } from '../lsn.js';
-import { toPostgresMicros } from '../timestamps.js';
+import { parseLsn, type Lsn } from '../position/lsn.js';
+import { toPostgresMicros } from '../position/timestamps.js';
 
 /** The server notes whole seconds, and a moment before the place that belongs to them. */
 const UNCERTAINTY = 2_000_000n;

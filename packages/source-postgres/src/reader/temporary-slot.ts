@@ -1,12 +1,12 @@
 import { randomUUID } from 'node:crypto';
 import { invariant, type Logger } from '@strandline/core';
 import type pg from 'pg';
-import { errorCodeOf } from '../connect-errors.js';
-import { postgresError } from '../errors.js';
-import { parseLsn, type Lsn } from '../lsn.js';
-import { quoteText } from '../quote.js';
-import type { SessionSlot } from '../replication-connection.js';
-import { createSlotOn } from '../slot.js';
+import { errorCodeOf } from '../connection/connect-errors.js';
+import { postgresError } from '../config/errors.js';
+import { parseLsn, type Lsn } from '../position/lsn.js';
+import { quoteText } from '../connection/quote.js';
+import type { SessionSlot } from '../protocol/replication-connection.js';
+import { createSlotOn } from '../catalog/slot.js';
 import { historyGone, noHistory } from './history-gone.js';
 
 /** A slot for one session that reads beside the owner of the pipeline's: it goes with that session, however it ends. */
