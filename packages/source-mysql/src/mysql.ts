@@ -1,6 +1,6 @@
 import type { Source } from '@strandline/core';
 import { sourceOnDemand } from '@strandline/source-kit';
-import { parseMysqlOptions, type MysqlOptions } from './config.js';
+import { parseMysqlOptions, type MysqlOptions } from './config/config.js';
 
 /**
  * An outbox table of a MySQL or MariaDB server, read from its binlog. Throws `MYSQL_CONFIG` for wrong options.

@@ -12,31 +12,31 @@ import {
   type Source,
   type SourceStream,
 } from '@strandline/core';
-import type { MysqlConfig } from './config.js';
-import { connectError, isTransient } from './connect-errors.js';
+import type { MysqlConfig } from './config/config.js';
+import { connectError, isTransient } from './connection/connect-errors.js';
 import {
   createConnector,
   derivedServerId,
   randomServerId,
   withSession,
   type Connector,
-} from './connection.js';
+} from './connection/connection.js';
 import { diagnose } from './diagnose/index.js';
-import { identityOf } from './identity.js';
-import type { LiveLogOptions } from './live-log-options.js';
-import { Ownership } from './lock.js';
-import { checkCoverage } from './log-coverage.js';
-import { MysqlLogReader } from './log-reader.js';
-import { readLogState } from './log-state.js';
-import { createPending } from './pending.js';
+import { identityOf } from './continuity/identity.js';
+import type { LiveLogOptions } from './protocol/live-log-options.js';
+import { Ownership } from './connection/lock.js';
+import { checkCoverage } from './continuity/log-coverage.js';
+import { MysqlLogReader } from './reader/log-reader.js';
+import { readLogState } from './continuity/log-state.js';
+import { createPending } from './protocol/pending.js';
 import { openPruner } from './prune/pruner.js';
-import { RowMapper } from './row-mapper.js';
-import { inspectServer } from './server.js';
-import type { Session } from './session.js';
-import { startingPoint, StartOverError } from './starting-point.js';
-import { MysqlStream } from './stream.js';
-import { streamError } from './stream-errors.js';
-import { findTable } from './table.js';
+import { RowMapper } from './protocol/row-mapper.js';
+import { inspectServer } from './catalog/server.js';
+import type { Session } from './connection/session.js';
+import { startingPoint, StartOverError } from './stream/starting-point.js';
+import { MysqlStream } from './stream/stream.js';
+import { streamError } from './continuity/stream-errors.js';
+import { findTable } from './catalog/table.js';
 
 /** Milliseconds before everything is looked at anew when another process got in between. */
 const START_OVER_DELAY = 100;

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { Assembler, type AssemblerOptions, type PassedPlace } from '../src/assembler.js';
-import { BeginEvent, XidEvent, type BinlogEvent, type RotateEvent } from '../src/binlog-events.js';
-import { WHOLE } from '../src/position.js';
+import { Assembler, type AssemblerOptions, type PassedPlace } from '../src/protocol/assembler.js';
+import { BeginEvent, XidEvent, type BinlogEvent, type RotateEvent } from '../src/protocol/binlog-events.js';
+import { WHOLE } from '../src/position/position.js';
 
 const SERVER = 'a-server';
 

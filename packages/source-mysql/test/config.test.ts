@@ -1,7 +1,7 @@
 import { inspect } from 'node:util';
 import { describe, expect, it } from 'vitest';
-import { parseMysqlOptions, type MysqlOptions } from '../src/config.js';
-import { MysqlSourceError } from '../src/errors.js';
+import { parseMysqlOptions, type MysqlOptions } from '../src/config/config.js';
+import { MysqlSourceError } from '../src/config/errors.js';
 import { mysql } from '../src/mysql.js';
 import { matching } from './matchers.js';
 

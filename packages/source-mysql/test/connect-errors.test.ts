@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { connectError, errnoOf, isTransient } from '../src/connect-errors.js';
-import { mysqlError } from '../src/errors.js';
+import { connectError, errnoOf, isTransient } from '../src/connection/connect-errors.js';
+import { mysqlError } from '../src/config/errors.js';
 import { containing } from './matchers.js';
 
 const TARGET = 'db.example:3306';

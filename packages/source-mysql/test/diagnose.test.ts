@@ -1,7 +1,7 @@
 import type { Finding, Offset } from '@strandline/core';
 import { findingsOf } from '@strandline/core';
 import { describe, expect, it } from 'vitest';
-import { parseMysqlOptions, type MysqlOptions } from '../src/config.js';
+import { parseMysqlOptions, type MysqlOptions } from '../src/config/config.js';
 import type { MysqlFacts } from '../src/diagnose/facts.js';
 import { Grants } from '../src/diagnose/grants.js';
 import { MYSQL_CHECKS } from '../src/diagnose/index.js';

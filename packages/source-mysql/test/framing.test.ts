@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { EVENT_TYPES, HEADER, HEADER_LENGTH, type GtidEvent } from '../src/binlog-events.js';
-import { Framing } from '../src/framing.js';
+import { EVENT_TYPES, HEADER, HEADER_LENGTH, type GtidEvent } from '../src/protocol/binlog-events.js';
+import { Framing } from '../src/protocol/framing.js';
 
 const UUID = '3e11fa47-71ca-11e1-9e33-c80aa9429562';
 const TIMESTAMP = 1_796_000_000;

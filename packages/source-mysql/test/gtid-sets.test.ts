@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { History, parseExecuted, withGtid } from '../src/gtids.js';
+import { History, parseExecuted, withGtid } from '../src/position/gtids.js';
 
 const A = '3e11fa47-71ca-11e1-9e33-c80aa9429562';
 const B = 'b411fa47-71ca-11e1-9e33-c80aa9429562';

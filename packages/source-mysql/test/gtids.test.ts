@@ -1,7 +1,7 @@
 import { GtidSet, MariadbGtidPosition } from '@vlasky/zongji';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { History, parseExecuted, withGtid, type Flavour } from '../src/gtids.js';
+import { History, parseExecuted, withGtid, type Flavour } from '../src/position/gtids.js';
 
 const A = '3e11fa47-71ca-11e1-9e33-c80aa9429562';
 const B = '4e11fa47-71ca-11e1-9e33-c80aa9429562';

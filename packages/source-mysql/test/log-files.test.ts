@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { LogFiles } from '../src/log-files.js';
-import type { LogPosition } from '../src/position.js';
+import { LogFiles } from '../src/catalog/log-files.js';
+import type { LogPosition } from '../src/position/position.js';
 
 const files = new LogFiles('s', [
   ['binlog.000009', 1_000],

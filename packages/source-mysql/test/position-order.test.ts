@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { History, type Flavour } from '../src/gtids.js';
-import { PositionOrder } from '../src/position-order.js';
-import { formatPosition, parsePosition, WHOLE, type LogPosition } from '../src/position.js';
+import { History, type Flavour } from '../src/position/gtids.js';
+import { PositionOrder } from '../src/position/position-order.js';
+import { formatPosition, parsePosition, WHOLE, type LogPosition } from '../src/position/position.js';
 
 const A = '3e11fa47-71ca-11e1-9e33-c80aa9429562';
 const B = 'b411fa47-71ca-11e1-9e33-c80aa9429562';

@@ -1,6 +1,6 @@
 import { SNAPSHOT_START, snapshotPosition } from '@strandline/source-kit';
 import { describe, expect, it } from 'vitest';
-import { parseExecuted, type Flavour } from '../src/gtids.js';
+import { parseExecuted, type Flavour } from '../src/position/gtids.js';
 import {
   compareFiles,
   compareLog,
@@ -8,7 +8,7 @@ import {
   parsePosition,
   WHOLE,
   type LogPosition,
-} from '../src/position.js';
+} from '../src/position/position.js';
 
 const UUID = '3e11fa47-71ca-11e1-9e33-c80aa9429562';
 const BASE: Omit<LogPosition, 'kind'> = {

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { statusStatement } from '../src/server.js';
+import { statusStatement } from '../src/catalog/server.js';
 
 test.each([
   ['mysql', '8.0.15', 'show master status'],

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { readStatement } from '../src/statements.js';
+import { readStatement } from '../src/protocol/statements.js';
 
 describe('a statement in the log', () => {
   it.each<[string, object]>([

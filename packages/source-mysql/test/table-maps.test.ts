@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import type { BinlogEvent, TableMapEvent } from '../src/binlog-events.js';
-import { TableMaps } from '../src/table-maps.js';
+import type { BinlogEvent, TableMapEvent } from '../src/protocol/binlog-events.js';
+import { TableMaps } from '../src/protocol/table-maps.js';
 
 /** What the library has under a table's id, and the event that it hands out. */
 function mapOf(tableId: number, rest: string): { bytes: Buffer; event: TableMapEvent; made: object } {

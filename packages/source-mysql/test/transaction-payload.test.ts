@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { expandPayload } from '../src/transaction-payload.js';
+import { expandPayload } from '../src/protocol/transaction-payload.js';
 
 /** An event of a length, with its own header, filled with a byte. */
 function event(length: number, fill: number): Buffer {

@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import type { Charsets } from '../src/charsets.js';
-import { jsonText } from '../src/json-binary.js';
-import { doubleText, floatText } from '../src/number-text.js';
-import { labelsOfType } from '../src/tuning.js';
-import { codecOf, type Codec } from '../src/values.js';
+import type { Charsets } from '../src/catalog/charsets.js';
+import { jsonText } from '../src/protocol/json-binary.js';
+import { doubleText, floatText } from '../src/protocol/number-text.js';
+import { labelsOfType } from '../src/protocol/tuning.js';
+import { codecOf, type Codec } from '../src/protocol/values.js';
 
 const NO_TABLES = { decoder: () => null } as unknown as Charsets;
 

@@ -17,7 +17,7 @@ import {
 } from './columns.js';
 
 /**
- * How the text of an event differs from what SELECT prints, as `source-mysql/src/values.ts` documents it:
+ * How the text of an event differs from what SELECT prints, as `source-mysql/src/protocol/values.ts` documents it:
  *
  * - `same`: not at all;
  * - `bytes`: `0x` and the bytes in hexadecimal digits;

@@ -1,9 +1,9 @@
 import { QUESTION_LIMIT, type Asking } from '@strandline/source-kit';
-import { errnoOf } from '../connect-errors.js';
-import { queryRows } from '../connection.js';
-import { statusStatement } from '../server.js';
-import type { Session } from '../session.js';
-import { queryVariables } from '../variables.js';
+import { errnoOf } from '../connection/connect-errors.js';
+import { queryRows } from '../connection/connection.js';
+import { statusStatement } from '../catalog/server.js';
+import type { Session } from '../connection/session.js';
+import { queryVariables } from '../connection/variables.js';
 import type { LockOwner, LogStatus, ReplicationState, ServerState } from './facts.js';
 import { Grants } from './grants.js';
 import { serviceOf, type Service } from './service.js';

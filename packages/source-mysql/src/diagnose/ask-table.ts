@@ -1,14 +1,14 @@
 import { StrandlineError } from '@strandline/core';
-import { checkIdentity, checkReachable, identityOf, logPlaceOf } from '../identity.js';
-import { derivedServerId, queryRows } from '../connection.js';
-import type { MysqlConfig } from '../config.js';
-import { PositionOrder } from '../position-order.js';
-import { parseLogPosition, placePosition } from '../position.js';
-import { RowMapper } from '../row-mapper.js';
-import { readLogStart, type ServerFacts } from '../server.js';
-import type { Session } from '../session.js';
-import { purged } from '../stream-errors.js';
-import type { TableFacts } from '../table.js';
+import { checkIdentity, checkReachable, identityOf, logPlaceOf } from '../continuity/identity.js';
+import { derivedServerId, queryRows } from '../connection/connection.js';
+import type { MysqlConfig } from '../config/config.js';
+import { PositionOrder } from '../position/position-order.js';
+import { parseLogPosition, placePosition } from '../position/position.js';
+import { RowMapper } from '../protocol/row-mapper.js';
+import { readLogStart, type ServerFacts } from '../catalog/server.js';
+import type { Session } from '../connection/session.js';
+import { purged } from '../continuity/stream-errors.js';
+import type { TableFacts } from '../catalog/table.js';
 import type { MysqlFacts, Refused, TableState } from './facts.js';
 
 /** Turns what the pipeline would stop with into something to be told; other errors stay errors. */

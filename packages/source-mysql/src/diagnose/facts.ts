@@ -1,6 +1,6 @@
 import type { Asked, ClockReading, Offset } from '@strandline/core';
-import type { MysqlConfig } from '../config.js';
-import type { Flavour } from '../gtids.js';
+import type { MysqlConfig } from '../config/config.js';
+import type { Flavour } from '../position/gtids.js';
 import type { Grants } from './grants.js';
 import type { Service } from './service.js';
 

@@ -1,12 +1,12 @@
 import { findingsOf, type Asked, type Check, type DiagnosisRequest, type Finding } from '@strandline/core';
 import { Asking } from '@strandline/source-kit';
-import type { MysqlConfig } from '../config.js';
-import { errnoOf } from '../connect-errors.js';
-import { queryRows } from '../connection.js';
-import { lockName } from '../lock.js';
-import { serverOf, type ServerFacts } from '../server.js';
-import type { Session } from '../session.js';
-import { findTable, type TableFacts } from '../table.js';
+import type { MysqlConfig } from '../config/config.js';
+import { errnoOf } from '../connection/connect-errors.js';
+import { queryRows } from '../connection/connection.js';
+import { lockName } from '../connection/lock.js';
+import { serverOf, type ServerFacts } from '../catalog/server.js';
+import type { Session } from '../connection/session.js';
+import { findTable, type TableFacts } from '../catalog/table.js';
 import {
   askGrants,
   askKeptHours,

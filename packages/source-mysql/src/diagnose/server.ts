@@ -8,7 +8,7 @@ import {
   type Check,
   type Verdict,
 } from '@strandline/core';
-import { fitsVersion } from '../server.js';
+import { fitsVersion } from '../catalog/server.js';
 import type { MysqlFacts } from './facts.js';
 
 export const SERVER_CHECKS: readonly Check<MysqlFacts>[] = [

@@ -1,4 +1,4 @@
-import type { Flavour } from '../gtids.js';
+import type { Flavour } from '../position/gtids.js';
 
 /** Who runs the server: its settings are changed in the service's own way. */
 export type Service = 'rds' | 'aurora' | 'cloudsql' | 'azure';

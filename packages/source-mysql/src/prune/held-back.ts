@@ -1,7 +1,7 @@
 import type { Offset, Position, Relation, SourceIdentity } from '@strandline/core';
-import { parseExecuted, withGtid, type Flavour } from '../gtids.js';
-import type { LogPlace } from '../log-place.js';
-import { compareFiles, parseLogPosition, WHOLE, type LogPosition } from '../position.js';
+import { parseExecuted, withGtid, type Flavour } from '../position/gtids.js';
+import type { LogPlace } from '../position/log-place.js';
+import { compareFiles, parseLogPosition, WHOLE, type LogPosition } from '../position/position.js';
 
 /** The outbox's server, and the table. */
 export interface OutboxPlace {

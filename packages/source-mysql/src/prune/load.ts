@@ -1,7 +1,7 @@
 import type { ReplicaLag, ServerLoad } from '@strandline/core';
-import { connectionOf } from '../config.js';
-import { createConnector, queryRows, type Connector, type Timeouts } from '../connection.js';
-import type { Session } from '../session.js';
+import { connectionOf } from '../config/config.js';
+import { createConnector, queryRows, type Connector, type Timeouts } from '../connection/connection.js';
+import type { Session } from '../connection/session.js';
 
 /** MariaDB's for all of its sources, MySQL's from 8.0.22 on, and the one before. */
 const STATEMENTS = ['show all slaves status', 'show replica status', 'show slave status'] as const;

@@ -1,8 +1,8 @@
-import { queryRows } from '../connection.js';
-import { parseExecuted } from '../gtids.js';
-import type { LogPlace } from '../log-place.js';
-import { statusStatement, type ServerFacts } from '../server.js';
-import type { Session } from '../session.js';
+import { queryRows } from '../connection/connection.js';
+import { parseExecuted } from '../position/gtids.js';
+import type { LogPlace } from '../position/log-place.js';
+import { statusStatement, type ServerFacts } from '../catalog/server.js';
+import type { Session } from '../connection/session.js';
 
 /**
  * A place that everything visible so far lies before.

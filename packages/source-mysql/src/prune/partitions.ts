@@ -1,10 +1,10 @@
 import { createHash } from 'node:crypto';
 import type { Logger, OldPartition } from '@strandline/core';
-import { errnoOf } from '../connect-errors.js';
-import { queryRows, quoteName, quoteText } from '../connection.js';
-import type { Session } from '../session.js';
-import type { TableFacts } from '../table.js';
-import { hasPrepared } from '../undecided-xa.js';
+import { errnoOf } from '../connection/connect-errors.js';
+import { queryRows, quoteName, quoteText } from '../connection/connection.js';
+import type { Session } from '../connection/session.js';
+import type { TableFacts } from '../catalog/table.js';
+import { hasPrepared } from '../catalog/undecided-xa.js';
 import type { AgeTest } from './row-time.js';
 import { tableName } from './rows.js';
 

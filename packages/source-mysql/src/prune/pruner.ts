@@ -12,17 +12,17 @@ import type {
   ServerLoad,
   SourceIdentity,
 } from '@strandline/core';
-import type { MysqlConfig } from '../config.js';
-import { errnoOf } from '../connect-errors.js';
-import { derivedServerId, queryRows, randomServerId, type Connector } from '../connection.js';
-import { mysqlError } from '../errors.js';
-import { readBegun } from '../file-begun.js';
-import { lockName } from '../lock.js';
-import type { LogPlace } from '../log-place.js';
-import { parseLogPosition, placePosition } from '../position.js';
-import { inspectServer, type ServerFacts } from '../server.js';
-import type { Session } from '../session.js';
-import { findTable, type TableFacts } from '../table.js';
+import type { MysqlConfig } from '../config/config.js';
+import { errnoOf } from '../connection/connect-errors.js';
+import { derivedServerId, queryRows, randomServerId, type Connector } from '../connection/connection.js';
+import { mysqlError } from '../config/errors.js';
+import { readBegun } from '../protocol/file-begun.js';
+import { lockName } from '../connection/lock.js';
+import type { LogPlace } from '../position/log-place.js';
+import { parseLogPosition, placePosition } from '../position/position.js';
+import { inspectServer, type ServerFacts } from '../catalog/server.js';
+import type { Session } from '../connection/session.js';
+import { findTable, type TableFacts } from '../catalog/table.js';
 import { fileOf, notSettled, relationOf, type OutboxPlace } from './held-back.js';
 import { Load } from './load.js';
 import { logEnd } from './log-end.js';

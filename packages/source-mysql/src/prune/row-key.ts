@@ -1,7 +1,7 @@
-import { queryRows, quoteText } from '../connection.js';
-import { mysqlError } from '../errors.js';
-import type { Session } from '../session.js';
-import type { TableFacts } from '../table.js';
+import { queryRows, quoteText } from '../connection/connection.js';
+import { mysqlError } from '../config/errors.js';
+import type { Session } from '../connection/session.js';
+import type { TableFacts } from '../catalog/table.js';
 
 export interface KeyColumn {
   readonly name: string;

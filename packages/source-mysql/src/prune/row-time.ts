@@ -1,8 +1,8 @@
 import type { RowTime } from '@strandline/core';
 import { leastUlid, leastUuid } from '@strandline/source-kit';
-import { quoteName, quoteText } from '../connection.js';
-import { mysqlError } from '../errors.js';
-import type { TableFacts } from '../table.js';
+import { quoteName, quoteText } from '../connection/connection.js';
+import { mysqlError } from '../config/errors.js';
+import type { TableFacts } from '../catalog/table.js';
 import type { KeyColumn } from './row-key.js';
 
 /** How the age of a row is told in SQL; the table's alias is `o`. */

@@ -1,8 +1,8 @@
 import type { RowKey, RowsLook } from '@strandline/core';
-import { errnoOf } from '../connect-errors.js';
-import { queryBytes, queryRows, quoteName } from '../connection.js';
-import type { Session } from '../session.js';
-import type { TableFacts } from '../table.js';
+import { errnoOf } from '../connection/connect-errors.js';
+import { queryBytes, queryRows, quoteName } from '../connection/connection.js';
+import type { Session } from '../connection/session.js';
+import type { TableFacts } from '../catalog/table.js';
 import { literalOf, textOf, type KeyColumn } from './row-key.js';
 import type { AgeTest } from './row-time.js';
 
