@@ -13,12 +13,13 @@ const root = fileURLToPath(new URL('../..', import.meta.url));
 const ARROWS: Readonly<Record<string, readonly string[]>> = {
   core: [],
   'kafka-kit': ['@strandline/core'],
+  'sql-kit': ['@strandline/core'],
   'source-kit': ['@strandline/core'],
   'source-kafka': ['@strandline/core', '@strandline/kafka-kit', '@strandline/kafka-kit/client'],
-  'source-mysql': ['@strandline/core', '@strandline/source-kit'],
-  'source-postgres': ['@strandline/core', '@strandline/source-kit'],
-  'dead-letters': ['@strandline/core'],
-  inbox: ['@strandline/core'],
+  'source-mysql': ['@strandline/core', '@strandline/source-kit', '@strandline/sql-kit'],
+  'source-postgres': ['@strandline/core', '@strandline/source-kit', '@strandline/sql-kit'],
+  'dead-letters': ['@strandline/core', '@strandline/sql-kit'],
+  inbox: ['@strandline/core', '@strandline/sql-kit'],
   webhook: ['@strandline/core'],
   'relay-kafka': ['@strandline/core', '@strandline/kafka-kit', '@strandline/kafka-kit/client'],
   outbox: [],
@@ -28,7 +29,7 @@ const ARROWS: Readonly<Record<string, readonly string[]>> = {
   admin: ['@strandline/core', '@strandline/pipeline'],
   // Types alone, and the page in the browser knows no other package either.
   console: ['@strandline/admin'],
-  setup: ['@strandline/core', '@strandline/outbox', '@strandline/source-kit'],
+  setup: ['@strandline/core', '@strandline/outbox', '@strandline/source-kit', '@strandline/sql-kit'],
   cli: [
     '@strandline/admin',
     '@strandline/console',
@@ -97,7 +98,10 @@ describe.each(packages)('%s', (name) => {
   };
 
   test('imports only the packages of ours that it may', () => {
-    const ours = files.flatMap(importsOf).filter((name) => /^(@strandline\/|strandline$)/.test(name));
+    const ours = files
+      .flatMap(importsOf)
+      .filter((name) => /^(@strandline\/|strandline$)/.test(name))
+      .map((name) => (name === '@strandline/core/timing' ? '@strandline/core' : name));
     expect(new Set(ARROWS[name])).toEqual(new Set([...ours, ...(ARROWS[name] ?? [])]));
   });
 
@@ -167,8 +171,10 @@ describe('the page of the console', () => {
 
 test('the core does no I/O and reads neither clock nor chance', () => {
   for (const file of sourceFiles(path.join(root, 'packages/core/src'))) {
+    // The timing helpers are a separate entry, which the rest of the core must not import.
+    if (path.basename(file) === 'timing.ts') continue;
     expect(
-      importsOf(file).filter((name) => !name.startsWith('./')),
+      importsOf(file).filter((name) => !name.startsWith('./') || name === './timing.js'),
       file,
     ).toEqual([]);
     // Comments may name what the code must not use.

@@ -1,0 +1,56 @@
+// The entry `@strandline/core/timing`: the only file of the core that uses timers. The main entry does not import it.
+// These helpers call the global setTimeout, which the simulation and fake timers replace; `node:timers/promises` bypasses both.
+
+/** Resolves after `milliseconds`, or as soon as `signal` aborts. It never rejects. */
+export function pause(milliseconds: number, signal?: AbortSignal): Promise<void> {
+  if (signal?.aborted) return Promise.resolve();
+  return new Promise((resolve) => {
+    const end = (): void => {
+      clearTimeout(timer);
+      signal?.removeEventListener('abort', end);
+      resolve();
+    };
+    const timer = setTimeout(end, milliseconds);
+    signal?.addEventListener('abort', end, { once: true });
+  });
+}
+
+/**
+ * Waits at most `milliseconds` for `work`, then rejects with the result of `expired`. The work is not cancelled, and a later
+ * rejection is ignored. Work given as a function receives a signal that aborts at the deadline. `Infinity` sets no deadline.
+ */
+export async function withDeadline<T>(
+  milliseconds: number,
+  work: Promise<T> | ((signal: AbortSignal) => Promise<T>),
+  expired: () => Error,
+): Promise<T> {
+  const abort = new AbortController();
+  let timer: NodeJS.Timeout | undefined;
+  const deadline = new Promise<never>((_, reject) => {
+    if (milliseconds === Infinity) return;
+    timer = setTimeout(() => {
+      const error = expired();
+      reject(error);
+      abort.abort(error);
+    }, milliseconds);
+  });
+  try {
+    // The deadline comes first, so that its error wins when `expired` makes the work fail by closing a connection.
+    return await Promise.race([deadline, typeof work === 'function' ? work(abort.signal) : work]);
+  } finally {
+    clearTimeout(timer);
+  }
+}
+
+/** Whether `work` resolved within `milliseconds`. A rejection within that time is passed on. */
+export async function within(milliseconds: number, work: Promise<unknown>): Promise<boolean> {
+  let timer: NodeJS.Timeout | undefined;
+  const late = new Promise<false>((resolve) => {
+    timer = setTimeout(resolve, milliseconds, false);
+  });
+  try {
+    return await Promise.race([work.then(() => true), late]);
+  } finally {
+    clearTimeout(timer);
+  }
+}
