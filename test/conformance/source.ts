@@ -2,7 +2,7 @@ import type { Offset, OpenRequest, OutboxEvent, Position, Source, SourceStream }
 import { memoryOffsets } from '@strandline/offsets-local';
 import { TestLog, waitUntil, watchFor } from '@strandline/test-kit';
 import { describe, expect, it } from 'vitest';
-import { AlreadySettled } from '../../packages/pipeline/src/already-settled.js';
+import { AlreadySettled } from '../../packages/pipeline/src/session/already-settled.js';
 import { expectExplained } from './findings.js';
 import { Reading } from './reading.js';
 

@@ -6,15 +6,15 @@ export type {
   PipelineOptions,
   ReplayStart,
   ThreadedPipelineOptions,
-} from './config.js';
-export type { ControlDesk, Ordered } from './control/control-desk.js';
-export type { Happening, HappeningKind } from './control/happenings.js';
-export type { Intervention, InterventionOptions } from './control/interventions.js';
-export type { OrderOptions } from './control/orders.js';
-export type { PayloadView } from './control/strand-desk.js';
-export type { LetterPage, PipelineDesk } from './letters/desk.js';
-export { env } from './environment.js';
-export { PipelineError, type PipelineErrorCode } from './errors.js';
+} from './config/config.js';
+export type { ControlDesk, Ordered } from './operations/controls.js';
+export type { Happening, HappeningKind } from './telemetry/key-history.js';
+export type { Intervention, InterventionOptions } from './session/interventions.js';
+export type { OrderOptions } from './operations/control-limits.js';
+export type { PayloadView } from './operations/keys.js';
+export type { LetterPage, PipelineDesk } from './operations/dead-letters.js';
+export { env } from './config/environment.js';
+export { PipelineError, type PipelineErrorCode } from './support/errors.js';
 export {
   CHANNELS,
   listen,
@@ -33,18 +33,18 @@ export {
   type StrandlineEvents,
   type StuckMessage,
   type ThreadMessage,
-} from './events/channels.js';
-export type { Around, Timing, Turn, TurnKind, TurnOutcome } from './events/turn.js';
-export { readInstanceDetails, type InstanceDetails } from './report/instance-details.js';
-export type { BookmarkDesk, BookmarkView } from './operator/bookmark-desk.js';
-export type { OffsetDesk, OffsetLogView, OffsetView, Review } from './operator/offset-desk.js';
-export type { OffsetMove } from './operator/offset-move.js';
-export { mergeDetails } from './partitioned/whole-details.js';
-export { hashedKey, type LogKeys } from './log-keys.js';
-export { definePipeline } from './define-pipeline.js';
-export type { Pipeline } from './pipeline.js';
+} from './telemetry/channels.js';
+export type { Around, Timing, Turn, TurnKind, TurnOutcome } from './telemetry/turn.js';
+export { readInstanceDetails, type InstanceDetails } from './status/instance-details.js';
+export type { BookmarkDesk, BookmarkView } from './operations/bookmarks.js';
+export type { OffsetDesk, OffsetLogView, OffsetView, Review } from './operations/offsets.js';
+export type { OffsetMove } from './operations/offset-move.js';
+export { mergeDetails } from './status/aggregate.js';
+export { hashedKey, type LogKeys } from './telemetry/logger.js';
+export { definePipeline } from './api/define-pipeline.js';
+export type { Pipeline } from './api/pipeline.js';
 export type { PruneFigures, PruneState } from './prune/figures.js';
-export type { PruneOptions } from './prune/options.js';
+export type { PruneOptions } from './config/prune.js';
 export type { PauseKind, PrunePause } from './prune/pauses.js';
 export type { PruneReport, PruneRequest } from './prune/prune-once.js';
 export type { PruneOutcome, PruneSurvey } from './prune/pruning.js';
@@ -53,12 +53,12 @@ export type { Replay, ReplayState, ReplayStatus, ReplaySummary } from './replay/
 export type { TailOptions } from './replay/tail.js';
 export type { Counted } from './replay/tally.js';
 export { normalTime } from './replay/time.js';
-export type { PauseReason } from './pause-reason.js';
-export type { PipelineState } from './pipeline-state.js';
-export type { KeyView, LetterView, WaitingEvent } from './report/key-view.js';
-export type { StrandList, StrandQuery, StrandSort } from './report/strand-list.js';
-export type { StrandView } from './report/strand-view.js';
-export type { PartitionStatus, PipelineStatus } from './report/status.js';
-export type { StoredReason, Totals } from './report/ledger.js';
-export type { ThreadsOptions } from './threads/options.js';
+export type { PauseReason } from './telemetry/pause-reason.js';
+export type { PipelineState } from './telemetry/states.js';
+export type { KeyView, LetterView, WaitingEvent } from './status/key-view.js';
+export type { StrandList, StrandQuery, StrandSort } from './status/strand-list.js';
+export type { StrandView } from './status/strand-view.js';
+export type { PartitionStatus, PipelineStatus } from './status/status.js';
+export type { StoredReason, Totals } from './telemetry/counters.js';
+export type { ThreadsOptions } from './config/threads.js';
 export type { ThreadsStatus } from './threads/pool.js';

@@ -1,4 +1,4 @@
 /** For the simulation, which composes so many pipelines that validating their options would take a tenth of its time. */
-export { parsePipelineOptions, type PipelineConfig } from './config.js';
-export { pipelineOf } from './define-pipeline.js';
-export type { Pipeline } from './pipeline.js';
+export { parsePipelineOptions, type PipelineConfig } from './config/config.js';
+export { pipelineOf } from './api/define-pipeline.js';
+export type { Pipeline } from './api/pipeline.js';

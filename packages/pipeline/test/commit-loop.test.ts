@@ -1,6 +1,6 @@
 import { StrandlineError, type CommitResult, type Executor, type PositionRange } from '@strandline/core';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import { CommitLoop } from '../src/commit-loop.js';
+import { CommitLoop } from '../src/engine/committer.js';
 import {
   event,
   executorFor,

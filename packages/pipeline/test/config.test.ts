@@ -1,10 +1,10 @@
 import { inspect } from 'node:util';
 import type { HandlerContext, OutboxEvent } from '@strandline/core';
 import { describe, expect, it } from 'vitest';
-import { parsePipelineOptions, type Handler, type PipelineOptions } from '../src/config.js';
-import { PipelineError } from '../src/errors.js';
-import { definePipeline } from '../src/define-pipeline.js';
-import { hangTimeoutOf } from '../src/threads/options.js';
+import { parsePipelineOptions, type Handler, type PipelineOptions } from '../src/config/config.js';
+import { PipelineError } from '../src/support/errors.js';
+import { definePipeline } from '../src/api/define-pipeline.js';
+import { hangTimeoutOf } from '../src/config/threads.js';
 import { event, FakeStore, noSource } from './fixtures.js';
 
 const good = {

@@ -1,7 +1,7 @@
 import type { DeadLetter, DeadLetterDesk, LetterFilter } from '@strandline/core';
 import { describe, expect, it } from 'vitest';
-import { definePipeline } from '../src/define-pipeline.js';
-import type { Pipeline } from '../src/pipeline.js';
+import { definePipeline } from '../src/api/define-pipeline.js';
+import type { Pipeline } from '../src/api/pipeline.js';
 import { FakeLetters } from './fake-letters.js';
 import { event, FakeStore, keptLog, noSource } from './fixtures.js';
 

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { findingsOf } from '@strandline/core';
-import { diagnosePipeline, PIPELINE_CHECKS } from '../src/diagnose.js';
+import { diagnosePipeline, PIPELINE_CHECKS } from '../src/operations/diagnose.js';
 
 const MEBIBYTE = 1_048_576;
 

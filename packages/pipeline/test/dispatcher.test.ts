@@ -1,9 +1,9 @@
 import { PermanentError, type Executor, type HandlerContext, type RetryPolicy } from '@strandline/core';
 import { describe, expect, it } from 'vitest';
-import { parsePipelineOptions, type BatchHandler, type Handler } from '../src/config.js';
-import { Dispatcher } from '../src/dispatcher.js';
-import { Doubt } from '../src/doubt.js';
-import { Term } from '../src/term.js';
+import { parsePipelineOptions, type BatchHandler, type Handler } from '../src/config/config.js';
+import { Dispatcher } from '../src/engine/dispatcher.js';
+import { Doubt } from '../src/engine/ownership-guard.js';
+import { Term } from '../src/engine/session-context.js';
 import {
   event,
   executorFor,

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
-import { env } from '../src/environment.js';
+import { env } from '../src/config/environment.js';
 
 let folder = '';
 beforeEach(() => {

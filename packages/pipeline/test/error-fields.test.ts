@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { errorFields } from '../src/error-fields.js';
+import { errorFields } from '../src/support/error-fields.js';
 
 test('name, message, code and causes of an error are logged', () => {
   const cause = Object.assign(new Error('connection refused'), { code: 'ECONNREFUSED' });

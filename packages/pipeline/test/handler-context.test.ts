@@ -1,8 +1,8 @@
 import type { CommitResult, HandlerContext, OutboxEvent } from '@strandline/core';
 import { describe, expect, it } from 'vitest';
-import { TurnContext } from '../src/handler-context.js';
-import { Run } from '../src/run.js';
-import { Term } from '../src/term.js';
+import { TurnContext } from '../src/engine/handler-context.js';
+import { Run } from '../src/session/session.js';
+import { Term } from '../src/engine/session-context.js';
 import { event, FakeStore, gate, keptLog, offsetAt, pipelineConfig, until } from './fixtures.js';
 import { ScriptedStream } from './scripted-source.js';
 

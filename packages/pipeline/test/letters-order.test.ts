@@ -1,7 +1,7 @@
 import { PermanentError, StrandlineError, type Offset, type OutboxEvent } from '@strandline/core';
 import { describe, expect, it } from 'vitest';
-import type { PipelineOptions } from '../src/config.js';
-import { Run } from '../src/run.js';
+import type { PipelineOptions } from '../src/config/config.js';
+import { Run } from '../src/session/session.js';
 import { FakeLetters } from './fake-letters.js';
 import { event, FakeStore, keptLog, offsetAt, pipelineConfig, turn } from './fixtures.js';
 import { ScriptedStream } from './scripted-source.js';

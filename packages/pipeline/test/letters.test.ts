@@ -6,9 +6,9 @@ import {
   type OutboxEvent,
 } from '@strandline/core';
 import { describe, expect, it, vi } from 'vitest';
-import type { Handler, PipelineOptions } from '../src/config.js';
-import { Run } from '../src/run.js';
-import { nameOf } from '../src/letters/suspects.js';
+import type { Handler, PipelineOptions } from '../src/config/config.js';
+import { Run } from '../src/session/session.js';
+import { nameOf } from '../src/dead-letters/crash-detector.js';
 import { FakeLetters } from './fake-letters.js';
 import { event, FakeStore, gate, keptLog, offsetAt, pipelineConfig, position, until } from './fixtures.js';
 import { ScriptedStream } from './scripted-source.js';

@@ -1,18 +1,18 @@
 import { Strand, type OpenRequest, type SourceStream } from '@strandline/core';
 import { describe, expect, it } from 'vitest';
-import { TurnContext } from '../src/handler-context.js';
-import { readInstanceDetails, type InstanceDetails } from '../src/report/instance-details.js';
-import { LOOKED_AT, notableKeys } from '../src/report/notable-keys.js';
+import { TurnContext } from '../src/engine/handler-context.js';
+import { readInstanceDetails, type InstanceDetails } from '../src/status/instance-details.js';
+import { LOOKED_AT, notableKeys } from '../src/status/notable-keys.js';
 import { Figures } from '../src/prune/figures.js';
-import { Observer } from '../src/report/observer.js';
-import { pruningOf } from '../src/report/pruning-of.js';
-import { definePipeline } from '../src/define-pipeline.js';
-import type { Pipeline } from '../src/pipeline.js';
-import { RateMeter } from '../src/report/rates.js';
-import { Run } from '../src/run.js';
-import { Term } from '../src/term.js';
-import { Top } from '../src/report/top.js';
-import { TurnAges } from '../src/report/turn-ages.js';
+import { Observer } from '../src/status/observer.js';
+import { pruningOf } from '../src/status/pruning-of.js';
+import { definePipeline } from '../src/api/define-pipeline.js';
+import type { Pipeline } from '../src/api/pipeline.js';
+import { RateMeter } from '../src/status/rates.js';
+import { Run } from '../src/session/session.js';
+import { Term } from '../src/engine/session-context.js';
+import { Top } from '../src/support/top.js';
+import { TurnAges } from '../src/status/turn-ages.js';
 import {
   event,
   executorFor,

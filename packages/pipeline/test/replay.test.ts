@@ -2,8 +2,8 @@ import { PermanentError, StrandlineError, type OutboxEvent } from '@strandline/c
 import { describe, expect, it } from 'vitest';
 import { FakeLetters } from './fake-letters.js';
 import { gate, offsetAt, position, turn, until } from './fixtures.js';
-import { NOT_CALLED } from '../src/not-called.js';
-import type { PipelineOptions } from '../src/config.js';
+import { NOT_CALLED } from '../src/engine/handlers.js';
+import type { PipelineOptions } from '../src/config/config.js';
 import { events, Shop } from './replay-shop.js';
 
 const NAME = 'shop-replay';

@@ -7,8 +7,8 @@ import {
   StrandlineError,
 } from '@strandline/core';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import type { Handler, PipelineOptions } from '../src/config.js';
-import { Run } from '../src/run.js';
+import type { Handler, PipelineOptions } from '../src/config/config.js';
+import { Run } from '../src/session/session.js';
 import {
   event,
   FakeStore,

@@ -1,5 +1,5 @@
 import type { ReplicaLag, ServerLoad } from '@strandline/core';
-import type { PruneConfig } from './options.js';
+import type { PruneConfig } from '../config/prune.js';
 
 /** Why it pauses: `replicas` lag, the server is `busy`, rows or the table are in use (`locked`). */
 export type PauseKind = 'replicas' | 'busy' | 'locked';

@@ -1,8 +1,8 @@
 import { describeConfigIssues, type Logger } from '@strandline/core';
-import type { PipelineConfig } from '../config.js';
-import { pipelineError } from '../errors.js';
+import type { PipelineConfig } from '../config/config.js';
+import { pipelineError } from '../support/errors.js';
 import type { PruneFigures } from './figures.js';
-import { pruneSchema, type PruneConfig, type PruneOptions } from './options.js';
+import { pruneSchema, type PruneConfig, type PruneOptions } from '../config/prune.js';
 import { Pruning, type PruneOutcome, type PruneSurvey } from './pruning.js';
 
 /** One round, by hand. What is left out is as in the pipeline's own `prune`. */

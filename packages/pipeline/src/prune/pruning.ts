@@ -6,13 +6,13 @@ import {
   type OutboxPruner,
   type Source,
 } from '@strandline/core';
-import { errorFields } from '../error-fields.js';
-import { pipelineError } from '../errors.js';
-import { pause } from '../pause.js';
-import { within } from '../within.js';
+import { errorFields } from '../support/error-fields.js';
+import { pipelineError } from '../support/errors.js';
+import { pause } from '../support/pause.js';
+import { within } from '../support/within.js';
 import { Candidates } from './candidates.js';
 import { Figures, type PruneFigures } from './figures.js';
-import type { PruneConfig } from './options.js';
+import type { PruneConfig } from '../config/prune.js';
 import { PartitionTries } from './partition-tries.js';
 import { Register } from './register.js';
 import { Round } from './round.js';

@@ -7,11 +7,11 @@ import {
   type Position,
   type Strand,
 } from '@strandline/core';
-import type { BatchHandler, Handler, PipelineConfig } from '../config.js';
-import { errorFields } from '../error-fields.js';
-import { pipelineError } from '../errors.js';
-import { NOT_CALLED } from '../not-called.js';
-import { Run } from '../run.js';
+import type { BatchHandler, Handler, PipelineConfig } from '../config/config.js';
+import { errorFields } from '../support/error-fields.js';
+import { pipelineError } from '../support/errors.js';
+import { NOT_CALLED } from '../engine/handlers.js';
+import { Run } from '../session/session.js';
 import { offsetNameOf } from './open-replay.js';
 import type { ReplayRequest } from './options.js';
 import type { ReplayStream } from './replay-stream.js';

@@ -1,9 +1,9 @@
 import type { LogReader, LogReaderRequest, LogState, Logger, Offset } from '@strandline/core';
-import { storedAs, type PipelineConfig } from '../config.js';
-import { pipelineError, type PipelineError } from '../errors.js';
+import { storedAs, type PipelineConfig } from '../config/config.js';
+import { pipelineError, type PipelineError } from '../support/errors.js';
 import type { LogEnd } from './log-part.js';
 import type { ReplayRequest } from './options.js';
-import { checkPlace, findPlace, placeText, startOf, type FoundPlace } from './places.js';
+import { checkPlace, findPlace, placeText, startOf, type FoundPlace } from './targets.js';
 import { rangeOf, savedRange, withoutRange, withRange, type ReplayRange } from './range.js';
 
 export interface OpenReplayRequest {

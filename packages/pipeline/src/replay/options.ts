@@ -1,7 +1,7 @@
 import { describeConfigIssues, type Position, type SourceIdentity } from '@strandline/core';
 import { z } from 'zod';
-import { pipelineName, type BatchHandler, type Handler, type PipelineConfig } from '../config.js';
-import { pipelineError } from '../errors.js';
+import { pipelineName, type BatchHandler, type Handler, type PipelineConfig } from '../config/config.js';
+import { pipelineError } from '../support/errors.js';
 import { normalTime } from './time.js';
 
 /** A place in a pipeline's log. */

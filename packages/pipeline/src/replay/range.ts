@@ -1,6 +1,6 @@
 import type { Offset, Position, SourceIdentity } from '@strandline/core';
 import { z } from 'zod';
-import { pipelineError, type PipelineError } from '../errors.js';
+import { pipelineError, type PipelineError } from '../support/errors.js';
 import type { ReplayRequest } from './options.js';
 
 /** What of the log a replay is about. It is kept with its offset, so that one that was interrupted goes on with it. */

@@ -1,5 +1,5 @@
 import type { LogReader, Logger, Position } from '@strandline/core';
-import { errorFields } from '../error-fields.js';
+import { errorFields } from '../support/error-fields.js';
 import type { ReplayRequest } from './options.js';
 import type { ReplayRange } from './range.js';
 import type { Counted, Tally } from './tally.js';

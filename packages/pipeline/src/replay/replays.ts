@@ -1,7 +1,7 @@
 import type { Logger } from '@strandline/core';
-import type { PipelineConfig } from '../config.js';
-import { pipelineError, type PipelineError } from '../errors.js';
-import { openHandlers } from '../open-handlers.js';
+import type { PipelineConfig } from '../config/config.js';
+import { pipelineError, type PipelineError } from '../support/errors.js';
+import { openHandlers } from '../engine/open-handlers.js';
 import type { OpenWork, OpenedWork } from './open-work.js';
 import { parseReplayOptions, type ReplayOptions, type ReplayRequest } from './options.js';
 import { RunningReplay, type Replay } from './replay.js';

@@ -1,10 +1,10 @@
 import { describeConfigIssues, type Logger, type OutboxEvent } from '@strandline/core';
 import { z } from 'zod';
-import type { PipelineConfig } from '../config.js';
-import { pipelineError } from '../errors.js';
+import type { PipelineConfig } from '../config/config.js';
+import { pipelineError } from '../support/errors.js';
 import { LogPart } from './log-part.js';
 import { filterSchema, startSchema, type EventFilter, type LogPlace } from './options.js';
-import { findPlace, startOf } from './places.js';
+import { findPlace, startOf } from './targets.js';
 
 export interface TailOptions extends EventFilter {
   /** Events after this place. `now` (default): what commits from now on. */

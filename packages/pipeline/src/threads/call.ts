@@ -1,5 +1,5 @@
 import { identityOf, type HandlerContext, type OutboxEvent } from '@strandline/core';
-import { NOT_CALLED } from '../not-called.js';
+import { NOT_CALLED } from '../engine/handlers.js';
 
 /** What a turn's context tells beside what it tells handlers. */
 export interface CallContext extends HandlerContext {

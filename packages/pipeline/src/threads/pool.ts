@@ -5,12 +5,12 @@ import {
   type Logger,
   type OutboxEvent,
 } from '@strandline/core';
-import { tell } from '../events/channels.js';
+import { tell } from '../telemetry/channels.js';
 import { Call, identityOfAll, type CallContext } from './call.js';
 import { diagnoseThreads } from './diagnose.js';
 import type { ThreadSettings } from './messages.js';
-import { hangTimeoutOf, type ThreadsConfig } from './options.js';
-import { Place } from './place.js';
+import { hangTimeoutOf, type ThreadsConfig } from '../config/threads.js';
+import { Place } from './supervisor.js';
 import { placeOfKey } from './place-of-key.js';
 import { Quarantine } from './quarantine.js';
 import { Suspicion } from './suspicion.js';

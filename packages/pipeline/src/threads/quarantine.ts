@@ -1,5 +1,5 @@
 import type { Call } from './call.js';
-import type { Place } from './place.js';
+import type { Place } from './supervisor.js';
 
 /** Suspects that run at once. Each takes a thread with a heap, and whatever connections the handlers' modules open. */
 const MOST = 4;

@@ -1,8 +1,8 @@
 import { Executor, type DeadLetterDesk } from '@strandline/core';
 import { describe, expect, it } from 'vitest';
-import { Happenings } from '../../src/control/happenings.js';
-import { listStrands } from '../../src/report/strand-list.js';
-import type { Run } from '../../src/run.js';
+import { Happenings } from '../../src/telemetry/key-history.js';
+import { listStrands } from '../../src/status/strand-list.js';
+import type { Run } from '../../src/session/session.js';
 import { FakeLetters } from '../fake-letters.js';
 import { event, STEADY, until } from '../fixtures.js';
 import { ControlWorld, events } from './control-world.js';

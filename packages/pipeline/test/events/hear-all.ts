@@ -3,7 +3,7 @@ import {
   listen,
   type StrandlineEventName,
   type StrandlineEvents,
-} from '../../src/events/channels.js';
+} from '../../src/telemetry/channels.js';
 
 export interface Heard {
   readonly name: StrandlineEventName;

@@ -10,8 +10,8 @@ import {
   type ReplacedOffset,
   type Source,
 } from '@strandline/core';
-import { definePipeline } from '../../src/define-pipeline.js';
-import type { Pipeline } from '../../src/pipeline.js';
+import { definePipeline } from '../../src/api/define-pipeline.js';
+import type { Pipeline } from '../../src/api/pipeline.js';
 import { compare, FakeStore, keptLog, noSource, position } from '../fixtures.js';
 
 export const IDENTITY = { system: '7301' };

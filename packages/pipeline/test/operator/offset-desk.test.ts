@@ -1,6 +1,6 @@
 import { StrandlineError, type InstanceReport } from '@strandline/core';
 import { describe, expect, it, test } from 'vitest';
-import type { OffsetDesk } from '../../src/operator/offset-desk.js';
+import type { OffsetDesk } from '../../src/operations/offsets.js';
 import { offsetAt, position } from '../fixtures.js';
 import { deskWorld, IDENTITY } from './desk-world.js';
 

@@ -1,14 +1,14 @@
 import { partOf } from '@strandline/core';
 import { memoryOffsets } from '@strandline/offsets-local';
 import { describe, expect, it } from 'vitest';
-import { WholeOffsets } from '../../src/partitioned/whole-offsets.js';
+import { WholeOffsets } from '../../src/partitions/aggregate-offsets.js';
 import {
   compareWholes,
   identityIn,
   readWhole,
   wholeIdentity,
   wholeOf,
-} from '../../src/partitioned/whole-position.js';
+} from '../../src/partitions/aggregate-position.js';
 
 const compare = (a: string, b: string): number =>
   compareWholes(a, b, (_, one, other) => Number(one.split(':')[1]) - Number(other.split(':')[1]));

@@ -4,7 +4,7 @@ import { describe, expect, it, vi } from 'vitest';
 import { Candidates } from '../../src/prune/candidates.js';
 import { Figures } from '../../src/prune/figures.js';
 import { PartitionTries } from '../../src/prune/partition-tries.js';
-import { pruneSchema } from '../../src/prune/options.js';
+import { pruneSchema } from '../../src/config/prune.js';
 import { Register } from '../../src/prune/register.js';
 import { Round } from '../../src/prune/round.js';
 import { Settled } from '../../src/prune/settled.js';

@@ -1,5 +1,5 @@
 import type { Logger } from '@strandline/core';
-import { TurnContext, type TurnTerm } from '../../handler-context.js';
+import { TurnContext, type TurnTerm } from '../../engine/handler-context.js';
 import { Cells } from '../cells.js';
 import { CallReader, type CrossingCall, type CrossingTerm } from '../crossing/calls.js';
 import { restoreThrown } from '../crossing/thrown.js';
