@@ -1,10 +1,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
-import { fileURLToPath } from 'node:url';
-import { parseSync } from 'vite';
 import { describe, expect, test } from 'vitest';
-
-const root = fileURLToPath(new URL('../..', import.meta.url));
+import { importsOf, root, sourceFiles } from './imports.js';
 
 /**
  * Which package of ours may import which: the arrows of ARCHITECTURE.md. Adapters know the core and nothing
@@ -60,28 +57,6 @@ const ARROWS: Readonly<Record<string, readonly string[]>> = {
   ],
   demo: ['@strandline/servers', 'strandline'],
 };
-
-function sourceFiles(folder: string): string[] {
-  return readdirSync(folder, { recursive: true, encoding: 'utf8' })
-    .filter((file) => /\.tsx?$/.test(file) && !file.endsWith('.d.ts'))
-    .map((file) => path.join(folder, file));
-}
-
-/** What a file imports or exports from, types too, and what it imports when it is needed. */
-function importsOf(file: string): string[] {
-  const text = readFileSync(file, 'utf8');
-  const { staticImports, staticExports, dynamicImports } = parseSync(file, text).module;
-  const names = [
-    ...staticImports.map(({ moduleRequest }) => moduleRequest.value),
-    ...staticExports.flatMap(({ entries }) => entries.map((entry) => entry.moduleRequest?.value)),
-    // One that is computed is a module of the user's.
-    ...dynamicImports
-      .map(({ moduleRequest }) => text.slice(moduleRequest.start, moduleRequest.end))
-      .filter((request) => /^['"]/.test(request))
-      .map((request) => request.slice(1, -1)),
-  ];
-  return [...new Set(names.filter((name) => name !== undefined))];
-}
 
 const packages = readdirSync(path.join(root, 'packages'));
 

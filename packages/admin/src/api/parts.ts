@@ -2,7 +2,7 @@ import { createRoute, z, type OpenAPIHono } from '@hono/zod-openapi';
 import type { Finding, Logger } from '@strandline/core';
 import type { Pipeline } from '@strandline/pipeline';
 import type { Context } from 'hono';
-import { audited } from '../audit/audited.js';
+import { audited } from './audited.js';
 import type { AuditLog } from '../audit/audit-log.js';
 import { adminError } from '../errors.js';
 import type { PipelineHealth } from '../health/verdict.js';

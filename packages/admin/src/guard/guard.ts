@@ -1,6 +1,6 @@
 import type { Logger } from '@strandline/core';
 import type { MiddlewareHandler } from 'hono';
-import { Refusals } from '../audit/refusals.js';
+import { Refusals } from './refusals.js';
 import { refusalOf, type AccessRules } from './access.js';
 import { addressOf, callerOf } from './caller.js';
 

@@ -2,8 +2,8 @@ import type { Logger } from '@strandline/core';
 import type { Pipeline } from '@strandline/pipeline';
 import type { Context } from 'hono';
 import { addressOf } from '../guard/caller.js';
-import { problemOf } from '../api/problem.js';
-import type { AuditLog } from './audit-log.js';
+import { problemOf } from './problem.js';
+import type { AuditLog } from '../audit/audit-log.js';
 
 /** Characters: those of who holds a key. */
 const LONGEST_BY = 100;

@@ -1,5 +1,5 @@
 import type { Logger } from '@strandline/core';
-import type { Refusal } from '../guard/access.js';
+import type { Refusal } from './access.js';
 
 /** Milliseconds between lines about refusals of one kind: who is refused may ask as often as they like. */
 const EVERY = 10_000;
