@@ -1,3 +1,4 @@
+import { backquoteName } from '@strandline/sql-kit';
 import type { ConnectionOptions } from 'mysql2';
 import type { Dialect, Link, Question, TableNames, Trouble } from './dialect.js';
 import { configError } from './errors.js';
@@ -39,6 +40,7 @@ export class Mysql implements Dialect {
   readonly name: string;
   readonly begin = 'start transaction read write';
   readonly lockDdl = null;
+  readonly quoteName = backquoteName;
   readonly #config: ConnectionOptions;
   readonly #session: readonly string[];
 
@@ -66,10 +68,6 @@ export class Mysql implements Dialect {
   async link(): Promise<Link> {
     const { MysqlLink } = await import('./mysql-link.js');
     return new MysqlLink(this.#config, this.#session);
-  }
-
-  quoteName(name: string): string {
-    return `\`${name.replaceAll('`', '``')}\``;
   }
 
   findTable(schema: string | null, name: string): Question {

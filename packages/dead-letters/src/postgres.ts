@@ -1,3 +1,4 @@
+import { quoteName } from '@strandline/sql-kit';
 import type pg from 'pg';
 import { parseIntoClientConfig } from 'pg-connection-string';
 import type { Dialect, Link, Question, Session, TableNames, Trouble } from './dialect.js';
@@ -23,6 +24,7 @@ export class Postgres implements Dialect {
   readonly begin: string;
   /** Two sessions that make the same table at once would meet in the catalog. */
   readonly lockDdl = "select pg_advisory_xact_lock(hashtext('strandline dead letters'))";
+  readonly quoteName = quoteName;
   readonly #config: pg.ClientConfig;
 
   constructor(config: pg.ClientConfig, { connectTimeout, statementTimeout }: Timeouts) {
@@ -47,10 +49,6 @@ export class Postgres implements Dialect {
   async link(): Promise<Link> {
     const { PostgresLink } = await import('./postgres-link.js');
     return new PostgresLink(this.#config);
-  }
-
-  quoteName(name: string): string {
-    return `"${name.replaceAll('"', '""')}"`;
   }
 
   findTable(schema: string | null, name: string): Question {

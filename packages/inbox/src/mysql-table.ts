@@ -1,21 +1,13 @@
+import { backquoteTable } from '@strandline/sql-kit';
 import type { Pool, RowDataPacket } from 'mysql2/promise';
 import { errorField } from './database.js';
 import { NEEDED, type TableLook } from './diagnose.js';
 import { schemaError } from './errors.js';
 import type { TableName, ValidOptions } from './options.js';
 
-function quoted(name: string): string {
-  return `\`${name.replaceAll('`', '``')}\``;
-}
-
-/** The table, as SQL has it. */
-export function mysqlTable({ schema, name }: TableName): string {
-  return schema === null ? quoted(name) : `${quoted(schema)}.${quoted(name)}`;
-}
-
 export function mysqlDdl(table: TableName): string[] {
   return [
-    `CREATE TABLE IF NOT EXISTS ${mysqlTable(table)} (inbox VARCHAR(64) CHARACTER SET ascii COLLATE ascii_bin NOT NULL, event BINARY(32) NOT NULL, recorded_at DATETIME(6) NOT NULL, PRIMARY KEY (inbox, event), KEY recorded (inbox, recorded_at)) ENGINE=InnoDB`,
+    `CREATE TABLE IF NOT EXISTS ${backquoteTable(table)} (inbox VARCHAR(64) CHARACTER SET ascii COLLATE ascii_bin NOT NULL, event BINARY(32) NOT NULL, recorded_at DATETIME(6) NOT NULL, PRIMARY KEY (inbox, event), KEY recorded (inbox, recorded_at)) ENGINE=InnoDB`,
   ];
 }
 
@@ -39,7 +31,7 @@ export async function prepareMysql(
   pool: Pick<Pool, 'query'>,
   { table, create }: ValidOptions,
 ): Promise<void> {
-  const sql = mysqlTable(table);
+  const sql = backquoteTable(table);
   const ddl = mysqlDdl(table);
   let found = await look(pool, table);
   if (found === undefined && create) {
@@ -61,7 +53,7 @@ const DENIED = 1142;
 
 /** What is there, and what this user may do. Changes nothing: the server holds an EXPLAIN against the same rights. */
 export async function lookMysql(pool: Pick<Pool, 'query'>, table: TableName): Promise<TableLook> {
-  const sql = mysqlTable(table);
+  const sql = backquoteTable(table);
   const found = await look(pool, table);
   // Whether it may be made can come by a role or by a pattern of names: only making it would tell.
   if (found === undefined) return { kind: 'missing', mayCreate: 'unknown' };

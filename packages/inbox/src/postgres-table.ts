@@ -1,23 +1,15 @@
+import { quoteName, quoteTable } from '@strandline/sql-kit';
 import type { Pool } from 'pg';
 import { errorField } from './database.js';
 import { NEEDED, type TableLook } from './diagnose.js';
 import { schemaError } from './errors.js';
 import type { TableName, ValidOptions } from './options.js';
 
-function quoted(name: string): string {
-  return `"${name.replaceAll('"', '""')}"`;
-}
-
-/** The table, as SQL has it. */
-export function postgresTable({ schema, name }: TableName): string {
-  return schema === null ? quoted(name) : `${quoted(schema)}.${quoted(name)}`;
-}
-
 export function postgresDdl(table: TableName): string[] {
-  const sql = postgresTable(table);
+  const sql = quoteTable(table);
   return [
     `CREATE TABLE IF NOT EXISTS ${sql} (inbox text COLLATE "C" NOT NULL, event bytea NOT NULL, recorded_at timestamptz NOT NULL, PRIMARY KEY (inbox, event))`,
-    `CREATE INDEX IF NOT EXISTS ${quoted(`${table.name}_recorded`)} ON ${sql} (inbox, recorded_at)`,
+    `CREATE INDEX IF NOT EXISTS ${quoteName(`${table.name}_recorded`)} ON ${sql} (inbox, recorded_at)`,
   ];
 }
 
@@ -43,7 +35,7 @@ export async function preparePostgres(
   pool: Pick<Pool, 'query'>,
   { table, create }: ValidOptions,
 ): Promise<void> {
-  const sql = postgresTable(table);
+  const sql = quoteTable(table);
   const ddl = postgresDdl(table);
   let found = await look(pool, table);
   if (found === undefined && create) {
@@ -63,7 +55,7 @@ export async function preparePostgres(
 
 /** What is there, and what this user may do. Changes nothing. */
 export async function lookPostgres(pool: Pick<Pool, 'query'>, table: TableName): Promise<TableLook> {
-  const sql = postgresTable(table);
+  const sql = quoteTable(table);
   const found = await look(pool, table);
   if (found === undefined) {
     const { rows } = await pool.query<{ may: boolean }>(
@@ -83,7 +75,7 @@ export async function lookPostgres(pool: Pick<Pool, 'query'>, table: TableName):
 }
 
 async function look(pool: Pick<Pool, 'query'>, table: TableName): Promise<Found | undefined> {
-  return (await pool.query<Found>(LOOK, [postgresTable(table)])).rows[0];
+  return (await pool.query<Found>(LOOK, [quoteTable(table)])).rows[0];
 }
 
 function problemOf({ columns, isUnique, isLogged }: Found): string | null {

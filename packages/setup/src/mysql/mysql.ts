@@ -1,3 +1,4 @@
+import { mysqlLiteral } from '@strandline/sql-kit';
 import type { Choice } from '../choice.js';
 import { tableNameOf, type Database } from '../database.js';
 import type { Survey } from '../facts.js';
@@ -7,7 +8,7 @@ import type { Step } from '../steps.js';
 import { hostsOf, readNeeds } from './needs.js';
 import { plan } from './plan.js';
 import { serverFacts } from './server-facts.js';
-import { changing, literal, looking } from './session.js';
+import { changing, looking } from './session.js';
 import { readTables } from './tables.js';
 
 export class MysqlDatabase implements Database {
@@ -43,7 +44,7 @@ export class MysqlDatabase implements Database {
   run(steps: readonly Step[], password: string | null, done: (step: Step) => void): Promise<void> {
     return changing(this.#place, (session) =>
       // As it is: MySQL rewrites the statement for its logs, so that the password is not in them.
-      runSteps(steps, password, { run: (sql) => session.rows(sql), literal }, done),
+      runSteps(steps, password, { run: (sql) => session.rows(sql), literal: mysqlLiteral }, done),
     );
   }
 }

@@ -1,7 +1,8 @@
+import { mysqlLiteral } from '@strandline/sql-kit';
 import type { Choice } from '../choice.js';
 import { parseGrants, type Grants } from './grants.js';
 import { grantLines, type ServerFacts } from './server-facts.js';
-import { errnoOf, literal, type Session } from './session.js';
+import { errnoOf, type Session } from './session.js';
 
 /** What is there of what a choice needs. */
 export interface Needs {
@@ -27,7 +28,7 @@ export async function readNeeds(session: Session, server: ServerFacts, choice: C
     [table.schema, table.name],
   );
   const hosts = await hostsOf(session, role);
-  const account = `${literal(role)}@${literal(hosts === null || hosts.includes('%') ? '%' : (hosts[0] ?? '%'))}`;
+  const account = `${mysqlLiteral(role)}@${mysqlLiteral(hosts === null || hosts.includes('%') ? '%' : (hosts[0] ?? '%'))}`;
   const isSelf = role === server.user;
   const isThere = isSelf ? true : hosts === null ? null : hosts.length > 0;
   const grants = isSelf ? server.grants : isThere === true ? await grantsOf(session, account) : null;

@@ -1,3 +1,4 @@
+import { backquoteName, backquoteTable } from '@strandline/sql-kit';
 import type { Choice } from '../choice.js';
 import { DEAD_LETTER_TABLES } from '../dead-letter-schema.js';
 import { outboxTableSteps } from '../outbox-table.js';
@@ -5,7 +6,6 @@ import { PASSWORD, statement, type Step } from '../steps.js';
 import { lacking, type Grants } from './grants.js';
 import type { Needs } from './needs.js';
 import type { ServerFacts } from './server-facts.js';
-import { qualified, quoted } from './session.js';
 
 const NO_GRANTS: Grants = { on: new Map(), mayGrant: false };
 const FOR_SESSIONS = 'Sessions that are open keep the old value.';
@@ -138,7 +138,11 @@ function grantSteps(server: ServerFacts, needs: Needs, choice: Choice): Step[] {
     const missing = lacking(grants, privileges, place);
     if (missing.length === 0) return [];
     const on =
-      place === 'everywhere' ? '*.*' : place.name === '*' ? wholeDatabase(place.schema) : qualified(place);
+      place === 'everywhere'
+        ? '*.*'
+        : place.name === '*'
+          ? wholeDatabase(place.schema)
+          : backquoteTable(place);
     return [statement(`grant ${missing.join(', ')} on ${on} to ${needs.account};`, why, by)];
   };
   return [
@@ -178,5 +182,5 @@ function grantSteps(server: ServerFacts, needs: Needs, choice: Choice): Step[] {
 
 /** In the name of a whole database `_` and `%` stand for any letters. */
 function wholeDatabase(database: string): string {
-  return `${quoted(database.replaceAll(/[_%]/g, '\\$&'))}.*`;
+  return `${backquoteName(database.replaceAll(/[_%]/g, '\\$&'))}.*`;
 }

@@ -1,4 +1,5 @@
 import { withoutCredentials } from '@strandline/core';
+import { mysqlLiteral } from '@strandline/sql-kit';
 import type { Connection, ConnectionOptions } from 'mysql2';
 import mysql from 'mysql2';
 import type { Socket } from 'node:net';
@@ -109,19 +110,5 @@ function connectError(cause: unknown, target: string): Error {
 
 function withValues(sql: string, values: readonly string[]): string {
   let index = 0;
-  return sql.replaceAll('?', () => literal(values[index++] ?? ''));
-}
-
-/** A string literal, with NO_BACKSLASH_ESCAPES. */
-export function literal(text: string): string {
-  return `'${text.replaceAll("'", "''")}'`;
-}
-
-/** An SQL identifier, exactly as given. */
-export function quoted(name: string): string {
-  return `\`${name.replaceAll('`', '``')}\``;
-}
-
-export function qualified({ schema, name }: { readonly schema: string; readonly name: string }): string {
-  return `${quoted(schema)}.${quoted(name)}`;
+  return sql.replaceAll('?', () => mysqlLiteral(values[index++] ?? ''));
 }

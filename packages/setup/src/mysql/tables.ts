@@ -1,7 +1,8 @@
+import { backquoteTable, mysqlLiteral } from '@strandline/sql-kit';
 import { NAMES_READ, TABLES_LOOKED_AT, type TableFacts, type TableName } from '../facts.js';
 import { grouped } from '../grouped.js';
 import { likeliest } from '../guess/table-names.js';
-import { errnoOf, literal, qualified, type Row, type Session } from './session.js';
+import { errnoOf, type Row, type Session } from './session.js';
 
 export interface Tables {
   /** Of all that are there, as far as they were counted. */
@@ -53,7 +54,7 @@ function each(select: string, tables: readonly TableName[], schema = 'table_sche
   return tables
     .map(
       (table) =>
-        `(${select} and ${schema} = ${literal(table.schema)} and table_name = ${literal(table.name)})`,
+        `(${select} and ${schema} = ${mysqlLiteral(table.schema)} and table_name = ${mysqlLiteral(table.name)})`,
     )
     .join(' union all ');
 }
@@ -93,7 +94,7 @@ function tableFacts(row: Row, columns: readonly Row[], documents: ReadonlySet<st
         ? null
         : {
             what: `Its engine is ${row['engine'] ?? '?'}: rows do not commit or roll back with the business data.`,
-            sql: `alter table ${qualified(table)} engine = InnoDB;`,
+            sql: `alter table ${backquoteTable(table)} engine = InnoDB;`,
           },
   };
 }

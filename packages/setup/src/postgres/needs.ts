@@ -1,6 +1,7 @@
+import { quoteTable } from '@strandline/sql-kit';
 import { serverNameOf, type Choice } from '../choice.js';
 import { DEAD_LETTER_SCHEMA } from '../dead-letter-schema.js';
-import { qualified, type Row, type Session } from './session.js';
+import { type Row, type Session } from './session.js';
 
 /** What is there of what a choice needs. */
 export interface Needs {
@@ -68,7 +69,7 @@ export async function readNeeds(session: Session, { name, table, role }: Choice)
   const found = await one(ROLE, role);
   const grantee = found === undefined ? 'public' : role;
   const privileges = await one(PRIVILEGES, grantee, table.schema);
-  const outbox = await one(TABLE, grantee, qualified(table));
+  const outbox = await one(TABLE, grantee, quoteTable(table));
   const publication = await one(PUBLICATION, names, table.schema, table.name);
   const slot = await one('select slot_name from pg_replication_slots where slot_name = $1', names);
   const letters = await one(LETTERS, grantee, DEAD_LETTER_SCHEMA);

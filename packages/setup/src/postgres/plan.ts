@@ -1,10 +1,10 @@
+import { quoteName, quoteTable } from '@strandline/sql-kit';
 import { serverNameOf, type Choice } from '../choice.js';
 import { DEAD_LETTER_SCHEMA } from '../dead-letter-schema.js';
 import { outboxTableSteps } from '../outbox-table.js';
 import { PASSWORD, statement, type Step } from '../steps.js';
 import type { Needs } from './needs.js';
 import type { Room, ServerFacts, Service } from './server-facts.js';
-import { qualified, quoted } from './session.js';
 
 const SUPERUSER = 'a superuser';
 const RESTART = 'a restart of the server';
@@ -62,7 +62,7 @@ function roomSteps({ slots, senders, isSuperuser, service }: ServerFacts, { slot
 }
 
 function roleSteps(server: ServerFacts, { role: found }: Needs, { role }: Choice): Step[] {
-  const name = quoted(role);
+  const name = quoteName(role);
   const replicates = server.service === 'rds' ? '' : ' replication';
   const steps: Step[] = [];
   if (found === null)
@@ -112,7 +112,7 @@ function mayMakeRole({
 }
 
 function grantSteps(server: ServerFacts, needs: Needs, { role, table, start }: Choice): Step[] {
-  const name = quoted(role);
+  const name = quoteName(role);
   // A grant to a role that this session can't make is for whoever makes it.
   const unmade = needs.role === null && !mayMakeRole(server) ? ROLE_FIRST : null;
   const by = unmade ?? (needs.table?.isOwned === false ? "the table's owner" : null);
@@ -121,19 +121,21 @@ function grantSteps(server: ServerFacts, needs: Needs, { role, table, start }: C
       ? []
       : [
           statement(
-            `grant connect on database ${quoted(server.database)} to ${name};`,
+            `grant connect on database ${quoteName(server.database)} to ${name};`,
             'In this database not everybody may connect.',
             unmade,
           ),
         ]),
     ...(needs.mayUseSchema
       ? []
-      : [statement(`grant usage on schema ${quoted(table.schema)} to ${name};`, 'To find the table.', by)]),
+      : [
+          statement(`grant usage on schema ${quoteName(table.schema)} to ${name};`, 'To find the table.', by),
+        ]),
     ...(needs.table?.maySelect === true
       ? []
       : [
           statement(
-            `grant select on ${qualified(table)} to ${name};`,
+            `grant select on ${quoteTable(table)} to ${name};`,
             'For the rows that are there at the first start, and to check the columns.',
             by,
           ),
@@ -152,7 +154,7 @@ function grantSteps(server: ServerFacts, needs: Needs, { role, table, start }: C
 
 function letterSteps(server: ServerFacts, needs: Needs, { role, deadLetters }: Choice): Step[] {
   if (!deadLetters) return [];
-  const schema = quoted(DEAD_LETTER_SCHEMA);
+  const schema = quoteName(DEAD_LETTER_SCHEMA);
   const by = needs.role === null && !mayMakeRole(server) ? ROLE_FIRST : null;
   const { letters } = needs;
   return [
@@ -169,7 +171,7 @@ function letterSteps(server: ServerFacts, needs: Needs, { role, deadLetters }: C
       ? []
       : [
           statement(
-            `grant usage, create on schema ${schema} to ${quoted(role)};`,
+            `grant usage, create on schema ${schema} to ${quoteName(role)};`,
             'The pipeline makes its tables there at the first start.',
             server.mayCreateInDatabase ? by : 'the owner of the schema',
           ),
@@ -178,7 +180,7 @@ function letterSteps(server: ServerFacts, needs: Needs, { role, deadLetters }: C
       ? []
       : [
           statement(
-            `grant select, insert, update, delete on all tables in schema ${schema} to ${quoted(role)};`,
+            `grant select, insert, update, delete on all tables in schema ${schema} to ${quoteName(role)};`,
             'The tables for dead letters are there already, and belong to another role.',
             by,
           ),
@@ -188,7 +190,7 @@ function letterSteps(server: ServerFacts, needs: Needs, { role, deadLetters }: C
 
 /** The publication comes before the slot, which the pipeline makes: what a slot has kept without one can't be read. */
 function publicationSteps(server: ServerFacts, needs: Needs, { name, table }: Choice): Step[] {
-  const publication = quoted(serverNameOf(name));
+  const publication = quoteName(serverNameOf(name));
   const by =
     needs.table?.isOwned === false
       ? "the table's owner"
@@ -207,7 +209,7 @@ function publicationSteps(server: ServerFacts, needs: Needs, { name, table }: Ch
           ]
         : []),
       statement(
-        `create publication ${publication} for table ${qualified(table)} with (publish = 'insert', publish_via_partition_root = true);`,
+        `create publication ${publication} for table ${quoteTable(table)} with (publish = 'insert', publish_via_partition_root = true);`,
         "Only the table's owner can make it. It names what the log is read for: the inserts of this table.",
         by,
       ),
@@ -231,7 +233,7 @@ function publicationSteps(server: ServerFacts, needs: Needs, { name, table }: Ch
       ? []
       : [
           statement(
-            `alter publication ${publication} add table ${qualified(table)};`,
+            `alter publication ${publication} add table ${quoteTable(table)};`,
             'The publication is there without the table.',
             by,
           ),

@@ -1,3 +1,4 @@
+import { postgresLiteral } from '@strandline/sql-kit';
 import type { Choice } from '../choice.js';
 import { tableNameOf, type Database } from '../database.js';
 import type { Survey } from '../facts.js';
@@ -8,7 +9,7 @@ import { readNeeds } from './needs.js';
 import { plan } from './plan.js';
 import { scramVerifier } from './scram.js';
 import { serverFacts } from './server-facts.js';
-import { changing, literal, looking } from './session.js';
+import { changing, looking } from './session.js';
 import { readTables } from './tables.js';
 
 const POOLER =
@@ -54,7 +55,7 @@ export class PostgresDatabase implements Database {
       runSteps(
         steps,
         password,
-        { run: (sql) => session.rows(sql), literal: (text) => literal(scramVerifier(text)) },
+        { run: (sql) => session.rows(sql), literal: (text) => postgresLiteral(scramVerifier(text)) },
         done,
       ),
     );

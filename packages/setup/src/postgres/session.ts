@@ -115,19 +115,3 @@ function connectError(cause: unknown, target: string): Error {
     details,
   );
 }
-
-/** An SQL identifier, exactly as given. */
-export function quoted(name: string): string {
-  return `"${name.replaceAll('"', '""')}"`;
-}
-
-export function qualified({ schema, name }: { readonly schema: string; readonly name: string }): string {
-  return `${quoted(schema)}.${quoted(name)}`;
-}
-
-/** An SQL string literal. */
-export function literal(text: string): string {
-  return text.includes('\\')
-    ? ` E'${text.replaceAll('\\', '\\\\').replaceAll("'", "''")}'`
-    : `'${text.replaceAll("'", "''")}'`;
-}

@@ -1,7 +1,8 @@
+import { quoteTable } from '@strandline/sql-kit';
 import { NAMES_READ, TABLES_LOOKED_AT, type TableFacts, type TableName } from '../facts.js';
 import { grouped } from '../grouped.js';
 import { likeliest } from '../guess/table-names.js';
-import { qualified, type Row, type Session } from './session.js';
+import { type Row, type Session } from './session.js';
 
 /** Tables, and roots of partitioned ones, that somebody made; not those of one session alone. */
 const NAMES = `
@@ -83,7 +84,7 @@ function tableFacts(row: Row, columns: readonly Row[]): TableFacts {
 }
 
 function obstacleOf(row: Row): TableFacts['obstacle'] {
-  const table = qualified({ schema: row['schema'] ?? '', name: row['name'] ?? '' });
+  const table = quoteTable({ schema: row['schema'] ?? '', name: row['name'] ?? '' });
   if (row['persistence'] === 'u')
     return { what: 'It is unlogged: its rows never reach the log.', sql: `alter table ${table} set logged;` };
   if (row['inherited'] === 'true')

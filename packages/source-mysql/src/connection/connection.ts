@@ -1,4 +1,5 @@
 import { createHash, randomInt } from 'node:crypto';
+import { mysqlLiteral } from '@strandline/sql-kit';
 import mysql, { type ConnectionOptions } from 'mysql2';
 import { connectError } from './connect-errors.js';
 import { Session } from './session.js';
@@ -113,13 +114,8 @@ function withValues(sql: string, values: readonly (string | number)[]): string {
   return sql.replaceAll('?', () => {
     const value = values[index];
     index += 1;
-    return typeof value === 'number' ? String(value) : quoteText(value ?? '');
+    return typeof value === 'number' ? String(value) : mysqlLiteral(value ?? '');
   });
-}
-
-/** A string literal, with NO_BACKSLASH_ESCAPES. */
-export function quoteText(text: string): string {
-  return `'${text.replaceAll("'", "''")}'`;
 }
 
 /** A replica id from a name: the upper half of the range, where people's own servers seldom are. */
@@ -132,9 +128,4 @@ export function derivedServerId(name: string): number {
 export function randomServerId(owner: number): number {
   const id = randomInt(0x8000_0000, 0x1_0000_0000);
   return id === owner ? randomServerId(owner) : id;
-}
-
-/** An SQL identifier, with ANSI_QUOTES. */
-export function quoteName(name: string): string {
-  return `"${name.replaceAll('"', '""')}"`;
 }

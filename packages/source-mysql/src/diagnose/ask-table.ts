@@ -1,4 +1,5 @@
 import { StrandlineError } from '@strandline/core';
+import { backquoteName } from '@strandline/sql-kit';
 import { checkIdentity, checkReachable, identityOf, logPlaceOf } from '../continuity/identity.js';
 import { derivedServerId, queryRows } from '../connection/connection.js';
 import type { MysqlConfig } from '../config/config.js';
@@ -41,17 +42,12 @@ export async function askTable(
     keys.set(index ?? '', [...(keys.get(index ?? '') ?? []), column ?? '']);
   return {
     ...{ schema, label },
-    sqlName: `${backquoted(schema)}.${backquoted(name)}`,
+    sqlName: `${backquoteName(schema)}.${backquoteName(name)}`,
     columns: columnsProblem(table, config),
     nullable: nullable.map((column) => column['name'] ?? ''),
     uniqueKeys: [...keys.values()],
     serverId: config.serverId ?? derivedServerId(`${server}/${label}/${pipeline}`),
   };
-}
-
-/** What is to be copied goes into sessions of other people, which have no ANSI_QUOTES. */
-export function backquoted(name: string): string {
-  return `\`${name.replaceAll('`', '``')}\``;
 }
 
 function columnsProblem(table: TableFacts, { outbox, nullKey }: MysqlConfig): Refused | null {

@@ -1,5 +1,5 @@
+import { mysqlLiteral } from '@strandline/sql-kit';
 import type { Charsets } from '../catalog/charsets.js';
-import { quoteText } from '../connection/connection.js';
 import { jsonText } from './json-binary.js';
 import { inet4Text, inet6Text, uuidText } from './mariadb-texts.js';
 import { doubleText, floatText } from './number-text.js';
@@ -91,7 +91,7 @@ export function codecOf(column: ColumnType, charsets: Charsets): Codec {
   const characters = CHARACTERS.includes(base) || TEXTS.includes(base);
   if (!characters) throw new Error(`its type ${column.type} is not known`);
   const decode = charsets.decoder(column.charset);
-  const literal = CHARACTERS.includes(base) ? quoteText : null;
+  const literal = CHARACTERS.includes(base) ? mysqlLiteral : null;
   if (decode === null) return { ...TEXT, literal };
   return {
     fromLog: (value) => decode(bytesOf(value)),
@@ -108,7 +108,7 @@ const TEXT: Codec = {
   fromLog: stringOf,
   select: plain,
   fromQuery: (bytes) => bytes.toString('utf8'),
-  literal: quoteText,
+  literal: mysqlLiteral,
   bytes: false,
 };
 

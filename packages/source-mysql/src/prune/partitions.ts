@@ -1,7 +1,8 @@
 import { createHash } from 'node:crypto';
 import type { Logger, OldPartition } from '@strandline/core';
+import { mysqlLiteral, quoteName } from '@strandline/sql-kit';
 import { errnoOf } from '../connection/connect-errors.js';
-import { queryRows, quoteName, quoteText } from '../connection/connection.js';
+import { queryRows } from '../connection/connection.js';
 import type { Session } from '../connection/session.js';
 import type { TableFacts } from '../catalog/table.js';
 import { hasPrepared } from '../catalog/undecided-xa.js';
@@ -63,7 +64,7 @@ export class Partitions {
     try {
       await this.#sql.run(`create table ${twin} like ${table}`);
       await this.#sql.run(`alter table ${twin} remove partitioning`);
-      await this.#sql.run(`alter table ${twin} comment = ${quoteText(this.#commentOf(name))}`);
+      await this.#sql.run(`alter table ${twin} comment = ${mysqlLiteral(this.#commentOf(name))}`);
       await this.#sql.run(`alter table ${table} exchange partition ${quoteName(name)} with table ${twin}`);
       return 'done';
     } catch (error) {

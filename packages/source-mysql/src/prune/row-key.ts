@@ -1,4 +1,5 @@
-import { queryRows, quoteText } from '../connection/connection.js';
+import { mysqlLiteral } from '@strandline/sql-kit';
+import { queryRows } from '../connection/connection.js';
 import { mysqlError } from '../config/errors.js';
 import type { Session } from '../connection/session.js';
 import type { TableFacts } from '../catalog/table.js';
@@ -63,5 +64,5 @@ export function textOf(bytes: Buffer | null, type: string): string {
 /** The same in SQL. A number is no text there: the server would compare both as floating point, and read the whole table. */
 export function literalOf(text: string, type: string): string {
   if (BYTES.test(type)) return `X'${text}'`;
-  return NUMBER.test(type) && /^-?\d+(\.\d+)?$/.test(text) ? text : quoteText(text);
+  return NUMBER.test(type) && /^-?\d+(\.\d+)?$/.test(text) ? text : mysqlLiteral(text);
 }

@@ -1,6 +1,6 @@
 import type { RowTime } from '@strandline/core';
 import { leastUlid, leastUuid } from '@strandline/source-kit';
-import { quoteName, quoteText } from '../connection/connection.js';
+import { mysqlLiteral, quoteName } from '@strandline/sql-kit';
 import { mysqlError } from '../config/errors.js';
 import type { TableFacts } from '../catalog/table.js';
 import type { KeyColumn } from './row-key.js';
@@ -37,7 +37,7 @@ function ofColumn(name: string, type: string, table: string): AgeTest {
   if (/^(timestamp|datetime|date)\b/.test(type)) {
     return {
       column: name,
-      before: (cutoff) => `${column} < ${quoteText(dateTime(cutoff))}`,
+      before: (cutoff) => `${column} < ${mysqlLiteral(dateTime(cutoff))}`,
       time: (text) => isoTime(Date.parse(`${text.replace(' ', 'T')}${text.includes(' ') ? 'Z' : ''}`)),
     };
   }
@@ -81,7 +81,7 @@ function ofUuid(id: string, { name, type }: KeyColumn): AgeTest | null {
   return {
     column: type === 'uuid' ? null : name,
     before: (cutoff) =>
-      `${text} < ${quoteText(leastUuid(cutoff))} and substr(${text}, 15, 1) = '7' and char_length(${text}) = 36`,
+      `${text} < ${mysqlLiteral(leastUuid(cutoff))} and substr(${text}, 15, 1) = '7' and char_length(${text}) = 36`,
     time,
   };
 }
@@ -90,7 +90,7 @@ function ofUlid(id: string, { name, type }: KeyColumn): AgeTest | null {
   if (!/^(var)?char\(/.test(type)) return null;
   return {
     column: name,
-    before: (cutoff) => `${id} < ${quoteText(leastUlid(cutoff))} and char_length(${id}) = 26`,
+    before: (cutoff) => `${id} < ${mysqlLiteral(leastUlid(cutoff))} and char_length(${id}) = 26`,
     time: () => null,
   };
 }

@@ -1,6 +1,7 @@
 import type { RowKey, RowsLook } from '@strandline/core';
+import { quoteName } from '@strandline/sql-kit';
 import { errnoOf } from '../connection/connect-errors.js';
-import { queryBytes, queryRows, quoteName } from '../connection/connection.js';
+import { queryBytes, queryRows } from '../connection/connection.js';
 import type { Session } from '../connection/session.js';
 import type { TableFacts } from '../catalog/table.js';
 import { literalOf, textOf, type KeyColumn } from './row-key.js';

@@ -1,7 +1,8 @@
 import { snapshotPosition } from '@strandline/source-kit';
 import type { Position, PositionRange } from '@strandline/core';
 import type { OutboxTable } from '@strandline/source-kit';
-import { queryRows, quoteName } from '../connection/connection.js';
+import { quoteName } from '@strandline/sql-kit';
+import { queryRows } from '../connection/connection.js';
 import { mysqlError } from '../config/errors.js';
 import type { MysqlEvent, TransactionContext } from '../position/event.js';
 import type { PatientQueries } from '../connection/patient-queries.js';

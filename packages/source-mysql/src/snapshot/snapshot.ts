@@ -1,7 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Logger } from '@strandline/core';
+import { quoteName } from '@strandline/sql-kit';
 import { errnoOf } from '../connection/connect-errors.js';
-import { queryRows, quoteName } from '../connection/connection.js';
+import { queryRows } from '../connection/connection.js';
 import { mysqlError } from '../config/errors.js';
 import type { LogPlace } from '../position/log-place.js';
 import { mariadbPosition, readLogEnd, type ServerFacts } from '../catalog/server.js';

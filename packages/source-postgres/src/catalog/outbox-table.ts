@@ -1,7 +1,7 @@
+import { quoteName } from '@strandline/sql-kit';
 import type pg from 'pg';
 import type { OutboxTable } from '@strandline/source-kit';
 import { postgresError } from '../config/errors.js';
-import { quoteName } from '../connection/quote.js';
 
 /** The outbox table as the catalog has it. */
 export interface TableFacts {

@@ -1,10 +1,10 @@
+import { quoteName } from '@strandline/sql-kit';
 import type pg from 'pg';
 import { errorCodeOf } from '../connection/connect-errors.js';
 import { unhurried } from '../connection/connection.js';
 import type { OutboxTable } from '@strandline/source-kit';
 import { postgresError } from '../config/errors.js';
 import type { TableFacts } from './outbox-table.js';
-import { quoteName } from '../connection/quote.js';
 
 /** What the stream depends on in a publication. */
 export interface PublicationFacts {

@@ -1,10 +1,10 @@
 import { invariant, type Logger } from '@strandline/core';
+import { quoteName } from '@strandline/sql-kit';
 import type pg from 'pg';
 import { errorCodeOf } from '../connection/connect-errors.js';
 import { endClient, unhurried, type Connector } from '../connection/connection.js';
 import { postgresError } from '../config/errors.js';
 import { formatLsn, parseLsn, type Lsn } from '../position/lsn.js';
-import { quoteName } from '../connection/quote.js';
 
 /** Milliseconds after which it is said that slot creation waits. */
 const PATIENCE = 5_000;

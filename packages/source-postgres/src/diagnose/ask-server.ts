@@ -1,9 +1,9 @@
 import type { StrandlineError } from '@strandline/core';
 import { QUESTION_LIMIT, type Asking } from '@strandline/source-kit';
+import { quoteName } from '@strandline/sql-kit';
 import pg from 'pg';
 import { connectError } from '../connection/connect-errors.js';
 import { endClient, NO_TRANSACTION_LIMIT } from '../connection/connection.js';
-import { quoteName } from '../connection/quote.js';
 import { parseDuration } from '../catalog/server.js';
 import type { SessionRequest } from '../continuity/session.js';
 import type { PostgresFacts, ServerState } from './facts.js';

@@ -1,6 +1,6 @@
 import type { OutboxTable } from '@strandline/source-kit';
+import { quoteName } from '@strandline/sql-kit';
 import type pg from 'pg';
-import { quoteName } from '../connection/quote.js';
 import type { ColumnState, PublicationState, PublishedTable, TableState } from './facts.js';
 
 /**

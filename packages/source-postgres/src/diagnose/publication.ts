@@ -1,6 +1,6 @@
 import { answerOf, fail, pass, type Check, type Verdict } from '@strandline/core';
+import { quoteName } from '@strandline/sql-kit';
 import { mappedColumns } from '../catalog/publication.js';
-import { quoteName } from '../connection/quote.js';
 import type { PostgresFacts, PublicationState, TableState } from './facts.js';
 
 /** A check of a publication that is there, and of the table where there is one. */

@@ -1,7 +1,7 @@
 import { answerOf, fail, pass, warn, type Check, type Verdict } from '@strandline/core';
 import type { OutboxTable } from '@strandline/source-kit';
+import { quoteName } from '@strandline/sql-kit';
 import { mappedColumns } from '../catalog/publication.js';
-import { quoteName } from '../connection/quote.js';
 import type { PostgresFacts, TableState } from './facts.js';
 
 interface Outbox {

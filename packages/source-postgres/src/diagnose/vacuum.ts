@@ -1,6 +1,6 @@
 import { answerOf, pass, warn, type Check, type Verdict } from '@strandline/core';
+import { quoteName } from '@strandline/sql-kit';
 import type pg from 'pg';
-import { quoteName } from '../connection/quote.js';
 import type { PostgresFacts, VacuumState } from './facts.js';
 
 /** Dead rows that no table is small enough to be slowed down by. */

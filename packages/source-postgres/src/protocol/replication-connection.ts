@@ -1,4 +1,5 @@
 import { StrandlineError } from '@strandline/core';
+import { postgresLiteral, quoteName } from '@strandline/sql-kit';
 import pg from 'pg';
 import {
   endClient,
@@ -10,7 +11,6 @@ import {
 import { Deadline } from '../connection/deadline.js';
 import { postgresError } from '../config/errors.js';
 import { formatLsn, type Lsn } from '../position/lsn.js';
-import { quoteName, quoteText } from '../connection/quote.js';
 import { standbyStatus } from './standby-status.js';
 import { StreamStatement } from './stream-statement.js';
 
@@ -218,7 +218,7 @@ export class ReplicationConnection {
 function startReplication({ slot, publication, messages, start }: StreamOptions): string {
   const options = [
     "proto_version '1'",
-    `publication_names ${quoteText(quoteName(publication))}`,
+    `publication_names ${postgresLiteral(quoteName(publication))}`,
     ...(messages ? ["messages 'true'"] : []),
   ];
   const name = quoteName(typeof slot === 'string' ? slot : slot.name);

@@ -1,8 +1,8 @@
 import type { Logger, OldPartition } from '@strandline/core';
+import { postgresLiteral, quoteName } from '@strandline/sql-kit';
 import type pg from 'pg';
 import { errorCodeOf } from '../connection/connect-errors.js';
 import type { TableFacts } from '../catalog/outbox-table.js';
-import { quoteName, quoteText } from '../connection/quote.js';
 import type { AgeTest } from './row-time.js';
 
 /** Milliseconds that writers may have to queue up behind us for a lock on the table. */
@@ -60,7 +60,7 @@ export class Partitions {
     try {
       await this.#inTransaction([
         `alter table ${sqlName} detach partition ${name}`,
-        `comment on table ${name} is ${quoteText(this.#mark)}`,
+        `comment on table ${name} is ${postgresLiteral(this.#mark)}`,
       ]);
       return 'done';
     } catch (error) {

@@ -1,8 +1,8 @@
 import type { RowTime } from '@strandline/core';
 import { leastUlid, leastUuid } from '@strandline/source-kit';
+import { postgresLiteral, quoteName } from '@strandline/sql-kit';
 import { postgresError } from '../config/errors.js';
 import type { TableFacts } from '../catalog/outbox-table.js';
-import { quoteName, quoteText } from '../connection/quote.js';
 import type { KeyColumn } from './row-key.js';
 
 /** How the age of a row is told in SQL; the table's alias is `o`. */
@@ -60,7 +60,7 @@ function ofColumn(name: string, type: string, table: string): AgeTest {
 function ofId(kind: 'uuidv7' | 'ulid', table: TableFacts, [column, more]: readonly KeyColumn[]): AgeTest {
   const id = column === undefined || more !== undefined ? null : `o.${quoteName(column.name)}`;
   if (column !== undefined && id !== null && kind === 'uuidv7' && column.type === 'uuid') {
-    const bound = (cutoff: number): string => `${quoteText(leastUuid(cutoff))}::uuid`;
+    const bound = (cutoff: number): string => `${postgresLiteral(leastUuid(cutoff))}::uuid`;
     return {
       column: column.name,
       bound,
@@ -74,7 +74,8 @@ function ofId(kind: 'uuidv7' | 'ulid', table: TableFacts, [column, more]: readon
       // In the order of its collation, which need not be that of the digits.
       column: null,
       bound: () => 'null',
-      before: (cutoff) => `upper(${id}) collate "C" < ${quoteText(leastUlid(cutoff))} and length(${id}) = 26`,
+      before: (cutoff) =>
+        `upper(${id}) collate "C" < ${postgresLiteral(leastUlid(cutoff))} and length(${id}) = 26`,
       time: null,
     };
   }

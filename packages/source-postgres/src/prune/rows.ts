@@ -1,10 +1,10 @@
 import type { RowKey, RowsLook } from '@strandline/core';
+import { quoteName } from '@strandline/sql-kit';
 import type pg from 'pg';
 import { errorCodeOf } from '../connection/connect-errors.js';
 import { unhurried } from '../connection/connection.js';
 import type { TableFacts } from '../catalog/outbox-table.js';
 import { postgresError } from '../config/errors.js';
-import { quoteName } from '../connection/quote.js';
 import type { KeyColumn } from './row-key.js';
 import type { AgeTest } from './row-time.js';
 

@@ -1,10 +1,10 @@
 import { randomUUID } from 'node:crypto';
 import { invariant, type Logger } from '@strandline/core';
+import { postgresLiteral } from '@strandline/sql-kit';
 import type pg from 'pg';
 import { errorCodeOf } from '../connection/connect-errors.js';
 import { postgresError } from '../config/errors.js';
 import { parseLsn, type Lsn } from '../position/lsn.js';
-import { quoteText } from '../connection/quote.js';
 import type { SessionSlot } from '../protocol/replication-connection.js';
 import { createSlotOn } from '../catalog/slot.js';
 import { historyGone, noHistory } from './history-gone.js';
@@ -48,7 +48,7 @@ export class SlotCopy implements TemporarySlot {
 
   async make(client: pg.Client): Promise<void> {
     const { slot, from, deadline } = this.#options;
-    const text = `select lsn::text as lsn from pg_copy_logical_replication_slot(${quoteText(slot)}, ${quoteText(this.name)}, true)`;
+    const text = `select lsn::text as lsn from pg_copy_logical_replication_slot(${postgresLiteral(slot)}, ${postgresLiteral(this.name)}, true)`;
     try {
       const query = { text, query_timeout: deadline } as pg.QueryConfig;
       const { rows } = await client.query<{ lsn: string }>(query);

@@ -1,10 +1,10 @@
 import { IdSet, type Ids } from '@strandline/source-kit';
+import { postgresLiteral, quoteName } from '@strandline/sql-kit';
 import type pg from 'pg';
 import { unhurried } from '../connection/connection.js';
 import { Decoder, type DecoderOptions } from '../protocol/decoder.js';
 import { postgresError } from '../config/errors.js';
 import { formatLsn } from '../position/lsn.js';
-import { quoteName, quoteText } from '../connection/quote.js';
 import { flushedEnd } from '../catalog/wal-end.js';
 
 const FETCH = 1_000;
@@ -36,8 +36,8 @@ export async function insertedSince(
   );
   const upTo = await flushedEnd(sql);
   const peek =
-    `pg_logical_slot_peek_binary_changes(${quoteText(slot)}, ${quoteText(formatLsn(upTo))}, null, ` +
-    `'proto_version', '1', 'publication_names', ${quoteText(quoteName(publication))})`;
+    `pg_logical_slot_peek_binary_changes(${postgresLiteral(slot)}, ${postgresLiteral(formatLsn(upTo))}, null, ` +
+    `'proto_version', '1', 'publication_names', ${postgresLiteral(quoteName(publication))})`;
   await sql.query(`declare strandline_peek no scroll cursor for select data from ${peek}`);
   const fetch = `fetch ${String(FETCH)} from strandline_peek`;
   // The first one decodes all of it.

@@ -1,11 +1,11 @@
 import { SNAPSHOT_START, type Ids } from '@strandline/source-kit';
 import type { Offset, Position, SourceBatch } from '@strandline/core';
+import { postgresLiteral } from '@strandline/sql-kit';
 import type { PostgresConfig } from '../config/config.js';
 import type { SnapshotIdentity } from '../continuity/identity.js';
 import { insertedSince } from './inserted-since.js';
 import { parseLsn, type Lsn } from '../position/lsn.js';
 import { logPosition, parsePosition } from '../position/position.js';
-import { quoteText } from '../connection/quote.js';
 import { decoderOptions, type Session } from '../continuity/session.js';
 import { SnapshotOrder } from '@strandline/source-kit';
 import { SnapshotReader } from './snapshot-reader.js';
@@ -46,7 +46,7 @@ export class SnapshotPhase {
     const { outbox, nullKey } = this.#request.config;
     if (table === null || outbox === null) return;
     await sql.query('begin isolation level repeatable read read only');
-    if (exported !== null) await sql.query(`set transaction snapshot ${quoteText(exported)}`);
+    if (exported !== null) await sql.query(`set transaction snapshot ${postgresLiteral(exported)}`);
     // A policy would leave rows out without a word; off makes it an error.
     await sql.query('set local row_security = off');
     this.#reader = new SnapshotReader({

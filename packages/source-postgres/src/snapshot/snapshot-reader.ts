@@ -1,5 +1,6 @@
 import { snapshotPosition, type Ids } from '@strandline/source-kit';
 import type { Position, PositionRange } from '@strandline/core';
+import { postgresLiteral, quoteName } from '@strandline/sql-kit';
 import type pg from 'pg';
 import type { OutboxTable } from '@strandline/source-kit';
 import { unhurried } from '../connection/connection.js';
@@ -7,7 +8,6 @@ import { postgresError } from '../config/errors.js';
 import type { PostgresEvent, TransactionContext } from '../protocol/event.js';
 import type { TableFacts } from '../catalog/outbox-table.js';
 import { parsePosition } from '../position/position.js';
-import { quoteName, quoteText } from '../connection/quote.js';
 import { RowMapper } from '../protocol/row-mapper.js';
 import type { SnapshotOrder } from '@strandline/source-kit';
 import { toPostgresMicros } from '../position/timestamps.js';
@@ -111,7 +111,7 @@ export class SnapshotReader {
     const { columns } = this.#request.table;
     const values = orderColumns.map((name, index) => {
       const type = columns.find((column) => column.name === name)?.typeName ?? 'text';
-      return `${quoteText(row[index] ?? '')}::${type}`;
+      return `${postgresLiteral(row[index] ?? '')}::${type}`;
     });
     return `(${values.join(', ')})`;
   }

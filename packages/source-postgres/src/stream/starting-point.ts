@@ -1,6 +1,7 @@
 import { SNAPSHOT_START } from '@strandline/source-kit';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Offset, OffsetSeed, OpenRequest } from '@strandline/core';
+import { postgresLiteral } from '@strandline/sql-kit';
 import type pg from 'pg';
 import { errorCodeOf } from '../connection/connect-errors.js';
 import { postgresError } from '../config/errors.js';
@@ -8,7 +9,6 @@ import { checkHistoryOf, checkOwner } from '../continuity/identity.js';
 import { formatLsn, parseLsn, type Lsn } from '../position/lsn.js';
 import type { TableFacts } from '../catalog/outbox-table.js';
 import { logPosition, parsePosition } from '../position/position.js';
-import { quoteText } from '../connection/quote.js';
 import type { Session, SessionRequest } from '../continuity/session.js';
 import { createSlot, findSlot, slotAdvanced, slotMissing, type SlotFacts } from '../catalog/slot.js';
 import { inSnapshot, snapshotIdentityOf } from '../snapshot/snapshot-phase.js';
@@ -84,7 +84,7 @@ function withoutOffset(
     throw postgresError(
       'PG_OFFSET_MISSING',
       `The replication slot ${name} is there, but the offset store has nothing for this pipeline: it can't be known whether its start snapshot was finished.`,
-      `If it was, set start: 'now': the pipeline then resumes where the slot stands (${formatLsn(slot.confirmed)}). If not, drop the slot (select pg_drop_replication_slot(${quoteText(name)});) to take the snapshot again.`,
+      `If it was, set start: 'now': the pipeline then resumes where the slot stands (${formatLsn(slot.confirmed)}). If not, drop the slot (select pg_drop_replication_slot(${postgresLiteral(name)});) to take the snapshot again.`,
     );
   }
   const watermark = logPosition(slot.confirmed, 0);
@@ -105,7 +105,7 @@ async function firstRun(
   if (!request.config.create) {
     throw slotMissing(
       request.slot,
-      `, and create is off. Create it (select pg_create_logical_replication_slot(${quoteText(request.slot)}, 'pgoutput');), or set create: true`,
+      `, and create is off. Create it (select pg_create_logical_replication_slot(${postgresLiteral(request.slot)}, 'pgoutput');), or set create: true`,
     );
   }
   await lockCreation(sql, request.slot, open.signal);
@@ -203,7 +203,7 @@ async function checkReadable(sql: pg.Client, { sqlName }: TableFacts): Promise<v
 async function readExported(sql: pg.Client, snapshotName: string): Promise<string> {
   await sql.query('begin isolation level repeatable read read only');
   try {
-    await sql.query(`set transaction snapshot ${quoteText(snapshotName)}`);
+    await sql.query(`set transaction snapshot ${postgresLiteral(snapshotName)}`);
     const { rows } = await sql.query<{ xids: string }>('select pg_current_snapshot()::text as xids');
     return rows[0]?.xids ?? '';
   } finally {
