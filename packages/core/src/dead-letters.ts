@@ -122,6 +122,16 @@ export interface LetterFilter {
   readonly state?: LetterState;
 }
 
+/** The migrations that a SQL store needed when it was inspected. */
+export interface MigrationReport {
+  /** The stored version; null if the tables did not exist. */
+  readonly from: number | null;
+  /** The version that this release uses. */
+  readonly to: number;
+  /** A script for a privileged user; empty if the tables were up to date. */
+  readonly sql: string;
+}
+
 /**
  * The owner's side of a dead-letter table. Each call is one transaction, fenced by the epoch: it is done as a whole
  * or not at all, and done once when it is repeated (a letter is the same by its event's transaction, ordinal and id).
@@ -183,6 +193,8 @@ export interface DeadLetterStore {
   suspect(fence: LetterFence, identity: string | null): Promise<'stored' | 'fenced'>;
   /** The owner stops in order. */
   release(fence: LetterFence): Promise<void>;
+  /** Reports pending migrations and, with `apply`, runs them, as `claim` does. Absent if the store has no schema. */
+  migrate?(options: { readonly apply: boolean }): Promise<MigrationReport>;
   /** The operator's side of the same table, with connections of its own: whoever opens it closes it. */
   desk(): DeadLetterDesk;
   /**

@@ -16,6 +16,7 @@ export type {
   LetterReason,
   LetterResult,
   LetterState,
+  MigrationReport,
   NewLetter,
   ParkedKey,
   ParkedKeyState,
@@ -91,3 +92,4 @@ export { Strand, type StrandState } from './strand.js';
 export { readThrown, type Thrown } from './thrown.js';
 export { Mark, Watermark } from './watermark.js';
 export { withoutCredentials } from './without-credentials.js';
+export { NEWER_FORMAT_REMEDY, newerFormatProblem } from './newer-format.js';

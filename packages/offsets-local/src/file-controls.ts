@@ -42,7 +42,7 @@ export class FileControls implements ControlStore {
     { paused, held }: Pick<Controls, 'paused' | 'held'>,
   ): Promise<Controls | null> {
     return this.#at(pipeline, async (directory) => {
-      if (lastOf(await revisionsIn(directory)) !== read.revision) return null;
+      if ((await newest(directory, pipeline)).revision !== read.revision) return null;
       const next = { revision: read.revision + 1, paused, held };
       const file = fileOf(directory, next.revision);
       if (!(await createWhole(file, line({ format, pipeline, ...next })))) return null;

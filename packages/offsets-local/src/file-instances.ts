@@ -3,7 +3,7 @@ import type { InstanceRegister, InstanceReport } from '@strandline/core';
 import { z } from 'zod';
 import type { AtPipeline } from './file-bookmarks.js';
 import { directoryName } from './pipeline-name.js';
-import { checked, format, line, parse } from './record.js';
+import { checked, format, line, NewerFileError, parse } from './record.js';
 import { namesIn, readWhole, removeFile, writeWhole } from './whole-files.js';
 
 const record = z.object({
@@ -38,7 +38,9 @@ export class FileInstances implements InstanceRegister {
       await writeWhole(fileOf(directory, report.id), text);
       for (const file of await filesOf(directory)) {
         // What can't be read is cleared away too: whoever wrote it says it again soon, if it is still there.
-        const held = await read(file, pipeline).catch(() => 'unreadable' as const);
+        const held = await read(file, pipeline).catch((error: unknown) =>
+          error instanceof NewerFileError ? null : ('unreadable' as const),
+        );
         if (held === 'unreadable' || (held !== null && held.holdsUntil <= now)) await removeFile(file);
       }
     });

@@ -6,6 +6,8 @@ import { decode, encode, misplaced, pipelineOf } from './record.js';
 
 /** See `fileOffsets` for what these guarantee, and why. */
 export async function claim(files: EpochFiles, pipeline: string, seed: OffsetSeed): Promise<Offset> {
+  // Refuse an unreadable offset before taking an epoch, which would fence the newer release that owns it.
+  await newestOffset(files, pipeline);
   const epoch = await takeEpoch(files);
   const former = await newestOffset(files, pipeline, epoch);
   const offset: Offset =

@@ -1,4 +1,10 @@
-import type { Offset, OffsetChange, ReplacedOffset } from '@strandline/core';
+import {
+  NEWER_FORMAT_REMEDY,
+  newerFormatProblem,
+  type Offset,
+  type OffsetChange,
+  type ReplacedOffset,
+} from '@strandline/core';
 import { z } from 'zod';
 import { OffsetsError } from './errors.js';
 
@@ -104,14 +110,6 @@ export function checked<T extends { readonly pipeline: string }>(
   pipeline: string,
   file: string,
 ): T {
-  const found = (value as { format?: unknown } | null)?.format;
-  if (typeof found === 'number' && found !== format) {
-    throw corrupt(
-      file,
-      `is of format ${String(found)}; this version reads format ${String(format)}`,
-      'Run the version of Strandline that wrote it, or choose another directory.',
-    );
-  }
   const parsed = schema.safeParse(value);
   if (!parsed.success) {
     const field = [...(parsed.error.issues[0]?.path ?? [])].join('.');
@@ -130,8 +128,27 @@ function changeOf({ identity, watermark, completed }: OffsetChange): OffsetChang
 
 const restore = 'Restore the file from a backup, or remove it and say where the pipeline starts.';
 
-/** @throws OffsetsError `OFFSETS_CORRUPT` */
+/** A file of a newer release: it must be neither overwritten nor removed. */
+export class NewerFileError extends OffsetsError {
+  constructor(file: string, found: number) {
+    const problem = newerFormatProblem(
+      `the file ${file}`,
+      `format ${String(found)}`,
+      `format ${String(format)}`,
+    );
+    super('OFFSETS_CORRUPT', problem, NEWER_FORMAT_REMEDY);
+  }
+}
+
+/** @throws OffsetsError `OFFSETS_CORRUPT` for text that is not JSON, or has a newer format. */
 export function parse(text: string, file: string): unknown {
+  const value = parseJson(text, file);
+  const found = (value as { format?: unknown } | null)?.format;
+  if (typeof found === 'number' && found > format) throw new NewerFileError(file, found);
+  return value;
+}
+
+function parseJson(text: string, file: string): unknown {
   try {
     return JSON.parse(text);
   } catch {

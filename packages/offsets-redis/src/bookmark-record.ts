@@ -1,4 +1,4 @@
-import type { Bookmark } from '@strandline/core';
+import { NEWER_FORMAT_REMEDY, newerFormatProblem, type Bookmark } from '@strandline/core';
 import { z } from 'zod';
 import { OffsetsError } from './errors.js';
 import { json } from './json-text.js';
@@ -15,12 +15,24 @@ const record = json(
   }),
 );
 
+const newerRecord = json(z.object({ format: z.int().gt(format) }));
+
 export function encodeBookmark({ position, identity, committedAt, createdAt }: Bookmark): string {
   return JSON.stringify({ format, position, identity, committedAt, createdAt });
 }
 
 /** @throws OffsetsError `OFFSETS_CORRUPT` when this version can't read it. */
 export function decodeBookmark(name: string, text: string, key: string, store: string): Bookmark {
+  const newer = newerRecord.safeParse(text);
+  if (newer.success) {
+    const subject = `the bookmark ${JSON.stringify(name)} in the key ${key} at ${store}`;
+    const problem = newerFormatProblem(
+      subject,
+      `format ${String(newer.data.format)}`,
+      `format ${String(format)}`,
+    );
+    throw new OffsetsError('OFFSETS_CORRUPT', problem, NEWER_FORMAT_REMEDY);
+  }
   const parsed = record.safeParse(text);
   if (!parsed.success) {
     throw new OffsetsError(

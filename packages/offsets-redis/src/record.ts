@@ -1,4 +1,11 @@
-import type { Offset, PositionRange, ReplacedOffset, SourceIdentity } from '@strandline/core';
+import {
+  NEWER_FORMAT_REMEDY,
+  newerFormatProblem,
+  type Offset,
+  type PositionRange,
+  type ReplacedOffset,
+  type SourceIdentity,
+} from '@strandline/core';
 import { z } from 'zod';
 import { OffsetsError } from './errors.js';
 import { json } from './json-text.js';
@@ -89,6 +96,10 @@ export function wrongType(type: string, key: string, store: string): OffsetsErro
 }
 
 export function unknownFormat(found: string, key: string, store: string): OffsetsError {
+  if (/^\d{1,9}$/.test(found) && Number(found) > Number(format)) {
+    const problem = newerFormatProblem(`the key ${key} at ${store}`, `format "${found}"`, `format ${format}`);
+    return new OffsetsError('OFFSETS_CORRUPT', problem, NEWER_FORMAT_REMEDY);
+  }
   const what =
     found === '' ? 'holds no offset' : `holds an offset of format ${JSON.stringify(found.slice(0, 20))}`;
   return new OffsetsError(

@@ -28,7 +28,7 @@ import {
 import { RedisBookmarks } from './redis-bookmarks.js';
 import { RedisControls } from './redis-controls.js';
 import { RedisInstances } from './redis-instances.js';
-import { claimScript, commitScript, fields, replaceScript } from './scripts.js';
+import { claimScript, commitScript, fields, format, replaceScript } from './scripts.js';
 import { validate } from './validate.js';
 
 /**
@@ -69,7 +69,8 @@ class RedisOffsets implements OffsetStore {
 
   async load(pipeline: string): Promise<Offset | null> {
     const { key, held } = await this.#held(pipeline);
-    return held === null || held.vacant === 'reset' ? null : decode(held, key, this.name);
+    const isAbsent = held === null || (held.format === format && held.vacant === 'reset');
+    return isAbsent ? null : decode(held, key, this.name);
   }
 
   async claim(pipeline: string, seed: OffsetSeed): Promise<Offset> {

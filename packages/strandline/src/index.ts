@@ -11,6 +11,7 @@ export {
   type LetterCounts,
   type LetterFilter,
   type Logger,
+  type MigrationReport,
   type OffsetStore,
   type Order,
   type OutboxEvent,

@@ -1,4 +1,9 @@
-import type { PositionRange } from '@strandline/core';
+import {
+  NEWER_FORMAT_REMEDY,
+  newerFormatProblem,
+  StrandlineError,
+  type PositionRange,
+} from '@strandline/core';
 import type { EpochEnd } from '../wire/epoch-end.js';
 import { offsetOf, positionOf } from '../position.js';
 
@@ -13,7 +18,9 @@ export interface CommitNote {
 }
 
 /** What begins a note of ours, with its version: what others commit in this group looks otherwise. */
-const OURS = 'strandline1 ';
+const VERSION = 1;
+const OURS = `strandline${String(VERSION)} `;
+const ANY_VERSION = /^strandline(\d{1,9})(?!\w)/;
 const ELSEWHERE = '-';
 /** What may end a note: leader epoch and offset of its read mark, and which replacement of the offset it came after. */
 const READ_MARK = / \^([0-9a-z]{1,6})\.([0-9a-z]{1,11})(?:\.([0-9a-z]{1,11}))?$/;
@@ -36,6 +43,18 @@ export function writeNote(note: CommitNote, partition: number, watermark: number
     at = to;
   }
   return runs.length === 0 ? head : `${head} ${runs.join(',')}`;
+}
+
+/** Throws `OFFSETS_CORRUPT` for metadata of a newer release, which must not be mistaken for an external reset. */
+export function refuseNewerNote(text: string | null, partition: number): void {
+  const [marker, version] = ANY_VERSION.exec(text ?? '') ?? [];
+  if (marker === undefined || Number(version) <= VERSION) return;
+  const subject = `the consumer group's commit metadata for partition ${String(partition)}`;
+  throw new StrandlineError(
+    'OFFSETS_CORRUPT',
+    newerFormatProblem(subject, marker, OURS.trim()),
+    NEWER_FORMAT_REMEDY,
+  );
 }
 
 /** Null for what is no note of ours. */

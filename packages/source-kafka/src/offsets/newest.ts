@@ -1,6 +1,6 @@
 import type { Offset, PositionRange } from '@strandline/core';
 import { positionOf } from '../position.js';
-import { readNote } from './completed.js';
+import { readNote, refuseNewerNote } from './completed.js';
 import type { GroupCommit } from './group-commits.js';
 
 /** What is known of where a partition stands. */
@@ -22,6 +22,7 @@ export interface Known {
 export function newestOf(commit: GroupCommit | null, stored: Offset | null): Known | null {
   if (commit === null) return stored;
   const { partition, offset, metadata } = commit;
+  refuseNewerNote(metadata, partition);
   const watermark = positionOf(partition, offset - 1);
   const note = readNote(metadata, partition, offset - 1);
   if (note === null) {
