@@ -59,23 +59,26 @@ describe.each(databaseKinds)('the tables in %s', (kind) => {
     expect((await store.read(fence, 'a', 9)).length).toBe(2);
   });
 
-  test('of another version, or with other columns, are left alone', async () => {
+  test('of a newer version, or with other columns, are left alone', async () => {
     await using db = await letterDatabase(kind);
     await using store = closing(deadLetters(db.options()));
     await using desk = closing(deadLetterDesk(db.options()));
     await store.claim(fence, 'w');
-    await db.run('update strandline_letter_owners set version = 1');
+    await db.run('update strandline_letter_owners set version = 3');
     for (const work of [
       () => store.claim({ ...fence, epoch: 2 }, 'w'),
       () => store.park(fence, 'a', lettersOf('a', 1, 1), 'behind', ROOMY),
       () => desk.retry('shop', {}),
+      () => desk.counts('shop'),
+      () => desk.show('shop', '1'),
+      () => desk.list('shop', {}, { after: null, limit: 1 }),
     ]) {
       const error = await failing(work());
       expect(error).toMatchObject(schemaError);
-      expect(error.message).toMatch(/version 1, and this is made for version 2/);
+      expect(error.message).toMatch(/found version 3, and this release reads version 2/);
     }
     // As a pipeline meets them that was not there when they were made.
-    await db.run('alter table strandline_letter_owners alter column version set default 1');
+    await db.run('alter table strandline_letter_owners alter column version set default 3');
     expect(await failing(store.claim({ pipeline: 'new', epoch: 1 }, 'w'))).toMatchObject(schemaError);
     await db.run('update strandline_letter_owners set version = 2');
     await store.park(fence, 'a', lettersOf('a', 1, 1), 'behind', ROOMY);

@@ -53,6 +53,9 @@ describe.each(databaseKinds)('%s', (kind) => {
       result: 'pass',
       found: 'they are there, and may be used',
     });
+    expect((await lettersFound(db.options(poor.url))).get('letters-tables')?.result).toBe('pass');
+    if (kind === 'postgres')
+      await db.run(`revoke delete on strandline_parked_keys from ${new URL(poor.url).username}`);
     const unusable = (await lettersFound(db.options(poor.url))).get('letters-tables');
     // On MySQL this user may use every table of the database, and make none.
     expect(unusable?.result).toBe(kind === 'postgres' ? 'fail' : 'pass');

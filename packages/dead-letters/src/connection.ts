@@ -91,10 +91,6 @@ export class Connection {
     return !(error instanceof LettersError) && this.#dialect.trouble(error) === 'again';
   }
 
-  isMissing(error: unknown): boolean {
-    return !(error instanceof LettersError) && this.#dialect.trouble(error) === 'missing';
-  }
-
   /** What the caller is told. */
   explained(error: unknown): LettersError {
     return this.#explained(error, false);

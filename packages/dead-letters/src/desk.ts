@@ -11,6 +11,7 @@ import { integerOf } from './row.js';
 import type { Tables } from './tables.js';
 import { hashOf } from './text.js';
 import type { Transactions } from './transactions.js';
+import { checkVersion } from './version.js';
 
 /** An id is a bigint of the database. */
 const ID = /^\d{1,18}$/;
@@ -32,6 +33,7 @@ export class SqlDeadLetterDesk implements DeadLetterDesk {
   ): Promise<readonly DeadLetter[]> {
     const { letters, owners, dialect } = this.#tables;
     const fits = conditionsOf(pipeline, filter, dialect);
+    await checkVersion(this.#transactions, this.#tables);
     return readPage(this.#transactions, this.#tables, {
       sql: `select l.id, l.bytes from ${letters} l
         where l.pipeline = (select id from ${owners} where pipeline_hash = ?) and l.id > ?${fits.sql}
@@ -43,6 +45,7 @@ export class SqlDeadLetterDesk implements DeadLetterDesk {
   async show(pipeline: string, id: string): Promise<DeadLetter | null> {
     const { letters, owners } = this.#tables;
     if (!ID.test(id)) return null;
+    await checkVersion(this.#transactions, this.#tables);
     const [row] = await this.#transactions.rows(
       `select ${SELECTED} from ${letters}
         where pipeline = (select id from ${owners} where pipeline_hash = ?) and id = ?`,
@@ -53,6 +56,7 @@ export class SqlDeadLetterDesk implements DeadLetterDesk {
 
   async counts(pipeline: string): Promise<LetterCounts> {
     const { keys, owners } = this.#tables;
+    await checkVersion(this.#transactions, this.#tables);
     const [row] = await this.#transactions.rows(
       `select o.held, count(k.key_hash) as parked, coalesce(sum(k.waiting), 0) as waiting
         from ${owners} o left join ${keys} k on k.pipeline = o.id and k.waiting > 0

@@ -56,6 +56,7 @@ export interface TableNames {
 
 /** What differs between the databases. */
 export interface Dialect {
+  readonly kind: 'postgres' | 'mysql';
   /** For logs and errors: such as `postgres://host:5432/shop`, without credentials. */
   readonly name: string;
   /** A connection that is not open yet. The library that makes it is loaded with the first one. */
@@ -65,12 +66,10 @@ export interface Dialect {
   quoteName(name: string): string;
   /** The statements that make the tables where they are missing, in an order in which the last one makes the set whole. */
   ddl(tables: TableNames): readonly string[];
-  /** Taken in a transaction before the tables are made, where two that make them at once would meet. */
-  readonly lockDdl: string | null;
+  /** The column type for text of any length. */
+  readonly textType: string;
   /** What is wrong with a database as a whole for our purpose; null when nothing is. */
   checkDatabase(session: Session): Promise<string | null>;
-  /** Has a row when there is such a table that this user may see. */
-  findTable(schema: string | null, name: string): Question;
   /** `may` is above 0 when this user may make tables there; `isCertain` when it may not be otherwise. */
   mayCreate(schema: string | null): Question & { readonly isCertain: boolean };
   /** An insert of so many rows that leaves those alone which are there already. */

@@ -41,7 +41,7 @@ export function explain(
       return new LettersError(
         'LETTERS_SCHEMA',
         `The dead-letter table at ${name} has not the columns that it must have (${said}).`,
-        `Choose another prefix, or have it as this makes it:\n${script(ddl)}`,
+        `If Strandline created these tables, run strandline migrate --apply. If they belong to something else, choose another prefix. The expected definition is:\n${script(ddl)}`,
         details,
       );
     case 'refused':

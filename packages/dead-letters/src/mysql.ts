@@ -39,7 +39,8 @@ const WORD = 'varchar(30) character set ascii collate ascii_bin';
 export class Mysql implements Dialect {
   readonly name: string;
   readonly begin = 'start transaction read write';
-  readonly lockDdl = null;
+  readonly kind = 'mysql';
+  readonly textType = TEXT;
   readonly quoteName = backquoteName;
   readonly #config: ConnectionOptions;
   readonly #session: readonly string[];
@@ -68,12 +69,6 @@ export class Mysql implements Dialect {
   async link(): Promise<Link> {
     const { MysqlLink } = await import('./mysql-link.js');
     return new MysqlLink(this.#config, this.#session);
-  }
-
-  findTable(schema: string | null, name: string): Question {
-    const sql = `select 1 as found from information_schema.tables
-      where table_schema = coalesce(?, database()) and table_name = ?`;
-    return { sql, values: [schema, name] };
   }
 
   /** What comes by a role, or by a grant on a pattern of names, is not seen. */

@@ -5,6 +5,7 @@ import { integerOf, textOrNull } from './row.js';
 import type { Tables } from './tables.js';
 import { VERSION } from './tables.js';
 import { hashOf } from './text.js';
+import { versionError } from './version.js';
 
 /** What the tables hold of a pipeline as a whole. */
 export interface Owner {
@@ -45,13 +46,7 @@ export async function lockOwner(
   const [row] = rows;
   if (row === undefined) return null;
   const version = integerOf(row, 'version');
-  if (version !== VERSION) {
-    throw new LettersError(
-      'LETTERS_SCHEMA',
-      `The dead-letter table at ${name} is of version ${String(version)}, and this is made for version ${String(VERSION)}.`,
-      'Run one version of Strandline with one table, or choose another prefix.',
-    );
-  }
+  if (version !== VERSION) throw versionError(name, version);
   return {
     id: integerOf(row, 'id'),
     pipeline,

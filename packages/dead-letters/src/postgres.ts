@@ -22,8 +22,8 @@ const TROUBLES: readonly (readonly [RegExp, Trouble])[] = [
 export class Postgres implements Dialect {
   readonly name: string;
   readonly begin: string;
-  /** Two sessions that make the same table at once would meet in the catalog. */
-  readonly lockDdl = "select pg_advisory_xact_lock(hashtext('strandline dead letters'))";
+  readonly kind = 'postgres';
+  readonly textType = 'text';
   readonly quoteName = quoteName;
   readonly #config: pg.ClientConfig;
 
@@ -49,12 +49,6 @@ export class Postgres implements Dialect {
   async link(): Promise<Link> {
     const { PostgresLink } = await import('./postgres-link.js');
     return new PostgresLink(this.#config);
-  }
-
-  findTable(schema: string | null, name: string): Question {
-    const parts = [...(schema === null ? [] : [schema]), name];
-    const sql = 'select 1 as found where to_regclass(?::text) is not null';
-    return { sql, values: [parts.map((part) => this.quoteName(part)).join('.')] };
   }
 
   mayCreate(schema: string | null): Question & { readonly isCertain: boolean } {

@@ -8,19 +8,21 @@ import type {
   LetterFence,
   LetterLimits,
   LetterResult,
+  MigrationReport,
   NewLetter,
   ParkedKey,
 } from '@strandline/core';
 import { claim, noteSuspect, release } from './claim.js';
 import { diagnose } from './diagnose/index.js';
 import type { Session } from './dialect.js';
+import { migrate, pendingMigrations } from './migrate.js';
 import { fencedOwner, type Owner } from './owner-row.js';
 import { readPage } from './pages.js';
 import { park, skip } from './park.js';
 import { prune } from './prune.js';
 import { failed, handled, unpark } from './release.js';
 import { textOf } from './row.js';
-import { makeTables, type Tables } from './tables.js';
+import type { Tables } from './tables.js';
 import { hashOf } from './text.js';
 import type { Transactions } from './transactions.js';
 
@@ -41,14 +43,12 @@ export class SqlDeadLetters implements DeadLetterStore {
     return this.#transactions.name;
   }
 
-  claim(
+  async claim(
     fence: LetterFence,
     watermark: string,
   ): Promise<{ readonly keys: readonly ParkedKey[]; readonly crashes: CrashRecord } | 'fenced'> {
-    return this.#transactions.run(
-      (session) => claim(session, this.#tables, fence, watermark),
-      (session) => makeTables(session, this.#tables),
-    );
+    await migrate(this.#transactions, this.#tables);
+    return this.#transactions.run((session) => claim(session, this.#tables, fence, watermark));
   }
 
   park(
@@ -117,6 +117,10 @@ export class SqlDeadLetters implements DeadLetterStore {
 
   release(fence: LetterFence): Promise<void> {
     return this.#transactions.run((session) => release(session, this.#tables, fence));
+  }
+
+  migrate({ apply }: { readonly apply: boolean }): Promise<MigrationReport> {
+    return (apply ? migrate : pendingMigrations)(this.#transactions, this.#tables);
   }
 
   desk(): DeadLetterDesk {

@@ -1,5 +1,4 @@
-import type { Dialect, Session, TableNames } from './dialect.js';
-import { LettersError } from './errors.js';
+import type { Dialect, TableNames } from './dialect.js';
 import type { ValidOptions } from './options.js';
 
 /** What `version` is in the rows of owners that this version writes and reads. */
@@ -30,19 +29,4 @@ export function tablesOf({ schema, prefix }: ValidOptions, dialect: Dialect): Ta
     name: dialect.name,
     dialect,
   };
-}
-
-/** Makes those that are missing. MySQL commits after each; the next call then goes on where this one has ended. */
-export async function makeTables(session: Session, tables: Tables): Promise<void> {
-  const { dialect } = tables;
-  const problem = await dialect.checkDatabase(session);
-  if (problem !== null) {
-    throw new LettersError(
-      'LETTERS_SCHEMA',
-      `The database at ${tables.name} can't keep dead letters: ${problem}.`,
-      'Use another database for them.',
-    );
-  }
-  if (dialect.lockDdl !== null) await session.run(dialect.lockDdl);
-  for (const statement of dialect.ddl(tables)) await session.run(statement);
 }

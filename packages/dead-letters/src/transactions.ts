@@ -21,13 +21,9 @@ export class Transactions {
     return this.#connection.name;
   }
 
-  /**
-   * Rejects with `LETTERS_UNAVAILABLE` too when it is not known whether it was committed.
-   *
-   * @param recover is called once when a table is missing; when it resolves, the work is tried again
-   */
-  run<T>(work: (session: Session) => Promise<T>, recover?: (session: Session) => Promise<void>): Promise<T> {
-    return this.#explained(() => this.#repeated(work, recover));
+  /** Rejects with `LETTERS_UNAVAILABLE` too when it is not known whether it was committed. */
+  run<T>(work: (session: Session) => Promise<T>): Promise<T> {
+    return this.#explained(() => this.#repeated(work));
   }
 
   /** Rows of one query, which needs no transaction. */
@@ -52,23 +48,13 @@ export class Transactions {
     });
   }
 
-  async #repeated<T>(
-    work: (session: Session) => Promise<T>,
-    recover: ((session: Session) => Promise<void>) | undefined,
-  ): Promise<T> {
-    let remedy = recover;
+  async #repeated<T>(work: (session: Session) => Promise<T>): Promise<T> {
     for (let attempt = 1; ; attempt += 1) {
       try {
         return await this.#attempt(work);
       } catch (error) {
-        if (remedy !== undefined && this.#connection.isMissing(error)) {
-          await this.#attempt(remedy);
-          remedy = undefined;
-        } else if (this.#connection.isAgain(error) && attempt < ATTEMPTS) {
-          await delay(AGAIN_AFTER * attempt * Math.random());
-        } else {
-          throw error;
-        }
+        if (!this.#connection.isAgain(error) || attempt === ATTEMPTS) throw error;
+        await delay(AGAIN_AFTER * attempt * Math.random());
       }
     }
   }

@@ -7,3 +7,13 @@ export {
   quoteTable,
 } from './quote.js';
 export type { QualifiedName } from './quote.js';
+export { applyMigrations } from './migrations/apply.js';
+export { planMigrations } from './migrations/plan.js';
+export type {
+  Catalog,
+  Migration,
+  MigrationSession,
+  StoredVersions,
+  VersionedSchema,
+} from './migrations/schema.js';
+export { migrationScript } from './migrations/script.js';

@@ -23,6 +23,8 @@ export type TablesState =
   | { readonly kind: 'usable' }
   /** Some are not there, or can't be seen. */
   | { readonly kind: 'missing'; readonly mayCreate: 'yes' | 'no' | 'unknown'; readonly ddl: string }
+  /** Migrations up to `version` are pending. */
+  | { readonly kind: 'outdated'; readonly version: number; readonly ddl: string }
   /** They are not what they must be, or may not be used. */
   | { readonly kind: 'unusable'; readonly problem: string; readonly remedy: string };
 
@@ -58,6 +60,11 @@ export const LETTERS_CHECKS: readonly Check<LettersFacts>[] = [
       const tables = answerOf(asked);
       if (tables.kind === 'usable') return pass('they are there, and may be used');
       if (tables.kind === 'unusable') return fail(tables.problem, tables.remedy);
+      if (tables.kind === 'outdated')
+        return warn(
+          `they need a migration to version ${String(tables.version)}; the next start applies it if this user may alter them`,
+          tables.ddl,
+        );
       const { mayCreate, ddl } = tables;
       if (mayCreate === 'yes') return pass('they are not there yet: the first start makes them');
       return mayCreate === 'no'

@@ -1,8 +1,9 @@
 import { findingsOf, type Asked, type Finding, type LetterLimits } from '@strandline/core';
 import { LettersError } from '../errors.js';
 import { SELECTED } from '../letter-rows.js';
+import { pendingMigrations } from '../migrate.js';
 import { integerOf } from '../row.js';
-import { TABLE_NAMES, type Tables } from '../tables.js';
+import type { Tables } from '../tables.js';
 import { hashOf } from '../text.js';
 import type { Transactions } from '../transactions.js';
 import { LETTERS_CHECKS, type HeldLetters, type TablesState } from './checks.js';
@@ -40,23 +41,10 @@ function problemOf({ message, remedy }: LettersError): string {
 }
 
 async function askTables(transactions: Transactions, tables: Tables): Promise<TablesState> {
-  const { dialect, schema, prefix } = tables;
-  for (const name of TABLE_NAMES) {
-    const { sql, values } = dialect.findTable(schema, `${prefix}${name}`);
-    if ((await transactions.rows(sql, values)).length > 0) continue;
-    const may = dialect.mayCreate(schema);
-    const [row] = await transactions.rows(may.sql, may.values);
-    const isAllowed = row !== undefined && integerOf(row, 'may') > 0;
-    return {
-      kind: 'missing',
-      mayCreate: isAllowed ? 'yes' : may.isCertain ? 'no' : 'unknown',
-      ddl: dialect
-        .ddl(tables)
-        .map((statement) => `${statement};`)
-        .join('\n'),
-    };
-  }
   try {
+    const { from, to, sql: ddl } = await pendingMigrations(transactions, tables);
+    if (from === null) return { kind: 'missing', mayCreate: await mayCreate(transactions, tables), ddl };
+    if (from < to) return { kind: 'outdated', version: to, ddl };
     await transactions.rows(`select ${SELECTED} from ${tables.letters} where 1 = 0`, []);
     for (const sql of usesOf(tables)) await transactions.rows(sql, []);
     return { kind: 'usable' };
@@ -64,6 +52,16 @@ async function askTables(transactions: Transactions, tables: Tables): Promise<Ta
     if (!(error instanceof LettersError) || error.code !== 'LETTERS_SCHEMA') throw error;
     return { kind: 'unusable', problem: problemOf(error), remedy: error.remedy };
   }
+}
+
+async function mayCreate(
+  transactions: Transactions,
+  { dialect, schema }: Tables,
+): Promise<'yes' | 'no' | 'unknown'> {
+  const { sql, values, isCertain } = dialect.mayCreate(schema);
+  const [row] = await transactions.rows(sql, values);
+  if (row !== undefined && integerOf(row, 'may') > 0) return 'yes';
+  return isCertain ? 'no' : 'unknown';
 }
 
 /** The servers hold an EXPLAIN against the rights that the statement itself needs, and run nothing. */

@@ -1,0 +1,36 @@
+import type { Migration } from '@strandline/sql-kit';
+import { TABLE_NAMES, type Tables } from './tables.js';
+
+/** The history of the tables. The last number is `VERSION`; docs/upgrading.md says how to add one. */
+export function migrationsOf(tables: Tables): readonly Migration[] {
+  const { dialect, prefix, letters } = tables;
+  return [
+    {
+      version: 1,
+      description: 'create the dead-letter tables',
+      pending: ({ catalog }) =>
+        TABLE_NAMES.every((name) => catalog.has(prefix + name)) ? [] : dialect.ddl(tables),
+    },
+    {
+      version: 2,
+      description: 'record the failure history of dead letters',
+      pending: ({ catalog, version }) => [
+        // Version 1 tables exist both with and without handled_in.
+        ...Object.entries({ handled_in: 'bigint', failure_history: dialect.textType })
+          .filter(([column]) => catalog.get(`${prefix}dead_letters`)?.has(column) === false)
+          .map(([column, type]) => `alter table ${letters} add column ${column} ${type}`),
+        ...raiseVersion(tables, version, 2),
+      ],
+    },
+  ];
+}
+
+/** The default changes first, so that no row of the old version can be inserted after the update. */
+function raiseVersion({ owners }: Tables, from: number | null, to: number): readonly string[] {
+  if (from === null || from >= to) return [];
+  const version = String(to);
+  return [
+    `alter table ${owners} alter column version set default ${version}`,
+    `update ${owners} set version = ${version} where version < ${version}`,
+  ];
+}
