@@ -93,3 +93,11 @@ export { readThrown, type Thrown } from './thrown.js';
 export { Mark, Watermark } from './watermark.js';
 export { withoutCredentials } from './without-credentials.js';
 export { NEWER_FORMAT_REMEDY, newerFormatProblem } from './newer-format.js';
+export {
+  isUndeliverable,
+  markUndeliverable,
+  withReadOptions,
+  type EventFault,
+  type ReadOptions,
+  type UndeliverableEvent,
+} from './undeliverable.js';

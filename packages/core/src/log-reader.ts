@@ -2,6 +2,7 @@ import type { Logger } from './logger.js';
 import type { Position } from './position.js';
 import type { SourceBatch } from './source-batch.js';
 import type { SourceIdentity } from './source-identity.js';
+import type { ReadOptions } from './undeliverable.js';
 
 /** From where a log is read again. */
 export type LogStart =
@@ -31,7 +32,7 @@ export interface LogReader extends AsyncDisposable {
    * Batches in commit order, as those of the owner. Connection losses are healed inside where the log still has what
    * follows; it throws a StrandlineError otherwise. Waits for more at the end of the log.
    */
-  read(): AsyncIterable<SourceBatch>;
+  read(options?: ReadOptions): AsyncIterable<SourceBatch>;
   /** Orders two positions of this log: negative, zero or positive. */
   compare(a: Position, b: Position): number;
   /** Bytes of log between two positions; null where that can't be told. */

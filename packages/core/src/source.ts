@@ -7,6 +7,7 @@ import type { OutboxPruner, PrunerRequest } from './outbox-pruner.js';
 import type { Position } from './position.js';
 import type { SourceBatch } from './source-batch.js';
 import type { SourceIdentity } from './source-identity.js';
+import type { ReadOptions } from './undeliverable.js';
 
 /** What a source needs from the pipeline to open. */
 export interface OpenRequest {
@@ -56,7 +57,7 @@ export interface SourceStream {
    * can't be healed, and `OwnershipLostError` when another process has taken over. The source reads on while
    * the consumer works on a batch, within its own limit, and then pauses the log.
    */
-  read(): AsyncIterable<SourceBatch>;
+  read(options?: ReadOptions): AsyncIterable<SourceBatch>;
   /**
    * Aborts, with an `OwnershipLostError` as its reason, as soon as the source knows that another process may own the
    * log: at once, also while nobody asks `read` for a batch. `read` throws the same. Closing the stream is no loss.

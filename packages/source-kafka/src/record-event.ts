@@ -1,5 +1,12 @@
 import { isUtf8 } from 'node:buffer';
-import { EVENT_OVERHEAD, LazyEvent, NO_COLUMNS, type Position, type Transaction } from '@strandline/core';
+import {
+  EVENT_OVERHEAD,
+  LazyEvent,
+  markUndeliverable,
+  NO_COLUMNS,
+  type Position,
+  type Transaction,
+} from '@strandline/core';
 import type { KafkaConfig } from './config.js';
 import { kafkaSourceError } from './errors.js';
 import { positionOf } from './position.js';
@@ -53,43 +60,35 @@ export class RecordMapper {
     this.#config = config;
   }
 
-  /** Throws `KAFKA_NULL_KEY` and `KAFKA_RECORD`, with the position and without anything of the record. */
+  /** The event is undeliverable if the record lacks a required key, or its value is not the expected text. */
   event(partition: number, record: KafkaRecord): RecordEvent {
     const { topic, record: mapping } = this.#config;
     const { value, headers } = record;
-    const key = this.#keyOf(partition, record);
-    const payloadText = value === null ? null : this.#payloadOf(value, partition, record);
+    const key =
+      record.key === null ? `unordered:${positionOf(partition, record.offset)}` : textOrDigits(record.key);
+    const format =
+      mapping.payloadFormat === 'bytes' || value === null || isUtf8(value) ? mapping.payloadFormat : 'bytes';
+    const payloadText = value && (format === 'bytes' ? `0x${value.toString('hex')}` : value.toString());
     const headersText = headers.length === 0 ? null : headersTextOf(headers);
     const id = textOf(headers, mapping.id) ?? `${topic}/${String(partition)}/${String(record.offset)}`;
     const type = textOf(headers, mapping.type);
     const letters = key.length + id.length + (payloadText?.length ?? 0) + (headersText?.length ?? 0);
     const bytes = EVENT_OVERHEAD + letters * BYTES_A_LETTER;
     const parts = { key, id, type, payloadText, headersText, columns: NO_COLUMNS, bytes };
-    return new RecordEvent(parts, topic, mapping.payloadFormat, partition, record);
-  }
-
-  #keyOf(partition: number, { key, offset }: KafkaRecord): string {
-    if (key !== null) return textOrDigits(key);
-    const position = positionOf(partition, offset);
-    if (this.#config.nullKey === 'unordered') return `unordered:${position}`;
-    throw kafkaSourceError(
-      'KAFKA_NULL_KEY',
-      `A record of ${this.#config.topic} has no key, so there is no telling which events it must stay in order with.`,
-      "Nothing after it was handed out. Set nullKey: 'unordered' to run records without a key in any order.",
-      { position },
-    );
-  }
-
-  #payloadOf(value: Buffer, partition: number, { offset }: KafkaRecord): string {
-    const { payloadFormat } = this.#config.record;
-    if (payloadFormat === 'bytes') return `0x${value.toString('hex')}`;
-    if (isUtf8(value)) return value.toString();
-    throw kafkaSourceError(
-      'KAFKA_RECORD',
-      `The value of a record of ${this.#config.topic} is not UTF-8, so it is no ${payloadFormat}.`,
-      "Nothing after it was handed out. Set record.payloadFormat to 'bytes' to have values as they are.",
-      { position: positionOf(partition, offset) },
-    );
+    const event = new RecordEvent(parts, topic, format, partition, record);
+    if (record.key === null && this.#config.nullKey !== 'unordered') {
+      return markUndeliverable(event, kafkaSourceError, {
+        code: 'KAFKA_NULL_KEY',
+        problem: `The record ${id} of ${topic} at ${event.position} has no key, so there is no telling which events it must stay in order with.`,
+        remedy: "Set nullKey: 'unordered' to run records without a key in any order.",
+      });
+    }
+    if (format === mapping.payloadFormat) return event;
+    return markUndeliverable(event, kafkaSourceError, {
+      code: 'KAFKA_RECORD',
+      problem: `The value of the record ${id} of ${topic} at ${event.position} is not UTF-8, so it is no ${mapping.payloadFormat}.`,
+      remedy: "Set record.payloadFormat to 'bytes' to have values as they are.",
+    });
   }
 }
 

@@ -1,3 +1,4 @@
+import { isUndeliverable } from '@strandline/core';
 import { describe, expect, it } from 'vitest';
 import { parseKafkaOptions } from '../src/config.js';
 import { decode, type Decoded } from '../src/log/decode.js';
@@ -80,12 +81,11 @@ describe('an answer', () => {
     expect(keysOf(decode(answer([of(1, 0, 'x'), plain], [[1, 0]]), 0, mapper))).toEqual(['a']);
   });
 
-  it('with a record that can be no event has what comes before it, and says where it is', () => {
+  it('with a record that has no key marks it as undeliverable, and keeps its neighbours', () => {
     const batch = batchOf([...recordsOf('a', 'b'), { value: Buffer.from('no key') }, ...recordsOf('c')]);
     const decoded = decode(answer([batch]), 0, mapper);
-    expect(keysOf(decoded)).toEqual(['a', 'b']);
-    expect(decoded.next).toBe(2);
-    expect(decoded.failure?.error).toMatchObject({ code: 'KAFKA_NULL_KEY', position: '0:2' });
+    expect(keysOf(decoded)).toEqual(['a', 'b', 'unordered:0:2', 'c']);
+    expect(decoded.events.map(isUndeliverable)).toEqual([false, false, true, false]);
   });
 
   it('with a damaged batch has what comes before it, and says where it is', () => {

@@ -1,3 +1,4 @@
+import { isUndeliverable } from '@strandline/core';
 import { describe, expect, it } from 'vitest';
 import { parseKafkaOptions, type KafkaOptions } from '../src/config.js';
 import { RecordMapper, type RecordEvent } from '../src/record-event.js';
@@ -8,10 +9,12 @@ const bytes = (text: string): Buffer => Buffer.from(text);
 
 function eventOf(record: Partial<KafkaRecord>, options: Partial<KafkaOptions> = {}): RecordEvent {
   const mapper = new RecordMapper(parseKafkaOptions({ brokers: 'kafka', topic: 'orders', ...options }));
-  return mapper.event(2, {
+  const event = mapper.event(2, {
     ...{ offset: 7, timestamp: 1_700_000_000_123, key: bytes('42'), value: bytes('{"n":1}'), headers: [] },
     ...record,
   });
+  if (isUndeliverable(event)) throw event.undeliverable('');
+  return event;
 }
 
 describe('a record as an event', () => {

@@ -20,3 +20,4 @@ export {
   snapshotPosition,
   type SnapshotPosition,
 } from './snapshot-position.js';
+export { computeKey, NULL_KEY, rowFault, rowProblem, type RowFault } from './row-fault.js';

@@ -1,4 +1,4 @@
-import { StrandlineError } from '@strandline/core';
+import { isUndeliverable, StrandlineError } from '@strandline/core';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { Decoder } from '../src/protocol/decoder.js';
@@ -36,7 +36,13 @@ function decoded(buffer: Buffer): PostgresEvent[] | StrandlineError {
       },
       nullKey: 'reject',
     },
-    { event: (event) => events.push(event), passed: () => undefined },
+    {
+      event: (event) => {
+        if (isUndeliverable(event)) throw event.undeliverable('');
+        events.push(event);
+      },
+      passed: () => undefined,
+    },
     { lsn: 0n, ordinal: 0 },
   );
   try {

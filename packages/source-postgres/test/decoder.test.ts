@@ -1,3 +1,4 @@
+import { isUndeliverable } from '@strandline/core';
 import { describe, expect, it } from 'vitest';
 import { Decoder, type DecoderOptions, type ResumePoint } from '../src/protocol/decoder.js';
 import type { PostgresEvent, TransactionContext } from '../src/protocol/event.js';
@@ -32,6 +33,7 @@ function decoding(options: Partial<DecoderOptions> = {}, resume = START) {
     },
     {
       event: (event, context) => {
+        if (isUndeliverable(event)) throw event.undeliverable('');
         output.push(event.position);
         events.push(event);
         contexts.push(context);
@@ -225,7 +227,9 @@ describe('a tableless outbox', () => {
     const { feed } = decoding({ messages });
     expect(() => {
       feed(message('shop', '{"key":"a"}', { transactional: false }));
-    }).toThrow(expect.objectContaining({ code: 'PG_MESSAGE', message: containing('"shop"') }));
+    }).toThrow(
+      expect.objectContaining({ code: 'PG_MESSAGE', position: '0/F:1', message: containing('"shop"') }),
+    );
   });
 
   it('leaves alone what is not for it, transactional or not', () => {

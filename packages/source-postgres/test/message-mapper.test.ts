@@ -1,3 +1,4 @@
+import { isUndeliverable } from '@strandline/core';
 import { describe, expect, it } from 'vitest';
 import type { PostgresEvent } from '../src/protocol/event.js';
 import { MessageMapper } from '../src/protocol/message-mapper.js';
@@ -6,7 +7,14 @@ import { containing, matching, notContaining } from './matchers.js';
 const FIELDS = { prefix: 'shop', id: 'id', key: 'key', type: 'type', payload: 'payload', headers: 'headers' };
 
 function map(content: string, nullKey: 'reject' | 'unordered' = 'reject', fields = FIELDS): PostgresEvent {
-  return new MessageMapper(fields, nullKey).fromContent(content, '0/A0:2', { xid: 7, commitMicros: 0n }, 2);
+  const event = new MessageMapper(fields, nullKey).fromContent(
+    content,
+    '0/A0:2',
+    { xid: 7, commitMicros: 0n },
+    2,
+  );
+  if (isUndeliverable(event)) throw event.undeliverable('');
+  return event;
 }
 
 describe('the content of a message', () => {

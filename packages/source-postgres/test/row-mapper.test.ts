@@ -1,3 +1,4 @@
+import { isUndeliverable } from '@strandline/core';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { ByteReader } from '../src/protocol/byte-reader.js';
@@ -30,6 +31,8 @@ function map(
   const logged = mapper().fromTuple(new ByteReader(tuple(Object.values(row))), context, 0xa0n, 1);
   const queried = mapper().fromValues(Object.values(row), { position: '0/A0:1', context, ordinal: 1 });
   expect(queried.toJSON()).toEqual(logged.toJSON());
+  expect(isUndeliverable(queried)).toBe(isUndeliverable(logged));
+  if (isUndeliverable(logged)) throw logged.undeliverable('');
   return logged;
 }
 

@@ -1,4 +1,12 @@
-import type { LogReader, LogStart, Position, SourceBatch, SourceIdentity } from '@strandline/core';
+import {
+  withReadOptions,
+  type LogReader,
+  type LogStart,
+  type Position,
+  type ReadOptions,
+  type SourceBatch,
+  type SourceIdentity,
+} from '@strandline/core';
 import { checkIdentity } from '../identity.js';
 import { kafkaSourceError } from '../errors.js';
 import { offsetOf, positionOf } from '../position.js';
@@ -33,8 +41,8 @@ export class PartitionReader implements LogReader {
     fetcher.add(feed);
   }
 
-  read(): AsyncIterable<SourceBatch> {
-    return this.#options.feed.batches();
+  read(options?: ReadOptions): AsyncIterable<SourceBatch> {
+    return withReadOptions(this.#options.feed.batches(), options);
   }
 
   compare(a: Position, b: Position): number {

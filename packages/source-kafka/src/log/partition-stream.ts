@@ -1,10 +1,12 @@
-import type {
-  Offset,
-  Position,
-  SourceBatch,
-  SourceIdentity,
-  SourceStatus,
-  SourceStream,
+import {
+  withReadOptions,
+  type Offset,
+  type Position,
+  type ReadOptions,
+  type SourceBatch,
+  type SourceIdentity,
+  type SourceStatus,
+  type SourceStream,
 } from '@strandline/core';
 import type { GroupMember } from '../group/group-member.js';
 import type { Holding } from '../group/holdings.js';
@@ -39,7 +41,11 @@ export class PartitionStream implements SourceStream {
     this.lost = options.holding.lost;
   }
 
-  async *read(): AsyncGenerator<SourceBatch> {
+  read(options?: ReadOptions): AsyncGenerator<SourceBatch> {
+    return withReadOptions(this.#readAll(), options);
+  }
+
+  async *#readAll(): AsyncGenerator<SourceBatch> {
     const { lost } = this;
     const onLost = (): void => {
       this.#options.feed.fail(lost.reason);

@@ -1,6 +1,13 @@
 import type { Charsets } from '../catalog/charsets.js';
-import { EVENT_OVERHEAD, NO_COLUMNS, type PayloadFormat } from '@strandline/core';
-import type { OutboxRow, OutboxTable } from '@strandline/source-kit';
+import { EVENT_OVERHEAD, markUndeliverable, NO_COLUMNS, type PayloadFormat } from '@strandline/core';
+import {
+  computeKey,
+  NULL_KEY,
+  rowFault,
+  rowProblem,
+  type OutboxTable,
+  type RowFault,
+} from '@strandline/source-kit';
 import { mysqlError, MysqlSourceError } from '../config/errors.js';
 import { MysqlEvent, type TransactionContext } from '../position/event.js';
 import { codecOf, isBinary, type Codec, type ColumnType } from './values.js';
@@ -28,8 +35,7 @@ export type LogRow = Readonly<Record<string, unknown>>;
 /** A row of a query: the cells of the columns that are mapped. */
 type QueryRow = ReadonlyMap<number, Buffer | null>;
 
-const KEY_FUNCTION_RULE =
-  'Nothing after it was handed out. It must return a string, or null for a row without a key.';
+const UNREADABLE_REMEDY = 'Map another column, or change the type of this one.';
 
 /** Maps rows of one table layout to events. Only mapped columns are made text, unless the key is a function. */
 export class RowMapper {
@@ -96,28 +102,36 @@ export class RowMapper {
     try {
       return this.#read(read, row, context, ordinal);
     } catch (error) {
-      throw error instanceof UnreadableColumn
-        ? undecodable(this.#table, error.column, error.cause, context.position(ordinal))
-        : error;
+      if (!(error instanceof UnreadableColumn)) throw error;
+      const event = this.#read(orRaw(read), row, context, ordinal);
+      return markUndeliverable(event, mysqlError, {
+        code: 'MYSQL_DECODE',
+        problem: `The column ${error.column} of ${this.#table} can't be read in the row ${event.id} at ${event.position}: ${messageOf(error.cause)}.`,
+        remedy: UNREADABLE_REMEDY,
+        cause: error.cause,
+      });
     }
   }
 
   #read<Row>(read: Read<Row>, row: Row, context: TransactionContext, ordinal: number): MysqlEvent {
-    const id = read(this.#id, row);
-    if (id === null) throw this.#rowError(context, ordinal, `has NULL in its id column ${this.#outbox.id}`);
-    const key = this.#keyOf(read, row);
-    if (key === null && this.#nullKey === 'reject') throw this.#nullKeyError(context, ordinal, id);
+    const rowId = read(this.#id, row);
+    const rowKey = this.#keyOf(read, row);
+    const fault = rowFault(rowId, rowKey, this.#outbox.id, this.#nullKey);
+    const id = rowId ?? context.position(ordinal);
+    const key = typeof rowKey === 'string' ? rowKey : null;
     const type = this.#type === null ? null : read(this.#type, row);
     const payloadText = this.#payload === null ? null : read(this.#payload, row);
     const headersText = this.#headers === null ? null : read(this.#headers, row);
-    const columns = this.#extra.length === 0 ? NO_COLUMNS : record(this.#extra, read, row);
+    // The dead letter of an undeliverable row keeps every column that was read.
+    const kept = fault === null ? this.#extra : [...this.mapped.values(), ...this.#extra];
+    const columns = kept.length === 0 ? NO_COLUMNS : record(kept, read, row);
     const bytes =
       EVENT_OVERHEAD +
       id.length +
       (key?.length ?? 0) +
       (payloadText?.length ?? 0) +
       (headersText?.length ?? 0);
-    return new MysqlEvent(
+    const event = new MysqlEvent(
       { id, type, payloadText, headersText, columns, bytes },
       key,
       this.#table,
@@ -125,55 +139,21 @@ export class RowMapper {
       context,
       ordinal,
     );
+    if (fault === null) return event;
+    return markUndeliverable(event, mysqlError, {
+      ...fault,
+      code: fault === NULL_KEY ? 'MYSQL_NULL_KEY' : 'MYSQL_ROW',
+      problem: rowProblem(rowId, this.#table, event.position, fault),
+    });
   }
 
-  #keyOf<Row>(read: Read<Row>, row: Row): string | null {
+  #keyOf<Row>(read: Read<Row>, row: Row): string | null | RowFault {
     const { key } = this.#outbox;
-    if (typeof key === 'function') return this.#computedKey(key, record(this.#all, read, row));
+    if (typeof key === 'function') return computeKey(key, record(this.#all, read, row));
     const [first] = this.#key;
     if (typeof key === 'string') return first === undefined ? null : read(first, row);
     const parts = this.#key.map((column) => read(column, row));
     return parts.includes(null) ? null : JSON.stringify(parts);
-  }
-
-  #computedKey(key: (row: OutboxRow) => string | null, row: OutboxRow): string | null {
-    let value: unknown;
-    try {
-      value = key(row);
-    } catch (cause) {
-      throw mysqlError(
-        'MYSQL_ROW',
-        `The key function threw for a row of ${this.#table}.`,
-        KEY_FUNCTION_RULE,
-        { cause },
-      );
-    }
-    if (value === null || typeof value === 'string') return value;
-    throw mysqlError(
-      'MYSQL_ROW',
-      `The key function returned ${typeof value} for a row of ${this.#table}.`,
-      KEY_FUNCTION_RULE,
-    );
-  }
-
-  #nullKeyError(context: TransactionContext, ordinal: number, id: string): Error {
-    const position = context.position(ordinal);
-    return mysqlError(
-      'MYSQL_NULL_KEY',
-      `The row ${id} of ${this.#table} at ${position} has no key: a key column is NULL.`,
-      "Nothing after it was handed out. Set nullKey: 'unordered' to run rows without a key in any order, or map another key.",
-      { position },
-    );
-  }
-
-  #rowError(context: TransactionContext, ordinal: number, problem: string): Error {
-    const position = context.position(ordinal);
-    return mysqlError(
-      'MYSQL_ROW',
-      `A row of ${this.#table} at ${position} ${problem}.`,
-      'Nothing after it was handed out. Correct the mapping of the outbox columns, or the row.',
-      { position },
-    );
   }
 }
 
@@ -181,6 +161,7 @@ export class RowMapper {
 class UnreadableColumn extends Error {
   constructor(
     readonly column: string,
+    readonly value: unknown,
     cause: unknown,
   ) {
     super('unreadable', { cause });
@@ -193,7 +174,7 @@ function fromLog({ name, field, codec }: MappedColumn, row: LogRow): string | nu
   try {
     return codec.fromLog(value);
   } catch (cause) {
-    throw new UnreadableColumn(name, cause);
+    throw new UnreadableColumn(name, value, cause);
   }
 }
 
@@ -203,8 +184,20 @@ function fromQuery({ name, index, codec }: MappedColumn, row: QueryRow): string 
   try {
     return codec.fromQuery(bytes);
   } catch (cause) {
-    throw new UnreadableColumn(name, cause);
+    throw new UnreadableColumn(name, bytes, cause);
   }
+}
+
+/** Reads an undecodable value as its bytes in hexadecimal, for the row's dead letter. */
+function orRaw<Row>(read: Read<Row>): Read<Row> {
+  return (column, row) => {
+    try {
+      return read(column, row);
+    } catch (error) {
+      if (!(error instanceof UnreadableColumn)) throw error;
+      return Buffer.isBuffer(error.value) ? `0x${error.value.toString('hex')}` : String(error.value);
+    }
+  };
 }
 
 function record<Row>(
@@ -239,14 +232,17 @@ function mappedColumn(
   }
 }
 
-function undecodable(table: string, column: string, cause: unknown, position?: string): Error {
-  const where = position === undefined ? '' : ` at ${position}`;
+function undecodable(table: string, column: string, cause: unknown): Error {
   return mysqlError(
     'MYSQL_DECODE',
-    `The column ${column} of ${table} can't be read${where}: ${cause instanceof Error ? cause.message : String(cause)}.`,
-    'Nothing after it was handed out. Map another column, or change the type of this one.',
-    position === undefined ? { cause } : { cause, position },
+    `The column ${column} of ${table} can't be read: ${messageOf(cause)}.`,
+    `Nothing after it was handed out. ${UNREADABLE_REMEDY}`,
+    { cause },
   );
+}
+
+function messageOf(cause: unknown): string {
+  return cause instanceof Error ? cause.message : String(cause);
 }
 
 function payloadFormat(type: string): PayloadFormat {

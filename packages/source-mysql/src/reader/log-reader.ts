@@ -1,10 +1,12 @@
-import type {
-  LogReader,
-  LogReaderRequest,
-  OutboxEvent,
-  Position,
-  SourceBatch,
-  SourceIdentity,
+import {
+  withReadOptions,
+  type LogReader,
+  type LogReaderRequest,
+  type OutboxEvent,
+  type Position,
+  type ReadOptions,
+  type SourceBatch,
+  type SourceIdentity,
 } from '@strandline/core';
 import { isTransient } from '../connection/connect-errors.js';
 import { withSession } from '../connection/connection.js';
@@ -114,7 +116,11 @@ export class MysqlLogReader implements LogReader {
     return this.#start;
   }
 
-  async *read(): AsyncGenerator<SourceBatch> {
+  read(options?: ReadOptions): AsyncGenerator<SourceBatch> {
+    return withReadOptions(this.#readAll(), options);
+  }
+
+  async *#readAll(): AsyncGenerator<SourceBatch> {
     if (this.#found !== null) yield this.#found;
     this.#found = null;
     for await (const batch of this.#batches) {

@@ -1,7 +1,9 @@
 import {
   OwnershipLostError,
+  withReadOptions,
   type Offset,
   type Position,
+  type ReadOptions,
   type SourceBatch,
   type SourceIdentity,
   type SourceStatus,
@@ -82,7 +84,11 @@ export class MysqlStream implements SourceStream {
     await this.#parts.ownership.confirm().catch(() => new Promise<never>(() => undefined));
   }
 
-  async *read(): AsyncGenerator<SourceBatch> {
+  read(options?: ReadOptions): AsyncGenerator<SourceBatch> {
+    return withReadOptions(this.#readAll(), options);
+  }
+
+  async *#readAll(): AsyncGenerator<SourceBatch> {
     if (this.#parts.snapshot !== null) yield* this.#readSnapshot(this.#parts.snapshot.read());
     yield* this.#log.read();
   }

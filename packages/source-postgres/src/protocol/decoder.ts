@@ -2,7 +2,7 @@ import { ByteReader } from './byte-reader.js';
 import type { OutboxTable } from '@strandline/source-kit';
 import type { OutboxMessages } from '../config/config.js';
 import { postgresError } from '../config/errors.js';
-import type { PostgresEvent, TransactionContext } from './event.js';
+import { NO_TRANSACTION, type PostgresEvent, type TransactionContext } from './event.js';
 import type { Lsn } from '../position/lsn.js';
 import { MessageMapper } from './message-mapper.js';
 import {
@@ -14,6 +14,7 @@ import {
 } from './pgoutput.js';
 import { logPosition } from '../position/position.js';
 import { RowMapper } from './row-mapper.js';
+import { toPostgresMicros } from '../position/timestamps.js';
 
 /** What the decoder is told of the outbox. */
 export interface DecoderOptions {
@@ -111,21 +112,44 @@ export class Decoder implements PgoutputVisitor {
     this.#hand(mapper.fromTuple(tuple, transaction, transaction.commitLsn, transaction.ordinal), transaction);
   }
 
-  message({ transactional, prefix, content }: LogicalMessage): void {
+  message({ transactional, lsn, prefix, content }: LogicalMessage): void {
     if (this.#messages?.prefix !== prefix) return;
     if (!transactional) {
-      throw postgresError(
-        'PG_MESSAGE',
-        `A message with prefix ${JSON.stringify(prefix)} was written outside of a transaction.`,
-        'Write it with pg_logical_emit_message(true, …): only then does it commit or roll back with the business data.',
-        { position: this.#position() },
-      );
+      this.#nonTransactional(this.#messages, lsn, content);
+      return;
     }
     const transaction = this.#transaction();
     transaction.ordinal += 1;
     if (this.#handedOver(transaction)) return;
     const position = logPosition(transaction.commitLsn, transaction.ordinal);
     this.#hand(this.#messages.fromContent(content, position, transaction, transaction.ordinal), transaction);
+  }
+
+  /**
+   * Such a message arrives between transactions. Its position is the last byte of its own WAL record: the next
+   * transaction's commit record may start exactly at `end`.
+   */
+  #nonTransactional(messages: MessageMapper, end: Lsn, content: string): void {
+    if (this.#open !== null) {
+      throw postgresError(
+        'PG_PROTOCOL',
+        'A non-transactional message arrived inside a transaction.',
+        'The stream stopped before it. Check for a proxy between Strandline and the server.',
+      );
+    }
+    const context = {
+      commitLsn: end - 1n,
+      ordinal: 1,
+      xid: NO_TRANSACTION,
+      commitMicros: toPostgresMicros(Date.now()),
+    };
+    if (this.#handedOver(context)) return;
+    const event = messages.undeliverable(content, logPosition(context.commitLsn, 1), context, 1, {
+      problem: 'was written outside of a transaction',
+      remedy:
+        'Write it with pg_logical_emit_message(true, …): only then does it commit or roll back with the business data.',
+    });
+    this.#hand(event, context);
   }
 
   #hand(event: PostgresEvent, transaction: OpenTransaction): void {
@@ -152,11 +176,5 @@ export class Decoder implements PgoutputVisitor {
       'A row arrived outside of a transaction.',
       'The stream stopped before it. Check for a proxy between Strandline and the server.',
     );
-  }
-
-  #position(): string {
-    return this.#open === null
-      ? logPosition(this.#resumeLsn, this.#resumeOrdinal)
-      : logPosition(this.#open.commitLsn, this.#open.ordinal + 1);
   }
 }

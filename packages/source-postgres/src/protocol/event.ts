@@ -9,6 +9,9 @@ import { formatLsn, type Lsn } from '../position/lsn.js';
 import { rowPosition } from '../position/position.js';
 import { formatMicros } from '../position/timestamps.js';
 
+/** The server's invalid transaction id, used for a message that belongs to no transaction. */
+export const NO_TRANSACTION = 0;
+
 /** What all rows of one transaction share. */
 export interface TransactionContext {
   /** The server's transaction id, unsigned. */

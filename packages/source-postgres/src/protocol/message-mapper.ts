@@ -1,7 +1,7 @@
-import { EVENT_OVERHEAD, NO_COLUMNS } from '@strandline/core';
+import { EVENT_OVERHEAD, markUndeliverable, NO_COLUMNS } from '@strandline/core';
 import { LosslessNumber, parse, stringify } from 'lossless-json';
 import type { OutboxMessages } from '../config/config.js';
-import { postgresError, type PostgresSourceError } from '../config/errors.js';
+import { postgresError } from '../config/errors.js';
 import { PostgresEvent, type TransactionContext } from './event.js';
 
 /**
@@ -21,18 +21,23 @@ export class MessageMapper {
     return this.#fields.prefix;
   }
 
-  /** Throws `PG_MESSAGE` or `PG_NULL_KEY` for content that can't be an event. */
+  /** The event is undeliverable if the content is not a JSON object, or lacks a required key. */
   fromContent(
     content: string,
     position: string,
     context: TransactionContext,
     ordinal: number,
   ): PostgresEvent {
-    const object = this.#parse(content, position);
+    const object = parseObject(content);
+    if (typeof object === 'string') {
+      const remedy = 'Write a JSON object, or use another prefix for what is not an event.';
+      return this.undeliverable(content, position, context, ordinal, { problem: object, remedy });
+    }
     const text = (name: string): string | null => scalarText(object[name]);
     const payload = object[this.#fields.payload];
     const headers = object[this.#fields.headers];
-    return new PostgresEvent(
+    const key = text(this.#fields.key);
+    const event = new PostgresEvent(
       {
         // A message has no id of its own unless the app gives it one; its position is as stable.
         id: text(this.#fields.id) ?? position,
@@ -42,51 +47,71 @@ export class MessageMapper {
         columns: NO_COLUMNS,
         bytes: content.length + EVENT_OVERHEAD,
       },
-      text(this.#fields.key) ?? this.#keyForNull(position),
+      key ?? `unordered:${position}`,
       position,
       this.#fields.prefix,
       'json',
       context,
       ordinal,
     );
+    if (key !== null || this.#nullKey === 'unordered') return event;
+    const id = event.id === position ? '' : ` ${event.id}`;
+    return markUndeliverable(event, postgresError, {
+      code: 'PG_NULL_KEY',
+      problem: `The message${id} at ${position} has no field ${JSON.stringify(this.#fields.key)}.`,
+      remedy: "Set nullKey: 'unordered' to run messages without a key in any order.",
+    });
   }
 
-  #parse(content: string, position: string): Record<string, unknown> {
-    let value: unknown;
-    try {
-      value = parse(content);
-    } catch {
-      throw this.#contentError(position, 'is not JSON');
-    }
-    // A bare number is an object here, too: the one that keeps its digits.
-    if (
-      typeof value === 'object' &&
-      value !== null &&
-      !Array.isArray(value) &&
-      !(value instanceof LosslessNumber)
-    )
-      return value as Record<string, unknown>;
-    throw this.#contentError(position, 'is not a JSON object');
-  }
-
-  #keyForNull(position: string): string {
-    if (this.#nullKey === 'unordered') return `unordered:${position}`;
-    throw postgresError(
-      'PG_NULL_KEY',
-      `The message at ${position} has no field ${JSON.stringify(this.#fields.key)}.`,
-      "Nothing after it was handed out. Set nullKey: 'unordered' to run messages without a key in any order.",
-      { position },
+  /** A message that is not an event. Its whole content becomes the payload, as text. */
+  undeliverable(
+    content: string,
+    position: string,
+    context: TransactionContext,
+    ordinal: number,
+    { problem, remedy }: { readonly problem: string; readonly remedy: string },
+  ): PostgresEvent {
+    const { prefix } = this.#fields;
+    const bytes = content.length + EVENT_OVERHEAD;
+    const texts = {
+      id: position,
+      type: null,
+      payloadText: content,
+      headersText: null,
+      columns: NO_COLUMNS,
+      bytes,
+    };
+    const event = new PostgresEvent(
+      texts,
+      `unordered:${position}`,
+      position,
+      prefix,
+      'text',
+      context,
+      ordinal,
     );
+    return markUndeliverable(event, postgresError, {
+      code: 'PG_MESSAGE',
+      problem: `The message at ${position} with prefix ${JSON.stringify(prefix)} ${problem}.`,
+      remedy,
+    });
   }
+}
 
-  #contentError(position: string, problem: string): PostgresSourceError {
-    return postgresError(
-      'PG_MESSAGE',
-      `The content of the message at ${position} with prefix ${JSON.stringify(this.#fields.prefix)} ${problem}.`,
-      'Nothing after it was handed out. Write a JSON object, or use another prefix for what is not an event.',
-      { position },
-    );
+function parseObject(content: string): Record<string, unknown> | 'is not JSON' | 'is not a JSON object' {
+  let value: unknown;
+  try {
+    value = parse(content);
+  } catch {
+    return 'is not JSON';
   }
+  // A bare number is an object here, too: the one that keeps its digits.
+  const isObject =
+    typeof value === 'object' &&
+    value !== null &&
+    !Array.isArray(value) &&
+    !(value instanceof LosslessNumber);
+  return isObject ? (value as Record<string, unknown>) : 'is not a JSON object';
 }
 
 /** The text of a string, number or boolean; null for anything else. */

@@ -24,6 +24,8 @@ export interface Begin {
 
 export interface LogicalMessage {
   readonly transactional: boolean;
+  /** Where its WAL record ends. */
+  readonly lsn: Lsn;
   readonly prefix: string;
   readonly content: string;
 }
@@ -95,9 +97,9 @@ function readRelation(reader: ByteReader): Relation {
 
 function readLogicalMessage(reader: ByteReader): LogicalMessage {
   const transactional = (reader.uint8() & 1) === 1;
-  reader.skip(8); // its LSN
+  const lsn = reader.uint64();
   const prefix = reader.string();
   const content = reader.text(reader.uint32());
   reader.end();
-  return { transactional, prefix, content };
+  return { transactional, lsn, prefix, content };
 }

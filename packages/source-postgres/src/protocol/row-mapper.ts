@@ -1,7 +1,14 @@
 import { logPosition } from '../position/position.js';
 import type { ByteReader } from './byte-reader.js';
-import { EVENT_OVERHEAD, NO_COLUMNS, type PayloadFormat } from '@strandline/core';
-import type { OutboxRow, OutboxTable } from '@strandline/source-kit';
+import { EVENT_OVERHEAD, markUndeliverable, NO_COLUMNS, type PayloadFormat } from '@strandline/core';
+import {
+  computeKey,
+  NULL_KEY,
+  rowFault,
+  rowProblem,
+  type OutboxTable,
+  type RowFault,
+} from '@strandline/source-kit';
 import { postgresError, type PostgresSourceError } from '../config/errors.js';
 import { PostgresEvent, type Place, type TransactionContext } from './event.js';
 import type { Lsn } from '../position/lsn.js';
@@ -18,9 +25,6 @@ export interface RowOrigin {
 const JSON_OID = 114;
 const JSONB_OID = 3802;
 const BYTEA_OID = 17;
-
-const KEY_FUNCTION_RULE =
-  'Nothing after it was handed out. It must return a string, or null for a row without a key.';
 
 const NULL_CELL = 0x6e; // n
 const TEXT_CELL = 0x74; // t
@@ -78,7 +82,7 @@ export class RowMapper {
     this.#format = outbox.payloadFormat ?? payloadFormat(columns[this.#payload]?.typeOid);
   }
 
-  /** Reads the tuple of an Insert message. Throws `PG_ROW` or `PG_NULL_KEY` for a row that can't be an event. */
+  /** Reads the tuple of an Insert message. Throws `PG_ROW` if it is malformed; a row without id or key is undeliverable. */
   fromTuple(tuple: ByteReader, context: TransactionContext, commitLsn: Lsn, ordinal: number): PostgresEvent {
     const count = tuple.uint16();
     if (count !== this.#columns.length) {
@@ -130,63 +134,42 @@ export class RowMapper {
     ordinal: number,
   ): PostgresEvent {
     const id = cells[this.#id] ?? null;
-    if (id === null)
-      throw this.#rowError(positionOf(place, ordinal), `has NULL in its id column ${this.#outbox.id}`);
-    return new PostgresEvent(
+    const key = this.#keyOf(cells);
+    const fault = rowFault(id, key, this.#outbox.id, this.#nullKey);
+    // The dead letter of an undeliverable row keeps every column that was read.
+    const kept =
+      fault === null ? this.#extra : [...this.#wanted.keys()].filter((index) => this.#wanted[index] === true);
+    const event = new PostgresEvent(
       {
-        id,
+        id: id ?? positionOf(place, ordinal),
         type: cells[this.#type] ?? null,
         payloadText: cells[this.#payload] ?? null,
         headersText: cells[this.#headers] ?? null,
-        columns: this.#extra.length === 0 ? NO_COLUMNS : this.#record(cells, this.#extra),
+        columns: kept.length === 0 ? NO_COLUMNS : this.#record(cells, kept),
         bytes,
       },
-      this.#keyOf(cells) ?? this.#keyForNull(positionOf(place, ordinal), id),
+      typeof key === 'string' ? key : `unordered:${positionOf(place, ordinal)}`,
       place,
       this.#table,
       this.#format,
       context,
       ordinal,
     );
+    if (fault === null) return event;
+    return markUndeliverable(event, postgresError, {
+      ...fault,
+      code: fault === NULL_KEY ? 'PG_NULL_KEY' : 'PG_ROW',
+      problem: rowProblem(id, this.#table, event.position, fault),
+    });
   }
 
-  #keyOf(cells: readonly (string | null)[]): string | null {
+  #keyOf(cells: readonly (string | null)[]): string | null | RowFault {
     const { key } = this.#outbox;
-    if (typeof key === 'function') return this.#computedKey(key, cells);
+    if (typeof key === 'function') return computeKey(key, this.#record(cells, [...this.#columns.keys()]));
     const [first = -1] = this.#key;
     if (typeof key === 'string') return cells[first] ?? null;
     const parts = this.#key.map((index) => cells[index] ?? null);
     return parts.includes(null) ? null : JSON.stringify(parts);
-  }
-
-  #computedKey(key: (row: OutboxRow) => string | null, cells: readonly (string | null)[]): string | null {
-    let value: unknown;
-    try {
-      value = key(this.#record(cells, [...this.#columns.keys()]));
-    } catch (cause) {
-      throw postgresError(
-        'PG_ROW',
-        `The key function threw for a row of ${this.#table}.`,
-        KEY_FUNCTION_RULE,
-        { cause },
-      );
-    }
-    if (value === null || typeof value === 'string') return value;
-    throw postgresError(
-      'PG_ROW',
-      `The key function returned ${typeof value} for a row of ${this.#table}.`,
-      KEY_FUNCTION_RULE,
-    );
-  }
-
-  #keyForNull(position: string, id: string): string {
-    if (this.#nullKey === 'unordered') return `unordered:${position}`;
-    throw postgresError(
-      'PG_NULL_KEY',
-      `The row ${id} of ${this.#table} at ${position} has no key: a key column is NULL.`,
-      "Nothing after it was handed out. Set nullKey: 'unordered' to run rows without a key in any order, or map another key.",
-      { position },
-    );
   }
 
   /** By `fromEntries`, which makes a field of any name: `record['__proto__'] = …` would make none. */

@@ -1,4 +1,12 @@
-import type { Logger, LogReader, Position, SourceBatch, SourceIdentity } from '@strandline/core';
+import {
+  withReadOptions,
+  type Logger,
+  type LogReader,
+  type Position,
+  type ReadOptions,
+  type SourceBatch,
+  type SourceIdentity,
+} from '@strandline/core';
 import { endClient } from '../connection/connection.js';
 import { checkHistory, isSamePublication, publicationChanged } from '../continuity/identity.js';
 import { liveBatches } from '../stream/live-batches.js';
@@ -40,7 +48,11 @@ export class PostgresLogReader implements LogReader {
     parts.signal.addEventListener('abort', this.#abort, { once: true });
   }
 
-  async *read(): AsyncGenerator<SourceBatch> {
+  read(options?: ReadOptions): AsyncGenerator<SourceBatch> {
+    return withReadOptions(this.#readAll(), options);
+  }
+
+  async *#readAll(): AsyncGenerator<SourceBatch> {
     while (!this.#isClosed()) {
       try {
         yield* this.#readLog();

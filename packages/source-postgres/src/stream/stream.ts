@@ -1,9 +1,11 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import {
   OwnershipLostError,
+  withReadOptions,
   type Logger,
   type Offset,
   type Position,
+  type ReadOptions,
   type SourceBatch,
   type SourceIdentity,
   type SourceStatus,
@@ -70,7 +72,11 @@ export class PostgresStream implements SourceStream {
     });
   }
 
-  async *read(): AsyncGenerator<SourceBatch> {
+  read(options?: ReadOptions): AsyncGenerator<SourceBatch> {
+    return withReadOptions(this.#readAll(), options);
+  }
+
+  async *#readAll(): AsyncGenerator<SourceBatch> {
     while (!this.#isClosed()) {
       const live = this.#live;
       try {

@@ -1,5 +1,5 @@
 import type pg from 'pg';
-import type { TransactionContext } from '../protocol/event.js';
+import { NO_TRANSACTION, type TransactionContext } from '../protocol/event.js';
 import { TransactionSnapshot } from '../position/transaction-snapshot.js';
 
 /** Waits between questions while a transaction stays invisible, in milliseconds: the last one repeats. */
@@ -26,7 +26,8 @@ export class VisibilityGate {
     return this.#questions;
   }
 
-  readonly isVisible = (context: TransactionContext): boolean => this.#snapshot?.covers(context.xid) ?? false;
+  readonly isVisible = (context: TransactionContext): boolean =>
+    context.xid === NO_TRANSACTION || (this.#snapshot?.covers(context.xid) ?? false);
 
   /** Resolves once the transaction is visible; rejects when the session breaks. */
   async untilVisible(context: TransactionContext, signal: AbortSignal): Promise<void> {

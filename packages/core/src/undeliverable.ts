@@ -1,0 +1,68 @@
+import type { StrandlineError } from './errors.js';
+import type { OutboxEvent } from './event.js';
+import type { SourceBatch } from './source-batch.js';
+
+/**
+ * A row, message or record that has a position in the log but cannot be given to a handler, such as one without a key.
+ * It carries everything that could be read, so that an operator can dead-letter it. A missing id is replaced by the
+ * position, and a missing key by `unordered:<position>`.
+ *
+ * Mappers return it instead of throwing, because only the consumer knows whether the position is settled already.
+ */
+export interface UndeliverableEvent extends OutboxEvent {
+  /** Builds the source's error, with `advice` appended to its remedy. */
+  undeliverable(advice: string): StrandlineError;
+}
+
+export interface ReadOptions {
+  /** `throw` (default): reading fails at an undeliverable event. `include`: the caller must check `isUndeliverable`. */
+  readonly undeliverable?: 'throw' | 'include';
+}
+
+/** Why an event is undeliverable. It never quotes the payload. */
+export interface EventFault<Code extends string> {
+  readonly code: Code;
+  readonly problem: string;
+  readonly remedy: string;
+  readonly cause?: unknown;
+}
+
+/** @param makeError the source's error factory */
+export function markUndeliverable<Event extends OutboxEvent, Code extends string>(
+  event: Event,
+  makeError: (...args: ConstructorParameters<typeof StrandlineError<Code>>) => StrandlineError,
+  { code, problem, remedy, cause }: EventFault<Code>,
+): Event & UndeliverableEvent {
+  return Object.assign(event, {
+    undeliverable: (advice: string): StrandlineError =>
+      makeError(code, problem, `Nothing after it was handed out. ${remedy}${advice}`, {
+        position: event.position,
+        cause,
+      }),
+  });
+}
+
+export function isUndeliverable(event: OutboxEvent): event is UndeliverableEvent {
+  return (event as Partial<UndeliverableEvent>).undeliverable !== undefined;
+}
+
+/** Applies `ReadOptions` to batches that may contain undeliverable events. */
+export function withReadOptions(
+  batches: AsyncGenerator<SourceBatch>,
+  options: ReadOptions | undefined,
+): AsyncGenerator<SourceBatch> {
+  return options?.undeliverable === 'include' ? batches : untilUndeliverable(batches);
+}
+
+async function* untilUndeliverable(batches: AsyncIterable<SourceBatch>): AsyncGenerator<SourceBatch> {
+  for await (const batch of batches) {
+    const event = batch.events.find(isUndeliverable);
+    if (event === undefined) {
+      yield batch;
+      continue;
+    }
+    const events = batch.events.slice(0, batch.events.indexOf(event));
+    if (events.length > 0) yield { events, passed: null };
+    throw event.undeliverable('');
+  }
+}
