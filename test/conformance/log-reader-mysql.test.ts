@@ -6,7 +6,7 @@ import { describeLogReader } from './log-reader.js';
 import { openTransaction } from './open-transaction.js';
 
 /** Every version that the run has. */
-for (const name of await mysqlServersOfRun()) {
+for (const name of mysqlServersOfRun()) {
   describeLogReader(name, async () => {
     const outbox = await MysqlTestOutbox.create(name);
     const { db } = outbox;

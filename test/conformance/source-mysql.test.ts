@@ -17,7 +17,7 @@ import { openTransaction } from './open-transaction.js';
 import { describeSource } from './source.js';
 
 /** Every version that the run has. */
-for (const name of await mysqlServersOfRun()) {
+for (const name of mysqlServersOfRun()) {
   describeSource(name, false, async () => {
     const outbox = await MysqlTestOutbox.create(name);
     const { pool } = outbox.db;

@@ -10,7 +10,7 @@ import { createConnection, type RowDataPacket } from 'mysql2/promise';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { failureOf, Follower, insert, insertMany, numbered, outboxTable, refusal } from './mysql-follower.js';
 
-const servers = await mysqlServersOfRun();
+const servers = mysqlServersOfRun();
 
 /**
  * On every version that the run has: what asks a server in words of its version, or reads what each writes in its own

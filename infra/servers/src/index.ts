@@ -1,6 +1,11 @@
 export { ServerError, type ServerErrorCode } from './errors.js';
 export type { ServerOrigin } from './origins/server-process.js';
-export { startPostgres, postgresUrlVariable, type PostgresServer } from './postgres/postgres.js';
+export {
+  preparePostgres,
+  startPostgres,
+  postgresUrlVariable,
+  type PostgresServer,
+} from './postgres/postgres.js';
 export { createDatabase, dropDatabase } from './postgres/postgres-databases.js';
 export type { PostgresOptions } from './postgres/postgres-options.js';
 export { startRedis, redisUrlVariable, type RedisServer } from './redis/redis.js';
@@ -21,7 +26,7 @@ export {
   isMysqlServerName,
   kindOf,
   mysqlServersOfRun,
-  prepareMysqlServersOfRun,
+  prepareMysqlServer,
   startMysqlServer,
   type MysqlServerName,
 } from './mysql/servers-of-run.js';

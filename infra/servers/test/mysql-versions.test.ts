@@ -5,19 +5,14 @@ import {
   mariadbUrlVariable,
   mysqlServersOfRun,
   mysqlUrlVariable,
-  prepareMysqlServersOfRun,
+  prepareMysqlServer,
   startMysqlServer,
-  startReplica,
   type MysqlServerName,
 } from '../src/index.js';
 import { waysVariable } from '../src/origins/choose.js';
 
-const withoutDocker: readonly MysqlServerName[] = ['mysql', 'mariadb', 'mariadb:10.11'];
-const withDocker: readonly MysqlServerName[] = [
-  ...(['mysql', 'mysql:8.4', 'mysql:8.0'] as const),
-  ...(['mariadb', 'mariadb:10.11'] as const),
-];
-const images = ['mysql:9', 'mysql:8.4', 'mysql:8.0', 'mariadb:11.8', 'mariadb:10.11'];
+const matrix: readonly MysqlServerName[] = ['mysql', 'mysql:9', 'mysql:8.0', 'mariadb', 'mariadb:10.11'];
+const images = ['mysql:8.4', 'mysql:9', 'mysql:8.0', 'mariadb:11.8', 'mariadb:10.11'];
 
 beforeEach(() => {
   for (const variable of [mysqlUrlVariable, mariadbUrlVariable, waysVariable]) vi.stubEnv(variable, '');
@@ -25,42 +20,23 @@ beforeEach(() => {
 afterEach(() => void vi.unstubAllEnvs());
 
 describe('the MySQL and MariaDB servers of a run', () => {
-  test('are without Docker what Debian has', async () => {
-    vi.stubEnv(waysVariable, 'local');
-    expect(await mysqlServersOfRun()).toEqual(withoutDocker);
+  test('are every tested version', () => {
+    expect(mysqlServersOfRun()).toEqual(matrix);
   });
 
-  test('are of a kind that the environment names that one alone', async () => {
+  test('are of a kind that the environment names that one alone', () => {
     vi.stubEnv(waysVariable, 'environment,local');
     vi.stubEnv(mysqlUrlVariable, 'mysql://root@127.0.0.1:1');
-    expect(await mysqlServersOfRun()).toEqual(withoutDocker);
+    expect(mysqlServersOfRun()).toEqual(['mysql', 'mariadb', 'mariadb:10.11']);
     vi.stubEnv(mariadbUrlVariable, 'mysql://root@127.0.0.1:1');
-    expect(await mysqlServersOfRun()).toEqual(['mysql', 'mariadb']);
+    expect(mysqlServersOfRun()).toEqual(['mysql', 'mariadb']);
   });
-
-  test.each([
-    { name: 'mysql', version: /^9\./ },
-    { name: 'mariadb', version: /^11\.8\..*MariaDB/ },
-    { name: 'mariadb:10.11', version: /^10\.11\..*MariaDB/ },
-  ] as const)(
-    '$name is started by its name, and so is its replica',
-    async ({ name, version }) => {
-      vi.stubEnv(waysVariable, 'local');
-      await using server = await startMysqlServer(name);
-      expect(server.version).toMatch(version);
-      await using replica = await startReplica(server);
-      expect(replica.version).toBe(server.version);
-    },
-    120_000,
-  );
 
   test('a version that can’t be had says what would have it', async () => {
     vi.stubEnv(waysVariable, 'local');
-    await expect(startMysqlServer('mysql:8.0')).rejects.toMatchObject({
+    await expect(startMysqlServer('mysql:5.7')).rejects.toMatchObject({
       code: 'SERVER_UNAVAILABLE',
-      message: expect.stringMatching(
-        /^No MySQL 8\.0 to be had:.*no suite of Debian that is known/s,
-      ) as string,
+      message: expect.stringMatching(/^No MySQL 5\.7 to be had:.*no local build/s) as string,
       remedy: expect.stringMatching(/^Start Docker/) as string,
     });
   });
@@ -110,21 +86,15 @@ describe('with a Docker engine, they', () => {
     vi.stubEnv('TESTCONTAINERS_RYUK_DISABLED', 'true');
   });
 
-  test('are every version that is tested', async () => {
-    expect(await mysqlServersOfRun()).toEqual(withDocker);
-    vi.stubEnv(waysVariable, 'local');
-    expect(await mysqlServersOfRun()).toEqual(withoutDocker);
-  });
-
   test('are images, one of each version, looked up before the tests', async () => {
     vi.stubEnv(waysVariable, 'docker');
-    await prepareMysqlServersOfRun();
+    await Promise.all(matrix.map(prepareMysqlServer));
     expect(engine.asked.toSorted()).toEqual(images.toSorted());
   });
 
   test('are started as containers of these images, with the settings of every server', async () => {
     vi.stubEnv(waysVariable, 'docker');
-    for (const name of withDocker)
+    for (const name of matrix)
       await expect(startMysqlServer(name)).rejects.toThrow(/docker: .*no containers here/);
     await expect(startMysqlServer('mysql:8.0.36')).rejects.toThrow(/No MySQL 8\.0\.36 to be had/);
     expect(engine.created.map(({ image }) => image)).toEqual([...images, 'mysql:8.0.36']);

@@ -1,11 +1,17 @@
 import { readFile } from 'node:fs/promises';
 import path from 'node:path';
 import mysql from 'mysql2/promise';
+import { aptBuild } from '../mysql/mysql-builds.js';
 import type { MysqlKind } from '../mysql/mysql-kind.js';
 import type { MysqlOptions } from '../mysql/mysql-options.js';
 import { prepareServerOfKind, startServerOfKind, type MysqlServer } from '../mysql/mysql-server.js';
 
 export const mariadbUrlVariable = 'STRANDLINE_TEST_MARIADB_URL';
+
+const programs = {
+  server: ['mariadb-server-core', 'usr/sbin/mariadbd'],
+  binlogTool: ['mariadb-client', 'usr/bin/mariadb-binlog'],
+} as const;
 
 export const mariadbKind: MysqlKind = {
   kind: 'mariadb',
@@ -19,15 +25,15 @@ export const mariadbKind: MysqlKind = {
   },
   required: { log_bin: 'ON', binlog_format: 'ROW', binlog_row_metadata: 'FULL' },
   versions: [
-    { version: '11.8', debian: { suite: 'trixie', share: 'usr/share/mariadb' } },
-    { version: '10.11', debian: { suite: 'bookworm', share: 'usr/share/mysql' } },
+    { version: '11.8', builds: [aptBuild({ ...programs, debian: 'trixie', share: 'usr/share/mariadb' })] },
+    {
+      version: '10.11',
+      builds: [aptBuild({ ...programs, debian: 'bookworm', ubuntu: ['noble'], share: 'usr/share/mysql' })],
+    },
   ],
   image: 'mariadb',
   imagePasswordVariable: 'MARIADB_ROOT_PASSWORD',
   local: {
-    package: 'mariadb-server-core',
-    program: 'usr/sbin/mariadbd',
-    binlogTool: { package: 'mariadb-client', program: 'usr/bin/mariadb-binlog' },
     settings: {},
     initialisation: ['--bootstrap', '--innodb-log-file-size=64M'],
     initialStatements,

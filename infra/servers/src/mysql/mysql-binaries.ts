@@ -1,6 +1,6 @@
-import type { UnpackedPackages } from '../origins/debian-packages.js';
+import type { Packages } from '../origins/packages.js';
 import type { Program } from '../process/unprivileged.js';
-import type { DebianVersion, LocalKind } from './mysql-kind.js';
+import type { MysqlBuild } from './mysql-kind.js';
 
 /** The folders of one server, both its own. */
 interface Folders {
@@ -12,24 +12,24 @@ interface Folders {
 export class MysqlBinaries {
   /** The folder of error messages, character sets and statements for the system tables. */
   readonly share: string;
-  readonly #kind: LocalKind;
-  readonly #packages: UnpackedPackages;
+  readonly #build: MysqlBuild;
+  readonly #packages: Packages;
 
-  constructor(kind: LocalKind, { share }: DebianVersion, packages: UnpackedPackages) {
-    this.#kind = kind;
+  constructor(build: MysqlBuild, packages: Packages) {
+    this.#build = build;
     this.#packages = packages;
-    this.share = packages.path(share);
+    this.share = packages.path(build.share);
   }
 
   version(): Program {
-    return this.#packages.program(this.#kind.program, ['--version']);
+    return this.#packages.program(this.#build.server.program, ['--version']);
   }
 
   server({ data, temporary }: Folders, args: readonly string[]): Program {
-    return this.#packages.program(this.#kind.program, [
+    return this.#packages.program(this.#build.server.program, [
       '--no-defaults', // the machine may have a configuration of such a server
-      `--basedir=${this.#packages.path('usr')}`,
-      `--plugin-dir=${this.#packages.path('usr/lib/mysql/plugin')}`,
+      `--basedir=${this.#packages.path(this.#build.base)}`,
+      `--plugin-dir=${this.#packages.path(this.#build.plugins)}`,
       `--lc-messages-dir=${this.share}`,
       `--character-sets-dir=${this.share}/charsets`,
       `--datadir=${data}`,

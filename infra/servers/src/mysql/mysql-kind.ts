@@ -1,3 +1,5 @@
+import type { Packages } from '../origins/packages.js';
+
 /** What MySQL and MariaDB do in ways of their own; the rest of this folder is the same for both. */
 export interface MysqlKind {
   readonly kind: 'mysql' | 'mariadb';
@@ -8,7 +10,7 @@ export interface MysqlKind {
   readonly settings: Readonly<Record<string, string>>;
   /** Global variables that a server from the environment must have. */
   readonly required: Readonly<Record<string, string>>;
-  /** The release series that are tested, the newest first: it is the one that is meant where none is named. */
+  /** The release series that are tested. The first is the default. */
   readonly versions: readonly [MysqlVersion, ...MysqlVersion[]];
   /** Without its tag, which is the version. */
   readonly image: string;
@@ -22,24 +24,27 @@ export interface MysqlKind {
 export interface MysqlVersion {
   /** As in `8.4`: the image's tag, and how the server's own word for its version begins. */
   readonly version: string;
-  /** How it is to be had without Docker, if it is. */
-  readonly debian?: DebianVersion;
+  /** Where it comes from without Docker, in order of preference. */
+  readonly builds: readonly MysqlBuild[];
 }
 
-export interface DebianVersion {
-  /** The suite of Debian that has it. */
-  readonly suite: string;
-  /** By its path in the package: the folder of its error messages and character sets. */
+/** One distributor's packages of a release series. Paths are relative to their root. */
+export interface MysqlBuild {
+  readonly server: PackagedProgram;
+  readonly binlogTool: PackagedProgram;
+  readonly base: string;
+  readonly plugins: string;
+  /** Error messages and character sets. */
   readonly share: string;
 }
 
-/** The kind as Debian packages. */
-export interface LocalKind {
-  readonly package: string;
-  /** The server, by its path in the package. */
+interface PackagedProgram {
+  readonly install: () => Promise<Packages>;
   readonly program: string;
-  /** What prints binlogs, by its package and its path in there. */
-  readonly binlogTool: { readonly package: string; readonly program: string };
+}
+
+/** How the server runs outside a container. */
+export interface LocalKind {
   /** Settings of local servers besides. In a container these are the image's business. */
   readonly settings: Readonly<Record<string, string>>;
   /** How the system tables are made: arguments of the server, and what it then reads from its standard input. */

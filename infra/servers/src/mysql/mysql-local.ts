@@ -1,5 +1,4 @@
 import path from 'node:path';
-import { unpackDebianPackages } from '../origins/debian-packages.js';
 import { LocalProcess } from '../origins/local-process.js';
 import { freePort } from '../process/free-port.js';
 import { createRunDirectory, removeRunDirectory } from '../process/run-directory.js';
@@ -10,11 +9,12 @@ import {
   writePrivateFile,
 } from '../process/unprivileged.js';
 import { MysqlBinaries } from './mysql-binaries.js';
+import { installBuild } from './mysql-builds.js';
 import type { MysqlKind } from './mysql-kind.js';
 import { commonSettings, settingArguments, superuser, type MysqlOptions } from './mysql-options.js';
 import { copyTemplate, templateOf } from './mysql-template.js';
 
-/** A server from unpacked Debian packages, on a copy of data that was made once for its version. */
+/** A server from unpacked packages, on a copy of data that was made once for its version. */
 export async function launchLocalMysql(
   kind: MysqlKind,
   options: MysqlOptions,
@@ -60,11 +60,9 @@ export async function prepareLocalMysql(kind: MysqlKind, version: string | undef
   await templateOf(kind, await unpack(kind, version));
 }
 
-async function unpack({ name, versions, local }: MysqlKind, wanted?: string): Promise<MysqlBinaries> {
-  const version = wanted ?? versions[0].version;
-  const debian = versions.find((known) => known.version === version)?.debian;
-  if (debian === undefined) throw new Error(`no suite of Debian that is known here has ${name} ${version}`);
-  return new MysqlBinaries(local, debian, await unpackDebianPackages([local.package], debian.suite));
+async function unpack(kind: MysqlKind, version?: string): Promise<MysqlBinaries> {
+  const { build, packages } = await installBuild(kind, 'server', version);
+  return new MysqlBinaries(build, packages);
 }
 
 /** Run at each start; none of it reaches the binlog, so that a server and its replica can both do so. */

@@ -3,7 +3,7 @@ import type { ServerProcess } from '../origins/server-process.js';
 
 /** How a MySQL or MariaDB is wanted. Any of these asks for a server of its own; `{}` takes the environment's too. */
 export interface MysqlOptions {
-  /** The release series, as in `8.4`, or any tag of the image; by default the newest that is tested. */
+  /** The release series, as in `8.4`, or any tag of the image; by default MySQL 8.4 and MariaDB 11.8. */
   readonly version?: string;
   /** Options of mysqld on top of the defaults, as in `{ 'gtid-mode': 'OFF' }`; with dashes or underscores. */
   readonly settings?: Readonly<Record<string, string>>;

@@ -65,15 +65,19 @@ export async function startServerOfKind(
 }
 
 /** Gets onto this machine what a start needs, which may take a minute the first time; then a start takes seconds. */
-export async function prepareServerOfKind(kind: MysqlKind, version?: string): Promise<void> {
-  if (connectionStringIn(kind.urlVariable, { version }) !== undefined) return;
+export async function prepareServerOfKind(
+  kind: MysqlKind,
+  version?: string,
+  origin?: MysqlOptions['origin'],
+): Promise<void> {
+  if (connectionStringIn(kind.urlVariable, { version, origin }) !== undefined) return;
   await firstThatApplies({
     server: nameOf(kind, version),
     ways: [
       { origin: 'docker', launch: () => pullImage(imageOf(kind, version)) },
       { origin: 'local', launch: () => prepareLocalMysql(kind, version) },
     ],
-    only: undefined,
+    only: origin,
     remedy: remedyFor(kind, version),
   });
 }
@@ -96,15 +100,11 @@ function nameOf({ name }: MysqlKind, version: string | undefined): string {
   return version === undefined ? name : `${name} ${version}`;
 }
 
-function remedyFor({ urlVariable, versions }: MysqlKind, version: string | undefined): string {
-  if (version !== undefined) {
-    const local = versions.filter(({ debian }) => debian !== undefined).map((known) => known.version);
-    return `Start Docker, which has every version; on Debian where apt-get can download packages there is ${local.join(' and ')}.`;
-  }
-  return (
-    `Set ${urlVariable} to a superuser's connection string, or start Docker, or run on Debian where apt-get can ` +
-    'download packages.'
-  );
+function remedyFor({ kind, urlVariable }: MysqlKind, version: string | undefined): string {
+  const local = kind === 'mysql' ? 'install micromamba' : 'run on Debian where apt-get can download packages';
+  return version === undefined
+    ? `Set ${urlVariable} to a superuser's connection string, or start Docker, or ${local}.`
+    : `Start Docker, or ${local}.`;
 }
 
 async function writesTheBinlogAsNeeded({ kind, required }: MysqlKind, url: string): Promise<void> {

@@ -1,9 +1,18 @@
 import mysql from 'mysql2/promise';
+import { aptBuild, condaBuild } from './mysql-builds.js';
 import type { MysqlKind } from './mysql-kind.js';
 import type { MysqlOptions } from './mysql-options.js';
 import { prepareServerOfKind, startServerOfKind, type MysqlServer } from './mysql-server.js';
 
 export const mysqlUrlVariable = 'STRANDLINE_TEST_MYSQL_URL';
+
+/** Debian's stable releases have no MySQL. */
+const ubuntuBuild = aptBuild({
+  ubuntu: ['jammy', 'noble'],
+  server: ['mysql-server-core-8.0', 'usr/sbin/mysqld'],
+  binlogTool: ['mysql-server-8.0', 'usr/bin/mysqlbinlog'],
+  share: 'usr/share/mysql',
+});
 
 export const mysqlKind: MysqlKind = {
   kind: 'mysql',
@@ -20,17 +29,13 @@ export const mysqlKind: MysqlKind = {
   },
   required: { log_bin: 'ON', binlog_format: 'ROW', binlog_row_metadata: 'FULL', gtid_mode: 'ON' },
   versions: [
-    // Stable releases of Debian have MariaDB only.
-    { version: '9', debian: { suite: 'unstable', share: 'usr/share/mysql' } },
-    { version: '8.4' },
-    { version: '8.0' },
+    { version: '8.4', builds: [condaBuild('8.4')] },
+    { version: '9', builds: [condaBuild('9')] },
+    { version: '8.0', builds: [condaBuild('8.0'), ubuntuBuild] },
   ],
   image: 'mysql',
   imagePasswordVariable: 'MYSQL_ROOT_PASSWORD',
   local: {
-    package: 'mysql-server-core',
-    program: 'usr/sbin/mysqld',
-    binlogTool: { package: 'mysql-server-core', program: 'usr/bin/mysqlbinlog' },
     settings: { mysqlx: 'OFF' },
     initialisation: ['--initialize-insecure', '--innodb-redo-log-capacity=64M'],
     initialStatements: () => Promise.resolve(''),
@@ -53,7 +58,7 @@ export const mysqlKind: MysqlKind = {
 
 /**
  * A MySQL for tests: the one that `STRANDLINE_TEST_MYSQL_URL` names, unless the options ask for a server of their
- * own; else a container where a Docker engine answers; else from Debian packages that are unpacked into the project's
+ * own; else a container where a Docker engine answers; else from conda-forge or Ubuntu packages in the project's
  * cache.
  *
  * @throws ServerError `SERVER_UNAVAILABLE` with the reason of each way, `SERVER_START_FAILED` with the log.
@@ -63,6 +68,6 @@ export function startMysql(options: MysqlOptions = {}): Promise<MysqlServer> {
 }
 
 /** Gets onto this machine what `startMysql` needs, so that it takes seconds. */
-export function prepareMysql(version?: string): Promise<void> {
-  return prepareServerOfKind(mysqlKind, version);
+export function prepareMysql(version?: string, origin?: MysqlOptions['origin']): Promise<void> {
+  return prepareServerOfKind(mysqlKind, version, origin);
 }

@@ -1,6 +1,5 @@
 import { mariadbKind } from '../mariadb/mariadb.js';
-import { connectionStringIn, isWayAllowed } from '../origins/choose.js';
-import { requireDockerEngine } from '../origins/docker-engine.js';
+import { connectionStringIn } from '../origins/choose.js';
 import type { MysqlKind } from './mysql-kind.js';
 import type { MysqlOptions } from './mysql-options.js';
 import { prepareServerOfKind, startServerOfKind, type MysqlServer } from './mysql-server.js';
@@ -8,29 +7,15 @@ import { mysqlKind } from './mysql.js';
 
 const kinds = [mysqlKind, mariadbKind];
 
-/** A kind alone is the environment's server of that kind, or else the newest; the others are as in `mysql:8.0`. */
+/** A kind alone is the environment's server of that kind, or else the default version; the others are as in `mysql:8.0`. */
 export type MysqlServerName = MysqlKind['kind'] | `${MysqlKind['kind']}:${string}`;
 
-/**
- * The servers on which a test run proves that each version will do: with Docker every tested version, without it those
- * that Debian has, and of a kind that the environment names that one alone. The kinds alone are always among them.
- */
-export async function mysqlServersOfRun(): Promise<MysqlServerName[]> {
-  const hasDocker = isWayAllowed('docker') && (await answersDocker());
-  return kinds.flatMap((kind) => namesOf(kind, hasDocker));
-}
-
-function namesOf({ kind, urlVariable, versions }: MysqlKind, hasDocker: boolean): MysqlServerName[] {
-  if (connectionStringIn(urlVariable, {}) !== undefined) return [kind];
-  const older = versions.slice(1).filter(({ debian }) => hasDocker || debian !== undefined);
-  return [kind, ...older.map(({ version }): MysqlServerName => `${kind}:${version}`)];
-}
-
-function answersDocker(): Promise<boolean> {
-  return requireDockerEngine().then(
-    () => true,
-    () => false,
-  );
+/** The version matrix: every tested version, or only the environment's server where it names one of that kind. */
+export function mysqlServersOfRun(): MysqlServerName[] {
+  return kinds.flatMap(({ kind, urlVariable, versions }) => {
+    const others = connectionStringIn(urlVariable, {}) === undefined ? versions.slice(1) : [];
+    return [kind, ...others.map(({ version }): MysqlServerName => `${kind}:${version}`)];
+  });
 }
 
 export function isMysqlServerName(text: string): text is MysqlServerName {
@@ -49,10 +34,10 @@ export function startMysqlServer(name: MysqlServerName, options: MysqlOptions = 
   return startServerOfKind(kind, version === undefined ? options : { version, ...options });
 }
 
-/** Gets onto this machine what all of `mysqlServersOfRun` need, which may take minutes the first time. */
-export async function prepareMysqlServersOfRun(): Promise<void> {
-  const parts = (await mysqlServersOfRun()).map(partsOf);
-  await Promise.all(parts.map(({ kind, version }) => prepareServerOfKind(kind, version)));
+/** Downloads what `startMysqlServer` needs, which may take a minute the first time. */
+export function prepareMysqlServer(name: MysqlServerName): Promise<void> {
+  const { kind, version } = partsOf(name);
+  return prepareServerOfKind(kind, version);
 }
 
 function partsOf(name: MysqlServerName): { kind: MysqlKind; version: string | undefined } {

@@ -7,12 +7,13 @@ import type { Program } from '../process/unprivileged.js';
 import { Apt } from './apt.js';
 import { ownMirrorWith } from './apt-sources.js';
 import { osRelease } from './os-release.js';
+import type { Packages } from './packages.js';
 
 /**
  * Debian packages unpacked below the project's cache, with every library down to the C library and the dynamic
  * loader: what is unpacked runs on any Linux of the same architecture. Nothing is installed.
  */
-export class UnpackedPackages {
+export class UnpackedPackages implements Packages {
   readonly #root: string;
   readonly #loader: string;
   readonly #libraryPath: string;
@@ -40,7 +41,7 @@ export class UnpackedPackages {
 /**
  * Downloads and unpacks packages, or finds them unpacked. Throws with the reason where that can't be done.
  *
- * @param suite of the machine's Debian mirror, as in `unstable`; the machine's own by default.
+ * @param suite of the machine's Debian mirror, as in `trixie`; the machine's own by default.
  * @param sources Of the source packages whose names fit, all that is depended on is unpacked too: some packages only name
  *   the version that is meant.
  */

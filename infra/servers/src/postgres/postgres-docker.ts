@@ -1,10 +1,14 @@
 import { DockerContainer } from '../origins/docker-container.js';
 import { defaultSettings, settingArguments, superuser, type PostgresOptions } from './postgres-options.js';
 
+export function imageOf(version = '18'): string {
+  return `postgres:${version}`;
+}
+
 export function launchDockerPostgres(options: PostgresOptions, password: string): Promise<DockerContainer> {
   if (options.persistTo !== undefined) throw new Error('persistTo needs local binaries');
   return DockerContainer.launch({
-    image: 'postgres:18',
+    image: imageOf(options.version),
     containerPort: 5432,
     port: options.port,
     environment: {

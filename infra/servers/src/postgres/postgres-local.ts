@@ -32,12 +32,12 @@ interface Cluster {
 const completeFile = 'complete';
 const passwordFile = 'password';
 
-/** Postgres from the npm package's binaries, on a cluster that is made first where there is none. */
+/** Postgres from local binaries, on a cluster that is made first where there is none. */
 export async function launchLocalPostgres(
   options: PostgresOptions,
   password: string,
 ): Promise<{ process: LocalProcess; password: string }> {
-  const binaries = await locatePostgres();
+  const binaries = await locatePostgres(options.version);
   const directory = await createRunDirectory('postgres');
   try {
     const home = options.persistTo ?? directory;
@@ -102,7 +102,7 @@ function initialisation({ initdb }: PostgresBinaries, { home, data }: Cluster): 
     file: initdb,
     args: [
       ...['-D', data, '-U', superuser, `--pwfile=${path.join(home, passwordFile)}`, '--auth=scram-sha-256'],
-      ...['--encoding=UTF8', '--locale=C', '--no-sync', '--no-instructions'],
+      ...['--encoding=UTF8', '--locale=C', '--no-sync'],
     ],
   };
 }

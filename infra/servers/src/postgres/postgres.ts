@@ -1,9 +1,11 @@
 import { randomBytes } from 'node:crypto';
 import { connectionStringIn, firstThatApplies, tryGiven } from '../origins/choose.js';
+import { pullImage } from '../origins/docker-container.js';
 import { ServerHandle, startServer } from '../origins/server-handle.js';
 import type { ServerOrigin, ServerProcess } from '../origins/server-process.js';
 import { createDatabase, dropDatabase, pingPostgres, withClient } from './postgres-databases.js';
-import { launchDockerPostgres } from './postgres-docker.js';
+import { locatePostgres } from './postgres-binaries.js';
+import { imageOf, launchDockerPostgres } from './postgres-docker.js';
 import { launchLocalPostgres } from './postgres-local.js';
 import { superuser, type PostgresOptions } from './postgres-options.js';
 
@@ -53,6 +55,29 @@ export async function startPostgres(options: PostgresOptions = {}): Promise<Post
   return startServer(() => launchPostgres(options), options.port !== undefined);
 }
 
+/** Downloads what `startPostgres({ version })` needs. */
+export async function preparePostgres(version: string): Promise<void> {
+  await firstThatApplies<unknown>({
+    ...described(version),
+    ways: [
+      { origin: 'docker', launch: () => pullImage(imageOf(version)) },
+      { origin: 'local', launch: () => locatePostgres(version) },
+    ],
+    only: undefined,
+  });
+}
+
+function described(version: string | undefined): { server: string; remedy: string } {
+  if (version !== undefined)
+    return { server: `Postgres ${version}`, remedy: 'Start Docker, or install micromamba.' };
+  return {
+    server: 'Postgres',
+    remedy:
+      `Set ${postgresUrlVariable} to a superuser's connection string, or start Docker, or install with optional ` +
+      'dependencies (npm install --include=optional) on Linux or macOS.',
+  };
+}
+
 async function launchPostgres(options: PostgresOptions): Promise<RunningPostgres> {
   let password = randomBytes(12).toString('hex');
   const launchLocal = async (): Promise<ServerProcess> => {
@@ -61,15 +86,12 @@ async function launchPostgres(options: PostgresOptions): Promise<RunningPostgres
     return local.process;
   };
   const server = await firstThatApplies<ServerProcess>({
-    server: 'Postgres',
+    ...described(options.version),
     ways: [
       { origin: 'docker', launch: async () => launchDockerPostgres(options, password) },
       { origin: 'local', launch: launchLocal },
     ],
     only: options.origin,
-    remedy:
-      `Set ${postgresUrlVariable} to a superuser's connection string, or start Docker, or install with optional ` +
-      'dependencies (npm install --include=optional) on Linux or macOS.',
   });
   return new RunningPostgres(
     `postgres://${superuser}:${password}@${server.host}:${String(server.port)}/postgres`,

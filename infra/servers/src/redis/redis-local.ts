@@ -1,5 +1,6 @@
 import path from 'node:path';
 import { reasonOf } from '../errors.js';
+import { installCondaPackages } from '../origins/conda-packages.js';
 import { unpackDebianPackages } from '../origins/debian-packages.js';
 import { LocalProcess } from '../origins/local-process.js';
 import { freePort } from '../process/free-port.js';
@@ -11,7 +12,7 @@ import { defaultArguments, type RedisOptions } from './redis-options.js';
 /** Debian 12 has 7.0, and older ones lack the multi-part append-only file that the tests look at. */
 const oldestMajor = 7;
 
-/** Redis from the PATH, or from unpacked Debian packages. */
+/** Redis from the PATH, the distribution's packages or conda-forge. */
 export async function launchLocalRedis(options: RedisOptions, password: string): Promise<LocalProcess> {
   const redis = await locateRedis();
   const directory = await createRunDirectory('redis');
@@ -40,24 +41,39 @@ export async function launchLocalRedis(options: RedisOptions, password: string):
   }
 }
 
-async function locateRedis(): Promise<(args: readonly string[]) => Program> {
-  const installed = await findOnPath('redis-server');
-  if (installed !== undefined && (await majorVersion(installed)) >= oldestMajor) {
-    return (args) => ({ file: installed, args });
+type Redis = (args: readonly string[]) => Program;
+
+const sources: Readonly<Record<string, () => Promise<Redis>>> = {
+  async PATH() {
+    const file = await findOnPath('redis-server');
+    if (file === undefined) throw new Error('no redis-server');
+    return (args) => ({ file, args });
+  },
+  async apt() {
+    const packages = await unpackDebianPackages(['redis-server']);
+    return (args) => packages.program('usr/bin/redis-server', args);
+  },
+  async 'conda-forge'() {
+    const packages = await installCondaPackages([`redis-server=${String(oldestMajor)}`]);
+    return (args) => packages.program('bin/redis-server', args);
+  },
+};
+
+async function locateRedis(): Promise<Redis> {
+  const reasons: string[] = [];
+  for (const [name, locate] of Object.entries(sources)) {
+    try {
+      const redis = await locate();
+      if ((await majorVersion(redis)) >= oldestMajor) return redis;
+      reasons.push(`${name}: older than ${String(oldestMajor)}`);
+    } catch (error) {
+      reasons.push(`${name}: ${reasonOf(error)}`);
+    }
   }
-  try {
-    const unpacked = await unpackDebianPackages(['redis-server']);
-    return (args) => unpacked.program('usr/bin/redis-server', args);
-  } catch (error) {
-    const onPath =
-      installed === undefined
-        ? 'no redis-server on the PATH'
-        : `${installed} is older than ${String(oldestMajor)}`;
-    throw new Error(`${onPath}; from Debian packages: ${reasonOf(error)}`, { cause: error });
-  }
+  throw new Error(reasons.join('; '));
 }
 
-async function majorVersion(file: string): Promise<number> {
-  const version = await runProgram({ file, args: ['--version'] }, '/').catch(() => '');
+async function majorVersion(redis: Redis): Promise<number> {
+  const version = await runProgram(redis(['--version']), '/').catch(() => '');
   return Number(/v=(\d+)/.exec(version)?.[1] ?? 0);
 }
