@@ -1,6 +1,6 @@
 import { fileURLToPath } from 'node:url';
-import { defineConfig } from 'vitest/config';
-import { BaseSequencer, type TestSpecification } from 'vitest/node';
+import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config';
+import { BaseSequencer, type ProjectConfig, type TestSpecification } from 'vitest/node';
 
 const file = (path: string): string => fileURLToPath(new URL(path, import.meta.url));
 const source = (path: string): string => file(`${path}/src/index.ts`);
@@ -55,15 +55,7 @@ const alone = [
  * those that use the processor, and those that write much come after those that read logs from their beginning.
  */
 const LONG = [
-  ...[
-    'chaos',
-    'kafka-chaos',
-    'simulation',
-    'log-reader-mysql',
-    'mysql-liveness',
-    'replay-cli',
-    'source-mysql',
-  ],
+  ...['chaos', 'kafka-chaos', 'mutants', 'log-reader-mysql', 'mysql-liveness', 'replay-cli', 'source-mysql'],
   ...['webhook-receivers', 'take-overs', 'bad-input', 'per-key-order', 'newcomer', 'exactly-once-effects'],
   ...[
     'parking-killed',
@@ -95,61 +87,64 @@ class LongOnesFirst extends BaseSequencer {
   }
 }
 
+/** The test of each promise in docs/promises.md. `npm test` runs these on every database. */
+const promises = [
+  'completeness',
+  'late-commits',
+  'per-key-order',
+  'parallelism',
+  'offsets-move-forward',
+  'few-duplicates',
+  'bounded-memory',
+  'at-least-once',
+  'exactly-once-effects',
+].map((name) => `test/integration/${name}.test.ts`);
+
+const mutants = 'test/simulation/test/mutants.test.ts';
+
+function project(name: string, options: ProjectConfig): TestProjectInlineConfiguration {
+  // Loading the modules anew for each file takes as long as the tests, so most files share a process.
+  const guards = options.isolate === false ? ['test/kit/src/leak-guard.ts'] : [];
+  return {
+    resolve: { alias },
+    test: {
+      name,
+      runner: file('test/kit/src/harness/runner.ts'),
+      setupFiles: ['test/kit/src/harness/seed-setup.ts', ...guards],
+      testTimeout: 60_000,
+      hookTimeout: 120_000,
+      ...options,
+    },
+  };
+}
+
+const onSharedServers = { isolate: false, restoreMocks: true, globalSetup: ['test/kit/src/global-setup.ts'] };
+
 export default defineConfig({
   resolve: { alias },
   test: {
     projects: [
-      {
-        resolve: { alias },
-        test: {
-          name: 'unit',
-          // To load the modules anew for each file takes as long as the tests. So a file must leave nothing running.
-          isolate: false,
-          setupFiles: ['test/kit/src/leak-guard.ts'],
-          include: [
-            'packages/*/test/**/*.test.ts',
-            'test/kit/test/**/*.test.ts',
-            'test/chaos/test/**/*.test.ts',
-            'test/bench/test/**/*.test.ts',
-            'test/architecture/**/*.test.ts',
-          ],
-          exclude: [fixtures, ...alone],
-          // Some are thousands of cases, and the machine may be busy with servers.
-          testTimeout: 20_000,
-        },
-      },
-      {
-        resolve: { alias },
-        test: {
-          name: 'simulation',
-          include: ['test/simulation/**/*.test.ts', ...alone],
-          testTimeout: 60_000,
-        },
-      },
-      {
-        resolve: { alias },
-        test: {
-          name: 'servers',
-          include: ['infra/servers/test/**/*.test.ts', fixtures],
-          globalSetup: ['test/kit/src/global-setup-downloads.ts'],
-          testTimeout: 60_000,
-          hookTimeout: 120_000,
-        },
-      },
-      {
-        resolve: { alias },
-        test: {
-          name: 'integration',
-          isolate: false,
-          setupFiles: ['test/kit/src/leak-guard.ts'],
-          restoreMocks: true,
-          include: ['test/integration/**/*.test.ts', 'test/conformance/**/*.test.ts'],
-          globalSetup: ['test/kit/src/global-setup.ts'],
-          testTimeout: 60_000,
-          hookTimeout: 120_000,
-        },
-      },
+      // npm test
+      project('unit', {
+        isolate: false,
+        include: ['packages/*/test/**/*.test.ts', 'test/**/*.test.ts'],
+        exclude: ['**/node_modules', 'test/{integration,conformance,simulation}/**', fixtures, ...alone],
+      }),
+      project('simulation', { include: ['test/simulation/**/*.test.ts', ...alone], exclude: [mutants] }),
+      project('promises', { ...onSharedServers, include: promises }),
+      // npm run test:full
+      project('integration', {
+        ...onSharedServers,
+        include: ['test/{integration,conformance}/**/*.test.ts'],
+        exclude: promises,
+      }),
+      project('servers', {
+        include: ['infra/servers/test/**/*.test.ts', fixtures],
+        globalSetup: ['test/kit/src/global-setup-downloads.ts'],
+      }),
+      project('mutants', { include: [mutants], testTimeout: 240_000 }),
     ],
+    reporters: ['default', file('test/kit/src/harness/reporter.ts')],
     maxWorkers: 3,
     sequence: { sequencer: LongOnesFirst },
   },

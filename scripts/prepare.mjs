@@ -11,6 +11,9 @@ import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 
 export const root = fileURLToPath(new URL('..', import.meta.url));
+export const turbo = path.join(root, 'node_modules', 'turbo', 'bin', 'turbo');
+/** Turborepo's telemetry and update check would write into the home directory. */
+export const turboEnvironment = { TURBO_TELEMETRY_DISABLED: '1', TURBO_NO_UPDATE_NOTIFIER: '1' };
 const lockFile = path.join(root, 'package-lock.json');
 /** npm writes it at the end of each install, so it tells when, and whether, one was completed. */
 const installed = path.join(root, 'node_modules', '.package-lock.json');
@@ -37,7 +40,6 @@ export async function install() {
 /** @param {string[]} filters packages to build with what they need; none for all */
 export async function build(filters = []) {
   say('Building …');
-  const turbo = path.join(root, 'node_modules', 'turbo', 'bin', 'turbo');
   await run(
     process.execPath,
     turbo,
@@ -58,8 +60,7 @@ function npm(...args) {
 async function run(command, ...args) {
   const child = spawn(command, args, {
     cwd: root,
-    // Turborepo's telemetry and update check would write into the home directory.
-    env: { ...process.env, TURBO_TELEMETRY_DISABLED: '1', TURBO_NO_UPDATE_NOTIFIER: '1' },
+    env: { ...process.env, ...turboEnvironment },
     stdio: ['ignore', 'pipe', 'pipe'],
     shell: command === 'npm' && process.platform === 'win32',
   });

@@ -1,76 +1,87 @@
 /**
- * What `npm test` runs: install, build, lint, format, types, then every suite on real servers. Arguments go to
- * vitest (`npm test -- completeness`). The servers come and go with the suites (test/kit/src/global-setup.ts).
+ * The test commands. Each installs and builds first.
+ *
+ *   npm test               static checks, unit suites, a short simulation, and the promises on real servers
+ *   npm run test:full      every other suite
+ *   npm test -- NAME …     the matching suites of either group and nothing else; the arguments go to vitest
  */
 import { spawn } from 'node:child_process';
-import { mkdirSync, readFileSync, rmSync } from 'node:fs';
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { availableParallelism } from 'node:os';
 import path from 'node:path';
-import { build, install, requireNode, root, say } from './prepare.mjs';
+import { build, install, requireNode, root, say, turbo, turboEnvironment } from './prepare.mjs';
+
+const vitest = [path.join(root, 'node_modules', 'vitest', 'vitest.mjs'), 'run'];
+const projects = (...names) => [...vitest, ...names.map((name) => `--project=${name}`)];
+const tasks = (...names) => [
+  turbo,
+  'run',
+  ...names,
+  '--continue',
+  '--output-logs=errors-only',
+  `--concurrency=${availableParallelism()}`,
+];
+
+const groups = {
+  quick: {
+    'static checks and unit suites': tasks(
+      'check:lint',
+      'check:format',
+      'check:types',
+      'test',
+      'test:workspace',
+    ),
+    'simulation and promises': projects('simulation', 'promises'),
+  },
+  full: { 'remaining suites': projects('integration', 'servers', 'mutants') },
+};
+
+const [group, ...args] = process.argv.slice(2);
+const steps = args.length === 0 ? groups[group] : { 'selected suites': [...vitest, ...args] };
 
 requireNode(20, 19);
 await install();
 await build();
 
-const bin = (name, ...file) => [process.execPath, path.join(root, 'node_modules', name, ...file)];
-const report = path.join(root, '.cache', 'test-report.json');
-mkdirSync(path.dirname(report), { recursive: true });
-rmSync(report, { force: true });
+/** Each vitest run appends a line to it (test/kit/src/harness/reporter.ts). */
+const countsFile = path.join(root, '.cache', `test-counts-${process.pid}.jsonl`);
+mkdirSync(path.dirname(countsFile), { recursive: true });
+writeFileSync(countsFile, '');
 
-/** They read the tree and disturb nobody, so they run at once; what they say is short. */
-const checks = [
-  [
-    'lint',
-    ...bin('oxlint', 'bin', 'oxlint'),
-    '--type-aware',
-    '--report-unused-disable-directives',
-    '--deny-warnings',
-  ],
-  ['format', ...bin('prettier', 'bin', 'prettier.cjs'), '--check', '--log-level=warn', '.'],
-  ['types', ...bin('typescript', 'bin', 'tsc'), '-p', '.'],
-  ['types of the page', ...bin('typescript', 'bin', 'tsc'), '-p', 'packages/console/page'],
-];
-const suites = [
-  'suites',
-  ...bin('vitest', 'vitest.mjs'),
-  'run',
-  '--reporter=default',
-  '--reporter=json',
-  `--outputFile.json=${report}`,
-  ...process.argv.slice(2),
-];
-
-const passed = [...(await Promise.all(checks.map(step))), await step(suites)];
-process.stdout.write(`${closingLine()}\n`);
-process.exitCode = passed.every(Boolean) ? 0 : 1;
-
-/** Whether it went well. */
-async function step([name, ...command]) {
+let failedSteps = 0;
+for (const [name, command] of Object.entries(steps)) {
   const startedAt = Date.now();
   say(`── ${name}`);
-  const code = await run(command);
+  const { code, isInterrupted } = await run(command);
   say(`── ${name}: ${code === 0 ? 'ok' : 'FAILED'} in ${Math.round((Date.now() - startedAt) / 1000)} s`);
-  return code === 0;
+  if (code !== 0 || isInterrupted) failedSteps += 1;
+  if (isInterrupted) break;
 }
+process.stdout.write(`${closingLine()}\n`);
+rmSync(countsFile);
+process.exitCode = failedSteps === 0 ? 0 : 1;
 
-/** Runs a step with this terminal; a signal reaches it by the process group, and ends this script with it. */
-function run([command, ...args]) {
-  const child = spawn(command, args, { cwd: root, stdio: 'inherit' });
-  const pass = (signal) => child.kill(signal);
-  process.on('SIGINT', pass).on('SIGTERM', pass);
+/** Runs a Node script on this terminal and forwards signals to it. */
+function run(command) {
+  const env = { ...process.env, ...turboEnvironment, STRANDLINE_TEST_COUNTS: countsFile };
+  const child = spawn(process.execPath, command, { cwd: root, env, stdio: 'inherit' });
+  const forward = (signal) => child.kill(signal);
+  process.on('SIGINT', forward).on('SIGTERM', forward);
   return new Promise((resolve, reject) => {
     child.once('error', reject);
     child.once('close', (code) => {
-      process.off('SIGINT', pass).off('SIGTERM', pass);
-      resolve(code ?? 1);
+      process.off('SIGINT', forward).off('SIGTERM', forward);
+      resolve({ code, isInterrupted: child.killed });
     });
   });
 }
 
 function closingLine() {
-  try {
-    const { numPassedTests, numFailedTests, numPendingTests } = JSON.parse(readFileSync(report, 'utf8'));
-    return `tests: ${numPassedTests} passed, ${numFailedTests} failed, ${numPendingTests} skipped`;
-  } catch {
-    return 'tests: 0 passed, 1 failed';
-  }
+  const runs = readFileSync(countsFile, 'utf8')
+    .split('\n')
+    .filter(Boolean)
+    .map((line) => JSON.parse(line));
+  const total = (state) => runs.reduce((sum, counts) => sum + counts[state], 0);
+  // A static check or a setup hook can fail without a failed test.
+  return `tests: ${total('passed')} passed, ${Math.max(total('failed'), failedSteps)} failed, ${total('skipped')} skipped`;
 }

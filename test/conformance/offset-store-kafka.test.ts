@@ -2,7 +2,7 @@ import type { Offset, OffsetStore } from '@strandline/core';
 import { Cluster } from '@strandline/kafka-kit/client';
 import { memoryOffsets } from '@strandline/offsets-local';
 import { redisOffsets } from '@strandline/offsets-redis';
-import { kafkaMissing, testKafka, testRedis, waitUntil, type TestKafka } from '@strandline/test-kit';
+import { testKafka, testRedis, waitUntil, type TestKafka } from '@strandline/test-kit';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { parseKafkaOptions } from '../../packages/source-kafka/src/config.js';
 import { GroupCommits } from '../../packages/source-kafka/src/offsets/group-commits.js';
@@ -15,7 +15,7 @@ import { describeOffsetStore, type OffsetStoreBackend } from './offset-store.js'
 
 const METADATA_BYTES = 4_096;
 
-describe.skipIf(kafkaMissing())('on a broker', () => {
+describe('on a broker', () => {
   let kafka: TestKafka;
   let topic: string;
   let cluster: Cluster;

@@ -1,9 +1,8 @@
-import { kafkaMissing } from '@strandline/test-kit';
 import { describe } from 'vitest';
 import { KafkaLog } from './kafka-log.js';
 import { describeSource } from './source.js';
 
-describe.skipIf(kafkaMissing())('on a broker', () => {
+describe('on a broker', () => {
   describeSource(
     'Kafka',
     false,

@@ -25,7 +25,7 @@ import { App } from './source-app.js';
  * What the stream says of a row is what SELECT says of it, for every type that the server has and values that are drawn
  * anew in each run. Many rows are inserted at once, in a table for each group of types, and compared by row and column.
  *
- * COLUMN_ROWS=5000 draws more rows for each table, COLUMN_SEED=… draws those of a run that has failed again.
+ * COLUMN_ROWS=5000 draws more rows for each table.
  */
 function streamed(events: readonly OutboxEvent[], columns: readonly string[]): Said {
   return new Map(events.map((event) => [event.id, columns.map((name) => event.columns[name])]));

@@ -11,6 +11,7 @@ import {
   testOutbox,
   testRedis,
   waitUntil,
+  testRandom,
 } from '@strandline/test-kit';
 import { definePipeline, memoryOffsets } from 'strandline';
 import { describe, expect, test } from 'vitest';
@@ -49,7 +50,7 @@ describe('every insert committed after the start reaches the handler', () => {
           await history.until(`run ${String(life.run)} handles events`, hasStarted);
         }
         // An instant that nothing chose: it falls into start, reading, handling, saving or confirming.
-        await sleep(Math.random() * (fromLaunch ? 1_000 : 300));
+        await sleep(testRandom() * (fromLaunch ? 1_000 : 300));
         await life.kill();
       }
       await writers.stop();

@@ -5,6 +5,7 @@ import {
   PipelineRuns,
   testOutbox,
   type CommittedEvent,
+  testRandom,
 } from '@strandline/test-kit';
 import { describe, expect, test } from 'vitest';
 
@@ -49,7 +50,7 @@ describe.each(databaseKinds)('%s: what a handler does by an inbox takes effect o
         const hasStarted = (): boolean => history.ids('started', life.run).length > 0;
         await history.until(`run ${String(life.run)} handles events`, hasStarted);
         // An instant that nothing chose: before, in and after the commit of effects, and of the offset.
-        await sleep(Math.random() * 300);
+        await sleep(testRandom() * 300);
         await life.kill();
       }
       await writers.stop();
@@ -94,7 +95,7 @@ describe.each(databaseKinds)('%s: what a handler does by an inbox takes effect o
         [owner, standby] = [standby, owner];
         await owner.untilStatus('it owns the log', ({ state }) => state === 'running');
         // What the former owner has begun is delivered to the other one meanwhile, and waits there for how it ends.
-        await sleep(Math.random() * 300);
+        await sleep(testRandom() * 300);
         former.signal('SIGCONT');
       }
       await writers.stop();

@@ -10,7 +10,6 @@ import { freePort, startKafka, type KafkaServer, type KafkaSettings } from '@str
 import {
   createOutbox,
   insertRows,
-  kafkaClusterMissing,
   testDatabase,
   testKafka,
   waitUntil,
@@ -105,7 +104,7 @@ function connections(): number {
 }
 
 // Such a broker is always of this machine's Java, as a cluster is.
-describe.skipIf(kafkaClusterMissing())('brokers that ask who comes, by TLS and a password', () => {
+describe('brokers that ask who comes, by TLS and a password', () => {
   it('are written to and read over many of their sessions, on the same connections', async () => {
     await using db = await testDatabase();
     await using guarded = await GuardedKafka.start();

@@ -1,13 +1,5 @@
 import { AdminServer, parseAddress } from '@strandline/admin';
-import {
-  createOutbox,
-  insertRows,
-  kafkaMissing,
-  testDatabase,
-  testRedis,
-  waitUntil,
-  watchFor,
-} from '@strandline/test-kit';
+import { createOutbox, insertRows, testDatabase, testRedis, waitUntil, watchFor } from '@strandline/test-kit';
 import { writeFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import {
@@ -45,7 +37,7 @@ function spread(count: number, partitions: number): [number, string][] {
   });
 }
 
-describe.skipIf(kafkaMissing())('a pipeline on a topic of Kafka', () => {
+describe('a pipeline on a topic of Kafka', () => {
   it('is shared by its processes: in order per key while one joins and leaves, saved as watermark and completed set', async () => {
     await using shop = await KafkaShop.open(4);
     shop.act = () => sleep(2);

@@ -25,6 +25,7 @@ import {
   type HandlerBehaviour,
   type MysqlOutboxSource,
   type TestMysqlDatabase,
+  testRandom,
 } from '@strandline/test-kit';
 import {
   definePipeline,
@@ -128,7 +129,7 @@ describe.each([
       // Each term of ownership begins at the saved offset, as a new process does.
       handle: (event, { attempt }) =>
         recorded(history.record, { run: pipeline.status().epoch ?? 0, attempt, events: [event] }, () =>
-          sleep(Math.random() * 5),
+          sleep(testRandom() * 5),
         ),
     });
     await pipeline.start();

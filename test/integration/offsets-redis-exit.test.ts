@@ -1,7 +1,8 @@
 import { execFile } from 'node:child_process';
 import path from 'node:path';
 import { promisify } from 'node:util';
-import { describe, expect, inject, it } from 'vitest';
+import { providedUrl } from '@strandline/test-kit';
+import { describe, expect, it } from 'vitest';
 
 const root = path.resolve(import.meta.dirname, '../..');
 const nobody = "{ host: '127.0.0.1', port: 1 }";
@@ -78,7 +79,7 @@ describe('nothing is left behind', () => {
       const code = `import { redisOffsets } from '@strandline/offsets-redis'; ${script}`;
       const { stdout, stderr } = await promisify(execFile)('node', ['--input-type=module', '--eval', code], {
         cwd: root,
-        env: { ...process.env, REDIS: inject('redisUrl') },
+        env: { ...process.env, REDIS: await providedUrl('redisUrl') },
         timeout: 8_000,
       });
       expect(stderr).toBe('');

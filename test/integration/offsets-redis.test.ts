@@ -2,27 +2,26 @@ import { inspect } from 'node:util';
 import type { Offset, OffsetSeed } from '@strandline/core';
 import { redisOffsets, type RedisOffsetsOptions } from '@strandline/offsets-redis';
 import { startRedis, type RedisServer } from '@strandline/servers';
-import { testRedis, waitUntil } from '@strandline/test-kit';
+import { testRedis, waitUntil, providedUrl } from '@strandline/test-kit';
 import { Redis } from 'ioredis';
-import { afterAll, beforeAll, beforeEach, describe, expect, inject, it } from 'vitest';
+import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 
 const seed: OffsetSeed = { identity: { system: '7301' }, watermark: '0/1000:0' };
 
 describe('a Redis that refuses', () => {
   it('a wrong password: no message, cause or property repeats it', async () => {
-    const url = new URL(inject('redisUrl'));
+    const url = new URL(await providedUrl('redisUrl'));
     url.password = 'ex-tr4-s3cret';
-    await using store = redisOffsets({ url: url.href, connectTimeout: 20_000 });
-    const started = performance.now();
+    // The timeout outlasts the test: the refusal must not wait for it.
+    await using store = redisOffsets({ url: url.href, connectTimeout: 600_000 });
     const error = await failure(store.load('shop'));
-    expect(performance.now() - started).toBeLessThan(5_000); // it does not wait for a deadline
     expect(error).toMatchObject({ code: 'OFFSETS_AUTH' });
     expect(inspect(error, { depth: 10, showHidden: true })).not.toContain('s3cret');
     expect(store.name).not.toContain('s3cret');
   });
 
   it('no password where one is needed', async () => {
-    const { hostname, port } = new URL(inject('redisUrl'));
+    const { hostname, port } = new URL(await providedUrl('redisUrl'));
     await using store = redisOffsets({ connection: { host: hostname, port: Number(port) } });
     expect(await failure(store.claim('shop', seed))).toMatchObject({ code: 'OFFSETS_AUTH' });
   });

@@ -1,4 +1,4 @@
-import { killInstants, type KillPoint } from '@strandline/test-kit';
+import { killInstants, type KillPoint, testRandom } from '@strandline/test-kit';
 import { describe, expect, test } from 'vitest';
 import { ParkingStage } from './parking-stage.js';
 
@@ -15,7 +15,7 @@ const COMING_BACK = 24;
 function drawPoints(count: number, statements: number): KillPoint[] {
   const all = statements * killInstants.length;
   return Array.from({ length: Math.min(count, all) }, (_, index) => {
-    const at = Math.floor(((index + Math.random()) * all) / Math.min(count, all));
+    const at = Math.floor(((index + testRandom()) * all) / Math.min(count, all));
     return {
       statement: 1 + Math.floor(at / killInstants.length),
       instant: killInstants[at % killInstants.length] ?? 'before',

@@ -1,12 +1,4 @@
-import {
-  createOutbox,
-  insertRows,
-  kafkaMissing,
-  testDatabase,
-  testKafka,
-  TestLog,
-  waitUntil,
-} from '@strandline/test-kit';
+import { createOutbox, insertRows, testDatabase, testKafka, TestLog, waitUntil } from '@strandline/test-kit';
 import {
   definePipeline,
   memoryOffsets,
@@ -86,7 +78,7 @@ async function using<T>(relay: Relay, work: (relay: Relay) => Promise<T>): Promi
   }
 }
 
-describe.skipIf(kafkaMissing())('a relay to Kafka', () => {
+describe('a relay to Kafka', () => {
   describe('the order of a key', () => {
     test.each<readonly [string, (request: number) => Fate]>([
       ['answers are lost', (request) => (request % 3 === 0 ? 'lose answer' : 'pass')],

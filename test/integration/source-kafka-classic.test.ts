@@ -1,4 +1,4 @@
-import { kafkaMissing, testKafka, waitUntil, watchFor, type TestKafka } from '@strandline/test-kit';
+import { testKafka, waitUntil, watchFor, type TestKafka } from '@strandline/test-kit';
 import { joinGroupV9, leaveGroupV5 } from '@platformatic/kafka';
 import { brokerError, Cluster } from '@strandline/kafka-kit/client';
 import { describe, expect, test } from 'vitest';
@@ -11,7 +11,7 @@ import { KafkaProxy } from './kafka-proxy.js';
 const SESSION = 6_000;
 const SHORT = 2_000;
 
-describe.skipIf(kafkaMissing())('processes share a topic by the classic protocol', () => {
+describe('processes share a topic by the classic protocol', () => {
   test('each has as many partitions as the others, also when some come and go', async () => {
     await using kafka = await testKafka();
     await using shop = await processes(kafka, 6);

@@ -2,15 +2,7 @@ import type { Finding, Offset } from '@strandline/core';
 import { Cluster } from '@strandline/kafka-kit/client';
 import { memoryOffsets } from '@strandline/offsets-local';
 import { kafka, type KafkaOptions } from '@strandline/source-kafka';
-import {
-  kafkaMissing,
-  kafkaProxy,
-  testKafka,
-  TestLog,
-  waitUntil,
-  watchFor,
-  type TestKafka,
-} from '@strandline/test-kit';
+import { kafkaProxy, testKafka, TestLog, waitUntil, watchFor, type TestKafka } from '@strandline/test-kit';
 import { describe, expect, it } from 'vitest';
 import { parseKafkaOptions } from '../../packages/source-kafka/src/config.js';
 import { GroupCommits } from '../../packages/source-kafka/src/offsets/group-commits.js';
@@ -98,7 +90,7 @@ async function deleteRecords(stage: Stage, partition: number, offset: number): P
 
 const codeOf = (error: unknown): unknown => (error as { code?: unknown }).code;
 
-describe.skipIf(kafkaMissing())('a topic of Kafka', () => {
+describe('a topic of Kafka', () => {
   describe('read committed', () => {
     it('leaves out what was aborted, however large, and waits for what is open', async () => {
       await using log = await KafkaLog.create();

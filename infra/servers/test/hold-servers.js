@@ -1,13 +1,12 @@
 // A run that starts servers, says where they are, and waits to be killed. Plain JavaScript on the built package: the
 // test kills this very process, so nothing may stand between.
-import { startKafka, startMariadb, startMysql, startPostgres, startRedis } from '../dist/index.js';
+import * as starters from '../dist/index.js';
 
-const sets = {
-  databases: [startPostgres, startRedis, startMysql, startMariadb],
-  kafka: [startKafka],
-};
-const starts = sets[process.argv[3] ?? 'databases'];
-const servers = await Promise.all(starts.map((start) => start({ origin: 'local' })));
+const starts = process.argv.slice(3).map((name) => starters[name]({ origin: 'local' }));
+const servers = await Promise.all(starts).catch(({ code, message }) => {
+  process.stdout.write(`${JSON.stringify({ code, message })}\n`);
+  process.exit(1);
+});
 const held = servers.map(({ port, brokers, dataDirectory }) => ({
   port: port ?? Number(brokers[0].split(':')[1]),
   dataDirectory,

@@ -7,7 +7,6 @@ import path from 'node:path';
 import { createInterface } from 'node:readline';
 import { setTimeout as delay } from 'node:timers/promises';
 import { afterEach, expect, test } from 'vitest';
-import { kafkaMissing } from '../../../test/kit/src/kafka-of-run.js';
 import { startPostgres, startRedis } from '../src/index.js';
 import { createRunDirectory, type RunOwner } from '../src/process/run-directory.js';
 import type { SupervisorSpec } from '../src/process/supervisor-protocol.js';
@@ -22,12 +21,17 @@ interface Held {
 let run: ChildProcess | undefined;
 afterEach(() => void run?.kill('SIGKILL'));
 
-async function startRun(...args: string[]): Promise<Held[]> {
+async function startRun(mode = 'exit', starters = ['startPostgres', 'startRedis']): Promise<Held[]> {
   const script = path.join(import.meta.dirname, 'hold-servers.js');
-  run = spawn(process.execPath, [script, ...args], { stdio: ['ignore', 'pipe', 'inherit'], detached: true });
+  run = spawn(process.execPath, [script, mode, ...starters], {
+    stdio: ['ignore', 'pipe', 'inherit'],
+    detached: true,
+  });
   const lines = createInterface({ input: run.stdout as NodeJS.ReadableStream });
   const [line] = (await once(lines, 'line')) as [string];
-  return JSON.parse(line) as Held[];
+  const answer = JSON.parse(line) as Held[] | { code: string; message: string };
+  if (Array.isArray(answer)) return answer;
+  throw Object.assign(new Error(answer.message), answer);
 }
 
 function isListening(port: number): Promise<boolean> {
@@ -52,22 +56,18 @@ async function expectGone(held: readonly Held[]): Promise<void> {
 }
 
 test('when the run is killed with SIGKILL', async () => {
-  const held = await startRun('hold');
+  const held = await startRun('hold', ['startPostgres', 'startRedis', 'startMysql', 'startMariadb']);
   for (const { port } of held) expect(await isListening(port)).toBe(true);
   run?.kill('SIGKILL');
   await expectGone(held);
 }, 120_000);
 
-test.skipIf(kafkaMissing())(
-  'when a run with Kafka is killed with SIGKILL',
-  async () => {
-    const held = await startRun('hold', 'kafka');
-    for (const { port } of held) expect(await isListening(port)).toBe(true);
-    run?.kill('SIGKILL');
-    await expectGone(held);
-  },
-  60_000,
-);
+test('when a run with Kafka is killed with SIGKILL', async () => {
+  const held = await startRun('hold', ['startKafka']);
+  for (const { port } of held) expect(await isListening(port)).toBe(true);
+  run?.kill('SIGKILL');
+  await expectGone(held);
+}, 60_000);
 
 test('when the run’s whole process group is killed with SIGKILL', async () => {
   const held = await startRun('hold');

@@ -11,14 +11,20 @@ export interface ShopServer extends AsyncDisposable {
 
 interface ServerKind {
   readonly start: (options: { readonly origin: 'local' }) => Promise<ShopServer>;
-  /** What the first start downloads; undefined when npm has brought it already. */
-  readonly packages: string | undefined;
+  /** What the first start downloads and with which tools; undefined when npm has brought it already. */
+  readonly packages: { readonly name: string; readonly tools: string } | undefined;
 }
 
 const SERVERS: Readonly<Record<DatabaseName, ServerKind>> = {
   postgres: { start: startPostgres, packages: undefined },
-  mysql: { start: startMysql, packages: "mysql-server-core from Debian's suite unstable" },
-  mariadb: { start: startMariadb, packages: "mariadb-server-core from Debian's suite trixie" },
+  mysql: {
+    start: startMysql,
+    packages: { name: 'mysql-server from conda-forge', tools: 'micromamba, mamba or conda' },
+  },
+  mariadb: {
+    start: startMariadb,
+    packages: { name: "mariadb-server-core from Debian's suite trixie", tools: 'apt-get and dpkg-deb' },
+  },
 };
 
 export async function startShopServer(database: DatabaseName, view: View): Promise<ShopServer> {
@@ -26,14 +32,13 @@ export async function startShopServer(database: DatabaseName, view: View): Promi
   const { label } = KINDS[database];
   view.say(`Starting a ${label} of its own …`);
   if (packages !== undefined)
-    view.say(`(The first time this downloads ${packages}, with its libraries, into .cache.)`);
+    view.say(`(The first time this downloads ${packages.name}, with its libraries, into .cache.)`);
   // As a process even where a Docker engine answers: pulling an image can take longer than the whole demo.
   const launch = () => start({ origin: 'local' });
   if (packages === undefined) return launch();
   return explained(launch, {
     label,
-    needs:
-      "The demo takes it from Debian's packages, for which it needs apt-get, dpkg-deb and, once, a Debian mirror.",
+    needs: `The demo downloads ${packages.name}, for which it needs ${packages.tools}.`,
     instead: 'npm start without options runs on Postgres, which comes from npm.',
   });
 }

@@ -20,7 +20,7 @@ export class UsageError extends Error {}
 export const USAGE = `npm run chaos -- [options]
 
   --minutes M      how long there is load and faults, for each database; 0.2 to 10,000 (default 3)
-  --seed S         a whole number; by default a new one is drawn, and printed
+  --seed S         a whole number; by default STRANDLINE_TEST_SEED, or 1
   --database NAME  one of ${DATABASES.join(', ')}, or all, one after the other (default)
   --kafka          through Kafka: relays, three brokers and three consumers are part of it
   --failed         play the seeds that have failed once (src/seeds.ts) instead

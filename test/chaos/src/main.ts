@@ -1,4 +1,4 @@
-import { randomInt } from 'node:crypto';
+import { testSeed } from '@strandline/test-kit';
 import { ServerError } from '@strandline/servers';
 import { commandOf, parseArguments, UsageError, USAGE, type ChaosArguments } from './arguments.js';
 import { failureText } from './failure.js';
@@ -62,7 +62,7 @@ async function throughKafka(parsed: ChaosArguments): Promise<number> {
 }
 
 function roundsOf({ minutes, seed, databases }: ChaosArguments): Round[] {
-  const first = seed ?? randomInt(2 ** 31 - 1);
+  const first = seed ?? testSeed;
   const count = Math.ceil(minutes / LONGEST);
   return Array.from({ length: count }, (_, index) => ({
     seed: first + index,

@@ -1,3 +1,4 @@
+import { testSeed } from '@strandline/test-kit';
 import fc from 'fast-check';
 
 /** A column, and what is stored in it. */
@@ -20,13 +21,10 @@ const NULL_EVERY = 8;
 /** Rows a table gets at least; more by `COLUMN_ROWS`. */
 export const ROWS = Number(process.env['COLUMN_ROWS'] ?? 150);
 
-/** Draws the same values again: printed with what was wrong. */
-export const SEED = Number(process.env['COLUMN_SEED'] ?? Math.trunc(Math.random() * 2 ** 31));
-
 /** The values of each column from the first row to the last: its edges, then what was drawn. All NULL in the last row. */
 export function drawn<Value>(
   columns: readonly Column<Value>[],
-  seed = SEED,
+  seed = testSeed,
 ): readonly (readonly (Value | null)[])[] {
   const rows = Math.max(ROWS, ...columns.map(({ edges }) => edges.length + 1));
   return columns.map(({ edges, any }, index) => {
@@ -52,7 +50,7 @@ export function differences(types: readonly string[], selected: Said, streamed: 
       const other = streamed.get(id)?.[column];
       if (other === text) return;
       found.push(
-        `${types[column] ?? ''} in row ${id}: SELECT gives ${short(text)}, the stream ${short(other)} (COLUMN_SEED=${String(SEED)})`,
+        `${types[column] ?? ''} in row ${id}: SELECT gives ${short(text)}, the stream ${short(other)}`,
       );
     });
   }

@@ -1,9 +1,33 @@
-import { binlogTool, chromium, mysqlServersOfRun, prepareMysqlServer, promtool } from '@strandline/servers';
-import { setupKafka } from './kafka-of-run.js';
+import {
+  binlogTool,
+  chromium,
+  mysqlServersOfRun,
+  prepareKafka,
+  prepareKafkaCluster,
+  prepareMysqlServer,
+  preparePostgres,
+  promtool,
+} from '@strandline/servers';
+import path from 'node:path';
+import type { TestProject } from 'vitest/node';
 
-/** vitest's globalSetup: what MySQL, MariaDB, Kafka and the tests of alerts and pages need is downloaded before the tests, whose deadlines are for starts. */
-export default async function setupDownloads(): Promise<void> {
-  await Promise.all([...mysqlServersOfRun().map(prepareMysqlServer), setupKafka()]);
-  // Where there are none, the tests that need them say why.
-  await Promise.allSettled([binlogTool('mysql'), binlogTool('mariadb'), promtool(), chromium()]);
+/** Downloads, by the names of the test files that need them. */
+const downloads: readonly (readonly [files: RegExp, start: () => Promise<unknown>[]])[] = [
+  [/./, () => [prepareMysqlServer('mysql'), prepareMysqlServer('mariadb')]],
+  [/mysql|mariadb/, () => mysqlServersOfRun().map(prepareMysqlServer)],
+  [/postgres-versions/, () => ['13', '14', '17'].map(preparePostgres)],
+  [/chaos|committed-log|binlog-tool/, () => [binlogTool('mysql'), binlogTool('mariadb')]],
+  [/kafka/, () => [prepareKafka().then(prepareKafkaCluster)]],
+  [/console|browser/, () => [chromium()]],
+  [/alerts/, () => [promtool()]],
+];
+
+/**
+ * vitest's globalSetup: downloads what the selected files need, so that no test's timeout has to cover a download. A
+ * failure is reported by the tests that need the server.
+ */
+export default async function setupDownloads({ vitest }: TestProject): Promise<void> {
+  const names = vitest.state.getPaths().map((file) => path.basename(file));
+  const needed = downloads.filter(([files]) => names.some((name) => files.test(name)));
+  await Promise.allSettled(needed.flatMap(([, start]) => start()));
 }

@@ -21,7 +21,6 @@ export type { CommittedOffset, KafkaRecordToWrite, PartitionOfTopic } from './ka
 export { kafkaCluster, type TestKafkaCluster } from './kafka-cluster-fixture.js';
 export { testKafka, type TestKafka } from './kafka-fixture.js';
 export type { KafkaGroup, KafkaGroupMember } from './kafka-groups.js';
-export { kafkaClusterMissing, kafkaMissing } from './kafka-of-run.js';
 export { kafkaPart, type KafkaPart } from './kafka-part.js';
 export { kafkaProxy, type KafkaProxy } from './kafka-proxy.js';
 export type { KafkaRecordRead } from './kafka-records.js';
@@ -77,8 +76,9 @@ export {
   ScriptedMember,
   ScriptedPartitions,
 } from './scripted-partitions.js';
+export { seedVariable, testRandom, testSeed } from './seed.js';
 export { ServersOnDemand, type MysqlServerKind } from './servers-on-demand.js';
-export { startTestServers, type TestServers } from './servers.js';
+export { providedUrl } from './servers.js';
 export { TcpProxy, type SessionKind } from './tcp-proxy.js';
 export { TestLog } from './test-log.js';
 export { databaseKinds, testOutbox, type DatabaseKind } from './open-test-outbox.js';

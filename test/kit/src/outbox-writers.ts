@@ -1,5 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { OutboxSession } from './outbox-session.js';
+import { Random } from './random.js';
+import { testRandom } from './seed.js';
 
 export interface WriterOptions {
   /** Transactions that are open at once. Default 4. */
@@ -51,10 +53,12 @@ export class OutboxWriters implements AsyncDisposable {
   }
 
   async #write(): Promise<void> {
+    // One generator per writer: its transactions do not depend on how the writers interleave.
+    const random = new Random(testRandom() * 2 ** 31);
     while (!this.#stopped) {
       try {
         await using session = await this.#connect();
-        while (!this.#stopped) this.#committed += await this.#transaction(session);
+        while (!this.#stopped) this.#committed += await this.#transaction(session, random);
       } catch (error) {
         if (!this.#options.tolerant) throw error;
         await sleep(20);
@@ -62,14 +66,14 @@ export class OutboxWriters implements AsyncDisposable {
     }
   }
 
-  async #transaction(session: OutboxSession): Promise<number> {
+  async #transaction(session: OutboxSession, random: Random): Promise<number> {
     const { rows, linger, rollbacks, keys } = this.#options;
-    const count = 1 + Math.floor(Math.random() * rows);
-    const rollsBack = Math.random() < rollbacks;
-    const key = (): string => `k${String(Math.floor(Math.random() * keys))}`;
+    const count = 1 + Math.floor(random.unit() * rows);
+    const rollsBack = random.unit() < rollbacks;
+    const key = (): string => `k${String(Math.floor(random.unit() * keys))}`;
     await session.begin();
     await session.insert(Array.from({ length: count }, () => ({ key: key() })));
-    if (linger > 0) await sleep(Math.random() * linger);
+    if (linger > 0) await sleep(random.unit() * linger);
     await (rollsBack ? session.rollback() : session.commit());
     return rollsBack ? 0 : count;
   }

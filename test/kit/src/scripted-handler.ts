@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { PermanentError, type OutboxEvent } from '@strandline/core';
 import { recorded, type Recorder } from './history.js';
+import { testRandom } from './seed.js';
 
 /** What handlers do, as plain data. */
 export interface HandlerBehaviour {
@@ -81,13 +82,13 @@ export class ScriptedHandler {
   async #work(events: readonly OutboxEvent[], attempt: number): Promise<void> {
     const key = events[0]?.key ?? '';
     const { delay = 0, delays = {}, jitter = false, failFirst = {}, failRate = 0 } = this.#behaviour;
-    const time = (delays[key] ?? delay) * (jitter ? Math.random() : 1);
+    const time = (delays[key] ?? delay) * (jitter ? testRandom() : 1);
     if (time > 0) await sleep(time);
     await this.#untilReleased(key);
     if (events.some(({ payloadText }) => this.#broken.has(payloadText ?? '')))
       throw new PermanentError('this event is broken');
     if (attempt <= (failFirst[key] ?? 0)) throw new ScriptedFailure(`attempt ${String(attempt)} is to fail`);
-    if (Math.random() < failRate) throw new ScriptedFailure('this call was drawn to fail');
+    if (testRandom() < failRate) throw new ScriptedFailure('this call was drawn to fail');
   }
 
   async #untilReleased(key: string): Promise<void> {

@@ -13,6 +13,7 @@ import type { AddressInfo } from 'node:net';
 import type { RowDataPacket } from 'mysql2/promise';
 import { setTimeout as delay } from 'node:timers/promises';
 import { ServerPool } from './server-pool.js';
+import { errorOf, failureOf, type StartFailure } from './start-failure.js';
 
 declare module 'vitest' {
   interface ProvidedContext {
@@ -21,8 +22,8 @@ declare module 'vitest' {
   }
 }
 
-/** The newest of each kind, and for each of two test files that run at once one of another version. */
-const atOnce = 4;
+/** The whole version matrix. */
+const atOnce = 5;
 
 export type MysqlServerKind = MysqlServer['kind'];
 
@@ -117,7 +118,7 @@ export class ServersOnDemand implements AsyncDisposable {
       await hungUp;
       release();
     } catch (error) {
-      response.writeHead(503).end(String(error));
+      response.writeHead(503).end(JSON.stringify(failureOf(error)));
     }
   }
 }
@@ -143,5 +144,5 @@ export async function leaseServer(name: ServerOnDemandName): Promise<LeasedServe
   const url = answer.headers.location;
   if (url !== undefined) return { url, release: () => void request.destroy() };
   const text = await answer.setEncoding('utf8').reduce((read: string, chunk: string) => read + chunk, '');
-  throw new Error(`There is no ${name} for the run. ${text}`);
+  throw errorOf(JSON.parse(text) as StartFailure);
 }

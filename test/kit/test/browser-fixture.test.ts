@@ -40,7 +40,7 @@ const pages: Readonly<Record<string, string>> = {
 };
 
 /** A browser from the PATH shows the machine's own fonts. */
-const hasFonts = (await chromium()).fonts !== undefined;
+const hasFonts = (await chromium().catch(() => undefined))?.fonts !== undefined;
 
 let server: Server;
 let other: Server;

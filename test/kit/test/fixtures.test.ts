@@ -1,15 +1,17 @@
-import { startTestServers, testDatabase, testRedis, type TestServers } from '@strandline/test-kit';
+import { startPostgres, startRedis, type PostgresServer, type RedisServer } from '@strandline/servers';
+import { testDatabase, testRedis } from '@strandline/test-kit';
 import pg from 'pg';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
-let servers: TestServers;
+let postgresServer: PostgresServer;
+let redisServer: RedisServer;
 beforeAll(async () => {
-  servers = await startTestServers();
-}, 120_000);
-afterAll(() => servers[Symbol.asyncDispose](), 60_000);
+  [postgresServer, redisServer] = await Promise.all([startPostgres(), startRedis()]);
+});
+afterAll(() => Promise.all([postgresServer, redisServer].map((server) => server[Symbol.asyncDispose]())));
 
-const database = (): ReturnType<typeof testDatabase> => testDatabase(servers.postgres.url);
-const redisPart = (): ReturnType<typeof testRedis> => testRedis(servers.redis.url);
+const database = (): ReturnType<typeof testDatabase> => testDatabase(postgresServer.url);
+const redisPart = (): ReturnType<typeof testRedis> => testRedis(redisServer.url);
 
 describe('a database of one test', { timeout: 30_000 }, () => {
   test('goes with its slots, publications and connections', async () => {
@@ -22,7 +24,7 @@ describe('a database of one test', { timeout: 30_000 }, () => {
       await db.pool.query(`SELECT pg_create_logical_replication_slot($1, 'pgoutput')`, [db.slot()]);
       await db.waitForSlot(db.slot(), 'inactive');
     }
-    await using client = await connect(servers.postgres.url);
+    await using client = await connect(postgresServer.url);
     const sql = `SELECT datname FROM pg_database WHERE datname = $1
       UNION ALL SELECT slot_name FROM pg_replication_slots WHERE starts_with(slot_name, $1)`;
     expect((await client.query(sql, [name])).rows).toEqual([]);
@@ -41,7 +43,7 @@ describe('a database of one test', { timeout: 30_000 }, () => {
     reading.catch(() => undefined);
     await db.waitForSlot(db.slot(), 'active');
     await expect(db[Symbol.asyncDispose]()).rejects.toThrow(/left connections open.*walsender/);
-    await using client = await connect(servers.postgres.url);
+    await using client = await connect(postgresServer.url);
     const { rows } = await client.query('SELECT 1 FROM pg_database WHERE datname = $1', [db.name]);
     expect(rows).toEqual([]);
   });

@@ -2,8 +2,6 @@ import { Consumer, type ConsumerOptions } from '@platformatic/kafka';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import {
   kafkaCluster,
-  kafkaClusterMissing,
-  kafkaMissing,
   ServersOnDemand,
   testKafka,
   waitUntil,
@@ -24,7 +22,7 @@ function member(kafka: TestKafka, groupId: string, groupProtocol: Protocol): Con
   );
 }
 
-describe.skipIf(kafkaMissing())('Kafka of one test', () => {
+describe('Kafka of one test', () => {
   let onDemand: ServersOnDemand;
   let brokers: readonly string[];
   beforeAll(async () => {
@@ -132,7 +130,7 @@ describe.skipIf(kafkaMissing())('Kafka of one test', () => {
   });
 });
 
-describe.skipIf(kafkaClusterMissing())('a cluster of three', () => {
+describe('a cluster of three', () => {
   let kafka: TestKafkaCluster;
   beforeAll(async () => {
     kafka = await kafkaCluster();

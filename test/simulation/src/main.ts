@@ -1,5 +1,6 @@
 import { availableParallelism } from 'node:os';
 import { parseArgs } from 'node:util';
+import { testSeed } from '@strandline/test-kit/seed';
 import { found } from './found.js';
 import { play } from './play.js';
 import { drawScenario, type Scenario } from './scenario.js';
@@ -9,7 +10,7 @@ import { playOnThreads } from './threads.js';
 
 const { values } = parseArgs({
   options: {
-    seed: { type: 'string', default: String(Date.now() % 1_000_000_000) },
+    seed: { type: 'string', default: String(testSeed) },
     runs: { type: 'string', default: '100000' },
     threads: { type: 'string', default: String(availableParallelism()) },
     /** Plays the schedules that were found once, and no others. */

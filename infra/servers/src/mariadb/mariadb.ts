@@ -90,6 +90,6 @@ export function startMariadb(options: MysqlOptions = {}): Promise<MysqlServer> {
 }
 
 /** Gets onto this machine what `startMariadb` needs, so that it takes seconds. */
-export function prepareMariadb(version?: string): Promise<void> {
-  return prepareServerOfKind(mariadbKind, version);
+export function prepareMariadb(version?: string, origin?: MysqlOptions['origin']): Promise<void> {
+  return prepareServerOfKind(mariadbKind, version, origin);
 }
