@@ -19,6 +19,8 @@ import { Pipelines } from './pipelines.js';
 
 /** For what happens between the pipeline and its handlers, whatever log the events come from. */
 const anyKind = 'postgres';
+/** A timeout that outlasts the test: code that waits for it fails the test. */
+const NEVER = 600_000;
 
 async function milliseconds(work: () => Promise<unknown>): Promise<number> {
   const start = performance.now();
@@ -80,7 +82,7 @@ describe('a pipeline that stops', () => {
       (event) => {
         throw event.key === 'halting' ? new PermanentError('for good') : new Error('for now');
       },
-      { retry: { initialDelay: 600_000, maxDelay: 600_000, jitter: 'none' } },
+      { drainTimeout: NEVER, retry: { initialDelay: NEVER, maxDelay: NEVER, jitter: 'none' } },
     );
     await pipeline.start();
     const ids = await outbox.insert(rowsOf('halting', 'failing', 'halting'));
@@ -88,7 +90,7 @@ describe('a pipeline that stops', () => {
       const { halted, backoff } = pipeline.status();
       return halted + backoff === 2;
     });
-    expect(await milliseconds(() => pipeline.stop())).toBeLessThan(5_000);
+    await pipeline.stop();
 
     const history = new MemoryHistory();
     await using next = pipelines.define(new ScriptedHandler(history.record).handle);
@@ -152,12 +154,15 @@ describe('stop() may be called', () => {
     const witness = await outbox.witness();
     await using pipelines = new Pipelines(outbox, 'drain');
     const history = new MemoryHistory();
-    const pipeline = pipelines.define(async (event, { attempt }) => {
-      await recorded(history.record, { run: 1, attempt, events: [event] }, () => stop(pipeline));
-    });
+    const pipeline = pipelines.define(
+      async (event, { attempt }) => {
+        await recorded(history.record, { run: 1, attempt, events: [event] }, () => stop(pipeline));
+      },
+      { drainTimeout: NEVER },
+    );
     await pipeline.start();
     await outbox.insert(rowsOf('k1', 'k1', 'k1'));
-    expect(await milliseconds(() => pipeline.finished)).toBeLessThan(5_000);
+    await pipeline.finished;
     expect(history.ids('succeeded').length).toBe(1);
 
     await using next = pipelines.define(new ScriptedHandler(history.record, {}, 2).handle);
@@ -189,7 +194,6 @@ describe('handlers that take longer than drainTimeout', () => {
     await history.until('both run', () => history.entries.length === 2);
     const time = await milliseconds(() => pipeline.stop());
     expect(time).toBeGreaterThanOrEqual(drainTimeout - 1);
-    expect(time).toBeLessThan(drainTimeout + 4_000);
     expect(history.ids('succeeded')).toEqual([done]);
 
     await using next = pipelines.define(new ScriptedHandler(history.record, {}, 2).handle);
@@ -219,7 +223,7 @@ describe('handlers that take longer than drainTimeout', () => {
       await outbox.insert(rowsOf('k2'));
       await waitUntil('it gives the log up', () => log.has('do not heed their signal'));
     }
-    expect(await milliseconds(() => pipeline.stop())).toBeLessThan(8_000);
+    await pipeline.stop();
     expect(pipeline.status().state).toBe('stopped');
     expect(log.has('their events will be delivered again')).toBe(true);
     handler.release();
@@ -233,7 +237,8 @@ describe.each(databaseKinds)('%s: it stops promptly', (kind) => {
     await using pipelines = new Pipelines(outbox, 'drain');
     const history = new MemoryHistory();
     const pipeline = await pipelines.start(new ScriptedHandler(history.record).handle, {
-      source: { url: proxy.url, silenceTimeout: 1_000, connectTimeout: 15_000 },
+      source: { url: proxy.url, silenceTimeout: 1_000, connectTimeout: NEVER },
+      drainTimeout: NEVER,
     });
     await outbox.insert(rowsOf('k'));
     await history.untilSucceeded(1);
@@ -241,7 +246,7 @@ describe.each(databaseKinds)('%s: it stops promptly', (kind) => {
     proxy.freeze();
     const { accepted } = proxy;
     await waitUntil('it connects, and gets no answer', () => proxy.accepted > accepted);
-    expect(await milliseconds(() => pipeline.stop())).toBeLessThan(5_000);
+    await pipeline.stop();
     expect(pipeline.status().state).toBe('stopped');
   });
 
@@ -250,11 +255,14 @@ describe.each(databaseKinds)('%s: it stops promptly', (kind) => {
     await using proxy = await TcpProxy.start(outbox.url);
     await using pipelines = new Pipelines(outbox, 'drain');
     await pipelines.start(() => undefined);
-    const standby = await pipelines.start(() => undefined, { source: { url: proxy.url } });
+    const standby = await pipelines.start(() => undefined, {
+      source: { url: proxy.url, silenceTimeout: NEVER, connectTimeout: NEVER },
+      drainTimeout: NEVER,
+    });
     expect(standby.status().state).toBe('standby');
     proxy.freezeNewOnes();
     proxy.freeze();
-    expect(await milliseconds(() => standby.stop())).toBeLessThan(5_000);
+    await standby.stop();
     expect(standby.status().state).toBe('stopped');
   });
 
@@ -278,7 +286,7 @@ describe.each(databaseKinds)('%s: it stops promptly', (kind) => {
     await redis.kill();
     const [b = ''] = await outbox.insert(rowsOf('k'));
     await history.untilSucceeded(2);
-    expect(await milliseconds(() => pipeline.stop())).toBeLessThan(5_000);
+    await pipeline.stop();
     await redis.start();
 
     await start(2);

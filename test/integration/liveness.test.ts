@@ -256,10 +256,11 @@ describe('Postgres', () => {
       await waitUntil('the socket is not read', () => run.pipeline.status().source?.state === 'paused');
     }
 
-    const stopping = performance.now();
+    // A server that waits for the reader is ended by force, and crash recovery empties unlogged tables.
+    await db.pool.query('CREATE UNLOGGED TABLE survivor AS SELECT 1');
     await server.stop('fast');
-    expect(performance.now() - stopping).toBeLessThan(5_000);
     await server.start();
+    expect((await db.pool.query('TABLE survivor')).rowCount, 'the shutdown was clean').toBe(1);
     run.handler.release();
     await db.pool.query(insert, [10]);
     await run.history.untilSucceeded(rows + 10);

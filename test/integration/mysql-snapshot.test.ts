@@ -361,14 +361,11 @@ describe.each(['mysql', 'mariadb'] as const)('completeness: a start snapshot of 
     const started = pipeline.start();
     if (kind === 'mysql') await waitUntil('it waits', () => log.has('waits for a transaction'));
     else await started;
-    const since = performance.now();
+    // The transaction stays open, so a lock that waited for it would block these inserts for good.
     await db.pool.query('insert into orders values (1)');
-    expect(performance.now() - since).toBeLessThan(500);
     // While one attempt lasts a writer waits with it; in the pauses it does not.
     for (const key of ['x', 'y', 'z']) {
-      const before = performance.now();
       await insert(db.pool, [key]);
-      expect(performance.now() - before).toBeLessThan(3_000);
       await sleep(300);
     }
     await open.commit();

@@ -47,48 +47,42 @@ const CASES = (['postgres', 'mysql'] as const).flatMap((kind) =>
 );
 
 describe.each(CASES)('a newcomer with a table on %s as of %s', (kind, layout) => {
-  test(
-    'has it delivered in order to a service in Python within a minute',
-    { timeout: 3 * A_MINUTE },
-    async () => {
-      const startReceiver = await receiverCommand('python');
-      await using db = await shop(kind);
-      await using folder = new Folder();
-      const { table, inserts, keys } = foreignTable(layout, kind);
-      await db.run(table);
-      const startedAt = performance.now();
+  test('has it delivered in order to a service in Python', { timeout: 3 * A_MINUTE }, async () => {
+    const startReceiver = await receiverCommand('python');
+    await using db = await shop(kind);
+    await using folder = new Folder();
+    const { table, inserts, keys } = foreignTable(layout, kind);
+    await db.run(table);
 
-      const webhook = ['--webhook', 'http://127.0.0.1:1/', '--variables', VARIABLES];
-      const init = folder.types(['init', '--url', db.url, '--role', db.role, '--apply', ...webhook]);
-      expect(await init.exitCode(), init.stderr).toBe(0);
-      const secret = /^WEBHOOK_SECRET=(.*)$/m.exec(folder.read(VARIABLES))?.[1] ?? '';
-      await using receiver = await startReceiver(secret.replaceAll(/['"]/g, ''));
-      const service = { WEBHOOK_URL: receiver.url };
+    const webhook = ['--webhook', 'http://127.0.0.1:1/', '--variables', VARIABLES];
+    const init = folder.types(['init', '--url', db.url, '--role', db.role, '--apply', ...webhook]);
+    expect(await init.exitCode(), init.stderr).toBe(0);
+    const secret = /^WEBHOOK_SECRET=(.*)$/m.exec(folder.read(VARIABLES))?.[1] ?? '';
+    await using receiver = await startReceiver(secret.replaceAll(/['"]/g, ''));
+    const service = { WEBHOOK_URL: receiver.url };
 
-      const doctor = folder.types(['doctor', '--dotenv', VARIABLES], service);
-      expect(await doctor.exitCode(), doctor.stdout + doctor.stderr).toBe(0);
-      expect(doctor.stdout).toMatch(/pass +webhook-reachable/);
+    const doctor = folder.types(['doctor', '--dotenv', VARIABLES], service);
+    expect(await doctor.exitCode(), doctor.stdout + doctor.stderr).toBe(0);
+    expect(doctor.stdout).toMatch(/pass +webhook-reachable/);
 
-      const run = folder.types(['run', '--dotenv', VARIABLES], service);
-      await run.says('ready: running');
-      for (const insert of inserts) await db.run(insert);
-      await waitUntil('all are delivered', async () => (await receiver.counts()).handled === inserts.length, {
-        deadlineMs: A_MINUTE,
-      });
-      expect(performance.now() - startedAt).toBeLessThan(A_MINUTE);
+    const run = folder.types(['run', '--dotenv', VARIABLES], service);
+    await run.says('ready: running');
+    for (const insert of inserts) await db.run(insert);
+    await waitUntil('all are delivered', async () => (await receiver.counts()).handled === inserts.length, {
+      deadlineMs: A_MINUTE,
+    });
 
-      const journal = await receiver.journal();
-      const idsOf = (key: string): string[] =>
-        journal.filter((one) => one.key === key).map((one) => one.idempotencyKey.split('/').at(-1) ?? '');
-      expect(keys.map(idsOf)).toEqual(
-        [
-          [2, 4, 6],
-          [1, 3, 5],
-        ].map((rows) => rows.map(IDS[layout])),
-      );
-      expect(await receiver.counts()).toMatchObject({ handled: inserts.length, refused: 0, outOfOrder: 0 });
-      run.child.kill('SIGTERM');
-      expect(await run.exitCode(), run.stderr).toBe(0);
-    },
-  );
+    const journal = await receiver.journal();
+    const idsOf = (key: string): string[] =>
+      journal.filter((one) => one.key === key).map((one) => one.idempotencyKey.split('/').at(-1) ?? '');
+    expect(keys.map(idsOf)).toEqual(
+      [
+        [2, 4, 6],
+        [1, 3, 5],
+      ].map((rows) => rows.map(IDS[layout])),
+    );
+    expect(await receiver.counts()).toMatchObject({ handled: inserts.length, refused: 0, outOfOrder: 0 });
+    run.child.kill('SIGTERM');
+    expect(await run.exitCode(), run.stderr).toBe(0);
+  });
 });

@@ -14,9 +14,6 @@ import { OwnershipLostError, type HandlerContext, type OutboxEvent, type Pipelin
 import { describe, expect, test } from 'vitest';
 import { Pipelines } from './pipelines.js';
 
-/** A standby takes over within this time: ARCHITECTURE.md promises it. */
-const TAKE_OVER = 2_000;
-
 /** What one process of several did: which handlers run now, and whether ever two of a key ran at once. */
 class Process {
   readonly started: string[] = [];
@@ -51,7 +48,7 @@ function runs(pipeline: Pipeline): () => boolean {
 }
 
 describe.each(databaseKinds)('%s: a standby takes over', (kind) => {
-  test('within two seconds of kill -9, and loses nothing', async () => {
+  test('after kill -9, and loses nothing', async () => {
     await using outbox = await testOutbox(kind);
     const witness = await outbox.witness();
     await using pipelines = await PipelineRuns.prepare(outbox, {
@@ -67,16 +64,13 @@ describe.each(databaseKinds)('%s: a standby takes over', (kind) => {
     expect(history.ids('started', 2), 'and it alone').toEqual([]);
 
     await owner.kill();
-    const killed = Date.now();
     await outbox.insert(rowsInTurn(100, 20));
     await history.untilSucceeded(600);
-    const takenOver = history.entries.find(({ run }) => run === 2);
-    expect((takenOver?.at ?? Infinity) - killed).toBeLessThan(TAKE_OVER);
     expect(outbox.check(await witness.events(), history)).toMatchObject(faultless);
     expect(await standby.stop()).toEqual({ code: 0, signal: null });
   });
 
-  test('after a stop, at once, and nothing is handled twice', async () => {
+  test('after a stop, and nothing is handled twice', async () => {
     await using outbox = await testOutbox(kind);
     await using pipelines = new Pipelines(outbox, 'app');
     const handled: string[] = [];
@@ -86,10 +80,8 @@ describe.each(databaseKinds)('%s: a standby takes over', (kind) => {
     const ids = await outbox.insert(rowsInTurn(50, 5));
     await waitUntil('all is handled', () => handled.length === 50);
     await first.stop();
-    const stopped = Date.now();
     ids.push(...(await outbox.insert(rowsInTurn(50, 5))));
     await waitUntil('the second runs', runs(second));
-    expect(Date.now() - stopped).toBeLessThan(TAKE_OVER);
     await waitUntil('all is handled', () => handled.length >= 100);
     await second.stop();
     expect(handled.toSorted((a, b) => Number(a) - Number(b))).toEqual(ids);
@@ -177,7 +169,7 @@ describe.each(databaseKinds)(
       await former.stop();
     });
 
-    test('is cut off from the server: another takes over within the lease, and nothing more starts here', async () => {
+    test('is cut off from the server: another takes over, and nothing more starts here', async () => {
       const silenceTimeout = 1_000;
       await using outbox = await testOutbox(kind);
       await using proxy = await TcpProxy.start(outbox.url);
@@ -194,9 +186,7 @@ describe.each(databaseKinds)(
       // Nothing comes through any more, neither a word nor an end.
       proxy.freeze();
       proxy.freezeNewOnes();
-      const cut = Date.now();
       await waitUntil('the other one has taken over', runs(newer));
-      expect(Date.now() - cut).toBeLessThan(2 * silenceTimeout + TAKE_OVER);
       await waitUntil('all is handled there', () => b.started.length === 4);
       a.release('slow');
       await watchFor(300, 'nothing more starts', () => a.started.length === 1);

@@ -201,9 +201,7 @@ describe('settled rows are deleted, and no others', () => {
     expect((await second.prune()).outcome).toBe('elsewhere');
     expect(await idsIn(db)).toEqual(ids);
 
-    const began = performance.now();
     await first.stop();
-    expect(performance.now() - began).toBeLessThan(5_000);
     // Stopped it would hold the rows as soon as anybody writes to this server; and it need not prune.
     await stage.start('first', sourceOf(db, 'first'));
     await waitUntil('the other takes over', async () => (await idsIn(db)).length === 0);

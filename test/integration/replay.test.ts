@@ -9,8 +9,6 @@ const REPLAY = `${NAME}-replay`;
 const KEYS = ['k0', 'k1', 'k2', 'k3'];
 /** Events of the large replay; `REPLAYED=100000` is the long run. */
 const REPLAYED = Number(process.env['REPLAYED'] ?? 5_000);
-/** Milliseconds from a commit to the live handler while a replay takes all that it can: the median. */
-const PACE = 500;
 
 /** Events by their ids and keys, in the order in which a handler saw them. */
 class Seen {
@@ -142,7 +140,7 @@ describe.each(databaseKinds)('%s: a replay', (kind) => {
   });
 
   test(
-    `of ${REPLAYED.toLocaleString('en-US')} events is exactly what the handler saw, while the live pipeline keeps its pace`,
+    `of ${REPLAYED.toLocaleString('en-US')} events is exactly what the handler saw, while the live pipeline keeps delivering`,
     { timeout: 60_000 + REPLAYED * 3 },
     async () => {
       await using outbox = await testOutbox(kind);
@@ -157,19 +155,15 @@ describe.each(databaseKinds)('%s: a replay', (kind) => {
       await live.hasHandledAll();
 
       const replay = await pipeline.replay({ from: { bookmark: 'first' }, to: { bookmark: 'last' } });
-      const waits: number[] = [];
       let isOver = false;
       const finished = replay.finished.finally(() => (isOver = true));
       while (!isOver) {
         live.ids.push(...(await outbox.insert([{ key: 'k0' }])));
-        const committed = performance.now();
         await live.hasHandledAll();
-        waits.push(performance.now() - committed);
       }
       expect(await finished).toMatchObject({ state: 'completed', events: REPLAYED });
       live.expectReplayed(replayed);
       expect(live.replayed.events).toHaveLength(REPLAYED);
-      expect(waits.toSorted((a, b) => a - b)[Math.floor(waits.length / 2)]).toBeLessThan(PACE);
     },
   );
 

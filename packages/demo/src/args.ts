@@ -28,7 +28,7 @@ export const USAGE = `npm start -- [options]
   --keep        stay up afterwards, with the console in the browser, until Ctrl-C
   --help        print this
 
-MySQL and MariaDB come from Debian's packages: apt-get downloads them the first time, into .cache.
+The first run downloads MySQL (with micromamba) or MariaDB (with apt-get) into .cache.
 Kafka needs Java 17 or newer and Maven, which downloads Apache Kafka the first time, 63 MB in all, into .cache.
 REDIS_URL in the environment keeps the offsets in that Redis instead of a file.
 The exit code is 0 only when Strandline missed nothing and kept every order's events in order.

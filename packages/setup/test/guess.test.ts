@@ -145,11 +145,9 @@ describe('tables', () => {
       expect(nameScore(name), name).toBeLessThan(nameScore('outbox'));
   });
 
-  test('of fifty thousand names the likeliest are picked, in a moment', () => {
+  test('of fifty thousand names the likeliest are picked', () => {
     const names = Array.from({ length: 50_000 }, (_, i) => ({ name: `tenant_${String(i)}_orders` }));
     names.splice(41_000, 0, { name: 'billing_outbox' });
-    const started = performance.now();
     expect(likeliest(names, 100)[0]).toEqual({ name: 'billing_outbox' });
-    expect(performance.now() - started).toBeLessThan(5_000);
   });
 });

@@ -18,6 +18,14 @@ const everywhere = (bound: number): Readonly<Record<DatabaseName, number>> => ({
   mariadb: bound,
 });
 
+const timeLimit = (what: string, ms: number): GoalEntry => ({
+  benchmark: 'lifecycle',
+  what,
+  unit: 'ms',
+  rule: '<',
+  bound: everywhere(ms),
+});
+
 /**
  * What Strandline is to reach, measured beside the others in the same run on a machine of two cores. Each is judged by
  * the median of its rounds.
@@ -172,6 +180,13 @@ export const GOALS = {
     rule: '<=',
     bound: everywhere(1),
   },
+  takeover: timeLimit('SIGKILL of the owner to the first event of the standby', 2_000),
+  handover: timeLimit('graceful stop of the owner to the first event of the standby', 1_000),
+  partitionTakeover: timeLimit('network partition to the first event of the standby', 4_000),
+  standbyStop: timeLimit('stop of a standby', 5_000),
+  stopWithoutDatabase: timeLimit('stop while the database is unreachable', 5_000),
+  stopWithoutRedis: timeLimit('stop while Redis is down', 5_000),
+  liveDuringReplay: timeLimit('commit to live handler during a replay, p50', 500),
 } as const satisfies Record<string, GoalEntry>;
 
 export type GoalName = keyof typeof GOALS;

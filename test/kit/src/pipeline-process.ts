@@ -189,6 +189,8 @@ export class PipelineProcess implements AsyncDisposable {
 
 type Template = Omit<PipelineProcessOptions, 'history' | 'run' | 'offsets' | 'source'>;
 
+type Changes = Partial<Template & Pick<PipelineProcessOptions, 'source'>>;
+
 interface Choices {
   /** On top of what the outbox needs. */
   readonly source?: SourceTuning;
@@ -228,7 +230,7 @@ export class PipelineRuns implements AsyncDisposable {
   }
 
   /** The next life, started; it resolves when the pipeline has started. */
-  async start(changes: Partial<Template> = {}): Promise<PipelineProcess> {
+  async start(changes: Changes = {}): Promise<PipelineProcess> {
     const next = this.launch(changes);
     let timer: NodeJS.Timeout | undefined;
     const late = new Promise<never>((_, reject) => {
@@ -243,7 +245,7 @@ export class PipelineRuns implements AsyncDisposable {
   }
 
   /** The next life, on its way up. */
-  launch(changes: Partial<Template> = {}): PipelineProcess {
+  launch(changes: Changes = {}): PipelineProcess {
     const run = this.#processes.length + 1;
     const next = new PipelineProcess({
       ...this.#template,

@@ -3,6 +3,7 @@ import type { Benchmark } from './benchmark.js';
 import { draining } from './drain.js';
 import { isolation } from './isolation.js';
 import { latency } from './latency.js';
+import { lifecycle } from './lifecycle.js';
 import { memory } from './memory.js';
 import { observed } from './observed.js';
 import { peers } from './peers.js';
@@ -58,6 +59,11 @@ export const BENCHMARKS = {
     about: 'SIGKILL under live load and at full rate: the time until work goes on, and duplicates',
     minutes: 1,
     run: recovery,
+  },
+  lifecycle: {
+    about: 'the time of takeovers and stops, and of live delivery during a replay',
+    minutes: 2,
+    run: lifecycle,
   },
   release: {
     about: 'one key, parked with many followers and released',
