@@ -92,7 +92,7 @@ describe('a replication connection', () => {
   it('hands on what lies behind the head of a message, and where the log ends', async () => {
     const heard: unknown[] = [];
     connection = connect({
-      message: (buffer, at) => heard.push(buffer.toString('latin1', at)),
+      message: (buffer) => heard.push(buffer.toString('latin1')),
       keepalive: (walEnd) => heard.push(walEnd),
     });
     const socket = await streaming();
@@ -107,6 +107,7 @@ describe('a replication connection', () => {
   it.each([
     ['of an unknown type', Buffer.from('zwhatever')],
     ['a keepalive that is cut', Buffer.from('k\0\0\0')],
+    ['data with a cut header', Buffer.from('w\0\0\0')],
     ['nothing at all', Buffer.alloc(0)],
   ])('ends with PG_PROTOCOL at a message of the stream that is %s', async (_, content) => {
     const socket = await streaming();

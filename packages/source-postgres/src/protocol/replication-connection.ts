@@ -1,6 +1,7 @@
 import { StrandlineError } from '@strandline/core';
 import { postgresLiteral, quoteName } from '@strandline/sql-kit';
-import pg from 'pg';
+import type pg from 'pg';
+import { LogicalReplicationService } from 'pg-logical-replication';
 import {
   endClient,
   NO_TRANSACTION_LIMIT,
@@ -10,14 +11,14 @@ import {
 } from '../connection/connection.js';
 import { Deadline } from '../connection/deadline.js';
 import { postgresError } from '../config/errors.js';
-import { formatLsn, type Lsn } from '../position/lsn.js';
+import { formatLsn, parseLsn, type Lsn } from '../position/lsn.js';
 import { standbyStatus } from './standby-status.js';
-import { StreamStatement } from './stream-statement.js';
+import { guardFrames } from './frame-guard.js';
 
 /** What the owner of the connection hears, synchronously and in stream order. */
 export interface ReplicationListener {
-  /** One pgoutput message, from `at` to the buffer's end, which is valid only during the call. A throw ends the connection. */
-  message(buffer: Buffer, at: number): void;
+  /** One pgoutput message. The buffer is valid only during the call. A throw ends the connection. */
+  message(buffer: Buffer): void;
   keepalive(walEnd: Lsn): void;
   /** The session has ended, whatever ended it. Called once. */
   ended(error: unknown): void;
@@ -41,17 +42,9 @@ export interface StreamOptions {
   readonly deadline: number;
 }
 
-// What the server sends in CopyData (https://www.postgresql.org/docs/current/protocol-replication.html).
-const XLOG_DATA = 0x77; // w
-/** Its type, where its data begins in the log, where the log ends, and a time: the data comes behind. */
-const XLOG_DATA_HEADER = 1 + 8 + 8 + 8;
-const KEEPALIVE = 0x6b; // k
-/** Its type, where the log ends, a time, and whether a reply is asked for. */
-const KEEPALIVE_LENGTH = 1 + 8 + 8 + 1;
-
 /**
- * One session of the streaming replication protocol. From pg come the session and the framing of its messages; each
- * goes to the decoder in one call, without a copy or a promise in between.
+ * One streaming replication session over pg-logical-replication, with our decoder as its plugin. The library's
+ * acknowledgements are off, because they report what was received and not what was saved: see `standbyStatus`.
  */
 export class ReplicationConnection {
   readonly #connector: Connector;
@@ -127,29 +120,30 @@ export class ReplicationConnection {
   }
 
   async #start(options: StreamOptions, deadline: Deadline): Promise<void> {
-    const client = await this.#connect();
-    await client.query(NO_TRANSACTION_LIMIT);
-    const { slot } = options;
-    if (typeof slot !== 'string') {
-      deadline.stop();
-      await slot.make(client);
-      deadline.start();
-    }
-    const connection = rawConnection(client);
-    // Once per read of the socket: a clock per message would cost as much as decoding it.
-    connection.stream.on('data', () => {
-      this.#heardAt = performance.now();
+    const service = new LogicalReplicationService(this.#connector.replicationConfig, {
+      acknowledge: { auto: false, timeoutSeconds: 0 },
+    });
+    service.on('error', (error) => {
+      this.#end(error);
+    });
+    service.on('heartbeat', (lsn, _time, replyRequested) => {
+      if (this.#ending) return;
+      this.#listener.keepalive(parseLsn(lsn) ?? 0n);
+      if (replyRequested) this.#sendStatus(false);
     });
     const started = new Promise<void>((resolve) => {
-      connection.once('replicationStart', resolve);
+      service.once('start', resolve);
     });
-    const statement = client.query(
-      new StreamStatement(startReplication(options), (chunk) => {
-        this.#onCopyData(chunk);
-      }),
-    );
+    const plugin = {
+      name: 'pgoutput',
+      options,
+      start: (client: pg.Client): Promise<void> => this.#stream(client, options, deadline),
+      parse: (buffer: Buffer): void => {
+        if (!this.#ending) this.#listener.message(buffer);
+      },
+    };
     // An end without an error is a failure too.
-    const over = statement.over.then(() => {
+    const over = service.subscribe(plugin, slotName(options.slot)).then(() => {
       throw new Error('Connection terminated by the server');
     });
     over.catch((error: unknown) => {
@@ -158,38 +152,26 @@ export class ReplicationConnection {
     await Promise.race([started, over]);
   }
 
-  async #connect(): Promise<pg.Client> {
-    const client = new pg.Client(this.#connector.replicationConfig);
-    client.on('error', (error) => {
-      this.#end(error);
-    });
-    try {
-      await client.connect();
-    } catch (error) {
-      void endClient(client);
-      throw error;
-    }
+  /** Settles when the stream ends. */
+  async #stream(client: pg.Client, options: StreamOptions, deadline: Deadline): Promise<void> {
     this.#client = client;
+    const { stream } = rawConnection(client);
     // It was given up while this session was being opened: nobody will close it, and it would hold the slot.
-    if (this.#ending) rawConnection(client).stream.destroy();
-    return client;
-  }
-
-  #onCopyData(chunk: Buffer): void {
-    if (this.#ending) return;
-    try {
-      if (chunk[0] === XLOG_DATA) this.#listener.message(chunk, XLOG_DATA_HEADER);
-      else if (chunk[0] === KEEPALIVE && chunk.length === KEEPALIVE_LENGTH) this.#onKeepalive(chunk);
-      else throw new Error(`a message of type ${String(chunk[0])} and ${String(chunk.length)} bytes`);
-    } catch (error) {
-      // It would leave the socket's callback as an uncaught exception.
+    if (this.#ending) stream.destroy();
+    guardFrames(client, (error) => {
       this.fail(error instanceof StrandlineError ? error : undecodable(error));
+    });
+    await client.query(NO_TRANSACTION_LIMIT);
+    if (typeof options.slot !== 'string') {
+      deadline.stop();
+      await options.slot.make(client);
+      deadline.start();
     }
-  }
-
-  #onKeepalive(chunk: Buffer): void {
-    this.#listener.keepalive(chunk.readBigUInt64BE(1));
-    if (chunk[KEEPALIVE_LENGTH - 1] !== 0) this.#sendStatus(false);
+    // Once per read of the socket: a clock per message would cost as much as decoding it.
+    stream.on('data', () => {
+      this.#heardAt = performance.now();
+    });
+    await client.query(startReplication(options));
   }
 
   /** Ends the session without a word: what comes after the failure must not be read, nor confirmed. */
@@ -214,6 +196,10 @@ export class ReplicationConnection {
   }
 }
 
+export function slotName(slot: string | SessionSlot): string {
+  return typeof slot === 'string' ? slot : slot.name;
+}
+
 /** Protocol 1 sends a transaction once it has committed, as a whole. */
 function startReplication({ slot, publication, messages, start }: StreamOptions): string {
   const options = [
@@ -221,7 +207,7 @@ function startReplication({ slot, publication, messages, start }: StreamOptions)
     `publication_names ${postgresLiteral(quoteName(publication))}`,
     ...(messages ? ["messages 'true'"] : []),
   ];
-  const name = quoteName(typeof slot === 'string' ? slot : slot.name);
+  const name = quoteName(slotName(slot));
   return `START_REPLICATION SLOT ${name} LOGICAL ${formatLsn(start)} (${options.join(', ')})`;
 }
 

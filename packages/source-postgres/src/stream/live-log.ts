@@ -78,8 +78,8 @@ export class LiveLog {
       options.resume,
     );
     this.#replication = new ReplicationConnection(options.request.connector, {
-      message: (buffer, at) => {
-        this.#decoder.decode(buffer, at);
+      message: (buffer) => {
+        this.#decoder.decode(buffer);
         if (options.pending.full) this.pause();
       },
       keepalive: (walEnd) => {
