@@ -1,0 +1,101 @@
+import { recordOf, restoreEvent } from '@strandline/core';
+import { deadLetterDesk, deadLetters } from '@strandline/dead-letters';
+import { databaseKinds } from '@strandline/test-kit';
+import { describe, expect, test } from 'vitest';
+import { closing, ROOMY } from '../conformance/dead-letter-fixtures.js';
+import { fixture, PIPELINE, releases, type StoredLetter } from '../upgrade/fixtures.js';
+import { letterDatabase, type LetterDatabase } from './dead-letter-database.js';
+
+const fence = { pipeline: PIPELINE, epoch: 9 };
+
+/** Turns version 2 tables into the earliest form of version 1. */
+const TO_VERSION_1 = [
+  'alter table strandline_dead_letters drop column handled_in, drop column failure_history',
+  'alter table strandline_letter_owners alter column version set default 1',
+  'update strandline_letter_owners set version = 1',
+];
+
+async function runAll(db: LetterDatabase, statements: readonly string[]): Promise<void> {
+  for (const statement of statements) await db.run(statement);
+}
+
+function statementsOf(script = ''): string[] {
+  return script.split(/;\n?/).filter(Boolean);
+}
+
+/** Claims the tables, and checks that the letters are whole, recognised when delivered again, and can be released. */
+async function expectUsable(
+  db: LetterDatabase,
+  letters: readonly StoredLetter[],
+  url?: string,
+): Promise<void> {
+  await using store = closing(deadLetters(db.options(url)));
+  await using desk = closing(deadLetterDesk(db.options(url)));
+  const key = letters[0]?.event.key ?? '';
+  expect(await store.claim(fence, 'w')).toMatchObject({ keys: [{ key, letters: 2 }] });
+  const again = letters.map((letter) => ({ ...letter, event: restoreEvent(letter.event) }));
+  expect(await store.park(fence, key, again, 'behind', ROOMY)).toBe('stored');
+  const listed = await desk.list(PIPELINE, {}, { after: null, limit: 100 });
+  expect(listed.map((letter) => ({ ...letter, event: recordOf(letter.event) }))).toMatchObject(letters);
+  expect(await store.handled(fence, await store.read(fence, key, 9))).toBe('stored');
+  expect(await desk.counts(PIPELINE)).toMatchObject({ waiting: 0, skipped: 1 });
+}
+
+describe.each(databaseKinds)('dead-letter tables in %s', (kind) => {
+  test.each(releases())('of release %s open whole without DDL rights', async (release) => {
+    await using db = await letterDatabase(kind);
+    const { lettersDump, letters } = fixture(release, kind);
+    await runAll(db, lettersDump);
+    const user = await db.poorUser();
+    await user.grant();
+    await expectUsable(db, letters, user.url);
+  });
+
+  const golden = fixture('f2f9000', kind);
+  const version1 = [...golden.lettersDump, ...TO_VERSION_1];
+  const withoutHistory = golden.letters.map((letter) => ({
+    ...letter,
+    failure: letter.failure && { ...letter.failure, history: [] },
+  }));
+
+  test('of version 1 are migrated by processes that start together', async () => {
+    await using db = await letterDatabase(kind);
+    await runAll(db, version1);
+    await Promise.all(
+      ['a', 'b', 'c', 'd'].map(async (pipeline) => {
+        await using store = closing(deadLetters(db.options()));
+        expect(await store.claim({ pipeline, epoch: 1 }, 'w')).toMatchObject({ keys: [] });
+      }),
+    );
+    await expectUsable(db, withoutHistory);
+  });
+
+  test('are migrated after an interruption at any statement', async () => {
+    await using db = await letterDatabase(kind);
+    await using store = closing(deadLetters(db.options()));
+    await runAll(db, version1);
+    const statements = statementsOf((await store.migrate?.({ apply: false }))?.sql);
+    expect(statements).toHaveLength(5);
+    for (let done = 2; done < statements.length; done += 1) {
+      await runAll(db, statements.slice(0, done));
+      expect(await store.migrate?.({ apply: true })).toMatchObject({ from: 1, to: 2 });
+      expect(await store.migrate?.({ apply: false })).toEqual({ from: 2, to: 2, sql: '' });
+      await runAll(db, TO_VERSION_1);
+    }
+    await expectUsable(db, withoutHistory);
+  });
+
+  test('of a newer version are not migrated, even where they look incomplete', async () => {
+    await using db = await letterDatabase(kind);
+    await using store = closing(deadLetters(db.options()));
+    await runAll(db, [
+      ...golden.lettersDump,
+      'alter table strandline_letter_owners alter column version set default 99',
+      'drop table strandline_parked_keys',
+    ]);
+    const owners = await db.run('select * from strandline_letter_owners');
+    await expect(store.claim(fence, 'w')).rejects.toThrow(/newer release.*found version 99/);
+    expect(await db.run('select * from strandline_letter_owners')).toEqual(owners);
+    await expect(db.run('select * from strandline_parked_keys')).rejects.toThrow(/exist/);
+  });
+});

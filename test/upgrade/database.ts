@@ -1,0 +1,52 @@
+import type { Source } from '@strandline/core';
+import mysql from 'mysql2/promise';
+import pg from 'pg';
+import type * as Strandline from 'strandline';
+
+/** The package `strandline` of a release, or of the working tree. */
+export type Library = typeof Strandline;
+export type Kind = 'postgres' | 'mysql' | 'mariadb';
+
+/** On MySQL the database name is part of `event.table`, and so of idempotency keys and inbox records. */
+export const DATABASE = 'strandline_golden';
+
+/** One database, as the generator and the tests use it. */
+export class GoldenDatabase implements AsyncDisposable {
+  readonly #pool: pg.Pool | mysql.Pool;
+
+  /** @param slot the name of the replication slot and the publication on Postgres */
+  constructor(
+    readonly library: Library,
+    readonly kind: Kind,
+    readonly url: string,
+    readonly slot: string,
+  ) {
+    this.#pool =
+      kind === 'postgres'
+        ? new pg.Pool({ connectionString: url })
+        : mysql.createPool({ uri: url, dateStrings: true });
+  }
+
+  async run(sql: string, values: readonly unknown[] = []): Promise<Record<string, unknown>[]> {
+    if (this.#pool instanceof pg.Pool)
+      return (await this.#pool.query<Record<string, unknown>>(sql, [...values])).rows;
+    return (await this.#pool.query<mysql.RowDataPacket[]>(sql, [...values]))[0];
+  }
+
+  source(outbox: Strandline.OutboxTableOptions, start: 'now' | 'snapshot'): Source {
+    const { url, library } = this;
+    if (this.kind !== 'postgres') return library.mysql({ url, outbox, start });
+    const slot = `${this.slot}_${start}`;
+    return library.postgres({ url, outbox, start, slot, publication: slot, retention: { age: 3_600_000 } });
+  }
+
+  inbox(effect: (tx: unknown, event: Strandline.OutboxEvent) => unknown): Strandline.Handler {
+    return this.#pool instanceof pg.Pool
+      ? this.library.inbox(this.#pool, effect)
+      : this.library.inbox(this.#pool, effect);
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.#pool.end();
+  }
+}
