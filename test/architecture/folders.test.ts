@@ -18,6 +18,7 @@ const LAYERS: Readonly<Record<string, string>> = {
   outbox: 'executors *',
   'relay-kafka': '* producer wire errors.ts',
   setup: 'open-database.ts mysql postgres config-text.ts guess *',
+  'sql-kit': 'migrations connect url *',
 };
 
 /** Packages whose folders still import each other. */

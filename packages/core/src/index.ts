@@ -101,3 +101,4 @@ export {
   type ReadOptions,
   type UndeliverableEvent,
 } from './undeliverable.js';
+export { isReloadable, registerReloadable, reloadable, reloadableOptions } from './reloadable.js';

@@ -35,7 +35,6 @@ export async function withDeadline<T>(
     }, milliseconds);
   });
   try {
-    // The deadline comes first, so that its error wins when `expired` makes the work fail by closing a connection.
     return await Promise.race([deadline, typeof work === 'function' ? work(abort.signal) : work]);
   } finally {
     clearTimeout(timer);
@@ -53,4 +52,18 @@ export async function within(milliseconds: number, work: Promise<unknown>): Prom
   } finally {
     clearTimeout(timer);
   }
+}
+
+/** Waits for `work`, or rejects with the signal's reason as soon as it aborts. The work is not cancelled. */
+export function unlessAborted<T>(work: Promise<T>, signal: AbortSignal): Promise<T> {
+  return new Promise((resolve, reject) => {
+    const abort = (): void => {
+      reject(signal.reason as Error);
+    };
+    if (signal.aborted) abort();
+    else signal.addEventListener('abort', abort, { once: true });
+    void work.then(resolve, reject).finally(() => {
+      signal.removeEventListener('abort', abort);
+    });
+  });
 }

@@ -1,4 +1,5 @@
-import { inTime } from './deadline.js';
+import { unlessAborted, withDeadline, within } from '@strandline/core/timing';
+import { ConnectionError } from '@strandline/sql-kit';
 import type { Dialect, Link, Session } from './dialect.js';
 import { closedError, LettersError, unavailable } from './errors.js';
 import { explain } from './failures.js';
@@ -48,13 +49,11 @@ export class Connection {
   /** A link that is open; whether it had been used before tells what its first failure may mean. */
   async link(): Promise<{ readonly link: Link; readonly isReused: boolean }> {
     if (this.#link !== null) return { link: this.#link, isReused: true };
-    const link = await this.#dialect.link();
-    try {
-      await this.#answer(link.open(), this.#timeouts.connectTimeout);
-    } catch (error) {
-      link.destroy();
+    const { signal } = this.#closing;
+    const link = await this.#dialect.link(signal).catch((error: unknown) => {
+      signal.throwIfAborted();
       throw this.#explained(error, true);
-    }
+    });
     link.onLost(() => {
       this.drop(link);
     });
@@ -107,20 +106,27 @@ export class Connection {
     const link = this.#link;
     if (link === null) return;
     this.#link = null;
-    await inTime(GOODBYE, new AbortController().signal, link.end(), () => new Error('no answer')).catch(
-      () => undefined,
-    );
+    await within(GOODBYE, link.end());
     link.destroy();
   }
 
   #answer<T>(work: Promise<T>, milliseconds: number): Promise<T> {
-    return inTime(milliseconds, this.#closing.signal, work, () =>
+    return withDeadline(milliseconds, unlessAborted(work, this.#closing.signal), () =>
       unavailable(this.name, `no answer within ${String(milliseconds)} ms`),
     );
   }
 
   #explained(error: unknown, isConnecting: boolean): LettersError {
     if (error instanceof LettersError) return error;
+    if (error instanceof ConnectionError) {
+      const problem = `The dead-letter table at ${this.name} can't be used. ${error.problem}`;
+      return new LettersError(
+        error.transient ? 'LETTERS_UNAVAILABLE' : 'LETTERS_CONFIG',
+        problem,
+        error.remedy,
+        { cause: error.cause },
+      );
+    }
     const trouble = this.#dialect.trouble(error);
     // Before there is a session, a missing or forbidden thing is the database itself.
     const isLogin = isConnecting && (trouble === 'missing' || trouble === 'forbidden');

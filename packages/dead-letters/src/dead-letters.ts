@@ -1,12 +1,11 @@
 import type { DeadLetterDesk, DeadLetterStore } from '@strandline/core';
-import type { ConnectionOptions } from 'mysql2';
-import type { ClientConfig } from 'pg';
+import { MysqlEndpoint } from '@strandline/sql-kit';
 import { Connection } from './connection.js';
 import { SqlDeadLetterDesk } from './desk.js';
 import type { Dialect } from './dialect.js';
-import { Mysql, mysqlConfig } from './mysql.js';
+import { Mysql } from './mysql.js';
 import { validate, type DeadLettersOptions, type ValidOptions } from './options.js';
-import { Postgres, postgresConfig } from './postgres.js';
+import { Postgres } from './postgres.js';
 import { SqlDeadLetters } from './store.js';
 import { tablesOf, type Tables } from './tables.js';
 import { Transactions } from './transactions.js';
@@ -44,17 +43,6 @@ function access(options: ValidOptions): { transactions: Transactions; tables: Ta
   return { transactions: new Transactions(connection, dialect), tables };
 }
 
-function dialectOf({ postgres, mysql, ...timeouts }: ValidOptions): Dialect {
-  if (mysql !== undefined) return new Mysql(configOf<ConnectionOptions>(mysql, mysqlConfig), timeouts);
-  const { connectionString, ...config } = configOf<ClientConfig>(postgres ?? {}, postgresConfig);
-  const named = connectionString === undefined ? {} : postgresConfig(connectionString);
-  return new Postgres({ ...config, ...named }, timeouts);
-}
-
-/** The fields of a URL as the fields that they are, whichever way they were given. */
-function configOf<T>(
-  { url, connection }: { readonly url?: string | undefined; readonly connection?: T | undefined },
-  fromUrl: (url: string) => T,
-): T {
-  return connection ?? fromUrl(url ?? '');
+function dialectOf({ endpoint, ...timeouts }: ValidOptions): Dialect {
+  return endpoint instanceof MysqlEndpoint ? new Mysql(endpoint, timeouts) : new Postgres(endpoint, timeouts);
 }

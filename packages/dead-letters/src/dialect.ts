@@ -20,8 +20,6 @@ export interface Session {
 
 /** One connection. Rejections are the library's errors. */
 export interface Link extends Session {
-  /** Connects, and makes the session as it must be. */
-  open(): Promise<void>;
   /** Called once it has ended, whatever ended it. */
   onLost(listener: () => void): void;
   /** Says goodbye. Does not reject. */
@@ -59,8 +57,8 @@ export interface Dialect {
   readonly kind: 'postgres' | 'mysql';
   /** For logs and errors: such as `postgres://host:5432/shop`, without credentials. */
   readonly name: string;
-  /** A connection that is not open yet. The library that makes it is loaded with the first one. */
-  link(): Promise<Link>;
+  /** Loads the driver and connects, allowing `connectTimeout` for each host. */
+  link(signal: AbortSignal): Promise<Link>;
   /** Begins a transaction that is durable once it has committed. */
   readonly begin: string;
   quoteName(name: string): string;

@@ -1,7 +1,8 @@
-import { backquoteName } from '@strandline/sql-kit';
+import { unlessAborted, withDeadline } from '@strandline/core/timing';
+import { backquoteName, type MysqlEndpoint } from '@strandline/sql-kit';
 import type { ConnectionOptions } from 'mysql2';
 import type { Dialect, Link, Question, TableNames, Trouble } from './dialect.js';
-import { configError } from './errors.js';
+import { unavailable } from './errors.js';
 import { insertInto } from './insert.js';
 import type { Timeouts } from './options.js';
 import { VERSION } from './tables.js';
@@ -42,12 +43,13 @@ export class Mysql implements Dialect {
   readonly kind = 'mysql';
   readonly textType = TEXT;
   readonly quoteName = backquoteName;
-  readonly #config: ConnectionOptions;
+  readonly #endpoint: MysqlEndpoint;
+  readonly #config: ConnectionOptions & { readonly connectTimeout: number };
   readonly #session: readonly string[];
 
-  constructor(config: ConnectionOptions, { connectTimeout, statementTimeout }: Timeouts) {
+  constructor(endpoint: MysqlEndpoint, { connectTimeout, statementTimeout }: Timeouts) {
+    this.#endpoint = endpoint;
     this.#config = {
-      ...config,
       connectTimeout,
       charset: 'utf8mb4',
       supportBigNumbers: true,
@@ -55,7 +57,7 @@ export class Mysql implements Dialect {
       enableKeepAlive: true,
       multipleStatements: false,
     };
-    this.name = `mysql://${config.socketPath ?? `${config.host ?? 'localhost'}:${String(config.port ?? 3306)}`}/${config.database ?? ''}`;
+    this.name = `mysql://${endpoint.address}/${endpoint.settings.options.database ?? ''}`;
     const seconds = Math.ceil(statementTimeout / 1_000);
     this.#session = [
       // The default would lock the gaps between rows, where others insert.
@@ -66,9 +68,21 @@ export class Mysql implements Dialect {
     ];
   }
 
-  async link(): Promise<Link> {
+  async link(signal: AbortSignal): Promise<Link> {
     const { MysqlLink } = await import('./mysql-link.js');
-    return new MysqlLink(this.#config, this.#session);
+    const timeout = this.#config.connectTimeout;
+    return this.#endpoint.connect(async (options) => {
+      const link = new MysqlLink({ ...options, ...this.#config }, this.#session);
+      try {
+        await withDeadline(timeout, unlessAborted(link.open(), signal), () =>
+          unavailable(this.name, `no answer within ${String(timeout)} ms`),
+        );
+        return link;
+      } catch (error) {
+        link.destroy();
+        throw error;
+      }
+    });
   }
 
   /** What comes by a role, or by a grant on a pattern of names, is not seen. */
@@ -165,36 +179,10 @@ export class Mysql implements Dialect {
   }
 
   trouble(error: unknown): Trouble {
-    const { errno, code } = error as { readonly errno?: unknown; readonly code?: unknown };
+    const { errno } = error as { readonly errno?: unknown };
     // Errors of sockets have negative numbers, the library's own have a code and no number.
     if (typeof errno === 'number' && errno > 0)
       return TROUBLES[errno] ?? (AWAY.has(errno) ? 'away' : 'refused');
-    if (
-      typeof code === 'string' &&
-      /^(ERR_TLS|CERT_|SELF_SIGNED|DEPTH_ZERO|UNABLE_TO_VERIFY|HANDSHAKE_)/.test(code)
-    )
-      return 'login';
     return 'away';
-  }
-}
-
-/** @throws LettersError `LETTERS_CONFIG`, without the URL in it. */
-export function mysqlConfig(text: string): ConnectionOptions {
-  try {
-    const { hostname, port, username, password, pathname, searchParams } = new URL(text);
-    const ssl = searchParams.get('ssl');
-    return {
-      host: hostname.replace(/^\[(.*)\]$/, '$1'),
-      port: port === '' ? 3306 : Number(port),
-      user: decodeURIComponent(username),
-      password: decodeURIComponent(password),
-      ...(pathname.length > 1 ? { database: decodeURIComponent(pathname.slice(1)) } : {}),
-      ...(ssl === null || ssl === 'false' ? {} : { ssl: { rejectUnauthorized: ssl !== 'insecure' } }),
-    };
-  } catch {
-    // The cause would show the text, and with it the password.
-    throw configError(
-      'deadLetters.mysql.url can not be read as a connection string: write it as mysql://user:password@host:3306/database, with special characters percent-encoded.',
-    );
   }
 }

@@ -1,8 +1,9 @@
 import { describeConfigIssues } from '@strandline/core';
+import { ConnectionError, MysqlEndpoint, PostgresEndpoint } from '@strandline/sql-kit';
 import type { ConnectionOptions } from 'mysql2';
 import type { ClientConfig } from 'pg';
 import { z } from 'zod';
-import { configError } from './errors.js';
+import { configError, LettersError } from './errors.js';
 
 export interface DeadLettersOptions {
   readonly postgres?: {
@@ -35,10 +36,7 @@ export interface Timeouts {
 
 /** Validated, with every default filled in. */
 export interface ValidOptions extends Timeouts {
-  readonly postgres:
-    { readonly url?: string | undefined; readonly connection?: ClientConfig | undefined } | undefined;
-  readonly mysql:
-    { readonly url?: string | undefined; readonly connection?: ConnectionOptions | undefined } | undefined;
+  readonly endpoint: PostgresEndpoint | MysqlEndpoint;
   readonly schema: string | null;
   readonly prefix: string;
 }
@@ -91,5 +89,15 @@ export function validate(options: DeadLettersOptions): ValidOptions {
   const parsed = schema.safeParse(options);
   if (!parsed.success) throw configError(describeConfigIssues('deadLetters', options, parsed.error.issues));
   const { postgres, mysql, ...rest } = parsed.data;
-  return Object.freeze({ ...rest, postgres, mysql });
+  try {
+    const endpoint =
+      mysql === undefined
+        ? new PostgresEndpoint(postgres?.connection ?? postgres?.url ?? '')
+        : new MysqlEndpoint(mysql.connection ?? mysql.url ?? '');
+    return Object.freeze({ ...rest, endpoint });
+  } catch (error) {
+    if (!(error instanceof ConnectionError)) throw error;
+    const field = mysql === undefined ? 'postgres' : 'mysql';
+    throw new LettersError('LETTERS_CONFIG', `deadLetters.${field}.url ${error.problem}`, error.remedy);
+  }
 }

@@ -1,19 +1,12 @@
-import pg from 'pg';
-import type { Socket } from 'node:net';
+import type pg from 'pg';
 import type { Link, Result, Row, Value } from './dialect.js';
 
 /** One connection to Postgres. It needs no session settings, so that a pooler may stand between. */
 export class PostgresLink implements Link {
   readonly #client: pg.Client;
 
-  constructor(config: pg.ClientConfig) {
-    this.#client = new pg.Client(config);
-    // A connection that breaks while nobody awaits it emits an error; `onLost` tells it.
-    this.#client.on('error', () => undefined);
-  }
-
-  async open(): Promise<void> {
-    await this.#client.connect();
+  constructor(client: pg.Client) {
+    this.#client = client;
   }
 
   async run(sql: string, values: readonly Value[] = []): Promise<Result> {
@@ -34,8 +27,6 @@ export class PostgresLink implements Link {
   }
 
   destroy(): void {
-    (
-      this.#client as unknown as { readonly connection: { readonly stream: Socket } }
-    ).connection.stream.destroy();
+    this.#client.connection.stream.destroy();
   }
 }

@@ -1,10 +1,8 @@
-import { quoteName } from '@strandline/sql-kit';
-import type pg from 'pg';
-import { parseIntoClientConfig } from 'pg-connection-string';
+import { quoteName, type PostgresEndpoint, type SessionSettings } from '@strandline/sql-kit';
 import type { Dialect, Link, Question, Session, TableNames, Trouble } from './dialect.js';
-import { configError } from './errors.js';
 import { insertInto } from './insert.js';
 import type { Timeouts } from './options.js';
+import { PostgresLink } from './postgres-link.js';
 import { VERSION } from './tables.js';
 
 /** SQLSTATEs and classes of them: https://www.postgresql.org/docs/current/errcodes-appendix.html */
@@ -16,7 +14,7 @@ const TROUBLES: readonly (readonly [RegExp, Trouble])[] = [
   [/^42501/, 'forbidden'],
   [/^(42703|42804|23502)/, 'shape'],
   // Lost connections, full resources, lock and statement timeouts, shutdowns, the disk; and errors of sockets.
-  [/^(08|53|55|57|58|XX|25P03|E[A-Z]+$)/, 'away'],
+  [/^(08|53|55|57|58|XX|25P03|E[A-Z]+$|EAI_)/, 'away'],
 ];
 
 export class Postgres implements Dialect {
@@ -25,17 +23,14 @@ export class Postgres implements Dialect {
   readonly kind = 'postgres';
   readonly textType = 'text';
   readonly quoteName = quoteName;
-  readonly #config: pg.ClientConfig;
+  readonly #endpoint: PostgresEndpoint;
+  readonly #session: SessionSettings;
 
-  constructor(config: pg.ClientConfig, { connectTimeout, statementTimeout }: Timeouts) {
-    this.#config = {
-      application_name: 'strandline dead-letters',
-      ...config,
-      connectionTimeoutMillis: connectTimeout,
-      keepAlive: true,
-    };
-    const { host = 'localhost', port = 5432, database = '' } = config;
-    this.name = `postgres://${host}:${String(port)}/${database}`;
+  constructor(endpoint: PostgresEndpoint, { connectTimeout, statementTimeout }: Timeouts) {
+    const { application_name = 'strandline dead-letters', database = '' } = endpoint.options;
+    this.#endpoint = endpoint;
+    this.#session = { application_name, connectionTimeoutMillis: connectTimeout, keepAlive: true };
+    this.name = `postgres://${endpoint.address}/${database}`;
     const limit = String(statementTimeout);
     // What is stored here is settled, and the log may be released behind it: the commit must be on the disk. And a
     // session whose client is gone without a word must not keep the locks.
@@ -46,9 +41,9 @@ export class Postgres implements Dialect {
         when 'off' then 'on' else current_setting('synchronous_commit') end, true)`;
   }
 
-  async link(): Promise<Link> {
-    const { PostgresLink } = await import('./postgres-link.js');
-    return new PostgresLink(this.#config);
+  async link(signal: AbortSignal): Promise<Link> {
+    const { client } = await this.#endpoint.connect(this.#session, signal);
+    return new PostgresLink(client);
   }
 
   mayCreate(schema: string | null): Question & { readonly isCertain: boolean } {
@@ -144,18 +139,5 @@ export class Postgres implements Dialect {
     // The library's own errors have none: they tell of a connection that ended.
     if (typeof code !== 'string') return 'away';
     return TROUBLES.find(([codes]) => codes.test(code))?.[1] ?? 'refused';
-  }
-}
-
-/** @throws LettersError `LETTERS_CONFIG`, without the URL in it. */
-export function postgresConfig(url: string): pg.ClientConfig {
-  try {
-    // It knows sslmode, sslrootcert and the rest of what libpq's URLs may hold.
-    return parseIntoClientConfig(url);
-  } catch {
-    // The cause may quote the URL, and with it the password.
-    throw configError(
-      'deadLetters.postgres.url can not be read as a connection string: write it as postgres://user:password@host:5432/database, with special characters percent-encoded.',
-    );
   }
 }

@@ -1,4 +1,5 @@
 import { inspect } from 'node:util';
+import { MysqlEndpoint, PostgresEndpoint } from '@strandline/sql-kit';
 import { describe, expect, it } from 'vitest';
 import type { Dialect } from '../src/dialect.js';
 import { explain } from '../src/failures.js';
@@ -6,8 +7,8 @@ import { Mysql } from '../src/mysql.js';
 import { Postgres } from '../src/postgres.js';
 
 const timeouts = { connectTimeout: 1, statementTimeout: 1 };
-const postgres = new Postgres({}, timeouts);
-const mysql = new Mysql({}, timeouts);
+const postgres = new Postgres(new PostgresEndpoint({}), timeouts);
+const mysql = new Mysql(new MysqlEndpoint({}), timeouts);
 
 function raised(properties: object): Error {
   return Object.assign(new Error('it said so.'), properties);

@@ -1,4 +1,5 @@
 import { StrandlineError, type ErrorDetails } from '@strandline/core';
+import type { ConnectionError } from '@strandline/sql-kit';
 
 /** Every code that this package raises. */
 export type SetupErrorCode =
@@ -30,4 +31,11 @@ export function setupError(
   details?: ErrorDetails,
 ): SetupError {
   return new SetupError(code, problem, remedy, details);
+}
+
+/** Reports a failure of the shared connection code under this package's codes. */
+export function connectionFailure(error: ConnectionError): SetupError {
+  const { code, problem, remedy, cause } = error;
+  if (code === 'SQL_URL') return setupError('SETUP_URL', `The database URL ${problem}`, remedy);
+  return setupError(code === 'SQL_LOGIN' ? 'SETUP_LOGIN' : 'SETUP_UNREACHABLE', problem, remedy, { cause });
 }

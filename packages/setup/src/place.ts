@@ -1,3 +1,4 @@
+import { parseUrl, withHosts } from '@strandline/sql-kit';
 import { setupError } from './errors.js';
 
 /** Which client library speaks to it. */
@@ -29,7 +30,7 @@ const SHAPE =
  * @param password for a string that has none, such as that of PGPASSWORD
  */
 export function placeOf(text: string, password?: string): Place {
-  const url = parse(text);
+  const { url, hosts } = parse(text);
   const protocol = PROTOCOLS[url.protocol];
   if (protocol === undefined)
     throw setupError(
@@ -38,36 +39,50 @@ export function placeOf(text: string, password?: string): Place {
       SHAPE,
     );
   // The sources and the dead letters know one name each.
-  const spelled = parse(url.href.replace(/^[a-z]+:/, `${protocol}:`));
+  const spelled = parse(url.href.replace(/^[a-z]+:/, `${protocol}:`)).url;
   if (spelled.password === '' && password !== undefined && password !== '')
     spelled.password = encodeURIComponent(password);
   const database = decoded(spelled.pathname.slice(1));
   const user = decoded(spelled.username);
   if (user === '') throw setupError('SETUP_URL', 'The connection string names no user.', SHAPE);
   if (database === '') throw setupError('SETUP_URL', 'The connection string names no database.', SHAPE);
-  const port = spelled.port === '' ? { postgres: '5432', mysql: '3306' }[protocol] : spelled.port;
-  return { protocol, url: spelled.href, user, target: `${spelled.hostname}:${port}/${database}` };
+  const port = { postgres: '5432', mysql: '3306' }[protocol];
+  const addresses = hosts.split(',').map((host) => (/:\d+$/.test(host) ? host : `${host}:${port}`));
+  return {
+    protocol,
+    url: withHosts(spelled.href, hosts),
+    user,
+    target: `${addresses.join(',')}/${database}`,
+  };
 }
 
 /** The same database as another user; with null the password is for the reader to put in. */
 export function urlOf(place: Place, role: string, password: string | null): string {
-  const url = parse(place.url);
+  const { url, hosts } = parse(place.url);
   if (decoded(url.username) !== role) {
     url.username = encodeURIComponent(role);
     url.password = '';
   }
   if (password !== null) url.password = encodeURIComponent(password);
-  return url.href;
+  return withHosts(url.href, hosts);
+}
+
+/** The user and password of a URL, empty where it has none. Throws `SETUP_URL`. */
+export function loginOf(text: string): { readonly user: string; readonly password: string } {
+  const { username, password } = parse(text).url;
+  return { user: decoded(username), password: decoded(password) };
 }
 
 /** Parameters that hold no secret. */
-const OPEN_PARAMETERS = /^(ssl|sslmode|sslrootcert|application_name|connect_timeout|family|db)$/;
+const OPEN_PARAMETERS =
+  /^(ssl|ssl[-_]?(mode|ca|rootcert|accept)|tls|useSSL|uselibpqcompat|channel_binding|target_session_attrs|application_name|connect_timeout|family|db)$/i;
 
 /** A URL as it may be shown: with `<password>` where a password belongs, and without the values of unknown parameters. */
 export function shownUrl(text: string): string {
   let url: URL;
+  let hosts: string;
   try {
-    url = new URL(text);
+    ({ url, hosts } = parseUrl(text));
   } catch {
     return '<…>';
   }
@@ -78,14 +93,14 @@ export function shownUrl(text: string): string {
   return [
     `${url.protocol}//`,
     account === '' ? '' : `${account}@`,
-    `${url.host}${url.pathname}`,
+    `${hosts}${url.pathname}`,
     query.length === 0 ? '' : `?${query.join('&')}`,
   ].join('');
 }
 
-function parse(text: string): URL {
+function parse(text: string): ReturnType<typeof parseUrl> {
   try {
-    return new URL(text);
+    return parseUrl(text);
   } catch {
     // The cause would show the text, and with it the password.
     throw setupError('SETUP_URL', 'The connection string can not be read.', SHAPE);

@@ -35,7 +35,7 @@ function refusal(options: unknown): MysqlSourceError {
 describe('defaults', () => {
   it('are filled in, and the result is frozen', () => {
     const config = parseMysqlOptions(good);
-    expect(config).toMatchObject({
+    expect({ ...config, connection: config.connection.settings.options }).toMatchObject({
       connection: { host: 'db.example', port: 3307, user: 'shop', password: PASSWORD, database: 'shopdb' },
       outbox: { table: 'outbox', id: 'id', key: 'order_id', columns: [] },
       start: null,
@@ -68,7 +68,7 @@ describe('defaults', () => {
 
   it('a connection object is handed to mysql2 as it is', () => {
     const connection = { host: 'h', ssl: { rejectUnauthorized: true } };
-    expect(parseMysqlOptions({ connection, outbox: OUTBOX }).connection).toBe(connection);
+    expect(parseMysqlOptions({ connection, outbox: OUTBOX }).connection.settings.options).toBe(connection);
   });
 
   it('a function as key stays that function', () => {
@@ -85,13 +85,13 @@ describe('a connection string', () => {
     ['mysql://u@h/db?ssl=true', { ssl: { rejectUnauthorized: true } }],
     ['mysql://u@h/db?ssl=insecure', { ssl: { rejectUnauthorized: false } }],
   ])('%s', (url, connection) => {
-    expect(parseMysqlOptions({ url, outbox: OUTBOX }).connection).toMatchObject(connection);
+    expect(parseMysqlOptions({ url, outbox: OUTBOX }).connection.settings.options).toMatchObject(connection);
   });
 
   it('without a database names none, and ssl=false asks for none', () => {
     const { connection } = parseMysqlOptions({ url: 'mysql://u@h?ssl=false', outbox: OUTBOX });
-    expect(connection).not.toHaveProperty('database');
-    expect(connection).not.toHaveProperty('ssl');
+    expect(connection.settings.options).not.toHaveProperty('database');
+    expect(connection.settings.options).not.toHaveProperty('ssl');
   });
 });
 

@@ -35,7 +35,7 @@ function refusal(options: unknown): PostgresSourceError {
 describe('defaults', () => {
   it('are filled in, and the result is frozen', () => {
     const config = parsePostgresOptions(good);
-    expect(config).toMatchObject({
+    expect({ ...config, connection: config.connection.options }).toMatchObject({
       connection: { host: 'db.example', port: 5433, user: 'shop', password: PASSWORD, database: 'shopdb' },
       outbox: { table: 'outbox', id: 'id', key: 'order_id', columns: [] },
       messages: null,
@@ -90,18 +90,18 @@ describe('defaults', () => {
 
   it('a connection object is handed to pg as it is', () => {
     const connection = { host: 'h', ssl: { rejectUnauthorized: true }, password: () => PASSWORD };
-    expect(parsePostgresOptions({ connection, outbox: OUTBOX }).connection).toEqual(connection);
+    expect(parsePostgresOptions({ connection, outbox: OUTBOX }).connection.options).toEqual(connection);
   });
 
   it('the connection string of a connection object is taken apart: the client would let its settings win', () => {
     const connection = { connectionString: `${URL_TEXT}?options=-c%20datestyle%3DGerman`, ssl: false };
     const config = parsePostgresOptions({ connection, outbox: OUTBOX });
-    expect(config.connection).toMatchObject({
+    expect(config.connection.options).toMatchObject({
       host: 'db.example',
       options: '-c datestyle=German',
       ssl: false,
     });
-    expect(config.connection).not.toHaveProperty('connectionString');
+    expect(config.connection.options).not.toHaveProperty('connectionString');
   });
 
   it('of retention: the one that is not given sets no limit', () => {

@@ -17,3 +17,8 @@ export type {
   VersionedSchema,
 } from './migrations/schema.js';
 export { migrationScript } from './migrations/script.js';
+export { codeOf, messageOf } from './connect/failures.js';
+export { MysqlEndpoint } from './connect/mysql-endpoint.js';
+export { endClient, PostgresEndpoint, type SessionSettings } from './connect/postgres-endpoint.js';
+export { parseUrl, withHosts } from './url/database-url.js';
+export { ConnectionError } from './url/errors.js';

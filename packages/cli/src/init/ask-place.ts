@@ -1,5 +1,5 @@
 import { env } from '@strandline/pipeline';
-import { placeOf, type Place } from '@strandline/setup';
+import { loginOf, placeOf, type Place } from '@strandline/setup';
 import { cliError } from '../errors.js';
 import type { Asker } from './asker.js';
 
@@ -23,7 +23,7 @@ export async function askPlace(given: string | undefined, asker: Asker | null): 
       }
     },
   });
-  if (new URL(url).password !== '') return placeOf(url);
+  if (loginOf(url).password !== '') return placeOf(url);
   const password = await asker.text('Its password', { secret: true });
   return placeOf(url, password);
 }

@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs';
 import {
+  loginOf,
   newPassword,
   newWebhookSecret,
   shownUrl,
@@ -86,7 +87,7 @@ export function isLoginOf(role: string, text: string): boolean {
 
 function userOf(url: string): string | null {
   try {
-    return decodeURIComponent(new URL(url).username);
+    return loginOf(url).user;
   } catch {
     return null;
   }
@@ -94,7 +95,7 @@ function userOf(url: string): string | null {
 
 function passwordOf(url: string | null): string | null {
   if (url === null) return null;
-  const password = decodeURIComponent(new URL(url).password);
+  const { password } = loginOf(url);
   return password === '' ? null : password;
 }
 

@@ -1,9 +1,9 @@
 import { withoutCredentials } from '@strandline/core';
-import { mysqlLiteral } from '@strandline/sql-kit';
+import { ConnectionError, MysqlEndpoint, mysqlLiteral } from '@strandline/sql-kit';
 import type { Connection, ConnectionOptions } from 'mysql2';
 import mysql from 'mysql2';
 import type { Socket } from 'node:net';
-import { setupError } from '../errors.js';
+import { connectionFailure, setupError } from '../errors.js';
 import { PATIENCE } from '../facts.js';
 import type { Place } from '../place.js';
 
@@ -38,15 +38,13 @@ async function connected<T>(
   timeout: number,
   work: (session: Session) => Promise<T>,
 ): Promise<T> {
-  const connection = mysql.createConnection(optionsOf(place));
-  // A connection that breaks while nobody awaits it emits an error; its user sees the rejection of the next query.
-  connection.on('error', () => undefined);
+  let connection: Connection;
   try {
-    await asked(connection, timeout, "set session sql_mode = 'NO_BACKSLASH_ESCAPES'").catch(
-      (cause: unknown) => {
-        throw connectError(cause, place.target);
-      },
-    );
+    connection = await new MysqlEndpoint(place.url).connect(open);
+  } catch (cause) {
+    throw connectError(cause, place.target);
+  }
+  try {
     return await work({
       rows: (sql, values = []) => asked(connection, timeout, withValues(sql, values)),
     });
@@ -55,10 +53,33 @@ async function connected<T>(
       throw connectError(cause, place.target);
     throw cause;
   } finally {
-    connection.destroy();
-    // The library only says goodbye: on a dead network the socket would wait for an answer.
-    (connection as unknown as { readonly stream: Socket }).stream.destroy();
+    destroy(connection);
   }
+}
+
+async function open(options: ConnectionOptions): Promise<Connection> {
+  const connection = mysql.createConnection({
+    ...options,
+    charset: 'utf8mb4',
+    connectTimeout: PATIENCE,
+    // Catalogs answer with bytes and numbers as they please.
+    typeCast: (field) => field.string(),
+  });
+  // A connection that breaks while nobody awaits it emits an error; its user sees the rejection of the next query.
+  connection.on('error', () => undefined);
+  try {
+    await asked(connection, PATIENCE, "set session sql_mode = 'NO_BACKSLASH_ESCAPES'");
+    return connection;
+  } catch (error) {
+    destroy(connection);
+    throw error;
+  }
+}
+
+function destroy(connection: Connection): void {
+  connection.destroy();
+  // The library only says goodbye: on a dead network the socket would wait for an answer.
+  (connection as unknown as { readonly stream: Socket }).stream.destroy();
 }
 
 /** The rows of an answer, which must be there in time. */
@@ -71,27 +92,11 @@ function asked(connection: Connection, timeout: number, sql: string): Promise<re
   });
 }
 
-function optionsOf({ url }: Place): ConnectionOptions {
-  const { hostname, port, username, password, pathname, searchParams } = new URL(url);
-  const ssl = searchParams.get('ssl');
-  return {
-    host: hostname.replace(/^\[(.*)\]$/, '$1'),
-    port: port === '' ? 3306 : Number(port),
-    user: decodeURIComponent(username),
-    password: decodeURIComponent(password),
-    database: decodeURIComponent(pathname.slice(1)),
-    ...(ssl === null || ssl === 'false' ? {} : { ssl: { rejectUnauthorized: ssl !== 'insecure' } }),
-    charset: 'utf8mb4',
-    connectTimeout: PATIENCE,
-    // Catalogs answer with bytes and numbers as they please.
-    typeCast: (field) => field.string(),
-  };
-}
-
 /** https://dev.mysql.com/doc/mysql-errors/9.0/en/server-error-reference.html */
 const LOGIN = new Set([1044, 1045, 1049, 1251, 1130]);
 
 function connectError(cause: unknown, target: string): Error {
+  if (cause instanceof ConnectionError) return connectionFailure(cause);
   const message = withoutCredentials(cause instanceof Error ? cause.message : String(cause));
   if (LOGIN.has(errnoOf(cause)))
     return setupError(

@@ -1,8 +1,6 @@
-import { withoutCredentials } from '@strandline/core';
-import type { Socket } from 'node:net';
-import pg from 'pg';
-import { parseIntoClientConfig } from 'pg-connection-string';
-import { setupError } from '../errors.js';
+import { codeOf, ConnectionError, endClient, messageOf, PostgresEndpoint } from '@strandline/sql-kit';
+import type pg from 'pg';
+import { connectionFailure, setupError } from '../errors.js';
 import { PATIENCE } from '../facts.js';
 import type { Place } from '../place.js';
 
@@ -17,18 +15,6 @@ export interface Session {
 
 /** Milliseconds for a statement of the plan: it may have to wait for a lock. */
 const STATEMENT_PATIENCE = 60_000;
-
-/** SQLSTATE of a server's error, or the code of a socket's. */
-export function codeOf(cause: unknown): string {
-  const error = cause instanceof AggregateError ? (cause.errors[0] as unknown) : cause;
-  const code = (error as { readonly code?: unknown } | null)?.code;
-  return typeof code === 'string' ? code : '';
-}
-
-export function messageOf(cause: unknown): string {
-  const error = cause instanceof AggregateError ? (cause.errors[0] as unknown) : cause;
-  return withoutCredentials(error instanceof Error ? error.message : String(error));
-}
 
 /**
  * Looks, in a transaction that can't write and that ends by itself. Its limits are set in it, and not for the session: where
@@ -54,38 +40,31 @@ async function connected<T>(
   timeout: number,
   work: (client: pg.Client) => Promise<T>,
 ): Promise<T> {
-  const client = new pg.Client({
-    ...parseIntoClientConfig(place.url),
-    application_name: 'strandline init',
-    connectionTimeoutMillis: PATIENCE,
-    query_timeout: timeout,
-    // The texts of the server: numbers keep their digits.
-    types: { getTypeParser: () => (text: unknown) => text },
-  });
-  // A connection that breaks while nobody awaits it emits an error; its user sees the rejection of the next query.
-  client.on('error', () => undefined);
+  const client = await open(place, timeout);
   try {
-    await client.connect().catch((cause: unknown) => {
-      throw connectError(cause, place.target);
-    });
     return await work(client);
   } catch (cause) {
     if (/^(E[A-Z]+$|08|57)/.test(codeOf(cause)) || /timeout|terminated/i.test(messageOf(cause)))
       throw connectError(cause, place.target);
     throw cause;
   } finally {
-    const { stream } = (client as unknown as { readonly connection: { readonly stream: Socket } }).connection;
-    await Promise.race([client.end().catch(() => undefined), closed(stream)]);
-    stream.destroy();
+    await endClient(client);
   }
 }
 
-/** A server that is gone would not say goodbye. */
-function closed(stream: Socket): Promise<void> {
-  return new Promise((resolve) => {
-    stream.once('close', resolve);
-    setTimeout(resolve, 1_000).unref();
-  });
+async function open(place: Place, timeout: number): Promise<pg.Client> {
+  try {
+    const { client } = await new PostgresEndpoint(place.url).connect({
+      application_name: 'strandline init',
+      connectionTimeoutMillis: PATIENCE,
+      query_timeout: timeout,
+      // The texts of the server: numbers keep their digits.
+      types: { getTypeParser: () => (text: unknown) => text },
+    });
+    return client;
+  } catch (cause) {
+    throw connectError(cause, place.target);
+  }
 }
 
 function sessionOn(client: pg.Client): Session {
@@ -99,6 +78,7 @@ function sessionOn(client: pg.Client): Session {
 }
 
 function connectError(cause: unknown, target: string): Error {
+  if (cause instanceof ConnectionError) return connectionFailure(cause);
   const code = codeOf(cause);
   const details = { cause };
   if (/^(28|3D000)/.test(code))

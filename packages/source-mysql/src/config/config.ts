@@ -7,6 +7,7 @@ import {
   type ReaderConfig,
   type ReaderOptions,
 } from '@strandline/source-kit';
+import { ConnectionError, MysqlEndpoint } from '@strandline/sql-kit';
 import type { ConnectionOptions } from 'mysql2';
 import { z } from 'zod';
 import { mysqlError } from './errors.js';
@@ -42,7 +43,7 @@ export interface MysqlOptions extends ReaderOptions {
 
 /** Validated, with every default filled in. */
 export interface MysqlConfig extends ReaderConfig {
-  readonly connection: ConnectionOptions;
+  readonly connection: MysqlEndpoint;
   readonly outbox: OutboxTable;
   /** Null: a pipeline without an offset does not start. */
   readonly start: 'now' | 'earliest' | 'snapshot' | null;
@@ -92,31 +93,15 @@ export function parseMysqlOptions(options: MysqlOptions): MysqlConfig {
     );
   }
   const { url, connection, ...rest } = result.data;
-  return Object.freeze({ ...rest, connection: connection ?? connectionOf(url ?? '') });
+  return Object.freeze({ ...rest, connection: endpointOf(connection ?? url ?? '') });
 }
 
-/** Throws `MYSQL_CONFIG` for a text that is none, which is not in the message. */
-export function connectionOf(url: string): ConnectionOptions {
+/** Throws `MYSQL_CONFIG`, without the URL in the message. */
+export function endpointOf(given: string | ConnectionOptions): MysqlEndpoint {
   try {
-    return readUrl(new URL(url));
-  } catch {
-    // The cause would show the text, and with it the password.
-    throw mysqlError(
-      'MYSQL_CONFIG',
-      'mysql.url can not be read as a connection string.',
-      'Write it as mysql://user:password@host:3306/database, with special characters percent-encoded.',
-    );
+    return new MysqlEndpoint(given);
+  } catch (error) {
+    if (!(error instanceof ConnectionError)) throw error;
+    throw mysqlError('MYSQL_CONFIG', `mysql.url ${error.problem}`, error.remedy);
   }
-}
-
-function readUrl({ hostname, port, username, password, pathname, searchParams }: URL): ConnectionOptions {
-  const ssl = searchParams.get('ssl');
-  return {
-    host: hostname.replace(/^\[(.*)\]$/, '$1'),
-    port: port === '' ? 3306 : Number(port),
-    user: decodeURIComponent(username),
-    password: decodeURIComponent(password),
-    ...(pathname.length > 1 ? { database: decodeURIComponent(pathname.slice(1)) } : {}),
-    ...(ssl === null || ssl === 'false' ? {} : { ssl: { rejectUnauthorized: ssl !== 'insecure' } }),
-  };
 }

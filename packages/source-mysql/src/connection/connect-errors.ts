@@ -1,4 +1,5 @@
 import { StrandlineError } from '@strandline/core';
+import { ConnectionError } from '@strandline/sql-kit';
 import { mysqlError, MysqlSourceError } from '../config/errors.js';
 
 interface RawError {
@@ -23,6 +24,10 @@ export function errnoOf(cause: unknown): number {
  */
 export function connectError(cause: unknown, target: string): MysqlSourceError {
   if (cause instanceof MysqlSourceError) return cause;
+  if (cause instanceof ConnectionError) {
+    const code = cause.code === 'SQL_LOGIN' ? 'MYSQL_AUTHENTICATION' : 'MYSQL_UNREACHABLE';
+    return mysqlError(code, cause.problem, cause.remedy, cause);
+  }
   const { code, errno, message } = raw(cause);
   switch (errno) {
     case 1045: // ER_ACCESS_DENIED_ERROR

@@ -1,5 +1,6 @@
 import { createHash, randomInt } from 'node:crypto';
-import { mysqlLiteral } from '@strandline/sql-kit';
+import { invariant } from '@strandline/core';
+import { mysqlLiteral, type MysqlEndpoint } from '@strandline/sql-kit';
 import mysql, { type ConnectionOptions } from 'mysql2';
 import { connectError } from './connect-errors.js';
 import { Session } from './session.js';
@@ -29,6 +30,7 @@ const SESSION = [
 export interface Connector {
   /** `host:port`, without credentials. */
   readonly target: string;
+  /** For binlog connections: the TLS mode and credentials of this connector's latest session. Call `connect` first. */
   readonly options: ConnectionOptions;
   /** A session for queries. Rejects with a MysqlSourceError, and with the signal's reason once that aborts. */
   connect(): Promise<Session>;
@@ -42,34 +44,45 @@ export interface Timeouts {
 }
 
 export function createConnector(
-  config: ConnectionOptions,
+  endpoint: MysqlEndpoint,
   { connectTimeout, silenceTimeout }: Timeouts,
   signal: AbortSignal,
 ): Connector {
-  const options: ConnectionOptions = { ...config, ...LOSSLESS, connectTimeout, enableKeepAlive: true };
-  const target = config.socketPath ?? `${config.host ?? 'localhost'}:${String(config.port ?? 3306)}`;
+  const target = endpoint.address;
+  let resolved: ConnectionOptions | undefined;
+
+  const open = async (current: ConnectionOptions): Promise<Session> => {
+    signal.throwIfAborted();
+    const options = { ...current, ...LOSSLESS, connectTimeout, enableKeepAlive: true };
+    const session = new Session(mysql.createConnection(options).promise(), silenceTimeout);
+    const abort = (): void => {
+      session.destroy();
+    };
+    signal.addEventListener('abort', abort, { once: true });
+    try {
+      await session.opened();
+      for (const sql of SESSION) await session.run(sql, connectTimeout);
+      resolved = options;
+      return session;
+    } catch (error) {
+      session.destroy();
+      throw error;
+    } finally {
+      signal.removeEventListener('abort', abort);
+    }
+  };
+
   return {
     target,
-    options,
-    async connect() {
-      signal.throwIfAborted();
-      const session = new Session(mysql.createConnection(options).promise(), silenceTimeout);
-      const abort = (): void => {
-        session.destroy();
-      };
-      signal.addEventListener('abort', abort, { once: true });
-      try {
-        await session.opened();
-        for (const sql of SESSION) await session.run(sql, connectTimeout);
-        return session;
-      } catch (cause) {
-        session.destroy();
+    get options() {
+      invariant(resolved !== undefined, 'A binlog connection was started before a session had logged in.');
+      return resolved;
+    },
+    connect: () =>
+      endpoint.connect(open).catch((cause: unknown) => {
         signal.throwIfAborted();
         throw connectError(cause, target);
-      } finally {
-        signal.removeEventListener('abort', abort);
-      }
-    },
+      }),
   };
 }
 

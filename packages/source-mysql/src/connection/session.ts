@@ -1,3 +1,4 @@
+import { withDeadline } from '@strandline/core/timing';
 import type { Connection, QueryOptions } from 'mysql2/promise';
 import type { Socket } from 'node:net';
 
@@ -61,31 +62,26 @@ export class Session {
    */
   async query(options: QueryOptions, deadline = this.answerTimeout): Promise<unknown[]> {
     // Not the library's: its timer outlives a connection that was destroyed, and holds the process until it fires.
-    let timer: NodeJS.Timeout | undefined;
-    const overdue = new Promise<never>((_, reject) => {
-      if (deadline === Infinity) return;
-      timer = setTimeout(() => {
-        reject(new Error(`Connection lost: no answer within ${String(deadline)} ms`));
-        this.destroy();
-      }, deadline);
-    });
-    try {
-      const answer = this.#unlessDestroyed(this.#connection.query(options));
-      const [rows] = await Promise.race([answer, overdue]);
-      return rows as unknown[];
-    } finally {
-      clearTimeout(timer);
-    }
+    const [rows] = await withDeadline(
+      deadline,
+      this.#unlessDestroyed(this.#connection.query(options)),
+      () => {
+        const error = new Error(`Connection lost: no answer within ${String(deadline)} ms`);
+        this.destroy(error);
+        return error;
+      },
+    );
+    return rows as unknown[];
   }
 
   /**
    * Whoever waits for an answer gets a `Connection closed`. The library only says goodbye, and on a dead network the socket
    * would wait for an answer to that, and the process with it.
    */
-  destroy(): void {
+  destroy(reason = new Error('Connection closed')): void {
     this.#connection.destroy();
     this.#stream.destroy();
-    for (const reject of this.#waiting) reject(new Error('Connection closed'));
+    for (const reject of this.#waiting) reject(reason);
     this.#waiting.clear();
   }
 

@@ -43,7 +43,7 @@ export async function diagnose(sql: Session, diagnosis: Diagnosis): Promise<read
 }
 
 async function factsOf(sql: Session, { config, pipeline, offset, lag }: Diagnosis): Promise<MysqlFacts> {
-  const server = await askServer(sql, config.connection.host ?? 'localhost');
+  const server = await askServer(sql, config.connection.settings.options.host ?? 'localhost');
   const asking = new Asking((error) => unasked(error, server));
   const service = await askService(sql, asking, server);
   const facts = serverFactsOf(server);

@@ -1,5 +1,5 @@
 import type { ReplicaLag, ServerLoad } from '@strandline/core';
-import { connectionOf } from '../config/config.js';
+import { endpointOf } from '../config/config.js';
 import { createConnector, queryRows, type Connector, type Timeouts } from '../connection/connection.js';
 import type { Session } from '../connection/session.js';
 
@@ -12,7 +12,7 @@ class Replica {
   #session: Session | null = null;
 
   constructor(url: string, timeouts: Timeouts, signal: AbortSignal) {
-    this.#connector = createConnector(connectionOf(url), timeouts, signal);
+    this.#connector = createConnector(endpointOf(url), timeouts, signal);
   }
 
   /** One that can't be asked, or does not follow, may be any distance behind. */

@@ -1,5 +1,4 @@
 import { describeConfigIssues } from '@strandline/core';
-import { parseIntoClientConfig } from 'pg-connection-string';
 import {
   outboxSchema,
   readerFields,
@@ -8,6 +7,7 @@ import {
   type ReaderConfig,
   type ReaderOptions,
 } from '@strandline/source-kit';
+import { ConnectionError, PostgresEndpoint } from '@strandline/sql-kit';
 import { z } from 'zod';
 import type { ConnectionConfig } from '../connection/connection.js';
 import { postgresError } from './errors.js';
@@ -46,7 +46,7 @@ export interface RetentionOptions {
 }
 
 export interface PostgresOptions extends ReaderOptions {
-  /** `postgres://user:password@host:port/database`, to the server itself and not to a pooler. */
+  /** `postgres://user:password@host:port/database`, to the server itself and not to a pooler. It may list several hosts. */
   readonly url?: string;
   /** Instead of `url`: what the `pg` client takes. */
   readonly connection?: ConnectionConfig;
@@ -76,7 +76,7 @@ export type OutboxMessages = Required<OutboxMessageOptions>;
 
 /** Validated, with every default filled in. */
 export interface PostgresConfig extends ReaderConfig {
-  readonly connection: ConnectionConfig;
+  readonly connection: PostgresEndpoint;
   readonly outbox: OutboxTable | null;
   readonly messages: OutboxMessages | null;
   readonly start: 'now' | 'snapshot';
@@ -154,25 +154,14 @@ export function parsePostgresOptions(options: PostgresOptions): PostgresConfig {
     );
   }
   const { url, connection, ...rest } = result.data;
-  return Object.freeze({ ...rest, connection: connectionOf({ connectionString: url, ...connection }) });
+  return Object.freeze({ ...rest, connection: endpointOf(connection ?? url ?? '') });
 }
 
-/**
- * The fields of a connection string as the fields that they are: left to the client, those of the string would win
- * over the settings and the name that our sessions must have.
- */
-function connectionOf({ connectionString, ...connection }: ConnectionConfig): ConnectionConfig {
-  if (connectionString === undefined) return connection;
+function endpointOf(given: string | ConnectionConfig): PostgresEndpoint {
   try {
-    // pg-connection-string knows sslmode, sslrootcert and the rest of what libpq's URLs may hold.
-    return { ...connection, ...parseIntoClientConfig(connectionString) };
-  } catch (cause) {
-    // Its message may quote the URL, and with it the password: the cause stays, the message is ours.
-    throw postgresError(
-      'PG_CONFIG',
-      'postgres.url can not be read as a connection string.',
-      'Write it as postgres://user:password@host:5432/database, with special characters percent-encoded.',
-      { cause: cause instanceof Error ? new Error(cause.name) : undefined },
-    );
+    return new PostgresEndpoint(given);
+  } catch (error) {
+    if (!(error instanceof ConnectionError)) throw error;
+    throw postgresError('PG_CONFIG', `postgres.url ${error.problem}`, error.remedy);
   }
 }

@@ -1,4 +1,5 @@
 import { StrandlineError } from '@strandline/core';
+import { ConnectionError } from '@strandline/sql-kit';
 import { postgresError, PostgresSourceError } from '../config/errors.js';
 
 /** The fields of a server's or socket's error that decide what it means. */
@@ -27,6 +28,10 @@ export function errorCodeOf(cause: unknown): string | undefined {
  */
 export function connectError(cause: unknown, target: string): PostgresSourceError {
   if (cause instanceof PostgresSourceError) return cause;
+  if (cause instanceof ConnectionError) {
+    const code = cause.code === 'SQL_LOGIN' ? 'PG_AUTHENTICATION' : 'PG_UNREACHABLE';
+    return postgresError(code, cause.problem, cause.remedy, cause);
+  }
   const { code, message } = raw(cause);
   const details = { cause };
   if (isPoolerRefusal(code, message)) {

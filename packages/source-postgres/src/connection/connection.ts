@@ -1,6 +1,10 @@
 import type { Socket } from 'node:net';
+import { invariant } from '@strandline/core';
+import { endClient, type PostgresEndpoint, type SessionSettings } from '@strandline/sql-kit';
 import pg from 'pg';
 import { connectError } from './connect-errors.js';
+
+export { endClient };
 
 /** What the `pg` client takes: host, port, user, password, database, ssl, … */
 export type ConnectionConfig = pg.ClientConfig;
@@ -25,15 +29,14 @@ const NO_LIMITS = [
   // Slot creation waits for the transactions that are open, in whatever database.
   '-c lock_timeout=0',
   '-c idle_in_transaction_session_timeout=0',
-  '-c idle_session_timeout=0',
 ].join(' ');
 
 /**
- * The limit that came with version 17, and that older servers refuse to start a session with. It would end the start
+ * The limits that came with versions 14 and 17, which older servers refuse as startup options. They would end the start
  * snapshot, the session that exports it, and the sending of a large transaction to a slow handler.
  */
 export const NO_TRANSACTION_LIMIT =
-  "select set_config(name, '0', false) from pg_settings where name = 'transaction_timeout'";
+  "select set_config(name, '0', false) from pg_settings where name in ('transaction_timeout', 'idle_session_timeout')";
 
 /** The longest application_name that the server keeps (NAMEDATALEN - 1). */
 const NAME_LIMIT = 63;
@@ -42,7 +45,7 @@ const NAME_LIMIT = 63;
 const LONGEST_TIMEOUT = 2_147_483_647;
 
 /** A startup parameter that pg passes on; its type does not know it. */
-const REPLICATION = { replication: 'database' } as pg.ClientConfig;
+const REPLICATION = { replication: 'database' };
 
 export interface Connector {
   /** `host:port/database`, without credentials. */
@@ -53,7 +56,10 @@ export interface Connector {
   sql(): Promise<pg.Client>;
   /** A session that speaks the replication protocol and simple queries. Rejects with a PostgresSourceError. */
   replication(): Promise<pg.Client>;
-  /** The configuration of a session that streams: it answers one statement, for as long as it lives. */
+  /**
+   * The config for one streaming client, with the host, TLS mode and credentials of this connector's latest session. Open a
+   * session first, and read this again for each client.
+   */
   readonly replicationConfig: pg.ClientConfig;
 }
 
@@ -63,7 +69,7 @@ export function applicationNamePrefix(pipeline: string): string {
 }
 
 export function createConnector(
-  config: ConnectionConfig,
+  endpoint: PostgresEndpoint,
   options: {
     readonly pipeline: string;
     readonly instance: string;
@@ -73,29 +79,25 @@ export function createConnector(
   },
 ): Connector {
   const applicationName = (applicationNamePrefix(options.pipeline) + options.instance).slice(0, NAME_LIMIT);
-  const clientConfig: pg.ClientConfig = {
-    ...config,
+  const clientConfig: SessionSettings = {
     application_name: applicationName,
-    options: [config.options, LOSSLESS_SETTINGS, NO_LIMITS].filter(Boolean).join(' '),
+    options: [endpoint.options.options, LOSSLESS_SETTINGS, NO_LIMITS].filter(Boolean).join(' '),
     connectionTimeoutMillis: options.connectTimeout,
-    // None for the session whose one statement is the stream.
-    query_timeout: 0,
     keepAlive: true,
     keepAliveInitialDelayMillis: 10_000,
   };
   const asking = { ...clientConfig, query_timeout: options.answerTimeout };
-  const target = describeTarget(config);
+  const target = `${endpoint.address}/${new pg.Client(endpoint.options).database ?? ''}`;
+  let resolved: (() => pg.ClientConfig) | undefined;
 
-  const open = async (session: pg.ClientConfig): Promise<pg.Client> => {
-    const client = new pg.Client(session);
-    // A connection that breaks while nobody awaits it emits an error; its users see the rejection of the next query.
-    client.on('error', () => undefined);
+  const open = async (session: SessionSettings): Promise<pg.Client> => {
+    let client: pg.Client | undefined;
     try {
-      await client.connect();
+      ({ client, config: resolved } = await endpoint.connect(session));
       await client.query(NO_TRANSACTION_LIMIT);
       return client;
     } catch (cause) {
-      void client.end().catch(() => undefined);
+      if (client !== undefined) void endClient(client);
       throw connectError(cause, target);
     }
   };
@@ -103,10 +105,15 @@ export function createConnector(
   return {
     target,
     applicationName,
-    replicationConfig: {
-      ...clientConfig,
-      ...REPLICATION,
-      options: [lease(options.answerTimeout), clientConfig.options].join(' '),
+    get replicationConfig() {
+      invariant(resolved !== undefined, 'A stream was started before a session had chosen its host.');
+      return {
+        ...resolved(),
+        ...REPLICATION,
+        // The stream is one statement that never ends.
+        query_timeout: 0,
+        options: [lease(options.answerTimeout), clientConfig.options].join(' '),
+      };
     },
     sql: () => open(asking),
     replication: () => open({ ...asking, ...REPLICATION }),
@@ -128,24 +135,6 @@ export function unhurried(text: string): pg.QueryConfig {
  */
 function lease(silence: number): string {
   return `-c wal_sender_timeout=${String(2 * silence)}`;
-}
-
-function describeTarget(config: ConnectionConfig): string {
-  const defaults = new pg.Client(config);
-  return `${defaults.host}:${String(defaults.port)}/${defaults.database ?? ''}`;
-}
-
-/** Ends a session without waiting for a server that may be gone. */
-export async function endClient(client: pg.Client): Promise<void> {
-  const socket = socketOf(client);
-  const ended = client.end().catch(() => undefined);
-  let timer: NodeJS.Timeout | undefined;
-  const deadline = new Promise<void>((resolve) => {
-    timer = setTimeout(resolve, 1_000);
-  });
-  await Promise.race([ended, deadline]);
-  clearTimeout(timer);
-  socket.destroy();
 }
 
 /** The slice of pg's connection that is needed beyond its public types: the socket, and replies in copy mode. */

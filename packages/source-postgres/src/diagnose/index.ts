@@ -95,7 +95,7 @@ function unasked(error: unknown, role: string, target: string): { unasked: strin
 }
 
 function behindPooler({ config }: SessionRequest, error: StrandlineError): Finding {
-  const host = config.connection.host ?? '';
+  const host = config.connection.options.host ?? '';
   return {
     check: 'postgres-pooler',
     result: 'fail',

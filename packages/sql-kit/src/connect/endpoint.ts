@@ -1,0 +1,74 @@
+import { isReloadable, reloadable, reloadableOptions } from '@strandline/core';
+import { ConnectionError } from '../url/errors.js';
+import { withoutEmpty } from '../url/tls.js';
+import { codeOf, messageOf, tlsFailureOf, type TlsFailure } from './failures.js';
+
+interface Login {
+  readonly user?: string | undefined;
+  readonly password?: unknown;
+  readonly ssl?: unknown;
+}
+
+/** A configured database. Its address is fixed; its credentials and certificates are read again for each connection. */
+export abstract class Endpoint<Settings extends { readonly options: Login }> {
+  /** As they were when the endpoint was configured. */
+  readonly settings: Settings;
+  protected hasConnected = false;
+  protected abstract readonly tlsRemedies: Readonly<Record<TlsFailure, string>>;
+  readonly #current: () => Settings['options'];
+  readonly #canRotate: boolean;
+  #latest: Settings['options'];
+
+  protected constructor(url: string | undefined, parse: (url: string | undefined) => Settings) {
+    this.settings = parse(url);
+    const { options } = this.settings;
+    this.#latest = options;
+    const currentUrl = reloadable(url);
+    const currentOptions = reloadableOptions(options);
+    this.#canRotate =
+      isReloadable(url) || isReloadable(options.password) || typeof options.password === 'function';
+    this.#current = () => {
+      // TLS files come from the original URL: a half-written URL file may lack the parameters that demand TLS.
+      const { ssl } = parse(url).options;
+      const latest = currentUrl();
+      const { user, password } = latest === url ? currentOptions() : parse(latest).options;
+      const tls = typeof ssl === 'object' && ssl !== null ? reloadableOptions(ssl)() : ssl;
+      return { ...options, ...withoutEmpty({ user, password, ssl: tls }) };
+    };
+  }
+
+  /** While a file is missing or half written, the last complete options are used. */
+  protected currentOptions(): Settings['options'] {
+    try {
+      this.#latest = this.#current();
+    } catch (error) {
+      if (!(error instanceof ConnectionError)) throw error;
+    }
+    return this.#latest;
+  }
+
+  /**
+   * Explains TLS failures and refusals of rotating credentials; returns any other error unchanged. After one successful login
+   * both are transient, because the server and the client never switch to a new secret at the same instant.
+   */
+  protected explain(cause: unknown, address: string): unknown {
+    if (cause instanceof ConnectionError) return cause;
+    const details = { cause, transient: this.hasConnected };
+    const failure = tlsFailureOf(cause);
+    if (failure !== null)
+      return new ConnectionError(
+        'SQL_TLS',
+        `TLS with ${address} failed (${messageOf(cause)}).`,
+        this.tlsRemedies[failure],
+        details,
+      );
+    if (!this.hasConnected || !this.#canRotate || !/^(28|ER_ACCESS_DENIED_ERROR)/.test(codeOf(cause)))
+      return cause;
+    return new ConnectionError(
+      'SQL_LOGIN',
+      `The server at ${address} refused the login (${messageOf(cause)}).`,
+      'Update the secret file or the password function; the next attempt reads it again.',
+      details,
+    );
+  }
+}

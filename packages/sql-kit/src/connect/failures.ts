@@ -1,0 +1,32 @@
+import { withoutCredentials } from '@strandline/core';
+
+/** A host name with several addresses fails with one error for each. */
+function firstOf(error: unknown): unknown {
+  return error instanceof AggregateError ? (error.errors[0] as unknown) : error;
+}
+
+/** The SQLSTATE, driver code or socket code of an error; empty if it has none. */
+export function codeOf(error: unknown): string {
+  const code = (firstOf(error) as { readonly code?: unknown } | null)?.code;
+  return typeof code === 'string' ? code : '';
+}
+
+export function messageOf(error: unknown): string {
+  const first = firstOf(error);
+  return withoutCredentials(first instanceof Error ? first.message : String(first));
+}
+
+export type TlsFailure = 'not-offered' | 'demanded' | 'host-name' | 'certificate' | 'handshake';
+
+/** Classifies by message as well, because mysql2 overwrites Node's code. A connection lost during the handshake is null. */
+export function tlsFailureOf(error: unknown): TlsFailure | null {
+  const code = codeOf(error);
+  const message = messageOf(error);
+  if (code === 'HANDSHAKE_NO_SSL_SUPPORT' || message === 'The server does not support SSL connections')
+    return 'not-offered';
+  if (code === 'ER_SECURE_TRANSPORT_REQUIRED') return 'demanded';
+  if (!/SSL|TLS|CERT|CRL|UNABLE_TO_VERIFY/.test(code)) return null;
+  if (/altnames/.test(message)) return 'host-name';
+  if (/ routines:/.test(message)) return 'handshake';
+  return /certificate|CRL/.test(message) ? 'certificate' : null;
+}

@@ -1,0 +1,66 @@
+import { connect, isIP } from 'node:net';
+import type { ConnectionOptions } from 'mysql2';
+import { mysqlSettings, type MysqlSettings } from '../url/mysql-url.js';
+import { Endpoint } from './endpoint.js';
+import { tlsFailureOf } from './failures.js';
+
+/** A MySQL or MariaDB server. */
+export class MysqlEndpoint extends Endpoint<MysqlSettings> {
+  protected readonly tlsRemedies = {
+    'not-offered': "Enable TLS on the server, or replace the URL's TLS parameters with ssl-mode=DISABLED.",
+    demanded:
+      'Add ssl-mode=REQUIRED to the URL, or ssl-mode=VERIFY_IDENTITY&ssl-ca=<file> to verify the server too.',
+    'host-name': 'Connect by a name in the certificate, or use ssl-mode=VERIFY_CA to check only its issuer.',
+    certificate:
+      "Name the server's CA with ssl-ca=<file>, and renew the certificate if it has expired. To encrypt without verifying, replace the URL's TLS parameters with ssl-mode=REQUIRED.",
+    handshake: 'Check ssl-cert, ssl-key, sslpassword and tls-version against what the server accepts.',
+  };
+
+  /** Throws `SQL_URL`. */
+  constructor(given: string | ConnectionOptions) {
+    super(typeof given === 'string' ? given : given.uri, (uri) => {
+      if (uri === undefined) return mysqlSettings(given);
+      return mysqlSettings(typeof given === 'string' ? uri : { ...given, uri });
+    });
+  }
+
+  /** `host:port` or the socket's path. */
+  get address(): string {
+    const { socketPath, host = 'localhost', port = 3306 } = this.settings.options;
+    return socketPath ?? `${host}:${String(port)}`;
+  }
+
+  /**
+   * Calls `open` with the current options, and again without TLS if that is optional and not offered. `open` must log in, and
+   * close its connection if that fails. Rejects with a `ConnectionError` or the driver's error.
+   */
+  async connect<T>(open: (options: ConnectionOptions) => Promise<T>): Promise<T> {
+    const options = this.currentOptions();
+    try {
+      const opened = await open(withAddressCheck(options)).catch((error: unknown) => {
+        if (!this.settings.isTlsOptional || tlsFailureOf(error) !== 'not-offered') throw error;
+        const plain = { ...options };
+        delete plain.ssl;
+        return open(plain);
+      });
+      this.hasConnected = true;
+      return opened;
+    } catch (error) {
+      throw this.explain(error, this.address);
+    }
+  }
+}
+
+/**
+ * For an IP address mysql2 gives Node no name to verify, and Node then checks the certificate against "localhost". Node's
+ * only other source for the name is the socket's `_host`.
+ */
+function withAddressCheck(options: ConnectionOptions): ConnectionOptions {
+  const { ssl, host = '', port = 3306, socketPath } = options;
+  if (typeof ssl !== 'object' || !ssl.verifyIdentity || isIP(host) === 0 || socketPath !== undefined)
+    return options;
+  return {
+    stream: () => Object.assign(connect({ host, port, noDelay: true, keepAlive: true }), { _host: host }),
+    ...options,
+  };
+}

@@ -1,0 +1,164 @@
+import { withDeadline, within } from '@strandline/core/timing';
+import type pg from 'pg';
+import { ConnectionError } from '../url/errors.js';
+import {
+  postgresSettings,
+  type Address,
+  type PostgresSettings,
+  type ServerRole,
+} from '../url/postgres-url.js';
+import { Endpoint } from './endpoint.js';
+import { codeOf, messageOf, tlsFailureOf } from './failures.js';
+import { withMethodCheck, withPasswordRetry } from './postgres-login.js';
+
+export interface PostgresSession {
+  readonly client: pg.Client;
+  /** Makes the config for one more client with the same host, TLS mode and credentials. */
+  readonly config: () => pg.ClientConfig;
+}
+
+/** Settings that override the configured ones. The timeout applies to each host separately. */
+export type SessionSettings = pg.ClientConfig & { readonly connectionTimeoutMillis: number };
+
+const ROLES = `select case when pg_catalog.pg_is_in_recovery() then 'standby' else 'primary' end as role,
+  case pg_catalog.current_setting('transaction_read_only') when 'on' then 'read-only' else 'read-write' end as access`;
+
+/** A Postgres database on one host, or on whichever of several hosts has the requested role. */
+export class PostgresEndpoint extends Endpoint<PostgresSettings> {
+  protected readonly tlsRemedies = {
+    'not-offered': 'Set ssl = on in the server, or use sslmode=disable.',
+    demanded: 'Use sslmode=verify-full.',
+    'host-name':
+      'Connect by a name in the certificate, or use sslmode=verify-ca&uselibpqcompat=true with sslrootcert=<file> to check only its issuer.',
+    certificate:
+      "Name the server's CA with sslrootcert=<file>, and renew the certificate if it has expired. To encrypt without verifying, use sslmode=no-verify.",
+    handshake: 'Check sslcert, sslkey, sslpassword and the TLS versions against what the server accepts.',
+  };
+  /** Tried first, so that sessions stay on one server and a dead host delays only one of them. */
+  #lastHost: Address | undefined;
+
+  /** Throws `SQL_URL`. */
+  constructor(given: string | pg.ClientConfig) {
+    const base = typeof given === 'string' ? { connectionString: given } : given;
+    super(base.connectionString, (connectionString) => postgresSettings({ ...base, connectionString }));
+  }
+
+  /** `host:port`, or several with commas. */
+  get address(): string {
+    return this.settings.hosts.map((host) => this.#addressOf(host)).join(',');
+  }
+
+  /** The configured options with the first host. */
+  get options(): pg.ClientConfig {
+    return { ...this.settings.options, ...this.settings.hosts[0] };
+  }
+
+  /** Opens a session. Rejects with a `ConnectionError`, the driver's error or the signal's reason. */
+  async connect(session: SessionSettings, signal?: AbortSignal): Promise<PostgresSession> {
+    const { hosts, role } = this.settings;
+    const options = withPasswordRetry(this.currentOptions());
+    const ordered = new Set(this.#lastHost === undefined ? hosts : [this.#lastHost, ...hosts]);
+    const failures = new Map<string, unknown>();
+    for (const wanted of role === 'prefer-standby' ? (['standby', 'any'] as const) : [role]) {
+      for (const host of ordered) {
+        try {
+          const opened = await this.#negotiate({ ...options, ...host, ...session }, wanted, signal);
+          this.#lastHost = host;
+          this.hasConnected = true;
+          return opened;
+        } catch (error) {
+          signal?.throwIfAborted();
+          const address = this.#addressOf(host);
+          failures.set(address, this.explain(error, address));
+        }
+      }
+    }
+    throw failureOfAll(failures, role);
+  }
+
+  async #negotiate(
+    config: SessionSettings,
+    role: ServerRole,
+    signal?: AbortSignal,
+  ): Promise<PostgresSession> {
+    try {
+      return await this.#open(config, role, signal);
+    } catch (error) {
+      // Never after a certificate error. A `hostnossl` rule in pg_hba.conf also means that this client is offered no TLS.
+      const isPlainOnly =
+        tlsFailureOf(error) === 'not-offered' ||
+        /pg_hba\.conf.*, SSL (encryption|on)$/.test(messageOf(error));
+      if (!this.settings.isTlsOptional || !isPlainOnly) throw error;
+      return this.#open({ ...config, ssl: false }, role, signal);
+    }
+  }
+
+  async #open(settings: SessionSettings, role: ServerRole, signal?: AbortSignal): Promise<PostgresSession> {
+    const { default: driver } = await import('pg');
+    signal?.throwIfAborted();
+    const { methods } = this.settings;
+    const config = (): pg.ClientConfig =>
+      methods === null ? settings : withMethodCheck(driver, settings, methods);
+    const client = new driver.Client(config());
+    // An idle connection that breaks emits an error; its user sees the next query fail.
+    client.on('error', () => undefined);
+    const destroy = (): void => void client.connection.stream.destroy();
+    signal?.addEventListener('abort', destroy);
+    try {
+      const timeout = settings.connectionTimeoutMillis;
+      await withDeadline(
+        timeout,
+        () => logIn(client, role),
+        () => new Error(`timeout expired: no answer within ${String(timeout)} ms`),
+      );
+      return { client, config };
+    } catch (error) {
+      void client.end().catch(() => undefined);
+      destroy();
+      throw error;
+    } finally {
+      signal?.removeEventListener('abort', destroy);
+    }
+  }
+
+  #addressOf(address: Address): string {
+    const { host = process.env['PGHOST'] ?? 'localhost', port = process.env['PGPORT'] ?? 5432 } = {
+      ...this.settings.options,
+      ...address,
+    };
+    return `${host}:${String(port)}`;
+  }
+}
+
+async function logIn(client: pg.Client, wanted: ServerRole): Promise<void> {
+  await client.connect();
+  if (wanted === 'any') return;
+  const { rows } = await client.query<{ role: string; access: string }>(ROLES);
+  const { role = '', access = '' } = rows[0] ?? {};
+  if (wanted !== role && wanted !== access) throw new Error(`it is a ${access} ${role}`);
+}
+
+/** A refused login or certificate says more than a host that is down. Anything else may be a failover in progress. */
+function failureOfAll(failures: ReadonlyMap<string, unknown>, role: ServerRole): unknown {
+  const errors = [...failures.values()];
+  if (errors.length === 1 && role === 'any') return errors[0];
+  const reasons = [...failures].map(([address, error]) => `${address}: ${messageOf(error)}`);
+  return (
+    errors.find((error) => error instanceof ConnectionError || /^(28|3D|42|08P01)/.test(codeOf(error))) ??
+    new ConnectionError(
+      'SQL_NO_HOST',
+      `No Postgres host is reachable and satisfies target_session_attrs=${role} (${reasons.join('; ')}).`,
+      'Check the hosts and ports in the URL, and that one of the servers has that role.',
+      { cause: errors[0], transient: true },
+    )
+  );
+}
+
+/** Ends a session, waiting at most a second for a server that may be gone. */
+export async function endClient(client: pg.Client): Promise<void> {
+  await within(
+    1_000,
+    client.end().catch(() => undefined),
+  );
+  client.connection.stream.destroy();
+}
