@@ -69,7 +69,7 @@ export {
   type PartitionedSource,
 } from './partitioned-source.js';
 export type { ParkedStrand } from './parked-strands.js';
-export { Places, type PlaceTaker } from './places.js';
+export { Permits, type PermitWaiter } from './permits.js';
 export type { Position, PositionRange } from './position.js';
 export type {
   HeldBack,

@@ -1,6 +1,8 @@
 import { invariant } from './errors.js';
 import type { OutboxEvent } from './event.js';
-import type { Entry } from './strand.js';
+import type { Progress } from './progress.js';
+import type { StrandTable } from './strand-table.js';
+import type { Entry, Strand } from './strand.js';
 
 /**
  * The events of one parked key that were admitted and are not stored yet, oldest first. Of one key at most one store
@@ -15,7 +17,7 @@ export class ParkedStrand {
   /** It waits to be stored, or is being stored. */
   queued = false;
   /** Nothing of it may be stored for now. */
-  held = false;
+  suspended = false;
   /** At most so many are stored at once. */
   most = Infinity;
 
@@ -55,10 +57,20 @@ export class ParkedStrand {
   }
 }
 
-/** The keys whose events are stored instead of handled, and what of them is not stored yet. */
+/**
+ * The keys whose events are stored instead of handled. An event waits here, holding back the watermark but using no
+ * concurrency, until the dead-letter table has it.
+ */
 export class ParkedStrands {
+  readonly #live: StrandTable;
+  readonly #progress: Progress;
   readonly #strands = new Map<string, ParkedStrand>();
   #toStore: ParkedStrand[] = [];
+
+  constructor(live: StrandTable, progress: Progress) {
+    this.#live = live;
+    this.#progress = progress;
+  }
 
   get size(): number {
     return this.#strands.size;
@@ -68,43 +80,76 @@ export class ParkedStrands {
     return this.#strands.has(key);
   }
 
-  keys(): Iterable<string> {
-    return this.#strands.keys();
-  }
-
-  add(key: string): ParkedStrand {
-    const known = this.#strands.get(key);
-    if (known !== undefined) return known;
-    const strand = new ParkedStrand(key);
-    this.#strands.set(key, strand);
-    return strand;
-  }
-
   get(key: string): ParkedStrand | undefined {
     return this.#strands.get(key);
   }
 
-  push(strand: ParkedStrand, entry: Entry): void {
+  keys(): Iterable<string> {
+    return this.#strands.keys();
+  }
+
+  isStoring(key: string): boolean {
+    return (this.get(key)?.storing ?? 0) > 0;
+  }
+
+  /** Parks the key's future events. Its live events stay live, and come first. */
+  divert(key: string): void {
+    if (!this.has(key)) this.#strands.set(key, new ParkedStrand(key));
+  }
+
+  /** Parks the events behind an exhausted head. Storing is suspended, because the head must be stored first. */
+  divertFollowers(strand: Strand): void {
+    const { key } = strand;
+    invariant(
+      strand.state === 'exhausted' && !this.has(key),
+      () => `the strand of key ${JSON.stringify(key)} can't be parked`,
+    );
+    this.divert(key);
+    this.suspend(key);
+    for (const entry of strand.cut(strand.inFlight)) this.append(entry);
+  }
+
+  /** Undoes `divertFollowers` when the head could not be stored. */
+  restoreFollowers({ key }: Strand): void {
+    this.#makeLive(key);
+  }
+
+  /** Makes a key live again, with the events that were not stored. */
+  unpark(key: string): void {
+    invariant(
+      (this.get(key)?.length ?? 0) === 0 || !this.#live.has(key),
+      () => `the key ${JSON.stringify(key)} has events before its parked ones`,
+    );
+    this.#makeLive(key);
+  }
+
+  /** False when the event's key is not parked. */
+  append(entry: Entry): boolean {
+    const strand = this.get(entry.event.key);
+    if (strand === undefined) return false;
     strand.push(entry);
-    this.queue(strand);
+    this.#enqueue(strand);
+    return true;
   }
 
-  /** Has it stored, if there is something to store. */
-  queue(strand: ParkedStrand): void {
-    if (strand.queued || strand.held || strand.length === 0) return;
-    strand.queued = true;
-    this.#toStore.push(strand);
-  }
-
-  /** Has nothing more of it stored; what is being stored goes on. */
-  hold(strand: ParkedStrand): void {
-    strand.held = true;
+  /** Starts no further write for the key until `resume`. */
+  suspend(key: string): void {
+    const strand = this.get(key);
+    if (strand === undefined) return;
+    strand.suspended = true;
     if (!strand.queued || strand.storing > 0) return;
     strand.queued = false;
     this.#toStore = this.#toStore.filter((other) => other !== strand);
   }
 
-  /** The next key to store, with at most so many of its events; null when there is none. */
+  resume(key: string): void {
+    const strand = this.get(key);
+    if (strand === undefined) return;
+    strand.suspended = false;
+    this.#enqueue(strand);
+  }
+
+  /** Begins a write of at most `max` events of the next key. Null when there is nothing to store. */
   take(max: number): ParkedStrand | null {
     const strand = this.#toStore.shift();
     if (strand === undefined) return null;
@@ -112,13 +157,41 @@ export class ParkedStrands {
     return strand;
   }
 
-  /** The key is live again. Tells what was not stored. */
-  remove(key: string): ParkedStrand | null {
-    const strand = this.#strands.get(key);
-    if (strand === undefined) return null;
+  /** The write succeeded: its events are settled. */
+  stored(strand: ParkedStrand): void {
+    for (let i = 0; i < strand.storing; i += 1) this.#progress.settle(strand.shift());
+    strand.most = Infinity;
+    this.endWrite(strand);
+  }
+
+  /** The table is full: the next write has half as many events. After a single one, suspends the key and returns false. */
+  retrySmaller(strand: ParkedStrand): boolean {
+    const { storing } = strand;
+    if (storing === 1) this.suspend(strand.key);
+    strand.most = Math.max(1, Math.floor(storing / 2));
+    this.endWrite(strand);
+    return storing > 1;
+  }
+
+  /** Queues the remaining events for another write. */
+  endWrite(strand: ParkedStrand): void {
+    strand.storing = 0;
+    strand.queued = false;
+    this.#enqueue(strand);
+  }
+
+  #enqueue(strand: ParkedStrand): void {
+    if (strand.queued || strand.suspended || strand.length === 0) return;
+    strand.queued = true;
+    this.#toStore.push(strand);
+  }
+
+  #makeLive(key: string): void {
+    const strand = this.get(key);
+    if (strand === undefined) return;
     invariant(strand.storing === 0, () => `the parked key ${JSON.stringify(key)} is being stored`);
-    this.hold(strand);
+    this.suspend(key);
     this.#strands.delete(key);
-    return strand;
+    while (strand.length > 0) this.#live.append(strand.shift());
   }
 }

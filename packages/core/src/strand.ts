@@ -29,7 +29,7 @@ export class Entry extends Mark {
  * What a strand is doing:
  *
  *     ready ──take──► running ──succeed──► ready, or gone when empty
- *       ▲                │  └─tooLong─► stuck ──succeed, fail──► as if it were running
+ *       ▲                │  └─markStuck─► stuck ──succeed, fail──► as if it were running
  *       │               fail
  *       │                ├──► backoff ──its time comes, tryNow──► ready
  *       │                └──► exhausted ──skip, narrow──► ready, or gone when empty

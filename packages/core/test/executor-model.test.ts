@@ -210,7 +210,7 @@ function play(step: Step, executor: Executor, model: Model, running: Map<KeyMode
       model.admit(step.key);
       return;
     case 'pass':
-      executor.pass(position(model.settled.length));
+      executor.progress.pass(position(model.settled.length));
       model.settled.push(true);
       return;
     case 'take': {
@@ -236,7 +236,7 @@ function play(step: Step, executor: Executor, model: Model, running: Map<KeyMode
         step.permanent ? new PermanentError('never') : 'failed',
         model.now,
       );
-      if (decision.outcome === 'exhausted') executor.halt(strand);
+      if (decision.outcome === 'exhausted') executor.failures.halt(strand);
       const text =
         decision.outcome === 'retry'
           ? `retry at ${String(decision.dueAt)}`
@@ -248,7 +248,7 @@ function play(step: Step, executor: Executor, model: Model, running: Map<KeyMode
     }
     case 'wake': {
       model.now += step.after;
-      const next = executor.wake(model.now);
+      const next = executor.strands.wake(model.now);
       model.wake();
       expect(next).toBe(
         model.backoff.length === 0 ? null : Math.min(...model.backoff.map(({ dueAt }) => dueAt)),
@@ -257,7 +257,7 @@ function play(step: Step, executor: Executor, model: Model, running: Map<KeyMode
     }
     case 'pause':
     case 'resume':
-      executor.pause(step.do === 'pause');
+      executor.holds.paused = step.do === 'pause';
       model.isPaused = step.do === 'pause';
       return;
     default:
@@ -267,25 +267,25 @@ function play(step: Step, executor: Executor, model: Model, running: Map<KeyMode
 }
 
 function operate(what: OnKey, key: string, executor: Executor): void {
-  const strand = executor.strandOf(key);
+  const strand = executor.strands.get(key);
   switch (what) {
     case 'hold':
-      executor.hold([key]);
+      executor.holds.add([key]);
       return;
     case 'release':
-      executor.release([key]);
+      executor.holds.release([key]);
       return;
     case 'tryNow':
-      if (strand !== undefined) executor.tryNow(strand);
+      if (strand !== undefined) executor.failures.tryNow(strand);
       return;
     case 'tryAfresh':
-      if (strand !== undefined) executor.tryAfresh(strand);
+      if (strand !== undefined) executor.failures.tryAfresh(strand);
       return;
     case 'skip':
-      if (strand !== undefined && executor.giveUp(strand)) executor.skip(strand);
+      if (strand !== undefined && executor.failures.giveUp(strand)) executor.failures.skip(strand);
       return;
     case 'takeBack':
-      if (strand !== undefined && executor.giveUp(strand)) executor.takeBack(strand);
+      if (strand !== undefined && executor.failures.giveUp(strand)) executor.strands.requeue(strand);
   }
 }
 
@@ -304,13 +304,13 @@ function compareState(executor: Executor, model: Model): void {
     held: model.keys.filter(({ stands }) => stands).length,
     settled: model.handled,
   });
-  expect(executor.isPaused).toBe(model.isPaused);
+  expect(executor.holds.paused).toBe(model.isPaused);
   for (const { key, stands } of model.keys)
-    expect(executor.strandOf(key)?.state === 'held', `key ${key} stands`).toBe(stands);
-  expect(executor.ready).toBe(model.ready.filter(({ failures }) => failures === 0).length);
+    expect(executor.strands.get(key)?.state === 'held', `key ${key} stands`).toBe(stands);
+  expect(executor.strands.ready).toBe(model.ready.filter(({ failures }) => failures === 0).length);
   const { watermark, completed } = naiveWatermark(model.settled);
-  expect(executor.watermark).toBe(watermark);
-  expect(executor.completed()).toEqual(completed);
+  expect(executor.progress.watermark).toBe(watermark);
+  expect(executor.progress.completed()).toEqual(completed);
 }
 
 describe('executor against a naive model', () => {

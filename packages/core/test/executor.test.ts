@@ -74,7 +74,7 @@ describe('per-key order', () => {
     executor.fail(takeOne(executor), failure, 0);
     executor.admit(event('a', 2));
     expect(executor.take()).toBeNull();
-    executor.wake(100);
+    executor.strands.wake(100);
     const again = takeOne(executor);
     expect(idsOf(again)).toEqual(['0']);
     executor.succeed(again);
@@ -107,10 +107,10 @@ describe('parallelism and isolation', () => {
     const executor = admitted('abcd', { concurrency: 3 });
     const taken = takeAll(executor) as [Strand, Strand, Strand];
     expect(keysOf(taken)).toBe('abc');
-    expect([executor.running, executor.ready]).toEqual([3, 1]);
+    expect([executor.strands.running, executor.strands.ready]).toEqual([3, 1]);
     executor.succeed(taken[1]);
     expect(keysOf(takeAll(executor))).toBe('d');
-    expect([executor.running, executor.ready]).toEqual([3, 0]);
+    expect([executor.strands.running, executor.strands.ready]).toEqual([3, 0]);
   });
 
   it('gives a hot key one turn at a time: those that wait come first', () => {
@@ -130,7 +130,7 @@ describe('parallelism and isolation', () => {
   it('spends no concurrency on a strand in backoff', () => {
     const executor = admitted('aab', { concurrency: 1 });
     executor.fail(takeOne(executor), failure, 0);
-    expect(executor.running).toBe(0);
+    expect(executor.strands.running).toBe(0);
     expect(keysOf(takeAll(executor))).toBe('b');
   });
 
@@ -143,7 +143,7 @@ describe('parallelism and isolation', () => {
   it('queues a strand whose backoff is over behind those that are ready', () => {
     const executor = admitted('abc', { concurrency: 1 });
     executor.fail(takeOne(executor), failure, 0);
-    executor.wake(100);
+    executor.strands.wake(100);
     expect(runAll(executor).keys).toBe('bca');
   });
 });
@@ -164,7 +164,7 @@ describe('batch', () => {
     const executor = admitted('aa', { batch: 2 });
     const strand = takeOne(executor);
     executor.fail(strand, new PermanentError('one of two'), 0);
-    expect(executor.narrow(strand)).toBe(true);
+    expect(executor.failures.narrow(strand)).toBe(true);
     expect(strand.failureHistory).toEqual([]);
     executor.fail(takeOne(executor), failure, 5);
     expect(strand.failureHistory).toMatchObject([{ first: 1, last: 1, firstFailedAt: 5 }]);
@@ -176,7 +176,7 @@ describe('batch', () => {
     executor.admit(event('a', 1));
     expect(idsOf(strand)).toEqual(['0']);
     executor.succeed(strand);
-    expect(executor.unsettled).toBe(1);
+    expect(executor.progress.unsettled).toBe(1);
     expect(idsOf(takeOne(executor))).toEqual(['1']);
   });
 
@@ -184,7 +184,7 @@ describe('batch', () => {
     const executor = admitted('aa', { batch: 10 });
     executor.fail(takeOne(executor), failure, 0);
     executor.admit(event('a', 2));
-    executor.wake(100);
+    executor.strands.wake(100);
     const again = takeOne(executor);
     expect(idsOf(again)).toEqual(['0', '1']);
     executor.succeed(again);
@@ -197,11 +197,11 @@ describe('batch', () => {
     executor.fail(a, failure, 0);
     executor.succeed(b);
     expect(executor.counts()).toMatchObject({ unsettled: 3, settled: 1 });
-    expect(executor.watermark).toBe('start');
-    executor.wake(100);
+    expect(executor.progress.watermark).toBe('start');
+    executor.strands.wake(100);
     executor.succeed(takeOne(executor));
     expect(executor.counts()).toMatchObject({ unsettled: 0, settled: 4 });
-    expect(executor.watermark).toBe(position(3));
+    expect(executor.progress.watermark).toBe(position(3));
   });
 });
 
@@ -215,7 +215,7 @@ describe('retries', () => {
       if (decision.outcome !== 'retry') throw new Error('halted');
       due.push(decision.dueAt - now);
       now = decision.dueAt;
-      executor.wake(now);
+      executor.strands.wake(now);
     }
     expect(due).toEqual([100, 200, 400, 800, 1_000]);
   });
@@ -223,9 +223,9 @@ describe('retries', () => {
   it('does not try a head again before its time, and does when it has come', () => {
     const executor = admitted('a');
     executor.fail(takeOne(executor), failure, 50);
-    expect(executor.wake(149)).toBe(150);
+    expect(executor.strands.wake(149)).toBe(150);
     expect(executor.take()).toBeNull();
-    expect(executor.wake(150)).toBeNull();
+    expect(executor.strands.wake(150)).toBeNull();
     expect(takeOne(executor).attempt).toBe(2);
   });
 
@@ -235,9 +235,9 @@ describe('retries', () => {
     executor.fail(a, failure, 300);
     executor.fail(b, failure, 100);
     executor.fail(c, failure, 200);
-    expect(executor.wake(0)).toBe(200);
-    expect(executor.wake(200)).toBe(300);
-    expect(executor.wake(1_000)).toBeNull();
+    expect(executor.strands.wake(0)).toBe(200);
+    expect(executor.strands.wake(200)).toBe(300);
+    expect(executor.strands.wake(1_000)).toBeNull();
     expect(keysOf(takeAll(executor))).toBe('bca');
   });
 
@@ -247,7 +247,7 @@ describe('retries', () => {
     for (let now = 0, strand = executor.take(); strand !== null && now < 1e6; strand = executor.take()) {
       outcomes.push(executor.fail(strand, failure, now).outcome);
       now += 10_000;
-      executor.wake(now);
+      executor.strands.wake(now);
     }
     expect(outcomes).toEqual(['retry', 'retry', 'retry', 'exhausted']);
   });
@@ -261,7 +261,7 @@ describe('retries', () => {
       const executor = admitted('a', { retry: { ...STEADY, maxElapsed: 2_000 } });
       const start = 70_000;
       executor.fail(takeOne(executor), failure, start);
-      executor.wake(start + at);
+      executor.strands.wake(start + at);
       expect(executor.fail(takeOne(executor), failure, start + at).outcome).toBe(outcome);
     },
   );
@@ -269,7 +269,7 @@ describe('retries', () => {
   it('counts attempts and time afresh for the next head', () => {
     const executor = admitted('aa', { retry: { ...STEADY, attempts: 2, maxElapsed: 2_000 } });
     executor.fail(takeOne(executor), failure, 0);
-    executor.wake(100);
+    executor.strands.wake(100);
     executor.succeed(takeOne(executor));
     const next = takeOne(executor);
     expect([next.attempt, next.lastError]).toEqual([1, undefined]);
@@ -304,7 +304,7 @@ describe('halt', () => {
     expect(executor.fail(takeOne(executor), new PermanentError('never'), 0)).toEqual({
       outcome: 'exhausted',
     });
-    expect(executor.wake(Number.MAX_VALUE)).toBeNull();
+    expect(executor.strands.wake(Number.MAX_VALUE)).toBeNull();
     expect(executor.take()).toBeNull();
   });
 
@@ -314,14 +314,14 @@ describe('halt', () => {
     executor.succeed(b);
     executor.succeed(x);
     executor.fail(a, new PermanentError('never'), 0);
-    executor.halt(a);
+    executor.failures.halt(a);
     executor.succeed(takeOne(executor));
     executor.admit(event('c', 5));
     executor.admit(event('a', 6));
     executor.admit(event('b', 7));
     for (const strand of takeAll(executor)) executor.succeed(strand);
-    expect(executor.watermark).toBe(position(0));
-    expect(executor.completed()).toEqual([
+    expect(executor.progress.watermark).toBe(position(0));
+    expect(executor.progress.completed()).toEqual([
       { first: position(2), last: position(2) },
       { first: position(4), last: position(5) },
       { first: position(7), last: position(7) },
@@ -335,8 +335,8 @@ describe('the watermark of the executor', () => {
     const executor = admitted('ab');
     const [a] = takeAll(executor) as [Strand, Strand];
     executor.fail(a, failure, 0);
-    expect(executor.watermark).toBe('start');
-    expect(executor.completed()).toEqual([]);
+    expect(executor.progress.watermark).toBe('start');
+    expect(executor.progress.completed()).toEqual([]);
   });
 
   it('moves over work that finishes out of order once the oldest has settled', () => {
@@ -344,22 +344,22 @@ describe('the watermark of the executor', () => {
     const [a, b, c] = takeAll(executor) as [Strand, Strand, Strand];
     executor.succeed(c);
     executor.succeed(b);
-    expect(executor.watermark).toBe('start');
-    expect(executor.completed()).toEqual([{ first: position(1), last: position(2) }]);
+    expect(executor.progress.watermark).toBe('start');
+    expect(executor.progress.completed()).toEqual([{ first: position(1), last: position(2) }]);
     executor.succeed(a);
-    expect(executor.watermark).toBe(position(2));
-    expect(executor.completed()).toEqual([]);
+    expect(executor.progress.watermark).toBe(position(2));
+    expect(executor.progress.completed()).toEqual([]);
   });
 
   it('moves with an idle source that passes on, and not over an event that waits', () => {
     const executor = new Executor(executorOptions());
-    executor.pass('idle');
-    expect(executor.watermark).toBe('idle');
+    executor.progress.pass('idle');
+    expect(executor.progress.watermark).toBe('idle');
     executor.admit(event('a', 0));
-    executor.pass('commit');
-    expect(executor.watermark).toBe('idle');
+    executor.progress.pass('commit');
+    expect(executor.progress.watermark).toBe('idle');
     executor.succeed(takeOne(executor));
-    expect(executor.watermark).toBe('commit');
+    expect(executor.progress.watermark).toBe('commit');
   });
 });
 
@@ -395,14 +395,14 @@ describe('counts', () => {
       backoff: 1,
       settled: 1,
     });
-    executor.wake(100);
+    executor.strands.wake(100);
     expect(executor.counts()).toEqual({ ...base, unsettled: 2, bytes: 60, strands: 2, settled: 1 });
     const [again, retried] = takeAll(executor) as [Strand, Strand];
     executor.fail(retried, failure, 100);
     executor.succeed(again);
     const last = { ...base, unsettled: 1, bytes: 40, strands: 1, settled: 2 };
     expect(executor.counts()).toEqual({ ...last, exhausted: 1 });
-    executor.halt(retried);
+    executor.failures.halt(retried);
     expect(executor.counts()).toEqual({ ...last, halted: 1 });
   });
 
@@ -412,7 +412,7 @@ describe('counts', () => {
       executor.admit(event(`key ${String(n)}`, n));
       executor.succeed(takeOne(executor));
     }
-    expect([...executor.strands()]).toEqual([]);
+    expect([...executor.strands.values()]).toEqual([]);
   });
 
   it('list the live strands with their states', () => {
@@ -420,7 +420,7 @@ describe('counts', () => {
     const [, b, c] = takeAll(executor) as [Strand, Strand, Strand];
     executor.fail(b, failure, 0);
     executor.fail(c, new PermanentError('never'), 0);
-    const states = [...executor.strands()].map(({ key, state }) => `${key} ${state}`);
+    const states = [...executor.strands.values()].map(({ key, state }) => `${key} ${state}`);
     expect(states).toEqual(['a running', 'b backoff', 'c exhausted', 'd ready']);
   });
 });

@@ -105,27 +105,27 @@ class World {
         return;
       }
       case 'hold':
-        executor.hold([step.key]);
+        executor.holds.add([step.key]);
         this.held.add(step.key);
         return;
       case 'release':
-        executor.release([step.key]);
+        executor.holds.release([step.key]);
         this.held.delete(step.key);
         return;
       case 'giveUp': {
-        const strand = executor.strandOf(step.key);
-        if (strand !== undefined && executor.giveUp(strand)) this.exhausted.push(strand);
+        const strand = executor.strands.get(step.key);
+        if (strand !== undefined && executor.failures.giveUp(strand)) this.exhausted.push(strand);
         return;
       }
       case 'headNotStored':
         this.one(this.heads, step.nth, (strand) => {
-          executor.unholdHead(strand);
-          executor.takeBack(strand);
+          executor.parked.restoreFollowers(strand);
+          executor.strands.requeue(strand);
         });
         return;
       case 'tooLong': {
         const strand = this.running[step.nth % Math.max(1, this.running.length)];
-        if (strand !== undefined) executor.tooLong(strand);
+        if (strand !== undefined) executor.markStuck(strand);
         return;
       }
       case 'succeed':
@@ -142,28 +142,28 @@ class World {
         return;
       case 'halt':
         this.one(this.exhausted, step.nth, (strand) => {
-          executor.halt(strand);
+          executor.failures.halt(strand);
         });
         return;
       case 'narrow':
         this.one(this.exhausted, step.nth, (strand) => {
-          if (!executor.narrow(strand)) this.exhausted.push(strand);
+          if (!executor.failures.narrow(strand)) this.exhausted.push(strand);
         });
         return;
       case 'skip':
         this.one(this.exhausted, step.nth, (strand) => {
           this.settle(strand);
-          executor.skip(strand);
+          executor.failures.skip(strand);
         });
         return;
       case 'parkHead':
         this.one(this.exhausted, step.nth, (strand) => {
           const ids = strand.events().map(({ id }) => id);
-          if (executor.isParked(strand.key)) {
+          if (executor.parked.has(strand.key)) {
             this.history.settle(strand.key, ids);
-            executor.skipAll(strand);
+            executor.failures.skipAll(strand);
           } else {
-            executor.holdHead(strand);
+            executor.parked.divertFollowers(strand);
             this.heads.push(strand);
           }
         });
@@ -171,20 +171,20 @@ class World {
       case 'headStored':
         this.one(this.heads, step.nth, (strand) => {
           this.settle(strand);
-          executor.skip(strand);
-          executor.holdParked(strand.key, false);
+          executor.failures.skip(strand);
+          executor.parked.resume(strand.key);
         });
         return;
       case 'overflow':
-        executor.divert(step.key);
+        executor.parked.divert(step.key);
         return;
       case 'unpark':
         // The shell waits until what is live is done and nothing is being stored.
-        if (executor.isLive(step.key) || executor.isStoring(step.key)) return;
-        executor.unpark(step.key);
+        if (executor.strands.has(step.key) || executor.parked.isStoring(step.key)) return;
+        executor.parked.unpark(step.key);
         return;
       case 'takeParked': {
-        const parked = executor.takeParked(step.max);
+        const parked = executor.parked.take(step.max);
         if (parked === null) return;
         expect(
           this.storing.some((other) => other.key === parked.key),
@@ -200,19 +200,20 @@ class World {
             ...parked.first(parked.storing).map(({ event }) => [parked.key, event.id] as const),
           );
           this.flush();
-          executor.stored(parked);
+          executor.parked.stored(parked);
         });
         return;
       case 'notStored':
         this.one(this.storing, step.nth, (parked) => {
-          executor.notStored(parked);
+          executor.parked.endWrite(parked);
         });
         return;
       case 'holdParked':
       case 'letGo':
         // Of a head that is being stored nothing may be let go before.
         if (this.heads.some(({ key }) => key === step.key)) return;
-        executor.holdParked(step.key, step.do === 'holdParked');
+        if (step.do === 'holdParked') executor.parked.suspend(step.key);
+        else executor.parked.resume(step.key);
     }
   }
 
@@ -223,7 +224,7 @@ class World {
   flush(): void {
     for (const stored of [...this.later]) {
       const [key, id] = stored;
-      if (this.executor.isLive(key)) {
+      if (this.executor.strands.has(key)) {
         this.history.settled[Number(id)] = true;
         continue;
       }
@@ -235,8 +236,8 @@ class World {
   check(): void {
     this.flush();
     const { watermark, completed } = naiveWatermark(this.history.settled);
-    expect(this.executor.watermark).toBe(watermark);
-    expect(this.executor.completed()).toEqual(completed);
+    expect(this.executor.progress.watermark).toBe(watermark);
+    expect(this.executor.progress.completed()).toEqual(completed);
     const unsettled = this.history.settled.filter((settled) => !settled).length;
     const counts = this.executor.counts();
     expect(counts.unsettled).toBe(unsettled);

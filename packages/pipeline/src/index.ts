@@ -3,10 +3,11 @@ export type {
   BatchHandler,
   BatchPipelineOptions,
   Handler,
+  LogKeys,
   PipelineOptions,
   ReplayStart,
   ThreadedPipelineOptions,
-} from './config/config.js';
+} from './config/options.js';
 export type { ControlDesk, Ordered } from './operations/controls.js';
 export type { Happening, HappeningKind } from './telemetry/key-history.js';
 export type { Intervention, InterventionOptions } from './session/interventions.js';
@@ -40,7 +41,7 @@ export type { BookmarkDesk, BookmarkView } from './operations/bookmarks.js';
 export type { OffsetDesk, OffsetLogView, OffsetView, Review } from './operations/offsets.js';
 export type { OffsetMove } from './operations/offset-move.js';
 export { mergeDetails } from './status/aggregate.js';
-export { hashedKey, type LogKeys } from './telemetry/logger.js';
+export { hashedKey } from './telemetry/logger.js';
 export { definePipeline } from './api/define-pipeline.js';
 export type { Pipeline } from './api/pipeline.js';
 export type { PruneFigures, PruneState } from './prune/figures.js';
@@ -48,17 +49,15 @@ export type { PruneOptions } from './config/prune.js';
 export type { PauseKind, PrunePause } from './prune/pauses.js';
 export type { PruneReport, PruneRequest } from './prune/prune-once.js';
 export type { PruneOutcome, PruneSurvey } from './prune/pruning.js';
-export type { EventFilter, LogPlace, ReplayOptions } from './replay/options.js';
+export type { EventFilter, LogTarget as LogPlace, ReplayOptions } from './replay/options.js';
 export type { Replay, ReplayState, ReplayStatus, ReplaySummary } from './replay/replay.js';
 export type { TailOptions } from './replay/tail.js';
 export type { Counted } from './replay/tally.js';
 export { normalTime } from './replay/time.js';
-export type { PauseReason } from './telemetry/pause-reason.js';
-export type { PipelineState } from './telemetry/states.js';
+export type { PauseReason, PipelineState } from './telemetry/states.js';
 export type { KeyView, LetterView, WaitingEvent } from './status/key-view.js';
 export type { StrandList, StrandQuery, StrandSort } from './status/strand-list.js';
 export type { StrandView } from './status/strand-view.js';
 export type { PartitionStatus, PipelineStatus } from './status/status.js';
 export type { StoredReason, Totals } from './telemetry/counters.js';
-export type { ThreadsOptions } from './config/threads.js';
-export type { ThreadsStatus } from './threads/pool.js';
+export type { ThreadsOptions, ThreadsStatus } from './config/threads.js';

@@ -176,7 +176,7 @@ describe('the completed set to save', () => {
             next += 1;
             if ((next - watermark) % batch === 0) order.startBatch();
             order.read(next);
-            if (settled.lookUp(position(next)) === 'settled') executor.pass(position(next));
+            if (settled.lookUp(position(next)) === 'settled') executor.progress.pass(position(next));
             else executor.admit(event(`k${String(next)}`, next));
             const strand = executor.take();
             if (strand !== null) running.push(strand);
@@ -186,10 +186,10 @@ describe('the completed set to save', () => {
             done.add(Number(strand.head.event.id));
             executor.succeed(strand);
           }
-          const saved = settled.joinedTo(executor.completed());
+          const saved = settled.joinedTo(executor.progress.completed());
           const cuts = saved.flatMap(({ first, last }) => [first, last]).map((at) => Number(at.slice(1)));
           expect(cuts, 'sorted, and without overlap').toEqual(cuts.toSorted((a, b) => a - b));
-          const reached = Number(executor.watermark.slice(1));
+          const reached = Number(executor.progress.watermark.slice(1));
           const places = Array.from({ length: watermark + 80 }, (_, i) => i + 1);
           const covered = places.filter(
             (n) =>

@@ -1,10 +1,11 @@
 import { inspect } from 'node:util';
 import type { HandlerContext, OutboxEvent } from '@strandline/core';
 import { describe, expect, it } from 'vitest';
-import { parsePipelineOptions, type Handler, type PipelineOptions } from '../src/config/config.js';
-import { PipelineError } from '../src/support/errors.js';
+import { configure } from '../src/api/configure.js';
 import { definePipeline } from '../src/api/define-pipeline.js';
+import type { Handler, PipelineOptions } from '../src/config/options.js';
 import { hangTimeoutOf } from '../src/config/threads.js';
+import { PipelineError } from '../src/support/errors.js';
 import { event, FakeStore, noSource } from './fixtures.js';
 
 const good = {
@@ -23,7 +24,7 @@ function changed(path: string, value: unknown): PipelineOptions {
 
 function refusal(options: unknown): PipelineError {
   try {
-    parsePipelineOptions(options as PipelineOptions);
+    configure(options as PipelineOptions);
   } catch (error) {
     if (error instanceof PipelineError) return error;
     throw error;
@@ -36,7 +37,7 @@ describe('threads', () => {
   const threaded = { ...good, threads: 2, handle: module };
 
   it('run modules, each by one handler, and bring what it needs', () => {
-    const { threads, handle, handlers, handlerParts } = parsePipelineOptions({
+    const { threads, handle, handlers, handlerParts } = configure({
       ...threaded,
       handlers: { same: module, other: new URL('./other.js', import.meta.url) },
     });
@@ -90,13 +91,13 @@ describe('concurrency', () => {
     ],
     ['of 32 whatever a handler beside it says', { ...good, handlers: { other: handle } }, 32],
   ])('is one %s', (_, options, expected) => {
-    expect(parsePipelineOptions(options).concurrency).toBe(expected);
+    expect(configure(options).concurrency).toBe(expected);
   });
 });
 
 describe('defaults', () => {
   it('are filled in, and the result is frozen', () => {
-    const config = parsePipelineOptions(good);
+    const config = configure(good);
     expect(config).toMatchObject({
       name: 'shop',
       concurrency: 32,
@@ -120,14 +121,14 @@ describe('defaults', () => {
   });
 
   it('of what is given in part are filled in for the rest', () => {
-    const config = parsePipelineOptions({ ...good, retry: { attempts: Infinity }, window: { events: 5 } });
+    const config = configure({ ...good, retry: { attempts: Infinity }, window: { events: 5 } });
     expect(config.retry).toMatchObject({ attempts: Infinity, initialDelay: 100, jitter: 'full' });
     expect(config.window).toEqual({ events: 5, bytes: 64 * 1024 * 1024 });
   });
 
   it('a handler that is a method finds its object', () => {
     const seen: string[] = [];
-    const { handle } = parsePipelineOptions({
+    const { handle } = configure({
       ...good,
       handle({ id }: OutboxEvent): void {
         seen.push(`${this.name} ${id}`);

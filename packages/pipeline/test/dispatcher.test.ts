@@ -1,21 +1,23 @@
 import { PermanentError, type Executor, type HandlerContext, type RetryPolicy } from '@strandline/core';
 import { describe, expect, it } from 'vitest';
-import { parsePipelineOptions, type BatchHandler, type Handler } from '../src/config/config.js';
+import { configure } from '../src/api/configure.js';
+import type { BatchHandler, Handler } from '../src/config/options.js';
 import { Dispatcher } from '../src/engine/dispatcher.js';
-import { Doubt } from '../src/engine/ownership-guard.js';
-import { Term } from '../src/engine/session-context.js';
+import { halt } from '../src/engine/failures.js';
+import { SessionContext } from '../src/engine/session-context.js';
 import {
   event,
-  executorFor,
   FakeStore,
   gate,
   keptLog,
   noSource,
+  offsetAt,
   position,
   STEADY,
   turn,
   until,
 } from './fixtures.js';
+import { ScriptedStream } from './scripted-source.js';
 
 const failure = new Error('no');
 
@@ -26,13 +28,6 @@ interface Batched {
 
 class Setup {
   readonly kept = keptLog();
-  readonly doubt: Doubt = new Doubt({
-    log: this.kept.log,
-    prove: null,
-    over: () => {
-      this.dispatcher.pump();
-    },
-  });
   readonly executor: Executor;
   readonly dispatcher: Dispatcher;
   settledCalls = 0;
@@ -43,20 +38,23 @@ class Setup {
     batch?: Batched,
   ) {
     const common = { name: 'shop', source: noSource, offsets: new FakeStore(), retry: STEADY, ...options };
-    const config = parsePipelineOptions(
-      batch === undefined ? { ...common, handle } : { ...common, ...batch },
-    );
-    this.executor = executorFor(config);
-    this.dispatcher = new Dispatcher({
-      handle: config.handle,
-      executor: this.executor,
-      config,
-      term: new Term(config, this.kept.log),
-      doubt: this.doubt,
-      log: this.kept.log,
-      settled: () => {
-        this.settledCalls += 1;
+    const config = configure(batch === undefined ? { ...common, handle } : { ...common, ...batch });
+    const context = new SessionContext(
+      { config, stream: new ScriptedStream(offsetAt(0)), log: this.kept.log },
+      {
+        settled: () => {
+          this.settledCalls += 1;
+        },
+        dispatch: () => {
+          this.dispatcher.pump();
+        },
+        failed: () => expect.fail('the session failed'),
+        lost: () => expect.fail('the session was lost'),
       },
+    );
+    this.executor = context.executor;
+    this.dispatcher = new Dispatcher(context, config.handle, (strand, error) => {
+      halt(context, strand, error);
     });
   }
 
@@ -79,7 +77,7 @@ describe('a handler that returns a plain value', () => {
     (value) => {
       const setup = new Setup(() => value);
       setup.admit('ab').dispatcher.pump();
-      expect(setup.executor.watermark).toBe(position(2));
+      expect(setup.executor.progress.watermark).toBe(position(2));
       expect(setup.settledCalls).toBe(2);
     },
   );
@@ -103,15 +101,15 @@ describe('a handler that returns a promise', () => {
     setup.admit('aa').dispatcher.pump();
     await turn();
     expect(started).toEqual(['1']);
-    expect(setup.dispatcher.runningKeys()).toEqual(['a']);
+    expect(setup.dispatcher.inFlight.keys()).toEqual(['a']);
     gates[0]?.open();
     await turn();
     expect(started).toEqual(['1', '2']);
-    expect(setup.executor.watermark).toBe(position(1));
+    expect(setup.executor.progress.watermark).toBe(position(1));
     gates[1]?.open();
     await turn();
-    expect(setup.executor.watermark).toBe(position(2));
-    expect(setup.dispatcher.runningKeys()).toEqual([]);
+    expect(setup.executor.progress.watermark).toBe(position(2));
+    expect(setup.dispatcher.inFlight.keys()).toEqual([]);
   });
 
   it('may return anything with a then, as query builders do', async () => {
@@ -121,10 +119,10 @@ describe('a handler that returns a promise', () => {
       },
     }));
     setup.admit('a').dispatcher.pump();
-    expect(setup.executor.watermark).toBe(position(0));
+    expect(setup.executor.progress.watermark).toBe(position(0));
     await turn();
     await turn();
-    expect(setup.executor.watermark).toBe(position(1));
+    expect(setup.executor.progress.watermark).toBe(position(1));
   });
 
   it('that settles twice, as no promise does, settles its event once and not that of the next turn', async () => {
@@ -141,7 +139,7 @@ describe('a handler that returns a promise', () => {
     expect(callbacks).toHaveLength(2);
     callbacks[0]?.(null);
     await turn();
-    expect(setup.executor.watermark).toBe(position(1));
+    expect(setup.executor.progress.watermark).toBe(position(1));
   });
 
   it('whose then throws has failed', async () => {
@@ -155,7 +153,7 @@ describe('a handler that returns a promise', () => {
           },
     );
     setup.admit('a').dispatcher.pump();
-    await until('it is settled by the next attempt', () => setup.executor.watermark === position(1));
+    await until('it is settled by the next attempt', () => setup.executor.progress.watermark === position(1));
     expect(setup.kept.said('trying again')).toMatchObject([{ fields: { err: { message: 'no' } } }]);
   });
 
@@ -173,7 +171,7 @@ describe('a handler that returns a promise', () => {
     );
     setup.admit('abcdefghij').dispatcher.pump();
     await setup.dispatcher.idle();
-    expect(setup.executor.watermark).toBe(position(10));
+    expect(setup.executor.progress.watermark).toBe(position(10));
     expect(most).toBe(3);
   });
 });
@@ -194,7 +192,7 @@ describe('a handler that fails', () => {
       return id === '1' && attempt < 3 ? fail() : undefined;
     });
     setup.admit('aab').dispatcher.pump();
-    await until('all is settled', () => setup.executor.watermark === position(3));
+    await until('all is settled', () => setup.executor.progress.watermark === position(3));
     expect(calls.filter((call) => !call.startsWith('3'))).toEqual(['1/1', '1/2', '1/3', '2/1']);
     expect(calls[1]).toBe('3/1');
     expect(setup.kept.said('trying again')).toMatchObject([
@@ -209,8 +207,8 @@ describe('a handler that fails', () => {
     });
     setup.admit('abba').dispatcher.pump();
     await until('it is halted', () => setup.executor.counts().halted === 1);
-    expect(setup.executor.watermark).toBe(position(0));
-    expect(setup.executor.completed()).toEqual([{ first: position(2), last: position(3) }]);
+    expect(setup.executor.progress.watermark).toBe(position(0));
+    expect(setup.executor.progress.completed()).toEqual([{ first: position(2), last: position(3) }]);
     expect(setup.kept.said('failed for good')).toMatchObject([
       { level: 'error', fields: { key: 'a', position: position(1), attempt: 2, err: { message: 'no' } } },
     ]);
@@ -224,7 +222,7 @@ describe('a handler that fails', () => {
       again.push(key);
     });
     setup.admit('abc').dispatcher.pump();
-    await until('all is settled', () => setup.executor.watermark === position(3));
+    await until('all is settled', () => setup.executor.progress.watermark === position(3));
     expect(again).toEqual(['c', 'b', 'a']);
   });
 });
@@ -250,7 +248,7 @@ describe('batches', () => {
     });
     setup.admit('aa').dispatcher.pump();
     setup.executor.admit(event('a', 3));
-    await until('all is settled', () => setup.executor.watermark === position(3));
+    await until('all is settled', () => setup.executor.progress.watermark === position(3));
     expect(seen).toEqual(['1,2', '1,2', '3', '3']);
   });
 
@@ -262,10 +260,10 @@ describe('batches', () => {
       if (ids.includes('3')) throw new PermanentError('not this one');
     });
     setup.admit('aaaab').dispatcher.pump();
-    await until('the others are settled', () => setup.executor.settled === 3);
+    await until('the others are settled', () => setup.executor.progress.settled === 3);
     await until('it has failed for good', () => setup.executor.counts().halted === 1);
     expect(seen).toEqual(['1,2,3,4', '5', '1', '2', '3']);
-    expect(setup.executor.watermark).toBe(position(2));
+    expect(setup.executor.progress.watermark).toBe(position(2));
   });
 });
 
@@ -283,17 +281,17 @@ describe('a turn that takes too long', () => {
       return slow.promise;
     }, options);
     setup.admit('aba').dispatcher.pump();
-    expect(setup.dispatcher.stuck()).toEqual([]);
+    expect(setup.dispatcher.inFlight.stuck()).toEqual([]);
     await until('b is handled', () => seen.includes('2'));
     expect(signal?.reason).toMatchObject({ code: 'HANDLER_TIMEOUT' });
-    expect(setup.dispatcher.stuck()).toMatchObject([{ key: 'a', id: '1', attempt: 1 }]);
-    expect(setup.dispatcher.stuck()[0]?.age).toBeGreaterThanOrEqual(40);
+    expect(setup.dispatcher.inFlight.stuck()).toMatchObject([{ key: 'a', id: '1', attempt: 1 }]);
+    expect(setup.dispatcher.inFlight.stuck()[0]?.age).toBeGreaterThanOrEqual(40);
     expect(setup.executor.counts()).toMatchObject({ running: 0, stuck: 1 });
     slow.open();
     await until('a goes on', () => seen.includes('3'));
     expect(seen).toEqual(['1', '2', '3']);
-    expect(setup.dispatcher.stuck()).toEqual([]);
-    setup.dispatcher.close();
+    expect(setup.dispatcher.inFlight.stuck()).toEqual([]);
+    setup.dispatcher.inFlight.close();
   });
 
   it('keeps its place when as many are stuck as may run', async () => {
@@ -304,12 +302,12 @@ describe('a turn that takes too long', () => {
       return slow.promise;
     }, options);
     setup.admit('abc').dispatcher.pump();
-    await until('two are stuck', () => setup.dispatcher.stuck().length === 2);
+    await until('two are stuck', () => setup.dispatcher.inFlight.stuck().length === 2);
     expect(seen).toEqual(['a', 'b']);
     expect(setup.executor.counts()).toMatchObject({ running: 1, stuck: 1 });
     slow.open();
-    await until('all are handled', () => setup.executor.settled === 3);
-    setup.dispatcher.close();
+    await until('all are handled', () => setup.executor.progress.settled === 3);
+    setup.dispatcher.inFlight.close();
   });
 });
 
@@ -334,7 +332,7 @@ describe('the event loop', () => {
       seenAt.push(done);
     }, 1);
     setup.dispatcher.pump();
-    await until('all is settled', () => setup.executor.watermark === position(200));
+    await until('all is settled', () => setup.executor.progress.watermark === position(200));
     clearInterval(looker);
     // Handlers burn 200 ms: a timer must come in between many times, at most some 10 ms late.
     expect(seenAt.filter((count) => count < 200).length).toBeGreaterThanOrEqual(5);
@@ -346,8 +344,8 @@ describe('the event loop', () => {
     });
     for (let n = 1; n <= 100; n += 1) setup.executor.admit(event('a', n));
     setup.dispatcher.pump();
-    expect(setup.executor.watermark).not.toBe(position(100));
-    await until('all is settled', () => setup.executor.watermark === position(100));
+    expect(setup.executor.progress.watermark).not.toBe(position(100));
+    await until('all is settled', () => setup.executor.progress.watermark === position(100));
   });
 });
 
@@ -372,8 +370,8 @@ describe('stopping', () => {
     open.open();
     await until('it is idle', () => idle);
     expect(seen).toEqual(['1', '2']);
-    expect(setup.executor.completed()).toEqual([]);
-    expect(setup.executor.watermark).toBe(position(2));
+    expect(setup.executor.progress.completed()).toEqual([]);
+    expect(setup.executor.progress.watermark).toBe(position(2));
   });
 
   it('a strand in backoff is not waited for, nor woken', async () => {
@@ -423,7 +421,7 @@ describe('the context of a handler', () => {
       heard = early.signal.reason;
     });
     const reason = new Error('over');
-    setup.dispatcher.abort(reason);
+    setup.dispatcher.inFlight.abort(reason);
     expect(heard).toBe(reason);
     expect(late?.signal).toMatchObject({ aborted: true, reason });
     await turn();
@@ -437,7 +435,7 @@ describe('the context of a handler', () => {
     });
     setup.admit('a').dispatcher.pump();
     await setup.dispatcher.idle();
-    setup.dispatcher.abort(new Error('over'));
+    setup.dispatcher.inFlight.abort(new Error('over'));
     expect(ctx?.signal.aborted).toBe(false);
   });
 

@@ -1,7 +1,7 @@
 import {
   Executor,
-  type BookmarkStore,
   NO_CONTROLS,
+  type BookmarkStore,
   type CommitResult,
   type Controls,
   type ControlStore,
@@ -11,12 +11,14 @@ import {
   type Offset,
   type OffsetStore,
   type OutboxEvent,
-  type RetryPolicy,
   type ReplacedOffset,
+  type RetryPolicy,
   type Source,
 } from '@strandline/core';
 import { expect } from 'vitest';
-import { parsePipelineOptions, type PipelineConfig, type PipelineOptions } from '../src/config/config.js';
+import { configure } from '../src/api/configure.js';
+import type { PipelineConfig } from '../src/config/config.js';
+import type { PipelineOptions } from '../src/config/options.js';
 
 /** The n-th position of a made-up log: as text it sorts wrongly (`p10` before `p9`). */
 export function position(n: number): string {
@@ -234,7 +236,7 @@ export const noSource: Source = {
 };
 
 export function pipelineConfig(overrides: Partial<PipelineOptions> = {}): PipelineConfig {
-  return parsePipelineOptions({
+  return configure({
     name: 'shop',
     source: noSource,
     offsets: new FakeStore(),

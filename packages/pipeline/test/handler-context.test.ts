@@ -1,8 +1,7 @@
 import type { CommitResult, HandlerContext, OutboxEvent } from '@strandline/core';
 import { describe, expect, it } from 'vitest';
-import { TurnContext } from '../src/engine/handler-context.js';
-import { Run } from '../src/session/session.js';
-import { Term } from '../src/engine/session-context.js';
+import { handlerScope, TurnContext } from '../src/engine/handler-context.js';
+import { Session } from '../src/session/session.js';
 import { event, FakeStore, gate, keptLog, offsetAt, pipelineConfig, until } from './fixtures.js';
 import { ScriptedStream } from './scripted-source.js';
 
@@ -10,7 +9,7 @@ function contextOf(
   of: Partial<OutboxEvent>,
   { name = 'shop', batch = false, attempt = 1 } = {},
 ): TurnContext {
-  const term = new Term({ name, batch: batch ? { max: 10 } : undefined }, keptLog().log);
+  const term = handlerScope({ name, batch: batch ? { max: 10 } : undefined }, keptLog().log);
   return new TurnContext({ ...event('k', 1), ...of }, attempt, term);
 }
 
@@ -32,7 +31,7 @@ describe('ctx.replay', () => {
   });
 
   it('is true in a replay, whose events keep the name that the live pipeline gives them', () => {
-    const term = new Term({ name: 'shop-replay', batch: undefined }, keptLog().log, 'shop');
+    const term = handlerScope({ name: 'shop-replay', batch: undefined }, keptLog().log, 'shop');
     const ctx = new TurnContext(event('k', 1), 1, term);
     expect(ctx).toMatchObject({ replay: true, pipeline: 'shop-replay' });
     expect(ctx.idempotencyKey).toBe('shop/public.outbox/1');
@@ -93,7 +92,7 @@ describe('ctx.settledBefore', () => {
   function running(handle: (event: OutboxEvent, ctx: HandlerContext) => unknown): {
     readonly store: FakeStore;
     readonly stream: ScriptedStream;
-    readonly run: Run;
+    readonly run: Session;
     readonly seen: (string | null)[];
     readonly stop: () => Promise<void>;
   } {
@@ -110,7 +109,7 @@ describe('ctx.settledBefore', () => {
         return handle(event, ctx);
       },
     });
-    const run = new Run({ config, stream, claimed: null, log });
+    const run = new Session({ config, stream, claimed: null, log });
     const over = run.run();
     return {
       store,
@@ -118,7 +117,7 @@ describe('ctx.settledBefore', () => {
       run,
       seen,
       stop: async () => {
-        run.stop();
+        run.shutdown.stop();
         await over;
       },
     };
@@ -127,7 +126,7 @@ describe('ctx.settledBefore', () => {
   it('is unknown until something is saved, then the time of what was settled last', async () => {
     const { stream, run, seen, stop } = running(() => undefined);
     stream.give([committed('a', 1), committed('b', 2)], 3);
-    await until('it is saved', () => run.executor.settled === 2 && run.commits.unsaved === 0);
+    await until('it is saved', () => run.executor.progress.settled === 2 && run.committer.unsaved === 0);
     stream.give([committed('a', 4)]);
     await until('it is handled', () => seen.length === 3);
     expect(seen).toEqual([null, null, at(2)]);
@@ -138,12 +137,15 @@ describe('ctx.settledBefore', () => {
     const slow = gate();
     const { stream, run, seen, stop } = running(({ key }) => (key === 'slow' ? slow.promise : undefined));
     stream.give([committed('a', 1), committed('slow', 2), committed('b', 3)], 4);
-    await until('the others are saved', () => run.executor.settled === 2 && run.commits.unsaved === 0);
+    await until(
+      'the others are saved',
+      () => run.executor.progress.settled === 2 && run.committer.unsaved === 0,
+    );
     stream.give([committed('a', 5)]);
     await until('it is handled', () => seen.length === 4);
     expect(seen.at(-1)).toBe(at(2));
     slow.open();
-    await until('all is saved', () => run.executor.settled === 4 && run.commits.unsaved === 0);
+    await until('all is saved', () => run.executor.progress.settled === 4 && run.committer.unsaved === 0);
     stream.give([committed('a', 6)]);
     await until('it is handled', () => seen.length === 5);
     expect(seen.at(-1)).toBe(at(5));
@@ -160,7 +162,7 @@ describe('ctx.settledBefore', () => {
     await until('it is handled', () => seen.length === 2);
     expect(seen).toEqual([null, null]);
     answer.open('saved');
-    await until('it is saved', () => run.commits.unsaved === 0);
+    await until('it is saved', () => run.committer.unsaved === 0);
     stream.give([committed('a', 3)]);
     await until('it is handled', () => seen.length === 3);
     expect(seen.at(-1)).toBe(at(2));

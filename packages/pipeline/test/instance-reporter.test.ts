@@ -12,7 +12,7 @@ function make() {
     register,
     pipeline: 'shop',
     log: kept.log,
-    look: () => ({ state, epoch: null, details: { some: 'details' } }),
+    snapshot: () => ({ state, epoch: null, details: { some: 'details' } }),
   });
   return {
     register,
@@ -81,12 +81,12 @@ describe('a process of a pipeline', () => {
     const { register, reporter, kept } = make();
     register.answer = () => Promise.reject(away);
     reporter.start();
-    expect(reporter.isHeard).toBe(true);
+    expect(reporter.reachesStore).toBe(true);
     await vi.advanceTimersByTimeAsync(2_000);
-    expect(reporter.isHeard).toBe(false);
+    expect(reporter.reachesStore).toBe(false);
     register.answer = () => Promise.resolve();
     await vi.advanceTimersByTimeAsync(1_000);
-    expect(reporter.isHeard).toBe(true);
+    expect(reporter.reachesStore).toBe(true);
     expect(register.reports).toHaveLength(4);
     expect(new Set(kept.lines.map(({ level }) => level))).toEqual(new Set(['debug']));
     await reporter.end('left');

@@ -1,7 +1,7 @@
 import { PermanentError, StrandlineError, type Offset, type OutboxEvent } from '@strandline/core';
 import { describe, expect, it } from 'vitest';
-import type { PipelineOptions } from '../src/config/config.js';
-import { Run } from '../src/session/session.js';
+import type { PipelineOptions } from '../src/config/options.js';
+import { Session } from '../src/session/session.js';
 import { FakeLetters } from './fake-letters.js';
 import { event, FakeStore, keptLog, offsetAt, pipelineConfig, turn } from './fixtures.js';
 import { ScriptedStream } from './scripted-source.js';
@@ -119,7 +119,7 @@ function seenThrough(letters: FakeLetters, gate: () => Promise<void>): FakeLette
 
 /** One life of a pipeline. Once it is dead nothing that it does has an effect, nor an end. */
 class Life {
-  readonly run: Run;
+  readonly run: Session;
   readonly #stream: ScriptedStream;
   readonly #store = new FakeStore();
   dead = false;
@@ -164,7 +164,7 @@ class Life {
         return undefined;
       },
     });
-    this.run = new Run({
+    this.run = new Session({
       config,
       stream: this.#stream,
       log: keptLog().log,

@@ -6,9 +6,9 @@ import {
   type OutboxEvent,
 } from '@strandline/core';
 import { describe, expect, it, vi } from 'vitest';
-import type { Handler, PipelineOptions } from '../src/config/config.js';
-import { Run } from '../src/session/session.js';
+import type { Handler, PipelineOptions } from '../src/config/options.js';
 import { nameOf } from '../src/dead-letters/crash-detector.js';
+import { Session } from '../src/session/session.js';
 import { FakeLetters } from './fake-letters.js';
 import { event, FakeStore, gate, keptLog, offsetAt, pipelineConfig, position, until } from './fixtures.js';
 import { ScriptedStream } from './scripted-source.js';
@@ -20,7 +20,7 @@ class Setup {
   readonly stream: ScriptedStream;
   readonly seen: string[] = [];
   readonly bad = new Set<string>();
-  run: Run | null = null;
+  run: Session | null = null;
   ended: unknown;
 
   constructor(
@@ -50,7 +50,7 @@ class Setup {
     const claimed = await this.letters.claim();
     if (claimed === 'fenced') throw new Error('fenced');
     const fence = { pipeline: 'shop', epoch: 3 };
-    this.run = new Run({
+    this.run = new Session({
       config,
       stream: this.stream,
       log: this.kept.log,
@@ -68,11 +68,11 @@ class Setup {
   }
 
   get watermark(): string {
-    return this.run?.executor.watermark ?? '';
+    return this.run?.executor.progress.watermark ?? '';
   }
 
   async stop(): Promise<void> {
-    this.run?.stop();
+    this.run?.shutdown.stop();
     await until('it has ended', () => this.ended !== undefined);
   }
 }
@@ -147,7 +147,7 @@ describe('an event that no retry can help', () => {
     await until('b is handled', () => setup.seen.includes('4'));
     await until('it is said', () => setup.kept.said('the dead-letter table is away').length > 0);
     expect(setup.watermark).toBe(position(0));
-    expect(setup.run?.letters?.available).toBe(false);
+    expect(setup.run?.deadLetters?.table.available).toBe(false);
     setup.letters.away = false;
     await settled(setup, 5);
     expect(setup.letters.idsWaiting('a')).toEqual(['1', '3']);
@@ -184,7 +184,7 @@ describe('an event that no retry can help', () => {
     await until('it is said', () => setup.kept.said('the dead-letter table is full').length > 0);
     expect(setup.letters.idsWaiting('a')).toEqual(['1', '2']);
     expect(setup.watermark).toBe(position(2));
-    expect(setup.run?.letters?.fullKeys).toEqual(['a']);
+    expect(setup.run?.deadLetters?.status().fullKeys).toEqual(['a']);
     // Somebody gives one up: there is room again, for one.
     for (const letter of setup.letters.waiting('a').slice(0, 1)) letter.state = 'discarded';
     await until('there was room', () => setup.letters.idsWaiting('a').join() === '2,3');
@@ -224,7 +224,7 @@ describe('a released key', () => {
     await settled(setup, 4);
     setup.bad.clear();
     setup.letters.releasedKeys.add('a');
-    await until('it is live again', () => setup.run?.executor.isParked('a') === false);
+    await until('it is live again', () => setup.run?.executor.parked.has('a') === false);
     setup.stream.give(events('a', 4), 6);
     await settled(setup, 6);
     expect(setup.seen).toEqual(['1', '1', '2', '3', '4']);
@@ -258,7 +258,7 @@ describe('a released key', () => {
     setup.bad.clear();
     setup.stream.doubt(true);
     setup.letters.releasedKeys.add('a');
-    await until('it is taken up', () => setup.run?.letters?.releasing.includes('a') === true);
+    await until('it is taken up', () => setup.run?.deadLetters?.status().releasing.includes('a') === true);
     let asked = 0;
     setup.letters.before = () => {
       asked += 1;
@@ -285,7 +285,7 @@ describe('a released key', () => {
     );
     expect(setup.letters.idsWaiting('a')).toEqual(['2', '3']);
     expect(setup.letters.waiting('a')[0]?.failure).toMatchObject({ attempts: 1 });
-    expect(setup.run?.executor.isParked('a')).toBe(true);
+    expect(setup.run?.executor.parked.has('a')).toBe(true);
     await setup.stop();
   });
 
@@ -302,7 +302,7 @@ describe('a released key', () => {
     await settled(setup, 2);
     setup.bad.clear();
     setup.letters.releasedKeys.add('a');
-    await until('it is live again', () => setup.run?.executor.isParked('a') === false);
+    await until('it is live again', () => setup.run?.executor.parked.has('a') === false);
     vi.restoreAllMocks();
     expect(calls).toBe(3);
     await setup.stop();
@@ -369,7 +369,7 @@ describe('a key that fills its share of the window', () => {
       event.key === 'a' ? slow.promise : undefined,
     );
     setup.stream.give(events('aaab'), 5);
-    await until('it is paused', () => setup.run?.paused === 'key');
+    await until('it is paused', () => setup.run?.backpressure.reason === 'key');
     expect(setup.seen).toEqual(['1']);
     slow.open();
     await settled(setup, 5);
@@ -402,7 +402,7 @@ describe('a key that fills its share of the window', () => {
     await until('a has overflown', () => letters.idsWaiting('a').length === 1);
     setup.store.answer = () => saving.promise.then(() => 'saved' as const);
     slow.open();
-    await until('the live one is handled', () => setup.run?.executor.settled === 2);
+    await until('the live one is handled', () => setup.run?.executor.progress.settled === 2);
     let asked = 0;
     letters.before = () => {
       asked += 1;

@@ -1,9 +1,9 @@
 import { PermanentError, StrandlineError } from '@strandline/core';
 import { describe, expect, it } from 'vitest';
-import type { PipelineOptions } from '../src/config/config.js';
+import { definePipeline } from '../src/api/define-pipeline.js';
+import type { PipelineOptions } from '../src/config/options.js';
 import { errorFields } from '../src/support/error-fields.js';
 import { hashedKey, logOf } from '../src/telemetry/logger.js';
-import { definePipeline } from '../src/api/define-pipeline.js';
 import { event, FakeStore, keptLog, offsetAt, STEADY, until } from './fixtures.js';
 import { ScriptedSource, ScriptedStream } from './scripted-source.js';
 

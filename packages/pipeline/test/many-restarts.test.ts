@@ -35,7 +35,7 @@ class Owner {
     const at = position(this.#next);
     const known = this.#settled.lookUp(at);
     if (known === 'behind') return null;
-    if (known === 'settled') this.#executor.pass(at);
+    if (known === 'settled') this.#executor.progress.pass(at);
     else this.#executor.admit(event(`k${String(this.#next)}`, this.#next));
     const strand = this.#executor.take();
     if (strand === null) return null;
@@ -53,8 +53,8 @@ class Owner {
   }
 
   offset(revision: number): Offset {
-    const completed = this.#settled.joinedTo(this.#executor.completed());
-    return offsetAt(0, { watermark: this.#executor.watermark, completed, revision });
+    const completed = this.#settled.joinedTo(this.#executor.progress.completed());
+    return offsetAt(0, { watermark: this.#executor.progress.watermark, completed, revision });
   }
 }
 

@@ -1,18 +1,16 @@
 import { Strand, type OpenRequest, type SourceStream } from '@strandline/core';
 import { describe, expect, it } from 'vitest';
-import { TurnContext } from '../src/engine/handler-context.js';
-import { readInstanceDetails, type InstanceDetails } from '../src/status/instance-details.js';
-import { LOOKED_AT, notableKeys } from '../src/status/notable-keys.js';
-import { Figures } from '../src/prune/figures.js';
-import { Observer } from '../src/status/observer.js';
-import { pruningOf } from '../src/status/pruning-of.js';
 import { definePipeline } from '../src/api/define-pipeline.js';
 import type { Pipeline } from '../src/api/pipeline.js';
+import { handlerScope, TurnContext } from '../src/engine/handler-context.js';
+import { Figures } from '../src/prune/figures.js';
+import { Session } from '../src/session/session.js';
+import { readInstanceDetails, type InstanceDetails } from '../src/status/instance-details.js';
+import { LOOKED_AT, notableKeys } from '../src/status/notable-keys.js';
+import { Observer, pruningOf } from '../src/status/observer.js';
 import { RateMeter } from '../src/status/rates.js';
-import { Run } from '../src/session/session.js';
-import { Term } from '../src/engine/session-context.js';
-import { Top } from '../src/support/top.js';
 import { TurnAges } from '../src/status/turn-ages.js';
+import { Top } from '../src/support/top.js';
 import {
   event,
   executorFor,
@@ -41,7 +39,7 @@ describe('what an owner tells of its pruner', () => {
       ...{ who: `slot ${String(n)} ${'x'.repeat(1_000)}`, at: null, why: 'y'.repeat(10_000) },
     }));
     figures.become('waiting', { outbox: 'public.outbox', candidates: 9, heldBack });
-    const details = new Observer().look(null, null, figures.now);
+    const details = new Observer().snapshot(null, null, figures.now);
     expect(details.prune).toBeNull();
     const told = read({ ...details, prune: pruningOf(figures.now) });
     expect(told.prune).toMatchObject({
@@ -61,7 +59,7 @@ describe('what an owner tells of itself', () => {
   it('names what runs longest, what fails, what is hot, and the oldest event, and no payload', async () => {
     const stream = new ScriptedStream(offsetAt(0));
     const slow = gate();
-    const run = new Run({
+    const run = new Session({
       config: pipelineConfig({
         concurrency: 4,
         handle: ({ key }) => {
@@ -87,9 +85,9 @@ describe('what an owner tells of itself', () => {
       [secret, event('bad', 2), event('slow', 3), event('bad', 4), event('slow', 5), event('fine', 6)],
       7,
     );
-    await until('all but two keys are handled', () => run.executor.settled === 1);
+    await until('all but two keys are handled', () => run.executor.progress.settled === 1);
 
-    const details = read(observer.look(run));
+    const details = read(observer.snapshot(run));
     expect(details).toMatchObject({
       ...{ unsettled: 5, strands: 2, running: 1, backoff: 1, settled: 1, unsaved: 1 },
       ...{ watermark: 'p0', settledBefore: '2026-01-01T00:00:00.000000Z', paused: null, error: null },
@@ -114,7 +112,7 @@ describe('what an owner tells of itself', () => {
     expect(details.watermarkAge).toBeGreaterThan(0);
     expect(JSON.stringify(details)).not.toMatch(/secret|hunter2/);
 
-    run.stop();
+    run.shutdown.stop();
     slow.open();
     await ended;
   });
@@ -123,7 +121,7 @@ describe('what an owner tells of itself', () => {
     const wide = (n: number): string => `${String(n)}-${'\u0001'.repeat(100_000)}`;
     const stream = new ScriptedStream(offsetAt(0));
     const held = gate();
-    const run = new Run({
+    const run = new Session({
       config: pipelineConfig({
         concurrency: 40,
         handle: ({ id }) => {
@@ -147,8 +145,8 @@ describe('what an owner tells of itself', () => {
         { ...event(wide(n), n), id: wide(n % 2), position: `${wide(n)}b` },
       ]);
     await until('all have run', () => run.executor.counts().backoff === 20);
-    for (let n = 0; n < 20; n += 1) run.executor.divert(wide(n + 100));
-    const details = read(new Observer().look(run));
+    for (let n = 0; n < 20; n += 1) run.executor.parked.divert(wide(n + 100));
+    const details = read(new Observer().snapshot(run));
     expect(details.turns).toHaveLength(10);
     expect(details.failing).toHaveLength(10);
     expect(details.hot).toHaveLength(10);
@@ -156,7 +154,7 @@ describe('what an owner tells of itself', () => {
     // The keys that the table is full for come on top of these.
     const full = details.parkedKeys;
     expect(Buffer.byteLength(JSON.stringify({ ...details, fullKeys: full }))).toBeLessThan(60 * 1024);
-    run.stop();
+    run.shutdown.stop();
     held.open();
     await ended;
   });
@@ -243,7 +241,7 @@ describe('a pipeline', () => {
 });
 
 describe('details that were written elsewhere', () => {
-  it.each([[null], ['text'], [{}], [{ ...new Observer().look(null), turns: 'many' }]])(
+  it.each([[null], ['text'], [{}], [{ ...new Observer().snapshot(null), turns: 'many' }]])(
     '%j are not read as ours',
     (details) => {
       expect(readInstanceDetails(details)).toBeNull();
@@ -251,7 +249,7 @@ describe('details that were written elsewhere', () => {
   );
 
   it('may tell more than this version knows', () => {
-    const known = new Observer().look(null);
+    const known = new Observer().snapshot(null);
     expect(readInstanceDetails({ ...known, more: 1 })).toEqual(known);
   });
 });
@@ -284,13 +282,13 @@ describe('the age of a turn', () => {
   it('is that of the first look that saw it, and a new turn of the key begins anew', () => {
     const ages = new TurnAges();
     const strand = new Strand('a');
-    const term = new Term({ name: 'shop', batch: undefined }, keptLog().log);
+    const term = handlerScope({ name: 'shop', batch: undefined }, keptLog().log);
     const one = { strand, context: new TurnContext(event('a', 1), 1, term), stuck: false, startedAt: 0 };
     const next = { strand, context: new TurnContext(event('a', 1), 2, term), stuck: false, startedAt: 0 };
-    expect(ages.look([one], 1_000)(one)).toBe(0);
-    expect(ages.look([one], 2_000)(one)).toBe(1_000);
-    expect(ages.look([next], 3_000)(next)).toBe(0);
-    expect(ages.look([next, one], 4_000)(one)).toBe(0);
+    expect(ages.snapshot([one], 1_000)(one)).toBe(0);
+    expect(ages.snapshot([one], 2_000)(one)).toBe(1_000);
+    expect(ages.snapshot([next], 3_000)(next)).toBe(0);
+    expect(ages.snapshot([next, one], 4_000)(one)).toBe(0);
   });
 });
 
@@ -299,18 +297,18 @@ describe('rates', () => {
     const meter = new RateMeter();
     const executor = executorFor(pipelineConfig());
     const settles = (count: number): void => {
-      for (let i = 0; i < count; i += 1) executor.admit(event('a', executor.settled + 1 + i));
+      for (let i = 0; i < count; i += 1) executor.admit(event('a', executor.progress.settled + 1 + i));
       for (let i = 0; i < count; i += 1) {
         const strand = executor.take();
         if (strand !== null) executor.succeed(strand);
       }
     };
-    expect(meter.look(executor, 0)).toBeNull();
+    expect(meter.snapshot(executor, 0)).toBeNull();
     settles(100);
     executor.admit(event('b', 1_000));
-    expect(meter.look(executor, 1_000)).toEqual({ admitted: 101, settled: 100 });
-    expect(meter.look(executor, 10_000)).toEqual({ admitted: 10.1, settled: 10 });
-    expect(meter.look(executor, 11_000)).toEqual({ admitted: 0, settled: 0 });
-    expect(meter.look(executorFor(pipelineConfig()), 12_000)).toBeNull();
+    expect(meter.snapshot(executor, 1_000)).toEqual({ admitted: 101, settled: 100 });
+    expect(meter.snapshot(executor, 10_000)).toEqual({ admitted: 10.1, settled: 10 });
+    expect(meter.snapshot(executor, 11_000)).toEqual({ admitted: 0, settled: 0 });
+    expect(meter.snapshot(executorFor(pipelineConfig()), 12_000)).toBeNull();
   });
 });

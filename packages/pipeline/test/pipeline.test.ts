@@ -1,8 +1,8 @@
 import { OwnershipLostError, StrandlineError, type OpenRequest, type SourceStream } from '@strandline/core';
 import { describe, expect, it } from 'vitest';
-import type { PipelineOptions } from '../src/config/config.js';
 import { definePipeline } from '../src/api/define-pipeline.js';
 import type { Pipeline } from '../src/api/pipeline.js';
+import type { PipelineOptions } from '../src/config/options.js';
 import { event, FakeStore, gate, keptLog, offsetAt, position, STEADY, turn, until } from './fixtures.js';
 import { ScriptedSource, ScriptedStream } from './scripted-source.js';
 

@@ -1,6 +1,6 @@
 import { PermanentError, type OutboxEvent } from '@strandline/core';
 import { describe, expect, it } from 'vitest';
-import type { ReplayStart } from '../src/config/config.js';
+import type { ReplayStart } from '../src/config/options.js';
 import { gate, position, turn, until } from './fixtures.js';
 import { events, Shop } from './replay-shop.js';
 

@@ -1,7 +1,7 @@
 import type { HandlerContext, OutboxEvent } from '@strandline/core';
-import type { PipelineOptions } from '../src/config/config.js';
 import { definePipeline } from '../src/api/define-pipeline.js';
 import type { Pipeline } from '../src/api/pipeline.js';
+import type { PipelineOptions } from '../src/config/options.js';
 import { event, keptLog, STEADY } from './fixtures.js';
 import { KeptOffsets, ScriptedLog } from './scripted-log.js';
 

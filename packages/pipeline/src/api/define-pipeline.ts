@@ -1,24 +1,211 @@
-import {
-  parsePipelineOptions,
-  type BatchPipelineOptions,
-  type PipelineConfig,
-  type PipelineOptions,
-  type ThreadedPipelineOptions,
-} from '../config/config.js';
-import { PartitionedPipeline } from '../runners/partitioned-runner.js';
-import { RunningPipeline, type Pipeline } from './pipeline.js';
+import type {
+  Bookmark,
+  Finding,
+  HandlerParts,
+  Logger,
+  OffsetStore,
+  OutboxEvent,
+  Source,
+} from '@strandline/core';
+import type { PipelineConfig } from '../config/config.js';
+import type { BatchPipelineOptions, PipelineOptions, ThreadedPipelineOptions } from '../config/options.js';
+import { closeHandlers } from '../engine/handlers.js';
+import { BookmarkOperations, type BookmarkDesk } from '../operations/bookmarks.js';
+import { ControlOperations, type ControlDesk } from '../operations/controls.js';
+import { DeadLetterOperations } from '../operations/dead-letters.js';
+import { diagnosePipeline } from '../operations/diagnose.js';
+import { KeyOperations, type PayloadView } from '../operations/keys.js';
+import { OffsetOperations, type OffsetDesk } from '../operations/offsets.js';
+import { pruneOnce, type PruneReport, type PruneRequest } from '../prune/prune-once.js';
+import { partitionedOpener } from '../replay/open-partitioned.js';
+import { openWork } from '../replay/open-work.js';
+import type { ReplayOptions } from '../replay/options.js';
+import type { Replay } from '../replay/replay.js';
+import { Replays } from '../replay/replays.js';
+import { tail, type TailOptions } from '../replay/tail.js';
+import { Lifecycle } from '../runners/lifecycle.js';
+import { LogRunner } from '../runners/log-runner.js';
+import { PartitionedRunner } from '../runners/partitioned-runner.js';
+import type { Runner } from '../runners/runner.js';
+import type { InstanceDetails } from '../status/instance-details.js';
+import { InstanceReporter, type InstanceView } from '../status/instance-reporter.js';
+import type { KeyView } from '../status/key-view.js';
+import type { PipelineStatus } from '../status/status.js';
+import type { StrandList, StrandQuery } from '../status/strand-list.js';
+import { emit } from '../telemetry/channels.js';
+import type { Totals } from '../telemetry/counters.js';
+import { KeyHistory } from '../telemetry/key-history.js';
+import { defaultLogger, logOf } from '../telemetry/logger.js';
+import type { PipelineState } from '../telemetry/states.js';
+import { configure } from './configure.js';
+import type { Pipeline } from './pipeline.js';
 
 /** Composes a pipeline; throws `PIPELINE_CONFIG` for wrong options. */
 export function definePipeline(
   options: PipelineOptions | BatchPipelineOptions | ThreadedPipelineOptions,
 ): Pipeline {
-  return pipelineOf(parsePipelineOptions(options));
+  return pipelineOf(configure(options));
 }
 
-/** A pipeline of options that were validated before. */
 export function pipelineOf(config: PipelineConfig): Pipeline {
-  const { partitioned } = config;
-  return partitioned === undefined
-    ? new RunningPipeline(config)
-    : new PartitionedPipeline({ ...config, partitioned });
+  return new PipelineFacade(config);
+}
+
+/** The composition root: one lifecycle, a runner for the kind of source, and the operator's commands. */
+class PipelineFacade implements Pipeline {
+  readonly deadLetters: DeadLetterOperations | null;
+  readonly offset: OffsetDesk;
+  readonly bookmarks: BookmarkDesk;
+  readonly control: ControlDesk;
+  readonly #config: PipelineConfig;
+  readonly #log: Logger;
+  readonly #lifecycle: Lifecycle;
+  readonly #runner: Runner;
+  readonly #keys: KeyOperations;
+  readonly #replays: Replays;
+  readonly #reporter: InstanceReporter;
+  #reconnectsSeen = 0;
+
+  constructor(config: PipelineConfig) {
+    const { name, source, partitioned, deadLetters, parking } = config;
+    const log = logOf(config.log ?? defaultLogger(), config.logKeys, name);
+    const lifecycle = new Lifecycle({ name, log, changed: this.#stateChanged, close: () => this.#close() });
+    const history = new KeyHistory();
+    const options = { config, log, lifecycle, history };
+    const runner = partitioned ? new PartitionedRunner(options, partitioned) : new LogRunner(options);
+    const { offsets } = runner;
+    const context = { name, source, offsets, log, history, runner, lifecycle, signal: lifecycle.signal };
+    this.#config = config;
+    this.#log = log;
+    this.#lifecycle = lifecycle;
+    this.#runner = runner;
+    this.deadLetters = deadLetters ? new DeadLetterOperations(context, deadLetters, parking.limits) : null;
+    this.offset = new OffsetOperations(context);
+    this.bookmarks = new BookmarkOperations(context);
+    this.control = new ControlOperations(context);
+    this.#keys = new KeyOperations(context, this.deadLetters);
+    this.#replays = new Replays(
+      config,
+      log,
+      partitioned ? partitionedOpener(partitioned, offsets) : openWork,
+    );
+    this.#reporter = new InstanceReporter({
+      register: offsets.instances,
+      pipeline: name,
+      log,
+      snapshot: this.#report,
+    });
+  }
+
+  // Getters, so that logging a pipeline does not print its source and stores.
+  get name(): string {
+    return this.#config.name;
+  }
+
+  get source(): Source {
+    return this.#config.source;
+  }
+
+  get offsets(): OffsetStore {
+    return this.#runner.offsets;
+  }
+
+  get handlerParts(): readonly HandlerParts[] {
+    return this.#config.handlerParts;
+  }
+
+  get log(): Logger {
+    return this.#log;
+  }
+
+  get finished(): Promise<void> {
+    return this.#lifecycle.finished;
+  }
+
+  start(): Promise<void> {
+    return this.#lifecycle.start(() => {
+      this.#reporter.start();
+      return this.#runner.run();
+    });
+  }
+
+  stop(): Promise<void> {
+    const insideHandler =
+      this.#replays.insideHandler || this.#runner.sessions().some(({ dispatcher }) => dispatcher.calling);
+    void this.#replays.close();
+    return this.#lifecycle.stop({ wait: !insideHandler });
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.stop();
+  }
+
+  status(): PipelineStatus {
+    return { ...this.#runner.status(), offsetsReached: this.#reporter.reachesStore };
+  }
+
+  details(): InstanceDetails {
+    return this.#runner.details();
+  }
+
+  totals(): Totals {
+    return this.#runner.totals();
+  }
+
+  diagnose(): readonly Finding[] {
+    return diagnosePipeline(this.#config);
+  }
+
+  replay(options: ReplayOptions): Promise<Replay> {
+    return this.#replays.start(options);
+  }
+
+  tail(options: TailOptions = {}): AsyncIterable<OutboxEvent> {
+    return tail(options, { ...this.#config, offsets: this.offsets }, this.#lifecycle.signal, this.#log);
+  }
+
+  prune(request: PruneRequest = {}): Promise<PruneReport> {
+    return pruneOnce(request, this.#config, this.#lifecycle.signal, this.#log);
+  }
+
+  strands(query: StrandQuery = {}): Promise<StrandList> {
+    return this.#keys.list(query);
+  }
+
+  key(key: string): Promise<KeyView> {
+    return this.#keys.key(key);
+  }
+
+  payload(key: string, position: string, limit?: number): Promise<PayloadView> {
+    return this.#keys.payload(key, position, limit);
+  }
+
+  bookmark(name: string): Promise<Bookmark> {
+    return this.bookmarks.create(name);
+  }
+
+  readonly #stateChanged = (state: PipelineState, before: PipelineState): void => {
+    if (state !== before)
+      emit('strandline:state:change', () => ({ pipeline: this.name, replay: null, state, before }));
+    this.#reporter.changed();
+  };
+
+  /** Called about once a second. Sources only count their reconnects, so this is also where those are noticed. */
+  readonly #report = (): InstanceView => {
+    const details = this.details();
+    const reconnects = (this.#config.partitioned ? this.totals() : details.source)?.reconnects ?? 0;
+    if (reconnects > this.#reconnectsSeen)
+      emit('strandline:source:reconnected', () => ({ pipeline: this.name, replay: null, reconnects }));
+    this.#reconnectsSeen = reconnects;
+    return { state: this.#lifecycle.state, epoch: this.#runner.epoch, details };
+  };
+
+  async #close(): Promise<void> {
+    await this.#reporter.end(this.#lifecycle.state === 'failed' ? 'failed' : 'left');
+    await this.#replays.close();
+    await closeHandlers(this.#config, this.#log);
+    await this.offsets.close();
+    await this.deadLetters?.close();
+    await this.#config.deadLetters?.close();
+  }
 }

@@ -1,5 +1,6 @@
 import type { RowTime } from '@strandline/core';
 import { z } from 'zod';
+import { LONGEST_TIMEOUT } from './validation.js';
 
 /** Deletes settled rows of the outbox while the pipeline runs. */
 export interface PruneOptions {
@@ -44,9 +45,6 @@ export interface PruneConfig {
   readonly replicaLag: { readonly time: number; readonly bytes: number };
   readonly activeSessions: number;
 }
-
-/** setTimeout takes no more. */
-const LONGEST_TIMEOUT = 2_147_483_647;
 
 const name = z.string().min(1);
 

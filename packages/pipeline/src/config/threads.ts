@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { LONGEST_TIMEOUT } from './validation.js';
 
 /** The threads that handlers run in. */
 export interface ThreadsOptions {
@@ -26,8 +27,6 @@ export interface ThreadsOptions {
 /** Validated; what has no default here depends on `handlerTimeout`. */
 export type ThreadsConfig = z.output<typeof threadsSchema>;
 
-/** setTimeout takes no more. */
-const LONGEST_TIMEOUT = 2_147_483_647;
 /** More are a mistake: each takes some 10 MiB. */
 const MOST = 256;
 
@@ -64,4 +63,13 @@ export function hangTimeoutOf({ hangTimeout }: ThreadsConfig, handlerTimeout: nu
   return (
     hangTimeout ?? Math.min(handlerTimeout + GRACE, handlerTimeout === Infinity ? Infinity : LONGEST_TIMEOUT)
   );
+}
+
+/** The status of the threads of a pipeline. */
+export interface ThreadsStatus {
+  readonly count: number;
+  /** Those that take calls right now. */
+  readonly alive: number;
+  /** Threads that have died or hung and were replaced, since the start. */
+  readonly replaced: number;
 }

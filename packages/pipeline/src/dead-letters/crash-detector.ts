@@ -1,123 +1,93 @@
-import {
-  identityOf,
-  type CrashRecord,
-  type DeadLetterStore,
-  type Executor,
-  type HandlerContext,
-  type LetterFence,
-  type Logger,
-  type OutboxEvent,
-} from '@strandline/core';
-import type { BatchHandler, Handler, PipelineConfig } from '../config/config.js';
-import type { Doubt } from '../engine/ownership-guard.js';
+import { identityOf, type CrashRecord, type OutboxEvent } from '@strandline/core';
+import { eventsIn, NOT_CALLED, type AnyHandler } from '../engine/handlers.js';
+import type { SessionContext } from '../engine/session-context.js';
 import { HandlerCrashError } from '../support/errors.js';
-import { NOT_CALLED } from '../engine/handlers.js';
-import type { LettersAtHand } from './table.js';
+import type { DeadLetterTable } from './table.js';
 
-/** Unclean ends in a row, at the same watermark, from which on the events there are suspects: a restart is none. */
+/** Consecutive crashes at one watermark that make the events there suspects. */
 const SUSPICIOUS = 3;
 
-export interface SuspectsOptions {
-  readonly store: DeadLetterStore;
-  readonly fence: LetterFence;
-  readonly letters: LettersAtHand;
-  readonly executor: Executor;
-  readonly crashes: CrashRecord;
-  /** So many events are run alone: what an owner may have had in its window when it died. */
-  readonly window: number;
-  readonly doubt: Doubt;
-  readonly log: Logger;
-  /** Nobody is suspected any more. */
-  readonly cleared: () => void;
-}
-
 /**
- * Finds the event whose handler ends the process. After several unclean ends in a row at the same place the events
- * there run one at a time, each noted before its handler is called; the one that is noted when the process ends again
- * is parked, with that as its evidence.
+ * Finds the event whose handler ends the process. After repeated crashes at one watermark, events run one at a time, each
+ * recorded in the table before its call. The one on record after the next crash fails without being called.
  */
-export class Suspects {
-  readonly #options: SuspectsOptions;
-  #left: number;
-  #convicted: string | null;
-  /** Aborts when no handler may be called any more. */
-  readonly #ended = new AbortController();
+export class CrashDetector {
+  readonly #context: SessionContext;
+  readonly #table: DeadLetterTable;
+  readonly #crashes: number;
+  readonly #aborted = new AbortController();
+  /** Calls still to run alone. It starts at one window, the most that the crashed owner had admitted. */
+  #left = 0;
+  #culprit: string | null;
 
-  constructor(options: SuspectsOptions) {
-    const { crashes, window, log } = options;
-    this.#options = options;
-    this.#convicted = crashes.suspect;
-    this.#left = crashes.suspect !== null || crashes.inARow >= SUSPICIOUS ? window : 0;
-    if (this.#left > 0) {
-      log.warn(
-        { unclean: crashes.inARow, suspect: crashes.suspect },
-        'the process has ended again and again at the same place: its events run one at a time, to find the one that ends it',
-      );
-    }
+  constructor(context: SessionContext, table: DeadLetterTable, { suspect, inARow }: CrashRecord) {
+    this.#context = context;
+    this.#table = table;
+    this.#crashes = inARow;
+    this.#culprit = suspect;
+    if (suspect === null && inARow < SUSPICIOUS) return;
+    this.#left = context.config.window.events;
+    context.executor.limit(1, 1);
+    context.log.warn(
+      { unclean: inARow, suspect },
+      'the process has ended again and again at the same place: its events run one at a time, to find the one that ends it',
+    );
   }
 
-  /** Events run one at a time. */
   get active(): boolean {
     return this.#left > 0;
   }
 
-  /** The handler, watched while there are suspects. */
-  watch({ handle, batch }: Pick<PipelineConfig, 'handle' | 'batch'>): Handler | BatchHandler {
-    const watched = (head: OutboxEvent | undefined, call: () => unknown): unknown => {
-      if (!this.active || head === undefined) return call();
-      return this.alone(head, call).finally(() => {
-        this.#count();
+  /** The handler for live events. It is wrapped only in a session that starts with suspects. */
+  handler(): AnyHandler {
+    const handle = this.#context.config.handle as AnyHandler;
+    if (!this.active) return handle;
+    return (input, ctx) => {
+      const [head] = eventsIn(input);
+      if (!this.active || head === undefined) return handle(input, ctx);
+      return this.recorded(head, () => handle(input, ctx)).finally(() => {
+        this.#left -= 1;
+        if (!this.active) this.#clear();
       });
     };
-    return batch === undefined
-      ? (event: OutboxEvent, ctx: HandlerContext) => watched(event, () => (handle as Handler)(event, ctx))
-      : (events: readonly OutboxEvent[], ctx: HandlerContext) =>
-          watched(events[0], () => (handle as BatchHandler)(events, ctx));
   }
 
-  /** What is noted and was not called is not called any more. */
-  abort(): void {
-    this.#ended.abort();
-  }
-
-  /**
-   * Calls the handler of an event that is known beforehand to be dangerous: it is noted meanwhile. `NOT_CALLED` when
-   * the log may have become another owner's, or an operator has stopped the key, while it was being noted.
-   */
-  async alone(event: OutboxEvent, call: () => unknown): Promise<unknown> {
-    const { store, fence, letters, executor, crashes, doubt } = this.#options;
+  /** Makes a call with its event on record. Returns `NOT_CALLED` if ownership was lost or the key held during the write. */
+  async recorded(event: OutboxEvent, call: () => unknown): Promise<unknown> {
+    const { executor, guard } = this.#context;
     const identity = nameOf(event);
-    if (identity === this.#convicted) {
-      this.#convicted = null;
-      throw new HandlerCrashError(crashes.inARow);
+    if (identity === this.#culprit) {
+      this.#culprit = null;
+      throw new HandlerCrashError(this.#crashes);
     }
-    await letters.ask(() => store.suspect(fence, identity));
+    await this.#table.call((store, fence) => store.suspect(fence, identity));
     try {
-      await doubt.over(this.#ended.signal);
-      if (this.#ended.signal.aborted || !executor.mayRun(event.key)) return NOT_CALLED;
+      await guard.untilConfirmed(this.#aborted.signal);
+      if (this.#aborted.signal.aborted || !executor.holds.mayRun(event.key)) return NOT_CALLED;
       return await call();
     } finally {
-      await letters.ask(() => store.suspect(fence, null));
+      await this.#table.call((store, fence) => store.suspect(fence, null));
     }
   }
 
-  /** All that the log has was handled: nothing is left that could be suspected. */
-  clear(): void {
-    if (!this.active) return;
-    this.#left = 0;
-    this.#options.log.info({}, 'no event is suspected any more');
-    this.#options.cleared();
+  settled(): void {
+    if (this.active && this.#context.executor.progress.unsettled === 0) this.#clear();
   }
 
-  #count(): void {
-    this.#left -= 1;
-    if (this.#left > 0) return;
-    this.#left = 1;
-    this.clear();
+  abort(): void {
+    this.#aborted.abort();
+  }
+
+  #clear(): void {
+    const { config, executor, log } = this.#context;
+    this.#left = 0;
+    log.info({}, 'no event is suspected any more');
+    executor.limit(config.concurrency, config.batch?.max ?? 1);
+    this.#context.advance();
   }
 }
 
-/** What a suspect is noted by. */
+/** The stored identity of a suspect. */
 export function nameOf(event: OutboxEvent): string {
   return JSON.stringify(identityOf(event));
 }

@@ -1,4 +1,4 @@
-import { cut, readThrown, type LetterError } from '@strandline/core';
+import { cut, readThrown, timedBy, type Failure, type LetterError, type Strand } from '@strandline/core';
 
 /** Characters that are kept: errors of some libraries carry whole documents. */
 const LONGEST_MESSAGE = 4_096;
@@ -31,4 +31,17 @@ function stacks(thrown: unknown, said: string): string[] {
   for (let at = readThrown(thrown); at.isError && all.length < DEEPEST_CAUSE; at = readThrown(at.cause))
     all.push(at.stack ?? `${at.name}: ${at.message}`);
   return all.length === 0 ? [`Error: ${said}`] : all;
+}
+
+/** The stored form of a live head's failures, with monotonic times converted to wall-clock times. */
+export function failureOf(strand: Strand, error: unknown): Failure {
+  const now = Date.now() - performance.now();
+  const at = (time: number): string => new Date(now + time).toISOString();
+  return {
+    error: letterError(error),
+    attempts: strand.attempt,
+    firstFailedAt: at(strand.firstFailedAt),
+    lastFailedAt: at(strand.lastFailedAt),
+    history: timedBy(strand.failureHistory, at),
+  };
 }

@@ -1,50 +1,39 @@
-import type { DeadLetter, DeadLetterStore, LetterFence, LetterResult } from '@strandline/core';
-import type { LettersAtHand } from './table.js';
-
-export interface HandledLettersOptions {
-  readonly store: DeadLetterStore;
-  readonly fence: LetterFence;
-  readonly letters: LettersAtHand;
-  /** Milliseconds that a letter that was handled waits at most before that is noted. */
-  readonly interval: number;
-  readonly fenced: () => void;
-}
+import type { DeadLetter } from '@strandline/core';
+import type { DeadLetterTable } from './table.js';
 
 /**
- * Notes in the table which letters of one key were handled: several at a time, as the offset is saved, for a
- * transaction each would cost more than most handlers. What a crash finds not noted is handled again.
+ * Marks one key's dead letters as handled, several at a time, because a transaction for each would cost more than most
+ * handlers. As with the offset, a crash redelivers those that were not yet marked.
  */
-export class HandledLetters {
-  readonly #options: HandledLettersOptions;
+export class HandledBuffer {
+  readonly #table: DeadLetterTable;
+  readonly #interval: number;
   #letters: DeadLetter[] = [];
   #timer: NodeJS.Timeout | undefined;
-  /** The write that is under way, after those before it. */
   #writing: Promise<boolean> = Promise.resolve(true);
 
-  constructor(options: HandledLettersOptions) {
-    this.#options = options;
+  /** @param interval the longest wait before a write, in milliseconds */
+  constructor(table: DeadLetterTable, interval: number) {
+    this.#table = table;
+    this.#interval = interval;
   }
 
   add(letter: DeadLetter): void {
     this.#letters.push(letter);
-    this.#timer ??= setTimeout(() => void this.flush(), this.#options.interval);
+    this.#timer ??= setTimeout(() => void this.flush(), this.#interval);
   }
 
-  /** Whether all that was added is noted; once it is not, nothing more of the key may be handled. */
+  /** Whether everything added so far is marked. After a false, no more of the key may be handled. */
   flush(): Promise<boolean> {
     clearTimeout(this.#timer);
     this.#timer = undefined;
     const letters = this.#letters;
     if (letters.length === 0) return this.#writing;
     this.#letters = [];
-    this.#writing = this.#writing.then((ok) => (ok ? this.#write(letters) : false));
+    this.#writing = this.#writing.then(
+      async (ok) =>
+        ok && (await this.#table.write((store, fence) => store.handled(fence, letters))) === 'stored',
+    );
     return this.#writing;
-  }
-
-  async #write(handled: readonly DeadLetter[]): Promise<boolean> {
-    const { store, fence, letters, fenced } = this.#options;
-    const result: LetterResult | null = await letters.ask(() => store.handled(fence, handled));
-    if (result === 'fenced') fenced();
-    return result === 'stored';
   }
 }

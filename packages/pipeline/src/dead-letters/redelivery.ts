@@ -1,67 +1,47 @@
-import {
-  nextDelay,
-  shortError,
-  withAttempt,
-  type DeadLetter,
-  type Failure,
-  type Logger,
-} from '@strandline/core';
-import type { BatchHandler, Handler, PipelineConfig } from '../config/config.js';
-import type { Doubt } from '../engine/ownership-guard.js';
-import { errorFields } from '../support/error-fields.js';
-import { HandlerTimeoutError } from '../support/errors.js';
-import { tell } from '../telemetry/channels.js';
-import { TurnWatch } from '../telemetry/turn-watch.js';
+import { nextDelay, shortError, withAttempt, type DeadLetter, type Failure } from '@strandline/core';
+import { pause } from '@strandline/core/timing';
+import { reportTimeoutEnd, timeOut } from '../engine/failures.js';
 import { TurnContext } from '../engine/handler-context.js';
-import { NOT_CALLED } from '../engine/handlers.js';
+import { NOT_CALLED, type AnyHandler } from '../engine/handlers.js';
+import type { SessionContext } from '../engine/session-context.js';
+import { errorFields } from '../support/error-fields.js';
+import { TurnWatch } from '../telemetry/turn-watch.js';
+import type { CrashDetector } from './crash-detector.js';
 import { letterError } from './failure.js';
-import { pause } from '../support/pause.js';
-import type { Suspects } from './crash-detector.js';
-import type { Term } from '../engine/session-context.js';
 
-export interface LetterTurnsOptions {
-  readonly config: PipelineConfig;
-  readonly suspects: Suspects;
-  readonly term: Term;
-  readonly doubt: Doubt;
-  readonly log: Logger;
-  /** Whether operators let a handler of the key be called. */
-  readonly mayRun: (key: string) => boolean;
-  /** Aborts when no further attempt may start. */
-  readonly closing: AbortSignal;
-}
-
-/** Calls the pipeline's own handler for letters, with its retry policy and its time-out: a letter a call. */
-export class LetterTurns {
-  readonly #options: LetterTurnsOptions;
+/** Calls the pipeline's handler for one dead letter at a time, with the usual retry policy and timeout. */
+export class Redelivery {
+  readonly #context: SessionContext;
+  readonly #crashes: CrashDetector;
+  readonly #stopping: AbortSignal;
   readonly #inFlight = new Set<TurnContext>();
-  /** Those that take longer than `handlerTimeout`. */
-  readonly #stuck = new Set<TurnContext>();
+  readonly #timedOut = new Set<TurnContext>();
   readonly #watch: TurnWatch;
 
-  constructor(options: LetterTurnsOptions) {
-    this.#options = options;
-    this.#watch = new TurnWatch(options.term, 'letter');
+  constructor(context: SessionContext, crashes: CrashDetector, stopping: AbortSignal) {
+    this.#context = context;
+    this.#crashes = crashes;
+    this.#stopping = stopping;
+    this.#watch = new TurnWatch(context.labels, 'letter');
   }
 
-  /** Aborts the signals of all turns in flight. */
   abort(reason: unknown): void {
     for (const ctx of this.#inFlight) ctx.abort(reason);
   }
 
   /** Calls the handler until it succeeds (null), no retry can help, or the pipeline or its key is stopped. */
   async run(letter: DeadLetter): Promise<Failure | 'stopped' | null> {
-    const { config, term, log, closing } = this.#options;
+    const { config, executor, guard, scope, counters, log } = this.#context;
     const { key, position } = letter.event;
     const before = letter.failure?.attempts ?? 0;
     let history = letter.failure?.history ?? [];
     let firstFailedAt = '';
-    /** By the clock that nobody sets. */
+    /** On the monotonic clock. */
     let failingSince = NaN;
     for (let attempt = 1; ; attempt += 1) {
-      await this.#options.doubt.over(closing);
-      if (closing.aborted || !this.#options.mayRun(key)) return 'stopped';
-      const ctx = new TurnContext(letter.event, attempt, term);
+      await guard.untilConfirmed(this.#stopping);
+      if (this.#stopping.aborted || !executor.holds.mayRun(key)) return 'stopped';
+      const ctx = new TurnContext(letter.event, attempt, scope);
       try {
         const called = (await this.#call(letter, ctx)) !== NOT_CALLED;
         ctx.watched?.end(called ? 'settled' : 'put-back', null);
@@ -73,7 +53,7 @@ export class LetterTurns {
         if (Number.isNaN(failingSince)) [firstFailedAt, failingSince] = [failedAt, now];
         const delay = nextDelay(config.retry, attempt, now - failingSince, error, Math.random());
         if (delay === null) {
-          term.ledger.exhausted += 1;
+          counters.exhausted += 1;
           ctx.watched?.end('exhausted', error);
           return {
             error: letterError(error),
@@ -83,52 +63,33 @@ export class LetterTurns {
             history,
           };
         }
-        term.ledger.retries += 1;
+        counters.retries += 1;
         ctx.watched?.end('retry', error);
         log.warn({ key, position, attempt, err: errorFields(error) }, 'handler failed: trying again');
-        await pause(Math.max(delay, ctx.notBefore), closing);
+        await pause(Math.max(delay, ctx.notBefore), this.#stopping);
       }
     }
   }
 
-  async #call(letter: DeadLetter, ctx: TurnContext): Promise<unknown> {
-    const { config, suspects, term } = this.#options;
-    const { event } = letter;
+  async #call({ event, reason }: DeadLetter, ctx: TurnContext): Promise<unknown> {
+    const { config } = this.#context;
     const batch = config.batch === undefined ? null : [event];
+    const expire = (): void => {
+      this.#timedOut.add(ctx);
+      timeOut(this.#context, event, ctx);
+    };
+    const timer = config.handlerTimeout === Infinity ? undefined : setTimeout(expire, config.handlerTimeout);
     this.#inFlight.add(ctx);
-    const timer = this.#limit(letter, ctx);
     const watched = this.#watch.begin(event, ctx.attempt, batch, Date.now());
     ctx.watched = watched;
     try {
-      const handle = (): unknown =>
-        batch === null ? (config.handle as Handler)(event, ctx) : (config.handle as BatchHandler)(batch, ctx);
+      const handle = (): unknown => (config.handle as AnyHandler)(batch ?? event, ctx);
       const call = watched === null ? handle : () => watched.run(handle);
-      return await (letter.reason === 'crash' ? suspects.alone(event, call) : call());
+      return await (reason === 'crash' ? this.#crashes.recorded(event, call) : call());
     } finally {
       clearTimeout(timer);
       this.#inFlight.delete(ctx);
-      const { key, position, id } = event;
-      const { attempt } = ctx;
-      if (this.#stuck.delete(ctx))
-        tell('strandline:stuck:end', () => ({ ...term.whose, key, id, position, attempt }));
+      if (this.#timedOut.delete(ctx)) reportTimeoutEnd(this.#context, event, ctx);
     }
-  }
-
-  #limit({ event }: DeadLetter, ctx: TurnContext): NodeJS.Timeout | undefined {
-    const { config, term, log } = this.#options;
-    const { handlerTimeout } = config;
-    if (handlerTimeout === Infinity) return undefined;
-    return setTimeout(() => {
-      const { key, position, id } = event;
-      const { attempt } = ctx;
-      term.ledger.timeouts += 1;
-      this.#stuck.add(ctx);
-      tell('strandline:stuck:begin', () => ({ ...term.whose, key, id, position, attempt }));
-      log.warn(
-        { key, position, id, handlerTimeout },
-        'handler takes too long: its signal is aborted, and its key waits until it has ended',
-      );
-      ctx.abort(new HandlerTimeoutError(handlerTimeout));
-    }, handlerTimeout);
   }
 }

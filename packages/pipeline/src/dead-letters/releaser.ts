@@ -1,302 +1,224 @@
-import type { DeadLetter, DeadLetterStore, Executor, Failure, LetterFence, Logger } from '@strandline/core';
-import type { PipelineConfig } from '../config/config.js';
-import type { Happenings } from '../telemetry/key-history.js';
-import type { Doubt } from '../engine/ownership-guard.js';
-import { HandledLetters } from './handled-buffer.js';
-import { LetterTurns } from './redelivery.js';
-import type { LettersAtHand } from './table.js';
-import type { Parking } from './parking.js';
+import type { DeadLetter, Position } from '@strandline/core';
+import type { Committer } from '../engine/committer.js';
+import type { SessionContext } from '../engine/session-context.js';
+import { Condition, Tasks } from '../support/promises.js';
+import { emit } from '../telemetry/channels.js';
+import type { CatchUp } from './catch-up.js';
+import type { FollowerWriter } from './follower-writer.js';
+import { HandledBuffer } from './handled-buffer.js';
+import type { Redelivery } from './redelivery.js';
 import type { Schedule } from './schedule.js';
-import type { Suspects } from './crash-detector.js';
-import { tell } from '../telemetry/channels.js';
-import type { Term } from '../engine/session-context.js';
+import type { DeadLetterTable } from './table.js';
 
-/** Letters that are read at once. */
+/** Dead letters read at a time. */
 const PAGE = 100;
-/** Released keys that are looked at, beside those that are held: many more than are worked off at once, for some of them may have to wait. */
+/** Released keys listed per poll, besides held ones. Far more than run at once, because some have to wait. */
 const LISTED = 1_000;
-/** Keys whose live events are waited for without a poll between. */
+/** Keys for which the end of their live events triggers an early poll. */
 const AWAITED = 16;
 
-export interface ReleaserOptions {
-  readonly config: PipelineConfig;
-  readonly store: DeadLetterStore;
-  readonly fence: LetterFence;
-  readonly executor: Executor;
-  readonly letters: LettersAtHand;
-  readonly parking: Parking;
+interface ReleaserParts {
+  readonly table: DeadLetterTable;
+  readonly catchUp: CatchUp;
+  readonly followers: FollowerWriter;
+  readonly redelivery: Redelivery;
   readonly schedule: Schedule;
-  readonly happenings: Happenings;
-  readonly suspects: Suspects;
-  /** Orders two positions of the log. */
-  readonly compare: (a: string, b: string) => number;
-  readonly term: Term;
-  readonly doubt: Doubt;
-  readonly log: Logger;
-  /** How many of the events that were settled are saved. */
-  readonly savedSettled: () => number;
-  /** Keys are live again, or their letters wait again. */
-  readonly changed: () => void;
-  readonly fenced: () => void;
+  readonly committer: Committer;
+  readonly stopping: AbortSignal;
 }
 
 /**
- * Works off the letters of released keys: in their order, one at a time, with the pipeline's own handler and retry
- * policy. While it does, what the log brings of such a key queues behind in the table; when nothing waits there any
- * more the key is live again. A letter that fails for good stays where it is, and its key waits again.
+ * Polls for released keys and redelivers their dead letters in order. New events of such a key queue behind them in the
+ * table, and the key is live again once none are left. A dead letter that runs out of retries parks its key again.
  */
 export class Releaser {
-  readonly #options: ReleaserOptions;
-  readonly #turns: LetterTurns;
+  readonly tasks = new Tasks();
+  readonly #context: SessionContext;
+  readonly #parts: ReleaserParts;
   readonly #releasing = new Set<string>();
+  /** Keys being released by all partitions of this process. */
+  readonly #running: { count: number };
   /**
-   * Of keys that are released: the furthest letter that was handled. Before the log has come there, a key is not live
-   * again: what the log delivers once more would be handled behind later events.
+   * The furthest position handled for each key. The key stays parked until the log has passed it; otherwise the log's copy
+   * would run once more, after later events.
    */
-  readonly #furthest = new Map<string, string>();
-  /** Keys whose live head was parked since the table was last asked: its answer may be older than that. */
-  readonly #parkedSince = new Set<string>();
-  /** Some of the keys that are released and have live events yet. */
+  readonly #furthest = new Map<string, Position>();
+  /** Keys for which the answer to the current poll may be out of date. */
+  readonly #stale = new Set<string>();
+  /** Released keys that still have live events. */
   readonly #awaited = new Set<string>();
+  readonly #progress = new Condition();
   #timer: NodeJS.Timeout | undefined;
   #polling = false;
   #soon = false;
-  readonly #closing = new AbortController();
-  #idle: (() => void) | null = null;
-  /** Called when a key that is waited for may have gone on. */
-  #look: (() => void)[] = [];
 
-  constructor(options: ReleaserOptions) {
-    this.#options = options;
-    const { config, executor, suspects, term, doubt, log } = options;
-    this.#turns = new LetterTurns({
-      ...{ config, suspects, term, doubt, log, closing: this.#closing.signal },
-      mayRun: (key) => executor.mayRun(key),
+  constructor(context: SessionContext, parts: ReleaserParts) {
+    this.#context = context;
+    this.#parts = parts;
+    this.#running = context.shared?.releases ?? { count: 0 };
+    parts.stopping.addEventListener('abort', () => {
+      clearTimeout(this.#timer);
+      this.#progress.notify();
     });
   }
 
-  start(): void {
-    this.#schedule(this.#options.config.parking.poll);
-  }
-
-  #schedule(delay: number): void {
-    if (this.#isClosed()) return;
-    this.#timer = setTimeout(() => {
-      this.#polling = true;
-      this.#soon = false;
-      void this.#poll().then(() => {
-        this.#polling = false;
-        this.#schedule(this.#soon ? 0 : this.#options.config.parking.poll);
-      });
-    }, delay);
-  }
-
-  /** Keys whose letters are being worked off. */
   get keys(): readonly string[] {
     return [...this.#releasing];
   }
 
-  /** A live head of the key has failed, and is parked in front of what was released. */
-  parked(key: string): void {
-    this.#parkedSince.add(key);
-  }
-
-  /** Something was settled: a key that is waited for may have gone on. */
-  look(): void {
-    for (const key of this.#awaited) {
-      if (this.#options.executor.isLive(key)) continue;
-      this.#awaited.delete(key);
-      this.#pollSoon();
-    }
-    if (this.#look.length === 0) return;
-    const waiting = this.#look;
-    this.#look = [];
-    for (const wake of waiting) wake();
-  }
-
-  /** Starts nothing more. */
-  stopTaking(): void {
-    this.#closing.abort();
+  start(): void {
     clearTimeout(this.#timer);
-    this.look();
+    if (this.#isStopping()) return;
+    this.#timer = setTimeout(() => void this.#tick(), this.#soon ? 0 : this.#context.config.parking.poll);
   }
 
-  abort(reason: unknown): void {
-    this.#turns.abort(reason);
+  /** The key is no longer released, whatever a poll in progress answers. */
+  invalidate(key: string): void {
+    this.#stale.add(key);
   }
 
-  /** Resolves when no letter is in flight. */
-  idle(): Promise<void> {
-    if (this.#releasing.size === 0) return Promise.resolve();
-    return new Promise((resolve) => {
-      this.#idle = resolve;
-    });
+  /** Events were settled or saved. */
+  recheck(): void {
+    for (const key of this.#awaited) {
+      if (this.#context.executor.strands.has(key)) continue;
+      this.#awaited.delete(key);
+      this.#soon = true;
+      if (!this.#polling) this.start();
+    }
+    this.#progress.notify();
   }
 
-  #isClosed(): boolean {
-    return this.#closing.signal.aborted;
+  async #tick(): Promise<void> {
+    this.#polling = true;
+    this.#soon = false;
+    await this.#poll();
+    this.#polling = false;
+    this.start();
   }
 
   async #poll(): Promise<void> {
-    const { store, fence, executor, letters, parking } = this.#options;
-    parking.tryFullOnes(this.#releasing);
-    if (this.#hasNoPlace() || executor.isPaused) return;
-    this.#parkedSince.clear();
-    const keys = (await letters.ask(() => store.released(fence, LISTED + executor.holds))) ?? [];
+    const { holds } = this.#context.executor;
+    const { table, followers } = this.#parts;
+    // An operator may have freed capacity in the table.
+    followers.resume(followers.fullKeys.filter((key) => !this.#releasing.has(key)));
+    if (this.#isAtLimit() || holds.paused) return;
+    this.#stale.clear();
+    const keys = (await table.call((store, fence) => store.released(fence, LISTED + holds.size))) ?? [];
     this.#awaited.clear();
-    // Those that only wait for the log come last: there may be more of them than places, and the log may be idle.
+    // Keys that only wait for the log come last: on an idle log they would starve the others.
     const waiting = new Set(keys.filter((key) => this.#waitsForLog(key)));
     for (const key of [...keys.filter((one) => !waiting.has(one)), ...waiting]) {
-      if (this.#isClosed() || this.#hasNoPlace()) return;
-      if (this.#mayStart(key)) this.#start(key);
+      if (this.#isStopping() || this.#isAtLimit()) return;
+      this.#tryRelease(key);
     }
   }
 
-  /** As many are worked off as may be, by all parts of this process where there are several. */
-  #hasNoPlace(): boolean {
-    const { parking, part } = this.#options.config;
-    return (part?.releases.count ?? this.#releasing.size) >= parking.concurrency;
-  }
-
-  #mayStart(key: string): boolean {
-    const { executor, parking } = this.#options;
-    if (this.#releasing.has(key) || this.#parkedSince.has(key) || parking.isAhead(key)) return false;
-    if (!executor.mayRun(key)) return false;
-    // What comes from now on queues behind; what is live comes before, however long that takes.
-    executor.divert(key);
-    if (!executor.isLive(key)) return true;
-    if (this.#awaited.size < AWAITED) this.#awaited.add(key);
-    return false;
-  }
-
-  #pollSoon(): void {
-    this.#soon = true;
-    if (this.#polling) return;
-    clearTimeout(this.#timer);
-    this.#schedule(0);
-  }
-
-  #start(key: string): void {
-    const { part } = this.#options.config;
-    this.#releasing.add(key);
-    if (part !== undefined) part.releases.count += 1;
-    void this.#release(key).finally(() => {
-      this.#releasing.delete(key);
-      if (part !== undefined) part.releases.count -= 1;
-      this.#options.changed();
-      if (this.#releasing.size === 0) this.#idle?.();
-    });
+  #tryRelease(key: string): void {
+    const { holds, parked, strands } = this.#context.executor;
+    if (this.#releasing.has(key) || this.#stale.has(key)) return;
+    if (this.#parts.catchUp.isAhead(key) || !holds.mayRun(key)) return;
+    // New events queue behind the dead letters. Live ones come first, however long they take.
+    parked.divert(key);
+    if (!strands.has(key)) this.tasks.add(this.#release(key));
+    else if (this.#awaited.size < AWAITED) this.#awaited.add(key);
   }
 
   async #release(key: string): Promise<void> {
-    const { executor } = this.#options;
-    // Letters can be in the saved offset while what is live before them is not: after a crash that would be handled
-    // again behind them.
-    const { settled } = executor;
-    if (!(await this.#until(() => this.#options.savedSettled() >= settled))) return;
-    const { store, fence, letters, config } = this.#options;
-    const handled = new HandledLetters({
-      ...{ store, fence, letters, interval: config.commitInterval },
-      fenced: this.#options.fenced,
-    });
+    const { executor, config } = this.#context;
+    const { table, committer } = this.#parts;
+    const { settled } = executor.progress;
+    const handled = new HandledBuffer(table, config.commitInterval);
+    this.#releasing.add(key);
+    this.#running.count += 1;
     try {
-      await this.#workOff(key, handled);
+      // The key's earlier live events must be saved first, or a crash would redeliver them after its dead letters.
+      if (await this.#until(() => committer.savedSettled >= settled)) await this.#redeliverAll(key, handled);
     } finally {
       await handled.flush();
+      this.#releasing.delete(key);
+      this.#running.count -= 1;
+      this.#context.advance();
     }
   }
 
-  async #workOff(key: string, handled: HandledLetters): Promise<void> {
-    const { store, fence, letters, log } = this.#options;
+  async #redeliverAll(key: string, handled: HandledBuffer): Promise<void> {
+    const { table, followers } = this.#parts;
     let count = 0;
-    while (!this.#isClosed()) {
-      const page = await letters.ask(() => store.read(fence, key, PAGE));
+    while (!this.#isStopping()) {
+      const page = await table.call((store, fence) => store.read(fence, key, PAGE));
       if (page === null) return;
-      for (const letter of page) {
-        if (!(await this.#handle(letter, handled))) return;
-        count += 1;
-      }
+      for (const letter of page) if (!(await this.#redeliver(letter, handled))) return;
+      count += page.length;
       if (!(await handled.flush())) return;
       if (page.length > 0) continue;
-      // It is looked at again with the next poll.
-      if (!this.#isBehindLog(key)) return;
-      if (await this.#unpark(key)) {
-        this.#options.happenings.add(key, { what: 'live again' });
-        tell('strandline:key:released', () => ({ ...this.#options.term.whose, key }));
-        log.info({ key, handled: count }, 'a parked key is live again: all its letters are handled');
+      if (this.#waitsForLog(key)) {
+        // The next poll takes the key up again.
+        followers.resume([key]);
         return;
       }
+      if (await this.#unpark(key, count)) return;
     }
   }
 
-  #waitsForLog(key: string): boolean {
-    const furthest = this.#furthest.get(key);
-    return furthest !== undefined && !this.#options.parking.isBehindLog(key, furthest);
-  }
-
-  /** Whether the log has delivered all letters of the key that were handled; what it delivered is being stored if not. */
-  #isBehindLog(key: string): boolean {
-    const { executor, parking } = this.#options;
-    if (!this.#waitsForLog(key)) return true;
-    executor.holdParked(key, false);
-    parking.pump();
-    return false;
-  }
-
-  /** Nothing waits in the table: the key is live again, if nothing came in between. */
-  async #unpark(key: string): Promise<boolean> {
-    const { executor, store, fence, letters, parking, schedule } = this.#options;
-    executor.holdParked(key, true);
-    if (!(await this.#until(() => !executor.isStoring(key)))) return false;
-    const done = await letters.ask(() => store.unpark(fence, key));
-    if (done === 'fenced') this.#options.fenced();
-    if (done !== true) {
-      executor.holdParked(key, false);
-      parking.pump();
-      return false;
-    }
-    executor.unpark(key);
-    this.#furthest.delete(key);
-    parking.unparked(key);
-    schedule.succeeded(key);
-    return true;
-  }
-
-  /** Whether the letter was handled; if not, its key is parked again, or the pipeline stops. */
-  async #handle(letter: DeadLetter, handled: HandledLetters): Promise<boolean> {
-    const { key, position } = letter.event;
-    const failure = await this.#turns.run(letter);
-    if (failure === 'stopped') return false;
+  /** False when the key is parked again or must stop. */
+  async #redeliver(letter: DeadLetter, handled: HandledBuffer): Promise<boolean> {
+    const { counters, stream, log } = this.#context;
+    const { redelivery, schedule, table } = this.#parts;
+    const { key, position, id } = letter.event;
+    const failure = await redelivery.run(letter);
     if (failure === null) {
-      this.#options.term.ledger.lettersHandled += 1;
+      counters.lettersHandled += 1;
       handled.add(letter);
       const before = this.#furthest.get(key);
-      if (before === undefined || this.#options.compare(position, before) > 0)
-        this.#furthest.set(key, position);
+      if (before === undefined || stream.compare(position, before) > 0) this.#furthest.set(key, position);
       return true;
     }
-    if (await handled.flush()) await this.#parkAgain(letter, failure);
-    return false;
-  }
-
-  async #parkAgain(letter: DeadLetter, failure: Failure): Promise<void> {
-    const { store, fence, letters, schedule, log } = this.#options;
-    const { key, position, id } = letter.event;
+    if (failure === 'stopped' || !(await handled.flush())) return false;
     const retryAt = schedule.failed(key);
-    const result = await letters.ask(() => store.failed(fence, letter, failure, retryAt));
-    if (result === 'fenced') this.#options.fenced();
+    await table.write((store, fence) => store.failed(fence, letter, failure, retryAt));
     log.error(
       { key, position, id, attempt: failure.attempts, retryAt },
       'a released letter failed for good: its key is parked again, at the same place',
     );
+    return false;
   }
 
-  /** Waits until something holds; false when the pipeline stops before. */
-  async #until(holds: () => boolean): Promise<boolean> {
-    while (!holds()) {
-      if (this.#isClosed()) return false;
-      await new Promise<void>((resolve) => this.#look.push(resolve));
+  /** Suspends the key's writes, and makes it live if the table confirms that no dead letter came in between. */
+  async #unpark(key: string, handled: number): Promise<boolean> {
+    const { executor, history, labels, log } = this.#context;
+    const { table, followers, schedule } = this.#parts;
+    executor.parked.suspend(key);
+    if (!(await this.#until(() => !executor.parked.isStoring(key)))) return false;
+    if ((await table.write((store, fence) => store.unpark(fence, key))) !== true) {
+      followers.resume([key]);
+      return false;
     }
-    return !this.#isClosed();
+    executor.parked.unpark(key);
+    this.#furthest.delete(key);
+    followers.unparked(key);
+    schedule.succeeded(key);
+    history.add(key, { what: 'live again' });
+    emit('strandline:key:released', () => ({ ...labels, key }));
+    log.info({ key, handled }, 'a parked key is live again: all its letters are handled');
+    return true;
+  }
+
+  #waitsForLog(key: string): boolean {
+    const furthest = this.#furthest.get(key);
+    return furthest !== undefined && !this.#parts.catchUp.hasStored(key, furthest);
+  }
+
+  #isAtLimit(): boolean {
+    return this.#running.count >= this.#context.config.parking.concurrency;
+  }
+
+  #isStopping(): boolean {
+    return this.#parts.stopping.aborted;
+  }
+
+  /** False when the session stops first. */
+  async #until(condition: () => boolean): Promise<boolean> {
+    while (!condition() && !this.#isStopping()) await this.#progress.wait();
+    return !this.#isStopping();
   }
 }

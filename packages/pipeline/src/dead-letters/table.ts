@@ -1,66 +1,165 @@
-import { StrandlineError, type Logger } from '@strandline/core';
+import {
+  OwnershipLostError,
+  StrandlineError,
+  type CrashRecord,
+  type DeadLetterStore,
+  type LetterFence,
+  type LetterResult,
+  type NewLetter,
+  type Offset,
+  type ParkedKey,
+  type Position,
+} from '@strandline/core';
+import { pause } from '@strandline/core/timing';
+import { storedAs, type PipelineConfig } from '../config/config.js';
+import type { SessionContext } from '../engine/session-context.js';
 import { errorFields } from '../support/error-fields.js';
-import { pause } from '../support/pause.js';
+import { emit } from '../telemetry/channels.js';
+import type { StoredReason } from '../telemetry/counters.js';
 
-/** Milliseconds between attempts while the database of the letters is away; the last one repeats. */
+/** Milliseconds between attempts while the table is unreachable. The last delay repeats. */
 const DELAYS = [100, 200, 500, 1_000, 2_000, 5_000];
+/** Milliseconds between deletions of handled dead letters, and the rows deleted per transaction. */
+const PRUNE_EVERY = 10_000;
+const PRUNE_CHUNK = 1_000;
+/** Dead letters stored per transaction. */
+export const WRITE_CHUNK = 500;
 
-export interface LettersAtHandOptions {
-  readonly log: Logger;
-  /** The store is beyond repair: the run is over. */
-  readonly failed: (error: unknown) => void;
+/** A dead-letter store, with its contents at the time this owner claimed it. */
+export interface ClaimedTable {
+  readonly store: DeadLetterStore;
+  readonly fence: LetterFence;
+  readonly keys: readonly ParkedKey[];
+  readonly crashes: CrashRecord;
 }
 
-/** Asks the dead-letter store until it answers: what it is to keep is held meanwhile, and that is said once. */
-export class LettersAtHand {
-  readonly #options: LettersAtHandOptions;
-  readonly #closing = new AbortController();
-  #available = true;
+/** Fences earlier owners out of the table. Null when the pipeline has none. */
+export async function claimTable(
+  config: PipelineConfig,
+  offset: Offset,
+): Promise<ClaimedTable | 'fenced' | null> {
+  const { deadLetters: store } = config;
+  if (store === undefined) return null;
+  const fence = { pipeline: storedAs(config), epoch: offset.epoch };
+  const claimed = await store.claim(fence, offset.watermark);
+  return claimed === 'fenced' ? claimed : { store, fence, ...claimed };
+}
 
-  constructor(options: LettersAtHandOptions) {
-    this.#options = options;
+type Query<T> = (store: DeadLetterStore, fence: LetterFence) => Promise<T>;
+
+/** The owner's access to the dead-letter store. Every store call is idempotent, so transient errors are retried. */
+export class DeadLetterTable {
+  /** Whether the last call reached the store. */
+  available = true;
+  readonly #context: SessionContext;
+  readonly #claimed: ClaimedTable;
+  readonly #stopping: AbortSignal;
+  #prunedAt = 0;
+  #pruning: Promise<void> | null = null;
+  #closed = false;
+
+  /** @param stopping once it aborts, failed calls are not retried */
+  constructor(context: SessionContext, claimed: ClaimedTable, stopping: AbortSignal) {
+    this.#context = context;
+    this.#claimed = claimed;
+    this.#stopping = stopping;
   }
 
-  get available(): boolean {
-    return this.#available;
-  }
-
-  /** The answer; null when the run ends and there is none. */
-  async ask<T>(question: () => Promise<T>): Promise<T | null> {
+  /** Returns null when the session ends without an answer. */
+  async call<T>(query: Query<T>): Promise<T | null> {
+    const { log, signals } = this.#context;
     for (let attempt = 0; ; attempt += 1) {
       try {
-        const answer = await question();
-        this.#becomeAvailable();
+        const answer = await query(this.#claimed.store, this.#claimed.fence);
+        if (!this.available) log.info({}, 'the dead-letter table is back');
+        this.available = true;
         return answer;
       } catch (error) {
         if (!(error instanceof StrandlineError) || !error.transient) {
-          this.#options.failed(error);
+          signals.failed(error);
           return null;
         }
-        this.#becomeAway(error);
-        if (this.#closing.signal.aborted) return null;
-        await pause(DELAYS[Math.min(attempt, DELAYS.length - 1)] ?? 0, this.#closing.signal);
+        if (this.available)
+          log.warn(
+            { err: errorFields(error) },
+            'the dead-letter table is away: keys that need it hold their events; other keys go on',
+          );
+        this.available = false;
+        if (this.#stopping.aborted) return null;
+        await pause(DELAYS[Math.min(attempt, DELAYS.length - 1)] ?? 0, this.#stopping);
       }
     }
   }
 
-  /** From now on everything is asked once. */
-  stopRetrying(): void {
-    this.#closing.abort();
+  /** Like `call`, and ends the session if the write is fenced. */
+  async write<T>(query: Query<T>): Promise<T | null> {
+    const { signals } = this.#context;
+    const result = await this.call(query);
+    if (result === 'fenced')
+      signals.lost(new OwnershipLostError('A newer owner has taken the dead-letter table of this pipeline.'));
+    return result;
   }
 
-  #becomeAvailable(): void {
-    if (!this.#available) this.#options.log.info({}, 'the dead-letter table is back');
-    this.#available = true;
+  park(
+    key: string,
+    letters: readonly NewLetter[],
+    where: 'behind' | 'front',
+    retryAt?: string | null,
+  ): Promise<LetterResult | null> {
+    const { limits } = this.#context.config.parking;
+    return this.write((store, fence) =>
+      store.park(fence, key, letters, where, limits, retryAt).catch(asFull),
+    );
   }
 
-  #becomeAway(error: unknown): void {
-    if (this.#available) {
-      this.#options.log.warn(
-        { err: errorFields(error) },
-        'the dead-letter table is away: keys that need it hold their events; other keys go on',
-      );
+  skip(letter: NewLetter): Promise<LetterResult | null> {
+    const { limits } = this.#context.config.parking;
+    return this.write((store, fence) => store.skip(fence, letter, limits).catch(asFull));
+  }
+
+  reportStored(key: string, reason: StoredReason, count: number): void {
+    const { counters, labels } = this.#context;
+    counters.lettersStored[reason] += count;
+    emit('strandline:letters:stored', () => ({ ...labels, key, reason, count }));
+  }
+
+  /** Deletes handled dead letters behind the saved watermark. Until then they identify events that the log delivers again. */
+  pruneIfDue(watermark: Position): void {
+    const now = performance.now();
+    if (this.#pruning !== null || now - this.#prunedAt < PRUNE_EVERY) return;
+    this.#prunedAt = now;
+    this.#pruning = this.#prune(watermark).finally(() => {
+      this.#pruning = null;
+    });
+  }
+
+  /** @param graceful records that the next owner need not suspect a crash */
+  async close(graceful: boolean): Promise<void> {
+    const { log } = this.#context;
+    this.#closed = true;
+    await this.#pruning;
+    if (!graceful) return;
+    await this.#claimed.store.release(this.#claimed.fence).catch((error: unknown) => {
+      log.warn({ err: errorFields(error) }, 'the end in order can not be noted in the dead-letter table');
+    });
+  }
+
+  async #prune(watermark: Position): Promise<void> {
+    const { stream, log } = this.#context;
+    const { store, fence } = this.#claimed;
+    const isSettled = (position: Position): boolean => stream.compare(position, watermark) <= 0;
+    try {
+      let pruned = PRUNE_CHUNK;
+      while (pruned === PRUNE_CHUNK && !this.#closed)
+        pruned = await store.prune(fence, isSettled, PRUNE_CHUNK);
+    } catch (error) {
+      log.debug({ err: errorFields(error) }, 'letters that are handled can not be forgotten now');
     }
-    this.#available = false;
   }
+}
+
+/** A row that the database refuses, for its size for example, is treated like a full table. */
+function asFull(error: unknown): LetterResult {
+  if (error instanceof StrandlineError && error.code === 'LETTERS_REFUSED') return 'full';
+  throw error;
 }

@@ -1,18 +1,27 @@
 import type { HandlerContext, Logger, OutboxEvent } from '@strandline/core';
+import type { PipelineConfig } from '../config/config.js';
+import { LONGEST_TIMEOUT } from '../config/validation.js';
 import { pipelineError } from '../support/errors.js';
 import type { WatchedTurn } from '../telemetry/turn-watch.js';
 import { idempotencyKey } from './idempotency-key.js';
 
-/** setTimeout takes no more. */
-const LONGEST_DELAY = 2_147_483_647;
-
-/** What of a term of ownership a turn knows. */
-export interface TurnTerm {
+/** The values that all handler calls of a session share. */
+export interface HandlerScope {
   readonly pipeline: string;
+  /** The pipeline whose events these are. It differs from `pipeline` in a replay. */
   readonly eventsOf: string;
   readonly isBatched: boolean;
-  readonly settledBefore: string | null;
   readonly log: Logger;
+  /** Everything that committed before this time is settled and saved. Null when unknown. */
+  settledBefore: string | null;
+}
+
+export function handlerScope(
+  { name, batch }: Pick<PipelineConfig, 'name' | 'batch'>,
+  log: Logger,
+  eventsOf: string = name,
+): HandlerScope {
+  return { pipeline: name, eventsOf, isBatched: batch !== undefined, log, settledBefore: null };
 }
 
 /**
@@ -22,7 +31,7 @@ export interface TurnTerm {
 export class TurnContext implements HandlerContext {
   readonly attempt: number;
   readonly #head: OutboxEvent;
-  readonly #term: TurnTerm;
+  readonly #scope: HandlerScope;
   #controller: AbortController | null = null;
   #aborted: ((reason: unknown) => void) | null = null;
   /** Milliseconds that a failure of this turn waits at least. */
@@ -31,10 +40,10 @@ export class TurnContext implements HandlerContext {
   watched: WatchedTurn | null = null;
 
   /** @param head the event, or the first one of a batch */
-  constructor(head: OutboxEvent, attempt: number, term: TurnTerm) {
+  constructor(head: OutboxEvent, attempt: number, scope: HandlerScope) {
     this.attempt = attempt;
     this.#head = head;
-    this.#term = term;
+    this.#scope = scope;
   }
 
   get signal(): AbortSignal {
@@ -43,24 +52,24 @@ export class TurnContext implements HandlerContext {
   }
 
   get pipeline(): string {
-    return this.#term.pipeline;
+    return this.#scope.pipeline;
   }
 
   /** The pipeline whose event it is. */
   get eventsOf(): string {
-    return this.#term.eventsOf;
+    return this.#scope.eventsOf;
   }
 
   get replay(): boolean {
-    return this.#term.eventsOf !== this.#term.pipeline;
+    return this.#scope.eventsOf !== this.#scope.pipeline;
   }
 
   get settledBefore(): string | null {
-    return this.#term.settledBefore;
+    return this.#scope.settledBefore;
   }
 
   get idempotencyKey(): string {
-    if (!this.#term.isBatched) return this.idempotencyKeyOf(this.#head);
+    if (!this.#scope.isBatched) return this.idempotencyKeyOf(this.#head);
     throw pipelineError(
       'PIPELINE_BATCH',
       'A batch has no idempotency key: its events may come in other batches the next time.',
@@ -69,18 +78,18 @@ export class TurnContext implements HandlerContext {
   }
 
   idempotencyKeyOf(event: OutboxEvent): string {
-    return idempotencyKey(this.#term.eventsOf, event);
+    return idempotencyKey(this.#scope.eventsOf, event);
   }
 
   get log(): Logger {
     const { key, position } = this.#head;
-    return this.#term.log.child({ key, position, attempt: this.attempt });
+    return this.#scope.log.child({ key, position, attempt: this.attempt });
   }
 
   retryAfter(milliseconds: number): void {
-    if (!(milliseconds >= 0 && milliseconds <= LONGEST_DELAY)) {
+    if (!(milliseconds >= 0 && milliseconds <= LONGEST_TIMEOUT)) {
       throw new RangeError(
-        `ctx.retryAfter(${String(milliseconds)}): it takes 0 to ${String(LONGEST_DELAY)} milliseconds.`,
+        `ctx.retryAfter(${String(milliseconds)}): it takes 0 to ${String(LONGEST_TIMEOUT)} milliseconds.`,
       );
     }
     this.notBefore = milliseconds;

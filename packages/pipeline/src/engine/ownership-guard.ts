@@ -1,124 +1,107 @@
 import type { Logger } from '@strandline/core';
+import { Condition, raceWithAbort } from '../support/promises.js';
 
-/** Milliseconds between two looks at the clocks. */
+/** Milliseconds between clock checks. */
 const HEARTBEAT = 250;
-/** Turns between two looks at the monotonic clock: a clock costs 60 ns, a hundredth of all that an event costs. */
-const TURNS_PER_LOOK = 16;
-/**
- * Milliseconds from one look to the next that tell that the process stood still: stopped by a signal, frozen with its
- * container, or busy for so long. No server gives a log away that soon after it has heard nothing of its owner.
- */
-const STANDSTILL = 1_000;
+/** Handler calls between reads of the monotonic clock, which cost 60 ns, or 1% of an event. */
+const CALLS_PER_CHECK = 16;
+/** A longer gap between checks, in milliseconds, is a stall. No server gives a silent owner's log away that soon. */
+const STALL = 1_000;
 
-export interface DoubtOptions {
+export interface OwnershipGuardOptions {
   readonly log: Logger;
-  /** Resolves once the log's server has said that it is this process's; null where nobody can be asked. */
+  /** Resolves once the server has confirmed that this process owns the log. Null when it cannot be asked. */
   readonly prove: (() => Promise<void>) | null;
-  /** There is none any more. */
-  readonly over: () => void;
+  /** Called when handlers may start again. */
+  readonly confirmed: () => void;
 }
 
 /**
- * Whether the log may be another owner's by now: no handler starts while it may. The source says so when it has lost
- * what holds the log; and a process that stood still can't know before it has asked, for its timers and what its
- * handlers waited for wake up before it hears what became of its connections.
+ * Keeps handlers from starting while another process may own the log. That is so while the source has lost its lock, and
+ * after a stall of this process (SIGSTOP, a frozen container, a blocked event loop): timers then fire before closed
+ * connections are noticed, so the server must be asked.
+ *
+ * A takeover during a stall of under a second goes unnoticed. Only a fence in the handler's effects (`inbox`) covers it.
  */
-export class Doubt {
-  readonly #options: DoubtOptions;
-  #isTold = false;
-  #isProving = false;
-  /** The last looks, by the monotonic clock, which a suspended machine may not count on, and by that of the wall. */
+export class OwnershipGuard {
+  readonly #options: OwnershipGuardOptions;
+  readonly #confirmation = new Condition();
+  readonly #heartbeat: NodeJS.Timeout | undefined;
+  #disconnected = false;
+  #proving = false;
+  /** Both clocks are needed: the monotonic one may stop while the machine is suspended. */
   #seen = performance.now();
   #seenWall = Date.now();
-  #turns = 0;
-  #standstills = 0;
-  #waiting: (() => void)[] = [];
-  readonly #heartbeat: NodeJS.Timeout | undefined;
+  #calls = 0;
+  #stalls = 0;
 
-  constructor(options: DoubtOptions) {
+  constructor(options: OwnershipGuardOptions) {
     this.#options = options;
-    if (options.prove === null) return;
-    this.#heartbeat = setInterval(() => {
-      this.#look();
-    }, HEARTBEAT).unref();
+    if (options.prove !== null) this.#heartbeat = setInterval(this.#check, HEARTBEAT).unref();
   }
 
-  get inDoubt(): boolean {
-    this.#look();
-    return this.#isTold || this.#isProving;
+  get unconfirmed(): boolean {
+    this.#check();
+    return this.#disconnected || this.#proving;
   }
 
-  /**
-   * The same, before a turn, by whoever knows what `Date.now()` says. That clock tells of every standstill, unless it
-   * is set back in that very moment: the other one is looked at now and then.
-   */
-  inDoubtAt(wall: number): boolean {
+  /** A cheaper `unconfirmed` for a caller that has read `Date.now()`, which shows every stall unless it was just set back. */
+  unconfirmedAt(wall: number): boolean {
     if (this.#options.prove !== null) {
-      this.#turns += 1;
-      if (this.#turns % TURNS_PER_LOOK === 0 || wall - this.#seenWall > STANDSTILL) this.#look();
+      this.#calls += 1;
+      if (this.#calls % CALLS_PER_CHECK === 0 || wall - this.#seenWall > STALL) this.#check();
       else this.#seenWall = wall;
     }
-    return this.#isTold || this.#isProving;
+    return this.#disconnected || this.#proving;
   }
 
-  /** What the source says. */
-  set(inDoubt: boolean): void {
-    this.#isTold = inDoubt;
-    this.#end();
+  /** The source has lost or regained the connection that holds its lock. */
+  setDisconnected(disconnected: boolean): void {
+    this.#disconnected = disconnected;
+    this.#notify();
   }
 
-  /** Resolves once there is none, or the signal aborts. */
-  async over(signal: AbortSignal): Promise<void> {
-    while (this.inDoubt && !signal.aborted) {
-      await new Promise<void>((resolve) => {
-        const go = (): void => {
-          signal.removeEventListener('abort', go);
-          resolve();
-        };
-        this.#waiting.push(go);
-        signal.addEventListener('abort', go);
-      });
-    }
+  /** Also resolves when the signal aborts. */
+  async untilConfirmed(signal: AbortSignal): Promise<void> {
+    while (this.unconfirmed && !signal.aborted) await raceWithAbort(signal, this.#confirmation.wait());
   }
 
   close(): void {
     clearInterval(this.#heartbeat);
   }
 
-  #look(): void {
+  readonly #check = (): void => {
     const { prove, log } = this.#options;
     if (prove === null) return;
     const [now, wall] = [performance.now(), Date.now()];
-    const stoodStill = Math.max(now - this.#seen, wall - this.#seenWall);
+    const gap = Math.max(now - this.#seen, wall - this.#seenWall);
     [this.#seen, this.#seenWall] = [now, wall];
-    if (stoodStill <= STANDSTILL) return;
-    this.#standstills += 1;
-    if (this.#isProving) return;
-    this.#isProving = true;
+    if (gap <= STALL) return;
+    this.#stalls += 1;
+    if (this.#proving) return;
+    this.#proving = true;
     log.warn(
-      { stoodStill: Math.round(stoodStill) },
+      { stoodStill: Math.round(gap) },
       'the process stood still, or its clock was set: no handler starts before the log is known to be its own yet',
     );
     void this.#prove(prove);
-  }
+  };
 
-  /** An answer counts if there was no standstill between it and its question. */
+  /** An answer counts only if there was no stall since the question. */
   async #prove(prove: () => Promise<void>): Promise<void> {
     let before: number;
     do {
-      before = this.#standstills;
+      before = this.#stalls;
       await prove();
-      this.#look();
-    } while (this.#standstills !== before);
-    this.#isProving = false;
-    this.#end();
+      this.#check();
+    } while (this.#stalls !== before);
+    this.#proving = false;
+    this.#notify();
   }
 
-  #end(): void {
-    if (this.inDoubt) return;
-    const waiting = this.#waiting;
-    this.#waiting = [];
-    for (const go of waiting) go();
-    this.#options.over();
+  #notify(): void {
+    if (this.unconfirmed) return;
+    this.#confirmation.notify();
+    this.#options.confirmed();
   }
 }

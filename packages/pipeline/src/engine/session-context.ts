@@ -1,31 +1,90 @@
-import type { Logger } from '@strandline/core';
+import { Executor, Permits, type Logger, type SourceStream } from '@strandline/core';
 import type { PipelineConfig } from '../config/config.js';
-import { Ledger } from '../telemetry/counters.js';
+import type { OfPipeline } from '../telemetry/channels.js';
+import { Counters } from '../telemetry/counters.js';
+import { KeyHistory } from '../telemetry/key-history.js';
+import { handlerScope, type HandlerScope } from './handler-context.js';
+import { OwnershipGuard } from './ownership-guard.js';
+import { SharedWindow } from './shared-window.js';
 
-/** What the turns of one term of ownership share. */
-export class Term {
-  readonly pipeline: string;
-  /** The pipeline whose events these are; another one than `pipeline` in a replay. */
-  readonly eventsOf: string;
-  /** The replay's name in a replay. */
-  readonly replay: string | null;
-  /** What messages say of whose they are. */
-  readonly whose: { readonly pipeline: string; readonly replay: string | null };
-  readonly isBatched: boolean;
-  /** What committed before this time is settled and saved, by the outbox's clock; null while it isn't known. */
-  settledBefore: string | null = null;
+/** The only way for a component to call up into its session. */
+export interface SessionSignals {
+  /** Events were settled or a handler call ended: whatever waits for that should check again. */
+  readonly settled: () => void;
+  /** There may be handlers to start or dead letters to store. */
+  readonly dispatch: () => void;
+  /** Ends the session with an error, after a drain. */
+  readonly failed: (error: unknown) => void;
+  /** Another process may own the log: ends the session and aborts its handlers. */
+  readonly lost: (error: unknown) => void;
+}
+
+/** The limits that the partitions of one process share. */
+export interface SharedLimits {
+  readonly permits: Permits;
+  readonly window: SharedWindow;
+  /** The number of keys whose dead letters are being redelivered. */
+  readonly releases: { count: number };
+}
+
+export function sharedLimits({ concurrency, window }: PipelineConfig): SharedLimits {
+  return { permits: new Permits(concurrency), window: new SharedWindow(window), releases: { count: 0 } };
+}
+
+export interface ContextOptions {
+  readonly config: PipelineConfig;
+  readonly stream: SourceStream;
+  readonly log: Logger;
+  /** Given when they outlive the session. */
+  readonly counters?: Counters;
+  readonly history?: KeyHistory;
+  readonly shared?: SharedLimits | undefined;
+  /** In a replay, the pipeline whose events are replayed. */
+  readonly replayOf?: string;
+}
+
+/** The state that all components of one ownership session share. */
+export class SessionContext {
+  readonly config: PipelineConfig;
+  readonly stream: SourceStream;
+  readonly log: Logger;
+  readonly counters: Counters;
+  readonly history: KeyHistory;
+  readonly shared: SharedLimits | undefined;
+  readonly executor: Executor;
+  readonly guard: OwnershipGuard;
+  readonly scope: HandlerScope;
+  /** Included in every diagnostics message. */
+  readonly labels: OfPipeline;
 
   constructor(
-    { name, batch }: Pick<PipelineConfig, 'name' | 'batch'>,
-    readonly log: Logger,
-    replayOf: string | null = null,
-    /** What is counted. A replay counts for itself. */
-    readonly ledger = new Ledger(),
+    options: ContextOptions,
+    readonly signals: SessionSignals,
   ) {
-    this.pipeline = name;
-    this.eventsOf = replayOf ?? name;
-    this.replay = replayOf === null ? null : name;
-    this.whose = { pipeline: this.eventsOf, replay: this.replay };
-    this.isBatched = batch !== undefined;
+    const { config, stream, log, shared, replayOf } = options;
+    this.config = config;
+    this.stream = stream;
+    this.log = log;
+    this.counters = options.counters ?? new Counters();
+    this.history = options.history ?? new KeyHistory();
+    this.shared = shared;
+    this.executor = new Executor({
+      start: stream.offset.watermark,
+      concurrency: config.concurrency,
+      shared: shared && { permits: shared.permits, waiter: { wake: signals.dispatch } },
+      batch: config.batch?.max ?? 1,
+      retry: config.retry,
+      random: Math.random,
+    });
+    const prove = stream.proveOwnership?.bind(stream) ?? null;
+    this.guard = new OwnershipGuard({ log, prove, confirmed: signals.dispatch });
+    this.scope = handlerScope(config, log, replayOf);
+    this.labels = { pipeline: this.scope.eventsOf, replay: replayOf === undefined ? null : config.name };
+  }
+
+  /** To be called after changing the executor from outside the dispatcher. */
+  advance(): void {
+    this.signals.settled();
+    this.signals.dispatch();
   }
 }

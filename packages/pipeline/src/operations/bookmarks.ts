@@ -1,9 +1,8 @@
 import type { Bookmark } from '@strandline/core';
+import type { LogTarget } from '../replay/options.js';
 import { pipelineError } from '../support/errors.js';
-import type { LogPlace } from '../replay/options.js';
-import { inspect, locate } from './locate.js';
-import type { DeskParts } from './parts.js';
-import { reachOf, UNKNOWN, type Reach } from './reach.js';
+import type { OperationsContext } from './context.js';
+import { inspect, locate, reachOf, UNKNOWN, type Reach } from './locate.js';
 
 const NAME = /^[A-Za-z0-9._-]{1,100}$/;
 /** Names that would be taken for something else where a place of the log is asked for. */
@@ -22,7 +21,7 @@ export interface BookmarkDesk {
    * `PIPELINE_BOOKMARK` when the name is not 1 to 100 of letters, digits, dot, dash and underscore, or there is one of
    * that name, `PIPELINE_POSITION` for what the log does not reach, and what the source throws.
    */
-  create(name: string, at?: LogPlace | 'earliest' | 'now'): Promise<Bookmark>;
+  create(name: string, at?: LogTarget | 'earliest' | 'now'): Promise<Bookmark>;
   /** By name, in order. */
   list(): Promise<readonly BookmarkView[]>;
   show(name: string): Promise<BookmarkView | null>;
@@ -30,18 +29,18 @@ export interface BookmarkDesk {
   delete(name: string): Promise<boolean>;
 }
 
-export class NamedBookmarkDesk implements BookmarkDesk {
-  readonly #parts: DeskParts;
+export class BookmarkOperations implements BookmarkDesk {
+  readonly #context: OperationsContext;
 
-  constructor(parts: DeskParts) {
-    this.#parts = parts;
+  constructor(context: OperationsContext) {
+    this.#context = context;
   }
 
-  async create(name: string, at: LogPlace | 'earliest' | 'now' = 'now'): Promise<Bookmark> {
+  async create(name: string, at: LogTarget | 'earliest' | 'now' = 'now'): Promise<Bookmark> {
     if (!NAME.test(name) || TAKEN.test(name)) throw badName(name);
-    const { name: pipeline, offsets } = this.#parts;
-    const state = await inspect(this.#parts);
-    const { position, identity } = await locate(at, state, this.#parts);
+    const { name: pipeline, offsets } = this.#context;
+    const state = await inspect(this.#context);
+    const { position, identity } = await locate(at, state, this.#context);
     const createdAt = new Date().toISOString();
     const bookmark = { name, position, identity, committedAt: null, createdAt };
     if ((await offsets.bookmarks.create(pipeline, bookmark)) === 'created') return bookmark;
@@ -53,19 +52,19 @@ export class NamedBookmarkDesk implements BookmarkDesk {
   }
 
   async list(): Promise<readonly BookmarkView[]> {
-    return this.#viewsOf(await this.#parts.offsets.bookmarks.list(this.#parts.name));
+    return this.#viewsOf(await this.#context.offsets.bookmarks.list(this.#context.name));
   }
 
   async show(name: string): Promise<BookmarkView | null> {
     if (!NAME.test(name)) return null;
-    const bookmark = await this.#parts.offsets.bookmarks.get(this.#parts.name, name);
+    const bookmark = await this.#context.offsets.bookmarks.get(this.#context.name, name);
     const [view = null] = await this.#viewsOf(bookmark === null ? [] : [bookmark]);
     return view;
   }
 
   /** A log that can't be looked at now keeps nobody from seeing the bookmarks. */
   async #viewsOf(bookmarks: readonly Bookmark[]): Promise<BookmarkView[]> {
-    const state = bookmarks.length === 0 ? null : await inspect(this.#parts).catch(() => null);
+    const state = bookmarks.length === 0 ? null : await inspect(this.#context).catch(() => null);
     return bookmarks.map((bookmark) => ({
       ...bookmark,
       ...(state === null ? UNKNOWN : reachOf(bookmark.position, state)),
@@ -73,7 +72,7 @@ export class NamedBookmarkDesk implements BookmarkDesk {
   }
 
   async delete(name: string): Promise<boolean> {
-    return NAME.test(name) && this.#parts.offsets.bookmarks.delete(this.#parts.name, name);
+    return NAME.test(name) && this.#context.offsets.bookmarks.delete(this.#context.name, name);
   }
 }
 

@@ -1,5 +1,6 @@
 import { hostname } from 'node:os';
-import type { Controls, HeldKey, Order } from '@strandline/core';
+import type { HeldKey, Order } from '@strandline/core';
+import type { ControlState } from '../session/change-controls.js';
 import { pipelineError } from '../support/errors.js';
 
 /** Keys that may be held at a time, and characters of the texts; of all together so that they stay one small record. */
@@ -17,9 +18,6 @@ export interface OrderOptions {
   readonly note?: string;
 }
 
-/** What of the controls is ordered. */
-export type Ordered = Pick<Controls, 'paused' | 'held'>;
-
 /** Throws `PIPELINE_CONTROL`. */
 export function orderOf({ by, note = '' }: OrderOptions): Order {
   const who = by ?? `process ${String(process.pid)} on ${hostname()}`.slice(0, LONGEST_BY);
@@ -34,7 +32,7 @@ export function checkKey(key: string): void {
 }
 
 /** Throws `PIPELINE_CONTROL` when it is more than the offset store is asked to keep. */
-export function withHeld({ paused, held }: Ordered, key: HeldKey): Ordered {
+export function withHeld({ paused, held }: ControlState, key: HeldKey): ControlState {
   const next = [...held, key];
   const length = next.reduce(
     (sum, { key: name, by, note }) => sum + name.length + by.length + note.length,
@@ -49,7 +47,7 @@ export function withHeld({ paused, held }: Ordered, key: HeldKey): Ordered {
   );
 }
 
-export function withoutHeld({ paused, held }: Ordered, key: string): Ordered {
+export function withoutHeld({ paused, held }: ControlState, key: string): ControlState {
   return { paused, held: held.filter((one) => one.key !== key) };
 }
 

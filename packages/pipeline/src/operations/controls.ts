@@ -1,8 +1,7 @@
-import type { Controls, HeldKey, OffsetStore, Order } from '@strandline/core';
-import { pipelineError, type PipelineError } from '../support/errors.js';
-import type { Run } from '../session/session.js';
+import type { Controls, HeldKey, Order } from '@strandline/core';
 import { changeControls, type Edit } from '../session/change-controls.js';
 import type { Intervention, InterventionOptions } from '../session/interventions.js';
+import { requireSession, type OperationsContext } from './context.js';
 import { checkKey, orderOf, withHeld, withoutHeld, type OrderOptions } from './control-limits.js';
 
 /** What became of an order. */
@@ -51,33 +50,15 @@ export interface ControlDesk {
   skip(key: string, options?: InterventionOptions): Promise<Intervention>;
 }
 
-export interface ControlParts {
-  readonly name: string;
-  readonly offsets: OffsetStore;
-  /** The runs of this process, while it works on the pipeline: one, or one for each of its partitions. */
-  runs(): readonly Run[];
-}
+export class ControlOperations implements ControlDesk {
+  readonly #context: OperationsContext;
 
-/** The run that has the key's events, live or to be stored; any where none has. Undefined where this process does no work. */
-export function runWith(runs: readonly Run[], key: string): Run | undefined {
-  if (runs.length <= 1) return runs[0];
-  return runs.find((run) => hasKey(run, key)) ?? runs[0];
-}
-
-/** Whether a run has events of the key, live or to be stored. */
-export function hasKey({ executor }: Run, key: string): boolean {
-  return executor.isLive(key) || executor.isParked(key);
-}
-
-export class NamedControlDesk implements ControlDesk {
-  readonly #parts: ControlParts;
-
-  constructor(parts: ControlParts) {
-    this.#parts = parts;
+  constructor(context: OperationsContext) {
+    this.#context = context;
   }
 
   async controls(): Promise<Controls> {
-    const { name, offsets } = this.#parts;
+    const { name, offsets } = this.#context;
     return offsets.controls.load(name);
   }
 
@@ -122,51 +103,30 @@ export class NamedControlDesk implements ControlDesk {
   }
 
   async retry(key: string, options: Pick<InterventionOptions, 'position'> = {}): Promise<Intervention> {
-    return (await this.#owned(key)).interventions.retry(key, options);
+    return (await requireSession(this.#context, key)).interventions.retry(key, options);
   }
 
   async park(key: string, options: InterventionOptions = {}): Promise<Intervention> {
-    return (await this.#owned(key)).interventions.park(key, options);
+    return (await requireSession(this.#context, key)).interventions.giveUp(key, 'park', options);
   }
 
   async skip(key: string, options: InterventionOptions = {}): Promise<Intervention> {
-    return (await this.#owned(key)).interventions.skip(key, options);
-  }
-
-  /** The run of this process that has the key. Throws `PIPELINE_NOT_OWNER`. */
-  async #owned(key: string): Promise<Run> {
-    return runWith(this.#parts.runs(), key) ?? Promise.reject(await notOwner(this.#parts));
+    return (await requireSession(this.#context, key)).interventions.giveUp(key, 'skip', options);
   }
 
   async #change(edit: Edit): Promise<Ordered> {
-    const { name, offsets } = this.#parts;
-    const [orders = null, ...others] = this.#parts.runs().map((run) => run.orders);
+    const { name, offsets } = this.#context;
+    const [first = null, ...others] = this.#context.runner.sessions().map((session) => session.controls);
     let changed = false;
     const noted: Edit = (read) => {
       const by = edit(read);
       changed = by !== null;
       return by;
     };
-    if (orders === null) await changeControls(offsets.controls, name, noted);
-    else await orders.change(noted);
-    // They look at what is ordered by now, and obey at once, too.
+    if (first === null) await changeControls(offsets.controls, name, noted);
+    else await first.change(noted);
+    // An empty change makes the other partitions reload the controls at once.
     await Promise.all(others.map(async (other) => other?.change(() => null)));
-    return { changed, here: orders !== null };
+    return { changed, here: first !== null };
   }
-}
-
-/** Says which process works on the pipeline, if one tells. */
-export async function notOwner({ name, offsets }: ControlParts): Promise<PipelineError> {
-  const reports = await offsets.instances.list(name).catch(() => []);
-  const running = reports.filter(({ state }) => state === 'running');
-  const [owner] = running.sort((a, b) => (b.epoch ?? 0) - (a.epoch ?? 0));
-  const where =
-    owner === undefined
-      ? 'no process says that it does'
-      : `process ${String(owner.pid)} on ${owner.host} does`;
-  return pipelineError(
-    'PIPELINE_NOT_OWNER',
-    `This process does not work on the pipeline ${name}: ${where}. Live events are known there only.`,
-    'Ask in that process. Holding and releasing keys and pausing work from any process.',
-  );
 }

@@ -8,9 +8,14 @@ import type {
   LetterLimits,
 } from '@strandline/core';
 import { pipelineError } from '../support/errors.js';
+import { sum, sumFields } from '../support/sums.js';
+import type { OperationsContext } from './context.js';
 
-/** Letters that are read at once. */
-export const PAGE = 100;
+const PAGE = 100;
+/** Dead letters buffered per partition during a merge. */
+const MERGE_CHUNK = 20;
+/** The approximate size limit of a merged page, the same as the store's own. */
+const PAGE_BYTES = 8 * 1024 * 1024;
 
 export interface LetterPage {
   /** The number of the last letter of the page before; null for the first page. */
@@ -53,16 +58,16 @@ export interface PipelineDesk {
   diagnose(): Promise<readonly Finding[]>;
 }
 
-/** The store's desk, in the name of a pipeline. */
-export class NamedDesk implements PipelineDesk {
-  readonly #pipeline: string;
+/** The dead letters of all of a pipeline's logs. Ids are unique across partitions, and a key belongs to one partition. */
+export class DeadLetterOperations implements PipelineDesk {
+  readonly #context: OperationsContext;
   readonly #store: DeadLetterStore;
   readonly #limits: LetterLimits;
-  #desk: DeadLetterDesk | null = null;
-  #isClosed = false;
+  #client: DeadLetterDesk | null = null;
+  #closed = false;
 
-  constructor(pipeline: string, store: DeadLetterStore, limits: LetterLimits) {
-    this.#pipeline = pipeline;
+  constructor(context: OperationsContext, store: DeadLetterStore, limits: LetterLimits) {
+    this.#context = context;
     this.#store = store;
     this.#limits = limits;
   }
@@ -71,66 +76,91 @@ export class NamedDesk implements PipelineDesk {
     filter: LetterFilter = {},
     { after = null, limit = PAGE }: LetterPage = {},
   ): Promise<readonly DeadLetter[]> {
-    return this.#open().list(this.#pipeline, filter, { after, limit });
+    const readers = await this.#each(
+      (client, name): ReadPage =>
+        (page) =>
+          client.list(name, filter, page),
+    );
+    const [first] = readers;
+    return first && readers.length === 1 ? first({ after, limit }) : mergePages(readers, after, limit);
   }
 
   async show(id: string): Promise<DeadLetter | null> {
-    return this.#open().show(this.#pipeline, id);
+    return (await this.#each((client, name) => client.show(name, id))).find(Boolean) ?? null;
   }
 
   async counts(): Promise<LetterCounts> {
-    return this.#open().counts(this.#pipeline);
+    return sumFields(await this.#each((client, name) => client.counts(name)), ['keys', 'waiting', 'skipped']);
   }
 
   async retry(filter: LetterFilter = {}): Promise<readonly string[]> {
-    return this.#open().retry(this.#pipeline, filter);
+    return (await this.#each((client, name) => client.retry(name, filter))).flat();
   }
 
   async skip(key: string, letter?: string): Promise<DeadLetter | null> {
-    return this.#open().skipHead(this.#pipeline, key, letter);
+    return (await this.#each((client, name) => client.skipHead(name, key, letter))).find(Boolean) ?? null;
   }
 
   async discard(key: string): Promise<number> {
-    return this.#open().discard(this.#pipeline, key);
+    return sum(await this.#each((client, name) => client.discard(name, key)));
   }
 
-  export(filter: LetterFilter = {}): AsyncGenerator<DeadLetter> {
-    return exportedBy(this, filter);
+  async *export(filter: LetterFilter = {}): AsyncGenerator<DeadLetter> {
+    for (const letters of (await numbersByKey(this, filter)).values()) {
+      // A head can be stored after its followers, so ids are not in key order.
+      for (const { id } of letters.sort((a, b) => a.place - b.place)) {
+        const letter = await this.show(id);
+        if (letter !== null) yield letter;
+      }
+    }
   }
 
   async diagnose(): Promise<readonly Finding[]> {
-    return (await this.#store.diagnose?.([this.#pipeline], this.#limits)) ?? [];
+    return (await this.#store.diagnose?.(await this.#context.runner.storedNames(), this.#limits)) ?? [];
   }
 
   async close(): Promise<void> {
-    this.#isClosed = true;
-    await this.#desk?.close();
+    this.#closed = true;
+    await this.#client?.close();
   }
 
-  #open(): DeadLetterDesk {
-    if (this.#isClosed) throw closedDesk(this.#pipeline);
-    return (this.#desk ??= this.#store.desk());
-  }
-}
-
-/** Letters key by key, each key's in its order. */
-export async function* exportedBy(desk: PipelineDesk, filter: LetterFilter): AsyncGenerator<DeadLetter> {
-  for (const letters of (await numbersByKey(desk, filter)).values()) {
-    // The order of storing is not the order of the key: a head is parked after its followers at times.
-    letters.sort((a, b) => a.place - b.place);
-    for (const { id } of letters) {
-      const letter = await desk.show(id);
-      if (letter !== null) yield letter;
+  /** Sequential, because the client has one connection. */
+  async #each<T>(query: (client: DeadLetterDesk, name: string) => T | Promise<T>): Promise<T[]> {
+    if (this.#closed) {
+      throw pipelineError(
+        'PIPELINE_STATE',
+        `The pipeline ${this.#context.name} was stopped here, and its dead letters were closed with it.`,
+        'Define the pipeline again to ask for them.',
+      );
     }
+    this.#client ??= this.#store.desk();
+    const answers: T[] = [];
+    for (const name of await this.#context.runner.storedNames())
+      answers.push(await query(this.#client, name));
+    return answers;
   }
 }
 
-export function closedDesk(pipeline: string): Error {
-  return pipelineError(
-    'PIPELINE_STATE',
-    `The pipeline ${pipeline} was stopped here, and its dead letters were closed with it.`,
-    'Define the pipeline again to ask for them.',
-  );
+type ReadPage = (page: Required<LetterPage>) => Promise<readonly DeadLetter[]>;
+
+/** One page of several partitions, in order of id. */
+async function mergePages(readers: ReadPage[], after: string | null, limit: number): Promise<DeadLetter[]> {
+  const chunk = Math.min(limit, MERGE_CHUNK);
+  const buffers: { read: ReadPage; letters: DeadLetter[] }[] = [];
+  for (const read of readers) buffers.push({ read, letters: [...(await read({ after, limit: chunk }))] });
+  const page: DeadLetter[] = [];
+  for (let bytes = 0; page.length < limit && bytes < PAGE_BYTES;) {
+    const [next] = buffers
+      .filter(({ letters }) => letters.length > 0)
+      .sort((a, b) => Number(BigInt(a.letters[0]?.id ?? 0) - BigInt(b.letters[0]?.id ?? 0)));
+    const letter = next?.letters.shift();
+    if (next === undefined || letter === undefined) break;
+    page.push(letter);
+    bytes += letter.event.bytes;
+    if (next.letters.length === 0)
+      next.letters.push(...(await next.read({ after: letter.id, limit: chunk })));
+  }
+  return page;
 }
 
 async function numbersByKey(

@@ -1,9 +1,9 @@
 import type { LogReaderRequest, LogState, Position, SourceIdentity } from '@strandline/core';
-import { pipelineError } from '../support/errors.js';
-import type { LogPlace } from '../replay/options.js';
-import { checkPlace, findPlace } from '../replay/targets.js';
+import type { LogTarget } from '../replay/options.js';
+import { checkTarget, resolveTarget } from '../replay/targets.js';
 import { normalTime } from '../replay/time.js';
-import type { DeskParts } from './parts.js';
+import { pipelineError } from '../support/errors.js';
+import type { OperationsContext } from './context.js';
 
 /** A position, and the log that it belongs to. */
 export interface LocatedPosition {
@@ -12,36 +12,36 @@ export interface LocatedPosition {
 }
 
 /** How the log stands now. */
-export function inspect({ source, ...parts }: DeskParts): Promise<LogState> {
-  return source.inspect(opening(parts));
+export function inspect({ source, ...context }: OperationsContext): Promise<LogState> {
+  return source.inspect(opening(context));
 }
 
 /**
- * The position of a place, from which the log can be read. Throws `PIPELINE_POSITION`, `REPLAY_BOOKMARK`, and what the
+ * The position of a target, from which the log can be read. Throws `PIPELINE_POSITION`, `REPLAY_BOOKMARK`, and what the
  * source says of a position of another log.
  */
 export async function locate(
-  place: LogPlace | 'earliest' | 'now',
+  target: LogTarget | 'earliest' | 'now',
   state: LogState,
-  parts: DeskParts,
+  context: OperationsContext,
 ): Promise<LocatedPosition> {
-  if (place === 'now') return { position: state.head, identity: state.identity };
-  if (place === 'earliest') return { position: earliest(state), identity: state.identity };
-  const found = await findPlace(place, parts);
-  if ('time' in found) return atTime(found.time, parts);
+  if (target === 'now') return { position: state.head, identity: state.identity };
+  if (target === 'earliest') return { position: earliest(state), identity: state.identity };
+  const found = await resolveTarget(target, context);
+  if ('time' in found) return atTime(found.time, context);
   const { position, identity = state.identity } = found;
-  await mustBeReachable({ position, identity }, state, parts);
+  await mustBeReachable({ position, identity }, state, context);
   return { position, identity };
 }
 
 /** Throws `PIPELINE_POSITION`, and what the source says of a position of another log. */
 export async function mustBeReachable(
-  place: LocatedPosition,
+  target: LocatedPosition,
   state: LogState,
-  parts: DeskParts,
+  context: OperationsContext,
 ): Promise<void> {
-  await checkPlace(place, state, parts, opening(parts));
-  const { position } = place;
+  await checkTarget(target, state, context, opening(context));
+  const { position } = target;
   if (state.compare(position, state.head) > 0)
     throw unreachable(
       position,
@@ -57,7 +57,7 @@ export async function mustBeReachable(
 }
 
 /** Before the first transaction that committed at the time or later. */
-async function atTime(text: string, parts: DeskParts): Promise<LocatedPosition> {
+async function atTime(text: string, context: OperationsContext): Promise<LocatedPosition> {
   const time = normalTime(text);
   if (time === null)
     throw pipelineError(
@@ -65,7 +65,7 @@ async function atTime(text: string, parts: DeskParts): Promise<LocatedPosition> 
       `${JSON.stringify(text)} is no time with its zone.`,
       'Write it like 2026-01-31T12:00:00Z.',
     );
-  const reader = await parts.source.reader({ ...opening(parts), from: { time } });
+  const reader = await context.source.reader({ ...opening(context), from: { time } });
   await reader.close();
   return { position: reader.start, identity: reader.identity };
 }
@@ -79,10 +79,38 @@ function earliest({ earliest: position, head }: LogState): Position {
   );
 }
 
-function opening({ name, signal, log }: Omit<DeskParts, 'source'>): Omit<LogReaderRequest, 'from'> {
+function opening({ name, signal, log }: Omit<OperationsContext, 'source'>): Omit<LogReaderRequest, 'from'> {
   return { pipeline: name, signal, log };
 }
 
 function unreachable(position: Position, problem: string, remedy: string): Error {
   return pipelineError('PIPELINE_POSITION', `The position ${position} ${problem}.`, remedy, { position });
+}
+
+/** A log's order of positions; null where it has none for them: one of them may be another log's, or a snapshot's. */
+export function order(state: LogState, a: Position, b: Position): number | null {
+  try {
+    return state.compare(a, b);
+  } catch {
+    return null;
+  }
+}
+
+/** What is between a position and the end of its log. */
+export interface Reach {
+  /** Bytes of log from the position to the end; null when it can't be told. */
+  readonly bytes: number | null;
+  /** Whether the log still has what follows the position; null when it can't be told. */
+  readonly reachable: boolean | null;
+}
+
+export const UNKNOWN: Reach = { bytes: null, reachable: null };
+
+export function reachOf(position: Position, state: LogState): Reach {
+  const { head, earliest } = state;
+  const fromHead = order(state, position, head);
+  if (fromHead === null) return UNKNOWN;
+  const fromEarliest = earliest === null ? -1 : order(state, position, earliest);
+  const reachable = fromEarliest === null ? null : fromEarliest >= 0 && fromHead <= 0;
+  return { bytes: state.bytesBehind(position), reachable };
 }

@@ -1,5 +1,5 @@
 import type { LogState, Offset, OffsetChange, Position, PositionRange } from '@strandline/core';
-import { order } from './parts.js';
+import { order } from './locate.js';
 
 /** What a change of an offset does. */
 export interface OffsetMove {

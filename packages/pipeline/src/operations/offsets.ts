@@ -1,19 +1,18 @@
 import {
   StrandlineError,
+  type InstanceReport,
   type LogState,
   type Offset,
   type OffsetChange,
   type Position,
   type ReplacedOffset,
 } from '@strandline/core';
+import type { LogTarget } from '../replay/options.js';
 import { pipelineError } from '../support/errors.js';
-import type { LogPlace } from '../replay/options.js';
-import { inspect, locate, mustBeReachable } from './locate.js';
-import { mustNotRun } from './not-running.js';
+import type { OperationsContext } from './context.js';
+import { inspect, locate, mustBeReachable, reachOf, UNKNOWN } from './locate.js';
 import { completedAbove, moveOf, type OffsetMove } from './offset-move.js';
 import { exportText, importText } from './offset-text.js';
-import type { DeskParts } from './parts.js';
-import { reachOf, UNKNOWN } from './reach.js';
 
 /** A look at an offset, and at how far the log reaches. */
 export interface OffsetView {
@@ -52,7 +51,7 @@ export interface OffsetDesk {
    * Everything up to the place counts as settled, and what follows is delivered, again if need be. Back, all of it;
    * forward, without what was handled already.
    */
-  set(place: LogPlace | 'earliest' | 'now', review?: Review): Promise<OffsetMove>;
+  set(place: LogTarget | 'earliest' | 'now', review?: Review): Promise<OffsetMove>;
   /**
    * The pipeline becomes one that never ran: it begins as its source says. What the server keeps for it, such as a
    * replication slot, stays as it is. Throws `PIPELINE_NO_OFFSET`.
@@ -66,41 +65,41 @@ export interface OffsetDesk {
   import(text: string, review?: Review): Promise<OffsetMove>;
 }
 
-export class NamedOffsetDesk implements OffsetDesk {
-  readonly #parts: DeskParts;
+export class OffsetOperations implements OffsetDesk {
+  readonly #context: OperationsContext;
 
-  constructor(parts: DeskParts) {
-    this.#parts = parts;
+  constructor(context: OperationsContext) {
+    this.#context = context;
   }
 
   async show(): Promise<OffsetView> {
-    const { name, offsets } = this.#parts;
+    const { name, offsets } = this.#context;
     const offset = await offsets.load(name);
     const replaced = await offsets.replaced(name);
     const { state, trouble } = await this.#look();
     return { offset, replaced, log: state && viewOf(offset, state), trouble };
   }
 
-  async set(place: LogPlace | 'earliest' | 'now', review?: Review): Promise<OffsetMove> {
-    await mustNotRun(this.#parts);
+  async set(place: LogTarget | 'earliest' | 'now', review?: Review): Promise<OffsetMove> {
+    await mustNotRun(this.#context);
     const read = await this.#load();
-    const state = await inspect(this.#parts);
-    const { position, identity } = await locate(place, state, this.#parts);
+    const state = await inspect(this.#context);
+    const { position, identity } = await locate(place, state, this.#context);
     const completed = completedAbove(read, position, state);
     return this.#replace(read, { identity, watermark: position, completed }, state, review);
   }
 
   async reset(review?: Review): Promise<OffsetMove> {
-    await mustNotRun(this.#parts);
+    await mustNotRun(this.#context);
     const read = await this.#load();
     if (read === null) throw this.#nothing('there is nothing to reset');
     return this.#replace(read, null, null, review);
   }
 
   async undo(review?: Review): Promise<OffsetMove> {
-    await mustNotRun(this.#parts);
+    await mustNotRun(this.#context);
     const read = await this.#load();
-    const replaced = await this.#parts.offsets.replaced(this.#parts.name);
+    const replaced = await this.#context.offsets.replaced(this.#context.name);
     if (replaced === null) throw this.#nothing('no change of it is remembered that could be undone');
     const { offset } = replaced;
     return offset === null ? this.#replace(read, null, null, review) : this.#restore(read, offset, review);
@@ -109,19 +108,19 @@ export class NamedOffsetDesk implements OffsetDesk {
   async export(): Promise<string> {
     const offset = await this.#load();
     if (offset === null) throw this.#nothing('there is nothing to export');
-    return exportText(this.#parts.name, offset);
+    return exportText(this.#context.name, offset);
   }
 
   async import(text: string, review?: Review): Promise<OffsetMove> {
-    const change = importText(this.#parts.name, text);
-    await mustNotRun(this.#parts);
+    const change = importText(this.#context.name, text);
+    await mustNotRun(this.#context);
     return this.#restore(await this.#load(), change, review);
   }
 
   async #restore(read: Offset | null, change: OffsetChange, review?: Review): Promise<OffsetMove> {
-    const state = await inspect(this.#parts);
+    const state = await inspect(this.#context);
     const { watermark: position, identity } = change;
-    await mustBeReachable({ position, identity }, state, this.#parts);
+    await mustBeReachable({ position, identity }, state, this.#context);
     return this.#replace(read, change, state, review);
   }
 
@@ -131,11 +130,11 @@ export class NamedOffsetDesk implements OffsetDesk {
     state: LogState | null,
     review: Review = () => undefined,
   ): Promise<OffsetMove> {
-    const { name, offsets } = this.#parts;
+    const { name, offsets } = this.#context;
     const move = moveOf(read, by, state);
     await review(move);
     // Somebody may have thought about it for long.
-    await mustNotRun(this.#parts);
+    await mustNotRun(this.#context);
     if ((await offsets.replace(name, read, by)) === 'replaced') return move;
     throw pipelineError(
       'PIPELINE_OFFSET_MOVED',
@@ -146,7 +145,7 @@ export class NamedOffsetDesk implements OffsetDesk {
 
   async #look(): Promise<Pick<OffsetView, 'trouble'> & { readonly state: LogState | null }> {
     try {
-      return { state: await inspect(this.#parts), trouble: null };
+      return { state: await inspect(this.#context), trouble: null };
     } catch (error) {
       if (!(error instanceof StrandlineError)) throw error;
       return { state: null, trouble: error };
@@ -154,13 +153,13 @@ export class NamedOffsetDesk implements OffsetDesk {
   }
 
   #load(): Promise<Offset | null> {
-    return this.#parts.offsets.load(this.#parts.name);
+    return this.#context.offsets.load(this.#context.name);
   }
 
   #nothing(what: string): Error {
     return pipelineError(
       'PIPELINE_NO_OFFSET',
-      `The pipeline ${this.#parts.name} has no offset like that: ${what}.`,
+      `The pipeline ${this.#context.name} has no offset like that: ${what}.`,
       'strandline offsets show tells what there is.',
     );
   }
@@ -170,4 +169,28 @@ function viewOf(offset: Offset | null, state: LogState): OffsetLogView {
   const { head, earliest } = state;
   const { bytes, reachable } = offset === null ? UNKNOWN : reachOf(offset.watermark, state);
   return { head, earliest, bytesBehind: bytes, reachable };
+}
+
+/** States in which a process does not and will not hand out events. */
+const AT_REST: ReadonlySet<string> = new Set(['idle', 'stopped', 'failed']);
+
+/** Throws `PIPELINE_RUNNING` while the pipeline runs or stands by, here or in any process that says so. */
+async function mustNotRun(context: OperationsContext): Promise<void> {
+  const { name, offsets } = context;
+  const { state } = context.lifecycle;
+  if (!AT_REST.has(state)) throw running(name, `is ${state} in this process`);
+  const active = (await offsets.instances.list(name)).filter((report) => !AT_REST.has(report.state));
+  if (active.length > 0) throw running(name, `runs: ${active.map(describe).join(', ')}`);
+}
+
+function describe({ host, pid, state }: InstanceReport): string {
+  return `process ${String(pid)} on ${host} (${state})`;
+}
+
+function running(name: string, how: string): Error {
+  return pipelineError(
+    'PIPELINE_RUNNING',
+    `The pipeline ${name} ${how}, so its offset can't be changed.`,
+    'Stop all of its processes first. One that was killed is forgotten after some seconds.',
+  );
 }

@@ -1,4 +1,3 @@
-import { setMaxListeners } from 'node:events';
 import type {
   DiagnosisRequest,
   Finding,
@@ -15,14 +14,21 @@ import type {
   SourceStream,
 } from '@strandline/core';
 import { pipelineError } from '../support/errors.js';
+import { sumOrNull } from '../support/sums.js';
+import {
+  aggregateIdentity,
+  compareAggregates,
+  identityIn,
+  joinPositions,
+  requirePositions,
+} from './aggregate-position.js';
 import { merged } from './merge-streams.js';
-import { sumOrNull } from '../status/together.js';
-import { compareWholes, identityIn, readWhole, wholeIdentity, wholeOf } from './aggregate-position.js';
+import { mapValues, openAll, partitionNumbers, queryAll } from './per-partition.js';
 
 type Request = Pick<JoinRequest, 'pipeline' | 'signal' | 'log'>;
 
-/** All partitions of a log together, to look at and to read: its positions are wholes. It has no owner. */
-export class WholeLog implements Source {
+/** All partitions as one source with aggregate positions. It can be inspected and read, but not owned. */
+export class AggregateLog implements Source {
   readonly name: string;
   readonly #source: PartitionedSource;
 
@@ -42,52 +48,28 @@ export class WholeLog implements Source {
   }
 
   async inspect(request: Request): Promise<LogState> {
-    const states = await this.#each(request, (partition) =>
-      this.#source.partition(partition).inspect(request),
+    const count = await this.#source.partitions(request);
+    return new AggregateState(
+      await queryAll(count, (number) => this.#source.partition(number).inspect(request)),
     );
-    return new WholeState(states);
   }
 
   /** Of the partitions that a position names; of all for any other start. */
   async reader(request: LogReaderRequest): Promise<LogReader> {
     const { from } = request;
-    const named = typeof from === 'object' && 'after' in from ? mustBeWhole(from.after) : null;
-    const partitions = named === null ? await this.#numbers(request) : [...named.keys()];
-    // Each partition listens, and Node takes more than ten listeners for a leak.
-    setMaxListeners(Infinity, request.signal);
-    const readers = await Promise.allSettled(
-      partitions.map(async (partition) => {
-        const start = startIn(from, partition);
-        return [
-          partition,
-          await this.#source.partition(partition).reader({ ...request, from: start }),
-        ] as const;
-      }),
-    );
-    const open = readers.flatMap((reader) => (reader.status === 'fulfilled' ? [reader.value] : []));
-    const failed = readers.find((reader) => reader.status === 'rejected');
-    if (failed === undefined) return new WholeReader(new Map(open));
-    await Promise.all(open.map(([, reader]) => reader.close()));
-    throw failed.reason;
+    const named = typeof from === 'object' && 'after' in from ? requirePositions(from.after) : null;
+    const partitions = named ? [...named.keys()] : partitionNumbers(await this.#source.partitions(request));
+    const open = (partition: number): Promise<LogReader> =>
+      this.#source.partition(partition).reader({ ...request, from: startIn(from, partition) });
+    return new AggregateReader(await openAll(partitions, request.signal, open, (reader) => reader.close()));
   }
 
   async diagnose(request: DiagnosisRequest): Promise<readonly Finding[]> {
     return (await this.#source.diagnose?.(request)) ?? [];
   }
-
-  async #numbers(request: Request): Promise<readonly number[]> {
-    return Array.from({ length: await this.#source.partitions(request) }, (_, partition) => partition);
-  }
-
-  async #each<T>(request: Request, ask: (partition: number) => Promise<T>): Promise<ReadonlyMap<number, T>> {
-    const numbers = await this.#numbers(request);
-    return new Map(
-      await Promise.all(numbers.map(async (partition) => [partition, await ask(partition)] as const)),
-    );
-  }
 }
 
-class WholeState implements LogState {
+class AggregateState implements LogState {
   readonly identity: SourceIdentity;
   readonly head: Position;
   readonly earliest: Position | null;
@@ -96,29 +78,29 @@ class WholeState implements LogState {
 
   constructor(states: ReadonlyMap<number, LogState>) {
     this.#states = states;
-    this.identity = wholeIdentity(mapped(states, ({ identity }) => identity));
-    this.head = wholeOf(mapped(states, ({ head }) => head));
+    this.identity = aggregateIdentity(mapValues(states, ({ identity }) => identity));
+    this.head = joinPositions(mapValues(states, ({ head }) => head));
     const all = [...states].flatMap(([partition, { earliest }]) =>
       earliest === null ? [] : [[partition, earliest] as const],
     );
-    this.earliest = all.length === states.size ? wholeOf(new Map(all)) : null;
+    this.earliest = all.length === states.size ? joinPositions(new Map(all)) : null;
     this.retainedBytes = sumOrNull([...states.values()].map(({ retainedBytes }) => retainedBytes));
   }
 
   bytesBehind(position: Position): number | null {
-    const all = [...mustBeWhole(position)];
+    const all = [...requirePositions(position)];
     return sumOrNull(all.map(([partition, one]) => this.#states.get(partition)?.bytesBehind(one) ?? null));
   }
 
   eventsBehind(position: Position): number | null {
-    const all = [...mustBeWhole(position)];
+    const all = [...requirePositions(position)];
     return sumOrNull(all.map(([partition, one]) => this.#states.get(partition)?.eventsBehind?.(one)));
   }
 
   compare(a: Position, b: Position): number {
-    for (const partition of [...mustBeWhole(a).keys(), ...mustBeWhole(b).keys()])
+    for (const partition of [...requirePositions(a).keys(), ...requirePositions(b).keys()])
       if (!this.#states.has(partition)) throw notThere(partition);
-    return compareWholes(
+    return compareAggregates(
       a,
       b,
       (partition, one, other) => this.#states.get(partition)?.compare(one, other) ?? 0,
@@ -126,15 +108,15 @@ class WholeState implements LogState {
   }
 }
 
-class WholeReader implements LogReader {
+export class AggregateReader implements LogReader {
   readonly identity: SourceIdentity;
   readonly start: Position;
   readonly #readers: ReadonlyMap<number, LogReader>;
 
   constructor(readers: ReadonlyMap<number, LogReader>) {
     this.#readers = readers;
-    this.identity = wholeIdentity(mapped(readers, ({ identity }) => identity));
-    this.start = wholeOf(mapped(readers, ({ start }) => start));
+    this.identity = aggregateIdentity(mapValues(readers, ({ identity }) => identity));
+    this.start = joinPositions(mapValues(readers, ({ start }) => start));
   }
 
   async *read(): AsyncGenerator<SourceBatch> {
@@ -142,11 +124,11 @@ class WholeReader implements LogReader {
   }
 
   compare(a: Position, b: Position): number {
-    return compareWholes(a, b, (partition, one, other) => this.#reader(partition).compare(one, other));
+    return compareAggregates(a, b, (partition, one, other) => this.#reader(partition).compare(one, other));
   }
 
   bytesBetween(a: Position, b: Position): number | null {
-    const [first, second] = [mustBeWhole(a), mustBeWhole(b)];
+    const [first, second] = [requirePositions(a), requirePositions(b)];
     return sumOrNull(
       [...first].map(([partition, one]) => {
         const other = second.get(partition);
@@ -172,21 +154,9 @@ class WholeReader implements LogReader {
 
 function startIn(from: LogStart, partition: number): LogStart {
   if (typeof from === 'string' || 'time' in from) return from;
-  const after = mustBeWhole(from.after).get(partition);
+  const after = requirePositions(from.after).get(partition);
   if (after === undefined) throw notThere(partition);
   return { after, identity: identityIn(from.identity, partition) };
-}
-
-/** Throws `PIPELINE_POSITION`. */
-export function mustBeWhole(position: Position): ReadonlyMap<number, Position> {
-  const positions = readWhole(position);
-  if (positions !== null) return positions;
-  throw pipelineError(
-    'PIPELINE_POSITION',
-    `${JSON.stringify(position.slice(0, 200))} is no position of a log in partitions.`,
-    'Write the partition first, such as 3:1042, and several of them with a space between: 0:17 3:1042.',
-    { position },
-  );
 }
 
 function notThere(partition: number): Error {
@@ -195,8 +165,4 @@ function notThere(partition: number): Error {
     `The log has no partition ${String(partition)}, or the position does not name it.`,
     'Correct the position: strandline offsets show tells the partitions.',
   );
-}
-
-function mapped<T, U>(map: ReadonlyMap<number, T>, of: (value: T) => U): ReadonlyMap<number, U> {
-  return new Map([...map].map(([partition, value]) => [partition, of(value)]));
 }

@@ -1,28 +1,34 @@
-import type {
-  Bookmark,
-  BookmarkStore,
-  CommitResult,
-  ControlStore,
-  Finding,
-  InstanceRegister,
-  LogState,
-  Offset,
-  OffsetChange,
-  OffsetStore,
-  Position,
-  RegisteredPipeline,
-  ReplacedOffset,
-  SourceIdentity,
+import {
+  partOf,
+  type Bookmark,
+  type BookmarkStore,
+  type CommitResult,
+  type ControlStore,
+  type Finding,
+  type InstanceRegister,
+  type LogState,
+  type Offset,
+  type OffsetChange,
+  type OffsetStore,
+  type Position,
+  type RegisteredPipeline,
+  type ReplacedOffset,
+  type SourceIdentity,
 } from '@strandline/core';
-import { partOf } from '@strandline/core';
 import { pipelineError } from '../support/errors.js';
-import { identityIn, readWhole, wholeIdentity, wholeOf } from './aggregate-position.js';
-import { mustBeWhole } from './aggregate-log.js';
+import {
+  aggregateIdentity,
+  identityIn,
+  joinPositions,
+  requirePositions,
+  splitPosition,
+} from './aggregate-position.js';
+import { queryAll } from './per-partition.js';
 
 /** Milliseconds between two parts of one change, at most. */
 const TOGETHER = 5_000;
 
-export interface WholeOffsetsOptions {
+export interface AggregateOffsetsOptions {
   readonly pipeline: string;
   /** Keeps the offsets of parts, and what belongs to the pipeline as a whole. */
   readonly store: OffsetStore;
@@ -36,16 +42,16 @@ export interface WholeOffsetsOptions {
  * has an offset, its epoch the highest of them. Bookmarks, controls and processes are those of the pipeline. What is asked of
  * another name is the store's to answer.
  */
-export class WholeOffsets implements OffsetStore {
+export class AggregateOffsets implements OffsetStore {
   readonly name: string;
   readonly bookmarks: BookmarkStore;
   readonly instances: InstanceRegister;
   readonly controls: ControlStore;
   /** What parts commit to. */
   readonly store: OffsetStore;
-  readonly #options: WholeOffsetsOptions;
+  readonly #options: AggregateOffsetsOptions;
 
-  constructor(options: WholeOffsetsOptions) {
+  constructor(options: AggregateOffsetsOptions) {
     const { store } = options;
     this.#options = options;
     this.store = store;
@@ -65,16 +71,16 @@ export class WholeOffsets implements OffsetStore {
 
   async load(pipeline: string): Promise<Offset | null> {
     if (pipeline !== this.#options.pipeline) return this.#options.store.load(pipeline);
-    return wholeOffset(await this.#parts());
+    return aggregateOffset(await this.#parts());
   }
 
   /** Partitions are claimed each by itself. */
   claim(pipeline: string): Promise<never> {
-    return Promise.reject(neverWhole(pipeline));
+    return Promise.reject(ownedByPartition(pipeline));
   }
 
   commit(pipeline: string): Promise<CommitResult> {
-    return Promise.reject(neverWhole(pipeline));
+    return Promise.reject(ownedByPartition(pipeline));
   }
 
   /**
@@ -89,8 +95,8 @@ export class WholeOffsets implements OffsetStore {
     const { store } = this.#options;
     if (pipeline !== this.#options.pipeline) return store.replace(pipeline, read, by);
     const parts = await this.#parts();
-    if (!isSame(wholeOffset(parts), read)) return 'changed';
-    const positions = by === null ? null : mustBeWhole(by.watermark);
+    if (!isSame(aggregateOffset(parts), read)) return 'changed';
+    const positions = by === null ? null : requirePositions(by.watermark);
     for (const [partition, offset] of parts) {
       const watermark = positions?.get(partition);
       if (positions !== null && watermark === undefined) continue;
@@ -113,7 +119,7 @@ export class WholeOffsets implements OffsetStore {
     const known = new Map(
       together.flatMap(([partition, { offset }]) => (offset === null ? [] : [[partition, offset] as const])),
     );
-    return { offset: known.size === 0 ? null : wholeChange(known), replacedAt };
+    return { offset: known.size === 0 ? null : aggregateChange(known), replacedAt };
   }
 
   list(): Promise<readonly RegisteredPipeline[]> {
@@ -134,27 +140,22 @@ export class WholeOffsets implements OffsetStore {
 
   async #each<T>(ask: (part: string) => Promise<T>): Promise<ReadonlyMap<number, T>> {
     const { pipeline, partitions } = this.#options;
-    const numbers = Array.from({ length: await partitions() }, (_, partition) => partition);
-    return new Map(
-      await Promise.all(
-        numbers.map(async (partition) => [partition, await ask(partOf(pipeline, partition))] as const),
-      ),
-    );
+    return queryAll(await partitions(), (partition) => ask(partOf(pipeline, partition)));
   }
 
   /** All of a partition that was added since lies after the bookmark. */
   async #withNewPartitions(bookmark: Bookmark): Promise<Bookmark> {
-    const named = readWhole(bookmark.position);
+    const named = splitPosition(bookmark.position);
     if (named === null || named.size >= (await this.#options.partitions())) return bookmark;
     const { earliest, identity } = await this.#options.inspect();
-    const positions = new Map([...(earliest === null ? [] : (readWhole(earliest) ?? [])), ...named]);
+    const positions = new Map([...(earliest === null ? [] : (splitPosition(earliest) ?? [])), ...named]);
     const identities = new Map(
       [...positions.keys()].map((partition): [number, SourceIdentity] => [
         partition,
         identityIn(named.has(partition) ? bookmark.identity : identity, partition),
       ]),
     );
-    return { ...bookmark, position: wholeOf(positions), identity: wholeIdentity(identities) };
+    return { ...bookmark, position: joinPositions(positions), identity: aggregateIdentity(identities) };
   }
 }
 
@@ -173,23 +174,25 @@ function lastTogether(
   return after < 0 ? all : all.slice(0, after);
 }
 
-function wholeOffset(parts: ReadonlyMap<number, Offset | null>): Offset | null {
+function aggregateOffset(parts: ReadonlyMap<number, Offset | null>): Offset | null {
   const known = new Map<number, Offset>();
   for (const [partition, offset] of parts) if (offset !== null) known.set(partition, offset);
   if (known.size === 0) return null;
   const all = [...known.values()];
   return {
-    ...wholeChange(known),
+    ...aggregateChange(known),
     epoch: Math.max(...all.map(({ epoch }) => epoch)),
     revision: all.reduce((sum, { revision }) => sum + revision, 0),
     savedAt: all.reduce((last, { savedAt }) => (savedAt > last ? savedAt : last), ''),
   };
 }
 
-function wholeChange(parts: ReadonlyMap<number, OffsetChange>): OffsetChange {
+function aggregateChange(parts: ReadonlyMap<number, OffsetChange>): OffsetChange {
   return {
-    identity: wholeIdentity(new Map([...parts].map(([partition, { identity }]) => [partition, identity]))),
-    watermark: wholeOf(new Map([...parts].map(([partition, { watermark }]) => [partition, watermark]))),
+    identity: aggregateIdentity(
+      new Map([...parts].map(([partition, { identity }]) => [partition, identity])),
+    ),
+    watermark: joinPositions(new Map([...parts].map(([partition, { watermark }]) => [partition, watermark]))),
     completed: [...parts.values()].flatMap(({ completed }) => completed),
   };
 }
@@ -198,7 +201,7 @@ function changeIn(by: OffsetChange, partition: number, watermark: Position): Off
   return {
     identity: identityIn(by.identity, partition),
     watermark,
-    completed: by.completed.filter(({ first }) => readWhole(first)?.has(partition) === true),
+    completed: by.completed.filter(({ first }) => splitPosition(first)?.has(partition) === true),
   };
 }
 
@@ -208,7 +211,7 @@ function isSame(a: Offset | null, b: Offset | null): boolean {
   return epoch === b.epoch && revision === b.revision && watermark === b.watermark && savedAt === b.savedAt;
 }
 
-function neverWhole(pipeline: string): Error {
+function ownedByPartition(pipeline: string): Error {
   return pipelineError(
     'PIPELINE_STATE',
     `The offset of ${pipeline} is owned partition by partition, and never as a whole.`,

@@ -16,7 +16,7 @@ export function partitionOf(position: Position): number | null {
 }
 
 /** The position in each of the partitions that a text names; null for what is no such text. */
-export function readWhole(text: Position): ReadonlyMap<number, Position> | null {
+export function splitPosition(text: Position): ReadonlyMap<number, Position> | null {
   const positions = new Map<number, Position>();
   for (const position of text.split(SEPARATOR)) {
     const partition = partitionOf(position);
@@ -27,7 +27,7 @@ export function readWhole(text: Position): ReadonlyMap<number, Position> | null 
 }
 
 /** The text of a position in each of some partitions. */
-export function wholeOf(positions: ReadonlyMap<number, Position>): Position {
+export function joinPositions(positions: ReadonlyMap<number, Position>): Position {
   return [...positions]
     .sort(([a], [b]) => a - b)
     .map(([, position]) => position)
@@ -35,7 +35,7 @@ export function wholeOf(positions: ReadonlyMap<number, Position>): Position {
 }
 
 /** What identities of partitions have in common, and what one partition alone says under a name of its own, such as `system@3`. */
-export function wholeIdentity(identities: ReadonlyMap<number, SourceIdentity>): SourceIdentity {
+export function aggregateIdentity(identities: ReadonlyMap<number, SourceIdentity>): SourceIdentity {
   const all = [...identities].sort(([a], [b]) => a - b);
   const [[, first] = [0, {}]] = all;
   const isCommon = (name: string): boolean => all.every(([, identity]) => identity[name] === first[name]);
@@ -65,8 +65,8 @@ type Compare = (partition: number, a: Position, b: Position) => number;
  * Orders two positions by the partitions that both of them name: negative, zero or positive. Throws `PIPELINE_POSITION` where one
  * is behind in some and ahead in others, or they have none in common.
  */
-export function compareWholes(a: Position, b: Position, compare: Compare): number {
-  const [first, second] = [readWhole(a), readWhole(b)];
+export function compareAggregates(a: Position, b: Position, compare: Compare): number {
+  const [first, second] = [splitPosition(a), splitPosition(b)];
   let found: number | null = null;
   for (const [partition, position] of first ?? []) {
     const other = second?.get(partition);
@@ -85,6 +85,18 @@ function notOrdered(position: Position, problem: string): PipelineError {
     'PIPELINE_POSITION',
     `The position ${position} ${problem}.`,
     'Name the partitions one at a time, such as 3:1042.',
+    { position },
+  );
+}
+
+/** Throws `PIPELINE_POSITION`. */
+export function requirePositions(position: Position): ReadonlyMap<number, Position> {
+  const positions = splitPosition(position);
+  if (positions !== null) return positions;
+  throw pipelineError(
+    'PIPELINE_POSITION',
+    `${JSON.stringify(position.slice(0, 200))} is no position of a log in partitions.`,
+    'Write the partition first, such as 3:1042, and several of them with a space between: 0:17 3:1042.',
     { position },
   );
 }

@@ -1,8 +1,9 @@
-import { describeConfigIssues, type Logger } from '@strandline/core';
+import type { Logger } from '@strandline/core';
 import type { PipelineConfig } from '../config/config.js';
+import { pruneSchema, type PruneConfig, type PruneOptions } from '../config/prune.js';
+import { validated } from '../config/validation.js';
 import { pipelineError } from '../support/errors.js';
 import type { PruneFigures } from './figures.js';
-import { pruneSchema, type PruneConfig, type PruneOptions } from '../config/prune.js';
 import { Pruning, type PruneOutcome, type PruneSurvey } from './pruning.js';
 
 /** One round, by hand. What is left out is as in the pipeline's own `prune`. */
@@ -33,6 +34,10 @@ export async function pruneOnce(
   log: Logger,
 ): Promise<PruneReport> {
   const { name, source, offsets } = config;
+  if (config.partitioned !== undefined) {
+    const problem = `The source ${source.name} can't delete rows of its outbox.`;
+    throw pipelineError('PIPELINE_CONFIG', problem, 'Its own retention does that.');
+  }
   const pruning = new Pruning({
     ...{ pipeline: name, source, offsets, log, thorough: true },
     config: merged(config.prune, options),
@@ -48,12 +53,6 @@ export async function pruneOnce(
 }
 
 function merged(configured: PruneConfig | undefined, options: Partial<PruneOptions>): PruneConfig {
-  const given = { ...configured, ...options };
-  const result = pruneSchema.safeParse(given);
-  if (result.success) return result.data;
-  throw pipelineError(
-    'PIPELINE_CONFIG',
-    describeConfigIssues('prune', given, result.error.issues),
-    'Say for how long rows are kept: prune: { keep } in definePipeline({ … }), or keep here.',
-  );
+  const remedy = 'Say for how long rows are kept: prune: { keep } in definePipeline({ … }), or keep here.';
+  return validated(pruneSchema, { ...configured, ...options }, 'prune', 'PIPELINE_CONFIG', remedy);
 }

@@ -6,13 +6,12 @@ import {
   type OutboxPruner,
   type Source,
 } from '@strandline/core';
+import { pause, within } from '@strandline/core/timing';
+import type { PruneConfig } from '../config/prune.js';
 import { errorFields } from '../support/error-fields.js';
 import { pipelineError } from '../support/errors.js';
-import { pause } from '../support/pause.js';
-import { within } from '../support/within.js';
 import { Candidates } from './candidates.js';
 import { Figures, type PruneFigures } from './figures.js';
-import type { PruneConfig } from '../config/prune.js';
 import { PartitionTries } from './partition-tries.js';
 import { Register } from './register.js';
 import { Round } from './round.js';

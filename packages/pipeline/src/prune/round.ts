@@ -1,8 +1,8 @@
 import type { HeldBack, Logger, OutboxPruner, Position, RowKey } from '@strandline/core';
-import { pause } from '../support/pause.js';
+import { pause } from '@strandline/core/timing';
+import type { PruneConfig } from '../config/prune.js';
 import type { Candidates } from './candidates.js';
 import type { Figures } from './figures.js';
-import type { PruneConfig } from '../config/prune.js';
 import { nextChunk, restAfter } from './pace.js';
 import type { PartitionTries } from './partition-tries.js';
 import { pauseFor } from './pauses.js';

@@ -1,5 +1,5 @@
 import type { HeldBack, OutboxPruner, Position } from '@strandline/core';
-import { pause } from '../support/pause.js';
+import { pause } from '@strandline/core/timing';
 import type { Figures } from './figures.js';
 import { missing, type Register } from './register.js';
 

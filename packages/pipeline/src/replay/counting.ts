@@ -3,7 +3,7 @@ import { LogPart } from './log-part.js';
 import type { EventFilter } from './options.js';
 import type { ReplayRange } from './range.js';
 import type { Tally } from './tally.js';
-import type { ReplayWork } from './work.js';
+import type { ReplayWork } from './replay.js';
 
 /** A dry run: counts what would be handled. */
 export class Counting implements ReplayWork {

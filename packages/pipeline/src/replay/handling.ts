@@ -1,30 +1,16 @@
-import {
-  OwnershipLostError,
-  StrandlineError,
-  type HandlerContext,
-  type Logger,
-  type OutboxEvent,
-  type Position,
-  type Strand,
-} from '@strandline/core';
-import type { BatchHandler, Handler, PipelineConfig } from '../config/config.js';
+import { OwnershipLostError, StrandlineError, type Position, type Strand } from '@strandline/core';
+import { eventsIn, NOT_CALLED, type AnyHandler } from '../engine/handlers.js';
+import { Session } from '../session/session.js';
 import { errorFields } from '../support/error-fields.js';
 import { pipelineError } from '../support/errors.js';
-import { NOT_CALLED } from '../engine/handlers.js';
-import { Run } from '../session/session.js';
-import { offsetNameOf } from './open-replay.js';
-import type { ReplayRequest } from './options.js';
+import { offsetNameOf, type OpenReplayRequest } from './open-replay.js';
 import type { ReplayStream } from './replay-stream.js';
+import type { ReplayWork } from './replay.js';
 import type { Tally } from './tally.js';
-import type { ReplayWork } from './work.js';
 
-export interface HandlingOptions {
-  /** Of the live pipeline. */
-  readonly config: PipelineConfig;
-  readonly request: ReplayRequest;
+export interface HandlingOptions extends OpenReplayRequest {
   readonly stream: ReplayStream;
   readonly tally: Tally;
-  readonly log: Logger;
 }
 
 /**
@@ -33,13 +19,13 @@ export interface HandlingOptions {
  */
 export class Handling implements ReplayWork {
   readonly #options: HandlingOptions;
-  readonly #run: Run;
+  readonly #session: Session;
   #retries = 0;
 
   constructor(options: HandlingOptions) {
     this.#options = options;
-    const { config, request, stream, log } = options;
-    this.#run = new Run({
+    const { config, request, stream, log, shared } = options;
+    this.#session = new Session({
       config: {
         ...config,
         name: request.name,
@@ -51,13 +37,15 @@ export class Handling implements ReplayWork {
       stream,
       claimed: null,
       log,
-      replay: { of: config.name, failed: (strand, error) => this.#failed(strand, error) },
+      shared,
+      replayOf: config.name,
+      failWith: (strand, error) => this.#failed(strand, error),
     });
   }
 
   async run(): Promise<void> {
     try {
-      await this.#run.run();
+      await this.#session.run();
     } catch (error) {
       throw error instanceof OwnershipLostError ? this.#taken(error) : error;
     }
@@ -80,7 +68,7 @@ export class Handling implements ReplayWork {
   }
 
   stop(): void {
-    this.#run.stop();
+    this.#session.shutdown.stop();
   }
 
   get isDone(): boolean {
@@ -88,7 +76,7 @@ export class Handling implements ReplayWork {
   }
 
   get position(): Position {
-    return this.#run.executor.watermark;
+    return this.#session.executor.progress.watermark;
   }
 
   get skipped(): number {
@@ -100,26 +88,17 @@ export class Handling implements ReplayWork {
   }
 
   get insideHandler(): boolean {
-    return this.#run.insideHandler;
+    return this.#session.dispatcher.calling;
   }
 
   /** The handler, with what it handles counted. */
-  #counted(): Handler | BatchHandler {
-    const { config, request, tally } = this.#options;
-    if (config.batch === undefined) {
-      const handle = request.handle as Handler;
-      return async (event: OutboxEvent, ctx: HandlerContext) => {
-        if (ctx.attempt > 1) this.#retries += 1;
-        if ((await handle(event, ctx)) === NOT_CALLED) return NOT_CALLED;
-        tally.add(event);
-        return undefined;
-      };
-    }
-    const handle = request.handle as BatchHandler;
-    return async (events: readonly OutboxEvent[], ctx: HandlerContext) => {
+  #counted(): AnyHandler {
+    const { request, tally } = this.#options;
+    const handle = request.handle as AnyHandler;
+    return async (input, ctx) => {
       if (ctx.attempt > 1) this.#retries += 1;
-      if ((await handle(events, ctx)) === NOT_CALLED) return NOT_CALLED;
-      for (const event of events) tally.add(event);
+      if ((await handle(input, ctx)) === NOT_CALLED) return NOT_CALLED;
+      for (const event of eventsIn(input)) tally.add(event);
       return undefined;
     };
   }

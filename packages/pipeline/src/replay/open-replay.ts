@@ -1,16 +1,19 @@
-import type { LogReader, LogReaderRequest, LogState, Logger, Offset } from '@strandline/core';
+import type { Logger, LogReader, LogReaderRequest, LogState, Offset } from '@strandline/core';
 import { storedAs, type PipelineConfig } from '../config/config.js';
+import type { SharedLimits } from '../engine/session-context.js';
 import { pipelineError, type PipelineError } from '../support/errors.js';
 import type { LogEnd } from './log-part.js';
 import type { ReplayRequest } from './options.js';
-import { checkPlace, findPlace, placeText, startOf, type FoundPlace } from './targets.js';
 import { rangeOf, savedRange, withoutRange, withRange, type ReplayRange } from './range.js';
+import { checkTarget, resolveTarget, startOf, targetText, type ResolvedTarget } from './targets.js';
 
 export interface OpenReplayRequest {
   readonly config: PipelineConfig;
   readonly request: ReplayRequest;
   readonly signal: AbortSignal;
   readonly log: Logger;
+  /** Set for one partition of a replay. */
+  readonly shared?: SharedLimits;
 }
 
 /** A replay that can begin, or go on. */
@@ -25,8 +28,8 @@ export interface OpenedReplay {
 
 /** What was asked for, with its bookmarks looked up. */
 interface Asked {
-  readonly from: FoundPlace | 'earliest';
-  readonly to: FoundPlace | 'now';
+  readonly from: ResolvedTarget | 'earliest';
+  readonly to: ResolvedTarget | 'now';
   /** The same for the same replay. */
   readonly text: string;
 }
@@ -63,16 +66,16 @@ export async function openReplay(replay: OpenReplayRequest): Promise<OpenedRepla
 
 /** Under which name its offset is kept. */
 export function offsetNameOf({ config, request }: Pick<OpenReplayRequest, 'config' | 'request'>): string {
-  return storedAs({ name: request.name, part: config.part });
+  return storedAs({ name: request.name, partition: config.partition });
 }
 
 async function ask(request: ReplayRequest, config: PipelineConfig): Promise<Asked> {
-  const from = request.from === 'earliest' ? request.from : await findPlace(request.from, config);
-  const to = request.to === 'now' ? request.to : await findPlace(request.to, config);
+  const from = request.from === 'earliest' ? request.from : await resolveTarget(request.from, config);
+  const to = request.to === 'now' ? request.to : await resolveTarget(request.to, config);
   const { filter, handlerName } = request;
   const text = JSON.stringify({
-    from: placeText(from),
-    to: placeText(to),
+    from: targetText(from),
+    to: targetText(to),
     ...filter,
     ...(handlerName === '' ? {} : { handler: handlerName }),
   });
@@ -86,7 +89,7 @@ async function endOf(
   config: PipelineConfig,
   opening: Omit<LogReaderRequest, 'from'>,
 ): Promise<LogEnd> {
-  await checkPlace(to, state, config, opening);
+  await checkTarget(to, state, config, opening);
   const until = to === 'now' || 'time' in to ? state.head : to.position;
   if (state.compare(until, state.head) > 0)
     throw wrongRange(`${until} lies ahead of the log, which ends at ${state.head}.`);

@@ -5,7 +5,7 @@ import { openReplay, type OpenReplayRequest } from './open-replay.js';
 import type { ReplayRange } from './range.js';
 import { ReplayStream } from './replay-stream.js';
 import type { Tally } from './tally.js';
-import type { ReplayWork } from './work.js';
+import type { ReplayWork } from './replay.js';
 
 /** A replay that can begin, or go on. */
 export interface OpenedWork {
@@ -14,7 +14,7 @@ export interface OpenedWork {
   readonly start: Position;
   /** Nothing of it was saved before. */
   readonly isNew: boolean;
-  readonly reader: Pick<LogReader, 'bytesBetween' | 'close'>;
+  readonly reader: LogReader;
   /** @param tally is told what is handled, or counted */
   work(tally: Tally): ReplayWork;
 }
@@ -24,14 +24,14 @@ export type OpenWork = (replay: OpenReplayRequest) => Promise<OpenedWork>;
 
 /** Of one log. */
 export const openWork: OpenWork = async (replay) => {
-  const { config, request, log } = replay;
+  const { request } = replay;
   const { reader, range, offset, isNew } = await openReplay(replay);
   return {
     ...{ reader, range, isNew, start: offset?.watermark ?? range.after },
     work: (tally) => {
       if (offset === null) return new Counting(reader, range, request.filter, tally);
       const stream = new ReplayStream({ reader, offset, range, filter: request.filter });
-      return new Handling({ config, request, stream, tally, log });
+      return new Handling({ ...replay, stream, tally });
     },
   };
 };

@@ -1,11 +1,14 @@
-import { describeConfigIssues, type Position, type SourceIdentity } from '@strandline/core';
+import type { Position, SourceIdentity } from '@strandline/core';
 import { z } from 'zod';
-import { pipelineName, type BatchHandler, type Handler, type PipelineConfig } from '../config/config.js';
+import type { PipelineConfig } from '../config/config.js';
+import type { BatchHandler, Handler } from '../config/options.js';
+import { pipelineName } from '../config/schema.js';
+import { validated } from '../config/validation.js';
 import { pipelineError } from '../support/errors.js';
 import { normalTime } from './time.js';
 
 /** A place in a pipeline's log. */
-export type LogPlace =
+export type LogTarget =
   /** A bookmark of the pipeline, by its name. */
   | { readonly bookmark: string }
   /** A position as events have it, and the log that it belongs to; default: the log as it is now. */
@@ -21,9 +24,9 @@ export interface EventFilter {
 
 export interface ReplayOptions extends EventFilter {
   /** Events after this place, or from the oldest that the log has. */
-  readonly from: LogPlace | 'earliest';
+  readonly from: LogTarget | 'earliest';
   /** Events up to this place, inclusive. `now` (default): up to the end that the log has when the replay is new. */
-  readonly to?: LogPlace | 'now';
+  readonly to?: LogTarget | 'now';
   /** One of the pipeline's `handlers` by its name, or a function. Default: the pipeline's own. */
   readonly handler?: string | Handler | BatchHandler;
   /**
@@ -40,8 +43,8 @@ export interface ReplayOptions extends EventFilter {
 /** Validated. */
 export interface ReplayRequest {
   readonly name: string;
-  readonly from: LogPlace | 'earliest';
-  readonly to: LogPlace | 'now';
+  readonly from: LogTarget | 'earliest';
+  readonly to: LogTarget | 'now';
   readonly filter: EventFilter;
   readonly handle: Handler | BatchHandler;
   /** By which the handler was chosen; empty for the pipeline's own, and for a function. */
@@ -90,15 +93,8 @@ const schema = z.strictObject({
 
 /** Throws `REPLAY_CONFIG` with field, value and rule. */
 export function parseReplayOptions(options: ReplayOptions, config: PipelineConfig): ReplayRequest {
-  const result = schema.safeParse(options);
-  if (!result.success) {
-    throw pipelineError(
-      'REPLAY_CONFIG',
-      describeConfigIssues('replay', options, result.error.issues),
-      'Correct what the replay was asked for.',
-    );
-  }
-  const { key, type, handler, as, ...rest } = result.data;
+  const remedy = 'Correct what the replay was asked for.';
+  const { key, type, handler, as, ...rest } = validated(schema, options, 'replay', 'REPLAY_CONFIG', remedy);
   return {
     ...rest,
     filter: { key, type },

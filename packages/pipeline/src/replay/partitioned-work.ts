@@ -1,9 +1,9 @@
 import type { Position } from '@strandline/core';
-import type { ReplayWork } from './work.js';
-import { wholeOf } from '../partitions/aggregate-position.js';
+import type { ReplayWork } from './replay.js';
+import { joinPositions } from '../partitions/aggregate-position.js';
 
 /** The replays of several partitions beside each other, as one: done when all are. What ends one of them ends all. */
-export class WholeWork implements ReplayWork {
+export class PartitionedWork implements ReplayWork {
   readonly #works: ReadonlyMap<number, ReplayWork>;
 
   constructor(works: ReadonlyMap<number, ReplayWork>) {
@@ -39,7 +39,7 @@ export class WholeWork implements ReplayWork {
   }
 
   get position(): Position {
-    return wholeOf(new Map([...this.#works].map(([partition, { position }]) => [partition, position])));
+    return joinPositions(new Map([...this.#works].map(([partition, { position }]) => [partition, position])));
   }
 
   get skipped(): number {

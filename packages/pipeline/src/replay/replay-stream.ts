@@ -7,6 +7,7 @@ import type {
   SourceStatus,
   SourceStream,
 } from '@strandline/core';
+import { Condition } from '../support/promises.js';
 import { LogPart } from './log-part.js';
 import type { EventFilter } from './options.js';
 import { withRange, type ReplayRange } from './range.js';
@@ -33,7 +34,7 @@ export class ReplayStream implements SourceStream {
   readonly #range: ReplayRange;
   #saved: Position;
   #isClosed = false;
-  #wake: () => void = () => undefined;
+  readonly #changed = new Condition();
 
   constructor({ reader, offset, range, filter }: ReplayStreamOptions) {
     this.offset = offset;
@@ -53,11 +54,7 @@ export class ReplayStream implements SourceStream {
   async *read(): AsyncGenerator<SourceBatch> {
     if (this.isDone) return;
     yield* this.part.read();
-    while (this.#waits()) {
-      await new Promise<void>((resolve) => {
-        this.#wake = resolve;
-      });
-    }
+    while (this.#waits()) await this.#changed.wait();
   }
 
   /** All was handed over, and is not settled and saved yet. */
@@ -71,7 +68,7 @@ export class ReplayStream implements SourceStream {
 
   confirm(position: Position): void {
     this.#saved = position;
-    this.#wake();
+    this.#changed.notify();
   }
 
   status(): SourceStatus {
@@ -80,7 +77,7 @@ export class ReplayStream implements SourceStream {
 
   async close(): Promise<void> {
     this.#isClosed = true;
-    this.#wake();
+    this.#changed.notify();
     await this.#reader.close();
   }
 }

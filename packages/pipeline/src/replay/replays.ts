@@ -1,8 +1,9 @@
 import type { Logger } from '@strandline/core';
 import type { PipelineConfig } from '../config/config.js';
+import { openHandlers } from '../engine/handlers.js';
 import { pipelineError, type PipelineError } from '../support/errors.js';
-import { openHandlers } from '../engine/open-handlers.js';
-import type { OpenWork, OpenedWork } from './open-work.js';
+import { Tasks } from '../support/promises.js';
+import type { OpenedWork, OpenWork } from './open-work.js';
 import { parseReplayOptions, type ReplayOptions, type ReplayRequest } from './options.js';
 import { RunningReplay, type Replay } from './replay.js';
 import { Tally } from './tally.js';
@@ -16,7 +17,7 @@ export class Replays {
   /** By name; null while it opens. */
   readonly #running = new Map<string, RunningReplay | null>();
   /** What `close` waits for. */
-  readonly #lives = new Set<Promise<unknown>>();
+  readonly #tasks = new Tasks();
 
   constructor(config: PipelineConfig, log: Logger, openWork: OpenWork) {
     this.#config = config;
@@ -37,7 +38,7 @@ export class Replays {
     }
     this.#running.set(name, null);
     const opening = this.#open(request);
-    this.#holds(opening);
+    this.#tasks.add(opening.catch(() => undefined));
     try {
       const replay = await opening;
       this.#running.set(name, replay);
@@ -45,7 +46,7 @@ export class Replays {
         () => this.#running.delete(name),
         () => this.#running.delete(name),
       );
-      this.#holds(ended);
+      this.#tasks.add(ended);
       // It may have been closed since the last look.
       if (this.#isClosing()) void replay.stop();
       return replay;
@@ -65,7 +66,7 @@ export class Replays {
     // Those that run are stopped first: the signal, which their readers know, is no fault to them then.
     for (const replay of this.#running.values()) void replay?.stop();
     this.#closing.abort();
-    while (this.#lives.size > 0) await Promise.all(this.#lives);
+    await this.#tasks.idle();
   }
 
   async #open(request: ReplayRequest): Promise<RunningReplay> {
@@ -120,15 +121,6 @@ export class Replays {
       `The pipeline ${this.#config.name} was stopped here, and its replays with it.`,
       'Define the pipeline again to replay. A replay that had begun goes on where it was.',
     );
-  }
-
-  #holds(life: Promise<unknown>): void {
-    const held: Promise<unknown> = life
-      .catch(() => undefined)
-      .finally(() => {
-        this.#lives.delete(held);
-      });
-    this.#lives.add(held);
   }
 }
 

@@ -1,14 +1,14 @@
-import { describeConfigIssues, type Logger, type OutboxEvent } from '@strandline/core';
+import type { Logger, OutboxEvent } from '@strandline/core';
 import { z } from 'zod';
 import type { PipelineConfig } from '../config/config.js';
-import { pipelineError } from '../support/errors.js';
+import { validated } from '../config/validation.js';
 import { LogPart } from './log-part.js';
-import { filterSchema, startSchema, type EventFilter, type LogPlace } from './options.js';
-import { findPlace, startOf } from './targets.js';
+import { filterSchema, startSchema, type EventFilter, type LogTarget } from './options.js';
+import { resolveTarget, startOf } from './targets.js';
 
 export interface TailOptions extends EventFilter {
   /** Events after this place. `now` (default): what commits from now on. */
-  readonly from?: LogPlace | 'earliest' | 'now';
+  readonly from?: LogTarget | 'earliest' | 'now';
   /** Ends it. */
   readonly signal?: AbortSignal;
 }
@@ -29,12 +29,13 @@ export async function* tail(
   closing: AbortSignal,
   log: Logger,
 ): AsyncGenerator<OutboxEvent> {
-  const { from, key, type, signal: given } = parse(options);
+  const remedy = 'Correct what was asked for.';
+  const { from, key, type, signal: given } = validated(schema, options, 'tail', 'REPLAY_CONFIG', remedy);
   const signal = given === undefined ? closing : AbortSignal.any([closing, given]);
   const isOver = (): boolean => signal.aborted;
   if (isOver()) return;
   const opening = { pipeline: config.name, signal, log };
-  const place = typeof from === 'string' ? from : await findPlace(from, config);
+  const place = typeof from === 'string' ? from : await resolveTarget(from, config);
   const start = startOf(place, await config.source.inspect(opening));
   const reader = await config.source.reader({ ...opening, from: start });
   const close = (): void => {
@@ -50,14 +51,4 @@ export async function* tail(
     signal.removeEventListener('abort', close);
     await reader.close();
   }
-}
-
-function parse(options: TailOptions): z.output<typeof schema> {
-  const result = schema.safeParse(options);
-  if (result.success) return result.data;
-  throw pipelineError(
-    'REPLAY_CONFIG',
-    describeConfigIssues('tail', options, result.error.issues),
-    'Correct what was asked for.',
-  );
 }

@@ -8,49 +8,49 @@ import type {
 } from '@strandline/core';
 import type { PipelineConfig } from '../config/config.js';
 import { pipelineError, type PipelineError } from '../support/errors.js';
-import type { LogPlace } from './options.js';
+import type { LogTarget } from './options.js';
 
 /** Names that an error tells. */
 const NAMED = 10;
 
-/** A place as it is read from: bookmarks are positions. */
-export type FoundPlace =
+/** A target as it is read from: bookmarks are positions. */
+export type ResolvedTarget =
   { readonly position: Position; readonly identity: SourceIdentity | undefined } | { readonly time: string };
 
 /** Looks bookmarks up. Throws `REPLAY_BOOKMARK`, and what the offset store throws. */
-export async function findPlace(
-  place: LogPlace,
+export async function resolveTarget(
+  target: LogTarget,
   { name, offsets }: Pick<PipelineConfig, 'name' | 'offsets'>,
-): Promise<FoundPlace> {
-  if ('time' in place) return { time: place.time };
-  if ('position' in place) return { position: place.position, identity: place.identity };
-  const bookmark = await offsets.bookmarks.get(name, place.bookmark);
+): Promise<ResolvedTarget> {
+  if ('time' in target) return { time: target.time };
+  if ('position' in target) return { position: target.position, identity: target.identity };
+  const bookmark = await offsets.bookmarks.get(name, target.bookmark);
   if (bookmark !== null) return bookmark;
-  throw noBookmark(name, place.bookmark, await offsets.bookmarks.list(name));
+  throw noBookmark(name, target.bookmark, await offsets.bookmarks.list(name));
 }
 
-/** Where a reader starts for a place. A position of which nothing else is known belongs to the log as it is now. */
-export function startOf(place: FoundPlace | 'earliest' | 'now', { identity }: LogState): LogStart {
-  if (place === 'earliest' || place === 'now') return place;
-  if ('time' in place) return place;
-  return { after: place.position, identity: place.identity ?? identity };
+/** Where a reader starts for a target. A position of which nothing else is known belongs to the log as it is now. */
+export function startOf(target: ResolvedTarget | 'earliest' | 'now', { identity }: LogState): LogStart {
+  if (target === 'earliest' || target === 'now') return target;
+  if ('time' in target) return target;
+  return { after: target.position, identity: target.identity ?? identity };
 }
 
-/** As text, the same for the same place. */
-export function placeText(place: FoundPlace | 'earliest' | 'now'): string {
-  if (typeof place === 'string') return place;
-  return 'time' in place ? `time:${place.time}` : `position:${place.position}`;
+/** As text, the same for the same target. */
+export function targetText(target: ResolvedTarget | 'earliest' | 'now'): string {
+  if (typeof target === 'string') return target;
+  return 'time' in target ? `time:${target.time}` : `position:${target.position}`;
 }
 
 /** Throws what the source says of a position that belongs to another log. */
-export async function checkPlace(
-  place: FoundPlace | 'now',
+export async function checkTarget(
+  target: ResolvedTarget | 'now',
   state: LogState,
   { source }: Pick<PipelineConfig, 'source'>,
   request: Omit<LogReaderRequest, 'from'>,
 ): Promise<void> {
-  if (place === 'now' || 'time' in place) return;
-  const { position, identity } = place;
+  if (target === 'now' || 'time' in target) return;
+  const { position, identity } = target;
   if (identity === undefined || isSame(identity, state.identity)) return;
   const reader = await source.reader({ ...request, from: { after: position, identity } });
   await reader.close();

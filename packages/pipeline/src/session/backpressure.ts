@@ -1,51 +1,139 @@
-import type { PauseReason } from '../telemetry/pause-reason.js';
-import type { Term } from '../engine/session-context.js';
-import { tell } from '../telemetry/channels.js';
+import type { DeadLetterQueue } from '../dead-letters/dead-letter-queue.js';
+import type { Committer } from '../engine/committer.js';
+import type { SessionContext } from '../engine/session-context.js';
+import type { WindowShare } from '../engine/shared-window.js';
+import { emit } from '../telemetry/channels.js';
+import type { PauseReason } from '../telemetry/states.js';
 
-/** Why the log of a run is not being read on, and since when. */
-export class Pauses {
-  readonly #term: Term;
-  #lacking: Exclude<PauseReason, 'operator'> | null = null;
-  #ordered = false;
-  #reason: PauseReason | null = null;
-  #began = 0;
+/** Free capacity, in events, needed to resume. It saves a wake-up per event, and is small so that a nearly full window stays usable. */
+const HYSTERESIS = 64;
+/**
+ * Admission pauses at this many ready keys, or `READY_PER_CALL` times the concurrency if that is more. Further events would
+ * only wait here instead of in the log and reach the old heap, where collecting them cost as much as handling them.
+ */
+const READY = 1_024;
+const READY_PER_CALL = 4;
+/** Milliseconds after which a pause that needs attention is logged. */
+const REPORT_AFTER = 2_000;
 
-  constructor(term: Term) {
-    this.#term = term;
+type Limit = Exclude<PauseReason, 'operator'>;
+
+/** Decides when admission must wait, and publishes the reason. */
+export class Backpressure {
+  /** Why the log is not being read. An operator's pause takes precedence over a limit. */
+  reason: PauseReason | null = null;
+  readonly #context: SessionContext;
+  readonly #committer: Committer;
+  readonly #deadLetters: DeadLetterQueue | null;
+  readonly #maxReady: number;
+  readonly #share: WindowShare | undefined;
+  #limit: Limit | null = null;
+  #since = 0;
+  #waiter: (() => void) | null = null;
+  #stopped = false;
+
+  constructor(context: SessionContext, committer: Committer, deadLetters: DeadLetterQueue | null) {
+    const { config, executor, shared } = context;
+    this.#context = context;
+    this.#committer = committer;
+    this.#deadLetters = deadLetters;
+    // Batches fill better when strands are left to grow.
+    this.#maxReady =
+      config.batch === undefined ? Math.max(READY, READY_PER_CALL * config.concurrency) : Infinity;
+    this.#share = shared?.window.join(executor.progress, this.recheck);
   }
 
-  /** An operator's order comes before what is lacking. */
-  get reason(): PauseReason | null {
-    return this.#reason;
+  blocks(key: string): boolean {
+    return this.#limitReached(key, 0) !== null;
   }
 
-  /** What stands against reading on, whatever is ordered. */
-  get lacking(): PauseReason | null {
-    return this.#lacking;
+  /** Resolves when an event of the key fits, or after `stop`. */
+  async waitForCapacity(key: string): Promise<void> {
+    const { config, signals } = this.#context;
+    const spare = Math.min(HYSTERESIS, Math.floor(config.window.events / 8));
+    this.publish(this.#limitReached(key, 0));
+    // The window may be full of this batch's earlier events.
+    signals.dispatch();
+    const report = setTimeout(this.#reportStall, REPORT_AFTER);
+    await new Promise<void>((resolve) => {
+      this.#waiter = () => {
+        const limit = this.#limitReached(key, spare);
+        if (this.#stopped || limit === null) resolve();
+        else this.publish(limit);
+      };
+      this.#waiter();
+    });
+    clearTimeout(report);
+    this.#waiter = null;
+    this.publish(null);
   }
 
-  lacks(what: Exclude<PauseReason, 'operator'> | null): void {
-    this.#lacking = what;
-    this.#become(this.#ordered ? 'operator' : what);
+  readonly recheck = (): void => this.#waiter?.();
+
+  settled(): void {
+    this.recheck();
+    this.#share?.settled();
   }
 
-  /** An operator has paused the pipeline, or has let it go on. */
-  ordered(paused: boolean): void {
-    this.#ordered = paused;
-    this.#become(paused ? 'operator' : this.#lacking);
+  /** Ends admission for good. */
+  stop(): void {
+    this.#stopped = true;
+    this.recheck();
   }
 
-  /** The one setter of the reason. */
-  #become(next: PauseReason | null): void {
-    const before = this.#reason;
-    if (next === before) return;
-    this.#reason = next;
-    const { ledger, whose } = this.#term;
-    ledger.pause(next);
+  isStopped(): boolean {
+    return this.#stopped;
+  }
+
+  /** Returns this partition's share of the window to the others. */
+  close(): void {
+    this.#share?.leave();
+  }
+
+  /** Updates `reason` after the limit or the operator's pause has changed. */
+  publish(limit: Limit | null = this.#limit): void {
+    const { executor, counters, labels } = this.#context;
+    const before = this.reason;
+    const reason = executor.holds.paused ? 'operator' : limit;
+    this.#limit = limit;
+    if (reason === before) return;
+    this.reason = reason;
+    counters.pause(reason);
     const now = performance.now();
-    const duration = (now - this.#began) / 1_000;
-    this.#began = now;
-    if (before !== null) tell('strandline:pause:end', () => ({ ...whose, reason: before, duration }));
-    if (next !== null) tell('strandline:pause:begin', () => ({ ...whose, reason: next }));
+    const duration = (now - this.#since) / 1_000;
+    this.#since = now;
+    if (before !== null) emit('strandline:pause:end', () => ({ ...labels, reason: before, duration }));
+    if (reason !== null) emit('strandline:pause:begin', () => ({ ...labels, reason }));
   }
+
+  /** With `overflow: 'park'`, a key at its limit is diverted to the dead-letter table instead of blocking. */
+  #limitReached(key: string, spare: number): Limit | null {
+    const { window, maxPerKey, overflow } = this.#context.config;
+    const { strands, progress } = this.#context.executor;
+    const catchUp = this.#deadLetters?.catchUp;
+    if (maxPerKey < Infinity && strands.depth(key) >= maxPerKey && catchUp?.isAhead(key) !== true) {
+      if (overflow === 'pause') return 'key';
+      this.#deadLetters?.followers.overflow(key);
+    }
+    const isFull =
+      this.#share?.isFull(spare) ??
+      (progress.unsettled + spare >= window.events || progress.bytes >= window.bytes);
+    // A single event larger than the window must pass, and so must the events that a failed head waits for.
+    if (isFull && progress.unsettled > 0 && catchUp?.waitsForLog !== true) return 'window';
+    if (this.#committer.unsaved >= window.events) return 'offsets';
+    return strands.ready + spare >= this.#maxReady ? 'handlers' : null;
+  }
+
+  readonly #reportStall = (): void => {
+    const { executor, log } = this.#context;
+    const { halted, held, unsettled, bytes } = executor.counts();
+    const { unsaved } = this.#committer;
+    if (this.#limit === 'offsets')
+      log.warn({ unsaved }, 'paused: the offset store is away, and no more may be settled unsaved');
+    else if (halted > 0 || held > 0)
+      log.warn(
+        { halted, held, unsettled, bytes },
+        'paused: the window is full, and keys that are halted or held have places in it',
+      );
+  };
 }

@@ -1,12 +1,13 @@
 import type { Controls, ControlStore } from '@strandline/core';
 import { pipelineError } from '../support/errors.js';
-import type { Ordered } from '../operations/control-limits.js';
 
 /** How often it is tried when others change the controls at the same moment. */
 const TRIES = 20;
 
+export type ControlState = Pick<Controls, 'paused' | 'held'>;
+
 /** What an edit makes of the controls that were read; null when there is nothing to change. */
-export type Edit = (read: Controls) => Ordered | null;
+export type Edit = (read: Controls) => ControlState | null;
 
 /**
  * Changes the controls of a pipeline as they are then, whoever else changes them: read, edited, written, and begun again

@@ -1,87 +1,66 @@
-import { NO_CONTROLS, type Controls, type ControlStore, type Executor, type Logger } from '@strandline/core';
-import { isRetried } from '../engine/committer.js';
+import { NO_CONTROLS, type Controls, type ControlStore, type HeldKey } from '@strandline/core';
+import type { SessionContext } from '../engine/session-context.js';
 import { errorFields } from '../support/error-fields.js';
+import { isRetryable } from '../support/errors.js';
+import type { Backpressure } from './backpressure.js';
 import { changeControls, type Edit } from './change-controls.js';
-import type { Happenings } from '../telemetry/key-history.js';
 
-/** Milliseconds between looks for what was ordered elsewhere. */
+/** Milliseconds between polls for commands given in other processes. */
 const POLL = 1_000;
 
-export interface StandingOrdersOptions {
-  readonly pipeline: string;
-  readonly store: ControlStore;
-  /** As they were read when the pipeline was taken: they hold before the first event is handed out. */
-  readonly controls: Controls;
-  readonly executor: Executor;
-  readonly happenings: Happenings;
-  readonly log: Logger;
-  /** Keys may go on, or stand. */
-  readonly changed: () => void;
-  /** The store is beyond repair: nobody knows what is held. */
-  readonly failed: (error: unknown) => void;
-}
-
 /**
- * What operators have ordered, as the owner obeys it: the executor holds what the offset store says. What is ordered in
- * this process acts at once, what is ordered elsewhere within about a second. While the store is away what was known
- * last goes on to hold, and a store that has lost it gets it back.
+ * Keeps the executor's pause and holds equal to the stored ones. While the store is unreachable the last known state
+ * applies, and a store that has lost the state gets it back.
  */
-export class StandingOrders {
-  readonly #options: StandingOrdersOptions;
-  #controls: Controls = NO_CONTROLS;
-  /** Keys that stand for a moment, because somebody here is about to do something to them. */
-  readonly #atHand = new Map<string, number>();
+export class ControlSync {
+  current: Controls = NO_CONTROLS;
+  readonly #context: SessionContext;
+  readonly #store: ControlStore;
+  readonly #backpressure: Backpressure;
+  /** Keys held for the duration of an intervention, with a count of those. They are not stored. */
+  readonly #temporary = new Map<string, number>();
   #timer: NodeJS.Timeout | undefined;
-  /** One thing at a time: the answer of a look that was overtaken by a change would take that back. */
   #last: Promise<unknown> = Promise.resolve();
-  #isAway = false;
+  #unreachable = false;
   #closed = false;
 
-  constructor(options: StandingOrdersOptions) {
-    this.#options = options;
-    this.#apply(options.controls);
-  }
-
-  get controls(): Controls {
-    return this.#controls;
+  /** @param initial applied at once, before any event is dispatched */
+  constructor(context: SessionContext, initial: Controls, backpressure: Backpressure) {
+    this.#context = context;
+    this.#store = context.config.offsets.controls;
+    this.#backpressure = backpressure;
+    this.#apply(initial);
   }
 
   start(): void {
     if (this.#closed) return;
     this.#timer = setTimeout(() => {
-      void this.#inTurn(() => this.#look()).then(() => {
+      void this.#serially(() => this.#poll()).then(() => {
         this.start();
       });
     }, POLL).unref();
   }
 
-  /** Changes them in the store, and obeys at once. Throws what `changeControls` throws. */
-  change(edit: Edit): Promise<Controls> {
-    const { store, pipeline } = this.#options;
-    return this.#inTurn(async () => {
-      const changed = await changeControls(store, pipeline, edit);
-      this.#obey(changed);
-      return changed;
+  /** Stores a change and applies it at once. Throws as `changeControls` does. */
+  change(edit: Edit): Promise<void> {
+    return this.#serially(async () => {
+      const changed = await changeControls(this.#store, this.#context.config.name, edit);
+      if (changed.revision !== this.current.revision) this.#update(changed);
     });
   }
 
-  /** Whether an operator holds the key, and not only somebody for a moment. */
-  isOrdered(key: string): boolean {
-    return this.#controls.held.some((one) => one.key === key);
-  }
-
-  /** The key takes no further turn for a moment: until what this returns is called. */
-  stand(key: string): () => void {
-    const { executor, changed } = this.#options;
-    this.#atHand.set(key, (this.#atHand.get(key) ?? 0) + 1);
-    executor.hold([key]);
+  /** Holds the key until the returned function is called. */
+  holdTemporarily(key: string): () => void {
+    const { holds } = this.#context.executor;
+    this.#temporary.set(key, (this.#temporary.get(key) ?? 0) + 1);
+    holds.add([key]);
     return () => {
-      const left = (this.#atHand.get(key) ?? 1) - 1;
-      if (left > 0) this.#atHand.set(key, left);
-      else this.#atHand.delete(key);
-      if (left > 0 || this.isOrdered(key)) return;
-      executor.release([key]);
-      changed();
+      const left = (this.#temporary.get(key) ?? 1) - 1;
+      if (left > 0) this.#temporary.set(key, left);
+      else this.#temporary.delete(key);
+      if (left > 0 || this.current.held.some((held) => held.key === key)) return;
+      holds.release([key]);
+      this.#context.advance();
     };
   }
 
@@ -90,20 +69,20 @@ export class StandingOrders {
     clearTimeout(this.#timer);
   }
 
-  async #look(): Promise<void> {
-    const { store, pipeline, log, failed } = this.#options;
-    const known = this.#controls;
+  async #poll(): Promise<void> {
+    const { config, log, signals } = this.#context;
+    const { revision } = this.current;
     try {
-      const found = await store.newer(pipeline, known.revision);
-      if (this.#isAway) log.info({}, 'what operators order can be looked at again');
-      this.#isAway = false;
+      const found = await this.#store.newer(config.name, revision);
+      if (this.#unreachable) log.info({}, 'what operators order can be looked at again');
+      this.#unreachable = false;
       if (found === null || this.#closed) return;
-      if (found.revision > known.revision) this.#obey(found);
+      if (found.revision > revision) this.#update(found);
       else await this.#restore(found);
     } catch (error) {
-      if (!isRetried(error)) failed(error);
-      else if (!this.#isAway) {
-        this.#isAway = true;
+      if (!isRetryable(error)) signals.failed(error);
+      else if (!this.#unreachable) {
+        this.#unreachable = true;
         log.warn(
           { err: errorFields(error) },
           'what operators order can not be looked at: what is known of it goes on to hold',
@@ -112,21 +91,14 @@ export class StandingOrders {
     }
   }
 
-  /**
-   * Revisions only grow: a store that knows fewer has lost what it had, and with it what is held for a reason. What was
-   * ordered since then is added to it.
-   */
+  /** Revisions only grow, so a lower one means that the store lost data. Merges our state with the commands given since. */
   async #restore(found: Controls): Promise<void> {
-    const { store, pipeline, log } = this.#options;
-    const { paused, held } = this.#controls;
-    const known = new Set(held.map(({ key }) => key));
-    const since = found.held.filter(({ key }) => !known.has(key));
-    const restored = await store.change(pipeline, found, {
-      paused: paused ?? found.paused,
-      held: [...held, ...since],
-    });
+    const { config, log } = this.#context;
+    const { paused, held } = this.current;
+    const merged = { paused: paused ?? found.paused, held: [...held, ...without(found.held, held)] };
+    const restored = await this.#store.change(config.name, found, merged);
     if (restored === null) return;
-    this.#follow(restored);
+    this.#update(restored);
     if (paused !== null || held.length > 0)
       log.warn(
         { held: held.length, paused: paused !== null },
@@ -134,49 +106,47 @@ export class StandingOrders {
       );
   }
 
-  #obey(controls: Controls): void {
-    if (controls.revision !== this.#controls.revision) this.#follow(controls);
-  }
-
-  #follow(controls: Controls): void {
-    const { happenings, log, changed } = this.#options;
-    const before = this.#controls;
+  #update(controls: Controls): void {
+    const { history, log } = this.#context;
+    const wasPaused = this.current.paused !== null;
     const { held, released } = this.#apply(controls);
     for (const { key, by, note } of held) {
-      happenings.add(key, { what: 'held', by, note });
+      history.add(key, { what: 'held', by, note });
       log.info({ key, by, note }, 'an operator holds this key: its events wait, other keys go on');
     }
     for (const { key } of released) {
-      happenings.add(key, { what: 'released' });
+      history.add(key, { what: 'released' });
       log.info({ key }, 'an operator has released this key: it goes on');
     }
-    if (controls.paused !== null && before.paused === null) {
+    if (controls.paused !== null && !wasPaused) {
       const { by, note } = controls.paused;
       log.warn({ by, note }, 'an operator has paused the pipeline: no handler starts');
     }
-    if (controls.paused === null && before.paused !== null)
-      log.info({}, 'the pipeline was resumed by an operator');
-    changed();
+    if (controls.paused === null && wasPaused) log.info({}, 'the pipeline was resumed by an operator');
+    this.#context.advance();
   }
 
-  #apply(controls: Controls): { readonly held: Controls['held']; readonly released: Controls['held'] } {
-    const { executor } = this.#options;
-    const [were, are] = [this.#controls.held, controls.held].map(
-      (held) => new Set(held.map(({ key }) => key)),
-    );
-    const held = controls.held.filter(({ key }) => were?.has(key) !== true);
-    const released = this.#controls.held.filter(({ key }) => are?.has(key) !== true);
-    this.#controls = controls;
-    // First, so that what is released takes no turn in a pipeline that is paused by the same change.
-    executor.pause(controls.paused !== null);
-    executor.hold(held.map(({ key }) => key));
-    executor.release(released.flatMap(({ key }) => (this.#atHand.has(key) ? [] : [key])));
+  #apply(controls: Controls): { readonly held: HeldKey[]; readonly released: HeldKey[] } {
+    const { holds } = this.#context.executor;
+    const held = without(controls.held, this.current.held);
+    const released = without(this.current.held, controls.held);
+    this.current = controls;
+    holds.paused = controls.paused !== null;
+    holds.add(held.map(({ key }) => key));
+    holds.release(released.map(({ key }) => key).filter((key) => !this.#temporary.has(key)));
+    this.#backpressure.publish();
     return { held, released };
   }
 
-  #inTurn<T>(work: () => Promise<T>): Promise<T> {
-    const run = this.#last.then(work, work);
-    this.#last = run.catch(() => undefined);
-    return run;
+  /** Polls and changes take turns: the answer to a poll that a change had overtaken would undo that change. */
+  #serially(work: () => Promise<void>): Promise<void> {
+    const done = this.#last.then(work);
+    this.#last = done.catch(() => undefined);
+    return done;
   }
+}
+
+function without(all: readonly HeldKey[], others: readonly HeldKey[]): HeldKey[] {
+  const keys = new Set(others.map(({ key }) => key));
+  return all.filter(({ key }) => !keys.has(key));
 }

@@ -1,11 +1,14 @@
-import type { Executor, LetterResult, Logger, Strand, StrandState } from '@strandline/core';
+import type { LetterResult, Strand, StrandState } from '@strandline/core';
+import { within } from '@strandline/core/timing';
+import type { DeadLetterQueue } from '../dead-letters/dead-letter-queue.js';
+import type { HeadWriter } from '../dead-letters/head-writer.js';
+import type { SessionContext } from '../engine/session-context.js';
 import { pipelineError, type PipelineError } from '../support/errors.js';
-import type { LetterRoom } from '../dead-letters/dead-letter-queue.js';
-import type { Happenings } from '../telemetry/key-history.js';
-import type { StandingOrders } from './control-sync.js';
+import { Condition } from '../support/promises.js';
+import type { ControlSync } from './control-sync.js';
 
 /** Milliseconds that are waited for a turn to end, and then for the dead-letter table. */
-const PATIENCE = 5_000;
+const DEFAULT_WAIT = 5_000;
 
 export interface InterventionOptions {
   /**
@@ -26,16 +29,6 @@ export interface Intervention {
   readonly outcome: 'done' | 'under way';
 }
 
-export interface InterventionsOptions {
-  readonly executor: Executor;
-  readonly letters: LetterRoom | null;
-  readonly orders: StandingOrders | null;
-  readonly happenings: Happenings;
-  readonly log: Logger;
-  /** Keys may go on. */
-  readonly changed: () => void;
-}
-
 /** Why a key in this state is not retried. */
 const NOT_RETRIED: Readonly<Record<Exclude<StrandState, 'backoff' | 'halted'>, readonly [string, string]>> = {
   ready: ['waits for its turn already', 'There is nothing to retry.'],
@@ -45,113 +38,93 @@ const NOT_RETRIED: Readonly<Record<Exclude<StrandState, 'backoff' | 'halted'>, r
   held: ['is held', 'Release it: its head is tried at once then.'],
 };
 
-/**
- * What an operator does to a live key in the owner's process: its head is tried at once, stored in the dead-letter
- * table by itself, or with all that follows of the key. Nothing is done to an event whose handler runs.
- */
+/** Operator commands on the head of a live strand. None of them touches an event whose handler is running. */
 export class Interventions {
-  readonly #options: InterventionsOptions;
-  /** Called when a turn has ended, or the run ends. */
-  #waiting: (() => void)[] = [];
+  readonly #context: SessionContext;
+  readonly #heads: HeadWriter | undefined;
+  readonly #controls: ControlSync | null;
+  readonly #callEnded = new Condition();
   #closed = false;
 
-  constructor(options: InterventionsOptions) {
-    this.#options = options;
+  constructor(context: SessionContext, deadLetters: DeadLetterQueue | null, controls: ControlSync | null) {
+    this.#context = context;
+    this.#heads = deadLetters?.heads;
+    this.#controls = controls;
   }
 
-  /** A head in backoff is tried at once, a halted one anew with all its attempts. */
-  retry(key: string, { position }: InterventionOptions = {}): Intervention {
-    const { executor, letters, happenings, log, changed } = this.#options;
-    const strand = this.#strandOf(key, position);
-    const { attempt } = strand;
-    const head = strand.head.event.position;
-    if (executor.isHeld(key)) throw notRetried(key, 'held');
-    if (strand.state === 'halted') {
-      if (letters?.restore(strand) === false)
-        throw wrongState(key, 'is stored in part', 'Park it: the rest is stored when the table has room.');
-      executor.tryAfresh(strand);
-    } else if (!executor.tryNow(strand)) {
-      throw notRetried(key, strand.state as keyof typeof NOT_RETRIED);
+  /** Retries a head in backoff at once, or a halted one with a full set of attempts. */
+  retry(key: string, options: InterventionOptions): Intervention {
+    const { executor, history, log } = this.#context;
+    const strand = this.#strandOf(key, options.position);
+    const { attempt, state } = strand;
+    const { position } = strand.head.event;
+    if (executor.holds.has(key)) throw notRetried(key, 'held');
+    if (state !== 'halted' && state !== 'backoff') throw notRetried(key, state);
+    if (state === 'halted') {
+      this.#restore(strand);
+      executor.failures.tryAfresh(strand);
+    } else executor.failures.tryNow(strand);
+    history.add(key, { what: 'retried', position, attempt });
+    log.info({ key, position, attempt }, 'an operator has the head of this key tried now');
+    this.#context.advance();
+    return { key, position, outcome: 'done' };
+  }
+
+  /** Stores the head in the dead-letter table, alone (`skip`) or with the key's later events (`park`). */
+  async giveUp(key: string, how: 'park' | 'skip', options: InterventionOptions): Promise<Intervention> {
+    if (this.#heads === undefined) throw noLetters(key, how);
+    const deadline = performance.now() + (options.wait ?? DEFAULT_WAIT);
+    const asked = this.#strandOf(key, options.position);
+    // The operator means the event in flight now, not the one that may be the head after the wait.
+    const meant = how === 'skip' ? asked.head.event.position : options.position;
+    const release = this.#controls?.holdTemporarily(key);
+    let stored: Promise<LetterResult | null>;
+    let position: string;
+    try {
+      await this.#untilNotRunning(key, deadline);
+      const strand = this.#strandOf(key, meant);
+      position = strand.head.event.position;
+      if (strand.state === 'exhausted') throw notRetried(key, 'exhausted');
+      if (how === 'skip' && strand.state === 'halted') this.#restore(strand);
+      stored = this.#heads.giveUp(strand, how);
+    } finally {
+      release?.();
     }
-    happenings.add(key, { what: 'retried', position: head, attempt });
-    log.info({ key, position: head, attempt }, 'an operator has the head of this key tried now');
-    changed();
-    return { key, position: head, outcome: 'done' };
+    const result = (await within(Math.max(0, deadline - performance.now()), stored)) ? await stored : null;
+    if (result === 'full') throw tableFull(key, position);
+    return { key, position, outcome: result === 'stored' ? 'done' : 'under way' };
   }
 
-  /** The head, and all that follows of the key, goes to the dead-letter table, in order, and waits there. */
-  park(key: string, options: InterventionOptions = {}): Promise<Intervention> {
-    return this.#giveUp(key, 'park', options);
-  }
-
-  /** The head alone goes to the dead-letter table, and the key goes on. */
-  skip(key: string, options: InterventionOptions = {}): Promise<Intervention> {
-    return this.#giveUp(key, 'skip', options);
-  }
-
-  /** A turn may have ended. */
-  look(): void {
-    if (this.#waiting.length === 0) return;
-    const waiting = this.#waiting;
-    this.#waiting = [];
-    for (const wake of waiting) wake();
+  settled(): void {
+    this.#callEnded.notify();
   }
 
   close(): void {
     this.#closed = true;
-    this.look();
+    this.#callEnded.notify();
   }
 
-  async #giveUp(key: string, how: 'park' | 'skip', options: InterventionOptions): Promise<Intervention> {
-    const { letters, orders } = this.#options;
-    if (letters === null) throw noLetters(key, how);
-    const { wait = PATIENCE } = options;
-    const deadline = performance.now() + wait;
-    const asked = this.#strandOf(key, options.position);
-    // Of a key that runs it is the event in flight that somebody has seen fail, and not the one behind it.
-    const meant = how === 'skip' ? asked.head.event.position : options.position;
-    const letGo = orders?.stand(key);
-    let stored: Promise<LetterResult | null>;
-    let position: string;
-    try {
-      await this.#untilAtRest(key, deadline);
-      const strand = this.#strandOf(key, meant);
-      position = strand.head.event.position;
-      if (strand.state === 'exhausted') throw notRetried(key, 'exhausted');
-      if (how === 'skip' && strand.state === 'halted' && !letters.restore(strand))
-        throw wrongState(key, 'is stored in part', 'Park it: the rest is stored when the table has room.');
-      stored = letters.byHand(strand, how);
-    } finally {
-      letGo?.();
-    }
-    const result = await before(deadline, stored);
-    if (result === 'full') throw noRoom(key, position);
-    return { key, position, outcome: result === 'stored' ? 'done' : 'under way' };
+  #restore(strand: Strand): void {
+    if (this.#heads?.restore(strand) !== false) return;
+    throw wrongState(strand.key, 'is stored in part', 'Park it: the rest is stored when the table has room.');
   }
 
-  /** Resolves once no handler of the key runs. Throws `PIPELINE_KEY_BUSY` when that takes too long. */
-  async #untilAtRest(key: string, deadline: number): Promise<void> {
-    const { executor } = this.#options;
+  /** Throws `PIPELINE_KEY_BUSY` at the deadline. */
+  async #untilNotRunning(key: string, deadline: number): Promise<void> {
     for (;;) {
-      const state = executor.strandOf(key)?.state;
+      const state = this.#context.executor.strands.get(key)?.state;
       if (state !== 'running' && state !== 'stuck') return;
       const left = deadline - performance.now();
       if (left <= 0 || this.#closed) throw busy(key);
-      await new Promise<void>((resolve) => {
-        const timer = setTimeout(resolve, left);
-        this.#waiting.push(() => {
-          clearTimeout(timer);
-          resolve();
-        });
-      });
+      await within(left, this.#callEnded.wait());
     }
   }
 
   /** Throws `PIPELINE_KEY_UNKNOWN` and `PIPELINE_KEY_STATE`. */
   #strandOf(key: string, position: string | undefined): Strand {
-    const { executor } = this.#options;
-    const strand = executor.strandOf(key);
-    if (strand === undefined && executor.isParked(key))
+    const { executor } = this.#context;
+    const strand = executor.strands.get(key);
+    if (strand === undefined && executor.parked.has(key))
       throw wrongState(
         key,
         'is parked',
@@ -160,19 +133,6 @@ export class Interventions {
     if (strand === undefined || (position !== undefined && strand.head.event.position !== position))
       throw unknownEvent(key, position);
     return strand;
-  }
-}
-
-/** The answer, or undefined when it takes longer. */
-async function before<T>(deadline: number, answer: Promise<T>): Promise<T | undefined> {
-  let timer: NodeJS.Timeout | undefined;
-  const late = new Promise<undefined>((resolve) => {
-    timer = setTimeout(resolve, Math.max(0, deadline - performance.now()), undefined);
-  });
-  try {
-    return await Promise.race([answer, late]);
-  } finally {
-    clearTimeout(timer);
   }
 }
 
@@ -217,7 +177,7 @@ function noLetters(key: string, how: 'park' | 'skip'): PipelineError {
   );
 }
 
-function noRoom(key: string, position: string): PipelineError {
+function tableFull(key: string, position: string): PipelineError {
   return pipelineError(
     'PIPELINE_LETTERS_FULL',
     `The dead-letter table has no room for ${JSON.stringify(key.slice(0, 200))}, or does not take the event.`,

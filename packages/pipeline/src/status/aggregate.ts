@@ -1,106 +1,127 @@
-import { cut } from '@strandline/core';
-import type { InstanceDetails } from './instance-details.js';
+import { cut, type ExecutorCounts, type SourceStatus } from '@strandline/core';
+import type { PipelineConfig } from '../config/config.js';
+import { joinPositions, splitPosition } from '../partitions/aggregate-position.js';
+import { sum, sumFields, sumOrNull } from '../support/sums.js';
+import type { PauseReason, PipelineState } from '../telemetry/states.js';
+import { LONGEST_POSITION, type InstanceDetails } from './instance-details.js';
 import { NAMED } from './notable-keys.js';
-import { NOTHING } from './observer.js';
-import { LONGEST_POSITION } from './short-text.js';
-import { earliest, foremost, PAUSE_ORDER, SOURCE_ORDER, sumOrNull } from './together.js';
-import { readWhole, wholeOf } from '../partitions/aggregate-position.js';
+import { NO_DETAILS } from './observer.js';
+import type { Rates } from './rates.js';
+import { NO_COUNTS, type PartitionStatus, type RunnerStatus } from './status.js';
 
-/** Counts that are added up. */
-const COUNTS = [
-  ...(['unsaved', 'unsettled', 'bytes', 'strands', 'running', 'stuck', 'backoff', 'exhausted'] as const),
-  ...(['halted', 'held', 'parked', 'full', 'releasing', 'settled'] as const),
-];
+/** When partitions differ, the earliest in these lists is reported: the one that most needs attention. */
+const PAUSE_ORDER: readonly PauseReason[] = ['operator', 'offsets', 'window', 'key', 'handlers'];
+const SOURCE_ORDER = ['reconnecting', 'snapshot', 'paused', 'streaming', 'closed'] as const;
 
-/** What several tell of themselves, as one: the parts of a process, or the processes of a pipeline that share its partitions. */
-export function mergeDetails(all: readonly InstanceDetails[]): InstanceDetails {
-  const [first, ...others] = all;
-  if (first === undefined) return NOTHING;
-  if (others.length === 0) return first;
-  const counts = Object.fromEntries(
-    COUNTS.map((name) => [name, all.reduce((sum, one) => sum + one[name], 0)]),
-  ) as Pick<InstanceDetails, (typeof COUNTS)[number]>;
-  const settledBefore = earliest(
-    all.map((one) => one.settledBefore),
-    'all',
-  );
-  const partitions = all.flatMap((one) => one.partitions ?? []);
+const COUNTS = Object.keys(NO_COUNTS) as (keyof ExecutorCounts)[];
+
+/** The status of a process, from those of its partitions in order. */
+export function aggregateStatus(
+  { name, window, threads }: PipelineConfig,
+  state: PipelineState,
+  partitions: ReadonlyMap<number, RunnerStatus>,
+): RunnerStatus {
+  const all = [...partitions.values()];
+  const owned = all.filter((one) => one.owned);
+  const epochs = known(all, 'epoch');
   return {
-    ...NOTHING,
-    ...counts,
-    paused: foremost<string>(
-      PAUSE_ORDER,
-      all.map(({ paused }) => paused),
-    ),
-    watermark: watermarkOf(all),
-    settledBefore,
-    watermarkAge:
-      settledBefore === null ? null : Math.max(...all.map(({ watermarkAge }) => watermarkAge ?? 0)),
-    source: sourceOf(all),
-    offsetsAvailable: all.every(({ offsetsAvailable }) => offsetsAvailable),
-    lettersAvailable: all.every(({ lettersAvailable }) => lettersAvailable),
-    suspecting: all.some(({ suspecting }) => suspecting),
-    rates: ratesOf(all),
-    oldest:
-      most(
-        all.flatMap(({ oldest }) => (oldest === null ? [] : [oldest])),
-        ({ age }) => age,
-      )[0] ?? null,
-    turns: most(
-      all.flatMap(({ turns }) => turns),
-      ({ age }) => age,
-    ),
-    failing: most(
-      all.flatMap(({ failing }) => failing),
-      ({ age }) => age,
-    ),
-    hot: most(
-      all.flatMap(({ hot }) => hot),
-      ({ events }) => events,
-    ),
+    name,
+    state,
+    ...commonFields(owned),
+    window,
+    owned: owned.length > 0,
+    notOpened: known(all, 'notOpened')[0] ?? null,
+    watermark: known(all, 'watermark').join(' ') || null,
+    savedWatermark: known(all, 'savedWatermark').join(' ') || null,
+    epoch: epochs.length === 0 ? null : Math.max(...epochs),
+    source: mergeSources(known(owned, 'source')),
+    stuckTurns: owned.flatMap(({ stuckTurns }) => stuckTurns).sort((a, b) => b.age - a.age),
+    releasing: owned.flatMap(({ releasing }) => releasing),
+    fullKeys: owned.flatMap(({ fullKeys }) => fullKeys),
+    prune: null,
+    threads: threads?.status() ?? null,
+    oldestCommit: known(owned, 'oldestCommit').sort()[0] ?? null,
+    partitions: [...partitions].map(([partition, status]) => partitionStatus(partition, status)),
+  };
+}
+
+/** Merges the details of a process's partitions, or of the processes that share a pipeline's partitions. */
+export function mergeDetails(all: readonly InstanceDetails[]): InstanceDetails {
+  if (all.length <= 1) return all[0] ?? NO_DETAILS;
+  const common = commonFields(all);
+  const partitions = known(all, 'partitions');
+  return {
+    ...common,
+    ...sumFields(all, ['full', 'releasing']),
+    watermark: mergeWatermarks(known(all, 'watermark')),
+    watermarkAge: common.settledBefore === null ? null : Math.max(0, ...known(all, 'watermarkAge')),
+    source: mergeSources(known(all, 'source')),
+    rates: mergeRates(known(all, 'rates')),
+    oldest: largest(known(all, 'oldest'), 'age')[0] ?? null,
+    turns: largest(known(all, 'turns').flat(), 'age'),
+    failing: largest(known(all, 'failing').flat(), 'age'),
+    hot: largest(known(all, 'hot').flat(), 'events'),
     parkedKeys: all.flatMap(({ parkedKeys }) => parkedKeys).slice(0, NAMED),
     fullKeys: all.flatMap(({ fullKeys }) => fullKeys).slice(0, NAMED),
     partial: all.some(({ partial }) => partial),
-    partitions: all.every((one) => one.partitions === null) ? null : partitions.sort((a, b) => a - b),
-    error: all.find(({ error }) => error !== null)?.error ?? null,
+    prune: null,
+    partitions: partitions.length === 0 ? null : partitions.flat().sort((a, b) => a - b),
+    error: known(all, 'error')[0] ?? null,
   };
 }
 
-function watermarkOf(all: readonly InstanceDetails[]): string | null {
-  const known = all.flatMap(({ watermark }) => (watermark === null ? [] : [watermark]));
-  if (known.length === 0) return null;
-  const wholes = known.map(readWhole);
-  const positions = wholes.flatMap((whole) => [...(whole ?? [])]);
-  // One that was cut can't be read.
-  return cut(wholes.includes(null) ? known.join(' ') : wholeOf(new Map(positions)), LONGEST_POSITION);
-}
+type Flag = 'offsetsAvailable' | 'lettersAvailable' | 'suspecting';
+type Common = keyof ExecutorCounts | Flag | 'unsaved' | 'paused' | 'settledBefore';
 
-function sourceOf(all: readonly InstanceDetails[]): InstanceDetails['source'] {
-  const known = all.flatMap(({ source }) => (source === null ? [] : [source]));
-  if (known.length === 0) return null;
+function commonFields(all: readonly Pick<InstanceDetails, Common>[]): Pick<RunnerStatus, Common> {
+  const times = known(all, 'settledBefore').sort();
   return {
-    state:
-      foremost<string>(
-        SOURCE_ORDER,
-        known.map(({ state }) => state),
-      ) ??
-      known[0]?.state ??
-      '',
-    lagBytes: sumOrNull(known.map(({ lagBytes }) => lagBytes)),
-    lagEvents: sumOrNull(known.map(({ lagEvents }) => lagEvents)),
-    reconnects: known.reduce((sum, { reconnects }) => sum + reconnects, 0),
+    ...sumFields(all, [...COUNTS, 'unsaved']),
+    paused: PAUSE_ORDER.find((reason) => all.some(({ paused }) => paused === reason)) ?? null,
+    settledBefore: times.length < all.length ? null : (times[0] ?? null),
+    offsetsAvailable: all.every(({ offsetsAvailable }) => offsetsAvailable),
+    lettersAvailable: all.every(({ lettersAvailable }) => lettersAvailable),
+    suspecting: all.some(({ suspecting }) => suspecting),
   };
 }
 
-/** As many as a report names. */
-function most<T>(all: readonly T[], weight: (one: T) => number): T[] {
-  return [...all].sort((a, b) => weight(b) - weight(a)).slice(0, NAMED);
+function partitionStatus(partition: number, status: RunnerStatus): PartitionStatus {
+  const { state, paused, watermark, savedWatermark, epoch, unsettled, settled, strands, source } = status;
+  return { partition, state, paused, watermark, savedWatermark, epoch, unsettled, settled, strands, source };
 }
 
-function ratesOf(all: readonly InstanceDetails[]): InstanceDetails['rates'] {
-  const known = all.flatMap(({ rates }) => (rates === null ? [] : [rates]));
-  if (known.length === 0) return null;
-  const sum = (of: (rates: NonNullable<InstanceDetails['rates']>) => number): number =>
-    Math.round(known.reduce((n, rates) => n + of(rates), 0) * 10) / 10;
-  return { admitted: sum(({ admitted }) => admitted), settled: sum(({ settled }) => settled) };
+function mergeWatermarks(watermarks: readonly string[]): string | null {
+  if (watermarks.length === 0) return null;
+  const split = watermarks.map(splitPosition);
+  const positions = new Map(split.flatMap((one) => [...(one ?? [])]));
+  // A truncated watermark cannot be split.
+  return cut(split.includes(null) ? watermarks.join(' ') : joinPositions(positions), LONGEST_POSITION);
+}
+
+/** The state is generic because another version's report may have one that this version does not know. */
+type SourceFigures<State> = Pick<SourceStatus, 'lagBytes' | 'lagEvents' | 'reconnects'> & { state: State };
+
+function mergeSources<State>(all: readonly SourceFigures<State>[]): Required<SourceFigures<State>> | null {
+  const [foremost = all[0]] = SOURCE_ORDER.flatMap((state) => all.filter((one) => one.state === state));
+  if (foremost === undefined) return null;
+  return {
+    state: foremost.state,
+    lagBytes: sumOrNull(all.map(({ lagBytes }) => lagBytes)),
+    lagEvents: sumOrNull(all.map(({ lagEvents }) => lagEvents)),
+    reconnects: sum(known(all, 'reconnects')),
+  };
+}
+
+function mergeRates(all: readonly Rates[]): Rates | null {
+  const total = (field: keyof Rates): number => Math.round(sum(known(all, field)) * 10) / 10;
+  return all.length === 0 ? null : { admitted: total('admitted'), settled: total('settled') };
+}
+
+/** The values of a field that are not null. */
+function known<T, Field extends keyof T>(all: readonly T[], field: Field): NonNullable<T[Field]>[] {
+  return all.map((one) => one[field] ?? null).filter((value) => value !== null);
+}
+
+function largest<Field extends string, T extends Record<Field, number>>(all: T[], field: Field): T[] {
+  return all.sort((a, b) => b[field] - a[field]).slice(0, NAMED);
 }

@@ -109,3 +109,9 @@ export type InstanceDetails = Readonly<z.infer<typeof detailsSchema>>;
 export function readInstanceDetails(details: unknown): InstanceDetails | null {
   return detailsSchema.safeParse(details).data ?? null;
 }
+
+/** Characters of a text in a report. A report has some 60 such texts, and 64 KiB for all of them. */
+export const LONGEST_KEY = 64;
+export const LONGEST_ID = 64;
+export const LONGEST_POSITION = 512;
+export const LONGEST_WHY = 200;

@@ -1,8 +1,8 @@
 import { randomUUID } from 'node:crypto';
 import { hostname } from 'node:os';
 import type { InstanceRegister, InstanceReport, Logger } from '@strandline/core';
+import { within } from '@strandline/core/timing';
 import { errorFields } from '../support/error-fields.js';
-import { within } from '../support/within.js';
 
 /** Milliseconds between reports. */
 const EVERY = 1_000;
@@ -20,7 +20,7 @@ export interface InstanceReporterOptions {
   readonly register: InstanceRegister;
   readonly pipeline: string;
   readonly log: Logger;
-  readonly look: () => InstanceView;
+  readonly snapshot: () => InstanceView;
 }
 
 /**
@@ -52,7 +52,7 @@ export class InstanceReporter {
   }
 
   /** Whether the offset store takes what this process reports, as far as is known: a standby has no other word from it. */
-  get isHeard(): boolean {
+  get reachesStore(): boolean {
     return !this.#isMissing;
   }
 
@@ -99,7 +99,7 @@ export class InstanceReporter {
   }
 
   async #send(ttl: number): Promise<void> {
-    const { register, pipeline, log, look } = this.#options;
+    const { register, pipeline, log, snapshot } = this.#options;
     try {
       await register.report(
         pipeline,
@@ -109,7 +109,7 @@ export class InstanceReporter {
           pid: process.pid,
           startedAt: this.#startedAt,
           reportedAt: new Date().toISOString(),
-          ...look(),
+          ...snapshot(),
         },
         ttl,
       );

@@ -7,8 +7,8 @@ import {
   type OutboxEvent,
   type ShortError,
 } from '@strandline/core';
+import type { SessionView } from '../session/view.js';
 import type { Happening } from '../telemetry/key-history.js';
-import type { Run } from '../session/session.js';
 import { momentOf, viewOf, type StrandView } from './strand-view.js';
 
 /** Events, and letters, that a view names. */
@@ -65,15 +65,19 @@ export interface KeyView {
 }
 
 /** What of a key the owner's process has. */
-export function liveViewOf(run: Run, key: string): Pick<KeyView, 'strand' | 'waiting' | 'parked'> {
-  const { executor, letters } = run;
-  const strand = executor.strandOf(key);
-  const parked = executor.parkedStrandOf(key);
+export function liveViewOf(
+  session: SessionView,
+  key: string,
+): Pick<KeyView, 'strand' | 'waiting' | 'parked'> {
+  const { executor } = session;
+  const letters = session.deadLetters?.status();
+  const strand = executor.strands.get(key);
+  const parked = executor.parked.get(key);
   const isRunning = strand?.state === 'running' || strand?.state === 'stuck';
   const inFlight = isRunning ? strand.inFlight : 0;
   const events = strand === undefined ? [] : strand.events(Math.min(strand.length, NAMED_EVENTS));
   return {
-    strand: strand === undefined ? null : viewOf(strand, momentOf(run, [strand])),
+    strand: strand === undefined ? null : viewOf(strand, momentOf(session, [strand])),
     waiting: events.map(({ id, type, position, transaction }, n) => ({
       ...{ id, type, position, committedAt: transaction.commitTime },
       inFlight: n < inFlight,
@@ -90,10 +94,10 @@ export function liveViewOf(run: Run, key: string): Pick<KeyView, 'strand' | 'wai
 }
 
 /** An event of the key that waits in this process, live or to be stored; null when there is none at that position. */
-export function eventOf({ executor }: Run, key: string, position: string): OutboxEvent | null {
-  const live = executor.strandOf(key)?.eventAt(position) ?? null;
+export function eventOf({ executor }: SessionView, key: string, position: string): OutboxEvent | null {
+  const live = executor.strands.get(key)?.eventAt(position) ?? null;
   if (live !== null) return live;
-  const parked = executor.parkedStrandOf(key);
+  const parked = executor.parked.get(key);
   const entries = parked?.first(parked.length) ?? [];
   return entries.find(({ event }) => event.position === position)?.event ?? null;
 }

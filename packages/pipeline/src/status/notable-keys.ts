@@ -1,6 +1,6 @@
 import { cut, shortError, type Strand } from '@strandline/core';
 import type { InstanceDetails } from './instance-details.js';
-import { LONGEST_KEY } from './short-text.js';
+import { LONGEST_KEY } from './instance-details.js';
 import { Top } from '../support/top.js';
 
 /** How many of each kind a report names. */

@@ -1,44 +1,45 @@
 import { cut, shortError } from '@strandline/core';
 import type { PruneFigures } from '../prune/figures.js';
-import type { InstanceDetails } from './instance-details.js';
+import type { SessionView } from '../session/view.js';
+import {
+  LONGEST_ID,
+  LONGEST_KEY,
+  LONGEST_POSITION,
+  LONGEST_WHY,
+  type InstanceDetails,
+} from './instance-details.js';
 import { NAMED, notableKeys, seconds } from './notable-keys.js';
-import { pruningOf } from './pruning-of.js';
 import { RateMeter } from './rates.js';
-import type { Run } from '../session/session.js';
-import { LONGEST_ID, LONGEST_KEY, LONGEST_POSITION } from './short-text.js';
+import { NO_COUNTS, NO_DEAD_LETTERS } from './status.js';
 import { TurnAges } from './turn-ages.js';
 
-export const NOTHING: InstanceDetails = {
-  ...{ paused: null, watermark: null, settledBefore: null, watermarkAge: null, source: null },
-  ...{ offsetsAvailable: true, lettersAvailable: true, suspecting: false },
-  ...{ unsaved: 0, unsettled: 0, bytes: 0, strands: 0, running: 0, stuck: 0, backoff: 0, exhausted: 0 },
-  ...{
-    halted: 0,
-    held: 0,
-    parked: 0,
-    full: 0,
-    releasing: 0,
-    settled: 0,
-    rates: null,
-    oldest: null,
-    partial: false,
-  },
-  ...{
-    turns: [],
-    failing: [],
-    hot: [],
-    parkedKeys: [],
-    fullKeys: [],
-    prune: null,
-    partitions: null,
-    error: null,
-  },
+export const NO_DETAILS: InstanceDetails = {
+  ...NO_COUNTS,
+  paused: null,
+  watermark: null,
+  settledBefore: null,
+  watermarkAge: null,
+  source: null,
+  offsetsAvailable: true,
+  lettersAvailable: true,
+  suspecting: false,
+  unsaved: 0,
+  full: 0,
+  releasing: 0,
+  rates: null,
+  oldest: null,
+  partial: false,
+  turns: [],
+  failing: [],
+  hot: [],
+  parkedKeys: [],
+  fullKeys: [],
+  prune: null,
+  partitions: null,
+  error: null,
 };
 
-/**
- * Looks at a run from outside, about once a second: the run itself keeps no account of any of this, and pays nothing
- * for it. Rates and the ages of turns come from comparing one look with those before.
- */
+/** Builds the instance report from a session's state. Rates and ages come from comparing snapshots, so events pay nothing. */
 export class Observer {
   readonly #rates = new RateMeter();
   readonly #ages = new TurnAges();
@@ -47,46 +48,51 @@ export class Observer {
    * @param failure what the pipeline has stopped with
    * @param figures what the pruner of this run does
    */
-  look(run: Run | null, failure: unknown = null, figures: PruneFigures | null = null): InstanceDetails {
+  snapshot(
+    session: SessionView | null,
+    failure: unknown = null,
+    figures: PruneFigures | null = null,
+  ): InstanceDetails {
     const error = failure === null ? null : shortError(failure);
-    if (run === null) return { ...NOTHING, error };
+    if (session === null) return { ...NO_DETAILS, error };
     return {
-      ...this.#detailsOf(run),
+      ...this.#detailsOf(session),
       ...{ prune: figures === null ? null : pruningOf(figures), partitions: null, error },
     };
   }
 
-  #detailsOf(run: Run): Omit<InstanceDetails, 'error' | 'prune' | 'partitions'> {
-    const { executor, commits, letters, settledBefore } = run;
+  #detailsOf(session: SessionView): Omit<InstanceDetails, 'error' | 'prune' | 'partitions'> {
+    const { executor, committer, deadLetters } = session;
+    const { settledBefore } = session.admission;
     const now = performance.now();
-    const { state, lagBytes, lagEvents = null, reconnects } = run.stream.status();
-    const fullKeys = letters?.fullKeys ?? [];
+    const { state, lagBytes, lagEvents = null, reconnects } = session.stream.status();
+    const { fullKeys, releasing, lettersAvailable, suspecting } = deadLetters?.status() ?? NO_DEAD_LETTERS;
     return {
       ...executor.counts(),
-      ...notableKeys(executor.strands(), now),
-      paused: run.paused,
-      watermark: cut(executor.watermark, LONGEST_POSITION),
+      ...notableKeys(executor.strands.values(), now),
+      paused: session.backpressure.reason,
+      watermark: cut(executor.progress.watermark, LONGEST_POSITION),
       settledBefore,
       watermarkAge: settledBefore === null ? null : ageOf(settledBefore),
       source: { state, lagBytes, lagEvents, reconnects },
-      offsetsAvailable: commits.available,
-      lettersAvailable: letters?.available ?? true,
-      suspecting: letters?.suspecting ?? false,
-      unsaved: commits.unsaved,
+      offsetsAvailable: committer.available,
+      lettersAvailable,
+      suspecting,
+      unsaved: committer.unsaved,
       full: fullKeys.length,
-      releasing: letters?.releasing.length ?? 0,
-      rates: this.#rates.look(executor, now),
-      oldest: oldestOf(run),
-      turns: this.#turnsOf(run, now),
-      parkedKeys: someOf(executor.parkedKeys()),
+      releasing: releasing.length,
+      rates: this.#rates.snapshot(executor, now),
+      oldest: oldestOf(session),
+      turns: this.#turnsOf(session, now),
+      parkedKeys: someOf(executor.parked.keys()),
       fullKeys: someOf(fullKeys),
     };
   }
 
-  #turnsOf(run: Run, now: number): InstanceDetails['turns'] {
-    const age = this.#ages.look(run.turns(), now);
+  #turnsOf(session: SessionView, now: number): InstanceDetails['turns'] {
+    const age = this.#ages.snapshot(session.dispatcher.inFlight.turns(), now);
     const turns: InstanceDetails['turns'] = [];
-    for (const turn of run.turns()) {
+    for (const turn of session.dispatcher.inFlight.turns()) {
       const { strand, stuck } = turn;
       const { head, attempt } = strand;
       turns.push({
@@ -102,7 +108,8 @@ export class Observer {
   }
 }
 
-function oldestOf({ executor: { oldest } }: Run): InstanceDetails['oldest'] {
+function oldestOf({ executor }: SessionView): InstanceDetails['oldest'] {
+  const { oldest } = executor.progress;
   if (oldest === null) return null;
   return {
     key: cut(oldest.key, LONGEST_KEY),
@@ -124,4 +131,21 @@ function someOf(keys: Iterable<string>): string[] {
     if (some.length === NAMED) break;
   }
   return some;
+}
+
+/** What a report tells of a pruner: texts cut, and ten at most of those who hold it up. */
+export function pruningOf(figures: PruneFigures): InstanceDetails['prune'] {
+  const { outbox, state, rowsDeleted, partitionsDropped, candidates, oldest, heldBack, paused } = figures;
+  return {
+    ...{ state, rowsDeleted, partitionsDropped, candidates, oldest, finishedAt: figures.finishedAt },
+    outbox: outbox === null ? null : cut(outbox, LONGEST_ID),
+    heldBack: heldBack.slice(0, NAMED).map(({ who, why }) => ({
+      ...{ who: cut(who, LONGEST_KEY), why: cut(why, LONGEST_WHY) },
+    })),
+    paused: paused === null ? null : cut(paused.why, LONGEST_WHY),
+    error:
+      figures.error === null
+        ? null
+        : { code: figures.error.code, message: cut(figures.error.message, LONGEST_WHY) },
+  };
 }

@@ -1,4 +1,4 @@
-import type { Executor } from '@strandline/core';
+import type { ExecutorView } from '../session/view.js';
 
 /** Milliseconds over which rates are taken. */
 const SPAN = 10_000;
@@ -16,17 +16,17 @@ interface Sample extends Rates {
 
 /** Rates from counts that are there anyway, looked at now and then: a report each second keeps eleven samples. */
 export class RateMeter {
-  #executor: Executor | null = null;
+  #executor: ExecutorView | null = null;
   #samples: Sample[] = [];
 
   /** Null until there is something to compare with. */
-  look(executor: Executor, now: number): Rates | null {
+  snapshot(executor: ExecutorView, now: number): Rates | null {
     if (executor !== this.#executor) {
       // Counts begin anew with each term of ownership.
       this.#executor = executor;
       this.#samples = [];
     }
-    const { settled, unsettled } = executor;
+    const { settled, unsettled } = executor.progress;
     const sample = { at: now, admitted: settled + unsettled, settled };
     this.#samples = this.#samples.filter(({ at }) => now - at <= SPAN);
     this.#samples.push(sample);

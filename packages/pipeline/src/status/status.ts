@@ -1,14 +1,14 @@
 import type { ExecutorCounts, SourceStatus } from '@strandline/core';
 import type { PipelineConfig } from '../config/config.js';
-import type { StuckTurn } from '../engine/dispatcher.js';
-import type { PauseReason } from '../telemetry/pause-reason.js';
-import type { PipelineState } from '../telemetry/states.js';
+import type { ThreadsStatus } from '../config/threads.js';
+import type { DeadLetterStatus } from '../dead-letters/dead-letter-queue.js';
+import type { StuckTurn } from '../engine/in-flight.js';
 import type { PruneFigures } from '../prune/figures.js';
-import type { Run } from '../session/session.js';
-import type { ThreadsStatus } from '../threads/pool.js';
+import type { SessionView } from '../session/view.js';
+import type { PauseReason, PipelineState } from '../telemetry/states.js';
 
-/** A look at a pipeline. */
-export interface PipelineStatus extends ExecutorCounts {
+/** The status of a pipeline. */
+export interface PipelineStatus extends ExecutorCounts, DeadLetterStatus {
   readonly name: string;
   readonly state: PipelineState;
   /** Whether this process works on the pipeline. Else what is told of the log is of its last term of ownership. */
@@ -31,14 +31,6 @@ export interface PipelineStatus extends ExecutorCounts {
   readonly source: SourceStatus | null;
   /** Handlers that have not ended within `handlerTimeout`, oldest first. */
   readonly stuckTurns: readonly StuckTurn[];
-  /** Keys whose letters are being worked off. */
-  readonly releasing: readonly string[];
-  /** Parked keys whose events the dead-letter table has no room for: they hold the log. */
-  readonly fullKeys: readonly string[];
-  /** Whether the dead-letter table answers. */
-  readonly lettersAvailable: boolean;
-  /** Events run one at a time, to find the one whose handler ends the process. */
-  readonly suspecting: boolean;
   /** What the pruner does in this term of ownership; null without `prune`. */
   readonly prune: PruneFigures | null;
   /** The threads that handlers run in; null without `threads`. */
@@ -53,7 +45,7 @@ export interface PipelineStatus extends ExecutorCounts {
   readonly partitions?: readonly PartitionStatus[];
 }
 
-/** A look at one partition of a pipeline in a process that has it, or waits for it. */
+/** The status of one partition of a pipeline in a process that has it, or waits for it. */
 export interface PartitionStatus extends Pick<
   PipelineStatus,
   | 'state'
@@ -69,7 +61,7 @@ export interface PartitionStatus extends Pick<
   readonly partition: number;
 }
 
-export const NOTHING: ExecutorCounts = {
+export const NO_COUNTS: ExecutorCounts = {
   unsettled: 0,
   bytes: 0,
   strands: 0,
@@ -83,33 +75,36 @@ export const NOTHING: ExecutorCounts = {
   settled: 0,
 };
 
-/** What the pipeline itself knows, beside its run. */
-export type OutsideRun = Pick<PipelineStatus, 'state' | 'owned' | 'offsetsReached' | 'notOpened' | 'prune'>;
+export const NO_DEAD_LETTERS: DeadLetterStatus = {
+  releasing: [],
+  fullKeys: [],
+  lettersAvailable: true,
+  suspecting: false,
+};
+
+export type RunnerStatus = Omit<PipelineStatus, 'offsetsReached'>;
 
 export function statusOf(
   { name, window, threads }: Pick<PipelineConfig, 'name' | 'window' | 'threads'>,
-  outside: OutsideRun,
-  run: Run | null,
-): PipelineStatus {
+  runner: Pick<PipelineStatus, 'state' | 'owned' | 'notOpened' | 'prune'>,
+  session: SessionView | null,
+): RunnerStatus {
   return {
     name,
-    ...outside,
+    ...runner,
     window,
     threads: threads?.status() ?? null,
-    paused: run?.paused ?? null,
-    watermark: run?.executor.watermark ?? null,
-    savedWatermark: run?.commits.watermark ?? null,
-    unsaved: run?.commits.unsaved ?? 0,
-    epoch: run?.stream.offset.epoch ?? null,
-    offsetsAvailable: run?.commits.available ?? true,
-    source: run?.stream.status() ?? null,
-    stuckTurns: run?.stuck ?? [],
-    releasing: run?.letters?.releasing ?? [],
-    fullKeys: run?.letters?.fullKeys ?? [],
-    lettersAvailable: run?.letters?.available ?? true,
-    suspecting: run?.letters?.suspecting ?? false,
-    settledBefore: run?.settledBefore ?? null,
-    oldestCommit: run?.executor.oldest?.transaction.commitTime ?? null,
-    ...(run?.executor.counts() ?? NOTHING),
+    paused: session?.backpressure.reason ?? null,
+    watermark: session?.executor.progress.watermark ?? null,
+    savedWatermark: session?.committer.watermark ?? null,
+    unsaved: session?.committer.unsaved ?? 0,
+    epoch: session?.stream.offset.epoch ?? null,
+    offsetsAvailable: session?.committer.available ?? true,
+    source: session?.stream.status() ?? null,
+    stuckTurns: session?.dispatcher.inFlight.stuck() ?? [],
+    ...(session?.deadLetters?.status() ?? NO_DEAD_LETTERS),
+    settledBefore: session?.admission.settledBefore ?? null,
+    oldestCommit: session?.executor.progress.oldest?.transaction.commitTime ?? null,
+    ...(session?.executor.counts() ?? NO_COUNTS),
   };
 }

@@ -1,6 +1,7 @@
 import type { Strand, StrandState } from '@strandline/core';
+import type { SessionView } from '../session/view.js';
 import { pipelineError } from '../support/errors.js';
-import type { Run } from '../session/session.js';
+import { yieldToEventLoop } from '../support/promises.js';
 import { momentOf, viewOf, type StrandView } from './strand-view.js';
 
 /** Strands that are looked at without a turn of the event loop for others: less than a millisecond. */
@@ -40,32 +41,32 @@ export interface StrandList {
 /** How far in front a strand comes: the heavier the earlier, and of equal ones by the key. NaN: not at all. */
 type Weigh = (strand: Strand) => number;
 
-interface Place {
+interface Cursor {
   readonly weight: number;
   readonly key: string;
 }
 
-interface Candidate extends Place {
+interface Candidate extends Cursor {
   readonly strand: Strand;
-  readonly run: Run;
+  readonly session: SessionView;
 }
 
 /**
  * Looks through the live strands, however many there are, a chunk at a time: what changes meanwhile may be seen before or
  * after. Throws `PIPELINE_CONTROL` for a query that can't be.
  */
-export async function listStrands(runs: readonly Run[], query: StrandQuery): Promise<StrandList> {
+export async function listStrands(sessions: readonly SessionView[], query: StrandQuery): Promise<StrandList> {
   const { sort = 'age', limit = DEFAULT_LIMIT, state, search, after } = query;
   mustBe('sort', sort, SORTS.includes(sort), SORTS.join(', '));
   mustBe('limit', limit, Number.isInteger(limit) && limit >= 1 && limit <= MOST, `1 to ${String(MOST)}`);
-  const from = after === undefined ? null : placeOf(after);
+  const from = after === undefined ? null : cursorOf(after);
   const page = new Page(limit + 1, from);
   let live = 0;
   let looked = 0;
-  for (const run of runs) {
-    const weigh = weighing(run, sort);
-    const strands = sort === 'slowest' ? runningOf(run) : run.executor.strands();
-    live += run.executor.counts().strands;
+  for (const session of sessions) {
+    const weigh = weighing(session, sort);
+    const strands = sort === 'slowest' ? runningOf(session) : session.executor.strands.values();
+    live += session.executor.counts().strands;
     for (const strand of strands) {
       // Keys come to live while others are looked at: without an end one could run after them for ever.
       if (looked >= live) break;
@@ -74,26 +75,21 @@ export async function listStrands(runs: readonly Run[], query: StrandQuery): Pro
         (state === undefined || strand.state === state) &&
         (search === undefined || strand.key.includes(search))
       )
-        page.offer(run, strand, weigh(strand));
-      if (looked % CHUNK === 0) await turn();
+        page.offer(session, strand, weigh(strand));
+      if (looked % CHUNK === 0) await yieldToEventLoop();
     }
   }
   // What was settled meanwhile is gone.
-  const found = page.candidates.filter(({ strand, run }) => run.executor.strandOf(strand.key) === strand);
+  const found = page.candidates.filter(
+    ({ strand, session }) => session.executor.strands.get(strand.key) === strand,
+  );
   const shown = found.slice(0, limit);
   const last = page.candidates.length > limit ? shown.at(-1) : undefined;
-  const moments = new Map(
-    runs.map((run) => [
-      run,
-      momentOf(
-        run,
-        shown.flatMap((one) => (one.run === run ? [one.strand] : [])),
-      ),
-    ]),
-  );
+  const viewed = shown.map(({ strand }) => strand);
+  const moments = new Map(sessions.map((session) => [session, momentOf(session, viewed)]));
   return {
-    strands: shown.flatMap(({ strand, run }) => {
-      const moment = moments.get(run);
+    strands: shown.flatMap(({ strand, session }) => {
+      const moment = moments.get(session);
       return moment === undefined ? [] : [viewOf(strand, moment)];
     }),
     next: last === undefined ? null : JSON.stringify([last.weight, last.key]),
@@ -102,13 +98,13 @@ export async function listStrands(runs: readonly Run[], query: StrandQuery): Pro
   };
 }
 
-/** The heaviest few behind a place. */
+/** The heaviest few behind a cursor. */
 class Page {
   readonly #most: number;
-  readonly #from: Place | null;
+  readonly #from: Cursor | null;
   readonly #candidates: Candidate[] = [];
 
-  constructor(most: number, from: Place | null) {
+  constructor(most: number, from: Cursor | null) {
     this.#most = most;
     this.#from = from;
   }
@@ -118,7 +114,7 @@ class Page {
     return this.#candidates;
   }
 
-  offer(run: Run, strand: Strand, weight: number): void {
+  offer(session: SessionView, strand: Strand, weight: number): void {
     if (Number.isNaN(weight)) return;
     const candidates = this.#candidates;
     const last = candidates.at(-1);
@@ -132,16 +128,16 @@ class Page {
       if (other !== undefined && isBefore(other, weight, key)) low = middle + 1;
       else high = middle;
     }
-    candidates.splice(low, 0, { run, strand, weight, key });
+    candidates.splice(low, 0, { session, strand, weight, key });
     if (candidates.length > this.#most) candidates.pop();
   }
 }
 
-function isBefore(place: Place, weight: number, key: string): boolean {
-  return place.weight === weight ? place.key < key : place.weight > weight;
+function isBefore(cursor: Cursor, weight: number, key: string): boolean {
+  return cursor.weight === weight ? cursor.key < key : cursor.weight > weight;
 }
 
-function weighing(run: Run, sort: StrandSort): Weigh {
+function weighing(session: SessionView, sort: StrandSort): Weigh {
   switch (sort) {
     case 'depth':
       return ({ length }) => length;
@@ -150,17 +146,19 @@ function weighing(run: Run, sort: StrandSort): Weigh {
     case 'age':
       return ({ head }) => -Date.parse(head.event.transaction.commitTime);
     case 'slowest': {
-      const startedAt = new Map([...run.turns()].map(({ strand, startedAt }) => [strand, startedAt]));
+      const startedAt = new Map(
+        [...session.dispatcher.inFlight.turns()].map(({ strand, startedAt }) => [strand, startedAt]),
+      );
       return (strand) => -(startedAt.get(strand) ?? NaN);
     }
   }
 }
 
-function* runningOf(run: Run): Generator<Strand> {
-  for (const { strand } of [...run.turns()]) yield strand;
+function* runningOf(session: SessionView): Generator<Strand> {
+  for (const { strand } of [...session.dispatcher.inFlight.turns()]) yield strand;
 }
 
-function placeOf(text: string): Place {
+function cursorOf(text: string): Cursor {
   try {
     const [weight, key] = JSON.parse(text) as readonly unknown[];
     if (typeof weight === 'number' && typeof key === 'string') return { weight, key };
@@ -180,9 +178,4 @@ function wrongQuery(field: string, found: unknown, rule: string): Error {
     `strands: \`${field}\` must be ${rule} (it is ${JSON.stringify(found)}).`,
     'Correct it.',
   );
-}
-
-/** A turn of the event loop. */
-function turn(): Promise<void> {
-  return new Promise((resolve) => setImmediate(resolve));
 }

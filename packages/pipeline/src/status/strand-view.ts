@@ -6,8 +6,8 @@ import {
   type Strand,
   type StrandState,
 } from '@strandline/core';
-import type { RunningTurn } from '../engine/dispatcher.js';
-import type { Run } from '../session/session.js';
+import type { RunningTurn } from '../engine/in-flight.js';
+import type { SessionView } from '../session/view.js';
 
 /** One live key, as it is at this moment. Times are ISO 8601 UTC, spans in milliseconds. Nothing of a payload is in it. */
 export interface StrandView {
@@ -51,7 +51,7 @@ export interface StrandView {
 
 /** What views of one moment have in common. */
 export interface ViewMoment {
-  readonly run: Run;
+  readonly session: SessionView;
   readonly turns: ReadonlyMap<Strand, RunningTurn>;
   /** On the clock of the executor's times, and on the wall's. */
   readonly now: number;
@@ -59,16 +59,17 @@ export interface ViewMoment {
 }
 
 /** @param strands those that are going to be viewed */
-export function momentOf(run: Run, strands: readonly Strand[]): ViewMoment {
+export function momentOf(session: SessionView, strands: readonly Strand[]): ViewMoment {
   const turns = new Map<Strand, RunningTurn>();
   const wanted = new Set(strands);
   if (wanted.size > 0)
-    for (const turn of run.turns()) if (wanted.has(turn.strand)) turns.set(turn.strand, turn);
-  return { run, turns, now: performance.now(), wall: Date.now() };
+    for (const turn of session.dispatcher.inFlight.turns())
+      if (wanted.has(turn.strand)) turns.set(turn.strand, turn);
+  return { session, turns, now: performance.now(), wall: Date.now() };
 }
 
 export function viewOf(strand: Strand, moment: ViewMoment): StrandView {
-  const { run, turns, now, wall } = moment;
+  const { session, turns, now, wall } = moment;
   const { key, state, length, attempt, head, firstFailedAt, lastFailedAt, dueAt } = strand;
   const { id, type, position, transaction } = head.event;
   const turn = turns.get(strand);
@@ -77,7 +78,7 @@ export function viewOf(strand: Strand, moment: ViewMoment): StrandView {
   return {
     key,
     state,
-    held: run.executor.isHeld(key),
+    held: session.executor.holds.has(key),
     depth: length,
     head: { id, type, position, committedAt: transaction.commitTime },
     age: Math.max(0, wall - Date.parse(transaction.commitTime)),
@@ -90,7 +91,8 @@ export function viewOf(strand: Strand, moment: ViewMoment): StrandView {
     turn: turn === undefined ? null : turnOf(turn, wall),
     holdsUp: {
       behind: length - Math.max(1, turn === undefined ? 1 : strand.inFlight),
-      watermark: run.executor.oldest === head.event ? watermarkOf(run, transaction.commitTime) : null,
+      watermark:
+        session.executor.progress.oldest === head.event ? watermarkOf(session, transaction.commitTime) : null,
     },
   };
 }
@@ -99,8 +101,12 @@ function turnOf({ strand, stuck, startedAt }: RunningTurn, wall: number): Strand
   return { events: strand.inFlight, runningFor: Math.max(0, wall - startedAt), stuck };
 }
 
-function watermarkOf({ executor, newest }: Run, committedAt: string): StrandView['holdsUp']['watermark'] {
+function watermarkOf(
+  { executor, admission }: SessionView,
+  committedAt: string,
+): StrandView['holdsUp']['watermark'] {
+  const { newest } = admission;
   const newestAt = newest === null ? NaN : Date.parse(newest.transaction.commitTime);
   const spans = newestAt - Date.parse(committedAt);
-  return { spans: Number.isNaN(spans) ? 0 : Math.max(0, spans), unsettled: executor.unsettled };
+  return { spans: Number.isNaN(spans) ? 0 : Math.max(0, spans), unsettled: executor.progress.unsettled };
 }

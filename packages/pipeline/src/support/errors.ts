@@ -148,3 +148,8 @@ export function threadEndedError({
     details,
   );
 }
+
+/** Whether an offset store error is worth retrying. Credentials can be corrected while the pipeline runs; corruption cannot. */
+export function isRetryable(error: unknown): boolean {
+  return error instanceof StrandlineError && (error.transient || error.code === 'OFFSETS_AUTH');
+}

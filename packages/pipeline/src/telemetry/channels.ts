@@ -1,6 +1,6 @@
 import { channel, subscribe, unsubscribe, type Channel } from 'node:diagnostics_channel';
 import type { CommitResult } from '@strandline/core';
-import type { PauseReason } from './pause-reason.js';
+import type { PauseReason } from './states.js';
 import type { PipelineState } from './states.js';
 import type { StoredReason } from './counters.js';
 import type { Timing, Turn } from './turn.js';
@@ -142,7 +142,7 @@ export const CHANNELS: Readonly<Record<StrandlineEventName, Channel>> = Object.f
 });
 
 /** Tells whoever listens; the message is made only for somebody. Not for what happens at every event. */
-export function tell<Name extends StrandlineEventName>(
+export function emit<Name extends StrandlineEventName>(
   name: Name,
   message: () => StrandlineEvents[Name],
 ): void {

@@ -1,5 +1,5 @@
-import type { CommitResult, LetterReason } from '@strandline/core';
-import type { PauseReason } from './pause-reason.js';
+import type { CommitResult, Executor, LetterReason } from '@strandline/core';
+import type { PauseReason } from './states.js';
 
 /** Why an event was stored in the dead-letter table, and whether it holds its key there. */
 export type StoredReason = LetterReason | 'skipped';
@@ -34,14 +34,14 @@ export interface Totals {
   readonly reconnects: number;
 }
 
-/** The counts that a term of ownership keeps anyway. */
-export interface TermCounts {
-  readonly executor: { readonly settled: number; readonly unsettled: number };
+/** The counts that a session keeps anyway. */
+export interface SessionCounts {
+  readonly executor: Pick<Executor, 'progress'>;
   readonly stream: { status(): { readonly reconnects: number } };
 }
 
-/** Keeps the totals. What a run counts for itself is read from there, and added up when its term is over. */
-export class Ledger {
+/** Keeps the totals. Per-event counts are read from the session's executor, so an event costs nothing here. */
+export class Counters {
   duplicates = 0;
   retries = 0;
   exhausted = 0;
@@ -54,17 +54,17 @@ export class Ledger {
   #pause: { readonly reason: PauseReason; readonly since: number } | null = null;
   #ownershipsGained = 0;
   #before = { admitted: 0, settled: 0, reconnects: 0 };
-  #term: TermCounts | null = null;
+  #session: SessionCounts | null = null;
 
-  begin(term: TermCounts): void {
-    this.#term = term;
+  begin(session: SessionCounts): void {
+    this.#session = session;
     this.#ownershipsGained += 1;
   }
 
   end(): void {
     this.pause(null);
     this.#before = this.#counts();
-    this.#term = null;
+    this.#session = null;
   }
 
   /** The log is not read on from now on, or (null) it is. */
@@ -90,12 +90,33 @@ export class Ledger {
 
   #counts(): { admitted: number; settled: number; reconnects: number } {
     const { admitted, settled, reconnects } = this.#before;
-    if (this.#term === null) return this.#before;
-    const { executor, stream } = this.#term;
+    if (this.#session === null) return this.#before;
+    const { executor, stream } = this.#session;
     return {
-      admitted: admitted + executor.settled + executor.unsettled,
-      settled: settled + executor.settled,
+      admitted: admitted + executor.progress.settled + executor.progress.unsettled,
+      settled: settled + executor.progress.settled,
       reconnects: reconnects + stream.status().reconnects,
     };
   }
+}
+
+/** Counts, and records of counts. */
+interface Counts {
+  readonly [name: string]: number | Counts;
+}
+
+/** What several have done together. */
+export function addTotals(first: Totals, ...others: readonly Totals[]): Totals {
+  const all: readonly Counts[] = others.map((one) => ({ ...one }));
+  return all.reduce(added, { ...first }) as unknown as Totals;
+}
+
+/** All names are those of the first. */
+function added(a: Counts, b: Counts): Counts {
+  const sums = Object.entries(a).map(([name, value]): [string, number | Counts] => {
+    const other = b[name];
+    if (typeof value === 'number') return [name, value + (typeof other === 'number' ? other : 0)];
+    return [name, typeof other === 'object' ? added(value, other) : value];
+  });
+  return Object.fromEntries(sums);
 }

@@ -1,8 +1,8 @@
-import { shortError, type ShortError } from '@strandline/core';
+import { shortError, type ShortError, type Strand } from '@strandline/core';
 
-/** Happenings of one key that are kept, the last ones. */
+/** Entries kept per key. */
 const PER_KEY = 50;
-/** … and of all keys, with their size in characters: those of the keys that nothing has happened to for longest go first. */
+/** Entries and characters kept in all. The least recently changed key loses its entries first. */
 const IN_ALL = 5_000;
 const LONGEST_OF_ALL = 1024 * 1024;
 /** Characters that one takes beside its texts. */
@@ -40,9 +40,9 @@ export interface Happening {
 /** What is told of one, with the error as it was thrown. */
 export type Happened = Omit<Happening, 'at' | 'error'> & { readonly thrown?: unknown };
 
-/** What has happened lately to keys that something happened to: written at failures and by operators, never for an event. */
-export class Happenings {
-  /** The key that something has happened to last is last. */
+/** Recent failures and operator commands by key, in bounded memory. Successful events are not recorded. */
+export class KeyHistory {
+  /** Least recently changed first. */
   readonly #keys = new Map<string, Happening[]>();
   #count = 0;
   #length = 0;
@@ -61,6 +61,10 @@ export class Happenings {
     this.#length += lengthOf(key, happening);
     if (kept.length > PER_KEY) this.#dropOldest(key, kept);
     while (this.#count > IN_ALL || this.#length > LONGEST_OF_ALL) this.#forgetOne();
+  }
+
+  addHead({ key, attempt, head }: Strand, what: HappeningKind, thrown?: unknown): void {
+    this.add(key, { what, position: head.event.position, attempt, thrown });
   }
 
   /** Oldest first. */

@@ -1,12 +1,7 @@
 import { createHmac } from 'node:crypto';
 import type { Logger } from '@strandline/core';
-
-/**
- * How keys come into log lines: as they are, as a hash, or not at all. A hash tells which lines are about one key, and
- * whoever has a key can find its lines; keys that can be guessed, such as small numbers, need a secret of your own for
- * it, the same in all processes.
- */
-export type LogKeys = 'plain' | 'hashed' | 'none' | { readonly secret: string };
+import pino from 'pino';
+import type { LogKeys } from '../config/options.js';
 
 /** Digits of a hash: of a million keys, two share one in one of 37 million cases. */
 const DIGITS = 16;
@@ -23,13 +18,8 @@ const DEEPEST = 6;
 type Disguise = (key: string) => string;
 
 /** The pipeline's logger. Its lines, those of its source and those of `ctx.log` have keys as they are asked for. */
-export function logOf(
-  log: Logger,
-  keys: LogKeys,
-  pipeline: string,
-  part?: { readonly partition: number },
-): Logger {
-  const named = log.child(part === undefined ? { pipeline } : { pipeline, partition: part.partition });
+export function logOf(log: Logger, keys: LogKeys, pipeline: string): Logger {
+  const named = log.child({ pipeline });
   if (keys === 'plain') return named;
   if (keys === 'none') return new DisguisingLog(named, () => '(left out)', []);
   const secret = keys === 'hashed' ? pipeline : keys.secret;
@@ -139,4 +129,11 @@ function errorParts({ name, message, stack, cause }: Error): Record<string, unkn
 
 function isRecord(value: unknown): value is Record<string, unknown> {
   return typeof value === 'object' && value !== null && Object.getPrototypeOf(value) === Object.prototype;
+}
+
+/** JSON lines on stderr from `LOG_LEVEL` on; a level that pino does not know counts as info. */
+export function defaultLogger(): Logger {
+  const asked = process.env['LOG_LEVEL']?.toLowerCase() ?? '';
+  const level = asked === 'silent' || Object.hasOwn(pino.levels.values, asked) ? asked : 'info';
+  return pino({ name: 'strandline', level }, pino.destination({ fd: 2, sync: true }));
 }

@@ -1,6 +1,5 @@
 import type { OutboxEvent } from '@strandline/core';
-import type { Term } from '../engine/session-context.js';
-import { CHANNELS } from './channels.js';
+import { CHANNELS, type OfPipeline } from './channels.js';
 import { Turn, type TurnKind, type TurnOutcome } from './turn.js';
 
 const START = CHANNELS['strandline:turn:start'];
@@ -41,13 +40,13 @@ export class WatchedTurn {
 
 /** What turns there are for one kind of caller, watched while somebody listens. */
 export class TurnWatch {
-  readonly #term: Term;
+  readonly #labels: OfPipeline;
   readonly #kind: TurnKind;
   #millisecond = 0;
   #left = 0;
 
-  constructor(term: Term, kind: TurnKind) {
-    this.#term = term;
+  constructor(labels: OfPipeline, kind: TurnKind) {
+    this.#labels = labels;
     this.#kind = kind;
   }
 
@@ -66,7 +65,7 @@ export class TurnWatch {
     const isTimed = TIMED.hasSubscribers && this.#hasRoom(wall);
     if (!isHeard && !isTimed) return null;
     const turn = isHeard ? this.#start(event, attempt, batch) : null;
-    const timed = isTimed ? new TimedTurn(this.#term, this.#kind, this.#since(event, attempt, wall)) : null;
+    const timed = isTimed ? new TimedTurn(this.#labels, this.#kind, this.#since(event, attempt, wall)) : null;
     return turn === null && timed === null ? null : new WatchedTurn(turn, timed);
   }
 
@@ -81,8 +80,8 @@ export class TurnWatch {
 
   /** Null where nobody wants to know more of this turn. */
   #start(event: OutboxEvent, attempt: number, batch: readonly OutboxEvent[] | null): Turn | null {
-    const { eventsOf, replay } = this.#term;
-    const turn = new Turn(eventsOf, replay, this.#kind, event, attempt, batch);
+    const { pipeline, replay } = this.#labels;
+    const turn = new Turn(pipeline, replay, this.#kind, event, attempt, batch);
     if (START.hasSubscribers) START.publish(turn);
     return END.hasSubscribers || turn.isFollowed ? turn : null;
   }
@@ -98,7 +97,7 @@ class TimedTurn {
   readonly #startedAt = performance.now();
 
   constructor(
-    readonly term: Term,
+    readonly labels: OfPipeline,
     readonly kind: TurnKind,
     readonly sinceCommit: number | null,
   ) {}
@@ -106,7 +105,7 @@ class TimedTurn {
   end(): void {
     if (!TIMED.hasSubscribers) return;
     const { kind, sinceCommit } = this;
-    const { eventsOf: pipeline, replay } = this.term;
+    const { pipeline, replay } = this.labels;
     const duration = (performance.now() - this.#startedAt) / 1_000;
     TIMED.publish({ pipeline, replay, kind, duration, sinceCommit });
   }

@@ -5,14 +5,13 @@ import {
   type Logger,
   type OutboxEvent,
 } from '@strandline/core';
-import { tell } from '../telemetry/channels.js';
+import { hangTimeoutOf, type ThreadsConfig, type ThreadsStatus } from '../config/threads.js';
+import { emit } from '../telemetry/channels.js';
 import { Call, identityOfAll, type CallContext } from './call.js';
 import { diagnoseThreads } from './diagnose.js';
 import type { ThreadSettings } from './messages.js';
-import { hangTimeoutOf, type ThreadsConfig } from '../config/threads.js';
-import { Place } from './supervisor.js';
-import { placeOfKey } from './place-of-key.js';
 import { Quarantine } from './quarantine.js';
+import { Supervisor } from './supervisor.js';
 import { Suspicion } from './suspicion.js';
 import { loadTraces } from './trace.js';
 
@@ -20,15 +19,6 @@ export interface ThreadPoolOptions {
   readonly threads: ThreadsConfig;
   readonly handlerTimeout: number;
   readonly isBatched: boolean;
-}
-
-/** A look at the threads of a pipeline. */
-export interface ThreadsStatus {
-  readonly count: number;
-  /** Those that take calls right now. */
-  readonly alive: number;
-  /** Threads that have died or hung and were replaced, since the start. */
-  readonly replaced: number;
 }
 
 /** What a module's handler is in this thread: a function that hands the call over. */
@@ -39,7 +29,7 @@ export type ThreadedHandler = ((
   Required<Omit<HandlerParts, 'concurrency'>>;
 
 /**
- * The threads of a pipeline. A key's calls go to the place of its hash, for all handlers of the pipeline, and suspects
+ * The threads of a pipeline. A key's calls go to the supervisor of its hash, for all handlers of the pipeline, and suspects
  * into quarantine. Which call comes when is the executor's to say, as ever: so nothing of a key runs in two threads at once.
  */
 export class ThreadPool {
@@ -47,7 +37,7 @@ export class ThreadPool {
   /** By the URLs of their modules, in the order in which threads know them. */
   readonly #handlers = new Map<string, ThreadedHandler>();
   readonly #suspicion = new Suspicion();
-  #places: readonly Place[] = [];
+  #supervisors: readonly Supervisor[] = [];
   #quarantine: Quarantine | null = null;
   #replaced = 0;
   #closing: Promise<unknown> | null = null;
@@ -83,7 +73,7 @@ export class ThreadPool {
 
   status(): ThreadsStatus {
     const { count } = this.#options.threads;
-    const alive = this.#places.filter((place) => place.isUp).length;
+    const alive = this.#supervisors.filter((supervisor) => supervisor.isUp).length;
     return { count, alive, replaced: this.#replaced };
   }
 
@@ -103,41 +93,64 @@ export class ThreadPool {
     };
     signal.addEventListener('abort', stop);
     try {
-      await Promise.all(this.#places.map((place) => place.open()));
+      await Promise.all(this.#supervisors.map((supervisor) => supervisor.open()));
     } finally {
       signal.removeEventListener('abort', stop);
     }
   }
 
   #begin(pipeline: string, log: Logger): void {
-    if (this.#places.length > 0) return;
+    if (this.#supervisors.length > 0) return;
     const { threads } = this.#options;
     const settings = this.#settings;
-    const placeOf = (number: number): Place =>
-      new Place({
+    const supervisorOf = (number: number): Supervisor =>
+      new Supervisor({
         ...{ settings, log, number, suspicion: this.#suspicion, abortTimeout: threads.abortTimeout },
         lost: (why, thread) => {
           this.#replaced += 1;
-          tell('strandline:thread:lost', () => ({ pipeline, replay: null, thread, why }));
+          emit('strandline:thread:lost', () => ({ pipeline, replay: null, thread, why }));
         },
       });
-    this.#places = Array.from({ length: threads.count }, (_, at) => placeOf(at + 1));
-    this.#quarantine = new Quarantine(() => placeOf(0));
+    this.#supervisors = Array.from({ length: threads.count }, (_, at) => supervisorOf(at + 1));
+    this.#quarantine = new Quarantine(() => supervisorOf(0));
   }
 
   #call(handler: number, events: readonly OutboxEvent[], given: HandlerContext): unknown {
     // The pipeline's own: nobody else calls this.
     const ctx = given as CallContext;
-    const { length } = this.#places;
+    const { length } = this.#supervisors;
     const isSuspect = !this.#suspicion.isEmpty && this.#suspicion.has(identityOfAll(events));
-    const place = isSuspect ? this.#quarantine : this.#places[placeOfKey(events[0]?.key ?? '', length)];
+    const supervisor = isSuspect
+      ? this.#quarantine
+      : this.#supervisors[workerOfKey(events[0]?.key ?? '', length)];
     // To return nothing would say that the event was handled.
-    invariant(place !== null && place !== undefined, 'Threads are opened before a handler is called.');
-    return place.call(new Call(handler, events, ctx, isSuspect));
+    invariant(
+      supervisor !== null && supervisor !== undefined,
+      'Threads are opened before a handler is called.',
+    );
+    return supervisor.call(new Call(handler, events, ctx, isSuspect));
   }
 
   async #close(): Promise<void> {
-    this.#closing ??= Promise.all([...this.#places, this.#quarantine].map(async (place) => place?.close()));
+    this.#closing ??= Promise.all(
+      [...this.#supervisors, this.#quarantine].map(async (supervisor) => supervisor?.close()),
+    );
     await this.#closing;
   }
+}
+
+/**
+ * The index of a key's thread among `count`: the same for a key in every process and at every start (FNV-1a over the
+ * halves of its UTF-16 units, mixed at the end so that keys that differ in their last digit spread).
+ */
+export function workerOfKey(key: string, count: number): number {
+  let hash = 0x811c9dc5;
+  for (let i = 0; i < key.length; i += 1) {
+    const unit = key.charCodeAt(i);
+    hash = Math.imul(hash ^ (unit & 0xff), 0x01000193);
+    if (unit > 0xff) hash = Math.imul(hash ^ (unit >>> 8), 0x01000193);
+  }
+  hash = Math.imul(hash ^ (hash >>> 16), 0x85ebca6b);
+  hash = Math.imul(hash ^ (hash >>> 13), 0xc2b2ae35);
+  return ((hash ^ (hash >>> 16)) >>> 0) % count;
 }

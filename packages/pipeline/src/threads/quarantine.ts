@@ -1,5 +1,5 @@
 import type { Call } from './call.js';
-import type { Place } from './supervisor.js';
+import type { Supervisor } from './supervisor.js';
 
 /** Suspects that run at once. Each takes a thread with a heap, and whatever connections the handlers' modules open. */
 const MOST = 4;
@@ -11,18 +11,18 @@ const KEPT_FOR = 10_000;
  * and takes nobody along, and a slow one holds up no key but other suspects. There are no threads here while there are no suspects.
  */
 export class Quarantine {
-  readonly #newPlace: () => Place;
+  readonly #newSupervisor: () => Supervisor;
   /** First come, first served. */
   readonly #waiting = new Set<Call>();
   /** All whose threads have not ended. */
-  readonly #places = new Set<Place>();
+  readonly #supervisors = new Set<Supervisor>();
   /** Those without a call, and when they end. */
-  readonly #free = new Map<Place, NodeJS.Timeout>();
+  readonly #free = new Map<Supervisor, NodeJS.Timeout>();
   #running = 0;
   #isClosed = false;
 
-  constructor(newPlace: () => Place) {
-    this.#newPlace = newPlace;
+  constructor(newSupervisor: () => Supervisor) {
+    this.#newSupervisor = newSupervisor;
   }
 
   call(call: Call): Promise<unknown> {
@@ -38,7 +38,7 @@ export class Quarantine {
   async close(): Promise<void> {
     this.#isClosed = true;
     this.#serve();
-    await Promise.all([...this.#places].map((place) => this.#end(place)));
+    await Promise.all([...this.#supervisors].map((supervisor) => this.#end(supervisor)));
   }
 
   #serve(): void {
@@ -51,31 +51,31 @@ export class Quarantine {
   }
 
   async #run(call: Call): Promise<void> {
-    const [place = this.#newPlace()] = this.#free.keys();
-    this.#take(place);
-    this.#places.add(place);
+    const [supervisor = this.#newSupervisor()] = this.#free.keys();
+    this.#take(supervisor);
+    this.#supervisors.add(supervisor);
     this.#running += 1;
     // How it has ended is told to its caller.
-    await place.call(call).catch(() => undefined);
+    await supervisor.call(call).catch(() => undefined);
     this.#running -= 1;
     // The next suspect is not to wait for what this one has done to the thread.
-    if (this.#isClosed || place.isResting) void this.#end(place);
+    if (this.#isClosed || supervisor.isResting) void this.#end(supervisor);
     else
       this.#free.set(
-        place,
-        setTimeout(() => void this.#end(place), KEPT_FOR),
+        supervisor,
+        setTimeout(() => void this.#end(supervisor), KEPT_FOR),
       );
     this.#serve();
   }
 
-  #take(place: Place): void {
-    clearTimeout(this.#free.get(place));
-    this.#free.delete(place);
+  #take(supervisor: Supervisor): void {
+    clearTimeout(this.#free.get(supervisor));
+    this.#free.delete(supervisor);
   }
 
-  async #end(place: Place): Promise<void> {
-    this.#take(place);
-    await place.close();
-    this.#places.delete(place);
+  async #end(supervisor: Supervisor): Promise<void> {
+    this.#take(supervisor);
+    await supervisor.close();
+    this.#supervisors.delete(supervisor);
   }
 }

@@ -12,7 +12,7 @@ import type { Suspicion } from './suspicion.js';
 import { Thread, type ThreadEnd, type ThreadFault } from './thread.js';
 
 /**
- * What a place is doing:
+ * What a supervisor is doing:
  *
  *     idle ──open, call──► loading ──ready──► up ──its thread ends──► resting ──delay──► loading
  *                             └──its thread ends──► resting; the first one: idle
@@ -21,9 +21,9 @@ import { Thread, type ThreadEnd, type ThreadFault } from './thread.js';
  * A thread that is told to end (it hangs, or does not heed a signal) is `up` until it has ended: its successor begins
  * when no code of it runs any more, so two threads never handle one key at once.
  */
-export type PlaceState = 'idle' | 'loading' | 'up' | 'resting' | 'closed';
+export type SupervisorState = 'idle' | 'loading' | 'up' | 'resting' | 'closed';
 
-export interface PlaceOptions {
+export interface SupervisorOptions {
   readonly settings: ThreadSettings;
   /** Milliseconds; Infinity for never. */
   readonly abortTimeout: number;
@@ -35,20 +35,20 @@ export interface PlaceOptions {
   readonly lost: (why: ThreadFault, number: number) => void;
 }
 
-/** The place of one thread after the other, and the calls of its keys. */
-export class Place {
-  readonly #options: PlaceOptions;
+/** Keeps one worker thread running, replaces it when it ends, and queues the calls of its keys meanwhile. */
+export class Supervisor {
+  readonly #options: SupervisorOptions;
   /** Calls that came while it had no thread that takes them, in order. */
   readonly #waiting = new Set<Call>();
   readonly #restarts = new Restarts();
-  #state: PlaceState = 'idle';
+  #state: SupervisorState = 'idle';
   #thread: Thread | null = null;
   #resting: NodeJS.Timeout | undefined;
   /** Some thread of it has taken calls. */
   #wasUp = false;
   #opening: PromiseWithResolvers | null = null;
 
-  constructor(options: PlaceOptions) {
+  constructor(options: SupervisorOptions) {
     this.#options = options;
   }
 
@@ -92,7 +92,7 @@ export class Place {
   }
 
   /** The one setter of the state. */
-  #become(next: PlaceState): void {
+  #become(next: SupervisorState): void {
     if (this.#state !== 'closed') this.#state = next;
   }
 

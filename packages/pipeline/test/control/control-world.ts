@@ -1,7 +1,7 @@
 import { PermanentError, type Offset, type OutboxEvent } from '@strandline/core';
-import type { Handler, PipelineOptions } from '../../src/config/config.js';
 import { definePipeline } from '../../src/api/define-pipeline.js';
 import type { Pipeline } from '../../src/api/pipeline.js';
+import type { Handler, PipelineOptions } from '../../src/config/options.js';
 import type { FakeLetters } from '../fake-letters.js';
 import { event, FakeStore, gate, type Gate, keptLog, offsetAt, STEADY, until } from '../fixtures.js';
 import { ScriptedSource, ScriptedStream } from '../scripted-source.js';

@@ -1,8 +1,8 @@
 import { Executor, type DeadLetterDesk } from '@strandline/core';
 import { describe, expect, it } from 'vitest';
-import { Happenings } from '../../src/telemetry/key-history.js';
+import { KeyHistory } from '../../src/telemetry/key-history.js';
 import { listStrands } from '../../src/status/strand-list.js';
-import type { Run } from '../../src/session/session.js';
+import type { Session } from '../../src/session/session.js';
 import { FakeLetters } from '../fake-letters.js';
 import { event, STEADY, until } from '../fixtures.js';
 import { ControlWorld, events } from './control-world.js';
@@ -78,7 +78,11 @@ describe('strands', () => {
   it('are looked through a chunk at a time, however many there are', async () => {
     const executor = new Executor({ start: 'p0', concurrency: 1, batch: 1, retry: STEADY, random: () => 0 });
     for (let n = 1; n <= 100_000; n += 1) executor.admit(event(`key ${String(n)}`, n));
-    const run = { executor, turns: () => [], newest: null } as unknown as Run;
+    const run = {
+      executor,
+      dispatcher: { inFlight: { turns: () => [] } },
+      admission: { newest: null },
+    } as unknown as Session;
     let turns = 0;
     let isOver = false;
     const count = (): void => {
@@ -180,7 +184,7 @@ describe('a key', () => {
 
 describe('happenings', () => {
   it('are bounded, of a key and of all; those of the key that is quiet for longest go first', () => {
-    const happenings = new Happenings();
+    const happenings = new KeyHistory();
     for (let n = 0; n < 60; n += 1) happenings.add('a', { what: 'failed', attempt: n });
     expect(happenings.of('a').map(({ attempt }) => attempt)).toEqual(
       Array.from({ length: 50 }, (_, n) => n + 10),

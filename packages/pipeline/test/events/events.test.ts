@@ -3,14 +3,14 @@ import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import { PermanentError, type OutboxEvent } from '@strandline/core';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import type { PipelineOptions } from '../../src/config/config.js';
-import { CHANNELS, listen } from '../../src/telemetry/channels.js';
 import { definePipeline } from '../../src/api/define-pipeline.js';
 import type { Pipeline } from '../../src/api/pipeline.js';
+import type { PipelineOptions } from '../../src/config/options.js';
+import { CHANNELS, listen } from '../../src/telemetry/channels.js';
 import { FakeLetters } from '../fake-letters.js';
 import { event, FakeStore, gate, keptLog, offsetAt, STEADY, until } from '../fixtures.js';
-import { ScriptedSource, ScriptedStream } from '../scripted-source.js';
 import { Shop } from '../replay-shop.js';
+import { ScriptedSource, ScriptedStream } from '../scripted-source.js';
 import { hearAll } from './hear-all.js';
 
 let heard: ReturnType<typeof hearAll>;

@@ -1,6 +1,6 @@
 import { PermanentError, StrandlineError, type DeadLetter } from '@strandline/core';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import type { PipelineOptions } from '../../src/config/config.js';
+import type { PipelineOptions } from '../../src/config/options.js';
 import { until } from '../fixtures.js';
 import { PartsWorld, type Process } from './parts-world.js';
 

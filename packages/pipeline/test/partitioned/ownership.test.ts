@@ -220,16 +220,22 @@ describe('a pipeline over partitions', () => {
     const { pipeline, member, kept, closed } = await world.started([0, 1]);
     world.group.append(0, 'a', 'a');
     await until('it runs', () => world.calls.length === 1);
-    const fault = new StrandlineError('KAFKA_DECODE', 'A record can not be read.', 'Correct it.');
+    class SourceError extends StrandlineError {
+      override readonly name = 'SourceError';
+    }
+    const fault = new SourceError('KAFKA_DECODE', 'A record can not be read.', 'Correct it.');
     const failed = expect(pipeline.finished).rejects.toMatchObject({
       code: 'KAFKA_DECODE',
       message: 'Partition 1: A record can not be read. Correct it.',
       cause: fault,
+      name: 'SourceError',
+      remedy: 'Correct it.',
     });
     member.streams.get(1)?.fail(fault);
     await until('it is told', () => kept.said('stopped by an error').length > 0);
     world.end('a');
     await failed;
+    await expect(pipeline.finished).rejects.toBeInstanceOf(SourceError);
     expect(pipeline.status().state).toBe('failed');
     expect(pipeline.details().error).toMatchObject({ code: 'KAFKA_DECODE' });
     expect(world.begun).toHaveLength(1);

@@ -1,9 +1,9 @@
 import type { HandlerContext, OutboxEvent } from '@strandline/core';
 import { memoryOffsets } from '@strandline/offsets-local';
 import { MemoryDeadLetters, ScriptedPartitions, type ScriptedMember } from '@strandline/test-kit';
-import type { PipelineOptions } from '../../src/config/config.js';
 import { definePipeline } from '../../src/api/define-pipeline.js';
 import type { Pipeline } from '../../src/api/pipeline.js';
+import type { PipelineOptions } from '../../src/config/options.js';
 import { gate, keptLog, STEADY, type Gate } from '../fixtures.js';
 
 /** A handler's call, which goes on until the test ends it. */

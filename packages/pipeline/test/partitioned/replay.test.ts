@@ -1,7 +1,7 @@
 import { PermanentError } from '@strandline/core';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { waitUntil } from '@strandline/test-kit';
-import type { ReplayStart } from '../../src/config/config.js';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import type { ReplayStart } from '../../src/config/options.js';
 import { until } from '../fixtures.js';
 import { PartsWorld } from './parts-world.js';
 

@@ -3,21 +3,21 @@ import { describe, expect, it, test } from 'vitest';
 import { blame } from '../../src/threads/blame.js';
 import { hasBegun, idAfter } from '../../src/threads/cells.js';
 import { HangWatch } from '../../src/threads/hang-watch.js';
-import { placeOfKey } from '../../src/threads/place-of-key.js';
+import { workerOfKey } from '../../src/threads/pool.js';
 import { Restarts } from '../../src/threads/restarts.js';
 import { Suspicion } from '../../src/threads/suspicion.js';
 
 describe('the place of a key', () => {
   it('is the same in every process and at every start', () => {
-    expect(['', 'a', 'order-1', 'order-2', 'ключ', '🙂', '\ud800'].map((key) => placeOfKey(key, 8))).toEqual([
-      3, 3, 4, 0, 6, 3, 1,
-    ]);
+    expect(['', 'a', 'order-1', 'order-2', 'ключ', '🙂', '\ud800'].map((key) => workerOfKey(key, 8))).toEqual(
+      [3, 3, 4, 0, 6, 3, 1],
+    );
   });
 
   it('is one of those there are', () => {
     fc.assert(
       fc.property(fc.string({ unit: 'binary' }), fc.integer({ min: 1, max: 256 }), (key, count) => {
-        const place = placeOfKey(key, count);
+        const place = workerOfKey(key, count);
         expect(place >= 0 && place < count && Number.isInteger(place)).toBe(true);
       }),
     );
@@ -26,7 +26,7 @@ describe('the place of a key', () => {
   test.each([2, 3, 4, 8])('spreads keys that differ in little evenly over %d', (count) => {
     const places = Array.from({ length: count }, () => 0);
     for (let i = 0; i < 10_000; i += 1) {
-      const place = placeOfKey(String(i), count);
+      const place = workerOfKey(String(i), count);
       places[place] = (places[place] ?? 0) + 1;
     }
     for (const keys of places) expect(Math.abs(keys * count - 10_000)).toBeLessThan(1_000);

@@ -1,5 +1,5 @@
 import type { Logger } from '@strandline/core';
-import { TurnContext, type TurnTerm } from '../../engine/handler-context.js';
+import { TurnContext, type HandlerScope } from '../../engine/handler-context.js';
 import { Cells } from '../cells.js';
 import { CallReader, type CrossingCall, type CrossingTerm } from '../crossing/calls.js';
 import { restoreThrown } from '../crossing/thrown.js';
@@ -122,7 +122,7 @@ export class Calls {
 }
 
 /** What a turn knows of its term in this thread. Most handlers log nothing: a logger is made when one is asked for. */
-class TermHere implements TurnTerm {
+class TermHere implements HandlerScope {
   readonly pipeline: string;
   readonly eventsOf: string;
   readonly settledBefore: string | null;

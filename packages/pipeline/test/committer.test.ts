@@ -1,16 +1,9 @@
 import { StrandlineError, type CommitResult, type Executor, type PositionRange } from '@strandline/core';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import { CommitLoop } from '../src/engine/committer.js';
-import {
-  event,
-  executorFor,
-  FakeStore,
-  gate,
-  keptLog,
-  offsetAt,
-  pipelineConfig,
-  position,
-} from './fixtures.js';
+import { Committer } from '../src/engine/committer.js';
+import { SessionContext } from '../src/engine/session-context.js';
+import { event, FakeStore, gate, keptLog, offsetAt, pipelineConfig, position } from './fixtures.js';
+import { ScriptedStream } from './scripted-source.js';
 
 const INTERVAL = 100;
 const WINDOW = 10;
@@ -24,7 +17,7 @@ class Setup {
   readonly store = new FakeStore();
   readonly kept = keptLog();
   readonly executor: Executor;
-  readonly loop: CommitLoop;
+  readonly loop: Committer;
   readonly saved: string[] = [];
   readonly failures: unknown[] = [];
   fenced = 0;
@@ -39,25 +32,26 @@ class Setup {
       window: { events: WINDOW },
       concurrency: 100,
     });
-    this.executor = executorFor(config);
-    this.loop = new CommitLoop({
-      config,
-      executor: this.executor,
-      offset: offsetAt(0),
-      identity: () => this.identity,
-      completed: () => [...this.executor.completed(), ...this.remaining],
-      settledBefore: () => null,
-      log: this.kept.log,
-      saved: (watermark) => {
-        this.saved.push(watermark);
-      },
-      failed: (error) => {
-        this.failures.push(error);
-      },
-      fenced: () => {
-        this.fenced += 1;
-      },
+    const stream = Object.defineProperty(new ScriptedStream(offsetAt(0)), 'identity', {
+      get: () => this.identity,
     });
+    const context = new SessionContext(
+      { config, stream, log: this.kept.log },
+      {
+        settled: () => undefined,
+        dispatch: () => undefined,
+        failed: (error) => this.failures.push(error),
+        lost: () => {
+          this.fenced += 1;
+        },
+      },
+    );
+    this.executor = context.executor;
+    this.loop = new Committer(
+      context,
+      () => ({ completed: [...this.executor.progress.completed(), ...this.remaining], settledBefore: null }),
+      (watermark) => this.saved.push(watermark),
+    );
     this.loop.start();
   }
 

@@ -1,14 +1,14 @@
 import {
+  OwnershipLostError,
+  StrandlineError,
   type CommitResult,
   type HandlerContext,
   type Offset,
   type OutboxEvent,
-  OwnershipLostError,
-  StrandlineError,
 } from '@strandline/core';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import type { Handler, PipelineOptions } from '../src/config/config.js';
-import { Run } from '../src/session/session.js';
+import type { Handler, PipelineOptions } from '../src/config/options.js';
+import { Session } from '../src/session/session.js';
 import {
   event,
   FakeStore,
@@ -31,7 +31,7 @@ class Setup {
   readonly store = new FakeStore();
   readonly kept = keptLog();
   readonly stream: ScriptedStream;
-  readonly run: Run;
+  readonly run: Session;
   readonly seen: string[] = [];
   /** Undefined while it runs, then what it ended with: null for an end without an error. */
   ended: unknown;
@@ -58,7 +58,7 @@ class Setup {
     });
     this.stream = new ScriptedStream(offset);
     before(this.stream);
-    this.run = new Run({ config, stream: this.stream, claimed: null, log: this.kept.log });
+    this.run = new Session({ config, stream: this.stream, claimed: null, log: this.kept.log });
     this.over = this.run.run().then(
       () => {
         this.ended = null;
@@ -70,7 +70,7 @@ class Setup {
   }
 
   saved(n: number): Promise<void> {
-    return until(`${position(n)} is saved`, () => this.run.commits.watermark === position(n));
+    return until(`${position(n)} is saved`, () => this.run.committer.watermark === position(n));
   }
 }
 
@@ -85,7 +85,7 @@ describe('the way of an event', () => {
     await setup.saved(4);
     expect(setup.seen).toEqual(['1', '2', '3']);
     expect(setup.stream.confirmed.at(-1)).toBe(position(4));
-    setup.run.stop();
+    setup.run.shutdown.stop();
     await setup.over;
     expect(setup.ended).toBeNull();
   });
@@ -97,12 +97,12 @@ describe('the way of an event', () => {
     setup.stream.give(events('ab'), 3);
     await until('a commit is asked for', () => setup.store.commits.length > 0);
     await turn();
-    expect(setup.run.executor.watermark).toBe(position(3));
+    expect(setup.run.executor.progress.watermark).toBe(position(3));
     expect(setup.stream.confirmed).toEqual([]);
     answer.open('saved');
     await setup.saved(3);
     expect(setup.stream.confirmed).toEqual([position(3)]);
-    setup.run.stop();
+    setup.run.shutdown.stop();
     await setup.over;
   });
 
@@ -119,7 +119,7 @@ describe('the way of an event', () => {
     slow.open();
     await setup.saved(5);
     expect(setup.store.last.completed).toEqual([]);
-    setup.run.stop();
+    setup.run.shutdown.stop();
     await setup.over;
   });
 
@@ -129,7 +129,7 @@ describe('the way of an event', () => {
     await setup.saved(2);
     setup.stream.give([], 9);
     await setup.saved(9);
-    setup.run.stop();
+    setup.run.shutdown.stop();
     await setup.over;
   });
 });
@@ -148,7 +148,7 @@ describe('reading', () => {
     const ill = Array.from({ length: 1_500 }, (_, i) => event(`ill ${String(i)}`, i + 1));
     setup.stream.give([...ill, event('well', 1_501)]);
     await until('the key that is well was handled', () => setup.seen.includes('1501'));
-    setup.run.stop();
+    setup.run.shutdown.stop();
     await setup.over;
   });
 
@@ -160,7 +160,7 @@ describe('reading', () => {
     });
     let most = 0;
     const setup: Setup = new Setup(() => {
-      most = Math.max(most, setup.run.executor.unsettled);
+      most = Math.max(most, setup.run.executor.progress.unsettled);
       return Promise.resolve();
     });
     const size = 512;
@@ -171,7 +171,7 @@ describe('reading', () => {
     await until('all are handled', () => setup.seen.length === 15 * size);
     // One batch that is handled, and one that was read meanwhile.
     expect(most).toBeLessThanOrEqual(2 * size);
-    setup.run.stop();
+    setup.run.shutdown.stop();
     await setup.over;
   });
 });
@@ -190,7 +190,7 @@ describe('after a restart', () => {
     await setup.saved(9);
     expect(setup.seen).toEqual(['3', '6', '8']);
     expect(setup.stream.confirmed.every((at) => Number(at.slice(1)) > 2)).toBe(true);
-    setup.run.stop();
+    setup.run.shutdown.stop();
     await setup.over;
   });
 
@@ -199,9 +199,9 @@ describe('after a restart', () => {
     setup.stream.give([], 1);
     setup.stream.give(events('ab'), 2);
     await until('all is read', () => setup.stream.asked === 3);
-    expect(setup.run.executor.watermark).toBe(position(2));
+    expect(setup.run.executor.progress.watermark).toBe(position(2));
     expect(setup.seen).toEqual([]);
-    setup.run.stop();
+    setup.run.shutdown.stop();
     await setup.over;
     expect(setup.store.commits).toEqual([]);
   });
@@ -222,7 +222,7 @@ describe('after a restart', () => {
     // 4 was settled now, 5 is passed; the stream is in the middle of the first range, which is one with it.
     expect(setup.store.last.completed).toEqual([{ first: position(4), last: position(7) }, completed[1]]);
     slow.open();
-    setup.run.stop();
+    setup.run.shutdown.stop();
     await setup.over;
   });
 });
@@ -239,21 +239,21 @@ describe('the window', () => {
       { window: { events: 3 }, concurrency: 10 },
     );
     setup.stream.give(events('abcde'), 6);
-    await until('it is paused', () => setup.run.paused === 'window');
-    expect(setup.run.executor.unsettled).toBe(3);
+    await until('it is paused', () => setup.run.backpressure.reason === 'window');
+    expect(setup.run.executor.progress.unsettled).toBe(3);
     expect(setup.stream.asked).toBe(1);
     gates[0]?.open();
     await until('the fourth starts', () => setup.seen.length === 4);
-    expect(setup.run.executor.unsettled).toBe(3);
+    expect(setup.run.executor.progress.unsettled).toBe(3);
     gates[1]?.open();
     gates[2]?.open();
     gates[3]?.open();
     await until('the fifth starts', () => setup.seen.length === 5);
     await until('it reads on', () => setup.stream.asked === 2);
-    expect(setup.run.paused).toBeNull();
+    expect(setup.run.backpressure.reason).toBeNull();
     gates[4]?.open();
     await setup.saved(6);
-    setup.run.stop();
+    setup.run.shutdown.stop();
     await setup.over;
   });
 
@@ -263,12 +263,12 @@ describe('the window', () => {
       window: { bytes: 100 },
     });
     setup.stream.give([...events('a', 1, 1_000), ...events('bc', 2, 60)], 4);
-    await until('it is paused', () => setup.run.paused === 'window');
+    await until('it is paused', () => setup.run.backpressure.reason === 'window');
     expect(setup.seen).toEqual(['1']);
     first.open();
     await setup.saved(4);
     expect(setup.seen).toEqual(['1', '2', '3']);
-    setup.run.stop();
+    setup.run.shutdown.stop();
     await setup.over;
   });
 
@@ -282,7 +282,7 @@ describe('the window', () => {
     setup.stream.give(events('ab'), 3);
     await setup.saved(3);
     expect(setup.seen).toEqual(['1', '1', '1', '2', '2', '2']);
-    setup.run.stop();
+    setup.run.shutdown.stop();
     await setup.over;
   });
 
@@ -290,8 +290,8 @@ describe('the window', () => {
     const slow = gate();
     const setup = new Setup(() => slow.promise, { window: { events: 1 } });
     setup.stream.give(events('ab'), 3);
-    await until('it is paused', () => setup.run.paused === 'window');
-    setup.run.stop();
+    await until('it is paused', () => setup.run.backpressure.reason === 'window');
+    setup.run.shutdown.stop();
     slow.open();
     await setup.over;
     expect(setup.seen).toEqual(['1']);
@@ -306,13 +306,13 @@ describe('keys that wait for their turn', () => {
     const held = gate();
     const setup = new Setup(() => held.promise, { concurrency: 8, window: { events: 10_000 } });
     setup.stream.give(many, 3_001);
-    await until('it is paused', () => setup.run.paused === 'handlers');
+    await until('it is paused', () => setup.run.backpressure.reason === 'handlers');
     expect(setup.run.executor.counts()).toMatchObject({ running: 8, unsettled: 1_024 });
     held.open();
     await setup.saved(3_001);
-    expect(setup.run.paused).toBeNull();
+    expect(setup.run.backpressure.reason).toBeNull();
     expect(setup.seen).toEqual(many.map(({ id }) => id));
-    setup.run.stop();
+    setup.run.shutdown.stop();
     await setup.over;
   });
 
@@ -323,10 +323,10 @@ describe('keys that wait for their turn', () => {
     });
     setup.stream.give([...events('s'.repeat(2_000)), ...events('abc', 2_001)], 2_004);
     await until('the others are handled', () => setup.seen.length === 4);
-    expect(setup.run.paused).toBeNull();
+    expect(setup.run.backpressure.reason).toBeNull();
     slow.open();
     await setup.saved(2_004);
-    setup.run.stop();
+    setup.run.shutdown.stop();
     await setup.over;
   });
 });
@@ -337,14 +337,14 @@ describe('an offset store that is away', () => {
     setup.store.answer = () =>
       Promise.reject(new StrandlineError('OFFSETS_UNAVAILABLE', 'Away.', 'Start it.', { transient: true }));
     setup.stream.give(events('abcdefgh'), 9);
-    await until('it is paused', () => setup.run.paused === 'offsets');
+    await until('it is paused', () => setup.run.backpressure.reason === 'offsets');
     expect(setup.seen).toHaveLength(5);
     expect(setup.stream.confirmed).toEqual([]);
-    expect(setup.run.commits.unsaved).toBe(5);
+    expect(setup.run.committer.unsaved).toBe(5);
     setup.store.answer = () => 'saved';
     await setup.saved(9);
     expect(setup.seen).toHaveLength(8);
-    setup.run.stop();
+    setup.run.shutdown.stop();
     await setup.over;
   });
 
@@ -375,8 +375,8 @@ describe('stop', () => {
       expect(setup.stream.closed).toBe(0);
       return 'saved';
     };
-    setup.run.stop();
-    setup.run.stop();
+    setup.run.shutdown.stop();
+    setup.run.shutdown.stop();
     await turn();
     expect(setup.ended).toBeUndefined();
     slow.open();
@@ -400,10 +400,10 @@ describe('stop', () => {
     );
     setup.stream.give(events('a'), 2);
     await until('it is in flight', () => setup.seen.length === 1);
-    setup.run.stop();
+    setup.run.shutdown.stop();
     await setup.over;
     expect(setup.ended).toBeNull();
-    expect(setup.run.executor.watermark).toBe(position(0));
+    expect(setup.run.executor.progress.watermark).toBe(position(0));
     expect(setup.stream.closed).toBe(1);
   });
 
@@ -413,7 +413,7 @@ describe('stop', () => {
     });
     setup.stream.give(events('ab'), 3);
     await until('both are in backoff', () => setup.run.executor.counts().backoff === 2);
-    setup.run.stop();
+    setup.run.shutdown.stop();
     await setup.over;
     expect(setup.ended).toBeNull();
   });
@@ -421,7 +421,7 @@ describe('stop', () => {
   it('while nothing comes from the log ends at once', async () => {
     const setup = new Setup(() => undefined);
     await until('it reads', () => setup.stream.asked === 1);
-    setup.run.stop();
+    setup.run.shutdown.stop();
     await setup.over;
     expect(setup.ended).toBeNull();
     expect(setup.stream.closed).toBe(1);
@@ -429,8 +429,8 @@ describe('stop', () => {
 
   it('from inside a handler ends the run after it', async () => {
     const setup = new Setup(() => {
-      expect(setup.run.insideHandler).toBe(true);
-      setup.run.stop();
+      expect(setup.run.dispatcher.calling).toBe(true);
+      setup.run.shutdown.stop();
     });
     setup.stream.give(events('ab'), 3);
     await setup.over;
@@ -533,13 +533,13 @@ describe('the loss of ownership', () => {
     setup.stream.doubt(true);
     setup.stream.give([event('b', 3)], 3);
     slow.open();
-    await until('the first one is settled', () => setup.run.executor.settled === 1);
-    await until('b is admitted', () => setup.run.executor.unsettled === 2);
+    await until('the first one is settled', () => setup.run.executor.progress.settled === 1);
+    await until('b is admitted', () => setup.run.executor.progress.unsettled === 2);
     await turn();
     expect(setup.seen).toEqual(['1']);
     setup.stream.doubt(false);
-    await until('all is settled', () => setup.run.executor.settled === 3);
-    setup.run.stop();
+    await until('all is settled', () => setup.run.executor.progress.settled === 3);
+    setup.run.shutdown.stop();
     await setup.over;
     expect(setup.ended).toBeNull();
   });
@@ -565,7 +565,7 @@ describe('the loss of ownership', () => {
       { concurrency: 1, window: { events: 2 } },
     );
     setup.stream.give(events('abc'));
-    await until('the window is full', () => setup.run.paused === 'window');
+    await until('the window is full', () => setup.run.backpressure.reason === 'window');
     const asked = setup.stream.asked;
     setup.stream.lose(new OwnershipLostError('The lock is gone.'));
     const { signal } = await held.promise;
@@ -645,7 +645,7 @@ describe('the loss of ownership', () => {
     );
     setup.stream.give(events('ab'));
     await until('both are in flight', () => setup.seen.length === 2);
-    setup.run.stop();
+    setup.run.shutdown.stop();
     setup.store.answer = () => 'fenced';
     other.open();
     await setup.over;

@@ -1,17 +1,17 @@
 import { partOf } from '@strandline/core';
 import { memoryOffsets } from '@strandline/offsets-local';
 import { describe, expect, it } from 'vitest';
-import { WholeOffsets } from '../../src/partitions/aggregate-offsets.js';
+import { AggregateOffsets } from '../../src/partitions/aggregate-offsets.js';
 import {
-  compareWholes,
+  compareAggregates,
   identityIn,
-  readWhole,
-  wholeIdentity,
-  wholeOf,
+  splitPosition,
+  aggregateIdentity,
+  joinPositions,
 } from '../../src/partitions/aggregate-position.js';
 
 const compare = (a: string, b: string): number =>
-  compareWholes(a, b, (_, one, other) => Number(one.split(':')[1]) - Number(other.split(':')[1]));
+  compareAggregates(a, b, (_, one, other) => Number(one.split(':')[1]) - Number(other.split(':')[1]));
 
 describe('a position in several partitions', () => {
   it('is a text with the partitions in order, and is read again', () => {
@@ -19,12 +19,12 @@ describe('a position in several partitions', () => {
       [10, '10:4'],
       [2, '2:-1'],
     ]);
-    expect(wholeOf(positions)).toBe('2:-1 10:4');
-    expect(readWhole('2:-1 10:4')).toEqual(positions);
+    expect(joinPositions(positions)).toBe('2:-1 10:4');
+    expect(splitPosition('2:-1 10:4')).toEqual(positions);
   });
 
   it.each(['', '3', '3:', 'x:1', '3:1  4:1', '3:1 3:2', '16/B374D848:3', 'abc'])('is none: %j', (text) => {
-    expect(readWhole(text)).toBeNull();
+    expect(splitPosition(text)).toBeNull();
   });
 
   it.each([
@@ -48,7 +48,7 @@ describe('a position in several partitions', () => {
       [0, { cluster: 'c', partition: '0' }],
       [3, { cluster: 'c', partition: '3', extra: 'x' }],
     ]);
-    const whole = wholeIdentity(identities);
+    const whole = aggregateIdentity(identities);
     expect(whole).toEqual({ cluster: 'c', 'partition@0': '0', 'partition@3': '3', 'extra@3': 'x' });
     for (const [partition, identity] of identities) expect(identityIn(whole, partition)).toEqual(identity);
   });
@@ -58,7 +58,7 @@ describe('what the last change of the offsets has replaced', () => {
   it('is that of the parts that it has changed, and not what was done to others before', async () => {
     const store = memoryOffsets();
     const replacedAt = new Map<string, string>();
-    const whole = new WholeOffsets({
+    const whole = new AggregateOffsets({
       pipeline: 'orders',
       store: Object.assign(Object.create(store) as typeof store, {
         name: store.name,

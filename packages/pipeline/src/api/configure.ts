@@ -1,0 +1,41 @@
+import { invariant, type HandlerParts } from '@strandline/core';
+import type { PipelineConfig } from '../config/config.js';
+import type { AnyPipelineOptions, Handler } from '../config/options.js';
+import { isPartitioned, parseOptions } from '../config/schema.js';
+import { AggregateLog } from '../partitions/aggregate-log.js';
+import { ThreadPool } from '../threads/pool.js';
+
+/** Parses the options, then builds their adapters: a thread pool for handler modules, one log for a partitioned source. */
+export function configure(options: AnyPipelineOptions): PipelineConfig {
+  const parsed = parseOptions(options);
+  const { source, threads, handlerTimeout, batch, deadLetters, log, prune } = parsed;
+  const pool = threads && new ThreadPool({ threads, handlerTimeout, isBatched: batch !== undefined });
+  const callable = (given: Handler | URL): Handler => {
+    if (!(given instanceof URL)) return given;
+    invariant(pool !== undefined, 'a module has no thread to run in');
+    return pool.handler(given);
+  };
+  const handlers = Object.fromEntries(
+    Object.entries(parsed.handlers).map(([name, given]) => [name, callable(given)]),
+  );
+  const handle = callable(parsed.handle);
+  return Object.freeze({
+    ...parsed,
+    source: isPartitioned(source) ? new AggregateLog(source) : source,
+    partitioned: isPartitioned(source) ? source : undefined,
+    threads: pool,
+    // Bound, so that `this` works in them. A bound function has no properties, so the parts come from the originals.
+    handle: handle.bind(options),
+    onReplayStart: options.onReplayStart?.bind(options),
+    handlers,
+    handlerParts: [...new Set([handle, ...Object.values(handlers)])].filter(hasParts),
+    batch,
+    deadLetters,
+    log,
+    prune: prune && Object.freeze(prune),
+  });
+}
+
+function hasParts(handler: Handler): handler is Handler & HandlerParts {
+  return 'open' in handler || 'diagnose' in handler || 'close' in handler;
+}

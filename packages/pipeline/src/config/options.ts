@@ -1,0 +1,148 @@
+import type {
+  DeadLetterStore,
+  HandlerContext,
+  LetterLimits,
+  Logger,
+  OffsetStore,
+  OutboxEvent,
+  PartitionedSource,
+  Position,
+  RetryPolicy,
+  Source,
+} from '@strandline/core';
+import type { PruneOptions } from './prune.js';
+import type { ThreadsOptions } from './threads.js';
+
+/** Handles one event. A returned promise is awaited; a throw or a rejection is retried by the policy. */
+export type Handler = (event: OutboxEvent, ctx: HandlerContext) => unknown;
+
+/** Handles the next consecutive events of one key; a failure is retried with the same events. */
+export type BatchHandler = (events: readonly OutboxEvent[], ctx: HandlerContext) => unknown;
+
+/**
+ * How keys come into log lines: as they are, as a hash, or not at all. A hash tells which lines are about one key, and
+ * whoever has a key can find its lines; keys that can be guessed, such as small numbers, need a secret of your own for
+ * it, the same in all processes.
+ */
+export type LogKeys = 'plain' | 'hashed' | 'none' | { readonly secret: string };
+
+export type FailurePolicy = 'park' | 'halt' | 'skip';
+
+export interface ParkingOptions {
+  /** Letters of one key (default 100,000), and of all (default 1,000,000); at the limit the key halts. */
+  readonly limits: LetterLimits;
+  /** Milliseconds between looks for keys that somebody released. Default 1,000. */
+  readonly poll: number;
+  /** Parked keys are tried again by themselves after so long, doubling up to `maxDelay`. Default: never. */
+  readonly schedule: { readonly initialDelay: number; readonly maxDelay: number } | null;
+  /** Released keys that are worked off at once, beside `concurrency`. Default 4. */
+  readonly concurrency: number;
+}
+
+/** What `onReplayStart` is told. */
+export interface ReplayStart {
+  /** The replay's name. */
+  readonly replay: string;
+  /** Events after this position are going to be replayed, … */
+  readonly from: Position;
+  /** … up to this one, inclusive. */
+  readonly to: Position;
+  /** Aborts when the replay is stopped meanwhile. */
+  readonly signal: AbortSignal;
+  readonly log: Logger;
+}
+
+interface CommonOptions {
+  /**
+   * Names the offset, and by default slot and publication: 1 to 50 of a-z, 0-9, - and _. It must not change
+   * between runs.
+   */
+  readonly name: string;
+  /** A log, or one in partitions that all processes of the pipeline share. */
+  readonly source: Source | PartitionedSource;
+  readonly offsets: OffsetStore;
+  /** How many keys run at once in this process. Default: what `handle` brings along, such as 1,000 of `relayKafka`; else 32, for each of `threads`. */
+  readonly concurrency?: number;
+  /**
+   * Default: 10 attempts, from 100 ms up to 30 s, doubling, full jitter, for every error but a `PermanentError`.
+   */
+  readonly retry?: Partial<RetryPolicy>;
+  /**
+   * What becomes of an event that no retry could help. `park` (default with `deadLetters`): it and the later events
+   * of its key go to the dead-letter table, in order, until somebody releases the key. `skip`: it alone goes there.
+   * `halt` (default without): its key stands still and holds the log, until `control.retry` or a restart.
+   */
+  readonly onFailure?: FailurePolicy;
+  /** Where parked and skipped events are kept, such as `deadLetters({ postgres: { url } })`. */
+  readonly deadLetters?: DeadLetterStore;
+  /** Limits of the dead-letter table, and when parked keys are tried again by themselves. */
+  readonly parking?: Partial<ParkingOptions>;
+  /**
+   * Milliseconds after which `ctx.signal` of a handler aborts. Its key waits until the handler has really ended, and
+   * is in `status().stuckKeys` meanwhile; other keys go on. Default: none.
+   */
+  readonly handlerTimeout?: number;
+  /** How many events of one key the window may hold. Default: as many as it holds in all. */
+  readonly maxPerKey?: number;
+  /**
+   * What follows when a key has so many: `pause` (default) reads no more of the log until it has fewer, `park` has
+   * the rest stored in the dead-letter table and handled from there, in order, and the other keys don't notice.
+   */
+  readonly overflow?: 'pause' | 'park';
+  /**
+   * How much may be admitted and not settled: events (default 10,000) and their bytes (default 64 MiB). When it
+   * is full the log is paused; `status().paused` says so.
+   */
+  readonly window?: { readonly events?: number; readonly bytes?: number };
+  /** Milliseconds between commits of the offset, default 100: what a crash may deliver again. */
+  readonly commitInterval?: number;
+  /** Milliseconds that handlers in flight get to end when the pipeline stops, default 30,000; then `ctx.signal` aborts. */
+  readonly drainTimeout?: number;
+  /**
+   * Awaited before the first event of a new replay is handled, so that a projection can empty itself; not when a replay
+   * that was interrupted goes on. Called again when the process ends before anything of the replay was saved. When it
+   * throws, the replay does not start.
+   */
+  onReplayStart?(start: ReplayStart): unknown;
+  /** Deletes rows of the outbox that every pipeline on it has settled. Default: none are deleted. */
+  readonly prune?: PruneOptions;
+  /** A pino logger, or anything with its methods. Default: pino to stderr, its level from LOG_LEVEL or info. */
+  readonly log?: Logger;
+  /**
+   * How keys come into log lines, those of `ctx.log` among them: `plain` (default), `hashed`, `{ secret }` (hashed with a
+   * secret of yours, which keys that can be guessed need), or `none`. Texts of errors are searched for the key that they
+   * are about.
+   */
+  readonly logKeys?: LogKeys;
+}
+
+export interface PipelineOptions extends CommonOptions {
+  readonly threads?: undefined;
+  readonly batch?: undefined;
+  /** Further handlers, by the names by which a replay chooses one. */
+  readonly handlers?: Readonly<Record<string, Handler>>;
+  handle(event: OutboxEvent, ctx: HandlerContext): unknown;
+}
+
+export interface BatchPipelineOptions extends CommonOptions {
+  readonly threads?: undefined;
+  /** Hands over up to `max` consecutive events of one key at a time. */
+  readonly batch: { readonly max: number };
+  /** Further handlers, by the names by which a replay chooses one. */
+  readonly handlers?: Readonly<Record<string, BatchHandler>>;
+  handle(events: readonly OutboxEvent[], ctx: HandlerContext): unknown;
+}
+
+/** A function can't cross to a thread: handlers are modules here, each with its handler as the default export. */
+export interface ThreadedPipelineOptions extends CommonOptions {
+  /** Runs handlers in worker threads: so many, or with what else there is to say of them. Keys go to threads by their hash. */
+  readonly threads: number | ThreadsOptions;
+  /** The handlers take up to `max` consecutive events of one key at a time. */
+  readonly batch?: { readonly max: number };
+  /** Further handlers, by the names by which a replay chooses one. */
+  readonly handlers?: Readonly<Record<string, URL>>;
+  /** Such as `new URL('./handler.js', import.meta.url)`. */
+  readonly handle: URL;
+}
+
+export type AnyPipelineOptions = PipelineOptions | BatchPipelineOptions | ThreadedPipelineOptions;

@@ -1,0 +1,191 @@
+import type {
+  DeadLetterStore,
+  Logger,
+  OffsetStore,
+  PartitionedSource,
+  RetryPolicy,
+  Source,
+} from '@strandline/core';
+import { z } from 'zod';
+import type { PipelineConfig } from './config.js';
+import type { AnyPipelineOptions, Handler, ParkingOptions } from './options.js';
+import { pruneSchema } from './prune.js';
+import { threadsSchema } from './threads.js';
+import { LONGEST_TIMEOUT, validated } from './validation.js';
+
+const milliseconds = z.number().min(0).max(LONGEST_TIMEOUT);
+const count = z.number().int().positive();
+
+const DEFAULT_RETRY: RetryPolicy = Object.freeze({
+  attempts: 10,
+  maxElapsed: Infinity,
+  initialDelay: 100,
+  maxDelay: 30_000,
+  factor: 2,
+  jitter: 'full',
+});
+
+const retrySchema = z.strictObject({
+  // z.number() refuses Infinity, which is the way to say "for ever" here.
+  attempts: z.union([count, z.literal(Infinity)]).default(DEFAULT_RETRY.attempts),
+  maxElapsed: z.union([milliseconds, z.literal(Infinity)]).default(DEFAULT_RETRY.maxElapsed),
+  initialDelay: milliseconds.default(DEFAULT_RETRY.initialDelay),
+  maxDelay: milliseconds.default(DEFAULT_RETRY.maxDelay),
+  factor: z.number().min(1).max(100).default(DEFAULT_RETRY.factor),
+  jitter: z.enum(['full', 'none']).default(DEFAULT_RETRY.jitter),
+  retryable: z
+    .custom<(error: unknown) => boolean>((value) => typeof value === 'function', 'must be a function')
+    .optional(),
+});
+
+const DEFAULT_PARKING: ParkingOptions = Object.freeze({
+  limits: { perKey: 100_000, inAll: 1_000_000 },
+  poll: 1_000,
+  schedule: null,
+  concurrency: 4,
+});
+
+/** Keys that run at once where nobody says how many, and the most that may. */
+const DEFAULT_CONCURRENCY = 32;
+const MOST_AT_ONCE = 100_000;
+
+const parkingSchema = z.strictObject({
+  limits: z.strictObject({ perKey: count, inAll: count }).default(DEFAULT_PARKING.limits),
+  poll: milliseconds.min(10).default(DEFAULT_PARKING.poll),
+  schedule: z
+    .strictObject({ initialDelay: milliseconds.min(1), maxDelay: milliseconds.min(1) })
+    .nullable()
+    .default(DEFAULT_PARKING.schedule),
+  concurrency: count.max(1_000).default(DEFAULT_PARKING.concurrency),
+});
+
+/** Of a pipeline, or of a replay: both name an offset. */
+export const pipelineName = z
+  .string('must name the pipeline')
+  .regex(/^[a-z0-9][a-z0-9_-]{0,49}$/, 'must be 1 to 50 of a-z, 0-9, - and _');
+
+const functionOf = z.custom<Handler>((value) => typeof value === 'function', 'must be a function');
+
+const moduleOrFunction = z.custom<Handler | URL>(
+  (value) => typeof value === 'function' || value instanceof URL,
+  'must be a function, or with threads the URL of a module',
+);
+
+const DEFAULT_WINDOW = { events: 10_000, bytes: 64 * 1024 * 1024 };
+
+const schema = z
+  .strictObject({
+    name: pipelineName,
+    source: z.custom<Source | PartitionedSource>(
+      (value) => hasMethods(value, ['open']) || isPartitioned(value),
+      'must be a source, such as postgres({ … })',
+    ),
+    offsets: z.custom<OffsetStore>(
+      (value) => hasMethods(value, ['load', 'claim', 'commit', 'close']),
+      'must be an offset store, such as redisOffsets({ … }) or fileOffsets({ … })',
+    ),
+    concurrency: count.max(MOST_AT_ONCE).optional(),
+    retry: retrySchema.default(DEFAULT_RETRY),
+    onFailure: z.enum(['park', 'halt', 'skip']).optional(),
+    deadLetters: z
+      .custom<DeadLetterStore>(
+        (value) => hasMethods(value, ['claim', 'park', 'skip', 'read', 'desk', 'close']),
+        'must be a dead-letter store, such as deadLetters({ … })',
+      )
+      .optional(),
+    parking: parkingSchema.default(DEFAULT_PARKING),
+    handlerTimeout: z.union([milliseconds.min(1), z.literal(Infinity)]).default(Infinity),
+    maxPerKey: z.union([count, z.literal(Infinity)]).default(Infinity),
+    overflow: z.enum(['pause', 'park']).default('pause'),
+    window: z
+      .strictObject({
+        events: count.max(10_000_000).default(DEFAULT_WINDOW.events),
+        bytes: count.default(DEFAULT_WINDOW.bytes),
+      })
+      .default(DEFAULT_WINDOW),
+    commitInterval: milliseconds.default(100),
+    drainTimeout: milliseconds.default(30_000),
+    log: z
+      .custom<Logger>(
+        (value) => hasMethods(value, ['debug', 'info', 'warn', 'error', 'child']),
+        'must be a logger such as pino',
+      )
+      .optional(),
+    logKeys: z
+      .union([z.enum(['plain', 'hashed', 'none']), z.strictObject({ secret: z.string().min(8) })])
+      .default('plain'),
+    batch: z.strictObject({ max: count.max(100_000) }).optional(),
+    threads: threadsSchema.optional(),
+    handle: moduleOrFunction,
+    handlers: z.record(z.string(), moduleOrFunction).default({}),
+    onReplayStart: functionOf.optional(),
+    prune: pruneSchema.optional(),
+  })
+  .refine(({ prune, source }) => prune === undefined || hasMethods(source, ['pruner']), {
+    path: ['prune'],
+    error: 'needs a source that can delete rows of its outbox',
+  })
+  .refine(({ prune, offsets }) => prune === undefined || hasMethods(offsets, ['list']), {
+    path: ['prune'],
+    error: 'needs an offset store that can list its pipelines',
+  })
+  .refine((config) => config.deadLetters !== undefined || (config.onFailure ?? 'halt') === 'halt', {
+    path: ['onFailure'],
+    error: 'needs deadLetters: a place for the events',
+  })
+  .refine((config) => config.deadLetters !== undefined || config.overflow === 'pause', {
+    path: ['overflow'],
+    error: 'needs deadLetters: a place for the events',
+  })
+  .superRefine(({ threads, handle, handlers }, ctx) => {
+    const look = (handler: Handler | URL, path: string[]): void => {
+      const message = handlerFault(handler, threads !== undefined);
+      if (message !== null) ctx.addIssue({ code: 'custom', path, message });
+    };
+    look(handle, ['handle']);
+    for (const [name, handler] of Object.entries(handlers)) look(handler, ['handlers', name]);
+  });
+
+/** A thread loads modules from files, and takes no functions. */
+function handlerFault(handler: Handler | URL, isThreaded: boolean): string | null {
+  if (!isThreaded) return handler instanceof URL ? 'needs threads: without them it must be a function' : null;
+  if (!(handler instanceof URL))
+    return "can't cross to a thread: with threads it must be the URL of a module whose default export is the handler, such as new URL('./handler.js', import.meta.url)";
+  return handler.protocol === 'file:' ? null : 'must be a file: URL';
+}
+
+export type ParsedOptions = z.output<typeof schema> & Pick<PipelineConfig, 'concurrency' | 'onFailure'>;
+
+/** Validates options and fills in defaults. It constructs nothing. Throws `PIPELINE_CONFIG`. */
+export function parseOptions(options: AnyPipelineOptions): ParsedOptions {
+  const remedy = 'Correct the options of definePipeline({ … }).';
+  const parsed = validated(schema, options, 'pipeline', 'PIPELINE_CONFIG', remedy);
+  // Keys are hashed to threads, so with few calls for each, some threads would have none.
+  const byDefault = DEFAULT_CONCURRENCY * (parsed.threads?.count ?? 1);
+  return {
+    ...parsed,
+    concurrency: parsed.concurrency ?? ownConcurrency(parsed.handle) ?? byDefault,
+    onFailure: parsed.onFailure ?? (parsed.deadLetters === undefined ? 'halt' : 'park'),
+  };
+}
+
+export function isPartitioned(value: unknown): value is PartitionedSource {
+  return hasMethods(value, ['join', 'partitions', 'partition', 'offsets']);
+}
+
+/** What a handler brings along; null when that is no number of keys. */
+function ownConcurrency(handler: unknown): number | null {
+  if (typeof handler !== 'function' || !('concurrency' in handler)) return null;
+  const { concurrency } = handler;
+  return typeof concurrency === 'number' && count.max(MOST_AT_ONCE).safeParse(concurrency).success
+    ? concurrency
+    : null;
+}
+
+function hasMethods(value: unknown, names: readonly string[]): boolean {
+  return (
+    typeof value === 'object' &&
+    value !== null &&
+    names.every((name) => typeof (value as Record<string, unknown>)[name] === 'function')
+  );
+}

@@ -1,0 +1,90 @@
+import type { NewLetter, ParkedStrand } from '@strandline/core';
+import type { SessionContext } from '../engine/session-context.js';
+import type { Tasks } from '../support/promises.js';
+import { emit } from '../telemetry/channels.js';
+import { WRITE_CHUNK, type DeadLetterTable } from './table.js';
+
+/** Keys that are written concurrently. */
+const CONCURRENCY = 4;
+
+/** Stores the events that arrive for parked keys, in order. An event is settled only once it is stored. */
+export class FollowerWriter {
+  readonly #context: SessionContext;
+  readonly #table: DeadLetterTable;
+  readonly #writes: Tasks;
+  /** Keys parked for exceeding `maxPerKey`. The table releases their dead letters at once. */
+  readonly #overflowing = new Set<string>();
+  readonly #full = new Set<string>();
+  #storing = 0;
+
+  constructor(context: SessionContext, table: DeadLetterTable, writes: Tasks) {
+    this.#context = context;
+    this.#table = table;
+    this.#writes = writes;
+  }
+
+  /** Parked keys for which the table has no capacity. */
+  get fullKeys(): readonly string[] {
+    return [...this.#full];
+  }
+
+  /** Starts every write that may start now. */
+  pump(): void {
+    while (this.#storing < CONCURRENCY) {
+      const strand = this.#context.executor.parked.take(WRITE_CHUNK);
+      if (strand === null) return;
+      this.#storing += 1;
+      this.#writes.add(this.#store(strand));
+    }
+  }
+
+  /** Resumes the suspended writes of these keys. */
+  resume(keys: readonly string[]): void {
+    for (const key of keys) this.#context.executor.parked.resume(key);
+    this.pump();
+  }
+
+  /** Parks a key that has not failed: its further events are stored, and handled from the table. */
+  overflow(key: string): void {
+    const { executor, labels, log } = this.#context;
+    if (executor.parked.has(key)) return;
+    executor.parked.divert(key);
+    this.#overflowing.add(key);
+    emit('strandline:key:parked', () => ({ ...labels, key }));
+    log.warn(
+      { key },
+      'a key has filled its share of the window: what follows is stored, and handled from there',
+    );
+    this.pump();
+  }
+
+  headParked(key: string): void {
+    this.#overflowing.delete(key);
+  }
+
+  unparked(key: string): void {
+    this.#overflowing.delete(key);
+    this.#full.delete(key);
+  }
+
+  async #store(strand: ParkedStrand): Promise<void> {
+    const { executor, log } = this.#context;
+    const { key, storing } = strand;
+    const reason = this.#overflowing.has(key) ? 'overflow' : 'behind';
+    const letters = strand.first(storing).map(({ event }): NewLetter => ({ event, reason, failure: null }));
+    const result = await this.#table.park(key, letters, 'behind');
+    this.#storing -= 1;
+    if (result === 'stored') {
+      this.#full.delete(key);
+      this.#table.reportStored(key, reason, storing);
+      executor.parked.stored(strand);
+    } else if (result === 'full' && !executor.parked.retrySmaller(strand) && !this.#full.has(key)) {
+      this.#full.add(key);
+      log.error(
+        { key, position: strand.oldest?.position },
+        'the dead-letter table is full, or does not take the next event: this parked key holds its place in the log; other keys go on. Release or discard letters',
+      );
+    }
+    this.#context.advance();
+  }
+}

@@ -1,0 +1,43 @@
+import type { OutboxEvent, Strand } from '@strandline/core';
+import { errorFields } from '../support/error-fields.js';
+import { HandlerTimeoutError } from '../support/errors.js';
+import { emit } from '../telemetry/channels.js';
+import type { TurnContext } from './handler-context.js';
+import type { SessionContext } from './session-context.js';
+
+/** The log fields of a failed head. */
+export function failureFields({ key, attempt, head }: Strand, error: unknown): object {
+  return { key, position: head.event.position, attempt, err: errorFields(error) };
+}
+
+/** The `halt` failure policy. */
+export function halt(
+  { executor, log }: SessionContext,
+  strand: Strand,
+  error: unknown,
+  problem = 'handler failed for good',
+): void {
+  executor.failures.halt(strand);
+  log.error(
+    failureFields(strand, error),
+    `${problem}: this key is halted and holds its place in the log; other keys go on. Correct the cause and have it retried, or restart`,
+  );
+}
+
+/** Reports a call that has exceeded `handlerTimeout`, and aborts its signal. */
+export function timeOut(context: SessionContext, { key, id, position }: OutboxEvent, ctx: TurnContext): void {
+  const { handlerTimeout } = context.config;
+  const call = { key, id, position, attempt: ctx.attempt };
+  context.counters.timeouts += 1;
+  emit('strandline:stuck:begin', () => ({ ...context.labels, ...call }));
+  context.log.warn(
+    { ...call, handlerTimeout },
+    'handler takes too long: its signal is aborted, and its key waits until it has ended',
+  );
+  ctx.abort(new HandlerTimeoutError(handlerTimeout));
+}
+
+export function reportTimeoutEnd({ labels }: SessionContext, event: OutboxEvent, ctx: TurnContext): void {
+  const { key, id, position } = event;
+  emit('strandline:stuck:end', () => ({ ...labels, key, id, position, attempt: ctx.attempt }));
+}

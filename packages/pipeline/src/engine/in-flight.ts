@@ -1,0 +1,148 @@
+import type { Strand } from '@strandline/core';
+import { LinkedSet, type Linked } from '../support/linked-set.js';
+import { reportTimeoutEnd, timeOut } from './failures.js';
+import type { TurnContext } from './handler-context.js';
+import { NOT_CALLED } from './handlers.js';
+import type { SessionContext } from './session-context.js';
+
+/** Sweeps per `handlerTimeout`, so a call times out after 1 to 1.25 times that. A timer for each call would cost more. */
+const SWEEPS = 4;
+
+/** A handler that has not ended when it should have. */
+export interface StuckTurn {
+  readonly key: string;
+  /** Of the event, or of the first one of its batch. */
+  readonly id: string;
+  readonly position: string;
+  readonly attempt: number;
+  /** Milliseconds since it was called, at least. */
+  readonly age: number;
+}
+
+/** A handler that was called and has not ended. */
+export interface RunningTurn {
+  readonly strand: Strand;
+  /** Of this turn and no other. */
+  readonly context: TurnContext;
+  /** It takes longer than `handlerTimeout`. */
+  readonly stuck: boolean;
+  /** When it was called, Unix milliseconds. */
+  readonly startedAt: number;
+}
+
+/** How an asynchronous handler call ended: with its result or, if `threw`, with its error. */
+type CallEnded = (strand: Strand, ctx: TurnContext, value: unknown, threw: boolean) => void;
+
+/** One pending call. Slots and their callbacks are reused, so a call allocates no closure. */
+class Slot implements Linked<Slot> {
+  older: Slot | null = null;
+  newer: Slot | null = null;
+  strand: Strand | null = null;
+  ctx: TurnContext | null = null;
+  sweeps = 0;
+  /** Unix milliseconds. */
+  startedAt = 0;
+  /** On the monotonic clock; null until the call times out. */
+  stuckAt: number | null = null;
+  readonly fulfilled: (result: unknown) => void;
+  readonly rejected: (error: unknown) => void;
+
+  constructor(end: (slot: Slot, value: unknown, threw: boolean) => void) {
+    this.fulfilled = (result) => {
+      end(this, result, false);
+    };
+    this.rejected = (error) => {
+      end(this, error, true);
+    };
+  }
+}
+
+/** The handler calls whose promises are pending, and their timeouts. */
+export class InFlight {
+  readonly #context: SessionContext;
+  readonly #ended: CallEnded;
+  readonly #free: Slot[] = [];
+  readonly #busy = new LinkedSet<Slot>();
+  readonly #sweeper: NodeJS.Timeout | undefined;
+
+  constructor(context: SessionContext, ended: CallEnded) {
+    this.#context = context;
+    this.#ended = ended;
+    const { handlerTimeout } = context.config;
+    if (handlerTimeout < Infinity) this.#sweeper = setInterval(this.#sweep, handlerTimeout / SWEEPS).unref();
+  }
+
+  add(strand: Strand, ctx: TurnContext, result: PromiseLike<unknown>, startedAt: number): void {
+    const slot = this.#free.pop() ?? new Slot(this.#end);
+    slot.strand = strand;
+    slot.ctx = ctx;
+    slot.sweeps = 0;
+    slot.startedAt = startedAt;
+    this.#busy.add(slot);
+    // Free for a native promise. Keeps any other thenable from settling twice, synchronously, or by a throw.
+    void Promise.resolve(result).then(slot.fulfilled, slot.rejected);
+  }
+
+  abort(reason: unknown): void {
+    for (const slot of this.#busy) slot.ctx?.abort(reason);
+  }
+
+  close(): void {
+    clearInterval(this.#sweeper);
+  }
+
+  /** Longest-running first. */
+  *turns(): Generator<RunningTurn> {
+    for (const { strand, ctx, stuckAt, startedAt } of this.#busy)
+      if (strand !== null && ctx !== null) yield { strand, context: ctx, stuck: stuckAt !== null, startedAt };
+  }
+
+  keys(): string[] {
+    return [...this.turns()].map(({ strand }) => strand.key);
+  }
+
+  /** The timed-out calls, oldest first. */
+  stuck(): StuckTurn[] {
+    const now = performance.now();
+    return [...this.#busy].flatMap(({ strand, stuckAt }) => {
+      if (strand === null || stuckAt === null) return [];
+      const { key, id, position } = strand.head.event;
+      const age = Math.round(now - stuckAt + this.#context.config.handlerTimeout);
+      return [{ key, id, position, attempt: strand.attempt, age }];
+    });
+  }
+
+  readonly #end = (slot: Slot, value: unknown, threw: boolean): void => {
+    const { strand, ctx, stuckAt } = slot;
+    if (strand === null || ctx === null) return;
+    slot.strand = null;
+    slot.ctx = null;
+    slot.stuckAt = null;
+    this.#busy.remove(slot);
+    this.#free.push(slot);
+    if (stuckAt !== null) {
+      const { key, position } = strand.head.event;
+      const late = Math.round(performance.now() - stuckAt);
+      const succeeded = !threw && value !== NOT_CALLED;
+      reportTimeoutEnd(this.#context, strand.head.event, ctx);
+      this.#context.log.info({ key, position, late, succeeded }, 'a handler that took too long has ended');
+    }
+    this.#ended(strand, ctx, value, threw);
+  };
+
+  readonly #sweep = (): void => {
+    const { executor, history, signals } = this.#context;
+    for (const slot of this.#busy) {
+      const { strand, ctx } = slot;
+      slot.sweeps += 1;
+      if (slot.sweeps <= SWEEPS || slot.stuckAt !== null || strand === null || ctx === null) continue;
+      const { event } = strand.head;
+      executor.markStuck(strand);
+      history.addHead(strand, 'stuck');
+      slot.stuckAt = performance.now();
+      timeOut(this.#context, event, ctx);
+    }
+    // Timed-out handlers no longer count against the concurrency.
+    signals.dispatch();
+  };
+}

@@ -1,0 +1,54 @@
+import type { Logger, OffsetStore, Source } from '@strandline/core';
+import type { Lifecycle } from '../runners/lifecycle.js';
+import type { Runner } from '../runners/runner.js';
+import type { Session } from '../session/session.js';
+import type { SessionView } from '../session/view.js';
+import { pipelineError, type PipelineError } from '../support/errors.js';
+import type { KeyHistory } from '../telemetry/key-history.js';
+
+/** The parts of a pipeline that operator commands use. */
+export interface OperationsContext {
+  readonly name: string;
+  readonly source: Source;
+  readonly offsets: OffsetStore;
+  readonly signal: AbortSignal;
+  readonly log: Logger;
+  readonly history: KeyHistory;
+  readonly lifecycle: Pick<Lifecycle, 'state'>;
+  readonly runner: Pick<Runner, 'storedNames'> & { sessions(): readonly OperatedSession[] };
+}
+
+/** A session can be changed only through its controls and interventions. */
+export type OperatedSession = SessionView & Pick<Session, 'controls' | 'interventions'>;
+
+/** Whether a session has events of the key, live or waiting to be stored. */
+export function hasKey({ executor }: SessionView, key: string): boolean {
+  return (executor.strands.get(key) ?? executor.parked.get(key)) !== undefined;
+}
+
+/** The session that has the key's events, or else any session. Undefined when this process owns nothing. */
+export function sessionWith({ runner }: OperationsContext, key: string): OperatedSession | undefined {
+  const sessions = runner.sessions();
+  return sessions.find((session) => hasKey(session, key)) ?? sessions[0];
+}
+
+/** Like `sessionWith`, but throws `PIPELINE_NOT_OWNER`. */
+export async function requireSession(context: OperationsContext, key: string): Promise<OperatedSession> {
+  return sessionWith(context, key) ?? Promise.reject(await notOwner(context));
+}
+
+/** The error names the owner, if one reports itself. */
+export async function notOwner({ name, offsets }: OperationsContext): Promise<PipelineError> {
+  const reports = await offsets.instances.list(name).catch(() => []);
+  const running = reports.filter(({ state }) => state === 'running');
+  const [owner] = running.sort((a, b) => (b.epoch ?? 0) - (a.epoch ?? 0));
+  const where =
+    owner === undefined
+      ? 'no process says that it does'
+      : `process ${String(owner.pid)} on ${owner.host} does`;
+  return pipelineError(
+    'PIPELINE_NOT_OWNER',
+    `This process does not work on the pipeline ${name}: ${where}. Live events are known there only.`,
+    'Ask in that process. Holding and releasing keys and pausing work from any process.',
+  );
+}

@@ -1,0 +1,177 @@
+import { OwnershipLostError, StrandlineError, type OffsetStore } from '@strandline/core';
+import { pause } from '@strandline/core/timing';
+import { storedAs } from '../config/config.js';
+import { claimTable } from '../dead-letters/table.js';
+import { openHandlers } from '../engine/handlers.js';
+import type { SharedLimits } from '../engine/session-context.js';
+import { Pruning } from '../prune/pruning.js';
+import { Session, type SessionOptions } from '../session/session.js';
+import type { InstanceDetails } from '../status/instance-details.js';
+import { Observer } from '../status/observer.js';
+import { statusOf, type RunnerStatus } from '../status/status.js';
+import { errorFields } from '../support/error-fields.js';
+import { emit } from '../telemetry/channels.js';
+import { Counters, type Totals } from '../telemetry/counters.js';
+import type { Lifecycle } from './lifecycle.js';
+import type { Runner, RunnerOptions } from './runner.js';
+
+/** Milliseconds. */
+const LONGEST_REOPEN_DELAY = 10_000;
+
+export interface LogRunnerOptions extends RunnerOptions {
+  /** For a partition: the pipeline's lifecycle, and the limits shared with the other partitions. */
+  readonly parent?: Lifecycle;
+  readonly shared?: SharedLimits;
+}
+
+type Ownership = Pick<SessionOptions, 'stream' | 'claimed' | 'controls'>;
+
+/** Runs one log, or one partition: waits for ownership, runs a session, and starts over when ownership is lost. */
+export class LogRunner implements Runner {
+  readonly offsets: OffsetStore;
+  readonly #options: LogRunnerOptions;
+  readonly #counters = new Counters();
+  readonly #observer = new Observer();
+  /** The current session and its pruner or, unless `#owned`, the last ones. */
+  #session: Session | null = null;
+  #pruning: Pruning | null = null;
+  #owned = false;
+  /** The error code of the last attempt to open, while it is being retried. */
+  #notOpened: string | null = null;
+
+  constructor(options: LogRunnerOptions) {
+    this.#options = options;
+    this.offsets = options.config.offsets;
+  }
+
+  async run(): Promise<void> {
+    const { config, log, lifecycle, parent } = this.#options;
+    if (parent === undefined) await openHandlers(config, log, lifecycle.signal);
+    while (!lifecycle.signal.aborted) {
+      const ownership = await this.#acquireWithRetries();
+      if (ownership !== null) await this.#runSession(ownership);
+    }
+  }
+
+  /** Resolves when no handler runs. `run` gives up on handlers that outlast the drain. */
+  async idle(): Promise<void> {
+    await this.#session?.shutdown.idle();
+  }
+
+  get epoch(): number | null {
+    return this.#session?.stream.offset.epoch ?? null;
+  }
+
+  sessions(): readonly Session[] {
+    return this.#owned && this.#session !== null ? [this.#session] : [];
+  }
+
+  storedNames(): Promise<readonly string[]> {
+    return Promise.resolve([storedAs(this.#options.config)]);
+  }
+
+  status(): RunnerStatus {
+    const { config, lifecycle } = this.#options;
+    const prune = this.#pruning?.figures ?? null;
+    const own = { state: lifecycle.state, owned: this.#owned, notOpened: this.#notOpened, prune };
+    return statusOf(config, own, this.#session);
+  }
+
+  details(): InstanceDetails {
+    const [session = null] = this.sessions();
+    return this.#observer.snapshot(session, this.#options.lifecycle.failure, this.#pruning?.figures);
+  }
+
+  totals(): Totals {
+    return this.#counters.totals();
+  }
+
+  /** On first start every error is reported at once. A pipeline that has worked before retries transient errors. */
+  async #acquireWithRetries(): Promise<Ownership | null> {
+    const { lifecycle, parent, log } = this.#options;
+    for (let attempt = 0; ; attempt += 1) {
+      try {
+        return await this.#acquire();
+      } catch (error) {
+        if (lifecycle.signal.aborted) return null;
+        const hasWorked = lifecycle.hasWorked || parent?.hasWorked === true;
+        if (!(hasWorked && error instanceof StrandlineError && error.transient)) throw error;
+        this.#notOpened = String(error.code);
+        const delay = Math.min(LONGEST_REOPEN_DELAY, 100 * 2 ** attempt);
+        log.warn({ err: errorFields(error), delay }, 'the pipeline can not be opened: trying again');
+        await pause(delay, lifecycle.signal);
+      }
+    }
+  }
+
+  /** Takes the log and its offset, then the dead-letter table. Null when another process took over in between. */
+  async #acquire(): Promise<Ownership | null> {
+    const { config, lifecycle, log } = this.#options;
+    const stream = await config.source.open({
+      pipeline: config.name,
+      load: () => this.offsets.load(storedAs(config)),
+      claim: (seed) => this.offsets.claim(storedAs(config), seed),
+      standby: (owner) => {
+        this.#working('standby');
+        log.info({ owner }, 'standing by: another process owns this pipeline');
+      },
+      signal: lifecycle.signal,
+      log,
+    });
+    let ownership: Ownership | null = null;
+    try {
+      const claimed = await claimTable(config, stream.offset);
+      if (claimed === 'fenced') return null;
+      // Read before the first dispatch: a held key must not run just because a process has died.
+      const controls = await this.offsets.controls.load(config.name);
+      ownership = { stream, claimed, controls };
+      return ownership;
+    } finally {
+      if (ownership === null) await stream.close();
+    }
+  }
+
+  async #runSession(ownership: Ownership): Promise<void> {
+    const { config, log, history, shared, lifecycle } = this.#options;
+    const { name: pipeline, source, offsets, prune } = config;
+    const session = new Session({ config, log, history, shared, counters: this.#counters, ...ownership });
+    const { epoch, watermark } = session.stream.offset;
+    this.#session = session;
+    this.#owned = true;
+    this.#counters.begin(session);
+    this.#working('running');
+    emit('strandline:ownership:gained', () => ({ pipeline, replay: null, epoch, position: watermark }));
+    log.info({ position: watermark, epoch }, 'running');
+    this.#pruning = prune ? new Pruning({ pipeline, source, offsets, config: prune, log }) : null;
+    this.#pruning?.start();
+    lifecycle.signal.addEventListener('abort', this.#stopSession);
+    if (lifecycle.signal.aborted) this.#stopSession();
+    let how: 'taken' | 'given-up' = 'given-up';
+    try {
+      await session.run();
+    } catch (error) {
+      if (!(error instanceof OwnershipLostError)) throw error;
+      log.warn({ err: errorFields(error) }, 'lost the ownership of the pipeline');
+      how = 'taken';
+    } finally {
+      lifecycle.signal.removeEventListener('abort', this.#stopSession);
+      this.#owned = false;
+      await this.#pruning?.stop();
+      this.#counters.end();
+      if (how === 'taken') this.#counters.ownershipsLost += 1;
+      const position = session.executor.progress.watermark;
+      emit('strandline:ownership:lost', () => ({ pipeline, replay: null, epoch, position, how }));
+    }
+  }
+
+  readonly #stopSession = (): void => {
+    this.#session?.shutdown.stop();
+    // Pruning needs no graceful shutdown.
+    void this.#pruning?.stop();
+  };
+
+  #working(state: 'running' | 'standby'): void {
+    this.#notOpened = null;
+    this.#options.lifecycle.working(state);
+  }
+}

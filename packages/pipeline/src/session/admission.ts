@@ -1,0 +1,90 @@
+import type { OutboxEvent, SourceBatch } from '@strandline/core';
+import type { DeadLetterQueue } from '../dead-letters/dead-letter-queue.js';
+import type { Checkpoint } from '../engine/committer.js';
+import type { SessionContext } from '../engine/session-context.js';
+import { yieldToEventLoop } from '../support/promises.js';
+import { emit } from '../telemetry/channels.js';
+import { AlreadySettled } from './already-settled.js';
+import type { Backpressure } from './backpressure.js';
+
+/**
+ * Events admitted between yields to the event loop. Without yielding, a backlog on few keys would fill the window before
+ * its first event is handled and reach the old heap, which measured 1.8 times the CPU.
+ */
+const YIELD_EVERY = 512;
+
+/** Reads the stream into the executor, leaving out events that an earlier owner has settled. */
+export class Admission {
+  /** The last event admitted. */
+  newest: OutboxEvent | null = null;
+  readonly #context: SessionContext;
+  readonly #backpressure: Backpressure;
+  readonly #deadLetters: DeadLetterQueue | null;
+  readonly #earlier: AlreadySettled;
+
+  constructor(context: SessionContext, backpressure: Backpressure, deadLetters: DeadLetterQueue | null) {
+    const { stream } = context;
+    this.#context = context;
+    this.#backpressure = backpressure;
+    this.#deadLetters = deadLetters;
+    this.#earlier = new AlreadySettled(stream.offset, (a, b) => stream.compare(a, b));
+  }
+
+  /** Everything that committed before this time, by the database's clock, is settled. Null when unknown. */
+  get settledBefore(): string | null {
+    const { stream, executor } = this.#context;
+    if (stream.timesAreOrdered === false) return null;
+    return (executor.progress.oldest ?? this.newest)?.transaction.commitTime ?? null;
+  }
+
+  checkpoint(): Checkpoint {
+    const completed = this.#earlier.joinedTo(this.#context.executor.progress.completed());
+    return { completed, settledBefore: this.settledBefore };
+  }
+
+  /** Reads until the log or the session ends. If it throws, the events admitted so far are still delivered. */
+  async read(): Promise<void> {
+    // Not `for await`: leaving that loop would end the stream, which must stay open until the last confirmation.
+    const batches = this.#context.stream.read()[Symbol.asyncIterator]();
+    let sinceYield = 0;
+    while (!this.#backpressure.isStopped()) {
+      const next = await batches.next();
+      if (next.done === true || this.#backpressure.isStopped()) return;
+      await this.#admit(next.value);
+      sinceYield += next.value.events.length;
+      if (sinceYield < YIELD_EVERY) continue;
+      sinceYield = 0;
+      await yieldToEventLoop();
+    }
+  }
+
+  async #admit({ events, passed }: SourceBatch): Promise<void> {
+    const { executor, counters, labels, signals } = this.#context;
+    const catchUp = this.#deadLetters?.catchUp;
+    let duplicates = 0;
+    for (const event of events) {
+      catchUp?.reached(event);
+      const known = this.#earlier.passed ? 'new' : this.#earlier.lookUp(event.position);
+      if (known === 'new') {
+        if (this.#backpressure.blocks(event.key)) {
+          await this.#backpressure.waitForCapacity(event.key);
+          if (this.#backpressure.isStopped()) return;
+        }
+        executor.admit(event);
+        this.newest = event;
+      } else {
+        if (known === 'settled') executor.progress.pass(event.position);
+        duplicates += 1;
+      }
+      catchUp?.admitted(event);
+    }
+    if (passed !== null && this.#earlier.lookUp(passed) !== 'behind') {
+      executor.progress.pass(passed);
+      catchUp?.passed(passed);
+    }
+    counters.duplicates += duplicates;
+    const admitted = events.length - duplicates;
+    if (events.length > 0) emit('strandline:batch:admitted', () => ({ ...labels, admitted, duplicates }));
+    signals.dispatch();
+  }
+}
