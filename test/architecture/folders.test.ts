@@ -16,6 +16,8 @@ const LAYERS: Readonly<Record<string, string>> = {
   'dead-letters': 'dead-letters.ts store.ts diagnose *',
   'offsets-redis': 'redis-offsets.ts diagnose *',
   outbox: 'executors *',
+  pipeline:
+    '* api operations replay runners status prune partitions session dead-letters threads engine telemetry config support',
   'relay-kafka': '* producer wire errors.ts',
   setup: 'open-database.ts mysql postgres config-text.ts guess *',
   'sql-kit': 'migrations connect url *',
