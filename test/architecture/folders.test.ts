@@ -12,7 +12,7 @@ import { importsOf, root, sourceFiles } from './imports.js';
  */
 const LAYERS: Readonly<Record<string, string>> = {
   admin: '* api guard audit health live page errors.ts',
-  cli: 'main.ts run admin tail doctor replay status bookmarks offsets prune dead-letters control init health *',
+  cli: 'main.ts run admin tail doctor replay status bookmarks offsets migrate prune dead-letters control init health *',
   'dead-letters': 'dead-letters.ts store.ts diagnose *',
   'offsets-redis': 'redis-offsets.ts diagnose *',
   outbox: 'executors *',

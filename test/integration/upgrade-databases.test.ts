@@ -118,3 +118,11 @@ describe.each(releases())('release %s', (release) => {
     });
   });
 });
+
+test('a replay range of a newer version is refused by name', () => {
+  const offset = {
+    ...fixture('f2f9000', 'postgres').interruptedReplay,
+    identity: { replay: '{"version":2}' },
+  };
+  expect(() => savedRange(offset, REPLAY.as)).toThrow(/newer release.*golden-replay: found version 2/);
+});

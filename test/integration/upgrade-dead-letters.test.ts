@@ -1,10 +1,12 @@
 import { recordOf, restoreEvent } from '@strandline/core';
 import { deadLetterDesk, deadLetters } from '@strandline/dead-letters';
 import { databaseKinds } from '@strandline/test-kit';
+import { writeFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
 import { closing, ROOMY } from '../conformance/dead-letter-fixtures.js';
 import { fixture, PIPELINE, releases, type StoredLetter } from '../upgrade/fixtures.js';
 import { letterDatabase, type LetterDatabase } from './dead-letter-database.js';
+import { CommandFolder, CONFIG } from './strandline-command.js';
 
 const fence = { pipeline: PIPELINE, epoch: 9 };
 
@@ -68,6 +70,41 @@ describe.each(databaseKinds)('dead-letter tables in %s', (kind) => {
       }),
     );
     await expectUsable(db, withoutHistory);
+  });
+
+  test('are migrated by the SQL that the CLI prints for a role without DDL rights, or by --apply', async () => {
+    await using db = await letterDatabase(kind);
+    await using folder = new CommandFolder();
+    await runAll(db, version1);
+    const user = await db.poorUser();
+    await user.grant();
+    const factory = kind === 'postgres' ? 'postgres' : 'mysql';
+    writeFileSync(
+      folder.file(CONFIG),
+      `import { deadLetters, definePipeline, memoryOffsets, ${factory} } from 'strandline';
+      const url = process.env.URL;
+      export default definePipeline({
+        name: '${PIPELINE}',
+        source: ${factory}({ url, outbox: { preset: 'strandline' } }),
+        offsets: memoryOffsets(),
+        deadLetters: deadLetters({ ${factory}: { url } }),
+        handle() {},
+      });`,
+    );
+    const asUser = { URL: user.url };
+    expect((await folder.ask(['dead-letters', 'list'], asUser)).stderr).toContain(
+      'strandline migrate --apply',
+    );
+    const refused = await folder.ask(['migrate', '--apply'], asUser);
+    expect(refused.code).toBe(1);
+    expect(refused.stderr).toContain('add column failure_history');
+    await runAll(db, statementsOf((await folder.ask(['migrate'], asUser)).stdout));
+    expect((await folder.ask(['migrate'], asUser)).stdout).toMatch(/^-- .* up to date/);
+
+    await runAll(db, TO_VERSION_1);
+    const applied = await folder.ask(['migrate', '--apply', '--json'], { URL: db.url });
+    expect(JSON.parse(applied.stdout)).toMatchObject({ applied: true, from: 1, to: 2 });
+    await expectUsable(db, withoutHistory, user.url);
   });
 
   test('are migrated after an interruption at any statement', async () => {

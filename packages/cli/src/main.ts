@@ -8,6 +8,7 @@ import { readDotenv } from './dotenv.js';
 import { exitCodes, exitCodesHelp } from './exit-codes.js';
 import { addHealth } from './health/command.js';
 import { addInit } from './init/command.js';
+import { addMigrate } from './migrate/command.js';
 import { addOffsets } from './offsets/command.js';
 import { addPrune } from './prune/command.js';
 import { addStatus } from './status/command.js';
@@ -66,6 +67,7 @@ function createProgram(streams: Streams, ended: (exitCode: number) => void): Com
   addReplay(program, streams, ended);
   addTail(program, streams, ended);
   addPrune(program, streams, ended);
+  addMigrate(program, streams, ended);
   return program;
 }
 

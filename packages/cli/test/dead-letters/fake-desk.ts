@@ -101,6 +101,10 @@ export class FakeDesk implements PipelineDesk {
     return Promise.resolve(this.letters.filter(({ event }) => event.key === key).length);
   }
 
+  migrate(): Promise<null> {
+    return Promise.resolve(null);
+  }
+
   diagnose(): Promise<never[]> {
     return Promise.resolve([]);
   }

@@ -6,6 +6,7 @@ import type {
   LetterCounts,
   LetterFilter,
   LetterLimits,
+  MigrationReport,
 } from '@strandline/core';
 import { pipelineError } from '../support/errors.js';
 import { sum, sumFields } from '../support/sums.js';
@@ -56,6 +57,8 @@ export interface PipelineDesk {
   export(filter?: LetterFilter): AsyncIterable<DeadLetter>;
   /** Whether the table can take letters, and has any that somebody should look at. Touches nothing. */
   diagnose(): Promise<readonly Finding[]>;
+  /** Reports pending SQL migrations and, with `apply`, runs them, as a start does. Null if the store has no schema. */
+  migrate(options?: { readonly apply?: boolean }): Promise<MigrationReport | null>;
 }
 
 /** The dead letters of all of a pipeline's logs. Ids are unique across partitions, and a key belongs to one partition. */
@@ -117,6 +120,10 @@ export class DeadLetterOperations implements PipelineDesk {
 
   async diagnose(): Promise<readonly Finding[]> {
     return (await this.#store.diagnose?.(await this.#context.runner.storedNames(), this.#limits)) ?? [];
+  }
+
+  async migrate({ apply = false }: { readonly apply?: boolean } = {}): Promise<MigrationReport | null> {
+    return (await this.#store.migrate?.({ apply })) ?? null;
   }
 
   async close(): Promise<void> {

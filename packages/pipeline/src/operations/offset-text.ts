@@ -1,4 +1,4 @@
-import type { Offset, OffsetChange } from '@strandline/core';
+import { NEWER_FORMAT_REMEDY, newerFormatProblem, type Offset, type OffsetChange } from '@strandline/core';
 import { z } from 'zod';
 import { pipelineError, type PipelineError } from '../support/errors.js';
 
@@ -12,6 +12,8 @@ const record = z.object({
   completed: z.array(z.object({ first: z.string(), last: z.string() })),
 });
 
+const newerRecord = z.object({ format: record.shape.format, version: z.int().gt(1) });
+
 /** An offset as JSON, to keep it outside of its store. */
 export function exportText(pipeline: string, { identity, watermark, completed }: Offset): string {
   const head = { format: 'strandline-offset', version: 1, pipeline, exportedAt: new Date().toISOString() };
@@ -20,7 +22,17 @@ export function exportText(pipeline: string, { identity, watermark, completed }:
 
 /** Throws `PIPELINE_IMPORT` for what is no such text, or another pipeline's. */
 export function importText(pipeline: string, text: string): OffsetChange {
-  const parsed = record.safeParse(parse(text));
+  const value = parse(text);
+  const newer = newerRecord.safeParse(value);
+  if (newer.success) {
+    const problem = newerFormatProblem(
+      'this offset export',
+      `version ${String(newer.data.version)}`,
+      'version 1',
+    );
+    throw pipelineError('PIPELINE_IMPORT', problem, NEWER_FORMAT_REMEDY);
+  }
+  const parsed = record.safeParse(value);
   if (!parsed.success) {
     const field = parsed.error.issues[0]?.path.join('.') ?? '';
     throw wrongText(`can't be read as an exported offset${field && ` (${field})`}`);

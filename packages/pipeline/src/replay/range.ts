@@ -1,4 +1,10 @@
-import type { Offset, Position, SourceIdentity } from '@strandline/core';
+import {
+  NEWER_FORMAT_REMEDY,
+  newerFormatProblem,
+  type Offset,
+  type Position,
+  type SourceIdentity,
+} from '@strandline/core';
 import { z } from 'zod';
 import { pipelineError, type PipelineError } from '../support/errors.js';
 import type { ReplayRequest } from './options.js';
@@ -25,6 +31,9 @@ const schema = z.strictObject({
   before: z.string().nullable(),
 });
 
+/** The first format has no version field; any later one must have it. */
+const newerSchema = z.object({ version: z.int().gt(1) });
+
 /** The log's identity, and what is replayed of it. */
 export function withRange(identity: SourceIdentity, range: ReplayRange): SourceIdentity {
   return { ...identity, [FIELD]: JSON.stringify(range) };
@@ -50,7 +59,17 @@ export function rangeOf(offset: Offset, { name }: ReplayRequest, asked: string):
 export function savedRange({ identity }: Offset, name: string): ReplayRange {
   const saved = identity[FIELD];
   if (saved === undefined) throw notAReplay(name);
-  const result = schema.safeParse(jsonOf(saved));
+  const value = jsonOf(saved);
+  const newer = newerSchema.safeParse(value);
+  if (newer.success) {
+    const problem = newerFormatProblem(
+      `the range of the replay ${name}`,
+      `version ${String(newer.data.version)}`,
+      'version 1',
+    );
+    throw pipelineError('REPLAY_NAME', problem, NEWER_FORMAT_REMEDY);
+  }
+  const result = schema.safeParse(value);
   if (!result.success) throw notAReplay(name);
   return result.data;
 }

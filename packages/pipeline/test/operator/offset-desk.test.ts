@@ -169,7 +169,7 @@ describe('reset, undo, export and import', () => {
   it.each([
     ['no JSON', '{"format', 'no JSON'],
     ['something else', '{"format": "strandline-letter"}', '(format)'],
-    ['a newer version', EXPORTED.replace('"version":1', '"version":2'), '(version)'],
+    ['a newer version', EXPORTED.replace('"version":1', '"version":2'), 'found version 2'],
     ['cut short', EXPORTED.replace('"watermark":"p30",', ''), '(watermark)'],
     ['of another pipeline', EXPORTED.replace('"shop"', '"mails"'), '"mails"'],
   ])('a text that is %s is not imported', async (_, text, says) => {

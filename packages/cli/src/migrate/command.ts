@@ -1,0 +1,51 @@
+import type { MigrationReport } from '@strandline/core';
+import type { Command } from 'commander';
+import { atPipeline } from '../at-pipeline.js';
+import { withJson, withPipeline, type PipelineOptions } from '../options.js';
+import { written, type Streams } from '../streams.js';
+import { json } from '../text.js';
+
+interface MigrateOptions extends PipelineOptions {
+  readonly apply?: true;
+}
+
+const HELP = `
+A pipeline creates and upgrades its dead-letter tables when it starts. If its role has no DDL rights, pipe the output of
+this command into psql or mysql as a privileged user. Without --apply nothing is changed.
+
+Exit codes:
+  0    printed, applied, or already up to date
+  1    failed, or the tables belong to a newer release: see the message
+  2    wrong arguments, or a wrong config
+`;
+
+export function addMigrate(program: Command, streams: Streams, ended: (exitCode: number) => void): void {
+  withJson(withPipeline(program.command('migrate')))
+    .description('print the SQL that creates or upgrades the dead-letter tables')
+    .option('--apply', 'run the migrations instead of printing them')
+    .addHelpText('after', HELP)
+    .action(async (options: MigrateOptions) => {
+      const apply = options.apply === true;
+      const exitCode = await atPipeline(
+        options,
+        streams,
+        ({ deadLetters }) => deadLetters,
+        async (store, { name: pipeline }) => {
+          const report = (await store?.migrate({ apply })) ?? null;
+          const applied = apply && report !== null && report.sql !== '';
+          await written(
+            streams.stdout,
+            options.json === true ? json({ pipeline, applied, ...report }) : `${textOf(report, applied)}\n`,
+          );
+        },
+      );
+      ended(exitCode);
+    });
+}
+
+/** Always valid SQL, so that a deployment can pipe it into a client unconditionally. */
+function textOf(report: MigrationReport | null, applied: boolean): string {
+  if (report === null) return '-- This pipeline has no tables to migrate.';
+  if (report.sql === '') return `-- The dead-letter tables are up to date (version ${String(report.to)}).`;
+  return applied ? `-- Migrated the dead-letter tables to version ${String(report.to)}.` : report.sql;
+}
