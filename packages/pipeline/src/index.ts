@@ -39,6 +39,7 @@ export type { Around, Timing, Turn, TurnKind, TurnOutcome } from './telemetry/tu
 export { readInstanceDetails, type InstanceDetails } from './status/instance-details.js';
 export type { BookmarkDesk, BookmarkView } from './operations/bookmarks.js';
 export type { OffsetDesk, OffsetLogView, OffsetView, Review } from './operations/offsets.js';
+export type { SkipOptions, SkippedEvent } from './operations/skip-event.js';
 export type { OffsetMove } from './operations/offset-move.js';
 export { mergeDetails } from './status/aggregate.js';
 export { hashedKey } from './telemetry/logger.js';

@@ -67,6 +67,8 @@ export {
   type ReplayStart,
   type ReplayStatus,
   type ReplaySummary,
+  type SkipOptions,
+  type SkippedEvent,
   type StrandList,
   type StrandQuery,
   type StrandView,

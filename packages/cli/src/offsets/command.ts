@@ -11,6 +11,7 @@ import { written, type Streams } from '../streams.js';
 import { offsetOf, type AtOffset, type ChangeOptions } from './at-offset.js';
 import { change } from './change.js';
 import { show } from './show.js';
+import { skip, type SkipCommandOptions } from './skip.js';
 
 const HELP = `
 What changes the offset tells what will be delivered again or skipped, asks for a confirmation, and is refused while the
@@ -61,6 +62,14 @@ export function addOffsets(program: Command, streams: Streams, ended: (exitCode:
       ),
     );
 
+  withYes(withJson(withPipeline(group.command('skip'))))
+    .description('skip one undeliverable event, and keep all others')
+    .argument('<position>', 'its position, as the error gives it')
+    .option('--dead-letter', 'keep the event in the dead-letter table')
+    .action((position: string, options: SkipCommandOptions) =>
+      confirmed('To skip an event', options, (at) => skip(at, position, options)),
+    );
+
   withYes(withJson(withPipeline(group.command('reset'))))
     .description('forget the offset: the pipeline begins like one that never ran')
     .action((options: ChangeOptions) =>
@@ -70,7 +79,7 @@ export function addOffsets(program: Command, streams: Streams, ended: (exitCode:
     );
 
   withYes(withJson(withPipeline(group.command('undo'))))
-    .description('put back what the last set, reset, undo or import has replaced')
+    .description('put back what the last set, skip, reset, undo or import has replaced')
     .action((options: ChangeOptions) =>
       confirmed('To undo', options, (at) => change(at, options, (review) => at.desk.undo(review))),
     );

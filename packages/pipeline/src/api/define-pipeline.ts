@@ -80,7 +80,7 @@ class PipelineFacade implements Pipeline {
     this.#lifecycle = lifecycle;
     this.#runner = runner;
     this.deadLetters = deadLetters ? new DeadLetterOperations(context, deadLetters, parking.limits) : null;
-    this.offset = new OffsetOperations(context);
+    this.offset = new OffsetOperations(context, config);
     this.bookmarks = new BookmarkOperations(context);
     this.control = new ControlOperations(context);
     this.#keys = new KeyOperations(context, this.deadLetters);

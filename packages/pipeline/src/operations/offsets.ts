@@ -13,6 +13,7 @@ import type { OperationsContext } from './context.js';
 import { inspect, locate, mustBeReachable, reachOf, UNKNOWN } from './locate.js';
 import { completedAbove, moveOf, type OffsetMove } from './offset-move.js';
 import { exportText, importText } from './offset-text.js';
+import { planSkip, type SkipConfig, type SkipOptions, type SkippedEvent } from './skip-event.js';
 
 /** A look at an offset, and at how far the log reaches. */
 export interface OffsetView {
@@ -57,6 +58,11 @@ export interface OffsetDesk {
    * replication slot, stays as it is. Throws `PIPELINE_NO_OFFSET`.
    */
   reset(review?: Review): Promise<OffsetMove>;
+  /**
+   * Settles exactly one undeliverable event, at the position that its error gives. All other events are still delivered,
+   * including earlier unsettled ones. Throws `PIPELINE_POSITION` if no such event is there.
+   */
+  skip(position: Position, options?: SkipOptions): Promise<SkippedEvent>;
   /** Puts back what the last change has replaced; the next `undo` undoes that. Throws `PIPELINE_NO_OFFSET`. */
   undo(review?: Review): Promise<OffsetMove>;
   /** The offset as JSON, to keep it outside of the store. Throws `PIPELINE_NO_OFFSET`. */
@@ -67,9 +73,11 @@ export interface OffsetDesk {
 
 export class OffsetOperations implements OffsetDesk {
   readonly #context: OperationsContext;
+  readonly #config: SkipConfig;
 
-  constructor(context: OperationsContext) {
+  constructor(context: OperationsContext, config: SkipConfig) {
     this.#context = context;
+    this.#config = config;
   }
 
   async show(): Promise<OffsetView> {
@@ -94,6 +102,16 @@ export class OffsetOperations implements OffsetDesk {
     const read = await this.#load();
     if (read === null) throw this.#nothing('there is nothing to reset');
     return this.#replace(read, null, null, review);
+  }
+
+  async skip(position: Position, { deadLetter = false, review }: SkipOptions = {}): Promise<SkippedEvent> {
+    await mustNotRun(this.#context);
+    const plan = await planSkip(this.#context, this.#config, position, deadLetter);
+    await review?.(plan.event);
+    await mustNotRun(this.#context);
+    await plan.storeDeadLetter();
+    await this.#save(plan.name, plan.offset, plan.change);
+    return plan.event;
   }
 
   async undo(review?: Review): Promise<OffsetMove> {
@@ -130,12 +148,16 @@ export class OffsetOperations implements OffsetDesk {
     state: LogState | null,
     review: Review = () => undefined,
   ): Promise<OffsetMove> {
-    const { name, offsets } = this.#context;
     const move = moveOf(read, by, state);
     await review(move);
     // Somebody may have thought about it for long.
     await mustNotRun(this.#context);
-    if ((await offsets.replace(name, read, by)) === 'replaced') return move;
+    await this.#save(this.#context.name, read, by);
+    return move;
+  }
+
+  async #save(name: string, read: Offset | null, by: OffsetChange | null): Promise<void> {
+    if ((await this.#context.offsets.replace(name, read, by)) === 'replaced') return;
     throw pipelineError(
       'PIPELINE_OFFSET_MOVED',
       `The offset of the pipeline ${name} was changed by somebody else meanwhile: nothing was done.`,

@@ -1,4 +1,4 @@
-import type { OutboxEvent, SourceBatch } from '@strandline/core';
+import { isUndeliverable, type OutboxEvent, type SourceBatch } from '@strandline/core';
 import type { DeadLetterQueue } from '../dead-letters/dead-letter-queue.js';
 import type { Checkpoint } from '../engine/committer.js';
 import type { SessionContext } from '../engine/session-context.js';
@@ -6,6 +6,7 @@ import { yieldToEventLoop } from '../support/promises.js';
 import { emit } from '../telemetry/channels.js';
 import { AlreadySettled } from './already-settled.js';
 import type { Backpressure } from './backpressure.js';
+import { skipAdvice } from './skip-advice.js';
 
 /**
  * Events admitted between yields to the event loop. Without yielding, a backlog on few keys would fill the window before
@@ -45,7 +46,7 @@ export class Admission {
   /** Reads until the log or the session ends. If it throws, the events admitted so far are still delivered. */
   async read(): Promise<void> {
     // Not `for await`: leaving that loop would end the stream, which must stay open until the last confirmation.
-    const batches = this.#context.stream.read()[Symbol.asyncIterator]();
+    const batches = this.#context.stream.read({ undeliverable: 'include' })[Symbol.asyncIterator]();
     let sinceYield = 0;
     while (!this.#backpressure.isStopped()) {
       const next = await batches.next();
@@ -66,6 +67,10 @@ export class Admission {
       catchUp?.reached(event);
       const known = this.#earlier.passed ? 'new' : this.#earlier.lookUp(event.position);
       if (known === 'new') {
+        if (isUndeliverable(event)) {
+          signals.dispatch();
+          throw event.undeliverable(skipAdvice(this.#context.config, event.position));
+        }
         if (this.#backpressure.blocks(event.key)) {
           await this.#backpressure.waitForCapacity(event.key);
           if (this.#backpressure.isStopped()) return;
