@@ -12,6 +12,7 @@ import { brokerError } from './broker-error.js';
 import { Connections, destroy } from './connections.js';
 import { kafkaError, KafkaError } from './errors.js';
 import { METADATA, viewOf, type ClusterView } from './metadata.js';
+import { canRotate, loginFailure } from './sasl.js';
 import { newestSpoken, type SpokenVersions } from './versions.js';
 
 /** Which broker: by its id, by its address, or any that answers. */
@@ -45,6 +46,7 @@ export class Cluster {
   readonly #silent = new Set<string>();
   /** As they were last told. */
   #brokers: ReadonlyMap<number, BrokerAddress> = new Map();
+  #hasConnected = false;
 
   constructor(config: ClusterConfig) {
     this.config = config;
@@ -54,7 +56,8 @@ export class Cluster {
   /** Looks at brokers and topics; nothing is remembered but the addresses of the brokers. */
   async look(topics: readonly string[]): Promise<ClusterView> {
     const view = viewOf(await this.ask('any', METADATA, [[...topics], false, false]));
-    this.#brokers = view.brokers;
+    // A broker that has just started may not know any yet.
+    if (view.brokers.size > 0) this.#brokers = view.brokers;
     return view;
   }
 
@@ -161,17 +164,16 @@ export class Cluster {
 
   async #open(use: string, broker: BrokerAddress, timeout: number): Promise<Connection> {
     try {
-      return await this.#connections.get(use, broker, timeout);
+      const connection = await this.#connections.get(use, broker, timeout);
+      this.#hasConnected = true;
+      return connection;
     } catch (error) {
       const where = `${broker.host}:${String(broker.port)}`;
-      if (isAuthentication(error)) {
-        throw kafkaError(
-          'KAFKA_AUTHENTICATION',
-          `The broker ${where} does not accept these credentials.`,
-          'Check mechanism, name and password under sasl, and the rights of that user.',
-        );
-      }
-      throw unreachable(`The broker ${where}`, reasonOf(error), error);
+      // The broker and the client never switch to a new secret at the same instant.
+      const isRotating = this.#hasConnected && canRotate(this.config.sasl);
+      throw (
+        loginFailure(error, where, isRotating) ?? unreachable(`The broker ${where}`, reasonOf(error), error)
+      );
     }
   }
 
@@ -207,12 +209,6 @@ function unreachable(who: string, why: string, cause?: unknown): KafkaError {
     'Check brokers, network, TLS settings and whether the cluster runs. It is tried again.',
     { transient: true, cause },
   );
-}
-
-function isAuthentication(error: unknown): boolean {
-  for (let one = error; one instanceof Error; one = one.cause)
-    if ('code' in one && one.code === 'PLT_KFK_AUTHENTICATION') return true;
-  return false;
 }
 
 /** The innermost message: that of the socket, mostly. */

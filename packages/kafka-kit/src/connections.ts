@@ -1,6 +1,8 @@
 import { isIP } from 'node:net';
 import { Connection, type ConnectionOptions } from '@platformatic/kafka';
+import { reloadableOptions } from '@strandline/core';
 import type { BrokerAddress, ClusterConfig } from './cluster-options.js';
+import { saslOptions } from './sasl.js';
 
 /**
  * Connections to brokers, one for each use and broker: a broker answers the requests of one connection one after the other, so
@@ -10,10 +12,14 @@ import type { BrokerAddress, ClusterConfig } from './cluster-options.js';
  */
 export class Connections {
   readonly #config: ClusterConfig;
+  readonly #sasl: ConnectionOptions['sasl'];
+  readonly #tls: () => ClusterConfig['tls'];
   readonly #open = new Map<string, Promise<Connection>>();
 
   constructor(config: ClusterConfig) {
     this.#config = config;
+    this.#sasl = config.sasl === null ? undefined : saslOptions(config.sasl);
+    this.#tls = config.tls === null ? () => null : reloadableOptions(config.tls);
   }
 
   /**
@@ -53,11 +59,12 @@ export class Connections {
   }
 
   async #connect(broker: BrokerAddress, timeout: number): Promise<Connection> {
-    const { clientId, tls, sasl, connectTimeout } = this.#config;
+    const { clientId, connectTimeout } = this.#config;
+    const tls = this.#tls();
     const options: ConnectionOptions = { connectTimeout, requestTimeout: timeout, maxInflights: 1_000 };
     // A server name is never an IP address (RFC 6066).
     if (tls !== null) Object.assign(options, { tls, tlsServerName: tls.servername ?? !isIP(broker.host) });
-    if (sasl !== null) options.sasl = { ...sasl };
+    if (this.#sasl !== undefined) options.sasl = this.#sasl;
     const connection = new Connection(clientId, options);
     connection.on('error', () => undefined);
     await connection.connect(broker.host, broker.port);

@@ -150,7 +150,8 @@ export abstract class GroupMember {
     const { cluster, group, request } = this.options;
     cluster.forgetCoordinator(group);
     const { code, message } = error;
-    request.log.debug({ err: { code, message } }, 'the coordinator of the consumer group is tried again');
+    const level = code === 'KAFKA_AUTHENTICATION' ? 'warn' : 'debug';
+    request.log[level]({ err: { code, message } }, 'the coordinator of the consumer group is tried again');
   }
 
   /** For `Contact`: nobody was heard for nearly as long as the broker waits. */

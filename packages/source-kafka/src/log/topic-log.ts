@@ -12,6 +12,8 @@ const LATEST = -1n;
 const EARLIEST = -2n;
 const READ_COMMITTED = 1;
 const READ_UNCOMMITTED = 0;
+/** Milliseconds for which a known topic must be missing to count as deleted. A restarted broker briefly knows no topics. */
+const MISSING_GRACE = 15_000;
 
 /** Where the log of a partition begins and ends. */
 export interface Bounds {
@@ -31,6 +33,9 @@ export interface Leader {
 export class TopicLog {
   readonly #cluster: Cluster;
   readonly #config: Pick<KafkaConfig, 'topic' | 'isolation'>;
+  #wasFound = false;
+  /** The current run of answers without the topic. */
+  #missing: { readonly first: number; readonly last: number } | null = null;
 
   constructor(cluster: Cluster, config: Pick<KafkaConfig, 'topic' | 'isolation'>) {
     this.#cluster = cluster;
@@ -46,10 +51,16 @@ export class TopicLog {
     const { topic } = this.#config;
     const view = await this.#cluster.look([topic]);
     const found = view.topics.get(topic);
-    if (found !== undefined) return { ...found, clusterId: view.clusterId ?? '' };
+    if (found !== undefined) {
+      this.#wasFound = true;
+      this.#missing = null;
+      return { ...found, clusterId: view.clusterId ?? '' };
+    }
     const error = brokerError(view.missing.get(topic) ?? 0);
     if (error?.name === 'TOPIC_AUTHORIZATION_FAILED') throw notAllowed(`read the topic ${topic}`);
     if (error !== null && error.name !== 'UNKNOWN_TOPIC_OR_PARTITION') throw soon(topic, error.text);
+    if (view.brokers.size === 0 || (this.#wasFound && this.#missingFor() < MISSING_GRACE))
+      throw soon(topic, 'the broker does not know it at the moment');
     throw kafkaError(
       'KAFKA_TOPIC_MISSING',
       `There is no topic ${topic}.`,
@@ -82,6 +93,15 @@ export class TopicLog {
       [{ name: topic, partitions: [asked] }],
     ]);
     return found?.errorCode === 0 ? found : null;
+  }
+
+  /** Records an answer without the topic. A long gap between answers starts a new run: it may be another restart. */
+  #missingFor(): number {
+    const last = performance.now();
+    const first =
+      this.#missing !== null && last - this.#missing.last < MISSING_GRACE ? this.#missing.first : last;
+    this.#missing = { first, last };
+    return last - first;
   }
 
   async #offsetAt(partition: number, timestamp: bigint, isolation = this.isolation): Promise<number | null> {
