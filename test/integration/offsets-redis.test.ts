@@ -49,6 +49,7 @@ describe('a Redis that refuses', () => {
       await store.instances.report('shop', report, 60_000);
       expect(await store.instances.list('shop')).toEqual([report]);
       await store.instances.leave('shop', 'a');
+      expect(await store.list()).toHaveLength(1);
       expect(await store.replace('shop', await store.load('shop'), null)).toBe('replaced');
     } finally {
       await store.close();

@@ -1,9 +1,9 @@
+import { withDeadline } from '@strandline/core/timing';
 import type { RedisClient } from './client.js';
 import { Connection } from './connection.js';
-import { withDeadline } from './deadline.js';
 import type { Endpoint } from './endpoint.js';
 import { closedError, OffsetsError } from './errors.js';
-import { explain, goesOn } from './failures.js';
+import { goesOn } from './failures.js';
 import { keyOf, patternOf, pipelineOfKey, type Kept } from './key.js';
 import type { ValidOptions } from './options.js';
 import { answerTimeout } from './patience.js';
@@ -33,13 +33,11 @@ const MOST_SCANS = 10_000;
 /** Asks Redis, each time within a deadline; what fails comes as an `OffsetsError` that says what it means. */
 export class Calls {
   readonly name: string;
-  readonly #endpoint: Endpoint;
   readonly #options: ValidOptions;
   readonly #connection: Connection;
 
   constructor(endpoint: Endpoint, options: ValidOptions) {
     this.name = endpoint.name;
-    this.#endpoint = endpoint;
     this.#options = options;
     this.#connection = new Connection(endpoint, options);
   }
@@ -126,7 +124,7 @@ export class Calls {
       });
     } catch (error) {
       if (this.#connection.isClosed) throw closedError(this.name);
-      const explained = explain(error, this.#endpoint, this.#connection.lastTrouble);
+      const explained = this.#connection.explain(error);
       // A node that was demoted keeps its connections: only a new one finds the node that took over.
       if (explained.code === 'OFFSETS_READONLY') this.#connection.abandon(client);
       throw explained;

@@ -3,6 +3,7 @@ import type { Endpoint } from './endpoint.js';
 import type { ValidOptions } from './options.js';
 import { answerTimeout, disconnectTimeout } from './patience.js';
 import { QuietSentinelConnector } from './sentinel-connector.js';
+import { withClusterName, withServerName } from './server-name.js';
 
 /** A server, or one of a cluster. */
 export interface RedisNode {
@@ -51,7 +52,9 @@ export function createClient(endpoint: Endpoint, options: ValidOptions): RedisCl
     socketTimeout: answerTimeout(options) + 100,
     maxLoadingRetryTime: 500,
   } satisfies RedisOptions;
+  const { tls } = shared;
   if (endpoint.nodes === undefined) {
+    if (tls && shared.sentinels === undefined) shared.tls = withServerName(tls, shared.host);
     const connector = shared.sentinels === undefined ? {} : { Connector: QuietSentinelConnector };
     return new Redis({ ...shared, ...connector, retryStrategy: reconnectDelay, enableOfflineQueue: false });
   }
@@ -66,7 +69,13 @@ export function createClient(endpoint: Endpoint, options: ValidOptions): RedisCl
     retryDelayOnClusterDown: 0,
     clusterRetryStrategy: reconnectDelay,
   } satisfies ClusterOptions;
-  return new Cluster([...endpoint.nodes], cluster);
+  const client = new Cluster([...endpoint.nodes], cluster);
+  const seeds = endpoint.nodes.map(({ host }) => host);
+  // Emitted before the node connects.
+  client.on('+node', (node: Redis) => {
+    if (tls) node.options.tls = withClusterName(tls, node.options.host ?? 'localhost', seeds);
+  });
+  return client;
 }
 
 /**

@@ -1,5 +1,6 @@
+import { isDeepStrictEqual } from 'node:util';
 import type * as Client from './client.js';
-import type { Endpoint } from './endpoint.js';
+import { canRotate, reloadableEndpoint, type Endpoint } from './endpoint.js';
 import { closedError, OffsetsError } from './errors.js';
 import { explain, reasonOf } from './failures.js';
 import type { ValidOptions } from './options.js';
@@ -24,7 +25,9 @@ interface Waiter {
  *     any ──close()──► closed
  */
 export class Connection {
-  readonly #endpoint: Endpoint;
+  /** With the credentials that the current client uses. */
+  #endpoint: Endpoint;
+  readonly #reload: () => Endpoint;
   readonly #options: ValidOptions;
   readonly #waiters = new Set<Waiter>();
   readonly #leaving = new Set<Promise<void>>();
@@ -39,6 +42,7 @@ export class Connection {
 
   constructor(endpoint: Endpoint, options: ValidOptions) {
     this.#endpoint = endpoint;
+    this.#reload = reloadableEndpoint(endpoint, options);
     this.#options = options;
   }
 
@@ -46,9 +50,12 @@ export class Connection {
     return this.#closed !== undefined;
   }
 
-  /** What the connection said last of why it is away. */
-  get lastTrouble(): Error | undefined {
-    return this.#lastTrouble;
+  /** Says what a failure means. A refusal is transient once credentials that can rotate have worked. */
+  explain(error: unknown): OffsetsError {
+    const failure = explain(error, this.#endpoint, this.#lastTrouble);
+    const isRotating =
+      failure.code === 'OFFSETS_AUTH' && this.#wasReady && canRotate(this.#endpoint, this.#options);
+    return isRotating ? Object.assign(failure, { transient: true }) : failure;
   }
 
   /**
@@ -78,7 +85,7 @@ export class Connection {
       };
       const timer = setTimeout(() => {
         waiter.reject(this.#unreachable(patience));
-        if (!this.#wasReady && this.#waiters.size === 0) this.#drop(client);
+        if (!this.#wasReady && this.#waiters.size === 0) this.#drop(this.#client ?? client);
       }, patience);
       this.#waiters.add(waiter);
     });
@@ -109,7 +116,9 @@ export class Connection {
     await Promise.all(this.#leaving);
   }
 
-  #open({ createClient, nodesConnected }: typeof Client): RedisClient {
+  #open(library: typeof Client): RedisClient {
+    const { createClient, nodesConnected } = library;
+    this.#endpoint = this.#reload();
     const client = createClient(this.#endpoint, this.#options);
     this.#lastTrouble = undefined;
     this.#isReady = false;
@@ -129,7 +138,7 @@ export class Connection {
     // A cluster reports the troubles of its nodes apart from its own.
     for (const event of ['error', 'node error']) {
       client.on(event, (error) => {
-        this.#onTrouble(client, error);
+        this.#onTrouble(client, error, library);
       });
     }
     client.connect().catch(() => undefined); // reported by the events above, with the reason
@@ -151,10 +160,16 @@ export class Connection {
     this.#rejectWaiters(explain(this.#lastTrouble ?? new Error('the connection ended'), this.#endpoint));
   }
 
-  #onTrouble(client: RedisClient, error: Error): void {
+  #onTrouble(client: RedisClient, error: Error, library: typeof Client): void {
     if (client !== this.#client) return;
+    // ioredis would reconnect with the old credentials for ever.
+    if (!isDeepStrictEqual(this.#reload().connection, this.#endpoint.connection)) {
+      this.#drop(client);
+      this.#client = this.#open(library);
+      return;
+    }
     this.#lastTrouble = error;
-    const failure = explain(error, this.#endpoint);
+    const failure = this.explain(error);
     if (failure.code !== 'OFFSETS_AUTH' && failure.code !== 'OFFSETS_CONFIG') return;
     this.#rejectWaiters(failure);
     // ioredis only mentions that SELECT failed, and goes on in database 0: no command may run there.
@@ -174,7 +189,7 @@ export class Connection {
   #unreachable(patience: number): OffsetsError {
     const { name } = this.#endpoint;
     const trouble = this.#lastTrouble ?? new Error('it did not answer');
-    const failure = explain(trouble, this.#endpoint);
+    const failure = this.explain(trouble);
     if (failure.code !== 'OFFSETS_UNAVAILABLE') return failure;
     return new OffsetsError(
       failure.code,

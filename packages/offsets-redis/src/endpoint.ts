@@ -1,3 +1,4 @@
+import { isReloadable, reloadable, reloadableOptions } from '@strandline/core';
 import { configError } from './errors.js';
 import type { RedisConnection, ValidOptions } from './options.js';
 import { connectionFromUrl } from './url.js';
@@ -25,13 +26,53 @@ export function endpointOf(options: ValidOptions): Endpoint {
   const said = given === undefined ? fromUrl(options) : sharedByNodes(given);
   const { tls } = options.connection; // says more than a rediss:// does
   const connection = { ...options.connection, ...said, ...(tls === undefined ? {} : { tls }) };
-  const secrets = [connection.password, connection.sentinelPassword];
   return {
     name: nodes === undefined ? nameOf(connection) : nameOfCluster(connection, nodes),
     connection,
     nodes,
-    secrets: secrets.filter((text): text is string => typeof text === 'string' && text !== ''),
+    secrets: secretsOf(connection),
   };
+}
+
+/** Whether a credential comes from a file, so that a later login can present a different one. */
+export function canRotate({ connection }: Endpoint, options: ValidOptions): boolean {
+  return [loginUrl(options), connection.password, connection.sentinelPassword].some(isReloadable);
+}
+
+/** Returns a function that gives the endpoint with its current credentials and certificates. The address stays. */
+export function reloadableEndpoint(endpoint: Endpoint, options: ValidOptions): () => Endpoint {
+  const url = loginUrl(options);
+  const currentUrl = reloadable(url);
+  const current = reloadableOptions(endpoint.connection);
+  const currentTls = endpoint.connection.tls && reloadableOptions(endpoint.connection.tls);
+  return () => {
+    const latest = currentUrl();
+    const connection = {
+      ...current(),
+      ...(latest === url ? {} : loginIn(latest)),
+      ...(currentTls && { tls: currentTls() }),
+    };
+    return { ...endpoint, connection, secrets: [...secretsOf(connection), ...endpoint.secrets] };
+  };
+}
+
+function loginUrl({ url, cluster }: ValidOptions): unknown {
+  return url ?? cluster?.nodes[0];
+}
+
+function loginIn(url: unknown): RedisConnection {
+  try {
+    return sharedByNodes([nodeConnection(url, 0)]);
+  } catch {
+    // The file is half written; the next attempt reads it again.
+    return {};
+  }
+}
+
+function secretsOf({ password, sentinelPassword }: RedisConnection): string[] {
+  return [password, sentinelPassword].filter(
+    (text): text is string => typeof text === 'string' && text !== '',
+  );
 }
 
 function fromUrl({ url }: ValidOptions): RedisConnection {

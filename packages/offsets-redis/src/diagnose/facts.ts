@@ -38,6 +38,7 @@ function commandsOf(key: string, replicas: boolean): readonly (readonly string[]
     ['hdel', key, 'field'],
     ['pexpireat', key, '1'],
     ['time'],
+    ['scan', '0'],
     ...(replicas ? [['wait', '0', '0']] : []),
   ];
 }

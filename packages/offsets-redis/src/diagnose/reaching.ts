@@ -91,6 +91,8 @@ function commands({ forbidden, user, options: { keyPrefix } }: RedisFacts): Verd
     );
   }
   if (forbidden.length === 0) return pass(`${name} may run what the store runs`);
+  if (forbidden.every((command) => command === 'scan'))
+    return warn(`${name} may not run scan, which prune needs`, `redis-cli ACL SETUSER ${name} +scan`);
   return fail(
     `${name} may not run ${forbidden.join(', ')} on its keys`,
     `redis-cli ACL SETUSER ${name} ${forbidden.map((command) => `+${command}`).join(' ')} '~${keyPrefix}:*'`,
