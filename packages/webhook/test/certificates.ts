@@ -1,5 +1,6 @@
 import { webcrypto } from 'node:crypto';
 import 'reflect-metadata';
+import { isIP } from 'node:net';
 import * as x509 from '@peculiar/x509';
 
 /** A certificate and its key, in PEM. */
@@ -53,7 +54,9 @@ export class TestAuthority {
       ...validFor(days),
       publicKey: keys.publicKey,
       signingKey: this.#keys.privateKey,
-      extensions: [new x509.SubjectAlternativeNameExtension([{ type: 'dns', value: host }])],
+      extensions: [
+        new x509.SubjectAlternativeNameExtension([{ type: isIP(host) === 0 ? 'dns' : 'ip', value: host }]),
+      ],
     });
     const key = await webcrypto.subtle.exportKey('pkcs8', keys.privateKey);
     return {

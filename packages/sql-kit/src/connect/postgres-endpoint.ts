@@ -36,6 +36,7 @@ export class PostgresEndpoint extends Endpoint<PostgresSettings> {
   };
   /** Tried first, so that sessions stay on one server and a dead host delays only one of them. */
   #lastHost: Address | undefined;
+  #hasWarned = false;
 
   /** Throws `SQL_URL`. */
   constructor(given: string | pg.ClientConfig) {
@@ -89,6 +90,12 @@ export class PostgresEndpoint extends Endpoint<PostgresSettings> {
         tlsFailureOf(error) === 'not-offered' ||
         /pg_hba\.conf.*, SSL (encryption|on)$/.test(messageOf(error));
       if (!this.settings.isTlsOptional || !isPlainOnly) throw error;
+      if (!this.#hasWarned)
+        process.emitWarning(
+          `Postgres at ${this.#addressOf(config)} offers no TLS, so sslmode=prefer connects in plain text. Use sslmode=verify-full to forbid this, or sslmode=disable to accept it.`,
+          { code: 'STRANDLINE_NO_TLS' },
+        );
+      this.#hasWarned = true;
       return this.#open({ ...config, ssl: false }, role, signal);
     }
   }
