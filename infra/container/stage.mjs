@@ -22,6 +22,8 @@ function folders(folder, found = new Set()) {
   return found;
 }
 
+// The command reads its version and entry points from the root manifest.
+cpSync(path.join(root, 'package.json'), path.join(target, 'package.json'));
 const ours = folders('packages/strandline');
 for (const folder of ours) {
   for (const part of ['package.json', 'bin', 'dist', 'node_modules']) {

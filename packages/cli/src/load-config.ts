@@ -47,13 +47,20 @@ function defaultOf(module: unknown): unknown {
  */
 function ownCopyFor(file: string): Record<string, string> {
   if (resolvedFrom(file) !== undefined) return {};
-  const own = resolvedFrom(import.meta.filename);
-  return own === undefined ? {} : { strandline: own };
+  const own = createRequire(import.meta.url);
+  const { exports } = own('../../../package.json') as { exports: object };
+  const specifiers = Object.keys(exports).map((subpath) => `strandline${subpath.slice(1)}`);
+  return Object.fromEntries(
+    specifiers.flatMap((specifier) => {
+      const resolved = resolvedFrom(import.meta.filename, specifier);
+      return resolved === undefined ? [] : [[specifier, resolved]];
+    }),
+  );
 }
 
-function resolvedFrom(file: string): string | undefined {
+function resolvedFrom(file: string, specifier = 'strandline'): string | undefined {
   try {
-    return createRequire(file).resolve('strandline');
+    return createRequire(file).resolve(specifier);
   } catch {
     return undefined;
   }

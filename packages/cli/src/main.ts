@@ -72,6 +72,7 @@ function createProgram(streams: Streams, ended: (exitCode: number) => void): Com
 }
 
 function version(): string {
-  const manifest = readFileSync(new URL('../package.json', import.meta.url), 'utf8');
+  // The root manifest is the only one that an installed package has.
+  const manifest = readFileSync(new URL('../../../package.json', import.meta.url), 'utf8');
   return (JSON.parse(manifest) as { version: string }).version;
 }

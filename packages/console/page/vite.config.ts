@@ -12,6 +12,8 @@ export default defineConfig({
     // The page's policy allows no inline script, and there is one chunk: nothing to preload.
     modulePreload: false,
     assetsInlineLimit: 0,
+    // The page bundles libraries whose notices must be distributed with it.
+    license: { fileName: 'licenses.md' },
     sourcemap: false,
     reportCompressedSize: false,
   },

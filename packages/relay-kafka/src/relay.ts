@@ -2,7 +2,8 @@ import type { HandlerContext, HandlerParts, OutboxEvent } from '@strandline/core
 import { loadTracing, tracingIsNew } from './active-trace.js';
 import { validate, type RelayKafkaOptions } from './options.js';
 import { measuredRecord, partsOf } from './parts.js';
-import type { Producer, ProducerStatus } from './producer/producer.js';
+import type { Producer } from './producer/producer.js';
+import type { ProducerStatus } from './producer/status.js';
 
 /** Keys that a pipeline runs at once unless its user says how many: its events wait for answers together, and cost little meanwhile. */
 const AT_ONCE = 1_000;

@@ -12,6 +12,7 @@ import { Fenced, nextIdentity } from './producer-id.js';
 import { reasonFor } from './reasons.js';
 import { requestsOf, type Request } from './requests.js';
 import { Run, type Crowd, type Progress, type Turn } from './run.js';
+import type { ProducerStatus } from './status.js';
 import { Sweeper } from './sweeper.js';
 import { Timers } from './timers.js';
 import { Topics, type TopicQueues, type TopicsOptions } from './topics.js';
@@ -25,13 +26,6 @@ export interface ProducerOptions extends TopicsOptions {
   /** Milliseconds. */
   readonly linger: number;
   readonly maxRequestBytes: number;
-}
-
-export interface ProducerStatus {
-  /** Records that are not acknowledged yet. */
-  readonly waiting: number;
-  /** Why they wait, and since when (Unix milliseconds); null while the brokers take them. */
-  readonly trouble: { readonly code: string; readonly since: number } | null;
 }
 
 /**

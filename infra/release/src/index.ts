@@ -1,0 +1,2 @@
+export { prepareRoot, updateRootManifest } from './root-package.js';
+export { packTarballs } from './tarballs.js';

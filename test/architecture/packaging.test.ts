@@ -1,0 +1,43 @@
+import path from 'node:path';
+import { expect, test } from 'vitest';
+import { link } from '../../infra/release/src/link.ts';
+import { manifestOf } from '../../infra/release/src/manifest.ts';
+import { outdatedFields } from '../../infra/release/src/root-package.ts';
+import { distributionOf, readManifest } from '../../infra/release/src/workspaces.ts';
+
+const root = path.resolve(import.meta.dirname, '..', '..');
+const strandline = distributionOf(root, 'strandline');
+
+test('the root package.json has what a git install needs', () => {
+  expect(outdatedFields(root), 'run npm run package and commit the change').toEqual([]);
+});
+
+test.each(['mysql2', '@vlasky/zongji'])('%s is pinned, because we use its private fields', (name) => {
+  expect(readManifest(root).dependencies?.[name]).toMatch(/^\d+\.\d+\.\d+$/);
+});
+
+test('dependency ranges merge to the narrowest, and conflicting ones are refused', () => {
+  const merged = (...ranges: string[]): unknown =>
+    manifestOf({
+      main: strandline.main,
+      workspaces: ranges.map((pg) => ({
+        folder: '',
+        manifest: { name: '', version: '', dependencies: { pg } },
+      })),
+    })['dependencies'];
+  expect(merged('^8.1.0', '8.3.0', '^8.2.0')).toEqual({ pg: '8.3.0' });
+  expect(() => merged('^8.4.0', '8.3.0')).toThrow('different versions of pg');
+});
+
+test.each([
+  ["import { a } from '@strandline/core';", "import { a } from '../../core/dist/index.js';"],
+  ['type A = import("@strandline/core").A;', "type A = import('../../core/dist/index.js').A;"],
+  ["require.resolve('@strandline/cli')", "require.resolve('./index.js')"],
+  ["getTracer('@strandline/core')", "getTracer('@strandline/core')"],
+])('linking %s', (text, linked) => {
+  expect(link(strandline, 'packages/cli/dist/a.js', text)).toBe(linked);
+});
+
+test('an import of a workspace that is not packaged is refused', () => {
+  expect(() => link(strandline, 'a.js', "import '@strandline/servers';")).toThrow('no packaged workspace');
+});

@@ -1,0 +1,121 @@
+import path from 'node:path';
+import { NpmPackages } from '@strandline/test-kit';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { packTarballs } from '../../infra/release/src/index.ts';
+import { expectFirstPipeline } from './package/first-pipeline.js';
+import { INSTALL_TIMEOUT, Project, root, version } from './package/project.js';
+
+/** Compiles only while the types are real: an unresolved import would turn them into `any`. */
+const PROGRAM = `
+  import { insertEvent } from '@strandline/outbox';
+  import { inbox, memoryOffsets, type PostgresOptions } from 'strandline';
+  import { startAdmin } from 'strandline/admin';
+  import { prometheusMetrics } from 'strandline/metrics';
+  import type { TracingOptions } from 'strandline/tracing';
+  // @ts-expect-error
+  const wrongPort: PostgresOptions['connection'] = { port: 'text' };
+  // @ts-expect-error
+  const wrongTracing: TracingOptions = 1;
+  console.log([insertEvent, inbox, memoryOffsets, startAdmin, prometheusMetrics].every((value) => typeof value === 'function'));`;
+
+const tools = new NpmPackages({
+  source: path.join(import.meta.dirname, 'package', 'tools'),
+  cache: path.join(root, '.cache', 'package-tools'),
+});
+const tool = async (name: string): Promise<string> =>
+  path.join(await tools.directory(), 'node_modules', '.bin', name);
+
+let project: Project;
+let tarballs: string[];
+let lookups: string[];
+
+beforeAll(async () => {
+  project = new Project();
+  tarballs = packTarballs(root, project.path);
+  [lookups] = await Promise.all([project.npmInstall(tarballs), tools.install()]);
+}, INSTALL_TIMEOUT);
+afterAll(() => project[Symbol.asyncDispose]());
+
+describe('the tarballs', { timeout: INSTALL_TIMEOUT }, () => {
+  test('ask the registry for none of our names', () => {
+    expect(lookups.join()).toContain('mysql2');
+    expect(lookups.join()).not.toContain('strandline');
+  });
+
+  test.each(['strandline', '@strandline/outbox'])('%s has its README and LICENSE', (name) => {
+    expect(project.read(`node_modules/${name}/README.md`).toLowerCase()).toMatch(`# ${name}\n`);
+    expect(project.read(`node_modules/${name}/LICENSE`)).toContain('Apache License');
+  });
+
+  test('deliver a Postgres outbox in order, with Redis offsets, the console and threads', async () => {
+    expect((await project.run(project.strandline, ['--version'])).stdout).toBe(`${version}\n`);
+    await expectFirstPipeline(project);
+  });
+
+  test('give require and import the same classes', async () => {
+    const script =
+      "import('strandline').then((esm) => console.log(new (require('strandline').PermanentError)() instanceof esm.PermanentError))";
+    expect((await project.run(process.execPath, ['--eval', script])).stdout).toBe('true\n');
+  });
+
+  test('lend themselves to a config outside the project, subpaths included', async () => {
+    await using elsewhere = new Project();
+    elsewhere.write(
+      'strandline.config.ts',
+      `import { env } from 'strandline';
+       import { prometheusMetrics } from 'strandline/metrics';
+       throw new Error('loaded ' + env.name + ' and ' + prometheusMetrics.name);`,
+    );
+    const run = elsewhere.start(project.strandline, ['run']);
+    await run.exitCode();
+    expect(run.stderr).toContain('loaded env and prometheusMetrics');
+  });
+
+  test('compile and run under the CommonJS settings of a NestJS application', async () => {
+    await expectCompilesAndRuns(project, ['main.ts'], {
+      module: 'commonjs',
+      target: 'ES2021',
+      allowSyntheticDefaultImports: true,
+      experimentalDecorators: true,
+      emitDecoratorMetadata: true,
+    });
+  });
+
+  test('work with pnpm, and compile there as ESM and as CommonJS', async () => {
+    await using other = new Project();
+    const store = path.join(root, '.cache', 'pnpm');
+    // Without hoisting, a dependency that the package does not declare cannot be resolved.
+    const flags = [
+      '--prefer-offline',
+      '--config.hoist=false',
+      `--store-dir=${store}/store`,
+      `--config.cache-dir=${store}/cache`,
+    ];
+    await other.run(await tool('pnpm'), ['add', ...flags, ...tarballs, '@types/node@20']);
+    await expectCompilesAndRuns(other, ['main.mts', 'main.cts'], { module: 'node16', target: 'ES2022' });
+    await expectFirstPipeline(other);
+  });
+
+  test('pass publint and attw', async () => {
+    for (const tarball of tarballs) {
+      expect(
+        (await project.run(await tool('publint'), [tarball, '--strict', '--level=warning'])).stdout,
+      ).toContain('All good');
+      expect((await project.run(await tool('attw'), [tarball])).stdout).toContain('No problems found');
+    }
+  });
+});
+
+/** Uses strict TypeScript 5 and checks every declaration file that the program reaches. */
+async function expectCompilesAndRuns(
+  target: Project,
+  files: readonly string[],
+  options: object,
+): Promise<void> {
+  for (const file of files) target.write(file, PROGRAM);
+  const compilerOptions = { ...options, strict: true, skipLibCheck: false, skipDefaultLibCheck: true };
+  target.write('tsconfig.json', JSON.stringify({ compilerOptions, files }));
+  await target.run(await tool('tsc'), []);
+  for (const file of files)
+    expect((await target.run(process.execPath, [file.replace(/ts$/, 'js')])).stdout).toBe('true\n');
+}
