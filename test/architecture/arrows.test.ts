@@ -12,7 +12,12 @@ const ARROWS: Readonly<Record<string, readonly string[]>> = {
   'kafka-kit': ['@strandline/core'],
   'sql-kit': ['@strandline/core'],
   'source-kit': ['@strandline/core'],
-  'source-kafka': ['@strandline/core', '@strandline/kafka-kit', '@strandline/kafka-kit/client'],
+  'source-kafka': [
+    '@strandline/core',
+    '@strandline/kafka-kit',
+    '@strandline/kafka-kit/client',
+    '@strandline/source-kit',
+  ],
   'source-mysql': ['@strandline/core', '@strandline/source-kit', '@strandline/sql-kit'],
   'source-postgres': ['@strandline/core', '@strandline/source-kit', '@strandline/sql-kit'],
   'dead-letters': ['@strandline/core', '@strandline/sql-kit'],

@@ -91,6 +91,12 @@ describe.each(databaseKinds)('one undeliverable event on %s', (kind) => {
       });
       expect((await app.follow(await app.runUntilError(), 'dead-letter')).code).toBe(0);
       expect(await app.letters()).toHaveLength(1);
+      await app.use(async (pipeline) => {
+        const crossing = await pipeline.replay({ from: { position: row('1') }, dryRun: true });
+        await expect(crossing.finished).rejects.toMatchObject({ code: error.code });
+        const continued = await pipeline.replay({ from: { position }, dryRun: true });
+        expect(await continued.finished).toMatchObject({ events: 1 });
+      });
       await app.runUntil(['a2']);
       await app.use(async ({ deadLetters }) => deadLetters?.retry());
       await app.runUntil([position]);

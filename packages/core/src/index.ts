@@ -96,7 +96,6 @@ export { NEWER_FORMAT_REMEDY, newerFormatProblem } from './newer-format.js';
 export {
   isUndeliverable,
   markUndeliverable,
-  withReadOptions,
   type EventFault,
   type ReadOptions,
   type UndeliverableEvent,

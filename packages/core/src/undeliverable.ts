@@ -1,6 +1,5 @@
 import type { StrandlineError } from './errors.js';
 import type { OutboxEvent } from './event.js';
-import type { SourceBatch } from './source-batch.js';
 
 /**
  * A row, message or record that has a position in the log but cannot be given to a handler, such as one without a key.
@@ -44,25 +43,4 @@ export function markUndeliverable<Event extends OutboxEvent, Code extends string
 
 export function isUndeliverable(event: OutboxEvent): event is UndeliverableEvent {
   return (event as Partial<UndeliverableEvent>).undeliverable !== undefined;
-}
-
-/** Applies `ReadOptions` to batches that may contain undeliverable events. */
-export function withReadOptions(
-  batches: AsyncGenerator<SourceBatch>,
-  options: ReadOptions | undefined,
-): AsyncGenerator<SourceBatch> {
-  return options?.undeliverable === 'include' ? batches : untilUndeliverable(batches);
-}
-
-async function* untilUndeliverable(batches: AsyncIterable<SourceBatch>): AsyncGenerator<SourceBatch> {
-  for await (const batch of batches) {
-    const event = batch.events.find(isUndeliverable);
-    if (event === undefined) {
-      yield batch;
-      continue;
-    }
-    const events = batch.events.slice(0, batch.events.indexOf(event));
-    if (events.length > 0) yield { events, passed: null };
-    throw event.undeliverable('');
-  }
 }

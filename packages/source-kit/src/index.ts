@@ -21,3 +21,4 @@ export {
   type SnapshotPosition,
 } from './snapshot-position.js';
 export { computeKey, NULL_KEY, rowFault, rowProblem, type RowFault } from './row-fault.js';
+export { withReadOptions } from './read-options.js';

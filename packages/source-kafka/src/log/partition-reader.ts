@@ -1,12 +1,12 @@
-import {
-  withReadOptions,
-  type LogReader,
-  type LogStart,
-  type Position,
-  type ReadOptions,
-  type SourceBatch,
-  type SourceIdentity,
+import type {
+  LogReader,
+  LogStart,
+  Position,
+  ReadOptions,
+  SourceBatch,
+  SourceIdentity,
 } from '@strandline/core';
+import { withReadOptions } from '@strandline/source-kit';
 import { checkIdentity } from '../identity.js';
 import { kafkaSourceError } from '../errors.js';
 import { offsetOf, positionOf } from '../position.js';

@@ -1,13 +1,13 @@
-import {
-  withReadOptions,
-  type Offset,
-  type Position,
-  type ReadOptions,
-  type SourceBatch,
-  type SourceIdentity,
-  type SourceStatus,
-  type SourceStream,
+import type {
+  Offset,
+  Position,
+  ReadOptions,
+  SourceBatch,
+  SourceIdentity,
+  SourceStatus,
+  SourceStream,
 } from '@strandline/core';
+import { withReadOptions } from '@strandline/source-kit';
 import type { GroupMember } from '../group/group-member.js';
 import type { Holding } from '../group/holdings.js';
 import { offsetOf } from '../position.js';

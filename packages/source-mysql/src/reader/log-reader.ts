@@ -1,13 +1,13 @@
-import {
-  withReadOptions,
-  type LogReader,
-  type LogReaderRequest,
-  type OutboxEvent,
-  type Position,
-  type ReadOptions,
-  type SourceBatch,
-  type SourceIdentity,
+import type {
+  LogReader,
+  LogReaderRequest,
+  OutboxEvent,
+  Position,
+  ReadOptions,
+  SourceBatch,
+  SourceIdentity,
 } from '@strandline/core';
+import { withReadOptions } from '@strandline/source-kit';
 import { isTransient } from '../connection/connect-errors.js';
 import { withSession } from '../connection/connection.js';
 import { connectLog, type ConnectedLog } from '../stream/connect-log.js';

@@ -1,6 +1,5 @@
 import {
   OwnershipLostError,
-  withReadOptions,
   type Offset,
   type Position,
   type ReadOptions,
@@ -9,6 +8,7 @@ import {
   type SourceStatus,
   type SourceStream,
 } from '@strandline/core';
+import { withReadOptions } from '@strandline/source-kit';
 import { isTransient } from '../connection/connect-errors.js';
 import type { ConnectedLog } from './connect-log.js';
 import type { MysqlIdentity } from '../continuity/identity.js';

@@ -1,12 +1,5 @@
-import {
-  withReadOptions,
-  type Logger,
-  type LogReader,
-  type Position,
-  type ReadOptions,
-  type SourceBatch,
-  type SourceIdentity,
-} from '@strandline/core';
+import type { Logger, LogReader, Position, ReadOptions, SourceBatch, SourceIdentity } from '@strandline/core';
+import { withReadOptions } from '@strandline/source-kit';
 import { endClient } from '../connection/connection.js';
 import { checkHistory, isSamePublication, publicationChanged } from '../continuity/identity.js';
 import { liveBatches } from '../stream/live-batches.js';

@@ -1,7 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import {
   OwnershipLostError,
-  withReadOptions,
   type Logger,
   type Offset,
   type Position,
@@ -11,6 +10,7 @@ import {
   type SourceStatus,
   type SourceStream,
 } from '@strandline/core';
+import { withReadOptions } from '@strandline/source-kit';
 import { endClient } from '../connection/connection.js';
 import type { ResumePoint } from '../protocol/decoder.js';
 import { checkHistory, isSamePublication, publicationChanged } from '../continuity/identity.js';
