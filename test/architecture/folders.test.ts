@@ -20,11 +20,13 @@ const LAYERS: Readonly<Record<string, string>> = {
     '* api operations replay runners status prune partitions session dead-letters threads engine telemetry config support',
   'relay-kafka': '* producer wire errors.ts',
   setup: 'open-database.ts mysql postgres config-text.ts guess *',
+  'source-kafka':
+    '* diagnose offsets log group record-event.ts wire identity.ts position.ts config.ts errors.ts',
   'sql-kit': 'migrations connect url *',
 };
 
 /** Packages whose folders still import each other. */
-const UNORDERED: readonly string[] = ['demo', 'pipeline', 'source-kafka', 'source-mysql', 'source-postgres'];
+const UNORDERED: readonly string[] = ['demo', 'pipeline', 'source-mysql', 'source-postgres'];
 
 const packages = readdirSync(path.join(root, 'packages')).filter(
   (name) => name in LAYERS || !UNORDERED.includes(name),

@@ -1,4 +1,5 @@
 import type { LetterCounts, Logger, LogState } from '@strandline/core';
+import { unlessAborted, withDeadline } from '@strandline/core/timing';
 import type { Pipeline } from '@strandline/pipeline';
 
 /** Milliseconds between looks: each opens a session on the server. */
@@ -70,7 +71,14 @@ export class ServerLooks {
       letters: null,
       at: this.#begun,
     };
-    const [log, letters] = await Promise.allSettled([this.#log(), inTime(this.#letters())]);
+    const [log, letters] = await Promise.allSettled([
+      this.#log(),
+      withDeadline(
+        LOOK_WITHIN,
+        unlessAborted(this.#letters(), this.#closing.signal),
+        () => new Error('the dead-letter table has not answered in time'),
+      ),
+    ]);
     if (log.status === 'fulfilled') this.#logAt = this.#now();
     if (letters.status === 'fulfilled') this.#lettersAt = this.#now();
     this.#latest = {
@@ -94,23 +102,6 @@ export class ServerLooks {
 
   async #letters(): Promise<LetterCounts | null> {
     return (await this.#pipeline.deadLetters?.counts()) ?? null;
-  }
-}
-
-/** Without it one answer that never comes would be the last look. */
-async function inTime<T>(answer: Promise<T>): Promise<T> {
-  let timer: NodeJS.Timeout | undefined;
-  const late = new Promise<never>((_, reject) => {
-    timer = setTimeout(
-      reject,
-      LOOK_WITHIN,
-      new Error('the dead-letter table has not answered in time'),
-    ).unref();
-  });
-  try {
-    return await Promise.race([answer, late]);
-  } finally {
-    clearTimeout(timer);
   }
 }
 

@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
+import { within } from '@strandline/core/timing';
 import type * as Client from './client.js';
 import { canRotate, reloadableEndpoint, type Endpoint } from './endpoint.js';
 import { closedError, OffsetsError } from './errors.js';
@@ -206,17 +207,9 @@ export class Connection {
  * Waits for the end, but not for ever: ioredis does not report it while it waits to reconnect, and destroys a
  * socket that the server leaves open after `disconnectTimeout`.
  */
-function disconnect(client: RedisClient): Promise<void> {
-  return new Promise((resolve) => {
-    if (client.status === 'end') {
-      resolve();
-      return;
-    }
-    const timer = setTimeout(resolve, disconnectTimeout + 50);
-    client.once('end', () => {
-      clearTimeout(timer);
-      resolve();
-    });
-    client.disconnect();
-  });
+async function disconnect(client: RedisClient): Promise<void> {
+  if (client.status === 'end') return;
+  const ended = new Promise<void>((resolve) => void client.once('end', resolve));
+  client.disconnect();
+  await within(disconnectTimeout + 50, ended);
 }

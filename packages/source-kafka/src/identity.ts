@@ -1,5 +1,5 @@
 import type { Offset, SourceIdentity } from '@strandline/core';
-import { anotherLog, topicReplaced } from './log/log-errors.js';
+import { kafkaSourceError, type KafkaSourceError } from './errors.js';
 
 /** What tells a partition's log from any other: a topic that was made anew has another id. */
 export function identityOf(
@@ -17,4 +17,22 @@ export function checkIdentity(saved: Pick<Offset, 'identity'>, identity: SourceI
   if (differs.length === 0) return;
   const { topic = '' } = identity;
   throw differs.length === 1 && differs[0] === 'topicId' ? topicReplaced(topic) : anotherLog(topic, differs);
+}
+
+/** The topic has another id than before: its offsets are others, whatever their numbers. */
+export function topicReplaced(topic: string): KafkaSourceError {
+  return kafkaSourceError(
+    'KAFKA_OFFSET_FOREIGN',
+    `The topic ${topic} was deleted and made anew: the saved offsets are those of the old one.`,
+    'Whatever it held and was not handled is lost. To read the new one from its beginning, reset the offset.',
+  );
+}
+
+/** The offset was saved over another cluster, topic or partition. */
+function anotherLog(topic: string, differs: readonly string[]): KafkaSourceError {
+  return kafkaSourceError(
+    'KAFKA_OFFSET_FOREIGN',
+    `The offset is not one of ${topic} on this cluster: ${differs.join(', ')} differ from where it was saved.`,
+    'Connect to where it was saved; for another log reset the offset, or give the pipeline another name.',
+  );
 }

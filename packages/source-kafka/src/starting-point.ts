@@ -1,7 +1,7 @@
+import { pause } from '@strandline/core/timing';
 import type { KafkaConfig } from './config.js';
 import type { GroupCommits } from './offsets/group-commits.js';
 import type { TopicLog } from './log/topic-log.js';
-import { pause } from './pause.js';
 
 /** Milliseconds between looks while another process says where a first run starts. */
 const EVERY = 200;

@@ -1,4 +1,5 @@
 import type { Asked } from '@strandline/core';
+import { within } from '@strandline/core/timing';
 
 /** What is to be said of a question that failed. */
 export type Explain = (error: unknown) => { readonly unasked: string; readonly remedy: string };
@@ -26,21 +27,11 @@ export class Asking {
   async ask<T>(question: () => Promise<T>): Promise<Asked<T>> {
     const left = this.#endsAt - performance.now();
     if (left <= 0) return LATE;
-    let timer: NodeJS.Timeout | undefined;
-    const late = new Promise<Asked<T>>((resolve) => {
-      timer = setTimeout(() => {
-        resolve(LATE);
-      }, left);
-    });
     const answered = question().then(
       (answer): Asked<T> => ({ answer }),
       (error: unknown): Asked<T> => this.#explain(error),
     );
-    try {
-      return await Promise.race([answered, late]);
-    } finally {
-      clearTimeout(timer);
-    }
+    return (await within(left, answered)) ? answered : LATE;
   }
 }
 

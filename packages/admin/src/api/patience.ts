@@ -1,3 +1,4 @@
+import { withDeadline } from '@strandline/core/timing';
 import { adminError } from '../errors.js';
 
 /** Milliseconds: beyond what a store or a server is given to answer, or to be found away. */
@@ -9,20 +10,8 @@ export const CHANGE_PATIENCE = 30_000;
  * The answer, if it comes in time: who looks at three in the morning is told that nothing answers, and does not wait. What
  * was begun goes on. Throws `ADMIN_LATE`.
  */
-export async function answeredWithin<T>(patience: number, answer: Promise<T>): Promise<T> {
-  let timer: NodeJS.Timeout | undefined;
-  const late = new Promise<never>((_, reject) => {
-    timer = setTimeout(() => {
-      reject(tooLate(patience));
-    }, patience);
-  });
-  // It may fail when nobody waits for it any more.
-  answer.catch(() => undefined);
-  try {
-    return await Promise.race([answer, late]);
-  } finally {
-    clearTimeout(timer);
-  }
+export function answeredWithin<T>(patience: number, answer: Promise<T>): Promise<T> {
+  return withDeadline(patience, answer, () => tooLate(patience));
 }
 
 function tooLate(patience: number): Error {

@@ -1,3 +1,4 @@
+import { withDeadline } from '@strandline/core/timing';
 import { firstLineOf } from '../foreign-text.js';
 import { isStrandlineError } from '../print-error.js';
 
@@ -24,21 +25,11 @@ export async function lookAt<T>(
   ask: (signal: AbortSignal) => Promise<T>,
   patience = PATIENCE,
 ): Promise<Looked<T>> {
-  const late = new AbortController();
-  let timer: NodeJS.Timeout | undefined;
-  const deadline = new Promise<never>((_, reject) => {
-    timer = setTimeout(() => {
-      const error = new Error(`no answer within ${String(patience / 1_000)} s`);
-      reject(error);
-      late.abort(error);
-    }, patience);
-  });
+  const late = (): Error => new Error(`no answer within ${String(patience / 1_000)} s`);
   try {
-    return { value: await Promise.race([ask(late.signal), deadline]) };
+    return { value: await withDeadline(patience, ask, late) };
   } catch (error) {
     return { away: awayOf(error) };
-  } finally {
-    clearTimeout(timer);
   }
 }
 

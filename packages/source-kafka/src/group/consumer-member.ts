@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import { brokerError, type BrokerError } from '@strandline/kafka-kit/client';
-import { topicReplaced } from '../log/log-errors.js';
+import { topicReplaced } from '../identity.js';
 import { Contact } from './contact.js';
 import { GroupMember, LONGEST_DELAY, type MemberFence } from './group-member.js';
 import { heartbeat, JOINING, LEAVING, LEAVING_FOR_A_WHILE, type HeartbeatAnswer } from './heartbeat.js';

@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
+import { pause } from '@strandline/core/timing';
 import { KafkaError } from '@strandline/kafka-kit';
 import { brokerError } from '@strandline/kafka-kit/client';
-import { pause } from '../pause.js';
 import { ClassicMember } from './classic-member.js';
 import { ConsumerMember } from './consumer-member.js';
 import { LONGEST_DELAY, type GroupMember, type GroupMemberOptions } from './group-member.js';

@@ -3,12 +3,13 @@ import type { Logger } from '@strandline/core';
 import { kafkaError, KafkaError } from '@strandline/kafka-kit';
 import { brokerError, notAllowed, type Cluster } from '@strandline/kafka-kit/client';
 import type { KafkaConfig } from '../config.js';
+import { topicReplaced } from '../identity.js';
 import { positionOf } from '../position.js';
 import type { RecordMapper } from '../record-event.js';
 import { FETCH, type FetchedPartition } from '../wire/fetch.js';
 import { decode } from './decode.js';
 import type { Feed } from './feed.js';
-import { logDiverged, topicReplaced, whyUnreadable } from './log-errors.js';
+import { logDiverged, whyUnreadable } from './log-errors.js';
 import type { Leader, TopicLog } from './topic-log.js';
 
 /** Milliseconds that a broker waits for records; a partition that comes to it meanwhile waits as long. */

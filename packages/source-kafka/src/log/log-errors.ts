@@ -56,21 +56,3 @@ export function logDiverged(topic: string, partition: number, kept: number, read
     { position },
   );
 }
-
-/** The topic has another id than before: its offsets are others, whatever their numbers. */
-export function topicReplaced(topic: string): KafkaSourceError {
-  return kafkaSourceError(
-    'KAFKA_OFFSET_FOREIGN',
-    `The topic ${topic} was deleted and made anew: the saved offsets are those of the old one.`,
-    'Whatever it held and was not handled is lost. To read the new one from its beginning, reset the offset.',
-  );
-}
-
-/** The offset was saved over another cluster, topic or partition. */
-export function anotherLog(topic: string, differs: readonly string[]): KafkaSourceError {
-  return kafkaSourceError(
-    'KAFKA_OFFSET_FOREIGN',
-    `The offset is not one of ${topic} on this cluster: ${differs.join(', ')} differ from where it was saved.`,
-    'Connect to where it was saved; for another log reset the offset, or give the pipeline another name.',
-  );
-}
