@@ -246,10 +246,10 @@ describe('the stream of looks', () => {
     const url = `${await serving()}/api/v1/live`;
     for (let n = 0; n < READERS; n += 1) await fetch(url, { method: 'HEAD' });
     const readers = Array.from({ length: READERS + 5 }, () => new AbortController());
-    const statuses = await Promise.all(
-      readers.map(async ({ signal }) => (await fetch(url, { signal })).status),
-    );
-    expect(statuses.filter((status) => status === 200)).toHaveLength(READERS);
+    // Keep the responses: fetch closes the connection of one that is garbage-collected, which frees its slot.
+    const responses = await Promise.all(readers.map(({ signal }) => fetch(url, { signal })));
+    expect(responses.filter(({ status }) => status === 200)).toHaveLength(READERS);
+    expect(responses.filter(({ status }) => status === 503)).toHaveLength(5);
     for (const reader of readers) reader.abort();
     await vi.waitFor(async () => {
       const last = new AbortController();
