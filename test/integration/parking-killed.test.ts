@@ -1,6 +1,7 @@
 import { killInstants, type KillPoint, testRandom } from '@strandline/test-kit';
 import { describe, expect, test } from 'vitest';
 import { ParkingStage } from './parking-stage.js';
+import type { NextLife } from './reborn-pipeline.js';
 
 const kinds = ['postgres', 'mysql'] as const;
 
@@ -173,4 +174,26 @@ describe.each(kinds)('%s: SIGKILL at each step leaves no hole and no swap', (kin
       await stage.untilHandled(hot);
     });
   });
+});
+
+test('an overflowed event that was handled, and not marked before a kill, leaves the table by itself', async () => {
+  await using stage = await ParkingStage.open('postgres', { maxPerKey: 3, overflow: 'park' });
+  const polling = (poll: number): NextLife => ({
+    tuning: { maxPerKey: 3, overflow: 'park', commitInterval: 20, parking: { poll } },
+  });
+  await stage.pipeline.restart(polling(600_000));
+  await stage.insert('hot', 'hot', 'hot', 'hot');
+  await stage.untilWaiting('hot', 1, 0);
+
+  // With the row locked, the next process can handle the dead letter but cannot mark it.
+  await using lock = await stage.outbox.session();
+  await lock.begin();
+  await lock.run('select 1 from strandline_dead_letters for update');
+  await stage.pipeline.restart({});
+  await stage.untilHandled('hot');
+  await stage.kill([], polling(1_000));
+  expect(await stage.waiting('hot')).toHaveLength(1);
+  await lock.rollback();
+
+  await stage.check();
 });

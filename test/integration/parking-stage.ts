@@ -124,7 +124,8 @@ export class ParkingStage implements AsyncDisposable {
   untilAllLive(): Promise<unknown> {
     return this.pipeline.untilStatus(
       'all keys are live',
-      ({ parked, releasing, exhausted }) => parked === 0 && releasing.length === 0 && exhausted === 0,
+      ({ owned, parked, releasing, exhausted }) =>
+        owned && parked === 0 && releasing.length === 0 && exhausted === 0,
     );
   }
 
@@ -144,9 +145,7 @@ export class ParkingStage implements AsyncDisposable {
 
   /** Ends the last life in order, and holds what all of them did against what committed. */
   async check(): Promise<void> {
-    await this.pipeline.stop(() =>
-      this.pipeline.until('nothing waits', async () => (await this.desk.counts(NAME)).keys === 0),
-    );
+    await this.pipeline.stop(() => this.#untilDrained());
     const broken = new Set([...this.#broken].map((name) => this.#idOf(name)));
     const judgement = this.outbox.check(await this.witness.events(), this.runs.history, { broken });
     expect({ ...judgement, unrest: this.#unrest() }, this.pipeline.planted).toMatchObject({
@@ -161,6 +160,17 @@ export class ParkingStage implements AsyncDisposable {
     await this.pipeline[Symbol.asyncDispose]();
     await this.runs[Symbol.asyncDispose]();
     await this.outbox[Symbol.asyncDispose]();
+  }
+
+  /**
+   * An event that has succeeded may still be due again, from the log or the table, after a kill. A new event proves that the
+   * current process has read the whole log; once that is settled, the table can only shrink.
+   */
+  async #untilDrained(): Promise<void> {
+    await this.insert('last');
+    await this.untilHandled('last');
+    await this.pipeline.untilStatus('all is settled', ({ unsettled }) => unsettled === 0);
+    await this.pipeline.until('nothing waits', async () => (await this.desk.counts(NAME)).keys === 0);
   }
 
   /** What was handled of keys while it was parked. */

@@ -92,12 +92,15 @@ export class RebornPipeline implements AsyncDisposable {
   /**
    * Lets this life end in order; it is the last one unless there is a restart.
    *
-   * @param done awaited before the end of a life that has to come after all
+   * @param done awaited before the stop, and again whenever a late kill has replaced the process
    */
   async stop(done: () => Promise<unknown> = () => Promise.resolve()): Promise<void> {
     for (;;) {
       // A kill that was planted and not reached would come at the statements of a stop.
       await this.plant(null);
+      const life = this.#life;
+      await done();
+      if (this.#life !== life) continue;
       this.#stopping = true;
       const { code, signal } = await this.#life.stop();
       if (code === 0) return;
@@ -107,7 +110,6 @@ export class RebornPipeline implements AsyncDisposable {
       this.#kills += 1;
       this.#stopping = false;
       this.#life = this.#launch();
-      await done();
     }
   }
 
