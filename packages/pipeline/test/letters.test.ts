@@ -523,3 +523,26 @@ describe('an event whose handler ends the process', () => {
     expect(letters.endedInOrder).toBe(1);
   });
 });
+
+it('keeps a key live when a late answer to a poll still lists it as released', async () => {
+  const [deadLetter, live, answer] = [gate(), gate(), gate()];
+  const setup = await new Setup(new FakeLetters(), { maxPerKey: 2, overflow: 'park' }).start(
+    ({ id }) => ({ 3: deadLetter, 4: live })[id]?.promise,
+  );
+  setup.stream.give(events('aaa'));
+  await until('the dead letter is being handled', () => setup.seen.includes('3'));
+  const polls = vi.spyOn(setup.letters, 'released').mockReturnValueOnce(answer.promise.then(() => ['a']));
+  await until('a poll is in progress', () => polls.mock.calls.length === 1);
+  deadLetter.open();
+  await until('the key is live again', () => setup.run?.executor.parked.size === 0);
+  setup.stream.give(events('a', 4));
+  await until('a live event is being handled', () => setup.seen.includes('4'));
+  answer.open();
+  await until('the poll has ended', () => polls.mock.calls.length > 1);
+  live.open();
+  setup.stream.give(events('a', 5));
+  await settled(setup, 5);
+  await setup.stop();
+  expect(setup.letters.idsWaiting('a')).toEqual([]);
+  expect(setup.seen).toEqual(['1', '2', '3', '4', '5']);
+});

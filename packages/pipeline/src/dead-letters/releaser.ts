@@ -194,6 +194,7 @@ export class Releaser {
       return false;
     }
     executor.parked.unpark(key);
+    this.invalidate(key);
     this.#furthest.delete(key);
     followers.unparked(key);
     schedule.succeeded(key);
