@@ -1,4 +1,5 @@
 import { PermanentError, StrandlineError, type Offset, type OutboxEvent } from '@strandline/core';
+import { testSeed } from '@strandline/test-kit';
 import { describe, expect, it } from 'vitest';
 import type { PipelineOptions } from '../src/config/options.js';
 import { Session } from '../src/session/session.js';
@@ -6,7 +7,6 @@ import { FakeLetters } from './fake-letters.js';
 import { event, FakeStore, keptLog, offsetAt, pipelineConfig, turn } from './fixtures.js';
 import { ScriptedStream } from './scripted-source.js';
 
-const FIRST_SEED = Number(process.env['LETTERS_SEED'] ?? 1);
 const RUNS = Number(process.env['LETTERS_RUNS'] ?? 60);
 const KEYS = ['a', 'b', 'c'];
 /** Parking has the most that can go wrong. */
@@ -303,12 +303,12 @@ async function play(seed: number): Promise<void> {
   life.dead = true;
 }
 
-describe(`per-key order under every policy, whatever fails, crashes or is released (${String(RUNS)} seeds from ${String(FIRST_SEED)})`, () => {
+describe(`per-key order under every policy, whatever fails, crashes or is released (${String(RUNS)} seeds from ${String(testSeed)})`, () => {
   it(
     'no event is lost, none passes another of its key, and no two handlers of a key run at once',
     async () => {
-      for (let seed = FIRST_SEED; seed < FIRST_SEED + RUNS; seed += 10) {
-        const seeds = Array.from({ length: Math.min(10, FIRST_SEED + RUNS - seed) }, (_, i) => seed + i);
+      for (let seed = testSeed; seed < testSeed + RUNS; seed += 10) {
+        const seeds = Array.from({ length: Math.min(10, testSeed + RUNS - seed) }, (_, i) => seed + i);
         await Promise.all(
           seeds.map((one) =>
             play(one).catch((error: unknown) => {

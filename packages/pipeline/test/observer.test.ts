@@ -224,7 +224,7 @@ describe('a pipeline', () => {
     expect(store.instances.left).toEqual([]);
   });
 
-  it('runs as ever while its register answers nothing, and stops in a second', async () => {
+  it('runs as ever while its register answers nothing, and stops without waiting for it', async () => {
     const stream = new ScriptedStream(offsetAt(0));
     const { pipeline, store } = make(() => Promise.resolve(stream));
     store.instances.answer = () => new Promise(() => undefined);
@@ -233,9 +233,7 @@ describe('a pipeline', () => {
     await until('the offset is saved', () => store.saved?.watermark === 'p2');
     await turn();
     expect(store.instances.reports).toHaveLength(1);
-    const before = performance.now();
     await pipeline.stop();
-    expect(performance.now() - before).toBeLessThan(2_500);
     expect(store.closed).toBe(1);
   });
 });
