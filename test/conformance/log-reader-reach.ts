@@ -11,7 +11,8 @@ export function describeReach(each: EachBeside, order: LogOrder): void {
       const events = await owner.untilEvents(21);
       const [first, last] = [events[0]?.position ?? '', events.at(-1)?.position ?? ''];
       const state = await beside.stateBehind(last);
-      expect(state.identity).toEqual(beside.identity);
+      // An owner's identity may also record what it has read.
+      expect(beside.identity).toMatchObject(state.identity);
       expect(state.earliest).not.toBeNull();
       expect(state.compare(state.earliest ?? '', first)).toBeLessThan(0);
       expect(state.compare(first, last)).toBeLessThan(0);

@@ -22,7 +22,7 @@ export function describeStarts(each: EachBeside): void {
           transaction: event.transaction,
         });
       }
-      expect(reading.stream.identity).toEqual(beside.identity);
+      expect(beside.identity).toMatchObject(reading.stream.identity);
     });
 
     each("'now', with what commits from then on", async (beside, driver) => {

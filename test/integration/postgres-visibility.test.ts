@@ -64,11 +64,10 @@ class Reader implements AsyncDisposable {
   }
 }
 
-/** Counts from now on how often the server is asked for a snapshot. */
+/** Counts from now on how often the server is asked whether a transaction is visible. */
 function countQuestions(): () => number {
   const query = vi.spyOn(pg.Client.prototype, 'query');
-  return () =>
-    query.mock.calls.filter((call) => JSON.stringify(call).includes('pg_current_snapshot()')).length;
+  return () => query.mock.calls.filter((call) => JSON.stringify(call).includes('strandline_snapshot')).length;
 }
 
 /** A session whose commits wait for a standby: they are in the log, and visible to nobody. */

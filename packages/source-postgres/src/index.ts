@@ -1,4 +1,8 @@
-export type { OutboxMessageOptions, PostgresOptions, RetentionOptions } from './config/config.js';
-export type { ConnectionConfig } from './connection/connection.js';
+export type {
+  ConnectionConfig,
+  OutboxMessageOptions,
+  PostgresOptions,
+  RetentionOptions,
+} from './config/config.js';
 export { PostgresSourceError, type PostgresErrorCode } from './config/errors.js';
 export { postgres } from './postgres.js';

@@ -21,16 +21,20 @@ import { diagnose } from './diagnose/index.js';
 import { inspectLog } from './diagnose/inspect.js';
 import { LiveLog } from './stream/live-log.js';
 import { createPending } from './stream/pending.js';
-import { compareLog, parsePosition } from './position/position.js';
+import { logPosition, readBound } from './position/position.js';
 import { openPruner } from './prune/pruner.js';
 import { HeldLog } from './stream/held-log.js';
 import { openLogReader } from './reader/open-reader.js';
 import { openSession, type SessionRequest } from './continuity/session.js';
 import { isSlotInUse, waitForSlot } from './catalog/slot-owner.js';
 import { inSnapshot, snapshotIdentityOf, SnapshotPhase } from './snapshot/snapshot-phase.js';
-import { StartOverError, startingPoint, type StartingPoint } from './stream/starting-point.js';
+import { startingPoint, type StartingPoint } from './stream/starting-point.js';
 import { PostgresStream } from './stream/stream.js';
 import { streamError } from './stream/stream-errors.js';
+import { slotAdvanced } from './catalog/slot.js';
+import { StartOverError } from './config/errors.js';
+import { checkContinuity } from './continuity/continuity.js';
+import type { Lsn } from './position/lsn.js';
 
 /** Milliseconds before everything is looked at anew when another process got in between. */
 const START_OVER_DELAY = 100;
@@ -93,7 +97,7 @@ export class PostgresSource implements Source {
     let live: LiveLog | null = null;
     let start: StartingPoint | null = null;
     try {
-      await waitForSlot({
+      const waited = await waitForSlot({
         connector: request.connector,
         slot: request.slot,
         sql: session.sql,
@@ -104,33 +108,41 @@ export class PostgresSource implements Source {
         },
         signal: open.signal,
       });
+      // The session's facts are as old as the wait was long.
+      if (waited) throw new StartOverError('the slot was released');
       start = await startingPoint(session, request, open);
-      const snapshot =
-        start.offset !== null && inSnapshot(start.offset.watermark)
-          ? snapshotPhase(request, start.offset)
-          : null;
-      await snapshot?.prepare(session, start.exportedSnapshot);
+      const { from, confirmed } = start;
+      const access = { slot: request.slot, role: 'owner', signal: open.signal } as const;
+      const continuity = await checkContinuity(session, request, from, access);
+      const { lsn } = continuity;
+      if (confirmed > lsn) throw slotAdvanced(request.slot, confirmed, logPosition(lsn, 0));
+      const unfinished = start.offset !== null && inSnapshot(start.offset.watermark) ? start.offset : null;
+      const snapshot = unfinished && snapshotPhase(request, unfinished);
+      await snapshot?.prepare(continuity.session, start.exportedSnapshot, open.signal);
       await start.release();
-      const pending = createPending();
-      const resume = { lsn: start.lsn, ordinal: 0 };
-      const held = heldLog(request, start);
-      live = await LiveLog.start(session, {
+      const held = heldLog(request, lsn, confirmed);
+      live = await LiveLog.start(continuity, {
         request,
-        resume,
-        confirmed: held === null ? resume.lsn : start.confirmed,
+        resume: { lsn, ordinal: 0 },
+        confirmed: held === null ? lsn : confirmed,
         held,
-        pending,
+        pending: createPending(),
       });
       // Nothing is wanted before the offset is claimed.
       live.pause();
-      const offset = await open.claim(start.seed);
-      if (isAnother(offset, start)) throw new StartOverError('the offset was moved meanwhile');
+      // A claim keeps the stored positions. While they lie beyond a fork, they must keep their old timeline too.
+      const forked = readBound(from.furthest ?? from.position) > continuity.mark.to;
+      const identity = forked
+        ? from.identity
+        : { ...live.checkpoint.identity, ...(unfinished && snapshotIdentityOf(unfinished)) };
+      const claimed = await open.claim({ identity, watermark: from.position });
+      if (isAnother(claimed, start)) throw new StartOverError('the offset was moved meanwhile');
+      const offset = forked ? beforeFork(claimed, continuity.mark.to) : claimed;
       return new PostgresStream({
         request,
         pipeline: open.pipeline,
         load: () => open.load(),
         offset,
-        pending,
         live,
         snapshot,
         held,
@@ -166,7 +178,7 @@ export class PostgresSource implements Source {
 }
 
 /** Null unless settled log is kept. */
-function heldLog({ config, slot, log }: SessionRequest, { lsn, confirmed }: StartingPoint): HeldLog | null {
+function heldLog({ config, slot, log }: SessionRequest, lsn: Lsn, confirmed: Lsn): HeldLog | null {
   const { retention } = config;
   return retention && new HeldLog({ config: retention, slot, released: confirmed, saved: lsn, log });
 }
@@ -177,14 +189,22 @@ function snapshotPhase(request: SessionRequest, offset: Offset): SnapshotPhase |
 }
 
 /**
- * Was the offset moved since it was loaded, so that it does not fit what was prepared for it? Further on in the log
- * is no harm. In the start snapshot it is: there only the rows of the loaded offset have a rank. A former owner that
- * has lost its connection to Postgres, and not the one to the store, goes on saving until the claim.
+ * Whether the offset moved since it was loaded and checked. A former owner that has lost its connection to Postgres, but
+ * not the one to the store, goes on saving until the claim.
  */
-function isAnother(claimed: Offset, { offset, lsn }: StartingPoint): boolean {
-  const watermark = parsePosition(claimed.watermark);
-  if (watermark.kind === 'log') return compareLog(watermark, { lsn, ordinal: 0 }) < 0;
-  return claimed.watermark !== offset?.watermark || claimed.revision !== offset.revision;
+function isAnother(claimed: Offset, { offset, from }: StartingPoint): boolean {
+  if (claimed.watermark !== from.position || claimed.completed.at(-1)?.last !== from.furthest) return true;
+  // In the start snapshot only the ranges of the loaded offset have a rank.
+  return inSnapshot(claimed.watermark) && claimed.revision !== offset?.revision;
+}
+
+/** The offset without the idle progress that a failover discarded. */
+function beforeFork(offset: Offset, fork: Lsn): Offset {
+  return {
+    ...offset,
+    watermark: readBound(offset.watermark) > fork ? logPosition(fork, 0) : offset.watermark,
+    completed: offset.completed.filter(({ last }) => readBound(last) <= fork),
+  };
 }
 
 function explain(error: unknown, { connector, slot, publication }: SessionRequest): unknown {

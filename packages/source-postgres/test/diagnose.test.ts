@@ -83,7 +83,7 @@ function facts({ facts = {}, server, settings, table, slot, options }: Changes):
     publications: { answer: [] },
     slots: { answer: { used: 1, senders: 1, ours: { ...SLOT, ...slot } } },
     transactions: { answer: { open: [], prepared: [] } },
-    standbys: { answer: { count: 0 } },
+    standbys: { answer: { count: 0, physicalSlots: [] } },
     vacuum: { answer: VACUUM },
     ...facts,
   };
@@ -96,6 +96,22 @@ function finding(check: string, changes: Changes): Finding | undefined {
 const noSlot = { answer: { used: 10, senders: 1, ours: null } };
 const open = (age: number | null): Pick<PostgresFacts, 'transactions'> => ({
   transactions: { answer: { open: [{ pid: 5, age }], prepared: [] } },
+});
+
+const standbySlots = (listed: string): Changes => ({
+  settings: { synchronized_standby_slots: listed },
+  slot: { failover: true },
+  facts: {
+    standbys: {
+      answer: {
+        count: 2,
+        physicalSlots: [
+          { name: 'up', active: true },
+          { name: 'down', active: false },
+        ],
+      },
+    },
+  },
 });
 
 it('nothing is to be done where all is as it must be', () => {
@@ -188,24 +204,39 @@ it.each<readonly [string, Finding['result'], string, Changes]>([
     'postgres-offset',
     'fail',
     'another publication',
+    { facts: { offset: { ...OFFSET, identity: { ...OFFSET.identity, publication: '9' } } } },
+  ],
+  [
+    'postgres-offset',
+    'warn',
+    'another entry in the publication',
     { facts: { offset: { ...OFFSET, identity: { ...OFFSET.identity, membership: '9' } } } },
   ],
   ['postgres-slots-free', 'fail', 'none', { facts: { slots: noSlot, offset: null } }],
   ['postgres-senders-free', 'fail', 'none', { settings: { max_wal_senders: '1' } }],
   ['postgres-senders-free', 'warn', 'one', { settings: { max_wal_senders: '2' } }],
-  ['postgres-slot-failover', 'warn', 'not brought along', { facts: { standbys: { answer: { count: 1 } } } }],
+  [
+    'postgres-slot-failover',
+    'warn',
+    'not brought along',
+    { facts: { standbys: { answer: { count: 1, physicalSlots: [] } } } },
+  ],
   [
     'postgres-slot-failover',
     'pass',
     'brought along',
-    { facts: { standbys: { answer: { count: 1 } } }, slot: { failover: true } },
+    { facts: { standbys: { answer: { count: 1, physicalSlots: [] } } }, slot: { failover: true } },
   ],
   [
     'postgres-slot-failover',
     'warn',
     'unknown to the version',
-    { facts: { standbys: { answer: { count: 2 } } }, slot: { failover: null } },
+    { facts: { standbys: { answer: { count: 2, physicalSlots: [] } } }, slot: { failover: null } },
   ],
+  ['postgres-standby-slots', 'warn', 'none is listed', standbySlots('')],
+  ['postgres-standby-slots', 'pass', 'the standby is listed', standbySlots('"up"')],
+  ['postgres-standby-slots', 'fail', 'a listed standby is down', standbySlots('up, down')],
+  ['postgres-standby-slots', 'fail', 'a listed slot does not exist', standbySlots('typo')],
   ['postgres-slot-limit', 'warn', 'there is one', { settings: { max_slot_wal_keep_size: '4096' } }],
   ['postgres-slot-idle', 'warn', 'there is one', { settings: { idle_replication_slot_timeout: '3600' } }],
   ['postgres-slot-idle', 'warn', 'of the service', { facts: { service: 'neon' } }],

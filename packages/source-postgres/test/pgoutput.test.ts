@@ -90,7 +90,7 @@ describe('pgoutput messages', () => {
   it.each([true, false])('Message, transactional: %s', (transactional) => {
     expect(visited(message('shop', '{"a":1}', { transactional }))).toEqual([
       'message',
-      { transactional, lsn: 0x10n, prefix: 'shop', content: '{"a":1}' },
+      { transactional, lsn: 0x10n, prefix: 'shop', content: Buffer.from('{"a":1}') },
     ]);
   });
 
@@ -98,7 +98,7 @@ describe('pgoutput messages', () => {
     expect(visited(insert(1, ['\ufeffa']))).toEqual(['insert', 1, ['\ufeffa']]);
     expect(visited(message('p', '\ufeff{}'))).toEqual([
       'message',
-      { transactional: true, lsn: 0x10n, prefix: 'p', content: '\ufeff{}' },
+      { transactional: true, lsn: 0x10n, prefix: 'p', content: Buffer.from('\ufeff{}') },
     ]);
     expect(visited(relation(1, [{ name: '\ufeffid', typeOid: 20 }], { name: '\ufeffoutbox' }))).toEqual([
       'relation',

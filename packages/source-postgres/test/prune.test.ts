@@ -39,7 +39,7 @@ describe('whose outbox it is', () => {
 });
 
 describe('a pipeline has settled what lies before 0/100', () => {
-  const now = { end: 0x200n, timeline: 1 };
+  const now = { end: 0x200n, timeline: 1, serverStart: '2026-01-01T00:00:00.000000Z' };
   const at = (watermark: string, change = {}): Offset => ({
     ...{ identity: { ...identity, ...change }, watermark, completed: [] },
     ...{ epoch: 1, revision: 1, savedAt: '' },
@@ -52,6 +52,7 @@ describe('a pipeline has settled what lies before 0/100', () => {
     ['not in the start snapshot', at('snapshot:["9"]'), 'reading the rows'],
     ['not before the first row of that', at('snapshot:start'), 'reading the rows'],
     ['not ahead of the log', at('0/201:0'), 'lies ahead of the log'],
+    ['not before the server restarted', at('0/150:0', { serverStart: 'earlier' }), 'server restarted'],
     ['not on another timeline', at('0/150:0', { timeline: '2' }), 'timeline 2'],
     ['not when it does not say of which table', at('0/150:0', { table: undefined }), 'which table'],
   ])('%s', (_, offset, expected) => {
@@ -74,7 +75,7 @@ describe('a pipeline has settled what lies before 0/100', () => {
 
 describe('a look that takes longer than a statement may', () => {
   const table = {
-    ...{ oid: 1, name: 'public.outbox', sqlName: '"public"."outbox"', partitioned: false },
+    ...{ oid: 1, name: 'public.outbox', sqlName: '"public"."outbox"', partitioned: false, layout: [] },
     columns: [{ name: 'created_at', typeOid: 1184, typeName: 'timestamp with time zone' }],
   };
   const age = ageTest({ createdAt: null, keep: 1 }, table, []);

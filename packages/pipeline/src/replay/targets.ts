@@ -51,14 +51,14 @@ export async function checkTarget(
 ): Promise<void> {
   if (target === 'now' || 'time' in target) return;
   const { position, identity } = target;
-  if (identity === undefined || isSame(identity, state.identity)) return;
+  if (identity === undefined || agrees(identity, state.identity)) return;
   const reader = await source.reader({ ...request, from: { after: position, identity } });
   await reader.close();
 }
 
-function isSame(a: SourceIdentity, b: SourceIdentity): boolean {
-  const names = new Set([...Object.keys(a), ...Object.keys(b)]);
-  return [...names].every((name) => a[name] === b[name]);
+/** A saved identity may have more fields than the log's own: an owner also records what it has read. */
+function agrees(saved: SourceIdentity, current: SourceIdentity): boolean {
+  return Object.entries(current).every(([name, value]) => saved[name] === value);
 }
 
 function noBookmark(pipeline: string, name: string, known: readonly Bookmark[]): PipelineError {

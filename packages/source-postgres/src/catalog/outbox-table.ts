@@ -13,12 +13,14 @@ export interface TableFacts {
   readonly partitioned: boolean;
   /** Columns in order, generated ones left out: the log does not have them. */
   readonly columns: readonly { readonly name: string; readonly typeOid: number; readonly typeName: string }[];
+  /** The names of the same columns, with null in place of each one that was dropped. */
+  readonly layout: readonly (string | null)[];
 }
 
 const FIND_TABLE = `
   select c.oid::int8::text as oid, n.nspname as schema, c.relname as name, c.relkind as kind, c.relpersistence as persistence,
-         exists (select from pg_inherits where inhparent = c.oid)::text as inherited,
-         (select min(pn.nspname || '.' || p.relname)
+         (select min(inhrelid::regclass::text) from pg_inherits where inhparent = c.oid) as child,
+         (select min(format('%I.%I', pn.nspname, p.relname))
           from pg_partition_tree(c.oid) t join pg_class p on p.oid = t.relid join pg_namespace pn on pn.oid = p.relnamespace
           where t.isleaf and (p.relpersistence <> 'p' or p.relkind = 'f')) as unlogged
   from pg_class c join pg_namespace n on n.oid = c.relnamespace
@@ -26,9 +28,10 @@ const FIND_TABLE = `
 
 // With -1 and not null: `character` and `bit` mean one character and one bit to a cast, `bpchar` and `"bit"` any number.
 const FIND_COLUMNS = `
-  select attname as name, atttypid::int8::text as "typeOid", format_type(atttypid, -1) as "typeName"
+  select attname as name, atttypid::int8::text as "typeOid", format_type(atttypid, -1) as "typeName",
+         attisdropped::text as dropped
   from pg_attribute
-  where attrelid = $1::oid and attnum > 0 and not attisdropped and attgenerated = ''
+  where attrelid = $1::oid and attnum > 0 and attgenerated = ''
   order by attnum`;
 
 /** Finds and checks the outbox table. */
@@ -48,6 +51,7 @@ export async function findOutboxTable(sql: pg.Client, outbox: OutboxTable): Prom
   }
   const schema = row['schema'] ?? '';
   const name = `${schema}.${row['name'] ?? ''}`;
+  const sqlName = `${quoteName(schema)}.${quoteName(row['name'] ?? '')}`;
   if (row['persistence'] !== 'p') {
     throw postgresError(
       'PG_TABLE_UNLOGGED',
@@ -60,28 +64,32 @@ export async function findOutboxTable(sql: pg.Client, outbox: OutboxTable): Prom
     throw postgresError(
       'PG_TABLE_UNLOGGED',
       `The partition ${partition} of ${name} is unlogged or foreign: its rows never reach the log.`,
-      `Run: alter table ${partition} set logged; or detach it.`,
+      `Run: alter table ${partition} set logged; or detach it. Rows that it already holds are delivered only by start: 'snapshot'.`,
     );
   }
   // The publication gives rows of partitions the root's name. Rows of children keep the child's, and a query has both.
-  if (kind === 'r' && row['inherited'] === 'true') {
+  const child = row['child'] ?? null;
+  if (kind === 'r' && child !== null) {
     throw postgresError(
       'PG_TABLE_INHERITED',
       `Other tables inherit from ${name}: the log has what is inserted into them under their names, so those rows would not be delivered.`,
-      'Make it a partitioned table, or end the inheritance: alter table <child> no inherit …',
+      `Make it a partitioned table, or end the inheritance: alter table ${child} no inherit ${sqlName}; To deliver the child's rows, after those already in the log: insert into ${sqlName} overriding system value select * from ${child};`,
     );
   }
   const columns = await sql.query<Record<string, string>>(FIND_COLUMNS, [row['oid']]);
   const facts: TableFacts = {
     oid: Number(row['oid']),
     name,
-    sqlName: `${quoteName(schema)}.${quoteName(row['name'] ?? '')}`,
+    sqlName,
     partitioned: kind === 'p',
-    columns: columns.rows.map((column) => ({
-      name: column['name'] ?? '',
-      typeOid: Number(column['typeOid']),
-      typeName: column['typeName'] ?? '',
-    })),
+    layout: columns.rows.map(({ name, dropped }) => (dropped === 'true' ? null : (name ?? ''))),
+    columns: columns.rows
+      .filter(({ dropped }) => dropped !== 'true')
+      .map((column) => ({
+        name: column['name'] ?? '',
+        typeOid: Number(column['typeOid']),
+        typeName: column['typeName'] ?? '',
+      })),
   };
   return facts;
 }

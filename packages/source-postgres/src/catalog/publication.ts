@@ -6,16 +6,8 @@ import type { OutboxTable } from '@strandline/source-kit';
 import { postgresError } from '../config/errors.js';
 import type { TableFacts } from './outbox-table.js';
 
-/** What the stream depends on in a publication. */
-export interface PublicationFacts {
-  /** Changes when it is dropped and made anew. */
-  readonly oid: string;
-  /** Changes when the table is taken out and put back, or filtered; empty when it is not named in it. */
-  readonly membership: string;
-}
-
 const FIND_PUBLICATION = `
-  select p.oid::int8::text as oid, p.pubinsert as "publishesInsert", p.pubviaroot as "viaRoot"
+  select p.pubinsert as "publishesInsert", p.pubviaroot as "viaRoot"
   from pg_publication p where p.pubname = $1`;
 
 /** Column lists and row filters came with version 15. */
@@ -27,20 +19,17 @@ function findTable(version: number): string {
   return `select ${extra} from pg_publication_tables where pubname = $1 and schemaname || '.' || tablename = $2`;
 }
 
-/** The publication, or null when there is none of that name. Throws `PG_PUBLICATION_MISMATCH` when it does not fit. */
-export async function findPublication(
+/** Whether the publication exists. Throws `PG_PUBLICATION_MISMATCH` when it does not fit. */
+export async function checkPublication(
   sql: pg.Client,
   name: string,
   version: number,
   table: TableFacts | null,
   { outbox, filtered }: { readonly outbox: OutboxTable | null; readonly filtered: boolean },
-): Promise<PublicationFacts | null> {
-  const found = await sql.query<{ oid: string; publishesInsert: boolean; viaRoot: boolean }>(
-    FIND_PUBLICATION,
-    [name],
-  );
+): Promise<boolean> {
+  const found = await sql.query<{ publishesInsert: boolean; viaRoot: boolean }>(FIND_PUBLICATION, [name]);
   const publication = found.rows[0];
-  if (publication === undefined) return null;
+  if (publication === undefined) return false;
   const mismatch = (problem: string): Error =>
     postgresError(
       'PG_PUBLICATION_MISMATCH',
@@ -48,7 +37,7 @@ export async function findPublication(
       "Alter it, or let Strandline create one of its own: name another in postgres({ publication: '…' }).",
     );
   if (!publication.publishesInsert) throw mismatch('does not publish inserts');
-  if (table === null || outbox === null) return { oid: publication.oid, membership: '' };
+  if (table === null || outbox === null) return true;
   const member = await sql.query<{ columns: string[] | null; filter: string | null }>(findTable(version), [
     name,
     table.name,
@@ -63,15 +52,13 @@ export async function findPublication(
   }
   if (row.filter !== null && !filtered)
     throw mismatch(`filters the rows of ${table.name}: rows that it leaves out would be lost`);
-  const missing =
-    row.columns === null ? [] : mappedColumns(outbox).filter((column) => !row.columns?.includes(column));
+  const unpublished = table.columns.filter((column) => row.columns?.includes(column.name) === false);
+  const missing = mappedColumns(outbox).filter((mapped) =>
+    unpublished.some((column) => column.name === mapped),
+  );
   if (missing.length > 0)
     throw mismatch(`leaves out the mapped columns ${missing.join(', ')} of ${table.name}`);
-  const { rows } = await sql.query<{ oid: string }>(
-    'select oid::int8::text as oid from pg_publication_rel where prpubid = $1::oid and prrelid = $2::oid',
-    [publication.oid, table.oid],
-  );
-  return { oid: publication.oid, membership: rows[0]?.oid ?? '' };
+  return true;
 }
 
 export function mappedColumns(outbox: OutboxTable): string[] {
@@ -86,11 +73,8 @@ export async function createPublication(
   name: string,
   table: TableFacts | null,
 ): Promise<void> {
-  // A publication without a table is what a tableless outbox needs: logical messages belong to no table.
-  const target = table === null ? '' : ` for table ${table.sqlName}`;
-  const options = "with (publish = 'insert', publish_via_partition_root = true)";
   try {
-    await sql.query(unhurried(`create publication ${quoteName(name)}${target} ${options}`));
+    await sql.query(unhurried(createPublicationStatement(name, table)));
   } catch (cause) {
     // Another process of this pipeline was faster: 42710, or 23505 when it committed while we were at it.
     if (errorCodeOf(cause) === '42710' || errorCodeOf(cause) === '23505') return;
@@ -99,12 +83,17 @@ export async function createPublication(
   }
 }
 
+export function createPublicationStatement(name: string, table: TableFacts | null): string {
+  // A publication without a table is what a tableless outbox needs: logical messages belong to no table.
+  const target = table === null ? '' : ` for table ${table.sqlName}`;
+  return `create publication ${quoteName(name)}${target} with (publish = 'insert', publish_via_partition_root = true)`;
+}
+
 export function publicationMissing(name: string, table: TableFacts | null, cause?: unknown): Error {
   return postgresError(
     'PG_PUBLICATION_MISSING',
     `There is no publication ${name}${cause === undefined ? '' : ', and this user may not create it'}.`,
-    `Run as the table's owner, before the slot is created: create publication ${quoteName(name)}` +
-      `${table === null ? '' : ` for table ${table.sqlName}`} with (publish = 'insert', publish_via_partition_root = true);`,
+    `Run as the table's owner, before the slot is created: ${createPublicationStatement(name, table)};`,
     { cause },
   );
 }

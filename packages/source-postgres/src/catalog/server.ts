@@ -13,6 +13,11 @@ export interface ServerFacts {
   /** server_version_num, such as 180004. */
   readonly version: number;
   readonly walEnd: Lsn;
+  /** See `SERVER_START`. */
+  readonly startedAt: string;
+  readonly database: string;
+  /** The database's encoding, such as UTF8. */
+  readonly encoding: string;
   /** Milliseconds after which the server hangs up on a silent reader; 0 for never. */
   readonly walSenderTimeout: number;
 }
@@ -20,11 +25,15 @@ export interface ServerFacts {
 /** pg_current_snapshot, logical messages and publish_via_partition_root are all there from 14 on. */
 export const OLDEST_VERSION = 140_000;
 
+/** An SQL expression for the time at which the server started, in ISO 8601. */
+export const SERVER_START = `to_char(pg_postmaster_start_time() at time zone 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.US"Z"')`;
+
 /** Checks that a logical log can be read from this server at all, and gathers its facts. */
 export async function inspectServer(connector: Connector, sql: pg.Client): Promise<ServerFacts> {
   const { rows } = await sql.query<Record<string, string>>(
     `select current_setting('server_version_num') as version, current_setting('server_version') as version_text,
-            current_setting('wal_level') as wal_level, pg_is_in_recovery()::text as in_recovery`,
+            current_setting('wal_level') as wal_level, pg_is_in_recovery()::text as in_recovery,
+            ${SERVER_START} as started, current_database() as database, getdatabaseencoding() as encoding`,
   );
   const settings = rows[0] ?? {};
   const version = Number(settings['version']);
@@ -52,11 +61,14 @@ export async function inspectServer(connector: Connector, sql: pg.Client): Promi
       "Run: alter system set wal_level = 'logical'; and restart the server (managed servers have a parameter such as rds.logical_replication).",
     );
   }
-  return { version, ...(await identifySystem(connector)) };
+  const { started: startedAt = '', database = '', encoding = '' } = settings;
+  return { version, startedAt, database, encoding, ...(await identifySystem(connector)) };
 }
 
 /** Asks over the replication protocol, which also proves the right to use it. */
-async function identifySystem(connector: Connector): Promise<Omit<ServerFacts, 'version'>> {
+async function identifySystem(
+  connector: Connector,
+): Promise<Pick<ServerFacts, 'systemIdentifier' | 'timeline' | 'walEnd' | 'walSenderTimeout'>> {
   const client = await connector.replication();
   try {
     const { rows } = await client.query<Record<string, string>>('IDENTIFY_SYSTEM');

@@ -42,15 +42,15 @@ export interface SlotWait {
 
 /**
  * Waits until nobody reads the slot. The slot itself is the lock of a pipeline: another process of the
- * pipeline makes this one a standby.
+ * pipeline makes this one a standby. Returns whether it had to wait.
  */
-export async function waitForSlot(wait: SlotWait): Promise<void> {
+export async function waitForSlot(wait: SlotWait): Promise<boolean> {
   const { connector, sql, slot, pipeline } = wait;
   let told: string | null = null;
   for (;;) {
     wait.signal.throwIfAborted();
     const holder = await findForeignHolder(sql, slot, connector, pipeline);
-    if (holder === null) return;
+    if (holder === null) return told !== null;
     if (wait.mode === 'fail') throw slotInUse(slot, holder);
     if (told !== holder) wait.standby(holder);
     told = holder;

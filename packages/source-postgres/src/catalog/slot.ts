@@ -1,3 +1,4 @@
+import { randomUUID } from 'node:crypto';
 import { invariant, type Logger } from '@strandline/core';
 import { quoteName } from '@strandline/sql-kit';
 import type pg from 'pg';
@@ -5,6 +6,7 @@ import { errorCodeOf } from '../connection/connect-errors.js';
 import { endClient, unhurried, type Connector } from '../connection/connection.js';
 import { postgresError } from '../config/errors.js';
 import { formatLsn, parseLsn, type Lsn } from '../position/lsn.js';
+import { RESUME_AT_SLOT, SNAPSHOT_WITHOUT_SLOT, snapshotRemedy } from './remedies.js';
 
 /** Milliseconds after which it is said that slot creation waits. */
 const PATIENCE = 5_000;
@@ -22,7 +24,7 @@ export async function findSlot(sql: pg.Client, name: string, version: number): P
   const reason = version >= 170_000 ? 'invalidation_reason' : 'null::text';
   const { rows } = await sql.query<Record<string, string | null>>(
     `select slot_type, plugin, database, current_database() as here, active_pid::text, temporary::text, wal_status,
-            confirmed_flush_lsn::text as confirmed, ${reason} as reason
+            two_phase::text, confirmed_flush_lsn::text as confirmed, ${reason} as reason
      from pg_replication_slots where slot_name = $1`,
     [name],
   );
@@ -44,11 +46,22 @@ export async function findSlot(sql: pg.Client, name: string, version: number): P
   };
 }
 
+/** Whether this database has a slot of that name, usable or not. */
+export async function hasSlot(sql: pg.Client, name: string): Promise<boolean> {
+  const { rows } = await sql.query(
+    'select from pg_replication_slots where slot_name = $1 and database = current_database()',
+    [name],
+  );
+  return rows.length > 0;
+}
+
 function slotMismatch(slot: Readonly<Record<string, string | null>>): string | null {
   if (slot['slot_type'] !== 'logical') return 'is a physical one';
   if (slot['database'] !== slot['here']) return `belongs to the database ${slot['database'] ?? '?'}`;
   if (slot['plugin'] !== 'pgoutput') return `decodes with ${slot['plugin'] ?? '?'} and not with pgoutput`;
   if (slot['temporary'] === 'true') return 'is temporary';
+  if (slot['two_phase'] === 'true')
+    return 'was created with two_phase, so it sends transactions before they commit';
   return null;
 }
 
@@ -56,8 +69,7 @@ export function slotLost(name: string, reason: string | null, cause?: unknown): 
   return postgresError(
     'PG_SLOT_LOST',
     `The server has invalidated the replication slot ${name}${reason === null ? '' : ` (${reason})`}: the log between the saved offset and now is gone.`,
-    `Raise max_slot_wal_keep_size or idle_replication_slot_timeout. Then decide how to make up for the gap: drop the slot (select pg_drop_replication_slot('${name}')), ` +
-      "delete the pipeline's offset, and start again with start: 'snapshot', which delivers every row that is still in the table.",
+    `Raise max_slot_wal_keep_size or idle_replication_slot_timeout. ${snapshotRemedy(name)}`,
     { cause },
   );
 }
@@ -66,10 +78,22 @@ export function slotMissing(name: string, detail: string, cause?: unknown): Erro
   return postgresError(
     'PG_SLOT_MISSING',
     `There is no replication slot ${name}${detail}.`,
-    "A new slot would start at the newest log and skip what was committed since the saved offset. If that is acceptable, delete the pipeline's offset; " +
-      "with start: 'snapshot' every row that is still in the table is then delivered.",
+    `A new slot would skip what was committed since the saved offset. ${SNAPSHOT_WITHOUT_SLOT}`,
     { cause },
   );
+}
+
+/** The statement with which an operator creates the slot. */
+export function createSlotStatement(name: string, version: number): string {
+  return `select pg_create_logical_replication_slot('${name}', 'pgoutput'${version >= 170_000 ? ', failover => true' : ''});`;
+}
+
+/** The longest name that a slot may have. */
+const NAME_LIMIT = 63;
+const SUFFIX = 8;
+
+export function temporarySlotName(slot: string): string {
+  return `${slot.slice(0, NAME_LIMIT - SUFFIX - 2)}_r${randomUUID().slice(0, SUFFIX)}`;
 }
 
 /** A freshly created slot. */
@@ -93,13 +117,17 @@ export async function createSlot(
     log,
   }: { readonly connector: Connector; readonly slot: string; readonly log: Logger },
   sql: pg.Client,
-  snapshot: boolean,
+  { snapshot, version }: { readonly snapshot: boolean; readonly version: number },
   signal: AbortSignal,
 ): Promise<CreatedSlot> {
   const client = await connector.replication();
   const release = (): Promise<void> => endClient(client);
   try {
-    const options = `LOGICAL pgoutput ${snapshot ? 'EXPORT_SNAPSHOT' : 'NOEXPORT_SNAPSHOT'}`;
+    // From version 17, standbys with sync_replication_slots keep a copy of a failover slot.
+    const options =
+      version >= 170_000
+        ? `LOGICAL pgoutput (SNAPSHOT '${snapshot ? 'export' : 'nothing'}', FAILOVER true)`
+        : `LOGICAL pgoutput ${snapshot ? 'EXPORT_SNAPSHOT' : 'NOEXPORT_SNAPSHOT'}`;
     const created = await createSlotOn(client, { name, options, sql, log, signal });
     if (!snapshot) await release();
     return { ...created, release };
@@ -139,7 +167,6 @@ export async function createSlotOn(
   }, PATIENCE);
   try {
     signal.throwIfAborted();
-    // The older spelling of the options: it is understood by 14 as well as by newer servers.
     const { rows } = await client.query<Record<string, string | null>>(
       unhurried(`CREATE_REPLICATION_SLOT ${quoteName(name)} ${options}`),
     );
@@ -179,8 +206,7 @@ export function slotAdvanced(name: string, confirmed: Lsn, saved: string): Error
   return postgresError(
     'PG_SLOT_ADVANCED',
     `The replication slot ${name} is confirmed up to ${formatLsn(confirmed)}, past the saved offset ${saved}: it was advanced or made anew by someone else, or the offset store was restored from an older state.`,
-    "What was committed between the two can't be read from this slot any more. If all of it was handled (a restored store), delete the pipeline's offset: " +
-      "it then resumes where the slot stands. If not, drop the slot too and start again with start: 'snapshot'.",
+    `The slot no longer holds what was committed between the two. ${snapshotRemedy(name)} If all of it was handled (a restored offset store), ${RESUME_AT_SLOT}.`,
     { position: saved },
   );
 }

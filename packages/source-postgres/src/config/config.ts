@@ -9,9 +9,11 @@ import {
 } from '@strandline/source-kit';
 import { ConnectionError, PostgresEndpoint } from '@strandline/sql-kit';
 import { z } from 'zod';
-import type { ConnectionConfig } from '../connection/connection.js';
+import type pg from 'pg';
 import { postgresError } from './errors.js';
-import type { RetentionConfig } from '../stream/retention.js';
+
+/** What the `pg` client takes: host, port, user, password, database, ssl, … */
+export type ConnectionConfig = pg.ClientConfig;
 
 /**
  * A tableless outbox: events written with `pg_logical_emit_message(true, prefix, content)`. The content is a
@@ -70,6 +72,14 @@ export interface PostgresOptions extends ReaderOptions {
   readonly filtered?: boolean;
   /** Keeps settled log for bookmarks and replays; by default nothing is kept. */
   readonly retention?: RetentionOptions;
+}
+
+/** How far back the log is kept for bookmarks and replays. */
+export interface RetentionConfig {
+  /** Bytes; null where age alone decides. */
+  readonly bytes: number | null;
+  /** Milliseconds; null where bytes alone decide. */
+  readonly age: number | null;
 }
 
 export type OutboxMessages = Required<OutboxMessageOptions>;

@@ -40,6 +40,8 @@ export type PostgresErrorCode =
   | 'PG_OFFSET_FOREIGN'
   /** The server's history branched off before the saved offset. */
   | 'PG_TIMELINE'
+  /** The database was restored to a state before the saved offset. */
+  | 'PG_RESTORED'
   /** The slot's connection counts as a synchronous standby: commits would wait for their own handling. */
   | 'PG_SYNC_STANDBY'
   | 'PG_SNAPSHOT_ORDER'
@@ -74,4 +76,9 @@ export function postgresError(
   details?: ErrorDetails,
 ): PostgresSourceError {
   return new PostgresSourceError(code, problem, remedy, details);
+}
+
+/** Internal: something changed while the source was opening, and opening starts again. */
+export class StartOverError extends Error {
+  override readonly name = 'StartOverError';
 }

@@ -6,9 +6,6 @@ import { connectError } from './connect-errors.js';
 
 export { endClient };
 
-/** What the `pg` client takes: host, port, user, password, database, ssl, … */
-export type ConnectionConfig = pg.ClientConfig;
-
 /**
  * Both connections print values the same way, whatever the server, database or role has set: the key of a row
  * must be one string in the snapshot and in the stream.

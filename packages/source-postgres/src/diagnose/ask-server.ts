@@ -14,6 +14,7 @@ const SETTINGS = [
   ...['max_slot_wal_keep_size', 'idle_replication_slot_timeout', 'sync_replication_slots'],
   ...['statement_timeout', 'lock_timeout', 'idle_session_timeout', 'idle_in_transaction_session_timeout'],
   'transaction_timeout',
+  'synchronized_standby_slots',
 ] as const;
 
 /** What the server is, and as whom it knows us. Settings are those of this session, before anything is set for it. */

@@ -79,5 +79,8 @@ export async function askStandbys(sql: pg.Client): Promise<StandbysState> {
              where w.pid not in (select active_pid from pg_replication_slots where active_pid is not null)
                and w.pid not in (select pid from pg_stat_activity where datname is not null)) as count`,
   );
-  return { count: Number(rows[0]?.count ?? '0') };
+  const physical = await sql.query<{ name: string; active: boolean }>(
+    "select slot_name as name, active from pg_replication_slots where slot_type = 'physical' and not temporary order by 1",
+  );
+  return { count: Number(rows[0]?.count ?? '0'), physicalSlots: physical.rows };
 }

@@ -148,6 +148,7 @@ export interface TransactionsState {
 export interface StandbysState {
   /** Physical slots, and readers that are no logical ones. */
   readonly count: number;
+  readonly physicalSlots: readonly { readonly name: string; readonly active: boolean }[];
 }
 
 /** What the statistics say of the outbox table and its partitions. */

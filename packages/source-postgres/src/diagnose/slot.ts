@@ -4,6 +4,8 @@ import { parsePosition } from '../position/position.js';
 import type { PostgresFacts, SlotState } from './facts.js';
 import { changeSetting } from './service.js';
 import { bytesText, LOST } from './texts.js';
+import { createSlotStatement } from '../catalog/slot.js';
+import { foreignRemedy } from '../continuity/identity.js';
 
 /** A slot whose margin is a smaller part of its limit is on its way to be lost. */
 const NARROW = 0.25;
@@ -82,6 +84,11 @@ export const SLOT_CHECKS: readonly Check<PostgresFacts>[] = [
     why: 'A standby that takes over has the slot only when it is a failover slot (PostgreSQL 17). Without it the pipeline stops with PG_SLOT_MISSING.',
     judge: failoverVerdict,
   },
+  {
+    check: 'postgres-standby-slots',
+    why: 'A failover slot waits for the standbys in synchronized_standby_slots. Without that, a failover can discard events that were already handled.',
+    judge: standbySlotsVerdict,
+  },
 ];
 
 function slotVerdict({ slotName: name, slots, config, offset, service, server }: PostgresFacts): Verdict {
@@ -97,7 +104,7 @@ function slotVerdict({ slotName: name, slots, config, offset, service, server }:
       ? pass(`there is no slot ${name} yet: the first start makes it`)
       : fail(
           `there is no slot ${name}, and create is off`,
-          `select pg_create_logical_replication_slot('${name}', 'pgoutput'); -- after the publication`,
+          `${createSlotStatement(name, server.version)} -- after the publication`,
         );
   }
   const { status, safeBytes, retainedBytes, invalidation } = ours;
@@ -138,9 +145,6 @@ function kindProblem(
   return twoPhase ? 'was made with two_phase' : null;
 }
 
-const FOREIGN =
-  'Positions mean nothing there. Correct the connection or the name of the pipeline; to start afresh on purpose, use a new name.';
-
 function offsetVerdict(facts: PostgresFacts): Verdict | null {
   const { offset, slotName, server, replication } = facts;
   if (offset === null) return null;
@@ -151,7 +155,7 @@ function offsetVerdict(facts: PostgresFacts): Verdict | null {
     if (identity[field] === value) continue;
     return fail(
       `it belongs to another ${field}: ${String(identity[field])}, and this is ${String(value)}`,
-      FOREIGN,
+      foreignRemedy(watermark, answerOf(facts.slots).ours?.database === server.database ? slotName : null),
     );
   }
   const publication = answerOf(facts.publication);
@@ -159,9 +163,10 @@ function offsetVerdict(facts: PostgresFacts): Verdict | null {
     publication !== null &&
     (identity['publication'] !== publication.oid || identity['membership'] !== publication.membership)
   ) {
-    return fail(
+    // A new entry in the same publication is what a correct table swap leaves.
+    return (identity['publication'] === publication.oid ? warn : fail)(
       `the publication ${publication.name} was made anew or altered since it was saved`,
-      'Start the pipeline: it stops with PG_PUBLICATION_CHANGED, which says what can be done.',
+      'Start the pipeline: it resumes if no row was missed, and otherwise stops with PG_PUBLICATION_CHANGED, which says what can be done.',
     );
   }
   const slot = answerOf(facts.slots).ours;
@@ -199,12 +204,38 @@ function failoverVerdict({
   if (ours.failover === null) {
     return warn(
       `there is ${seen}, and PostgreSQL ${server.versionText} does not bring slots along`,
-      'Upgrade to PostgreSQL 17; until then stop writers before a planned failover, and see docs/operating.md for an unplanned one.',
+      'Upgrade to PostgreSQL 17; until then stop writers before a planned failover, and see docs/postgres.md for an unplanned one.',
     );
   }
   if (ours.failover) return pass(`there is ${seen}, and ${name} is a failover slot`);
   return warn(
     `there is ${seen}, and ${name} is no failover slot`,
     `With the pipeline stopped, over a replication connection: ALTER_REPLICATION_SLOT ${name} ( FAILOVER true ); and on the standbys: ${changeSetting(service, 'sync_replication_slots', 'on')}`,
+  );
+}
+
+function standbySlotsVerdict({ slots, standbys, server, service }: PostgresFacts): Verdict | null {
+  const name = 'synchronized_standby_slots';
+  const setting = server.settings.get(name);
+  if (setting === undefined) return null;
+  const { count, physicalSlots } = answerOf(standbys);
+  const listed = setting.toLowerCase().match(/\w+/g) ?? [];
+  const active = physicalSlots.filter((slot) => slot.active).map((slot) => slot.name);
+  if (listed.length === 0) {
+    if (count === 0) return null;
+    return warn(
+      `there are standbys, and ${name} is empty`,
+      active.length === 0
+        ? `Connect each standby that may be promoted through a physical slot (primary_slot_name), and list the slots in ${name}.`
+        : changeSetting(service, name, active.join(', ')),
+    );
+  }
+  // The setting has no effect on other slots.
+  if (answerOf(slots).ours?.failover === false) return null;
+  const stalled = listed.filter((slot) => !active.includes(slot));
+  if (stalled.length === 0) return pass(`${name} = ${setting}`);
+  return fail(
+    `${name} lists ${stalled.join(', ')}, which no standby is reading: the server holds all events back`,
+    `Start the standby, or: ${changeSetting(service, name, listed.filter((slot) => active.includes(slot)).join(', '))}`,
   );
 }

@@ -43,6 +43,18 @@ export function parsePosition(text: Position): PostgresPosition {
   return { kind: 'log', lsn, ordinal };
 }
 
+/** The LSN and ordinal of a position. One in the start snapshot precedes the whole log. */
+export function logPoint(position: Position): { readonly lsn: Lsn; readonly ordinal: number } {
+  const parsed = parsePosition(position);
+  return parsed.kind === 'log' ? parsed : { lsn: 0n, ordinal: 0 };
+}
+
+/** Every transaction that was read up to this position, wholly or partly, has its commit record start before this LSN. */
+export function readBound(position: Position): Lsn {
+  const { lsn, ordinal } = logPoint(position);
+  return ordinal === 0 ? lsn : lsn + 1n;
+}
+
 /**
  * Orders two positions. The start snapshot comes before the log.
  *

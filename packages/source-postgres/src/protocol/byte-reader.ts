@@ -11,7 +11,7 @@ interface Utf8Sliced {
 
 /**
  * Reads the fields of one protocol message after the other. The buffer is pg-protocol's own and is written over once
- * the callback has returned, so whatever outlives the callback must be copied out; every method here copies.
+ * the callback has returned, so whatever outlives the callback must be copied out; every method but `view` copies.
  *
  * Formats: https://www.postgresql.org/docs/current/protocol-logicalrep-message-formats.html
  */
@@ -81,6 +81,11 @@ export class ByteReader {
       }
     }
     return last;
+  }
+
+  view(length: number): Buffer {
+    const at = this.#advance(length);
+    return this.#buffer.subarray(at, at + length);
   }
 
   skip(length: number): void {

@@ -15,11 +15,27 @@ import {
 import { logPosition } from '../position/position.js';
 import { RowMapper } from './row-mapper.js';
 import { toPostgresMicros } from '../position/timestamps.js';
+import { mappedColumns } from '../catalog/publication.js';
+import { messageText } from './message-text.js';
+import { withCurrentNames } from './renamed-columns.js';
+
+export interface DecodedTable {
+  readonly outbox: OutboxTable;
+  readonly oid: number;
+  /** `schema.table`. */
+  readonly name: string;
+  /** For a table that replaced another: before this LSN its rows are events only under the outbox's name. */
+  readonly since?: Lsn;
+  /** Its columns in the catalog, which explain the column names of transactions before `readAt`. */
+  readonly catalog?: { readonly layout: readonly (string | null)[]; readonly readAt: Lsn };
+}
 
 /** What the decoder is told of the outbox. */
 export interface DecoderOptions {
-  /** The mapped table with its oid and its qualified name, or null for a tableless outbox. */
-  readonly table: { readonly outbox: OutboxTable; readonly oid: number; readonly name: string } | null;
+  /** Null for a tableless outbox. */
+  readonly table: DecodedTable | null;
+  /** The database's encoding. Default UTF8. */
+  readonly encoding?: string;
   readonly messages: OutboxMessages | null;
   readonly nullKey: 'reject' | 'unordered';
 }
@@ -29,6 +45,8 @@ export interface DecoderSink {
   event(event: PostgresEvent, context: TransactionContext): void;
   /** Everything that committed before `lsn` has been handed over. */
   passed(lsn: Lsn, context: TransactionContext | null): void;
+  /** A Relation message for the outbox arrived. */
+  described?(): void;
 }
 
 /** Where the stream is resumed: events up to and including this one were handed over before. */
@@ -48,7 +66,7 @@ interface OpenTransaction extends TransactionContext {
  * is known at its Begin.
  */
 export class Decoder implements PgoutputVisitor {
-  readonly #options: DecoderOptions;
+  #options: DecoderOptions;
   readonly #sink: DecoderSink;
   readonly #messages: MessageMapper | null;
   /** By the oid of the relation: a table that was made anew under the name of the outbox has another one. */
@@ -70,6 +88,11 @@ export class Decoder implements PgoutputVisitor {
   /** The last event or commit that was handed over: where the next connection resumes. */
   get resumePoint(): ResumePoint {
     return { lsn: this.#resumeLsn, ordinal: this.#resumeOrdinal };
+  }
+
+  /** Adopts the catalog's new state of the outbox. */
+  follow(table: DecodedTable | null): void {
+    this.#options = { ...this.#options, table };
   }
 
   /** Decodes the message that begins there and ends with the buffer. */
@@ -97,10 +120,17 @@ export class Decoder implements PgoutputVisitor {
   relation({ oid, schema, name, columns }: Relation): void {
     const { table, nullKey } = this.#options;
     if (table === null) return;
+    const { outbox, since = 0n, catalog } = table;
+    const lsn = this.#open?.commitLsn ?? this.#resumeLsn;
     // By its oid, whatever it was called when the row was inserted: a rename does not part its rows.
-    if (oid === table.oid || `${schema}.${name}` === table.name) {
-      this.#mappers.set(oid, new RowMapper(table.outbox, table.name, columns, nullKey));
+    if (!(oid === table.oid && lsn >= since) && `${schema}.${name}` !== table.name) {
+      this.#mappers.delete(oid);
+      return;
     }
+    const older = oid === table.oid && catalog !== undefined && lsn < catalog.readAt;
+    const named = older ? withCurrentNames(columns, catalog.layout, mappedColumns(outbox)) : columns;
+    this.#mappers.set(oid, new RowMapper(outbox, table.name, named, nullKey));
+    this.#sink.described?.();
   }
 
   insert(relationOid: number, tuple: ByteReader): void {
@@ -114,15 +144,24 @@ export class Decoder implements PgoutputVisitor {
 
   message({ transactional, lsn, prefix, content }: LogicalMessage): void {
     if (this.#messages?.prefix !== prefix) return;
+    const { encoding = 'UTF8' } = this.#options;
+    const text = messageText(content, encoding);
     if (!transactional) {
-      this.#nonTransactional(this.#messages, lsn, content);
+      this.#nonTransactional(this.#messages, lsn, text ?? content.toString('hex'));
       return;
     }
     const transaction = this.#transaction();
     transaction.ordinal += 1;
     if (this.#handedOver(transaction)) return;
     const position = logPosition(transaction.commitLsn, transaction.ordinal);
-    this.#hand(this.#messages.fromContent(content, position, transaction, transaction.ordinal), transaction);
+    const event =
+      text === null
+        ? this.#messages.undeliverable(content.toString('hex'), position, transaction, transaction.ordinal, {
+            problem: `cannot be decoded as text (the database's encoding is ${encoding})`,
+            remedy: "Write the content as convert_to(content, 'UTF8').",
+          })
+        : this.#messages.fromContent(text, position, transaction, transaction.ordinal);
+    this.#hand(event, transaction);
   }
 
   /**

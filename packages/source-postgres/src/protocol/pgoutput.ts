@@ -27,7 +27,8 @@ export interface LogicalMessage {
   /** Where its WAL record ends. */
   readonly lsn: Lsn;
   readonly prefix: string;
-  readonly content: string;
+  /** Valid only during the call. */
+  readonly content: Buffer;
 }
 
 /** What a decoder does with each message that matters to an outbox. */
@@ -99,7 +100,7 @@ function readLogicalMessage(reader: ByteReader): LogicalMessage {
   const transactional = (reader.uint8() & 1) === 1;
   const lsn = reader.uint64();
   const prefix = reader.string();
-  const content = reader.text(reader.uint32());
+  const content = reader.view(reader.uint32());
   reader.end();
   return { transactional, lsn, prefix, content };
 }

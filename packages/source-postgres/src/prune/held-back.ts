@@ -28,6 +28,7 @@ export interface OtherSlot {
 export interface LogNow {
   readonly end: Lsn;
   readonly timeline: number;
+  readonly serverStart: string;
 }
 
 /** Names change, and so do oids when a table is made anew: who has one of the two in common may read it. */
@@ -64,6 +65,9 @@ function notSettled(end: Position, { identity, watermark }: Offset, now: LogNow)
     return `it was last at work on timeline ${String(identity['timeline'])}, and the server is on ${String(now.timeline)}`;
   if (settled.lsn > now.end)
     return `its offset lies ahead of the log, which ends at ${formatLsn(now.end)}: it is of another server, or of a restored one`;
+  // A pipeline saves the start time only after its continuity check. A restored log can grow past an older offset.
+  if ((identity['serverStart'] ?? now.serverStart) !== now.serverStart)
+    return 'it has not checked its offset against the log since the server restarted';
   // Of a transaction whose commit record begins there nothing need be settled: what counts begins before.
   if (wanted.kind !== 'log' || settled.lsn < wanted.lsn) return `it has to come to ${end}`;
   return null;

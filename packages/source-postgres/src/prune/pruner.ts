@@ -16,7 +16,7 @@ import { endClient, socketOf } from '../connection/connection.js';
 import { postgresError } from '../config/errors.js';
 import { parseLsn } from '../position/lsn.js';
 import { findOutboxTable, type TableFacts } from '../catalog/outbox-table.js';
-import { inspectServer } from '../catalog/server.js';
+import { inspectServer, SERVER_START } from '../catalog/server.js';
 import type { SessionRequest } from '../continuity/session.js';
 import { findFamily } from './family.js';
 import {
@@ -194,11 +194,13 @@ async function tryLock(sql: pg.Client, table: TableFacts): Promise<boolean> {
 
 async function logNow(sql: pg.Client): Promise<LogNow> {
   // The name of the file that is written to begins with the timeline, in eight hexadecimal digits.
-  const { rows } = await sql.query<{ end: string; file: string }>(
-    'select pg_current_wal_insert_lsn()::text as end, pg_walfile_name(pg_current_wal_insert_lsn()) as file',
+  const { rows } = await sql.query<{ end: string; file: string; started: string }>(
+    `select pg_current_wal_insert_lsn()::text as end, pg_walfile_name(pg_current_wal_insert_lsn()) as file,
+            ${SERVER_START} as started`,
   );
   return {
     end: parseLsn(rows[0]?.end ?? '') ?? 0n,
+    serverStart: rows[0]?.started ?? '',
     timeline: Number.parseInt((rows[0]?.file ?? '').slice(0, 8), 16),
   };
 }

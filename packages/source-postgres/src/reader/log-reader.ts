@@ -1,21 +1,19 @@
 import type { Logger, LogReader, Position, ReadOptions, SourceBatch, SourceIdentity } from '@strandline/core';
 import { withReadOptions } from '@strandline/source-kit';
 import { endClient } from '../connection/connection.js';
-import { checkHistory, isSamePublication, publicationChanged } from '../continuity/identity.js';
-import { liveBatches } from '../stream/live-batches.js';
 import { LiveLog } from '../stream/live-log.js';
-import type { PostgresPending } from '../stream/pending.js';
-import { bytesBetween, comparePositions, logPosition, parsePosition } from '../position/position.js';
+import { createPending } from '../stream/pending.js';
+import { bytesBetween, comparePositions, logPoint, parsePosition } from '../position/position.js';
 import { connectAgain } from '../connection/reconnecting.js';
 import { openSession, type SessionRequest } from '../continuity/session.js';
 import { streamError } from '../stream/stream-errors.js';
 import { SlotCopy } from './temporary-slot.js';
+import { checkContinuity } from '../continuity/continuity.js';
 
 export interface LogReaderParts {
   readonly request: SessionRequest;
   readonly identity: SourceIdentity;
   readonly start: Position;
-  readonly pending: PostgresPending;
   readonly live: LiveLog;
   readonly log: Logger;
   /** Closes it. */
@@ -46,13 +44,18 @@ export class PostgresLogReader implements LogReader {
   }
 
   async *#readAll(): AsyncGenerator<SourceBatch> {
-    while (!this.#isClosed()) {
-      try {
-        yield* this.#readLog();
-      } catch (error) {
-        if (this.#isClosed()) return;
-        await this.#recover(error);
+    try {
+      while (!this.#isClosed()) {
+        try {
+          yield* this.#readLog();
+        } catch (error) {
+          if (this.#isClosed()) return;
+          await this.#recover(error);
+        }
       }
+    } finally {
+      // Reading may have ended at an undeliverable event. The slot must not go on holding the log.
+      await this.#live.close();
     }
   }
 
@@ -67,7 +70,6 @@ export class PostgresLogReader implements LogReader {
   async close(): Promise<void> {
     this.#closing.abort();
     this.#parts.signal.removeEventListener('abort', this.#abort);
-    this.#parts.pending.wake();
     await this.#live.close();
   }
 
@@ -84,10 +86,8 @@ export class PostgresLogReader implements LogReader {
   }
 
   async *#readLog(): AsyncGenerator<SourceBatch> {
-    const { pending, request } = this.#parts;
-    const { visibility } = request.config;
     const live = this.#live;
-    for await (const batch of liveBatches(live, { pending, visibility, closing: this.#closing.signal })) {
+    for await (const batch of live.batches()) {
       yield batch;
       // What was handed over need not be kept for this session's slot: a copy that is made later begins anew.
       const passed = batch.passed === null ? null : parsePosition(batch.passed);
@@ -112,22 +112,32 @@ export class PostgresLogReader implements LogReader {
   }
 
   async #reconnect(): Promise<LiveLog> {
-    const { request, pending } = this.#parts;
-    const { resumePoint: resume, session: before } = this.#live;
-    const position = logPosition(resume.lsn, resume.ordinal);
-    const session = await openSession(request, null);
+    const { request } = this.#parts;
+    const { identity, position: read } = this.#live.checkpoint;
+    // A reader that starts at a time has skipped log without handing anything over.
+    const position = comparePositions(read, this.start) > 0 ? read : this.start;
+    const resume = logPoint(position);
+    const session = await openSession(request, { identity, watermark: position });
     try {
-      const { identity, server } = session;
-      if (!isSamePublication(before.identity, identity)) throw publicationChanged(request.slot, position);
-      if (server.timeline !== before.server.timeline) {
-        await checkHistory(request.connector, server, before.server.timeline, position, resume.lsn);
-      }
+      const access = { slot: request.slot, role: 'reader', signal: this.#closing.signal } as const;
+      const continuity = await checkContinuity(
+        session,
+        request,
+        { identity, position, lsn: resume.lsn },
+        access,
+      );
       const slot = new SlotCopy({
         slot: request.slot,
         from: { lsn: resume.lsn, text: position },
         deadline: request.config.silenceTimeout,
       });
-      return await LiveLog.start(session, { request, resume, slot, confirmed: 0n, pending });
+      return await LiveLog.start(continuity, {
+        request,
+        resume,
+        slot,
+        confirmed: 0n,
+        pending: createPending(),
+      });
     } catch (error) {
       await endClient(session.sql);
       throw error;

@@ -1,8 +1,8 @@
-import type { LogReader, LogReaderRequest, LogStart } from '@strandline/core';
+import type { LogReader, LogReaderRequest, LogStart, SourceIdentity } from '@strandline/core';
 import { endClient } from '../connection/connection.js';
 import type { DecoderSink, ResumePoint } from '../protocol/decoder.js';
 import { postgresError } from '../config/errors.js';
-import { checkHistoryOf, checkOwner } from '../continuity/identity.js';
+import { checkOwner } from '../continuity/identity.js';
 import { LiveLog } from '../stream/live-log.js';
 import type { Lsn } from '../position/lsn.js';
 import { createPending, type PostgresPending } from '../stream/pending.js';
@@ -15,6 +15,7 @@ import { historyGone, noHistory, onlyInSnapshot } from './history-gone.js';
 import { PostgresLogReader } from './log-reader.js';
 import { reachesBackTo } from './reaches-back.js';
 import { FreshSlot, SlotCopy, type TemporarySlot } from './temporary-slot.js';
+import { checkContinuity } from '../continuity/continuity.js';
 
 /** From where, and through what, a log is read. */
 interface Beginning {
@@ -39,8 +40,18 @@ export async function openLogReader(
     const pending = createPending();
     const { slot, resume, time } = await beginning(session, request, { from, signal, log }, pending);
     const sink = time ?? fromSlot(slot, pending);
+    const checkpoint = {
+      identity: knownAt(from, session),
+      position: logPosition(resume.lsn, resume.ordinal),
+      lsn: resume.lsn,
+    };
+    const continuity = await checkContinuity(session, request, checkpoint, {
+      slot: name,
+      role: 'reader',
+      signal,
+    });
     // Nothing is confirmed before it is handed over: 0 says nothing to the server.
-    live = await LiveLog.start(session, { request, resume, slot, confirmed: 0n, pending, sink });
+    live = await LiveLog.start(continuity, { request, resume, slot, confirmed: 0n, pending, sink });
     let start = isAfter(from) ? from.after : logPosition(slot.begins, 0);
     if (time !== null) {
       const found = await untilFound(time, live, pending, signal);
@@ -48,7 +59,8 @@ export async function openLogReader(
       await checkReach(time, session, { slot: name, begins: slot.begins, log });
     }
     signal.throwIfAborted();
-    return new PostgresLogReader({ request, identity: session.identity, start, pending, live, log, signal });
+    const { identity } = continuity.session;
+    return new PostgresLogReader({ request, identity, start, live, log, signal });
   } catch (error) {
     await live?.close();
     await endClient(session.sql);
@@ -68,6 +80,15 @@ function fromSlot(slot: TemporarySlot, pending: PostgresPending): DecoderSink {
   };
 }
 
+/** What is known about the server at the start of reading. */
+function knownAt(from: LogStart, session: Session): SourceIdentity {
+  if (from === 'now') return session.identity;
+  if (!isAfter(from)) return {};
+  // A bare position comes with the current identity, which does not prove that the publication was the same then.
+  const { publicationVersion, ...rest } = from.identity;
+  return publicationVersion === session.identity.publicationVersion ? rest : from.identity;
+}
+
 function isAfter(from: LogStart): from is Extract<LogStart, { readonly after: string }> {
   return typeof from === 'object' && 'after' in from;
 }
@@ -78,7 +99,7 @@ async function beginning(
   { from, signal, log }: Pick<LogReaderRequest, 'from' | 'signal' | 'log'>,
   pending: PostgresPending,
 ): Promise<Beginning> {
-  const { slot: name, connector, config } = request;
+  const { slot: name, config } = request;
   const { sql, server, identity } = session;
   if (from === 'now') {
     // The server itself begins where the slot does, which lies further on.
@@ -88,11 +109,10 @@ async function beginning(
   const deadline = config.silenceTimeout;
   if (isAfter(from)) {
     const { after } = from;
-    checkOwner({ identity: from.identity, watermark: after }, identity);
+    checkOwner({ identity: from.identity, watermark: after }, identity, session.slot !== null);
     const position = parsePosition(after);
     if (position.kind === 'snapshot') throw onlyInSnapshot(after);
     if (session.slot === null) throw noHistory(name, after);
-    await checkHistoryOf({ identity: from.identity, watermark: after }, connector, server, identity);
     const slot = new SlotCopy({ slot: name, from: { lsn: position.lsn, text: after }, deadline });
     return { slot, resume: { lsn: position.lsn, ordinal: position.ordinal }, time: null };
   }
@@ -132,8 +152,7 @@ async function untilFound(
     for (;;) {
       signal.throwIfAborted();
       if (time.start !== null) return time.start;
-      if (live.failure !== null) throw live.failure.error;
-      await pending.arrival();
+      await live.advance();
     }
   } finally {
     signal.removeEventListener('abort', wake);

@@ -1,4 +1,3 @@
-import { randomUUID } from 'node:crypto';
 import { invariant, type Logger } from '@strandline/core';
 import { postgresLiteral } from '@strandline/sql-kit';
 import type pg from 'pg';
@@ -6,21 +5,13 @@ import { errorCodeOf } from '../connection/connect-errors.js';
 import { postgresError } from '../config/errors.js';
 import { parseLsn, type Lsn } from '../position/lsn.js';
 import type { SessionSlot } from '../protocol/replication-connection.js';
-import { createSlotOn } from '../catalog/slot.js';
+import { createSlotOn, temporarySlotName } from '../catalog/slot.js';
 import { historyGone, noHistory } from './history-gone.js';
 
 /** A slot for one session that reads beside the owner of the pipeline's: it goes with that session, however it ends. */
 export interface TemporarySlot extends SessionSlot {
   /** Transactions whose commit record starts here or later are in it. Known once it is made. */
   readonly begins: Lsn;
-}
-
-/** The longest name that a slot may have. */
-const NAME_LIMIT = 63;
-const SUFFIX = 8;
-
-function temporaryName(slot: string): string {
-  return `${slot.slice(0, NAME_LIMIT - SUFFIX - 2)}_r${randomUUID().slice(0, SUFFIX)}`;
 }
 
 export interface CopyOptions {
@@ -39,7 +30,7 @@ export class SlotCopy implements TemporarySlot {
 
   constructor(options: CopyOptions) {
     this.#options = options;
-    this.name = temporaryName(options.slot);
+    this.name = temporarySlotName(options.slot);
   }
 
   get begins(): Lsn {
@@ -85,7 +76,7 @@ export class FreshSlot implements TemporarySlot {
     options: { readonly sql: pg.Client; readonly log: Logger; readonly signal: AbortSignal },
   ) {
     this.#options = options;
-    this.name = temporaryName(slot);
+    this.name = temporarySlotName(slot);
   }
 
   get begins(): Lsn {

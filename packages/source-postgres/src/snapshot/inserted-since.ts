@@ -6,6 +6,7 @@ import { Decoder, type DecoderOptions } from '../protocol/decoder.js';
 import { postgresError } from '../config/errors.js';
 import { formatLsn } from '../position/lsn.js';
 import { flushedEnd } from '../catalog/wal-end.js';
+import { snapshotRemedy } from '../catalog/remedies.js';
 
 const FETCH = 1_000;
 
@@ -54,6 +55,6 @@ function tooMany(slot: string): Error {
   return postgresError(
     'PG_SNAPSHOT_STALE',
     `Since the start snapshot of the slot ${slot} was taken, more rows were inserted than can be kept in mind to read it on.`,
-    "Drop the slot and start under a new pipeline name with start: 'snapshot' to take it again: what was handled of it comes again.",
+    snapshotRemedy(slot),
   );
 }

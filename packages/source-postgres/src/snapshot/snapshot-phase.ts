@@ -10,6 +10,10 @@ import { decoderOptions, type Session } from '../continuity/session.js';
 import { SnapshotOrder } from '@strandline/source-kit';
 import { SnapshotReader } from './snapshot-reader.js';
 import { TransactionSnapshot } from '../position/transaction-snapshot.js';
+import type { TableFacts } from '../catalog/outbox-table.js';
+import { unhurried } from '../connection/connection.js';
+import { abortable } from '../continuity/slot-copies.js';
+import { StartOverError } from '../config/errors.js';
 
 export interface SnapshotPhaseRequest {
   readonly config: PostgresConfig;
@@ -37,16 +41,29 @@ export class SnapshotPhase {
     this.#order = new SnapshotOrder(offset.watermark);
   }
 
+  /** The last row that was handed over. */
+  get position(): Position {
+    return this.#after;
+  }
+
   /**
    * Puts the session into the snapshot: the exported one on the first reading, else a new one beside which the
    * slot is peeked into. Must come before the slot is streamed from.
    */
-  async prepare(session: Session, exported: string | null): Promise<void> {
+  async prepare(session: Session, exported: string | null, signal: AbortSignal): Promise<void> {
     const { sql, table } = session;
     const { outbox, nullKey } = this.#request.config;
     if (table === null || outbox === null) return;
     await sql.query('begin isolation level repeatable read read only');
-    if (exported !== null) await sql.query(`set transaction snapshot ${postgresLiteral(exported)}`);
+    // A table that is rewritten after a snapshot was taken looks empty in it. LOCK comes first, and takes no snapshot.
+    await abortable(sql, signal, () =>
+      sql.query(unhurried(`lock table ${table.sqlName} in access share mode`)),
+    );
+    if (exported !== null) {
+      await sql.query(`set transaction snapshot ${postgresLiteral(exported)}`);
+      // The next attempt reads a new snapshot, as it does after a crash.
+      if (await wasRewritten(session, table)) throw new StartOverError('the table was rewritten');
+    }
     // A policy would leave rows out without a word; off makes it an error.
     await sql.query('set local row_security = off');
     this.#reader = new SnapshotReader({
@@ -86,6 +103,18 @@ export class SnapshotPhase {
     const { slot, publication, config } = this.#request;
     return insertedSince(session.sql, slot, publication, decoderOptions(session, config));
   }
+}
+
+/** Compares pg_class as the transaction's snapshot sees it with the functions, which see the current catalog. */
+async function wasRewritten({ sql }: Session, { oid, sqlName }: TableFacts): Promise<boolean> {
+  const { rows } = await sql.query<{ rewritten: boolean }>(
+    `select to_regclass($2)::oid <> $1::oid or exists (
+       select from pg_class
+       where (oid = $1::oid or oid in (select relid from pg_partition_tree($1::oid)))
+         and relfilenode <> pg_relation_filenode(oid)) as rewritten`,
+    [oid, sqlName],
+  );
+  return rows[0]?.rewritten === true;
 }
 
 /** Does this offset still lie in the start snapshot? Then what it says of the snapshot; null of one never taken. */

@@ -1,7 +1,8 @@
 import type { Logger, RetentionStatus } from '@strandline/core';
 import { formatLsn, type Lsn } from '../position/lsn.js';
 import type { WalFacts } from '../position/wal-facts.js';
-import { Retention, type RetentionConfig } from './retention.js';
+import { Retention } from './retention.js';
+import type { RetentionConfig } from '../config/config.js';
 
 export interface HeldLogOptions {
   readonly config: RetentionConfig;

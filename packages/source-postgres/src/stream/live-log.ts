@@ -1,27 +1,27 @@
-import { StrandlineError, type Logger } from '@strandline/core';
+import { StrandlineError, type Logger, type SourceBatch } from '@strandline/core';
 import type pg from 'pg';
 import { isTransient } from '../connection/connect-errors.js';
 import { endClient, socketOf } from '../connection/connection.js';
 import { Decoder, type DecoderSink, type ResumePoint } from '../protocol/decoder.js';
 import { postgresError } from '../config/errors.js';
-import { publicationChanged } from '../continuity/identity.js';
 import type { Lsn } from '../position/lsn.js';
-import { tableRenamed } from '../catalog/outbox-table.js';
 import type { PostgresPending } from './pending.js';
 import { logPosition } from '../position/position.js';
-import { ReplicationConnection, type SessionSlot } from '../protocol/replication-connection.js';
+import { ReplicationConnection, slotName, type SessionSlot } from '../protocol/replication-connection.js';
 import type { HeldLog } from './held-log.js';
 import { decoderOptions, type Session, type SessionRequest } from '../continuity/session.js';
 import { namesEveryone } from '../catalog/synchronous-names.js';
-import { VisibilityGate } from './visibility-gate.js';
 import { walFacts } from '../position/wal-facts.js';
+import type { Checkpoint } from '../continuity/checkpoint.js';
+import type { Continuity } from '../continuity/continuity.js';
+import { Gate } from './gate.js';
 
 /**
  * Milliseconds between our status messages. Each asks for a keepalive, which tells that the server lives and
  * how far it has read: so an idle outbox confirms the log that other tables have written.
  */
 const STATUS_EVERY = 2_000;
-/** Milliseconds between checks that the server still has what the stream started with. */
+/** Milliseconds between checks of synchronous_standby_names. */
 const SERVER_EVERY = 10_000;
 
 export interface LiveLogOptions {
@@ -50,8 +50,8 @@ export interface Failure {
  * waits for readers of its log, so holding on to ours would hold the shutdown up.
  */
 export class LiveLog {
-  readonly session: Session;
-  readonly gate: VisibilityGate;
+  readonly #gate: Gate;
+  readonly #closed = new AbortController();
   readonly #decoder: Decoder;
   readonly #replication: ReplicationConnection;
   readonly #options: LiveLogOptions;
@@ -60,23 +60,29 @@ export class LiveLog {
   #serverTimer: NodeJS.Timeout | undefined;
   #failure: Failure | null = null;
   #paused = false;
-  #closing = false;
   #measuring = false;
   #onBroken: (error: unknown) => void = () => undefined;
   #walEnd: Lsn = 0n;
   #confirmed: Lsn;
 
-  private constructor(session: Session, options: LiveLogOptions) {
-    this.session = session;
+  private constructor(continuity: Continuity, options: LiveLogOptions) {
+    const { session } = continuity;
+    const { request, resume, pending, sink = pending, slot } = options;
     this.#options = options;
     this.#log = options.request.log;
     this.#confirmed = options.confirmed;
-    this.gate = new VisibilityGate(session.sql);
-    this.#decoder = new Decoder(
-      decoderOptions(session, options.request.config),
-      options.sink ?? options.pending,
-      options.resume,
-    );
+    this.#gate = new Gate(continuity, {
+      request,
+      access: {
+        slot: slotName(slot ?? request.slot),
+        role: slot === undefined ? 'owner' : 'reader',
+        signal: this.#closed.signal,
+      },
+      position: logPosition(resume.lsn, resume.ordinal),
+      pending,
+      sink,
+    });
+    this.#decoder = new Decoder(decoderOptions(session, request.config), this.#gate, resume);
     this.#replication = new ReplicationConnection(options.request.connector, {
       message: (buffer) => {
         this.#decoder.decode(buffer);
@@ -108,8 +114,8 @@ export class LiveLog {
    * Starts streaming over a session that was opened before. Rejects, and ends the session, with the server's
    * error; SQLSTATE 55006 says that another process reads the slot.
    */
-  static async start(session: Session, options: LiveLogOptions): Promise<LiveLog> {
-    const live = new LiveLog(session, options);
+  static async start(continuity: Continuity, options: LiveLogOptions): Promise<LiveLog> {
+    const live = new LiveLog(continuity, options);
     try {
       await live.#start();
       return live;
@@ -134,8 +140,37 @@ export class LiveLog {
     return this.session.sql;
   }
 
-  get resumePoint(): ResumePoint {
-    return this.#decoder.resumePoint;
+  get session(): Session {
+    return this.#gate.session;
+  }
+
+  /** What has been handed over. Anything decoded beyond it is unchecked, and is read again by the next connection. */
+  get checkpoint(): Checkpoint {
+    return this.#gate.checkpoint;
+  }
+
+  /** Yields batches until it is closed or fails, and then throws. Events that precede a failure are handed over first. */
+  async *batches(): AsyncGenerator<SourceBatch> {
+    this.resume();
+    for (;;) {
+      if (this.#closing) throw new Error('Connection closed');
+      const batch = this.#gate.take();
+      if (batch === null) {
+        await this.advance();
+        continue;
+      }
+      if (this.#options.pending.roomy) this.resume();
+      yield batch;
+    }
+  }
+
+  /** Resolves when there may be more to hand over. */
+  async advance(): Promise<void> {
+    const { pending, request } = this.#options;
+    if (this.#failure !== null && pending.empty) throw this.#failure.error;
+    const before = this.session;
+    await this.#gate.advance();
+    if (this.session !== before) this.#decoder.follow(decoderOptions(this.session, request.config).table);
   }
 
   /** The last LSN that was confirmed, or is to be. */
@@ -185,11 +220,17 @@ export class LiveLog {
   }
 
   async close(): Promise<void> {
-    this.#closing = true;
+    this.#closed.abort();
+    this.#gate.close();
+    this.#options.pending.wake();
     clearInterval(this.#statusTimer);
     clearInterval(this.#serverTimer);
     await this.#replication.close();
     await endClient(this.sql);
+  }
+
+  get #closing(): boolean {
+    return this.#closed.signal.aborted;
   }
 
   async #start(): Promise<void> {
@@ -202,6 +243,7 @@ export class LiveLog {
       confirmed: this.#confirmed,
       deadline: request.config.silenceTimeout,
     });
+    await this.#refuseOtherServer(slotName(slot));
     await this.#refuseSynchronous();
     const timeout = this.session.server.walSenderTimeout;
     const { silenceTimeout } = request.config;
@@ -247,7 +289,6 @@ export class LiveLog {
   async #checkServer(): Promise<void> {
     try {
       await this.#refuseSynchronous();
-      await this.#refuseChange();
     } catch (error) {
       // The end of the session says so itself.
       if (!(error instanceof StrandlineError)) return;
@@ -257,35 +298,14 @@ export class LiveLog {
     }
   }
 
-  /**
-   * Newer servers skip a missing publication with a warning that only their own log shows, and every server
-   * silently leaves out a table that was taken out of it. A table that was given another name stays in it.
-   */
-  async #refuseChange(): Promise<void> {
-    const { request } = this.#options;
-    const { table, identity, sql } = this.session;
-    const { rows } = await sql.query<{ publishes: boolean; contains: boolean; taken: boolean; name: string }>(
-      `select exists (select from pg_publication where oid = $1::oid and pubname = $2 and pubinsert) as publishes,
-              exists (select from pg_publication_tables
-                      where pubname = $2 and schemaname || '.' || tablename = $3)
-                and coalesce((select oid::int8::text from pg_publication_rel
-                              where prpubid = $1::oid and prrelid = $5::oid), '') = $6 as contains,
-              to_regclass($4) is not null as taken,
-              (select n.nspname || '.' || c.relname from pg_class c join pg_namespace n on n.oid = c.relnamespace
-               where c.oid = $5::oid) as name`,
-      [
-        ...[identity.publication, request.publication, table?.name, table?.sqlName, table?.oid],
-        identity.membership,
-      ],
+  /** During a failover two connections to one address can reach different servers, and only one of them was checked. */
+  async #refuseOtherServer(slot: string): Promise<void> {
+    const { rows } = await this.sql.query(
+      'select from pg_replication_slots where slot_name = $1 and active',
+      [slot],
     );
-    const { publishes = true, contains = true, taken = true, name = null } = rows[0] ?? {};
-    if (publishes && (contains || table === null)) return;
-    const { lsn, ordinal } = this.resumePoint;
-    const position = logPosition(lsn, ordinal);
-    // Where the old name is another table's now, rows of that one were not in the stream.
-    if (publishes && !taken && name !== null && table !== null)
-      throw tableRenamed(table.name, name, position);
-    throw publicationChanged(request.slot, position);
+    if (rows.length === 0 && this.#failure === null)
+      throw new Error('Connection terminated: the stream does not come from the server that was checked');
   }
 
   /**

@@ -2,14 +2,7 @@ import type { RetentionStatus } from '@strandline/core';
 import type { Lsn } from '../position/lsn.js';
 import type { WalFacts } from '../position/wal-facts.js';
 import { RememberedWatermarks } from './remembered-watermarks.js';
-
-/** How far back the log is kept for bookmarks and replays. */
-export interface RetentionConfig {
-  /** Bytes; null where age alone decides. */
-  readonly bytes: number | null;
-  /** Milliseconds; null where bytes alone decide. */
-  readonly age: number | null;
-}
+import type { RetentionConfig } from '../config/config.js';
 
 /**
  * The server keeps its log from where decoding would start again (restart_lsn). That moves only when what it has

@@ -1,38 +1,39 @@
 import { SNAPSHOT_START } from '@strandline/source-kit';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Offset, OffsetSeed, OpenRequest } from '@strandline/core';
+import type { Offset, OpenRequest } from '@strandline/core';
 import { postgresLiteral } from '@strandline/sql-kit';
 import type pg from 'pg';
 import { errorCodeOf } from '../connection/connect-errors.js';
-import { postgresError } from '../config/errors.js';
-import { checkHistoryOf, checkOwner } from '../continuity/identity.js';
+import { postgresError, StartOverError } from '../config/errors.js';
+import { checkOwner } from '../continuity/identity.js';
 import { formatLsn, parseLsn, type Lsn } from '../position/lsn.js';
 import type { TableFacts } from '../catalog/outbox-table.js';
-import { logPosition, parsePosition } from '../position/position.js';
+import { logPoint, logPosition } from '../position/position.js';
 import type { Session, SessionRequest } from '../continuity/session.js';
-import { createSlot, findSlot, slotAdvanced, slotMissing, type SlotFacts } from '../catalog/slot.js';
+import {
+  createSlot,
+  createSlotStatement,
+  findSlot,
+  slotAdvanced,
+  slotMissing,
+  type SlotFacts,
+} from '../catalog/slot.js';
 import { inSnapshot, snapshotIdentityOf } from '../snapshot/snapshot-phase.js';
 import { snapshotOrderColumns } from '../snapshot/snapshot-reader.js';
+import type { Checkpoint } from '../continuity/checkpoint.js';
 
 /** From where an owner of the slot reads. */
 export interface StartingPoint {
   /** What was saved, if anything was: it decides whether the snapshot comes first. */
   readonly offset: Offset | null;
-  /** From where the log is streamed. */
-  readonly lsn: Lsn;
+  /** From where the log is streamed, once it has passed the continuity check. */
+  readonly from: Checkpoint;
   /** Where the slot stands: there, or earlier where settled log is kept. */
   readonly confirmed: Lsn;
-  /** What to claim the offset with. */
-  readonly seed: OffsetSeed;
   /** The snapshot to read the table in, when the slot was created just now. */
   readonly exportedSnapshot: string | null;
   /** Ends the session that exports it. */
   release(): Promise<void>;
-}
-
-/** Another process got in between: look at everything anew. */
-export class StartOverError extends Error {
-  override readonly name = 'StartOverError';
 }
 
 /**
@@ -50,36 +51,26 @@ export async function startingPoint(
   const saved = await open.load();
   if (slot === null && (await find()) !== null) throw new StartOverError('the slot was created meanwhile');
   if (saved === null)
-    return slot === null ? firstRun(session, request, open, saved) : withoutOffset(session, request, slot);
-  checkOwner(saved, session.identity);
-  await checkHistoryOf(saved, request.connector, session.server, session.identity);
+    return slot === null ? firstRun(session, request, open, saved) : withoutOffset(request, slot);
+  checkOwner(saved, session.identity, slot !== null);
   const snapshot = snapshotIdentityOf(saved);
   // The first start ended before the snapshot was taken: nothing was handed out yet.
   if (saved.watermark === SNAPSHOT_START && snapshot === null) return firstRun(session, request, open, saved);
   if (slot === null)
     throw slotMissing(request.slot, `, though the pipeline has an offset (${saved.watermark})`);
   const reading = inSnapshot(saved.watermark);
-  const lsn = reading ? parseLsn(snapshot?.snapshotLsn ?? '') : logLsn(saved.watermark);
+  const lsn = reading ? parseLsn(snapshot?.snapshotLsn ?? '') : logPoint(saved.watermark).lsn;
   if (lsn === null || slot.confirmed > lsn) throw slotAdvanced(request.slot, slot.confirmed, saved.watermark);
-  const identity = reading ? { ...session.identity, ...snapshot } : session.identity;
-  return resuming(saved, lsn, slot.confirmed, { identity, watermark: saved.watermark });
+  const { identity, watermark: position, completed } = saved;
+  return resuming(saved, slot.confirmed, { identity, position, lsn, furthest: completed.at(-1)?.last });
 }
 
-function resuming(offset: Offset | null, lsn: Lsn, confirmed: Lsn, seed: OffsetSeed): StartingPoint {
-  return { offset, lsn, confirmed, seed, exportedSnapshot: null, release: () => Promise.resolve() };
-}
-
-function logLsn(position: string): Lsn | null {
-  const parsed = parsePosition(position);
-  return parsed.kind === 'log' ? parsed.lsn : null;
+function resuming(offset: Offset | null, confirmed: Lsn, from: Checkpoint): StartingPoint {
+  return { offset, from, confirmed, exportedSnapshot: null, release: () => Promise.resolve() };
 }
 
 /** The slot is there, the offset is not: the slot remembers what was confirmed, which was saved before. */
-function withoutOffset(
-  { identity }: Session,
-  { config, slot: name, log }: SessionRequest,
-  slot: SlotFacts,
-): StartingPoint {
+function withoutOffset({ config, slot: name, log }: SessionRequest, slot: SlotFacts): StartingPoint {
   if (config.start === 'snapshot') {
     throw postgresError(
       'PG_OFFSET_MISSING',
@@ -92,7 +83,7 @@ function withoutOffset(
     { slot: name, position: watermark },
     'no saved offset, but the slot is there: resuming where the slot stands',
   );
-  return resuming(null, slot.confirmed, slot.confirmed, { identity, watermark });
+  return resuming(null, slot.confirmed, { identity: {}, position: watermark, lsn: slot.confirmed });
 }
 
 async function firstRun(
@@ -105,7 +96,7 @@ async function firstRun(
   if (!request.config.create) {
     throw slotMissing(
       request.slot,
-      `, and create is off. Create it (select pg_create_logical_replication_slot(${postgresLiteral(request.slot)}, 'pgoutput');), or set create: true`,
+      `, and create is off. Create it (${createSlotStatement(request.slot, session.server.version)}), or set create: true`,
     );
   }
   await lockCreation(sql, request.slot, open.signal);
@@ -133,13 +124,32 @@ async function firstRunFromNow(
   request: SessionRequest,
   open: OpenRequest,
 ): Promise<StartingPoint> {
-  const slot = await createSlot(request, session.sql, false, open.signal);
-  request.log.info(
-    { slot: request.slot, position: logPosition(slot.consistentPoint, 0) },
-    'created the replication slot',
+  const { sql, server, identity, table } = session;
+  const { consistentPoint: lsn } = await createSlot(
+    request,
+    sql,
+    { snapshot: false, version: server.version },
+    open.signal,
   );
-  const seed = { identity: session.identity, watermark: logPosition(slot.consistentPoint, 0) };
-  return resuming(null, slot.consistentPoint, slot.consistentPoint, seed);
+  const position = logPosition(lsn, 0);
+  request.log.info({ slot: request.slot, position }, 'created the replication slot');
+  if (table !== null && (await hasData(sql, table))) {
+    request.log.warn(
+      { table: table.name, position },
+      "no offset and no slot: starting from now, without earlier rows of the outbox. If this pipeline ran before, drop the slot, run `strandline offsets reset` and use start: 'snapshot'",
+    );
+  }
+  return resuming(null, lsn, { identity, position, lsn });
+}
+
+/** Asks for the size, which needs no privilege on the table. */
+async function hasData(sql: pg.Client, { oid }: TableFacts): Promise<boolean> {
+  const { rows } = await sql.query(
+    `select from (select $1::oid as relid union select relid from pg_partition_tree($1::oid)) tables
+     where pg_relation_size(relid) > 0 limit 1`,
+    [oid],
+  );
+  return rows.length > 0;
 }
 
 /**
@@ -162,7 +172,7 @@ async function firstRunFromSnapshot(
   if ((await findSlot(sql, request.slot, server.version)) !== null) {
     await sql.query('select pg_drop_replication_slot($1)', [request.slot]);
   }
-  const slot = await createSlot(request, sql, true, open.signal);
+  const slot = await createSlot(request, sql, { snapshot: true, version: server.version }, open.signal);
   try {
     const snapshotXids = await readExported(sql, slot.snapshotName ?? '');
     const seed = {
@@ -176,9 +186,8 @@ async function firstRunFromSnapshot(
     );
     return {
       offset,
-      lsn: slot.consistentPoint,
+      from: { identity, position: SNAPSHOT_START, lsn: slot.consistentPoint },
       confirmed: slot.consistentPoint,
-      seed,
       exportedSnapshot: slot.snapshotName,
       release: () => slot.release(),
     };

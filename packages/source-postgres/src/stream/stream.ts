@@ -12,13 +12,10 @@ import {
 } from '@strandline/core';
 import { withReadOptions } from '@strandline/source-kit';
 import { endClient } from '../connection/connection.js';
-import type { ResumePoint } from '../protocol/decoder.js';
-import { checkHistory, isSamePublication, publicationChanged } from '../continuity/identity.js';
-import { liveBatches } from './live-batches.js';
 import { LiveLog } from './live-log.js';
-import type { Lsn } from '../position/lsn.js';
-import type { PostgresPending } from './pending.js';
-import { comparePositions, logPosition, parsePosition } from '../position/position.js';
+import { maxLsn, type Lsn } from '../position/lsn.js';
+import { createPending } from './pending.js';
+import { comparePositions, logPoint, parsePosition } from '../position/position.js';
 import { connectAgain } from '../connection/reconnecting.js';
 import type { HeldLog } from './held-log.js';
 import { openSession, type Session, type SessionRequest } from '../continuity/session.js';
@@ -26,6 +23,7 @@ import { slotMissing } from '../catalog/slot.js';
 import { findForeignHolder, isSlotInUse } from '../catalog/slot-owner.js';
 import type { SnapshotPhase } from '../snapshot/snapshot-phase.js';
 import { streamError } from './stream-errors.js';
+import { checkContinuity } from '../continuity/continuity.js';
 
 export interface StreamParts {
   readonly request: SessionRequest;
@@ -33,7 +31,6 @@ export interface StreamParts {
   /** The saved offset, to see whether another process has claimed it. */
   readonly load: () => Promise<Offset | null>;
   readonly offset: Offset;
-  readonly pending: PostgresPending;
   readonly live: LiveLog;
   readonly snapshot: SnapshotPhase | null;
   /** Null unless settled log is kept. */
@@ -46,8 +43,8 @@ const PROOF_AGAIN = 50;
 
 /**
  * The events of one owner of the slot, from the claimed offset on: first the rest of the start snapshot, if
- * there is any, then the log. Connections come and go below it; what was decoded before one broke is kept,
- * and the next resumes after it.
+ * there is any, then the log. Connections come and go below it; each one passes the continuity check
+ * and resumes after what was handed over.
  */
 export class PostgresStream implements SourceStream {
   readonly offset: Offset;
@@ -81,7 +78,7 @@ export class PostgresStream implements SourceStream {
       const live = this.#live;
       try {
         if (this.#snapshot !== null) yield* this.#readSnapshot(this.#snapshot);
-        yield* this.#readLog();
+        yield* live.batches();
       } catch (error) {
         if (this.#isClosed()) return;
         if (this.#live === live) await (this.#recovery ?? this.#recover(error));
@@ -127,7 +124,7 @@ export class PostgresStream implements SourceStream {
   }
 
   get identity(): SourceIdentity {
-    return { ...this.offset.identity, timeline: this.#live.session.identity.timeline };
+    return { ...this.offset.identity, ...this.#live.checkpoint.identity };
   }
 
   confirm(position: Position): void {
@@ -150,7 +147,6 @@ export class PostgresStream implements SourceStream {
 
   async close(): Promise<void> {
     this.#closing.abort();
-    this.#parts.pending.wake();
     await this.#live.close();
   }
 
@@ -178,12 +174,6 @@ export class PostgresStream implements SourceStream {
     this.#snapshot = null;
   }
 
-  #readLog(): AsyncGenerator<SourceBatch> {
-    const { pending, request } = this.#parts;
-    const { visibility } = request.config;
-    return liveBatches(this.#live, { pending, visibility, closing: this.#closing.signal });
-  }
-
   /**
    * The slot may be another process's from now on. What comes back is found out at once, also while nobody asks for
    * events: those who could make room for more do not start before. The start snapshot has its own way, see there.
@@ -197,10 +187,8 @@ export class PostgresStream implements SourceStream {
         this.#recovery = null;
         this.#doubt(false);
       },
-      // Whoever reads is told.
-      () => {
-        this.#parts.pending.wake();
-      },
+      // `read` awaits the same promise, and throws its error.
+      () => undefined,
     );
   }
 
@@ -233,18 +221,24 @@ export class PostgresStream implements SourceStream {
   }
 
   async #reconnect(): Promise<LiveLog> {
-    const { request, pending, held } = this.#parts;
-    const session = await openSession(request, this.offset);
+    const { request, held } = this.#parts;
+    const { signal } = this.#closing;
+    const { checkpoint } = this.#live;
+    const position = this.#snapshot?.position ?? checkpoint.position;
+    const session = await openSession(request, { identity: checkpoint.identity, watermark: position });
     try {
-      const resume = this.#live.resumePoint;
-      const standsAt = await this.#checkSame(session, resume);
-      await this.#snapshot?.prepare(session, null);
-      const { confirmed } = this.#live;
-      const live = await LiveLog.start(session, {
+      const standsAt = await this.#checkSlot(session, checkpoint.lsn);
+      const access = { slot: request.slot, role: 'owner', signal } as const;
+      const continuity = await checkContinuity(session, request, { ...checkpoint, position }, access);
+      // Positions only grow within one stream, so the pipeline has to open another.
+      if (continuity.lsn < checkpoint.lsn)
+        throw new OwnershipLostError('A failover discarded the end of the log, which held no events.');
+      await this.#snapshot?.prepare(continuity.session, null, signal);
+      const live = await LiveLog.start(continuity, {
         request,
-        resume,
-        confirmed: standsAt > confirmed ? standsAt : confirmed,
-        pending,
+        resume: logPoint(checkpoint.position),
+        confirmed: maxLsn(standsAt, this.#live.confirmed),
+        pending: createPending(),
         held,
       });
       await this.#refuseIfClaimed(live);
@@ -256,18 +250,12 @@ export class PostgresStream implements SourceStream {
     }
   }
 
-  /** Is this still the log that was read before, with everything in it that was not read yet? Where its slot stands. */
-  async #checkSame({ identity, server, slot, sql }: Session, resume: ResumePoint): Promise<Lsn> {
+  /** Checks that the slot is free and still reaches back to `resume`. Returns its confirmed LSN. */
+  async #checkSlot({ slot, sql }: Session, resume: Lsn): Promise<Lsn> {
     const { request, pipeline } = this.#parts;
-    const before = this.#live.session;
-    const position = logPosition(resume.lsn, resume.ordinal);
-    if (!isSamePublication(before.identity, identity)) throw publicationChanged(request.slot, position);
-    if (server.timeline !== before.server.timeline) {
-      await checkHistory(request.connector, server, before.server.timeline, position, resume.lsn);
-    }
     if (slot === null) throw slotMissing(request.slot, ' any more');
     // Not by us: an owner came and read on. Whether it was one is seen when the offset is loaded again.
-    if (slot.confirmed > resume.lsn) throw takenOver('another process');
+    if (slot.confirmed > resume) throw takenOver('another process');
     const holder = await findForeignHolder(sql, request.slot, request.connector, pipeline);
     if (holder !== null) throw takenOver(holder);
     return slot.confirmed;

@@ -1,0 +1,117 @@
+import type { Position } from '@strandline/core';
+import { changedWithinSlot, isPublishedAlike } from '../catalog/coverage.js';
+import { READ_LATER, RESUME_AT_SLOT, snapshotRemedy } from '../catalog/remedies.js';
+import { postgresError, type PostgresErrorCode } from '../config/errors.js';
+import { formatLsn } from '../position/lsn.js';
+import { parsePosition } from '../position/position.js';
+import { auditLog, waitForWriters } from './audit.js';
+import type { Access, Checkpoint } from './checkpoint.js';
+import { checkHistory, type History } from './history.js';
+import type { Session, SessionRequest } from './session.js';
+
+/** Proof that the stream has no gap after a checkpoint. Nothing can be streamed without one. */
+export interface Continuity extends History {
+  readonly session: Session;
+}
+
+/**
+ * The continuity check. The owner and readers call it when they start, take over or reconnect, and whenever the catalog
+ * changes while they run. It throws unless the log before the checkpoint is the one that was read, and every outbox
+ * insert after the checkpoint is in the stream.
+ */
+export async function checkContinuity(
+  session: Session,
+  request: SessionRequest,
+  from: Checkpoint,
+  access: Access,
+): Promise<Continuity> {
+  const history = await checkHistory(session, request, from, access);
+  await checkCoverage(session, request, { ...from, lsn: history.lsn }, access);
+  const tableSince = wasReplaced(from, session)
+    ? formatLsn(session.server.walEnd)
+    : from.identity['tableSince'];
+  const identity = tableSince === undefined ? session.identity : { ...session.identity, tableSince };
+  return { ...history, session: { ...session, identity } };
+}
+
+async function checkCoverage(
+  session: Session,
+  request: SessionRequest,
+  from: Checkpoint,
+  access: Access,
+): Promise<void> {
+  const { slot, signal } = access;
+  const { sql, table, identity: now } = session;
+  const { identity: before, position } = from;
+  const { log, publication, config } = request;
+  // Logical messages do not depend on the publication.
+  if (table === null) return;
+  const gap = (code: PostgresErrorCode, problem: string): Error => gapError(code, problem, access, position);
+  if (wasReplaced(from, session) && parsePosition(position).kind === 'snapshot')
+    throw gap('PG_TABLE_CHANGED', `The table ${table.name} was replaced during the start snapshot.`);
+  const former = { name: before['table'] ?? table.name, oid: Number(before['tableOid'] ?? table.oid) };
+  const audit = { table, former, slot, from: from.lsn, signal };
+
+  const changed = !isPublishedAlike(before, now);
+  const unrecorded = before['publicationVersion'] === undefined && !config.filtered;
+  if (changed || (unrecorded && (await changedWithinSlot(sql, slot, now)))) {
+    if (changed) {
+      log.info(
+        { publication, position },
+        'the publication or the table changed: checking the log for missed rows',
+      );
+      await waitForWriters(sql, audit, log);
+    }
+    const result = await auditLog(request, { ...audit, seek: 'unpublished' });
+    const what = `The publication ${publication} or the table ${table.name} was altered or replaced`;
+    if (result.outcome === 'gap') {
+      throw gap(
+        'PG_PUBLICATION_CHANGED',
+        `${what}, and rows are not in the stream, beginning with ${String(result.rows)} of transaction ${result.xid}.`,
+      );
+    }
+    if (result.outcome === 'unknown' && changed) {
+      throw gap(
+        'PG_PUBLICATION_CHANGED',
+        `${what}, and the log could not be checked for missed rows (${result.reason}). The check needs two free replication slots and the test_decoding plugin, and runs again at the next start.`,
+      );
+    }
+  }
+
+  // The server refuses SET UNLOGGED for a table that a publication names, but not for its partitions.
+  const couldBeUnlogged = changed || table.partitioned || now.membership === '';
+  if (couldBeUnlogged && (before['storage'] ?? now.storage) !== now.storage) {
+    const result = await auditLog(request, { ...audit, seek: 'unlogged' });
+    if (result.outcome === 'gap') {
+      throw gap(
+        'PG_TABLE_UNLOGGED',
+        `The table ${table.name} or a partition of it was unlogged until transaction ${result.xid}: up to ${String(result.rows)} rows are not in the stream.`,
+      );
+    }
+    // TRUNCATE and VACUUM FULL are far more likely, and must not stop the pipeline.
+    if (result.outcome === 'unknown') {
+      const fields = { table: table.name, position, reason: result.reason };
+      log.warn(
+        fields,
+        'the outbox was rewritten, and the log could not be checked for rows that were unlogged',
+      );
+    }
+  }
+}
+
+function wasReplaced({ identity: before }: Checkpoint, { identity: now }: Session): boolean {
+  return (before['tableOid'] ?? now.tableOid) !== now.tableOid;
+}
+
+function gapError(
+  code: PostgresErrorCode,
+  problem: string,
+  { role, slot }: Access,
+  position: Position,
+): Error {
+  // Resuming at the slot would skip the rest of a start snapshot.
+  const accept =
+    parsePosition(position).kind === 'log' ? ` To continue without the missing rows, ${RESUME_AT_SLOT}.` : '';
+  const remedy = role === 'owner' ? snapshotRemedy(slot) + accept : READ_LATER;
+  return postgresError(code, `${problem} The stream is complete up to ${position}.`, remedy, { position });
+}

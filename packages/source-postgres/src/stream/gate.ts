@@ -1,0 +1,219 @@
+import type { Position, SourceBatch } from '@strandline/core';
+import { pause } from '@strandline/core/timing';
+import type pg from 'pg';
+import { coverageStatement, isPublishedAlike, readCoverage } from '../catalog/coverage.js';
+import { afterCatalogChange } from '../continuity/catalog-change.js';
+import type { Access, Checkpoint } from '../continuity/checkpoint.js';
+import { checkContinuity, type Continuity } from '../continuity/continuity.js';
+import { markFields, type ReadMark } from '../continuity/read-mark.js';
+import type { Session, SessionRequest } from '../continuity/session.js';
+import { maxLsn, type Lsn } from '../position/lsn.js';
+import { comparePositions, logPoint, readBound } from '../position/position.js';
+import { TransactionSnapshot } from '../position/transaction-snapshot.js';
+import type { DecoderSink } from '../protocol/decoder.js';
+import { NO_TRANSACTION, type PostgresEvent, type TransactionContext } from '../protocol/event.js';
+import type { PostgresPending } from './pending.js';
+
+/** Milliseconds between checks while a transaction is held back. The last one repeats. */
+const BACKOFF = [0, 0, 1, 2, 5, 10, 20, 50, 100];
+/** After this many checks, about five seconds, an unfinished publication change is logged. */
+const WARN_AFTER = 55;
+/** Least milliseconds between checks for idle progress: a busy server sends a keepalive after most commits. */
+const IDLE_INTERVAL = 100;
+
+const SNAPSHOT = { name: 'strandline_snapshot', text: 'select pg_current_snapshot()::text as snapshot' };
+
+export interface GateOptions {
+  readonly request: SessionRequest;
+  readonly access: Access;
+  /** Everything up to here was handed over before. */
+  readonly position: Position;
+  readonly pending: PostgresPending;
+  /** `pending`, or a filter in front of it. */
+  readonly sink: DecoderSink;
+}
+
+/**
+ * Holds decoded events and idle progress back until the catalog shows that the stream before them has no gap and, with
+ * visibility: 'committed', until other sessions can see them.
+ *
+ * One round trip answers both. It releases every transaction that its snapshot sees, so a backlog costs one. The catalog
+ * is left out of it where the stream itself shows that nothing has changed: see `described`.
+ */
+export class Gate implements DecoderSink {
+  readonly #options: GateOptions;
+  #statement: pg.QueryConfig;
+  readonly #mark: ReadMark;
+  #session: Session;
+  /** The latest snapshot, and the latest in which the catalog was checked. */
+  #visible: TransactionSnapshot | null = null;
+  #checked: TransactionSnapshot | null = null;
+  /** The transaction of the last decoded event. */
+  #transaction: TransactionContext | null = null;
+  /** A gap could precede the next event. */
+  #suspect = false;
+  /** How far the log was read beyond the last event, until that is checked. */
+  #idle: Lsn | null = null;
+  #idlePause: NodeJS.Timeout | null = null;
+  #attempts = 0;
+  #position: Position;
+  #lastEvent: Position;
+  #readAt: bigint;
+  /** Transactions that wait for a check of the catalog. Those behind them wait too. */
+  readonly #unchecked = new Set<TransactionContext>();
+
+  constructor({ session, mark }: Continuity, options: GateOptions) {
+    this.#options = options;
+    this.#session = session;
+    this.#mark = mark;
+    this.#position = options.position;
+    this.#lastEvent = mark.lastEvent;
+    this.#readAt = mark.at;
+    const text = coverageStatement(options.request.publication, session.table, session.server.version);
+    this.#statement = { name: 'strandline_coverage', text };
+  }
+
+  /** The session, with the catalog as it was last checked. */
+  get session(): Session {
+    return this.#session;
+  }
+
+  /** What has been handed over. The next connection resumes here. */
+  get checkpoint(): Checkpoint {
+    const position = this.#position;
+    const mark = this.#mark;
+    const to = maxLsn(mark.to, readBound(position));
+    const lastEvent =
+      comparePositions(this.#lastEvent, mark.lastEvent) > 0 ? this.#lastEvent : mark.lastEvent;
+    const fields = markFields({ ...mark, to, lastEvent, at: this.#readAt });
+    return { identity: { ...this.#session.identity, ...fields }, position, lsn: logPoint(position).lsn };
+  }
+
+  /** The server describes a table again before the first row that follows a change to it or to its publication. */
+  described(): void {
+    this.#suspect = true;
+  }
+
+  event(event: PostgresEvent, context: TransactionContext): void {
+    if (context !== this.#transaction) {
+      this.#transaction = context;
+      this.#idle = null;
+      this.#suspect ||= !this.#describesChanges();
+      // A message outside a transaction has no xid for a snapshot to see, and no time from the server.
+      if (context.xid === NO_TRANSACTION) this.#unchecked.add(context);
+      else if (context.commitMicros > this.#readAt) this.#readAt = context.commitMicros;
+    }
+    if (this.#suspect && this.#checked?.covers(context.xid) !== true) this.#unchecked.add(context);
+    this.#suspect = false;
+    this.#options.sink.event(event, context);
+  }
+
+  passed(lsn: Lsn, context: TransactionContext | null): void {
+    if (context !== null && context === this.#transaction) {
+      this.#options.sink.passed(lsn, context);
+      return;
+    }
+    this.#idle = lsn;
+    if (this.#idlePause === null) this.#options.pending.wake();
+  }
+
+  /** The next batch that has been released, if any. */
+  take(): SourceBatch | null {
+    const batch = this.#options.pending.take(this.#isReleased);
+    if (batch === null) return null;
+    this.#attempts = 0;
+    this.#lastEvent = batch.events.at(-1)?.position ?? this.#lastEvent;
+    this.#position = batch.passed ?? this.#lastEvent;
+    return batch;
+  }
+
+  /** Checks what is held back, or waits for more to be decoded. Throws if the stream has a gap. */
+  async advance(): Promise<void> {
+    const { pending, access } = this.#options;
+    if (pending.first !== null) {
+      const delay = BACKOFF[Math.min(this.#attempts, BACKOFF.length - 1)] ?? 0;
+      this.#attempts += 1;
+      if (delay > 0) await pause(delay, access.signal);
+      await (this.#unchecked.size > 0 ? this.#check() : this.#askVisibility());
+    } else if (this.#idle !== null && this.#idlePause === null) {
+      this.#idlePause = setTimeout(() => {
+        this.#idlePause = null;
+        pending.wake();
+      }, IDLE_INTERVAL);
+      await this.#check();
+    } else {
+      await pending.arrival();
+    }
+  }
+
+  close(): void {
+    if (this.#idlePause !== null) clearTimeout(this.#idlePause);
+  }
+
+  readonly #isReleased = (context: TransactionContext): boolean => {
+    if (this.#unchecked.size > 0 && this.#unchecked.has(context)) return false;
+    if (this.#options.request.config.visibility === 'logged' || context.xid === NO_TRANSACTION) return true;
+    return this.#visible?.covers(context.xid) === true;
+  };
+
+  /**
+   * Whether `described` can be relied on. No description precedes a logical message, or a row of one partition after a
+   * change to another. Only from version 15 does one follow every change to a publication.
+   */
+  #describesChanges(): boolean {
+    const { table, server } = this.#session;
+    if (table === null) return true;
+    return !table.partitioned && this.#options.request.config.messages === null && server.version >= 150_000;
+  }
+
+  async #askVisibility(): Promise<void> {
+    const { rows } = await this.#session.sql.query<{ snapshot: string }>(SNAPSHOT);
+    if (rows[0] !== undefined) this.#visible = new TransactionSnapshot(rows[0].snapshot);
+  }
+
+  async #check(): Promise<void> {
+    const { request, sink } = this.#options;
+    const { sql, identity } = this.#session;
+    // The answer says nothing about what is decoded after the question is sent.
+    const idle = this.#idle;
+    const transaction = this.#transaction;
+    const decoded = new Set(this.#unchecked);
+    const { coverage, snapshot, clock, defective, changing } = await readCoverage(sql, this.#statement);
+    if (defective || !isPublishedAlike(identity, coverage) || identity.storage !== coverage.storage) {
+      await this.#checkChange();
+      return;
+    }
+    if (changing === 'publication') {
+      if (this.#attempts === WARN_AFTER)
+        request.log.warn(
+          { publication: request.publication },
+          'delivery waits for an open transaction that alters the publication',
+        );
+      return;
+    }
+    const checked = new TransactionSnapshot(snapshot);
+    this.#checked = checked;
+    this.#visible = checked;
+    for (const context of this.#unchecked) {
+      if (decoded.has(context) || (context.xid !== NO_TRANSACTION && checked.covers(context.xid)))
+        this.#unchecked.delete(context);
+    }
+    if (clock > this.#readAt) this.#readAt = clock;
+    // A transaction that replaces the table locks writers out until it is visible, so only idle progress can pass it.
+    if (idle === null || changing === 'table' || transaction !== this.#transaction) return;
+    if (this.#idle === idle) this.#idle = null;
+    sink.passed(idle, null);
+  }
+
+  async #checkChange(): Promise<void> {
+    const { request, access } = this.#options;
+    const { checkpoint } = this;
+    const changed = await afterCatalogChange(this.#session, request, checkpoint.position, access.signal);
+    const { session } = await checkContinuity(changed, request, checkpoint, access);
+    this.#session = session;
+    // The table may have moved to another schema on the search path. A prepared statement cannot change its text.
+    const text = coverageStatement(request.publication, session.table, session.server.version);
+    if (text !== this.#statement.text)
+      this.#statement = { name: `strandline_${String(session.clock)}`, text };
+  }
+}
