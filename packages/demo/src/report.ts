@@ -2,7 +2,7 @@ import { check, type Verdict } from './checker.js';
 import type { HandledDelivery, OutboxEvent, ShopDatabase } from './database/shop-database.js';
 import { checkHops, countMoves } from './kafka/check-hops.js';
 import { PARTITIONS } from './kafka/topic.js';
-import type { KafkaDelivery } from './kafka/via.js';
+import type { KafkaDelivery } from './via.js';
 import type { Kill } from './kill.js';
 
 /** What came out, counted from the tables after everything had stopped. */

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import type { CommittedEvent } from '../src/checker.js';
 import { checkHops, countMoves } from '../src/kafka/check-hops.js';
-import type { KafkaDelivery } from '../src/kafka/via.js';
+import type { KafkaDelivery } from '../src/via.js';
 
 /** `a1 a2 b1` → what was committed: the letter is the key, the whole word the id. */
 function committed(words: string): CommittedEvent[] {

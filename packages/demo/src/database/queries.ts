@@ -1,5 +1,5 @@
 import type { CommittedEvent } from '../checker.js';
-import type { Via } from '../kafka/via.js';
+import type { Via } from '../via.js';
 import type { HandledDelivery, OutboxEvent, ShopCounts } from './shop-database.js';
 
 /** The queries that read the same in every SQL, and what their rows mean: what is counted is counted in one way. */

@@ -1,5 +1,5 @@
 import type { CommittedEvent, Delivery } from '../checker.js';
-import type { Via } from '../kafka/via.js';
+import type { Via } from '../via.js';
 import type { Move, Order, OrderState } from '../shop.js';
 
 /** The shop's tables, whichever database they are in. Ids are text: no driver reads a bigint as a number safely. */

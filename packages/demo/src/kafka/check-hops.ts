@@ -1,5 +1,5 @@
 import { check, type CommittedEvent, type Verdict, type Violation } from '../checker.js';
-import type { KafkaDelivery, Via } from './via.js';
+import type { KafkaDelivery, Via } from '../via.js';
 
 /**
  * Holds what the handlers were given against what was committed, with Kafka in between. The rule of `check` holds twice:

@@ -1,4 +1,4 @@
-import type { Delivery } from '../checker.js';
+import type { Delivery } from './checker.js';
 
 /** The record of Kafka that brought an event, and the call that handled it. */
 export interface Via {
