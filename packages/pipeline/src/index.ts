@@ -47,7 +47,7 @@ export { definePipeline } from './api/define-pipeline.js';
 export type { Pipeline } from './api/pipeline.js';
 export type { PruneFigures, PruneState } from './prune/figures.js';
 export type { PruneOptions } from './config/prune.js';
-export type { PauseKind, PrunePause } from './prune/pauses.js';
+export type { PauseKind, PrunePause } from './prune/throttle.js';
 export type { PruneReport, PruneRequest } from './prune/prune-once.js';
 export type { PruneOutcome, PruneSurvey } from './prune/pruning.js';
 export type { EventFilter, LogTarget as LogPlace, ReplayOptions } from './replay/options.js';

@@ -1,5 +1,5 @@
 import type { HeldBack } from '@strandline/core';
-import type { PauseKind, PrunePause } from './pauses.js';
+import type { PauseKind, PrunePause } from './throttle.js';
 
 /**
  * What the pruner is doing:

@@ -12,7 +12,7 @@ import { errorFields } from '../support/error-fields.js';
 import { pipelineError } from '../support/errors.js';
 import { Candidates } from './candidates.js';
 import { Figures, type PruneFigures } from './figures.js';
-import { PartitionTries } from './partition-tries.js';
+import { PartitionTries } from './throttle.js';
 import { Register } from './register.js';
 import { Round } from './round.js';
 import { Settled } from './settled.js';

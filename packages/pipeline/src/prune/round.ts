@@ -3,9 +3,9 @@ import { pause } from '@strandline/core/timing';
 import type { PruneConfig } from '../config/prune.js';
 import type { Candidates } from './candidates.js';
 import type { Figures } from './figures.js';
-import { nextChunk, restAfter } from './pace.js';
-import type { PartitionTries } from './partition-tries.js';
-import { pauseFor } from './pauses.js';
+import { nextChunk, restAfter } from './throttle.js';
+import type { PartitionTries } from './throttle.js';
+import { pauseFor } from './throttle.js';
 import type { Settled } from './settled.js';
 
 /** Milliseconds between looks at the server's load, and at whether what is to go is settled yet. */

@@ -12,7 +12,7 @@ import { diagnoseThreads } from './diagnose.js';
 import type { ThreadSettings } from './messages.js';
 import { Quarantine } from './quarantine.js';
 import { Supervisor } from './supervisor.js';
-import { Suspicion } from './suspicion.js';
+import { Suspicion } from './blame.js';
 import { loadTraces } from './trace.js';
 
 export interface ThreadPoolOptions {

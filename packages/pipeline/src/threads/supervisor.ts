@@ -8,7 +8,7 @@ import type { Answer } from './crossing/answers.js';
 import { wantedLevels } from './lines.js';
 import type { ThreadSettings } from './messages.js';
 import { Restarts } from './restarts.js';
-import type { Suspicion } from './suspicion.js';
+import type { Suspicion } from './blame.js';
 import { Thread, type ThreadEnd, type ThreadFault } from './thread.js';
 
 /**

@@ -3,7 +3,7 @@ import fc from 'fast-check';
 import { describe, expect, it, vi } from 'vitest';
 import { Candidates } from '../../src/prune/candidates.js';
 import { Figures } from '../../src/prune/figures.js';
-import { PartitionTries } from '../../src/prune/partition-tries.js';
+import { PartitionTries } from '../../src/prune/throttle.js';
 import { pruneSchema } from '../../src/config/prune.js';
 import { Register } from '../../src/prune/register.js';
 import { Round } from '../../src/prune/round.js';

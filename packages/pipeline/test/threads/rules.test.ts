@@ -5,7 +5,7 @@ import { hasBegun, idAfter } from '../../src/threads/cells.js';
 import { HangWatch } from '../../src/threads/hang-watch.js';
 import { workerOfKey } from '../../src/threads/pool.js';
 import { Restarts } from '../../src/threads/restarts.js';
-import { Suspicion } from '../../src/threads/suspicion.js';
+import { Suspicion } from '../../src/threads/blame.js';
 
 describe('the place of a key', () => {
   it('is the same in every process and at every start', () => {
