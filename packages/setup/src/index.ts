@@ -24,5 +24,5 @@ export { kindOf } from './guess/words.js';
 export { openDatabase } from './open-database.js';
 export { OUTBOX_MAPPING, outboxTableIn } from './outbox-table.js';
 export { newPassword, newWebhookSecret } from './password.js';
-export { loginOf, placeOf, shownUrl, urlOf, type Place } from './place.js';
+export { loginOf, placeOf, shownUrl, urlOf, type ConnectionTarget } from './place.js';
 export { hasPassword, PASSWORD, type Step } from './steps.js';

@@ -5,7 +5,7 @@ import { setupError } from './errors.js';
 export type Protocol = 'postgres' | 'mysql';
 
 /** Where a database is, and as whom it is asked. */
-export interface Place {
+export interface ConnectionTarget {
   readonly protocol: Protocol;
   /** In the spelling that the sources take: `postgres://` or `mysql://`. It may hold a password. */
   readonly url: string;
@@ -29,7 +29,7 @@ const SHAPE =
  *
  * @param password for a string that has none, such as that of PGPASSWORD
  */
-export function placeOf(text: string, password?: string): Place {
+export function placeOf(text: string, password?: string): ConnectionTarget {
   const { url, hosts } = parse(text);
   const protocol = PROTOCOLS[url.protocol];
   if (protocol === undefined)
@@ -57,7 +57,7 @@ export function placeOf(text: string, password?: string): Place {
 }
 
 /** The same database as another user; with null the password is for the reader to put in. */
-export function urlOf(place: Place, role: string, password: string | null): string {
+export function urlOf(place: ConnectionTarget, role: string, password: string | null): string {
   const { url, hosts } = parse(place.url);
   if (decoded(url.username) !== role) {
     url.username = encodeURIComponent(role);

@@ -55,17 +55,17 @@ interface RouteOf<T extends z.ZodType> {
 /** Something that is looked at, of one pipeline. */
 export interface Look<
   Query extends z.ZodRawShape,
-  Place extends z.ZodRawShape,
+  Params extends z.ZodRawShape,
   T extends z.ZodType,
 > extends RouteOf<T> {
   readonly query?: Query;
   /** What the path names beside the pipeline. */
-  readonly place?: Place;
+  readonly place?: Params;
   /** Milliseconds that it may take. */
   readonly patience?: number;
   readonly run: (
     pipeline: Pipeline,
-    asked: Asked<Query> & Asked<Place>,
+    asked: Asked<Query> & Asked<Params>,
   ) => Promise<Told<z.infer<T>>> | Told<z.infer<T>>;
 }
 
@@ -83,15 +83,16 @@ export interface Change<Body extends z.ZodRawShape, T extends z.ZodType> extends
 export function look<
   T extends z.ZodType,
   Query extends z.ZodRawShape = typeof NOTHING,
-  Place extends z.ZodRawShape = typeof NOTHING,
->(api: Api, parts: ApiParts, { query, place, patience, run, ...of }: Look<Query, Place, T>): void {
+  Params extends z.ZodRawShape = typeof NOTHING,
+>(api: Api, parts: ApiParts, { query, place, patience, run, ...of }: Look<Query, Params, T>): void {
   const params = place === undefined ? named : z.object({ ...named.shape, ...place });
   const request = query === undefined ? { params } : { params, query: z.object(query) };
   add(api, createRoute({ ...common(of), method: 'get', request }), async (context) => {
     const { pipeline: name, ...at } = validOf(context, 'param') as Named;
     const pipeline = pipelineNamed(parts, name);
     const asked = { ...(query === undefined ? {} : validOf(context, 'query')), ...at };
-    const answer = async (): Promise<unknown> => run(pipeline, defined(asked) as Asked<Query> & Asked<Place>);
+    const answer = async (): Promise<unknown> =>
+      run(pipeline, defined(asked) as Asked<Query> & Asked<Params>);
     return answeredWithin(patience ?? LOOK_PATIENCE, answer());
   });
 }

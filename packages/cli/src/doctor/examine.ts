@@ -6,11 +6,11 @@ import { lookAt, valueOf, type Looked } from '../status/looked.js';
 import { reportOf, type StatusReport } from '../status/report.js';
 
 /** What of a pipeline a finding is about, in the order in which they are told. */
-export const PLACES = ['pipeline', 'source', 'offsets', 'deadLetters', 'handler'] as const;
-export type Place = (typeof PLACES)[number];
+export const COMPONENTS = ['pipeline', 'source', 'offsets', 'deadLetters', 'handler'] as const;
+export type Component = (typeof COMPONENTS)[number];
 
 export interface PlacedFinding extends Finding {
-  readonly place: Place;
+  readonly place: Component;
 }
 
 /** What was found of a pipeline; `--json` prints it as it is. */
@@ -25,7 +25,7 @@ export interface Examination {
  */
 const PATIENCE = 20_000;
 
-const LABELS: Readonly<Record<Place, string>> = {
+const LABELS: Readonly<Record<Component, string>> = {
   pipeline: 'the pipeline',
   source: 'the source',
   offsets: 'the offset store',
@@ -33,7 +33,7 @@ const LABELS: Readonly<Record<Place, string>> = {
   handler: 'the handler',
 };
 
-const CHECKS: Readonly<Record<Place, string>> = {
+const CHECKS: Readonly<Record<Component, string>> = {
   ...{ pipeline: 'pipeline', source: 'source', offsets: 'offsets', handler: 'handler' },
   deadLetters: 'letters',
 };
@@ -51,7 +51,7 @@ export async function examine(pipeline: Pipeline): Promise<Examination> {
   const lag = lagOf(reportOf(seen));
   const offset = valueOf(seen.offset);
   const log = createLog('silent');
-  const looks: readonly (readonly [Place, Look])[] = [
+  const looks: readonly (readonly [Component, Look])[] = [
     ['pipeline', () => Promise.resolve((pipeline as Older<Pipeline>).diagnose?.() ?? [])],
     [
       'source',
@@ -59,7 +59,7 @@ export async function examine(pipeline: Pipeline): Promise<Examination> {
     ],
     ['offsets', async () => (await offsets.diagnose?.()) ?? []],
     ['deadLetters', async () => (await (deadLetters as Older<PipelineDesk> | null)?.diagnose?.()) ?? []],
-    ...handlerParts.map((part): readonly [Place, Look] => [
+    ...handlerParts.map((part): readonly [Component, Look] => [
       'handler',
       async (signal) => (await part.diagnose?.({ pipeline: name, signal, log })) ?? [],
     ]),
@@ -76,7 +76,7 @@ function lagOf({ lag, offset, owner, unasked }: StatusReport): number | null {
   return lag.seconds ?? offset?.age ?? null;
 }
 
-function placed(place: Place, looked: Looked<readonly Finding[]>): readonly PlacedFinding[] {
+function placed(place: Component, looked: Looked<readonly Finding[]>): readonly PlacedFinding[] {
   if ('value' in looked) return looked.value.map((finding) => ({ place, ...finding }));
   const { code, message } = looked.away;
   return [

@@ -1,9 +1,9 @@
 import type { Finding } from '@strandline/core';
 import type { Ansis } from 'ansis';
 import { printable, printableLines } from '../text.js';
-import { PLACES, type Examination, type Place, type PlacedFinding } from './examine.js';
+import { COMPONENTS, type Examination, type Component, type PlacedFinding } from './examine.js';
 
-const HEADINGS: Readonly<Record<Place, string>> = {
+const HEADINGS: Readonly<Record<Component, string>> = {
   pipeline: 'pipeline',
   source: 'source',
   offsets: 'offsets',
@@ -26,7 +26,7 @@ export function examinationText(
 ): string {
   const shown = findings.filter(({ result }) => !onlyProblems || result !== 'pass');
   const widest = Math.max(0, ...shown.map(({ check }) => check.length));
-  const parts = PLACES.flatMap((place) => {
+  const parts = COMPONENTS.flatMap((place) => {
     const here = shown.filter((finding) => finding.place === place);
     if (here.length === 0) return [];
     const lines = RESULTS.flatMap((result) => here.filter((finding) => finding.result === result));

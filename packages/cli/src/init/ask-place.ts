@@ -1,10 +1,10 @@
 import { env } from '@strandline/pipeline';
-import { loginOf, placeOf, type Place } from '@strandline/setup';
+import { loginOf, placeOf, type ConnectionTarget } from '@strandline/setup';
 import { cliError } from '../errors.js';
 import type { Asker } from './asker.js';
 
 /** Where the database is: by the flag, by the environment, or by asking. Throws `CLI_INIT_MISSING`. */
-export async function askPlace(given: string | undefined, asker: Asker | null): Promise<Place> {
+export async function askPlace(given: string | undefined, asker: Asker | null): Promise<ConnectionTarget> {
   const text = given ?? env('DATABASE_URL', '');
   if (text !== '') return withPassword(text);
   if (asker === null)
@@ -29,7 +29,7 @@ export async function askPlace(given: string | undefined, asker: Asker | null): 
 }
 
 /** A password that is not in the URL is taken from where the servers' own clients take it. */
-function withPassword(text: string): Place {
+function withPassword(text: string): ConnectionTarget {
   const place = placeOf(text);
   return placeOf(text, process.env[place.protocol === 'postgres' ? 'PGPASSWORD' : 'MYSQL_PWD']);
 }

@@ -6,7 +6,7 @@ import {
   outboxesAmong,
   valueIn,
   type Database,
-  type Place,
+  type ConnectionTarget,
   type Step,
   type Survey,
 } from '@strandline/setup';
@@ -121,7 +121,7 @@ function writeFiles(
 
 interface Planned {
   readonly options: InitOptions;
-  readonly place: Place;
+  readonly place: ConnectionTarget;
   readonly survey: Survey;
   readonly decision: Decision;
   readonly steps: readonly ReportedStep[];

@@ -6,7 +6,7 @@ import {
   shownUrl,
   urlOf,
   valueIn,
-  type Place,
+  type ConnectionTarget,
   type Variable,
 } from '@strandline/setup';
 import { cliError } from '../errors.js';
@@ -23,7 +23,7 @@ export interface Variables {
 }
 
 export interface VariablesRequest {
-  readonly place: Place;
+  readonly place: ConnectionTarget;
   readonly decision: Decision;
   /** Whom the database was asked as. */
   readonly user: string;

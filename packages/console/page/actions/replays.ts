@@ -4,12 +4,12 @@ import { askFirst } from '../state/question.ts';
 import { act, signature } from './act.ts';
 
 /** A place of the log, as the API takes it. */
-export type Place =
+export type LogTarget =
   'earliest' | { readonly bookmark: string } | { readonly position: string } | { readonly time: string };
 
 export interface ReplayWish {
-  readonly from: Place;
-  readonly to?: 'now' | Exclude<Place, 'earliest'>;
+  readonly from: LogTarget;
+  readonly to?: 'now' | Exclude<LogTarget, 'earliest'>;
   readonly key?: string;
   readonly type?: string;
   readonly handler?: string;

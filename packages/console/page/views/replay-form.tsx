@@ -1,7 +1,7 @@
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
 import type { BookmarkAnswer } from '@strandline/admin';
-import { startReplay, type Place, type ReplayWish } from '../actions/replays.ts';
+import { startReplay, type LogTarget, type ReplayWish } from '../actions/replays.ts';
 import { ChangeButton } from '../parts/button.tsx';
 import { Choice, Field } from '../parts/field.tsx';
 import { Panel } from '../parts/panel.tsx';
@@ -144,7 +144,7 @@ function PlaceField({
   );
 }
 
-function placeOf(kind: Kind, text: string): Exclude<Place, 'earliest'> {
+function placeOf(kind: Kind, text: string): Exclude<LogTarget, 'earliest'> {
   switch (kind) {
     case 'position':
       return { position: text.trim() };

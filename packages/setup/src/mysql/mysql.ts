@@ -2,7 +2,7 @@ import { mysqlLiteral } from '@strandline/sql-kit';
 import type { Choice } from '../choice.js';
 import { tableNameOf, type Database } from '../database.js';
 import type { Survey } from '../facts.js';
-import type { Place } from '../place.js';
+import type { ConnectionTarget } from '../place.js';
 import { runSteps } from '../run-steps.js';
 import type { Step } from '../steps.js';
 import { hostsOf, readNeeds } from './needs.js';
@@ -12,9 +12,9 @@ import { changing, looking } from './session.js';
 import { readTables } from './tables.js';
 
 export class MysqlDatabase implements Database {
-  readonly #place: Place;
+  readonly #place: ConnectionTarget;
 
-  constructor(place: Place) {
+  constructor(place: ConnectionTarget) {
     this.#place = place;
   }
 

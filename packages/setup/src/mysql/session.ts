@@ -5,7 +5,7 @@ import mysql from 'mysql2';
 import type { Socket } from 'node:net';
 import { connectionFailure, setupError } from '../errors.js';
 import { PATIENCE } from '../facts.js';
-import type { Place } from '../place.js';
+import type { ConnectionTarget } from '../place.js';
 
 /** Rows as text, whatever their types. */
 export type Row = Readonly<Record<string, string | null>>;
@@ -24,17 +24,17 @@ export function errnoOf(cause: unknown): number {
 }
 
 /** Looks, and changes nothing. */
-export function looking<T>(place: Place, look: (session: Session) => Promise<T>): Promise<T> {
+export function looking<T>(place: ConnectionTarget, look: (session: Session) => Promise<T>): Promise<T> {
   return connected(place, PATIENCE, look);
 }
 
 /** Changes, one statement at a time; the server commits each. */
-export function changing<T>(place: Place, change: (session: Session) => Promise<T>): Promise<T> {
+export function changing<T>(place: ConnectionTarget, change: (session: Session) => Promise<T>): Promise<T> {
   return connected(place, STATEMENT_PATIENCE, change);
 }
 
 async function connected<T>(
-  place: Place,
+  place: ConnectionTarget,
   timeout: number,
   work: (session: Session) => Promise<T>,
 ): Promise<T> {

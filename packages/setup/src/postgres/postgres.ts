@@ -2,7 +2,7 @@ import { postgresLiteral } from '@strandline/sql-kit';
 import type { Choice } from '../choice.js';
 import { tableNameOf, type Database } from '../database.js';
 import type { Survey } from '../facts.js';
-import type { Place } from '../place.js';
+import type { ConnectionTarget } from '../place.js';
 import { runSteps } from '../run-steps.js';
 import type { Step } from '../steps.js';
 import { readNeeds } from './needs.js';
@@ -16,9 +16,9 @@ const POOLER =
   'A connection pooler stands between. The pipeline must reach Postgres itself: put its own address and port into DATABASE_URL.';
 
 export class PostgresDatabase implements Database {
-  readonly #place: Place;
+  readonly #place: ConnectionTarget;
 
-  constructor(place: Place) {
+  constructor(place: ConnectionTarget) {
     this.#place = place;
   }
 

@@ -2,7 +2,7 @@ import { codeOf, ConnectionError, endClient, messageOf, PostgresEndpoint } from 
 import type pg from 'pg';
 import { connectionFailure, setupError } from '../errors.js';
 import { PATIENCE } from '../facts.js';
-import type { Place } from '../place.js';
+import type { ConnectionTarget } from '../place.js';
 
 /** Rows as text, whatever their types. */
 export type Row = Readonly<Record<string, string | null>>;
@@ -20,7 +20,10 @@ const STATEMENT_PATIENCE = 60_000;
  * Looks, in a transaction that can't write and that ends by itself. Its limits are set in it, and not for the session: where
  * a pooler stands between, they would be left to others.
  */
-export async function looking<T>(place: Place, look: (session: Session) => Promise<T>): Promise<T> {
+export async function looking<T>(
+  place: ConnectionTarget,
+  look: (session: Session) => Promise<T>,
+): Promise<T> {
   return connected(place, PATIENCE, async (client) => {
     await client.query('begin transaction isolation level repeatable read read only');
     await client.query(`set local statement_timeout = ${String(PATIENCE)}`);
@@ -31,12 +34,15 @@ export async function looking<T>(place: Place, look: (session: Session) => Promi
 }
 
 /** Changes, one statement at a time, each by itself. */
-export async function changing<T>(place: Place, change: (session: Session) => Promise<T>): Promise<T> {
+export async function changing<T>(
+  place: ConnectionTarget,
+  change: (session: Session) => Promise<T>,
+): Promise<T> {
   return connected(place, STATEMENT_PATIENCE, (client) => change(sessionOn(client)));
 }
 
 async function connected<T>(
-  place: Place,
+  place: ConnectionTarget,
   timeout: number,
   work: (client: pg.Client) => Promise<T>,
 ): Promise<T> {
@@ -52,7 +58,7 @@ async function connected<T>(
   }
 }
 
-async function open(place: Place, timeout: number): Promise<pg.Client> {
+async function open(place: ConnectionTarget, timeout: number): Promise<pg.Client> {
   try {
     const { client } = await new PostgresEndpoint(place.url).connect({
       application_name: 'strandline init',

@@ -25,18 +25,18 @@ export interface TransactionContext {
 }
 
 /** Where an event lies: its position, or, in the log, the start of its transaction's commit record. */
-export type Place = Position | Lsn;
+export type PositionOrLsn = Position | Lsn;
 
 /** An outbox event of this source. */
 export class PostgresEvent extends LazyEvent {
-  #place: Place;
+  #place: PositionOrLsn;
   readonly #context: TransactionContext;
   readonly #ordinal: number;
 
   constructor(
     texts: EventTexts,
     readonly key: string,
-    place: Place,
+    place: PositionOrLsn,
     table: string,
     format: PayloadFormat,
     context: TransactionContext,

@@ -10,7 +10,7 @@ import {
   type RowFault,
 } from '@strandline/source-kit';
 import { postgresError, type PostgresSourceError } from '../config/errors.js';
-import { PostgresEvent, type Place, type TransactionContext } from './event.js';
+import { PostgresEvent, type PositionOrLsn, type TransactionContext } from './event.js';
 import type { Lsn } from '../position/lsn.js';
 import type { RelationColumn } from './pgoutput.js';
 
@@ -129,7 +129,7 @@ export class RowMapper {
   #event(
     cells: readonly (string | null)[],
     bytes: number,
-    place: Place,
+    place: PositionOrLsn,
     context: TransactionContext,
     ordinal: number,
   ): PostgresEvent {
@@ -189,7 +189,7 @@ export class RowMapper {
   }
 }
 
-function positionOf(place: Place, ordinal: number): string {
+function positionOf(place: PositionOrLsn, ordinal: number): string {
   return typeof place === 'bigint' ? logPosition(place, ordinal) : place;
 }
 
