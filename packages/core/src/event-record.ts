@@ -25,8 +25,17 @@ export function recordOf(event: OutboxEvent): EventRecord {
   const { id, key, type, payloadText, payloadFormat, headersText, columns, position, table, bytes } = event;
   const { transaction } = event;
   return {
-    ...{ id, key, type, payloadText, payloadFormat, headersText, columns, position, table },
-    ...{ transaction, bytes },
+    id,
+    key,
+    type,
+    payloadText,
+    payloadFormat,
+    headersText,
+    columns,
+    position,
+    table,
+    transaction,
+    bytes,
   };
 }
 

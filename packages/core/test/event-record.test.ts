@@ -43,8 +43,14 @@ describe('a record', () => {
 
   const text = fc.oneof(fc.string({ unit: 'binary' }), fc.constantFrom('', '{', 'null', '\\x', '\ud83e'));
   const any: fc.Arbitrary<EventRecord> = fc.record({
-    ...{ id: text, key: text, type: fc.option(text), position: text, table: text, bytes: fc.nat() },
-    ...{ payloadText: fc.option(text), headersText: fc.option(text) },
+    id: text,
+    key: text,
+    type: fc.option(text),
+    position: text,
+    table: text,
+    bytes: fc.nat(),
+    payloadText: fc.option(text),
+    headersText: fc.option(text),
     payloadFormat: fc.constantFrom('json', 'bytes', 'text'),
     columns: fc.dictionary(fc.oneof(text, fc.constantFrom('__proto__', 'constructor')), fc.option(text)),
     transaction: fc.record({ id: text, ordinal: fc.nat(), commitTime: text }),

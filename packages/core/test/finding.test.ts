@@ -29,7 +29,8 @@ describe('checks', () => {
 
   it('do not hide a fault of their own', () => {
     const broken: Check<null> = {
-      ...{ check: 'c', why: 'C.' },
+      check: 'c',
+      why: 'C.',
       judge: () => {
         throw new TypeError('a fault');
       },

@@ -25,7 +25,8 @@ export function tablesOf({ schema, prefix }: ValidOptions, dialect: Dialect): Ta
     letters: qualified('dead_letters'),
     keys: qualified('parked_keys'),
     owners: qualified('letter_owners'),
-    ...{ prefix, schema },
+    prefix,
+    schema,
     name: dialect.name,
     dialect,
   };

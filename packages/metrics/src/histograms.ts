@@ -18,19 +18,25 @@ const BUCKETS = [
 
 export const HANDLER_DURATION: HistogramSpec = {
   name: 'strandline_handler_duration_seconds',
-  ...{ unit: 's', labels: ['kind'], buckets: BUCKETS },
+  unit: 's',
+  labels: ['kind'],
+  buckets: BUCKETS,
   help: 'How long calls of handlers took, however they ended: of each call, up to two that start in one millisecond',
 };
 
 export const COMMIT_TO_HANDLER: HistogramSpec = {
   name: 'strandline_commit_to_handler_seconds',
-  ...{ unit: 's', labels: [], buckets: BUCKETS },
+  unit: 's',
+  labels: [],
+  buckets: BUCKETS,
   help: 'Time from the commit of an event to the first call of its handler, by two clocks: of the same calls',
 };
 
 export const COMMIT_DURATION: HistogramSpec = {
   name: 'strandline_commit_duration_seconds',
-  ...{ unit: 's', labels: [], buckets: BUCKETS },
+  unit: 's',
+  labels: [],
+  buckets: BUCKETS,
   help: 'How long commits of the offset took, also those that failed',
 };
 

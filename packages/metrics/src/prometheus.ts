@@ -96,6 +96,10 @@ function recordInto(pipelines: readonly Pipeline[], registry: Registry): () => v
 
 function histogram({ name, help, labels, buckets }: HistogramSpec, registry: Registry): Histogram {
   return new Histogram({
-    ...{ name, help, labelNames: ['pipeline', ...labels], buckets: [...buckets], registers: [registry] },
+    name,
+    help,
+    labelNames: ['pipeline', ...labels],
+    buckets: [...buckets],
+    registers: [registry],
   });
 }

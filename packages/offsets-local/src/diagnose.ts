@@ -97,7 +97,9 @@ export async function diagnoseDirectory(directory: string): Promise<readonly Fin
   );
   const stats = await statfs(nearest).catch(() => null);
   return findingsOf(FILE_CHECKS, {
-    ...{ directory, nearest, isWritable },
+    directory,
+    nearest,
+    isWritable,
     // Other platforms number their file systems in other ways.
     fileSystem:
       stats === null || process.platform !== 'linux' ? null : (KINDS.get(stats.type >>> 0) ?? 'local'),

@@ -39,7 +39,10 @@ export class RedisControls implements ControlStore {
   async #ask(pipeline: string, known: string, patience?: number): Promise<Controls | null> {
     const key = this.#keyOf(pipeline);
     const [outcome, revision, text] = await this.#calls.run({
-      ...{ script: controlsScript, key, args: [known], replicated: false },
+      script: controlsScript,
+      key,
+      args: [known],
+      replicated: false,
       ...(patience === undefined ? {} : { patience }),
     });
     if (outcome === 'same') return null;

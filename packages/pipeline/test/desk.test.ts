@@ -17,8 +17,13 @@ const LETTERS: readonly (readonly [number, string, number])[] = [
 function letter([n, key, place]: readonly [number, string, number]): DeadLetter {
   const parkedAt = '2026-01-01T00:00:00.000Z';
   return {
-    ...{ id: String(n), place, event: event(key, n), reason: 'behind', state: 'waiting' },
-    ...{ failure: null, parkedAt },
+    id: String(n),
+    place,
+    event: event(key, n),
+    reason: 'behind',
+    state: 'waiting',
+    failure: null,
+    parkedAt,
   };
 }
 

@@ -67,7 +67,9 @@ test.each(HOSTILE)('%s halts its key where there is no place for letters', async
 test('an error that `retryable` fails for is retried like any other', async () => {
   const world = new ControlWorld(null, {
     retry: {
-      ...{ initialDelay: 1, maxDelay: 1, attempts: 3 },
+      initialDelay: 1,
+      maxDelay: 1,
+      attempts: 3,
       retryable: (error) => (error as { response: { status: number } }).response.status !== 404,
     },
   });

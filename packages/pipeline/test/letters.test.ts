@@ -115,7 +115,8 @@ describe('an event that no retry can help', () => {
     let isBetter = false;
     const calls: number[] = [];
     const attempts = (first: number, last: number, message: string): object => ({
-      ...{ first, last },
+      first,
+      last,
       error: { name: 'Error', code: null, message },
     });
     const failureOf = (id: string): Failure | null | undefined =>

@@ -36,7 +36,9 @@ describe('what an owner tells of its pruner', () => {
   it('is short, and is read again, also from an owner that tells nothing of it', () => {
     const figures = new Figures();
     const heldBack = Array.from({ length: 50 }, (_, n) => ({
-      ...{ who: `slot ${String(n)} ${'x'.repeat(1_000)}`, at: null, why: 'y'.repeat(10_000) },
+      who: `slot ${String(n)} ${'x'.repeat(1_000)}`,
+      at: null,
+      why: 'y'.repeat(10_000),
     }));
     figures.become('waiting', { outbox: 'public.outbox', candidates: 9, heldBack });
     const details = new Observer().snapshot(null, null, figures.now);
@@ -89,14 +91,25 @@ describe('what an owner tells of itself', () => {
 
     const details = read(observer.snapshot(run));
     expect(details).toMatchObject({
-      ...{ unsettled: 5, strands: 2, running: 1, backoff: 1, settled: 1, unsaved: 1 },
-      ...{ watermark: 'p0', settledBefore: '2026-01-01T00:00:00.000000Z', paused: null, error: null },
+      unsettled: 5,
+      strands: 2,
+      running: 1,
+      backoff: 1,
+      settled: 1,
+      unsaved: 1,
+      watermark: 'p0',
+      settledBefore: '2026-01-01T00:00:00.000000Z',
+      paused: null,
+      error: null,
       source: { state: 'streaming', lagBytes: 0, reconnects: 0 },
       oldest: { key: 'slow', id: '1', position: 'p1' },
       turns: [{ key: 'slow', id: '1', attempt: 1, stuck: false }],
       failing: [
         {
-          ...{ key: 'bad', state: 'backoff', events: 2, attempt: 1 },
+          key: 'bad',
+          state: 'backoff',
+          events: 2,
+          attempt: 1,
           error: { name: 'TypeError', code: 'E_STOCK' },
         },
       ],

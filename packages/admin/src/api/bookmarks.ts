@@ -8,17 +8,23 @@ const name = z.string().min(1).max(100);
 
 export function addBookmarks(api: Api, parts: ApiParts): void {
   look(api, parts, {
-    ...{ path: '/bookmarks', tag, summary: 'Named places of the log' },
+    path: '/bookmarks',
+    tag,
+    summary: 'Named places of the log',
     answer: z.object({ bookmarks: z.array(bookmarkSchema) }),
     described: 'By name',
     run: async ({ bookmarks }) => ({
       bookmarks: (await bookmarks.list()).map((one) => ({
-        ...{ ...viewOf(one), bytes: one.bytes, reachable: one.reachable },
+        ...viewOf(one),
+        bytes: one.bytes,
+        reachable: one.reachable,
       })),
     }),
   });
   change(api, parts, {
-    ...{ path: '/bookmarks', tag, summary: 'Name the end of the log, or a position' },
+    path: '/bookmarks',
+    tag,
+    summary: 'Name the end of the log, or a position',
     action: 'bookmark.create',
     body: { name, position: positionText.optional() },
     answer: bookmarkSchema.omit({ bytes: true, reachable: true }),
@@ -32,7 +38,9 @@ export function addBookmarks(api: Api, parts: ApiParts): void {
       ),
   });
   change(api, parts, {
-    ...{ path: '/bookmarks/delete', tag, summary: 'Forget a bookmark' },
+    path: '/bookmarks/delete',
+    tag,
+    summary: 'Forget a bookmark',
     action: 'bookmark.delete',
     body: { name },
     answer: z.object({ deleted: z.boolean() }),

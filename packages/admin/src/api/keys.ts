@@ -16,7 +16,9 @@ const INTERVENTIONS = {
 export function addKeys(api: Api, parts: ApiParts): void {
   addLooks(api, parts);
   change(api, parts, {
-    ...{ path: '/keys/hold', tag, summary: 'The key takes no turn until released' },
+    path: '/keys/hold',
+    tag,
+    summary: 'The key takes no turn until released',
     action: 'key.hold',
     body: { key: keyText, note },
     answer: z.object({ changed: z.boolean(), held: heldKeySchema }),
@@ -27,7 +29,9 @@ export function addKeys(api: Api, parts: ApiParts): void {
     },
   });
   change(api, parts, {
-    ...{ path: '/keys/release', tag, summary: 'A held key goes on' },
+    path: '/keys/release',
+    tag,
+    summary: 'A held key goes on',
     action: 'key.release',
     body: { key: keyText },
     answer: z.object({ changed: z.boolean(), was: heldKeySchema.or(orderSchema).nullable() }),
@@ -39,7 +43,9 @@ export function addKeys(api: Api, parts: ApiParts): void {
   });
   for (const name of ['retry', 'park', 'skip'] as const) {
     change(api, parts, {
-      ...{ path: `/keys/${name}`, tag, summary: INTERVENTIONS[name] },
+      path: `/keys/${name}`,
+      tag,
+      summary: INTERVENTIONS[name],
       action: `key.${name}`,
       body: {
         key: keyText,
@@ -55,7 +61,9 @@ export function addKeys(api: Api, parts: ApiParts): void {
 
 function addLooks(api: Api, parts: ApiParts): void {
   look(api, parts, {
-    ...{ path: '/strands', tag, summary: 'Live keys, what needs somebody first' },
+    path: '/strands',
+    tag,
+    summary: 'Live keys, what needs somebody first',
     query: {
       state: z.enum(STATES).optional(),
       sort: z.enum(SORTS).optional(),
@@ -68,14 +76,18 @@ function addLooks(api: Api, parts: ApiParts): void {
     run: (pipeline, asked) => pipeline.strands(asked),
   });
   look(api, parts, {
-    ...{ path: '/key', tag, summary: "One key's life, without payloads" },
+    path: '/key',
+    tag,
+    summary: "One key's life, without payloads",
     query: { key: keyText },
     answer: keySchema,
     described: 'All that is known of it',
     run: (pipeline, { key }) => pipeline.key(key),
   });
   look(api, parts, {
-    ...{ path: '/payload', tag, summary: 'The payload of an event that waits' },
+    path: '/payload',
+    tag,
+    summary: 'The payload of an event that waits',
     query: {
       key: keyText,
       position: positionText,

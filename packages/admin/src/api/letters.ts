@@ -30,7 +30,9 @@ const letter = {
 export function addLetters(api: Api, parts: ApiParts): void {
   addLooks(api, parts);
   change(api, parts, {
-    ...{ path: '/letters/retry', tag, summary: 'Release the keys of the letters that fit' },
+    path: '/letters/retry',
+    tag,
+    summary: 'Release the keys of the letters that fit',
     action: 'letters.retry',
     body: {
       ...filter,
@@ -45,7 +47,9 @@ export function addLetters(api: Api, parts: ApiParts): void {
     },
   });
   change(api, parts, {
-    ...{ path: '/letters/skip', tag, summary: 'Leave the head of a parked key out, and release the key' },
+    path: '/letters/skip',
+    tag,
+    summary: 'Leave the head of a parked key out, and release the key',
     action: 'letters.skip',
     body: {
       key: keyText,
@@ -64,7 +68,9 @@ export function addLetters(api: Api, parts: ApiParts): void {
     },
   });
   change(api, parts, {
-    ...{ path: '/letters/discard', tag, summary: 'Give up all letters of a key, and release it' },
+    path: '/letters/discard',
+    tag,
+    summary: 'Give up all letters of a key, and release it',
     action: 'letters.discard',
     body: { key: keyText },
     answer: z.object({ discarded: z.number() }),
@@ -75,7 +81,9 @@ export function addLetters(api: Api, parts: ApiParts): void {
 
 function addLooks(api: Api, parts: ApiParts): void {
   look(api, parts, {
-    ...{ path: '/letters', tag, summary: 'Dead letters, in the order of storing' },
+    path: '/letters',
+    tag,
+    summary: 'Dead letters, in the order of storing',
     query: {
       ...filter,
       olderThan: z.coerce
@@ -100,13 +108,19 @@ function addLooks(api: Api, parts: ApiParts): void {
     },
   });
   look(api, parts, {
-    ...{ path: '/letters/{letter}', tag, summary: 'One letter', place: letter },
+    path: '/letters/{letter}',
+    tag,
+    summary: 'One letter',
+    place: letter,
     answer: letterSchema,
     described: 'The letter, without its payload',
     run: async (pipeline, { letter: id }) => viewOf(await letterOf(pipeline, id)),
   });
   look(api, parts, {
-    ...{ path: '/letters/{letter}/payload', tag, summary: 'Its payload', place: letter },
+    path: '/letters/{letter}/payload',
+    tag,
+    summary: 'Its payload',
+    place: letter,
     answer: payloadSchema,
     described: 'Its text, or the beginning of it',
     run: async (pipeline, { letter: id }) => {

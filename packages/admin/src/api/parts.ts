@@ -139,7 +139,9 @@ export { createRoute, z };
 
 function common<T extends z.ZodType>({ path, tag, summary, answer, described }: RouteOf<T>) {
   return {
-    ...{ path: `/pipelines/{pipeline}${path}`, tags: [tag], summary },
+    path: `/pipelines/{pipeline}${path}`,
+    tags: [tag],
+    summary,
     responses: answers(answer, described),
   };
 }

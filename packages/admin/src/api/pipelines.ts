@@ -21,12 +21,22 @@ export function pipelineView(
   const { name, source, offsets, deadLetters } = pipeline;
   const { state, epoch, savedWatermark, window } = pipeline.status();
   return {
-    ...{ name, source: source.name, offsets: offsets.name, deadLetters: deadLetters !== null },
-    ...{ state, epoch, savedWatermark, window },
+    name,
+    source: source.name,
+    offsets: offsets.name,
+    deadLetters: deadLetters !== null,
+    state,
+    epoch,
+    savedWatermark,
+    window,
     look: { ...pipeline.details() },
     sample: history.of(name).at(-1) ?? null,
     health: mutable(health().find((one) => one.pipeline === name)) ?? {
-      ...{ pipeline: name, state, ready: false, advancing: true, reasons: ['it was not looked at yet'] },
+      pipeline: name,
+      state,
+      ready: false,
+      advancing: true,
+      reasons: ['it was not looked at yet'],
     },
   };
 }
@@ -48,7 +58,10 @@ const tag = 'pipelines';
 /** Milliseconds: the doctor asks every server dozens of questions. */
 const DOCTOR_PATIENCE = 60_000;
 const list = createRoute({
-  ...{ method: 'get', path: '/pipelines', tags: [tag], summary: 'The pipelines of this process' },
+  method: 'get',
+  path: '/pipelines',
+  tags: [tag],
+  summary: 'The pipelines of this process',
   responses: answers(z.object({ pipelines: z.array(pipelineSchema), readOnly: z.boolean() }), 'All of them'),
 });
 
@@ -58,13 +71,17 @@ export function addPipelines(api: Api, parts: ApiParts, readOnly: boolean): void
     return context.json({ pipelines, readOnly }, 200);
   });
   look(api, parts, {
-    ...{ path: '', tag, summary: 'One, with its processes, holds and letters' },
+    path: '',
+    tag,
+    summary: 'One, with its processes, holds and letters',
     answer: pipelineDetailsSchema,
     described: 'The pipeline',
     run: (pipeline) => detailsOf(pipeline, parts),
   });
   look(api, parts, {
-    ...{ path: '/offset', tag, summary: 'What is saved, and how far the log reaches' },
+    path: '/offset',
+    tag,
+    summary: 'What is saved, and how far the log reaches',
     answer: z.object({ offset: offsetSchema.nullable() }),
     described: 'The offset; null before the first',
     run: async (pipeline) => {
@@ -75,20 +92,26 @@ export function addPipelines(api: Api, parts: ApiParts, readOnly: boolean): void
     },
   });
   look(api, parts, {
-    ...{ path: '/history', tag, summary: 'The last quarter of an hour, a second each' },
+    path: '/history',
+    tag,
+    summary: 'The last quarter of an hour, a second each',
     answer: z.object({ samples: z.array(sampleSchema) }),
     described: 'Oldest first',
     run: ({ name }) => Promise.resolve({ samples: [...parts.history.of(name)] }),
   });
   look(api, parts, {
-    ...{ path: '/doctor', tag, summary: 'How its servers are set up, as strandline doctor tells' },
+    path: '/doctor',
+    tag,
+    summary: 'How its servers are set up, as strandline doctor tells',
     answer: z.object({ findings: z.array(findingSchema) }),
     described: 'What was found',
     patience: DOCTOR_PATIENCE,
     run: async (pipeline) => ({ findings: (await parts.examine?.(pipeline)) ?? [] }),
   });
   change(api, parts, {
-    ...{ path: '/pause', tag, summary: 'Start no handler any more, until resumed' },
+    path: '/pause',
+    tag,
+    summary: 'Start no handler any more, until resumed',
     action: 'pipeline.pause',
     body: { note },
     answer: z.object({ changed: z.boolean(), paused: orderSchema }),
@@ -99,7 +122,9 @@ export function addPipelines(api: Api, parts: ApiParts, readOnly: boolean): void
     },
   });
   change(api, parts, {
-    ...{ path: '/resume', tag, summary: 'Go on' },
+    path: '/resume',
+    tag,
+    summary: 'Go on',
     action: 'pipeline.resume',
     body: {},
     answer: z.object({ changed: z.boolean(), was: orderSchema.nullable() }),
@@ -121,7 +146,13 @@ async function detailsOf(pipeline: Pipeline, parts: ApiParts) {
   return {
     ...pipelineView(pipeline, parts),
     instances: instances.map(({ id, host, pid, state, epoch, startedAt, reportedAt }) => ({
-      ...{ id, host, pid, state, epoch, startedAt, reportedAt },
+      id,
+      host,
+      pid,
+      state,
+      epoch,
+      startedAt,
+      reportedAt,
     })),
     controls: { paused: controls.paused, held: controls.held },
     ...letters,

@@ -21,8 +21,14 @@ const NOT_FOUND = new Set([
   'PIPELINE_NO_OFFSET',
 ]);
 const WRONG = new Set([
-  ...['PIPELINE_CONTROL', 'PIPELINE_BOOKMARK', 'PIPELINE_POSITION', 'PIPELINE_CONFIG'],
-  ...['REPLAY_CONFIG', 'REPLAY_RANGE', 'ADMIN_REQUEST', 'LETTERS_CONFIG'],
+  'PIPELINE_CONTROL',
+  'PIPELINE_BOOKMARK',
+  'PIPELINE_POSITION',
+  'PIPELINE_CONFIG',
+  'REPLAY_CONFIG',
+  'REPLAY_RANGE',
+  'ADMIN_REQUEST',
+  'LETTERS_CONFIG',
 ]);
 /** How things stand speaks against it; a store is closed when its pipeline has stopped here. */
 const CONFLICT =

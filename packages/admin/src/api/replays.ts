@@ -15,13 +15,17 @@ const place = z
 export function addReplays(api: Api, parts: ApiParts): void {
   const replays = new ReplayList();
   look(api, parts, {
-    ...{ path: '/replays', tag, summary: 'Replays that were started here' },
+    path: '/replays',
+    tag,
+    summary: 'Replays that were started here',
     answer: z.object({ replays: z.array(replaySchema) }),
     described: 'Newest first',
     run: ({ name }) => ({ replays: replays.of(name).map(viewOf) }),
   });
   change(api, parts, {
-    ...{ path: '/replays', tag, summary: 'Handle a part of the log again' },
+    path: '/replays',
+    tag,
+    summary: 'Handle a part of the log again',
     action: 'replay.start',
     body: {
       from: place.or(z.literal('earliest')),
@@ -38,7 +42,9 @@ export function addReplays(api: Api, parts: ApiParts): void {
     run: async (pipeline, asked) => viewOf(replays.add(pipeline.name, await pipeline.replay(asked))),
   });
   change(api, parts, {
-    ...{ path: '/replays/stop', tag, summary: 'Interrupt a replay: asked for again, it goes on' },
+    path: '/replays/stop',
+    tag,
+    summary: 'Interrupt a replay: asked for again, it goes on',
     action: 'replay.stop',
     body: { name: z.string().min(1).max(50) },
     answer: replaySchema,

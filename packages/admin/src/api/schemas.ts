@@ -49,9 +49,15 @@ const quantilesSchema = z.object({ p50: number, p99: number }).nullable();
 export const sampleSchema = z
   .object({
     at: number.openapi({ description: 'Milliseconds since 1970' }),
-    ...{ admitted: number, settled: number, retries: number },
-    ...{ unsettled: number, window: number, lagBytes: number.nullable(), oldestAge: number.nullable() },
-    ...{ sinceCommit: quantilesSchema, handler: quantilesSchema },
+    admitted: number,
+    settled: number,
+    retries: number,
+    unsettled: number,
+    window: number,
+    lagBytes: number.nullable(),
+    oldestAge: number.nullable(),
+    sinceCommit: quantilesSchema,
+    handler: quantilesSchema,
   })
   .openapi('Sample');
 

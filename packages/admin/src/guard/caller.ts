@@ -7,8 +7,11 @@ export function callerOf({ req }: Context): Caller {
   return {
     method: req.method,
     target: new URL(req.url).host,
-    ...{ host: header('host'), origin: header('origin'), site: header('sec-fetch-site') },
-    ...{ authorization: header('authorization'), contentType: header('content-type') },
+    host: header('host'),
+    origin: header('origin'),
+    site: header('sec-fetch-site'),
+    authorization: header('authorization'),
+    contentType: header('content-type'),
   };
 }
 

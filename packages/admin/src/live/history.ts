@@ -64,12 +64,15 @@ class PipelineHistory {
     const { window } = this.#pipeline.status();
     this.samples.push({
       at: Date.now(),
-      ...{ admitted: per('admitted'), settled: per('settled'), retries: per('retries') },
+      admitted: per('admitted'),
+      settled: per('settled'),
+      retries: per('retries'),
       unsettled,
       window: Math.round(Math.max(unsettled / window.events, bytes / window.bytes) * 1_000) / 1_000,
       lagBytes: source?.lagBytes ?? null,
       oldestAge: oldest?.age ?? null,
-      ...{ sinceCommit: this.sinceCommit.take(), handler: this.handler.take() },
+      sinceCommit: this.sinceCommit.take(),
+      handler: this.handler.take(),
     });
     if (this.samples.length > KEPT) this.samples.shift();
   }

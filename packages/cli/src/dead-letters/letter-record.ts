@@ -39,8 +39,15 @@ export function letterSummary(letter: DeadLetter): LetterSummary {
   const { id, place, state, reason, parkedAt, event, failure } = letter;
   const { name, code, message } = failure?.error ?? {};
   return {
-    ...{ id, place, state, reason, parkedAt },
-    ...{ key: event.key, event: event.id, type: event.type, position: event.position },
+    id,
+    place,
+    state,
+    reason,
+    parkedAt,
+    key: event.key,
+    event: event.id,
+    type: event.type,
+    position: event.position,
     attempts: failure?.attempts ?? 0,
     lastFailedAt: failure?.lastFailedAt ?? null,
     error:

@@ -34,7 +34,10 @@ const LABELS: Readonly<Record<Component, string>> = {
 };
 
 const CHECKS: Readonly<Record<Component, string>> = {
-  ...{ pipeline: 'pipeline', source: 'source', offsets: 'offsets', handler: 'handler' },
+  pipeline: 'pipeline',
+  source: 'source',
+  offsets: 'offsets',
+  handler: 'handler',
   deadLetters: 'letters',
 };
 

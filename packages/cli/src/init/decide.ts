@@ -54,7 +54,9 @@ export async function decide(survey: Survey, options: InitOptions, asker: Asker 
       role: options.role,
       deadLetters: options.deadLetters,
     },
-    ...{ key: columns.key, textPayload: columns.textPayload, candidate },
+    key: columns.key,
+    textPayload: columns.textPayload,
+    candidate,
   };
 }
 

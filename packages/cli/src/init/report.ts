@@ -63,7 +63,9 @@ export function outboxReport(decision: Decision): InitReport['outbox'] {
     keyIsSure: candidate !== null && isKeySure(candidate),
     keyWhy: key.why,
     alternatives: key.alternatives.map(({ columns, why }) => ({ columns, why })),
-    ...{ type, payload, headers },
+    type,
+    payload,
+    headers,
     unneeded: candidate?.unneeded ?? [],
   };
 }

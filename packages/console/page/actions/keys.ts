@@ -41,7 +41,9 @@ export async function holdKey({ pipeline, key }: Head): Promise<void> {
       'No handler of this key starts any more until somebody lets it go on; other keys are not concerned.',
       'Its events wait in the window, and the log is held from the first of them on: park the key instead if that may take long.',
     ],
-    ...{ confirm: 'Hold it', danger: false, note: true },
+    confirm: 'Hold it',
+    danger: false,
+    note: true,
   });
   if (note === null) return;
   await act(
@@ -67,7 +69,9 @@ export async function parkHead(head: Head): Promise<void> {
       'The first event and all that follow of this key go to the dead letters, in order, and wait there for somebody.',
       'The log is no longer held by them. Retrying the letters later runs them in order, before what comes then.',
     ],
-    ...{ confirm: 'Park', danger: false, note: false },
+    confirm: 'Park',
+    danger: false,
+    note: false,
   });
   if (note === null) return;
   await act(
@@ -86,7 +90,9 @@ export async function skipHead(head: Head): Promise<void> {
       'This one event goes to the dead letters without having been handled, and the key goes on with the next one.',
       'What depends on it will miss it. It can be retried from the dead letters, but then it comes after the others.',
     ],
-    ...{ confirm: 'Skip it', danger: true, note: false },
+    confirm: 'Skip it',
+    danger: true,
+    note: false,
   });
   if (note === null) return;
   await act(

@@ -49,7 +49,9 @@ export async function skipLetters(pipeline: string, heads: Heads, done: () => vo
       'It counts as done without having been handled, and what waits behind it runs.',
       'For ten seconds it can be taken back.',
     ],
-    ...{ confirm: 'Skip', danger: true, note: false },
+    confirm: 'Skip',
+    danger: true,
+    note: false,
   });
   if (note === null) return;
   putOff(`The first letter of ${keysText(keys)} is going to be skipped.`, () => {
@@ -74,7 +76,9 @@ export async function discardLetters(
       'None of them will ever be handled, and the keys go on with what comes then.',
       'For ten seconds it can be taken back; afterwards they stay in the table as discarded, to be looked at.',
     ],
-    ...{ confirm: 'Discard', danger: true, note: false },
+    confirm: 'Discard',
+    danger: true,
+    note: false,
   });
   if (note === null) return;
   putOff(`All letters of ${keysText(keys)} are going to be discarded.`, () => {

@@ -10,7 +10,9 @@ export async function pausePipeline(pipeline: string): Promise<void> {
       'The log is read only as far as the window takes, and the server keeps what was not read.',
       'The order stays when this process ends, and holds for whoever takes over.',
     ],
-    ...{ confirm: 'Pause', danger: true, note: true },
+    confirm: 'Pause',
+    danger: true,
+    note: true,
   });
   if (note === null) return;
   await act(

@@ -49,7 +49,9 @@ export async function startReplay(pipeline: string, wish: ReplayWish): Promise<b
         'The handler is called again for events that were handled before, beside the live pipeline and with ctx.replay set.',
         'The live offset is not moved. What the handler does to the world outside it does again, unless it heeds ctx.replay.',
       ],
-      ...{ confirm: 'Replay', danger: true, note: false },
+      confirm: 'Replay',
+      danger: true,
+      note: false,
     });
     if (note === null) return false;
   }

@@ -36,7 +36,9 @@ async function send(path: string, { headers, ...request }: RequestInit): Promise
       ...request,
       headers: { ...(headers as Record<string, string> | undefined), ...authorization },
       // What proves who asks is the token, and nothing that a browser sends by itself.
-      ...{ credentials: 'omit', cache: 'no-store', redirect: 'error' },
+      credentials: 'omit',
+      cache: 'no-store',
+      redirect: 'error',
     });
   } catch (error) {
     if (error instanceof DOMException && error.name === 'AbortError') throw error;

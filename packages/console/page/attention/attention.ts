@@ -148,13 +148,17 @@ function ofOthers({ look }: PipelineAnswer, strands: readonly StrandAnswer[] | n
   // Between two answers a key may have come or gone: fewer than can be named are all named.
   if (others > 0 && (strands === null || strands.length >= NAMED))
     concerns.push({
-      ...{ ...NONE, leadsTo: 'failing', keys: others },
+      ...NONE,
+      leadsTo: 'failing',
+      keys: others,
       severity: fresh ? 'notice' : 'stands',
       what: `${amount(others, named.length === 0 ? 'key' : 'more key')} in trouble: failing, or with a handler that takes too long.`,
     });
   if (held > 0 && !named.some((strand) => strand.held))
     concerns.push({
-      ...{ ...NONE, severity: 'notice', leadsTo: 'held' },
+      ...NONE,
+      severity: 'notice',
+      leadsTo: 'held',
       what: `${amount(held, 'key')} held by operators: the events wait here, and hold the log.`,
     });
   return concerns;
@@ -183,7 +187,9 @@ export function holdsUpText({ holdsUp: { behind, watermark } }: StrandAnswer): s
 function ofLetters({ look }: PipelineAnswer): Concern[] {
   const full = look.fullKeys.map((key): Concern => ({
     ...NONE,
-    ...{ severity: 'stands', key, leadsTo: 'letters' },
+    severity: 'stands',
+    key,
+    leadsTo: 'letters',
     what: 'parked, and the dead-letter table has no room for more of it: the log waits',
   }));
   if (look.parked === 0) return full;

@@ -33,7 +33,9 @@ export function usePolled<T>(
   every = EVERY,
 ): Polled<T> {
   const [state, setState] = useState<{ about: string; answer: T | null; problem: Problem | null }>({
-    ...{ about, answer: null, problem: null },
+    about,
+    answer: null,
+    problem: null,
   });
   const asking = useRef(ask);
   asking.current = ask;
@@ -78,7 +80,8 @@ export function usePolled<T>(
 
   const current = state.about === about ? state : { answer: null, problem: null };
   return {
-    ...{ answer: current.answer, problem: current.problem },
+    answer: current.answer,
+    problem: current.problem,
     again: () => {
       wake.current();
     },

@@ -62,7 +62,9 @@ export function handledOf(row: HandledRow): HandledDelivery {
   const { run, attempt, alone, via } = row;
   return {
     ...eventOf(row),
-    ...{ run, attempt, alone: Boolean(alone) },
+    run,
+    attempt,
+    alone: Boolean(alone),
     via: via === null ? null : (JSON.parse(via) as Via),
   };
 }

@@ -46,7 +46,10 @@ export class KeyOperations {
     ]);
     const live = session === null ? { strand: null, waiting: [], parked: null } : liveViewOf(session, key);
     return {
-      ...{ key, owned, ...live, ...letters },
+      key,
+      owned,
+      ...live,
+      ...letters,
       held: controls.held.find((one) => one.key === key) ?? null,
       paused: controls.paused,
       happenings: history.of(key),

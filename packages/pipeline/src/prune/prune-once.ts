@@ -39,7 +39,11 @@ export async function pruneOnce(
     throw pipelineError('PIPELINE_CONFIG', problem, 'Its own retention does that.');
   }
   const pruning = new Pruning({
-    ...{ pipeline: name, source, offsets, log, thorough: true },
+    pipeline: name,
+    source,
+    offsets,
+    log,
+    thorough: true,
     config: merged(config.prune, options),
   });
   const ended = AbortSignal.any([stopping, ...(signal === undefined ? [] : [signal])]);

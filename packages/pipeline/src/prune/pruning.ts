@@ -137,7 +137,12 @@ export class Pruning {
       figures.set({ outbox: pruner.outbox });
       const settled = this.#settled(pruner, patience, signal);
       return await new Round({
-        ...{ pruner, settled, config, figures, signal, log },
+        pruner,
+        settled,
+        config,
+        figures,
+        signal,
+        log,
         candidates: this.#candidates,
         tries: this.#tries,
       }).run();

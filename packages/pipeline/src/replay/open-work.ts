@@ -27,7 +27,10 @@ export const openWork: OpenWork = async (replay) => {
   const { request } = replay;
   const { reader, range, offset, isNew } = await openReplay(replay);
   return {
-    ...{ reader, range, isNew, start: offset?.watermark ?? range.after },
+    reader,
+    range,
+    isNew,
+    start: offset?.watermark ?? range.after,
     work: (tally) => {
       if (offset === null) return new Counting(reader, range, request.filter, tally);
       const stream = new ReplayStream({ reader, offset, range, filter: request.filter });

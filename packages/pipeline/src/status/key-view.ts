@@ -79,7 +79,10 @@ export function liveViewOf(
   return {
     strand: strand === undefined ? null : viewOf(strand, momentOf(session, [strand])),
     waiting: events.map(({ id, type, position, transaction }, n) => ({
-      ...{ id, type, position, committedAt: transaction.commitTime },
+      id,
+      type,
+      position,
+      committedAt: transaction.commitTime,
       inFlight: n < inFlight,
     })),
     parked:
@@ -105,7 +108,10 @@ export function eventOf({ executor }: SessionView, key: string, position: string
 export function letterViewOf(letter: DeadLetter): LetterView {
   const { id, state, reason, parkedAt, event, failure } = letter;
   return {
-    ...{ id, state, reason, parkedAt },
+    id,
+    state,
+    reason,
+    parkedAt,
     event: { id: event.id, type: event.type, position: event.position },
     attempts: failure?.attempts ?? 0,
     lastFailedAt: failure?.lastFailedAt ?? null,

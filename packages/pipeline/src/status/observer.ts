@@ -57,7 +57,9 @@ export class Observer {
     if (session === null) return { ...NO_DETAILS, error };
     return {
       ...this.#detailsOf(session),
-      ...{ prune: figures === null ? null : pruningOf(figures), partitions: null, error },
+      prune: figures === null ? null : pruningOf(figures),
+      partitions: null,
+      error,
     };
   }
 
@@ -137,11 +139,16 @@ function someOf(keys: Iterable<string>): string[] {
 export function pruningOf(figures: PruneFigures): InstanceDetails['prune'] {
   const { outbox, state, rowsDeleted, partitionsDropped, candidates, oldest, heldBack, paused } = figures;
   return {
-    ...{ state, rowsDeleted, partitionsDropped, candidates, oldest, finishedAt: figures.finishedAt },
+    state,
+    rowsDeleted,
+    partitionsDropped,
+    candidates,
+    oldest,
+    finishedAt: figures.finishedAt,
     outbox: outbox === null ? null : cut(outbox, LONGEST_ID),
-    heldBack: heldBack.slice(0, NAMED).map(({ who, why }) => ({
-      ...{ who: cut(who, LONGEST_KEY), why: cut(why, LONGEST_WHY) },
-    })),
+    heldBack: heldBack
+      .slice(0, NAMED)
+      .map(({ who, why }) => ({ who: cut(who, LONGEST_KEY), why: cut(why, LONGEST_WHY) })),
     paused: paused === null ? null : cut(paused.why, LONGEST_WHY),
     error:
       figures.error === null

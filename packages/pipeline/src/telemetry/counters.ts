@@ -80,7 +80,12 @@ export class Counters {
     this.pause(this.#pause?.reason ?? null);
     return {
       ...this.#counts(),
-      ...{ duplicates, retries, exhausted, timeouts, lettersHandled, ownershipsLost },
+      duplicates,
+      retries,
+      exhausted,
+      timeouts,
+      lettersHandled,
+      ownershipsLost,
       lettersStored: { ...this.lettersStored },
       commits: { ...this.commits },
       paused: { ...this.#paused },

@@ -58,7 +58,10 @@ export async function diagnoseThreads(
 async function loadFailure(settings: ThreadSettings): Promise<string | null> {
   const end = await new Promise<ThreadEnd>((resolve) => {
     const thread = new Thread({
-      ...{ settings, name: 'strandline doctor', log: SILENT, levels: () => 0 },
+      settings,
+      name: 'strandline doctor',
+      log: SILENT,
+      levels: () => 0,
       ready: () => {
         void thread.close();
       },

@@ -105,7 +105,11 @@ export class ThreadPool {
     const settings = this.#settings;
     const supervisorOf = (number: number): Supervisor =>
       new Supervisor({
-        ...{ settings, log, number, suspicion: this.#suspicion, abortTimeout: threads.abortTimeout },
+        settings,
+        log,
+        number,
+        suspicion: this.#suspicion,
+        abortTimeout: threads.abortTimeout,
         lost: (why, thread) => {
           this.#replaced += 1;
           emit('strandline:thread:lost', () => ({ pipeline, replay: null, thread, why }));

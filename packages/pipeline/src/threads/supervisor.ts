@@ -100,7 +100,9 @@ export class Supervisor {
     const { settings, number, log } = this.#options;
     this.#become('loading');
     this.#thread = new Thread({
-      ...{ settings, log, name: `strandline ${String(number)}` },
+      settings,
+      log,
+      name: `strandline ${String(number)}`,
       levels: () => wantedLevels(log),
       ready: () => {
         this.#become('up');
@@ -182,7 +184,11 @@ export class Supervisor {
     const { begun, exitCode } = end;
     log.warn(
       {
-        ...{ thread: number, why, exitCode, begun: begun.length, delay },
+        thread: number,
+        why,
+        exitCode,
+        begun: begun.length,
+        delay,
         ...(end.error === null ? {} : { err: errorFields(end.error) }),
       },
       why === 'not-loaded'

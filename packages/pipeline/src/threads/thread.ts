@@ -75,7 +75,8 @@ export class Thread {
     const beat = hangTimeout === Infinity ? null : hangTimeout / (2 * LOOKS);
     const data: ThreadData = { cells: this.#cells.memory, modules, isBatched, beat };
     const worker = new Worker(mainModule(), {
-      ...{ workerData: data, name: options.name },
+      workerData: data,
+      name: options.name,
       ...(resourceLimits === undefined ? {} : { resourceLimits }),
     });
     this.#worker = worker;
@@ -192,7 +193,12 @@ export class Thread {
       (last !== 0 && hasBegun(call.id, last) ? begun : waiting).push(call);
     this.#calls.clear();
     this.#options.ended({
-      ...{ why: this.#why, error: this.#error, exitCode, module: this.#module, begun, waiting },
+      why: this.#why,
+      error: this.#error,
+      exitCode,
+      module: this.#module,
+      begun,
+      waiting,
       calling: this.#unheeding === 0 ? this.#cells.read(Cells.CALLING) : this.#unheeding,
     });
   }

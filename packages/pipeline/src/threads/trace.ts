@@ -44,7 +44,10 @@ export function withinTrace(fields: TraceFields | null, call: () => unknown): un
   if (fields === null || api === null) return call();
   const [, traceId = '', spanId = '', flags = '0'] = fields.traceparent.split('-');
   const span = {
-    ...{ traceId, spanId, traceFlags: Number.parseInt(flags, 16), isRemote: true },
+    traceId,
+    spanId,
+    traceFlags: Number.parseInt(flags, 16),
+    isRemote: true,
     ...(fields.tracestate === null ? {} : { traceState: api.createTraceState(fields.tracestate) }),
   };
   return api.context.with(api.trace.setSpanContext(api.ROOT_CONTEXT, span), call);

@@ -23,7 +23,11 @@ describe('strands', () => {
     expect([strands.map(({ key }) => key), next, live, looked]).toEqual([['a', 'b', 'd'], null, 3, 3]);
     const [a, b, d] = strands;
     expect(a).toMatchObject({
-      ...{ state: 'backoff', held: false, depth: 2, attempts: 1, turn: null },
+      state: 'backoff',
+      held: false,
+      depth: 2,
+      attempts: 1,
+      turn: null,
       head: { id: '1', position: 'p1', committedAt: '2026-01-01T00:00:00.000000Z' },
       lastError: { name: 'Error', code: 'E_BAD', message: 'bad' },
       history: [{ first: 1, last: 1, error: { name: 'Error', code: 'E_BAD', message: 'bad' } }],
@@ -132,7 +136,12 @@ describe('a key', () => {
     await world.untilState('a', 'held');
     const view = await pipeline.key('a');
     expect(view).toMatchObject({
-      ...{ key: 'a', owned: true, parked: null, paused: null, letters: [], lettersError: null },
+      key: 'a',
+      owned: true,
+      parked: null,
+      paused: null,
+      letters: [],
+      lettersError: null,
       strand: { state: 'held', depth: 3 },
       held: { by: 'ann', note: 'why' },
     });
@@ -156,7 +165,11 @@ describe('a key', () => {
   it('of which nothing is known, and a table that can not be asked', async () => {
     const world = await new ControlWorld(new FakeLetters()).start();
     expect(await world.pipeline.key('x')).toMatchObject({
-      ...{ owned: true, strand: null, waiting: [], letters: null, happenings: [] },
+      owned: true,
+      strand: null,
+      waiting: [],
+      letters: null,
+      happenings: [],
       lettersError: { message: 'a fake has no desk' },
     });
     await world.pipeline.stop();

@@ -12,8 +12,13 @@ function instance(state: string): InstanceReport {
 }
 
 const EXPORTED = JSON.stringify({
-  ...{ format: 'strandline-offset', version: 1, pipeline: 'shop', exportedAt: '2026-01-01T00:00:00.000Z' },
-  ...{ identity: IDENTITY, watermark: position(30), completed: [run(33)] },
+  format: 'strandline-offset',
+  version: 1,
+  pipeline: 'shop',
+  exportedAt: '2026-01-01T00:00:00.000Z',
+  identity: IDENTITY,
+  watermark: position(30),
+  completed: [run(33)],
 });
 
 const CHANGES: readonly (readonly [
@@ -120,8 +125,11 @@ describe('set', () => {
   ])('%s is refused', async (_, place, code, says) => {
     const { pipeline, store } = deskWorld(offsetAt(50));
     store.marks.set('foreign', {
-      ...{ name: 'foreign', position: 'p30', identity: { system: '9' } },
-      ...{ committedAt: null, createdAt: '2026-01-01T00:00:00.000Z' },
+      name: 'foreign',
+      position: 'p30',
+      identity: { system: '9' },
+      committedAt: null,
+      createdAt: '2026-01-01T00:00:00.000Z',
     });
     const error: unknown = await pipeline.offset.set(place).catch((reason: unknown) => reason);
     expect(error).toMatchObject({ code, message: expect.stringContaining(says) as unknown });
@@ -161,7 +169,10 @@ describe('reset, undo, export and import', () => {
     const text = await pipeline.offset.export();
     await pipeline.offset.set('earliest');
     expect(await pipeline.offset.import(text)).toEqual({
-      ...{ from: 'p10', to: 'p50', direction: 'forward', bytes: 400 },
+      from: 'p10',
+      to: 'p50',
+      direction: 'forward',
+      bytes: 400,
     });
     expect(store.saved).toMatchObject({ watermark: 'p50', completed: [run(60, 70)], identity: IDENTITY });
   });

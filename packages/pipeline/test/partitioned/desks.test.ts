@@ -145,7 +145,11 @@ describe('the strands of a pipeline over partitions', () => {
     expect(await pipeline.payload('f', '2:3')).toEqual({ text: null, length: 0, cut: false });
     await expect(pipeline.payload('g', '2:3')).rejects.toMatchObject({ code: 'PIPELINE_KEY_UNKNOWN' });
     expect(pipeline.details()).toMatchObject({
-      ...{ strands: 6, unsettled: 12, partitions: [0, 1, 2], watermark: '0:0 1:0 2:0', settledBefore: null },
+      strands: 6,
+      unsettled: 12,
+      partitions: [0, 1, 2],
+      watermark: '0:0 1:0 2:0',
+      settledBefore: null,
       hot: [
         { key: 'a', events: 4 },
         { key: 'b', events: 3 },

@@ -64,7 +64,11 @@ export class PartsWorld {
       },
     });
     const pipeline = definePipeline({
-      ...{ name: 'orders', source: member, offsets: shared, retry: STEADY, commitInterval: 1 },
+      name: 'orders',
+      source: member,
+      offsets: shared,
+      retry: STEADY,
+      commitInterval: 1,
       log: kept.log,
       handle: (event, ctx) => this.#handle(name, event, ctx),
       ...options,

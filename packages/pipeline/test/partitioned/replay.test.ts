@@ -31,8 +31,14 @@ describe('a replay over partitions', () => {
     const replay = await pipeline.replay({ from: 'earliest' });
     const summary = await replay.finished;
     expect(summary).toMatchObject({
-      ...{ name: 'orders-replay', state: 'completed', events: 6, keys: 5, progress: 1 },
-      ...{ from: '0:0 1:0 2:0', to: '0:3 1:1 2:2', position: '0:3 1:1 2:2' },
+      name: 'orders-replay',
+      state: 'completed',
+      events: 6,
+      keys: 5,
+      progress: 1,
+      from: '0:0 1:0 2:0',
+      to: '0:3 1:1 2:2',
+      position: '0:3 1:1 2:2',
     });
     expect(ids()).toEqual(['0-1', '0-2', '0-3', '1-1', '2-1', '2-2']);
     expect(world.begun.indexOf('p1 a 0-1')).toBeLessThan(world.begun.indexOf('p1 a 0-3'));

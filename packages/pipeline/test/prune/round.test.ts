@@ -135,7 +135,8 @@ describe('a round', () => {
     expect(await round.run()).toBe('heldBack');
     expect(outbox.rows.map(({ id }) => id)).toEqual([5]);
     expect(figures.now).toMatchObject({
-      ...{ rowsDeleted: 8, candidates: 1 },
+      rowsDeleted: 8,
+      candidates: 1,
       heldBack: [{ who: 'another session', why: 'it uses rows that are to go: 1' }],
     });
     expect(figures.now.pauses.locked).toBeGreaterThan(0);

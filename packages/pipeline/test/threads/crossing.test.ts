@@ -25,10 +25,15 @@ const columns = fc.dictionary(
 
 const anyEvent: fc.Arbitrary<OutboxEvent> = fc
   .record({
-    ...{ id: anyText, key: anyText, type: orNull, payloadText: orNull, headersText: orNull },
+    id: anyText,
+    key: anyText,
+    type: orNull,
+    payloadText: orNull,
+    headersText: orNull,
     payloadFormat: fc.constantFrom('json' as const, 'bytes' as const, 'text' as const),
     columns: fc.oneof(fc.constant(NO_COLUMNS), columns),
-    ...{ position: anyText, table: anyText },
+    position: anyText,
+    table: anyText,
     transaction: fc.record({ id: anyText, ordinal: fc.nat(), commitTime: anyText }),
     bytes: fc.nat(),
   })
@@ -69,7 +74,9 @@ describe('a call', () => {
   it('has its term and its events with all that they are, and can be left out', () => {
     const calls = fc.array(
       fc.record({
-        ...{ id: fc.nat(), handler: fc.nat(9), attempt: fc.nat() },
+        id: fc.nat(),
+        handler: fc.nat(9),
+        attempt: fc.nat(),
         term: fc.record({ pipeline: someName, eventsOf: someName, settledBefore: orNull }),
         trace: fc.option(fc.record({ traceparent: anyText, tracestate: orNull })),
         events: fc.array(anyEvent, { minLength: 1, maxLength: 3 }),
@@ -106,8 +113,16 @@ describe('a call', () => {
 
   it('parses nothing: a payload that is no JSON fails where it is asked for', () => {
     const event = restoreEvent({
-      ...{ id: '1', key: 'a', type: null, payloadText: '{', payloadFormat: 'json', headersText: null },
-      ...{ columns: NO_COLUMNS, position: '0/1:1', table: 'outbox', bytes: 400 },
+      id: '1',
+      key: 'a',
+      type: null,
+      payloadText: '{',
+      payloadFormat: 'json',
+      headersText: null,
+      columns: NO_COLUMNS,
+      position: '0/1:1',
+      table: 'outbox',
+      bytes: 400,
       transaction: { id: '7', ordinal: 1, commitTime: '2026-01-31T12:00:00.000000Z' },
     });
     const writer = new CallWriter();
@@ -134,7 +149,9 @@ describe('an answer', () => {
     const writer = new ByteWriter();
     writeAnswer(writer, { id: 2, how: 'failed', error: new Error('no'), notBefore: 1_500 });
     expect(readAnswer(new ByteReader(writer.take()))).toMatchObject({
-      ...{ id: 2, how: 'failed', notBefore: 1_500 },
+      id: 2,
+      how: 'failed',
+      notBefore: 1_500,
       error: new Error('no'),
     });
   });
@@ -156,8 +173,12 @@ describe('what was thrown', () => {
     const back = crossing(thrown);
     expect(back).toBeInstanceOf(Error);
     expect(back).toMatchObject({
-      ...{ name: 'ReceiverError', message: 'shallow \ud800', code: 'ECONNREFUSED', status: 503 },
-      ...{ transient: true, stack: thrown.stack },
+      name: 'ReceiverError',
+      message: 'shallow \ud800',
+      code: 'ECONNREFUSED',
+      status: 503,
+      transient: true,
+      stack: thrown.stack,
       cause: { name: 'TypeError', message: 'deep', code: 7, stack: cause.stack },
     });
     expect(back).not.toHaveProperty('response');

@@ -39,7 +39,11 @@ export function readAsOutbox(table: TableFacts): Candidate {
   return {
     table,
     score: Math.round(nameScore(table.name) + weights),
-    ...{ id, key, type, payload, headers },
+    id,
+    key,
+    type,
+    payload,
+    headers,
     unneeded: columns.filter(({ plain }) => QUEUE.has(plain)).map(({ name }) => name),
   };
 }

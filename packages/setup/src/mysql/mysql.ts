@@ -23,10 +23,7 @@ export class MysqlDatabase implements Database {
       const { flavour, version, database, user } = await serverFacts(session, this.#place.target);
       const named = table === null ? null : tableNameOf(table, database);
       const { count, tables } = await readTables(session, database, named);
-      return {
-        ...{ flavour, version, database, user, schema: database },
-        ...{ tableCount: count, tables, notes: [] },
-      };
+      return { flavour, version, database, user, schema: database, tableCount: count, tables, notes: [] };
     });
   }
 

@@ -29,8 +29,12 @@ export class PostgresDatabase implements Database {
       const { count, tables } = await readTables(session, named);
       return {
         flavour: 'postgres',
-        ...{ version: facts.version, schema: facts.schema, database: facts.database, user: facts.user },
-        ...{ tableCount: count, tables },
+        version: facts.version,
+        schema: facts.schema,
+        database: facts.database,
+        user: facts.user,
+        tableCount: count,
+        tables,
         notes: facts.pooler ? [POOLER] : [],
       };
     });

@@ -45,7 +45,10 @@ async function factsOf(
     names: readonly string[],
   ): Promise<KafkaFacts['topicSettings']> => asked(() => askSettings(cluster, 'any', kind, name, names));
   return {
-    ...{ config, group, lag, brokers: brokers.size },
+    config,
+    group,
+    lag,
+    brokers: brokers.size,
     speaksGroups: await cluster.speaks('any', HEARTBEAT),
     topic: await asked(() => topic.look().catch(missing)),
     topicSettings: await settings('topic', config.topic, TOPIC_SETTINGS),

@@ -76,7 +76,10 @@ function readBatch(buffer: Buffer, partition: number): RecordBatch {
   bytes.int32();
   const count = bytes.int32();
   return {
-    ...{ firstOffset, lastOffset, leaderEpoch, producerId },
+    firstOffset,
+    lastOffset,
+    leaderEpoch,
+    producerId,
     isTransactional: (attributes & TRANSACTIONAL) !== 0,
     isControl: (attributes & CONTROL) !== 0,
     records: () => {

@@ -36,7 +36,10 @@ export async function askServer(sql: Session, host: string): Promise<ServerState
       : `set session max_execution_time = ${String(QUESTION_LIMIT)}`,
   );
   return {
-    ...{ flavour, host, variables, session },
+    flavour,
+    host,
+    variables,
+    session,
     user: quotedUser(row?.['user'] ?? ''),
     clock: { askedAt, answeredAt, there: Number(row?.['now']) },
   };

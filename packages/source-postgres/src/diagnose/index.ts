@@ -62,7 +62,13 @@ async function factsOf(
     const ofTable = <T>(ask: (found: TableState | null) => Promise<T>): Promise<Asked<T>> =>
       unlessUnasked(known, (found) => asking.ask(() => ask(found === 'missing' ? null : found)));
     return {
-      ...{ config, offset, server, service, table, publicationName, slotName: slot },
+      config,
+      offset,
+      server,
+      service,
+      table,
+      publicationName,
+      slotName: slot,
       namePrefix: applicationNamePrefix(pipeline),
       replication: await askReplication(request),
       publication: await ofTable((found) => askPublication(sql, publicationName, server.version, found)),

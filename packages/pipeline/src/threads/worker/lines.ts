@@ -25,7 +25,10 @@ export class Lines {
         if ((this.wanted & (1 << LEVELS.indexOf(level))) !== 0) this.#write(level, fields, more, message);
       };
     return {
-      ...{ debug: write('debug'), info: write('info'), warn: write('warn'), error: write('error') },
+      debug: write('debug'),
+      info: write('info'),
+      warn: write('warn'),
+      error: write('error'),
       child: (more) => this.with({ ...fields, ...more }),
       isLevelEnabled: (level) => (this.wanted & (1 << (LEVELS as readonly string[]).indexOf(level))) !== 0,
     };
