@@ -13,6 +13,7 @@ export {
 export { Pending, type PendingLimits, type PendingOptions } from './pending.js';
 export type { OutboxPreset } from './presets.js';
 export { readerFields, type ReaderConfig, type ReaderOptions } from './reader-options.js';
+export { SqlPruner, type PrunableRows, type ScannedRow } from './sql-pruner.js';
 export { SnapshotOrder } from './snapshot-order.js';
 export {
   parseSnapshotPosition,

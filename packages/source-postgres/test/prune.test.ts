@@ -79,17 +79,15 @@ describe('a look that takes longer than a statement may', () => {
     columns: [{ name: 'created_at', typeOid: 1184, typeName: 'timestamp with time zone' }],
   };
   const age = ageTest({ createdAt: null, keep: 1 }, table, []);
-  const query = (asked: string | object): Promise<unknown> =>
-    typeof asked === 'string'
-      ? Promise.resolve({ rows: [{ now: '5' }] })
-      : Promise.reject(Object.assign(new Error('canceling statement'), { code: '57014' }));
+  const query = (): Promise<unknown> =>
+    Promise.reject(Object.assign(new Error('canceling statement'), { code: '57014' }));
   const sql = { query } as unknown as pg.Client;
   it.each([
     [false, 'create index concurrently on "public"."outbox" ("created_at");'],
     [true, 'vacuum "public"."outbox";'],
   ])('says what helps; with an index: %s', async (byAge, remedy) => {
-    const rows = new Rows({ sql, table, key: [{ name: 'id', type: 'bigint' }], age, byAge }, 1);
-    await expect(rows.look(null, 10)).rejects.toMatchObject({
+    const rows = new Rows({ sql, table, key: [{ name: 'id', type: 'bigint' }], age, byAge });
+    await expect(byAge ? rows.byAge(5, 10) : rows.byKey(5, null, 10)).rejects.toMatchObject({
       code: 'PG_PRUNE_SLOW',
       remedy: expect.stringContaining(remedy) as string,
     });

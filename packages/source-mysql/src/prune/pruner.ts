@@ -7,11 +7,10 @@ import type {
   PrunerRequest,
   RegisteredPipeline,
   Relation,
-  RowKey,
-  RowsLook,
   ServerLoad,
   SourceIdentity,
 } from '@strandline/core';
+import { SqlPruner } from '@strandline/source-kit';
 import type { MysqlConfig } from '../config/config.js';
 import { errnoOf } from '../connection/connect-errors.js';
 import { derivedServerId, queryRows, randomServerId, type Connector } from '../connection/connection.js';
@@ -65,7 +64,7 @@ export async function openPruner(
     const byAge = age.column !== null && indexes.some(({ columns }) => columns[0] === age.column);
     return new MysqlPruner({
       ...{ sql, connector, config, asked, facts, table },
-      rows: new Rows({ sql, table, key, age, byAge }, asked.keep),
+      rows: new Rows({ sql, table, key, age, byAge }),
       partitions: new Partitions(sql, table, age, asked.log),
       load: new Load(sql, asked.replicas, config, asked.signal),
     });
@@ -87,7 +86,7 @@ interface Parts {
   readonly load: Load;
 }
 
-class MysqlPruner implements OutboxPruner {
+class MysqlPruner extends SqlPruner implements OutboxPruner {
   readonly outbox: string;
   readonly #parts: Parts;
   readonly #place: OutboxPlace;
@@ -99,6 +98,7 @@ class MysqlPruner implements OutboxPruner {
   };
 
   constructor(parts: Parts) {
+    super(parts);
     const { facts, table, asked } = parts;
     this.#parts = parts;
     this.outbox = table.label;
@@ -113,10 +113,6 @@ class MysqlPruner implements OutboxPruner {
 
   relationOf(identity: SourceIdentity): Relation {
     return relationOf(identity, this.#place);
-  }
-
-  look(after: RowKey | null, limit: number): Promise<RowsLook> {
-    return this.#parts.rows.look(after, limit);
   }
 
   async end(): Promise<Position> {
@@ -145,34 +141,14 @@ class MysqlPruner implements OutboxPruner {
     return heldBack;
   }
 
-  remove(keys: readonly RowKey[]): Promise<number | 'locked'> {
-    return this.#parts.rows.remove(keys);
-  }
-
-  async partitions(): Promise<readonly OldPartition[]> {
+  override async partitions(): Promise<readonly OldPartition[]> {
     // Their rows could not be told by a log that has no names of columns: the table changes with each of them.
     if (this.#parts.config.metadata === 'minimal') return [];
-    return this.#parts.partitions.list(await this.#parts.rows.cutoff());
-  }
-
-  setAside(partition: OldPartition): Promise<'done' | 'locked' | 'refused'> {
-    return this.#parts.partitions.setAside(partition);
-  }
-
-  drop(partition: OldPartition): Promise<'done' | 'locked'> {
-    return this.#parts.partitions.drop(partition);
+    return super.partitions();
   }
 
   load(): Promise<ServerLoad> {
     return this.#parts.load.look();
-  }
-
-  survey(): Promise<{ old: number; oldest: string | null }> {
-    return this.#parts.rows.survey();
-  }
-
-  oldest(): Promise<string | null> {
-    return this.#parts.rows.oldest();
   }
 
   [Symbol.asyncDispose](): Promise<void> {

@@ -1,4 +1,5 @@
-import type { RowKey, RowsLook } from '@strandline/core';
+import type { RowKey } from '@strandline/core';
+import type { PrunableRows, ScannedRow } from '@strandline/source-kit';
 import { quoteName } from '@strandline/sql-kit';
 import { errnoOf } from '../connection/connect-errors.js';
 import { queryBytes, queryRows } from '../connection/connection.js';
@@ -6,9 +7,6 @@ import type { Session } from '../connection/session.js';
 import type { TableFacts } from '../catalog/table.js';
 import { literalOf, textOf, type KeyColumn } from './row-key.js';
 import type { AgeTest } from './row-time.js';
-
-/** Rows that one statement looks at, where no index knows which are old: some milliseconds. */
-const LOOKED_AT = 10_000;
 
 /** Errors of a statement that others are in the way of: a lock, a deadlock. */
 const IN_THE_WAY = new Set([1205, 1213]);
@@ -23,35 +21,25 @@ export interface RowsOf {
 }
 
 /** Looks for rows that are old enough, and deletes those it is told to. */
-export class Rows {
+export class Rows implements PrunableRows {
+  readonly hasAgeIndex: boolean;
   readonly #of: RowsOf;
-  readonly #keep: number;
   readonly #table: string;
-  /** Milliseconds since 1970 by the server's clock; what is from before that is old. */
-  #cutoff = 0;
 
-  constructor(of: RowsOf, keep: number) {
+  constructor(of: RowsOf) {
     this.#of = of;
-    this.#keep = keep;
+    this.hasAgeIndex = of.byAge;
     this.#table = tableName(of.table);
   }
 
-  async look(after: RowKey | null, limit: number): Promise<RowsLook> {
-    if (after === null) await this.cutoff();
-    return this.#of.byAge ? this.#lookByAge(limit) : this.#lookByKey(after, limit);
-  }
-
-  /** Takes the time anew. */
-  async cutoff(): Promise<number> {
+  async now(): Promise<number> {
     const [row] = await queryRows(this.#of.sql, 'select floor(unix_timestamp(now(3)) * 1000) as now');
-    this.#cutoff = Number(row?.['now'] ?? 0) - this.#keep;
-    return this.#cutoff;
+    return Number(row?.['now'] ?? 0);
   }
 
-  async remove(keys: readonly RowKey[]): Promise<number | 'locked'> {
+  async remove(cutoff: number, keys: readonly RowKey[]): Promise<number | 'locked'> {
     try {
-      // That they are old is asked again: a row that took the place of a deleted one is not.
-      const where = `${this.#among(keys)} and ${this.#old}`;
+      const where = `${this.#among(keys)} and ${this.#old(cutoff)}`;
       const result: unknown = await this.#of.sql.query({
         sql: `delete o from ${this.#table} o where ${where}`,
       });
@@ -62,13 +50,12 @@ export class Rows {
     }
   }
 
-  async survey(): Promise<{ old: number; oldest: string | null }> {
-    await this.cutoff();
+  async survey(cutoff: number): Promise<{ old: number; oldest: string | null }> {
     const { sql, age } = this.#of;
     const oldest = age.column === null ? 'null' : `min(o.${quoteName(age.column)})`;
     const [row] = await queryBytes(
       sql,
-      `select coalesce(sum(${this.#old}), 0), ${oldest} from ${this.#table} o`,
+      `select coalesce(sum(${this.#old(cutoff)}), 0), ${oldest} from ${this.#table} o`,
       Infinity,
     );
     const text = row?.[1]?.toString('latin1');
@@ -84,35 +71,33 @@ export class Rows {
     return text === undefined ? null : age.time(text);
   }
 
-  get #old(): string {
-    return `(${this.#of.age.before(this.#cutoff)})`;
+  #old(cutoff: number): string {
+    return `(${this.#of.age.before(cutoff)})`;
   }
 
-  async #lookByAge(limit: number): Promise<RowsLook> {
+  byAge(cutoff: number, limit: number): Promise<ScannedRow[]> {
     const { age } = this.#of;
-    const rows = await this.#select(
-      `where ${this.#old} order by o.${quoteName(age.column ?? '')} limit ${String(limit)}`,
+    return this.#select(
+      cutoff,
+      `where ${this.#old(cutoff)} order by o.${quoteName(age.column ?? '')} limit ${String(limit)}`,
     );
-    return { old: rows.map(({ key }) => key), looked: rows.length, last: null };
   }
 
-  async #lookByKey(after: RowKey | null, limit: number): Promise<RowsLook> {
-    const most = Math.min(limit, LOOKED_AT);
+  byKey(cutoff: number, after: RowKey | null, limit: number): Promise<ScannedRow[]> {
     const order = this.#of.key.map(({ name }) => `o.${quoteName(name)}`).join(', ');
-    const rows = await this.#select(
-      `${after === null ? '' : `where ${this.#behind(after)}`} order by ${order} limit ${String(most)}`,
+    return this.#select(
+      cutoff,
+      `${after === null ? '' : `where ${this.#behind(after)}`} order by ${order} limit ${String(limit)}`,
     );
-    return {
-      old: rows.filter(({ old }) => old).map(({ key }) => key),
-      looked: rows.length,
-      last: rows.length < most ? null : (rows.at(-1)?.key ?? null),
-    };
   }
 
-  async #select(rest: string): Promise<{ readonly key: RowKey; readonly old: boolean }[]> {
+  async #select(cutoff: number, rest: string): Promise<ScannedRow[]> {
     const { sql, key } = this.#of;
     const columns = key.map(({ name }) => `o.${quoteName(name)}`).join(', ');
-    const rows = await queryBytes(sql, `select ${columns}, ${this.#old} from ${this.#table} o ${rest}`);
+    const rows = await queryBytes(
+      sql,
+      `select ${columns}, ${this.#old(cutoff)} from ${this.#table} o ${rest}`,
+    );
     return rows.map((row) => ({
       key: key.map(({ type }, index) => textOf(row[index] ?? null, type)),
       old: row[key.length]?.toString() === '1',

@@ -1,16 +1,14 @@
 import type {
   HeldBack,
-  OldPartition,
   OutboxPruner,
   Position,
   PrunerRequest,
   RegisteredPipeline,
   Relation,
-  RowKey,
-  RowsLook,
   ServerLoad,
   SourceIdentity,
 } from '@strandline/core';
+import { SqlPruner } from '@strandline/source-kit';
 import type pg from 'pg';
 import { endClient, socketOf } from '../connection/connection.js';
 import { postgresError } from '../config/errors.js';
@@ -64,7 +62,7 @@ export async function openPruner(
     const byAge = age.column !== null && (await isIndexed(sql, table, age.column));
     if (!asked.dryRun) for (const limit of LIMITS) await sql.query(limit);
     const tables = await findFamily(sql, table);
-    const rows = new Rows({ sql, table, key, age, byAge }, asked.keep);
+    const rows = new Rows({ sql, table, key, age, byAge });
     return new PostgresPruner(sql, {
       identity: { system: systemIdentifier, database, tables },
       table: table.name,
@@ -88,7 +86,7 @@ interface Parts {
   readonly asked: PrunerRequest;
 }
 
-class PostgresPruner implements OutboxPruner {
+class PostgresPruner extends SqlPruner implements OutboxPruner {
   readonly outbox: string;
   readonly #sql: pg.Client;
   readonly #parts: Parts;
@@ -97,6 +95,7 @@ class PostgresPruner implements OutboxPruner {
   };
 
   constructor(sql: pg.Client, parts: Parts) {
+    super(parts);
     this.#sql = sql;
     this.#parts = parts;
     this.outbox = `${parts.identity.database}.${parts.table}`;
@@ -105,10 +104,6 @@ class PostgresPruner implements OutboxPruner {
 
   relationOf(identity: SourceIdentity): Relation {
     return relationOf(identity, this.#parts.identity);
-  }
-
-  look(after: RowKey | null, limit: number): Promise<RowsLook> {
-    return this.#parts.rows.look(after, limit);
   }
 
   end(): Promise<Position> {
@@ -127,32 +122,8 @@ class PostgresPruner implements OutboxPruner {
     return [...pipelinesBehind(end, readers, now), ...slotsBehind(end, slots)];
   }
 
-  remove(keys: readonly RowKey[]): Promise<number | 'locked'> {
-    return this.#parts.rows.remove(keys);
-  }
-
-  async partitions(): Promise<readonly OldPartition[]> {
-    return this.#parts.partitions.list(await this.#parts.rows.cutoff());
-  }
-
-  setAside(partition: OldPartition): Promise<'done' | 'locked' | 'refused'> {
-    return this.#parts.partitions.setAside(partition);
-  }
-
-  drop(partition: OldPartition): Promise<'done' | 'locked'> {
-    return this.#parts.partitions.drop(partition);
-  }
-
   load(): Promise<ServerLoad> {
     return serverLoad(this.#sql, this.#parts.user);
-  }
-
-  survey(): Promise<{ old: number; oldest: string | null }> {
-    return this.#parts.rows.survey();
-  }
-
-  oldest(): Promise<string | null> {
-    return this.#parts.rows.oldest();
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

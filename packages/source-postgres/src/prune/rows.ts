@@ -1,4 +1,5 @@
-import type { RowKey, RowsLook } from '@strandline/core';
+import type { RowKey } from '@strandline/core';
+import type { PrunableRows, ScannedRow } from '@strandline/source-kit';
 import { quoteName } from '@strandline/sql-kit';
 import type pg from 'pg';
 import { errorCodeOf } from '../connection/connect-errors.js';
@@ -7,9 +8,6 @@ import type { TableFacts } from '../catalog/outbox-table.js';
 import { postgresError } from '../config/errors.js';
 import type { KeyColumn } from './row-key.js';
 import type { AgeTest } from './row-time.js';
-
-/** Rows that one statement looks at, where no index knows which are old: some milliseconds. */
-const LOOKED_AT = 10_000;
 
 /** query_canceled: the time-out of statements. */
 const TIMED_OUT = '57014';
@@ -27,46 +25,23 @@ export interface RowsOf {
 }
 
 /** Looks for rows that are old enough, and deletes those it is told to. */
-export class Rows {
+export class Rows implements PrunableRows {
+  readonly hasAgeIndex: boolean;
   readonly #of: RowsOf;
-  readonly #keep: number;
-  /** Milliseconds since 1970 by the server's clock; what is from before that is old. */
-  #cutoff = 0;
 
-  constructor(of: RowsOf, keep: number) {
+  constructor(of: RowsOf) {
     this.#of = of;
-    this.#keep = keep;
+    this.hasAgeIndex = of.byAge;
   }
 
-  /** Rejects with `PG_PRUNE_SLOW` when it takes longer than a statement may. */
-  async look(after: RowKey | null, limit: number): Promise<RowsLook> {
-    if (after === null) await this.#takeTime();
-    try {
-      return await (this.#of.byAge ? this.#lookByAge(limit) : this.#lookByKey(after, limit));
-    } catch (error) {
-      throw errorCodeOf(error) === TIMED_OUT ? this.#tooSlow(error) : error;
-    }
-  }
-
-  /** The condition for rows that are old enough, as of the last look from the beginning. */
-  get old(): string {
-    return this.#of.age.before(this.#cutoff);
-  }
-
-  async cutoff(): Promise<number> {
-    await this.#takeTime();
-    return this.#cutoff;
-  }
-
-  async remove(keys: readonly RowKey[]): Promise<number | 'locked'> {
-    const { sql, table, key } = this.#of;
+  async remove(cutoff: number, keys: readonly RowKey[]): Promise<number | 'locked'> {
+    const { sql, table, key, age } = this.#of;
     const arrays = key.map(({ type }, index) => `$${String(index + 1)}::${type}[]`).join(', ');
     const names = key.map((_, index) => `k${String(index)}`).join(', ');
     const same = key.map(({ name }, index) => `o.${quoteName(name)} = k.k${String(index)}`).join(' and ');
     try {
       const { rowCount } = await sql.query(
-        // That they are old is asked again: a row that took the place of a deleted one is not.
-        `delete from ${table.sqlName} o using unnest(${arrays}) as k(${names}) where ${same} and ${this.old}`,
+        `delete from ${table.sqlName} o using unnest(${arrays}) as k(${names}) where ${same} and ${age.before(cutoff)}`,
         key.map((_, index) => keys.map((one) => one[index] ?? null)),
       );
       return rowCount ?? 0;
@@ -76,11 +51,10 @@ export class Rows {
     }
   }
 
-  async survey(): Promise<{ old: number; oldest: string | null }> {
-    await this.#takeTime();
+  async survey(cutoff: number): Promise<{ old: number; oldest: string | null }> {
     const { sql, table, age } = this.#of;
     const { rows } = await sql.query<{ old: string; oldest: Date | null }>(
-      unhurried(`select count(*) filter (where ${this.old})::text as old, ${age.time === null ? 'null' : `min(${age.time})`} as oldest
+      unhurried(`select count(*) filter (where ${age.before(cutoff)})::text as old, ${age.time === null ? 'null' : `min(${age.time})`} as oldest
                  from ${table.sqlName} o`),
     );
     return { old: Number(rows[0]?.old ?? 0), oldest: rows[0]?.oldest?.toISOString() ?? null };
@@ -95,41 +69,41 @@ export class Rows {
     return rows[0]?.oldest?.toISOString() ?? null;
   }
 
-  async #takeTime(): Promise<void> {
+  async now(): Promise<number> {
     const { rows } = await this.#of.sql.query<{ now: string }>(
       'select floor(extract(epoch from clock_timestamp()) * 1000)::bigint::text as now',
     );
-    this.#cutoff = Number(rows[0]?.now ?? 0) - this.#keep;
+    return Number(rows[0]?.now ?? 0);
   }
 
-  async #lookByAge(limit: number): Promise<RowsLook> {
-    const { sql, table, age } = this.#of;
-    const { rows } = await sql.query<string[]>({
-      text: `select ${this.#texts()} from ${table.sqlName} o where ${this.old}
-             order by o.${quoteName(age.column ?? '')} limit $1`,
-      values: [limit],
-      rowMode: 'array',
-    });
-    return { old: rows, looked: rows.length, last: null };
+  byAge(cutoff: number, limit: number): Promise<ScannedRow[]> {
+    const { age } = this.#of;
+    return this.#select(
+      cutoff,
+      `where ${age.before(cutoff)} order by o.${quoteName(age.column ?? '')} limit $1`,
+      [limit],
+    );
   }
 
-  async #lookByKey(after: RowKey | null, limit: number): Promise<RowsLook> {
-    const { sql, table, key } = this.#of;
+  byKey(cutoff: number, after: RowKey | null, limit: number): Promise<ScannedRow[]> {
+    const { key } = this.#of;
     const columns = key.map(({ name }) => `o.${quoteName(name)}`).join(', ');
     const values = key.map(({ type }, index) => `$${String(index + 1)}::${type}`).join(', ');
-    const most = Math.min(limit, LOOKED_AT);
-    const { rows } = await sql.query<(string | boolean)[]>({
-      text: `select ${this.#texts()}, (${this.old}) from ${table.sqlName} o
-             ${after === null ? '' : `where (${columns}) > (${values})`} order by ${columns} limit ${String(most)}`,
-      values: [...(after ?? [])],
-      rowMode: 'array',
-    });
-    const keys = rows.map((row) => row.slice(0, -1) as string[]);
-    return {
-      old: keys.filter((_, index) => rows[index]?.at(-1) === true),
-      looked: rows.length,
-      last: rows.length < most ? null : (keys.at(-1) ?? null),
-    };
+    const where = after === null ? '' : `where (${columns}) > (${values})`;
+    return this.#select(cutoff, `${where} order by ${columns} limit ${String(limit)}`, [...(after ?? [])]);
+  }
+
+  /** Rejects with `PG_PRUNE_SLOW` when the statement times out. */
+  async #select(cutoff: number, rest: string, values: unknown[]): Promise<ScannedRow[]> {
+    const { sql, table, key, age } = this.#of;
+    const columns = key.map(({ name }) => `o.${quoteName(name)}::text`).join(', ');
+    const text = `select ${columns}, (${age.before(cutoff)}) from ${table.sqlName} o ${rest}`;
+    try {
+      const { rows } = await sql.query<unknown[]>({ text, values, rowMode: 'array' });
+      return rows.map((row) => ({ key: row.slice(0, -1) as string[], old: row.at(-1) === true }));
+    } catch (error) {
+      throw errorCodeOf(error) === TIMED_OUT ? this.#tooSlow(error) : error;
+    }
   }
 
   #tooSlow(cause: unknown): Error {
@@ -143,9 +117,5 @@ export class Rows {
         : `Run: ${index} It finds them without reading the others.`,
       { cause },
     );
-  }
-
-  #texts(): string {
-    return this.#of.key.map(({ name }) => `o.${quoteName(name)}::text`).join(', ');
   }
 }
