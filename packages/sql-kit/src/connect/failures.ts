@@ -26,7 +26,7 @@ export function tlsFailureOf(error: unknown): TlsFailure | null {
     return 'not-offered';
   if (code === 'ER_SECURE_TRANSPORT_REQUIRED') return 'demanded';
   if (!/SSL|TLS|CERT|CRL|UNABLE_TO_VERIFY/.test(code)) return null;
-  if (/altnames/.test(message)) return 'host-name';
-  if (/ routines:/.test(message)) return 'handshake';
+  if (message.includes('altnames')) return 'host-name';
+  if (message.includes(' routines:')) return 'handshake';
   return /certificate|CRL/.test(message) ? 'certificate' : null;
 }
