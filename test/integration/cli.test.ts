@@ -168,7 +168,9 @@ describe('strandline run', () => {
     await insert(db, null);
 
     expect(await command.exitCode()).toBe(1);
-    expect(command.message).toMatch(/^strandline: PG_NULL_KEY \(pipeline orders\)\n( {2}\S.*\n){2,4}$/);
+    expect(command.message).toMatch(
+      /^strandline: PG_NULL_KEY \(pipeline orders\)\n( {2}\S.*\n){4} {2}strandline offsets skip .*\n$/,
+    );
     expect(command.stderr).toMatch(/"pipeline":"mails","msg":"stopped"/);
   });
 
