@@ -3,7 +3,7 @@ import type { InstanceRegister, InstanceReport } from '@strandline/core';
 import { z } from 'zod';
 import type { AtPipeline } from './file-bookmarks.js';
 import { directoryName } from './pipeline-name.js';
-import { checked, format, line, NewerFileError, parse } from './record.js';
+import { checked, format, line, parse } from './record.js';
 import { namesIn, readWhole, removeFile, writeWhole } from './whole-files.js';
 
 const record = z.object({
@@ -23,6 +23,8 @@ const record = z.object({
   }),
 });
 
+const expiry = record.pick({ holdsUntil: true });
+
 /** A file per process. */
 export class FileInstances implements InstanceRegister {
   readonly #at: AtPipeline;
@@ -37,11 +39,8 @@ export class FileInstances implements InstanceRegister {
     return this.#at(pipeline, async (directory) => {
       await writeWhole(fileOf(directory, report.id), text);
       for (const file of await filesOf(directory)) {
-        // What can't be read is cleared away too: whoever wrote it says it again soon, if it is still there.
-        const held = await read(file, pipeline).catch((error: unknown) =>
-          error instanceof NewerFileError ? null : ('unreadable' as const),
-        );
-        if (held === 'unreadable' || (held !== null && held.holdsUntil <= now)) await removeFile(file);
+        const held = await readWhole(file).catch(() => '');
+        if (held !== undefined && expiryOf(held) <= now) await removeFile(file);
       }
     });
   }
@@ -59,6 +58,15 @@ export class FileInstances implements InstanceRegister {
       const held = await Promise.all(files.map((file) => read(file, pipeline)));
       return held.flatMap((each) => (each !== null && each.holdsUntil > now ? [each.report] : []));
     });
+  }
+}
+
+/** A report of any format is kept until it expires. A damaged one counts as expired: a live process soon rewrites it. */
+function expiryOf(text: string): number {
+  try {
+    return expiry.parse(JSON.parse(text)).holdsUntil;
+  } catch {
+    return 0;
   }
 }
 

@@ -128,23 +128,18 @@ function changeOf({ identity, watermark, completed }: OffsetChange): OffsetChang
 
 const restore = 'Restore the file from a backup, or remove it and say where the pipeline starts.';
 
-/** A file of a newer release: it must be neither overwritten nor removed. */
-export class NewerFileError extends OffsetsError {
-  constructor(file: string, found: number) {
+/** @throws OffsetsError `OFFSETS_CORRUPT` for text that is not JSON, or has a newer format. */
+export function parse(text: string, file: string): unknown {
+  const value = parseJson(text, file);
+  const found = (value as { format?: unknown } | null)?.format;
+  if (typeof found === 'number' && found > format) {
     const problem = newerFormatProblem(
       `the file ${file}`,
       `format ${String(found)}`,
       `format ${String(format)}`,
     );
-    super('OFFSETS_CORRUPT', problem, NEWER_FORMAT_REMEDY);
+    throw new OffsetsError('OFFSETS_CORRUPT', problem, NEWER_FORMAT_REMEDY);
   }
-}
-
-/** @throws OffsetsError `OFFSETS_CORRUPT` for text that is not JSON, or has a newer format. */
-export function parse(text: string, file: string): unknown {
-  const value = parseJson(text, file);
-  const found = (value as { format?: unknown } | null)?.format;
-  if (typeof found === 'number' && found > format) throw new NewerFileError(file, found);
   return value;
 }
 
