@@ -45,7 +45,7 @@ describe.each(databaseKinds)('one undeliverable event on %s', (kind) => {
 
         const thrown = await app.runUntilError();
         expect(thrown.code).toBe(`${prefix}_ROW`);
-        expect(thrown.message).toContain("The row it's bad of");
+        expect(thrown.message).toContain("(id it's bad)");
         expect(thrown.message).not.toContain('secret');
         expect(app.handled).toEqual(['a1']);
         expect(await app.follow(thrown, 'dead-letter')).toMatchObject({ code: 0, stderr: '' });

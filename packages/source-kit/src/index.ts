@@ -21,5 +21,5 @@ export {
   snapshotPosition,
   type SnapshotPosition,
 } from './snapshot-position.js';
-export { computeKey, NULL_KEY, rowFault, rowProblem, type RowFault } from './row-fault.js';
+export { computeKey, NULL_KEY, rowFault, type RowFault } from './row-fault.js';
 export { withReadOptions } from './read-options.js';

@@ -2,18 +2,16 @@ import type { OutboxRow } from './outbox-options.js';
 
 /** Why one outbox row cannot be delivered. */
 export interface RowFault {
-  /** Completes "The row 7 of outbox at <position> …". */
-  readonly problem: string;
+  describe(id: string, table: string, position: string): string;
   readonly remedy: string;
   readonly cause?: unknown;
 }
 
 export const NULL_KEY: RowFault = {
-  problem: 'has no key: a key column is NULL',
+  describe: (id, table, position) =>
+    `The row ${id} of ${table} at ${position} has no key: a key column is NULL.`,
   remedy: "Set nullKey: 'unordered' to run rows without a key in any order, or map another key.",
 };
-
-const KEY_FUNCTION_RULE = 'The key function must return a string, or null for a row without a key.';
 
 /** Null for a row that can be delivered. */
 export function rowFault(
@@ -24,7 +22,8 @@ export function rowFault(
 ): RowFault | null {
   if (id === null)
     return {
-      problem: `has NULL in its id column ${idColumn}`,
+      describe: (_, table, position) =>
+        `A row of ${table} at ${position} has NULL in its id column ${idColumn}.`,
       remedy: 'Map an id column that is never NULL.',
     };
   if (typeof key === 'string') return null;
@@ -36,17 +35,17 @@ export function computeKey(key: (row: OutboxRow) => unknown, row: OutboxRow): st
   try {
     const value = key(row);
     if (value === null || typeof value === 'string') return value;
-    return { problem: `has no key. The key function returned ${typeof value}`, remedy: KEY_FUNCTION_RULE };
+    return keyFunctionFault(`returned ${typeof value}`);
   } catch (cause) {
-    return { problem: 'has no key. The key function threw', remedy: KEY_FUNCTION_RULE, cause };
+    return keyFunctionFault('threw', cause);
   }
 }
 
-export function rowProblem(
-  id: string | null,
-  table: string,
-  position: string,
-  { problem }: RowFault,
-): string {
-  return `${id === null ? 'A row' : `The row ${id}`} of ${table} at ${position} ${problem}.`;
+function keyFunctionFault(outcome: string, cause?: unknown): RowFault {
+  return {
+    describe: (id, table, position) =>
+      `The key function ${outcome} for a row of ${table} (id ${id}) at ${position}.`,
+    remedy: 'The key function must return a string, or null for a row without a key.',
+    cause,
+  };
 }

@@ -1,13 +1,6 @@
 import type { Charsets } from '../catalog/charsets.js';
 import { EVENT_OVERHEAD, markUndeliverable, NO_COLUMNS, type PayloadFormat } from '@strandline/core';
-import {
-  computeKey,
-  NULL_KEY,
-  rowFault,
-  rowProblem,
-  type OutboxTable,
-  type RowFault,
-} from '@strandline/source-kit';
+import { computeKey, NULL_KEY, rowFault, type OutboxTable, type RowFault } from '@strandline/source-kit';
 import { mysqlError, MysqlSourceError } from '../config/errors.js';
 import { MysqlEvent, type TransactionContext } from '../position/event.js';
 import { codecOf, isBinary, type Codec, type ColumnType } from './values.js';
@@ -143,7 +136,7 @@ export class RowMapper {
     return markUndeliverable(event, mysqlError, {
       ...fault,
       code: fault === NULL_KEY ? 'MYSQL_NULL_KEY' : 'MYSQL_ROW',
-      problem: rowProblem(rowId, this.#table, event.position, fault),
+      problem: fault.describe(event.id, this.#table, event.position),
     });
   }
 

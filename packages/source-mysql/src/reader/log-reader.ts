@@ -117,7 +117,7 @@ export class MysqlLogReader implements LogReader {
   }
 
   read(options?: ReadOptions): AsyncGenerator<SourceBatch> {
-    return withReadOptions(this.#readAll(), options);
+    return withReadOptions(this.#readAll(), options, () => this.close());
   }
 
   async *#readAll(): AsyncGenerator<SourceBatch> {

@@ -1,14 +1,7 @@
 import { logPosition } from '../position/position.js';
 import type { ByteReader } from './byte-reader.js';
 import { EVENT_OVERHEAD, markUndeliverable, NO_COLUMNS, type PayloadFormat } from '@strandline/core';
-import {
-  computeKey,
-  NULL_KEY,
-  rowFault,
-  rowProblem,
-  type OutboxTable,
-  type RowFault,
-} from '@strandline/source-kit';
+import { computeKey, NULL_KEY, rowFault, type OutboxTable, type RowFault } from '@strandline/source-kit';
 import { postgresError, type PostgresSourceError } from '../config/errors.js';
 import { PostgresEvent, type PositionOrLsn, type TransactionContext } from './event.js';
 import type { Lsn } from '../position/lsn.js';
@@ -159,7 +152,7 @@ export class RowMapper {
     return markUndeliverable(event, postgresError, {
       ...fault,
       code: fault === NULL_KEY ? 'PG_NULL_KEY' : 'PG_ROW',
-      problem: rowProblem(id, this.#table, event.position, fault),
+      problem: fault.describe(event.id, this.#table, event.position),
     });
   }
 

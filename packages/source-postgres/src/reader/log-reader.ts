@@ -40,7 +40,7 @@ export class PostgresLogReader implements LogReader {
   }
 
   read(options?: ReadOptions): AsyncGenerator<SourceBatch> {
-    return withReadOptions(this.#readAll(), options);
+    return withReadOptions(this.#readAll(), options, () => this.close());
   }
 
   async *#readAll(): AsyncGenerator<SourceBatch> {
