@@ -116,7 +116,12 @@ export class Interventions {
       if (state !== 'running' && state !== 'stuck') return;
       const left = deadline - performance.now();
       if (left <= 0 || this.#closed) throw busy(key);
-      await within(left, this.#callEnded.wait());
+      // Not `within`, which resumes later than admission does: the command would then apply to newly admitted events.
+      const timer = setTimeout(() => {
+        this.#callEnded.notify();
+      }, left);
+      await this.#callEnded.wait();
+      clearTimeout(timer);
     }
   }
 
