@@ -24,12 +24,14 @@ const LAYERS: Readonly<Record<string, string>> = {
   'source-kafka':
     '* diagnose offsets log group record-event.ts wire identity.ts position.ts config.ts errors.ts',
   'sql-kit': 'migrations connect url *',
+  'source-mysql':
+    '* diagnose prune reader stream snapshot continuity protocol catalog position connection config',
   'source-postgres':
     '* diagnose prune reader stream snapshot continuity protocol catalog position connection config',
 };
 
 /** Packages whose folders still import each other. */
-const UNORDERED: readonly string[] = ['demo', 'pipeline', 'source-mysql'];
+const UNORDERED: readonly string[] = ['demo', 'pipeline'];
 
 const packages = readdirSync(path.join(root, 'packages')).filter(
   (name) => name in LAYERS || !UNORDERED.includes(name),

@@ -120,9 +120,7 @@ describe.each(bothKinds)('what can not work says why and what to do: %s', (kind)
     await using follower = await Follower.start(user.url, { start: 'earliest' });
     await insert(db.pool, 'a row');
     await follower.untilEvents(1);
-    const warned = follower.log.has('log_replica_updates');
-    // MySQL shows it to who may see where its log stands.
-    expect(warned).toBe(kind === 'mariadb');
+    expect(follower.log.has('replica')).toBe(false);
   });
 
   test.each([
@@ -151,15 +149,6 @@ describe.each(bothKinds)('what can not work says why and what to do: %s', (kind)
     await insert(db.pool, 'a');
     await follower.untilEvents(1);
     expect(follower.payloads).toEqual(['a']);
-    // It may not see which triggers there are: a statement on any table may have set one off.
-    await db.pool.query('CREATE TABLE orders (n int)');
-    const session = await db.pool.getConnection();
-    await session.query('SET SESSION binlog_format = STATEMENT');
-    await session.query('INSERT INTO orders VALUES (1)');
-    session.destroy();
-    const error = await follower.untilFailed();
-    expect(error).toMatchObject({ code: 'MYSQL_STATEMENT' });
-    expect(error.message).toMatch(/grant/);
   });
 
   test('a key that is NULL, behind what came before it', async () => {

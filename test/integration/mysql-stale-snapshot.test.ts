@@ -26,7 +26,15 @@ describe.each(bothKinds)('what was inserted while a start snapshot was under way
     const start = await place();
     for (let n = 0; n < 20; n += 1) await db.pool.query(`INSERT INTO outbox VALUES (${id}, 'k')`);
     const end = await place();
-    const live = { connector, config, facts, table, serverId: db.serverId(), log: new TestLog() };
+    const live = {
+      connector,
+      config,
+      facts,
+      table,
+      serverId: db.serverId(),
+      log: new TestLog(),
+      warnOnce: (): void => undefined,
+    };
     const ids = insertedBetween(live, start, end, new AbortController().signal, new IdSet(5));
     if (outcome === 'all') {
       const known = await ids;

@@ -25,7 +25,7 @@ import { diagnose } from './diagnose/index.js';
 import { identityOf } from './continuity/identity.js';
 import type { LiveLogOptions } from './protocol/live-log-options.js';
 import { Ownership } from './connection/lock.js';
-import { checkCoverage } from './continuity/log-coverage.js';
+import { collationWarning } from './catalog/key-collation.js';
 import { MysqlLogReader } from './reader/log-reader.js';
 import { readLogState } from './continuity/log-state.js';
 import { createPending } from './protocol/pending.js';
@@ -107,21 +107,28 @@ export class MysqlSource implements Source {
 
   async #open(connector: Connector, open: OpenRequest): Promise<SourceStream> {
     const config = this.#config;
-    const sql = await connector.connect();
+    const prepare = (): Promise<Omit<LiveLogOptions, 'start'>> =>
+      withSession(connector, (sql) => this.#prepare(connector, sql, open));
     let ownership: Ownership | null = null;
     try {
-      const live = await this.#prepare(connector, sql, open);
+      const first = await prepare();
+      const standby = { waited: false };
       ownership = await Ownership.take(
         connector,
         config.silenceTimeout,
-        live.table.label,
+        first.table.label,
         open.pipeline,
         config.standby,
         (owner) => {
+          standby.waited = true;
           open.standby(owner);
         },
         open.signal,
       );
+      // A standby may have waited for months: the server's settings and the table may have changed.
+      const live = standby.waited ? await prepare() : first;
+      const collation = collationWarning(live.table, config.outbox);
+      if (collation !== null) live.warnOnce(collation);
       const identity = identityOf(live.facts, live.table);
       const { lost } = ownership;
       const start = await startingPoint(live, identity, {
@@ -136,7 +143,7 @@ export class MysqlSource implements Source {
         live,
         identity: { ...identity, ...start.identity },
         offset: start.offset,
-        start: start.place,
+        from: start.from,
         ownership,
         snapshot: start.snapshot,
         connected: start.connected,
@@ -144,8 +151,6 @@ export class MysqlSource implements Source {
     } catch (error) {
       ownership?.release();
       throw error;
-    } finally {
-      sql.destroy();
     }
   }
 
@@ -157,7 +162,6 @@ export class MysqlSource implements Source {
     const config = this.#config;
     const facts = await inspectServer(connector, sql, config.metadata);
     const table = await findTable(sql, config.outbox);
-    await checkCoverage(sql, facts, table, log);
     // A mapper of the catalog's columns throws for one that is missing, as it would for the log's.
     new RowMapper(config.outbox, table.label, table.columns, config.nullKey, table.charsets);
     if (!facts.gtids && config.visibility === 'committed') {
@@ -166,6 +170,7 @@ export class MysqlSource implements Source {
         "without GTIDs it can't be told when a transaction becomes visible: events are handed out when they are logged",
       );
     }
+    const warned = new Set<string>();
     return {
       connector,
       config,
@@ -174,6 +179,10 @@ export class MysqlSource implements Source {
       serverId: config.serverId ?? derivedServerId(`${facts.server}/${table.label}/${pipeline}`),
       pending: createPending(),
       log,
+      warnOnce: (message, position) => {
+        if (!warned.has(message)) log.warn({ table: table.label, position }, message);
+        warned.add(message);
+      },
     };
   }
 }

@@ -31,15 +31,16 @@ function assemble(): { assembler: Assembler; passed: string[]; read: (bytes: num
   const options: AssemblerOptions = {
     flavour: 'mysql',
     server: SERVER,
-    schema: 'shop',
-    table: 'outbox',
+    outbox: { isOutbox: () => false, apply: () => null, renamed: false },
+    sequences: null,
+    skipped: () => undefined,
     gtids: false,
     reading: { start: { at: { file: 'log.1', offset: 4 }, executed: '' }, proven: null, behind: null },
     read: () => read,
     mapperFor: () => {
       throw new Error('There are no rows here.');
     },
-    touchesOutbox: () => false,
+    isSettled: () => false,
     statement: () => undefined,
   };
   const assembler = new Assembler(options, {

@@ -1,3 +1,4 @@
+import { crc32 } from 'node:zlib';
 import { StrandlineError } from '@strandline/core';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
@@ -109,6 +110,7 @@ describe('a compressed transaction', () => {
 /** A packet with an event, as it lies in a buffer with others behind it. */
 function packetOf(bytes: Buffer, checksum: number): RawPacket {
   const buffer = Buffer.concat([Buffer.alloc(4 + 1), bytes, Buffer.alloc(checksum), Buffer.alloc(64, 0xee)]);
+  if (checksum > 0) buffer.writeUInt32LE(crc32(bytes), 4 + 1 + bytes.length);
   const packet: RawPacket = {
     ...{ sequenceId: 0, numPackets: 1, buffer, start: 0, offset: 4 },
     end: 4 + 1 + bytes.length + checksum,
@@ -129,6 +131,7 @@ function reading(
       checksum,
       tableMap: {},
       held: false,
+      isMariadb: false,
       ...library,
       read: (packet) => {
         packet.offset += library.reads?.(packet) ?? packet.end - packet.offset;
@@ -161,6 +164,24 @@ describe('a packet of the dump', () => {
           expect(seen).toEqual([]);
         },
       ),
+    );
+  });
+
+  it('is handed on with a correct checksum, and refused with any one bit flipped', () => {
+    fc.assert(
+      fc.property(rowsEvent, fc.nat(600), fc.nat(), (head, padding, bit) => {
+        const bytes = Buffer.concat([head, Buffer.alloc(padding, bit)]);
+        const { reader, seen } = reading({}, 4);
+        reader.read(packetOf(bytes, 4));
+        const packet = packetOf(bytes, 4);
+        const at = 5 + ((bit >> 3) % (bytes.length + 4));
+        packet.buffer.writeUInt8(packet.buffer.readUInt8(at) ^ (1 << (bit & 7)), at);
+        expect(() => {
+          reader.read(packet);
+        }).toThrow(/checksum/);
+        expect(seen).toHaveLength(1);
+      }),
+      { numRuns: 500 },
     );
   });
 

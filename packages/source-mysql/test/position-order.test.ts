@@ -129,7 +129,14 @@ function placesOf(flavour: Flavour, log: readonly string[], server: (n: number) 
   const places: { readonly text: string; readonly rank: number }[] = [];
   const add = (n: number, ordinal: number, gtid: string, before: string, rank: number): void => {
     places.push({
-      text: formatPosition({ server: A, at: server(n), ordinal, gtid, executed: before, from: null }),
+      text: formatPosition({
+        server: server(n).file,
+        at: server(n),
+        ordinal,
+        gtid,
+        executed: before,
+        from: null,
+      }),
       rank,
     });
   };
@@ -158,7 +165,7 @@ describe('the order of positions', () => {
           // The same transactions lie elsewhere in the files of another server.
           const fileOf = (n: number): LogPosition['at'] =>
             failedOver && n % 2 === 1
-              ? { file: 'a.000001', offset: 9_999 - n }
+              ? { file: 'a.000001', offset: 9_999 + n }
               : { file: 'z.000009', offset: 4 + n };
           const places = placesOf(flavour, log, fileOf);
           for (const a of places) {

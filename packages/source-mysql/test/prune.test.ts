@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { fileOf, notSettled, relationOf } from '../src/prune/held-back.js';
-import { withoutOwners } from '../src/prune/log-end.js';
+import { withoutOwners } from '../src/catalog/server.js';
 import { upperBound } from '../src/prune/partitions.js';
 import { literalOf, textOf } from '../src/prune/row-key.js';
 import { WHOLE } from '../src/position/position.js';

@@ -25,6 +25,17 @@ export class LogFiles {
     return [...this.#sizes.keys()];
   }
 
+  /** Null if the server does not have the file. */
+  sizeOf(file: string): number | null {
+    return this.#sizes.get(file) ?? null;
+  }
+
+  /** The files that follow one; all of them if it has been purged. */
+  after(file: string): readonly string[] {
+    const { names } = this;
+    return names.slice(names.indexOf(file) + 1);
+  }
+
   get bytes(): number {
     return [...this.#sizes.values()].reduce((sum, size) => sum + size, 0);
   }

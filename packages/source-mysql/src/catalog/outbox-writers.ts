@@ -1,118 +1,125 @@
 import { queryRows } from '../connection/connection.js';
 import type { Session } from '../connection/session.js';
+import type { QualifiedName } from './sql-tokens.js';
+import type { Effect, ProgramKind, Write } from './statement-effects.js';
 
-/** Something whose use may write the outbox: the table itself, a view of it, a routine, a table with triggers. */
-interface Named {
-  readonly schema: string;
-  readonly name: string;
+/** A view, a routine, or a trigger under the name of its table. */
+export interface Program extends QualifiedName {
+  readonly kind: ProgramKind;
+  /** Empty if the user may not read it. */
+  readonly text: string;
 }
 
-/** A program of the catalog: its text, and what is named in a statement that runs it. */
-interface Program extends Named {
-  readonly text: string | null;
-}
-
-/** Privileges without which the catalog hides programs, or their texts. */
+/** Without these privileges the catalog hides programs or their definitions. */
 const TO_SEE_ALL = ['TRIGGER', 'SELECT', 'SHOW VIEW', 'EXECUTE'];
 
-const CREATES =
-  /\b(?:TRIGGER|PROCEDURE|FUNCTION|VIEW)\s+(?:IF\s+NOT\s+EXISTS\s+)?((?:`[^`]+`|[\w$]+)(?:\s*\.\s*(?:`[^`]+`|[\w$]+))?)/i;
-const TRIGGER_TABLE =
-  /\bTRIGGER\b[\s\S]*?\b(?:INSERT|UPDATE|DELETE)\s+ON\s+((?:`[^`]+`|[\w$]+)(?:\s*\.\s*(?:`[^`]+`|[\w$]+))?)/i;
-
-/**
- * Tells whether a statement in the log, which has no rows there, may have written the outbox: it names the table,
- * or something that leads there through views, triggers and routines, however long the way. Where the user may not
- * see all of them, every statement may.
- */
+/** The views, triggers and routines through which a statement can insert into the outbox, directly or in a chain. */
 export class OutboxWriters {
-  readonly #leading: Named[];
-  /** From which no way to the outbox is known. */
-  #harmless: readonly Program[];
-  readonly #seesAll: boolean;
+  /** Whether the catalog showed every program of the server. */
+  readonly complete: boolean;
+  readonly #outboxNames: QualifiedName[];
+  readonly #programs = new Map<string, Program>();
+  #paths: Paths | null = null;
 
-  private constructor(outbox: Named, programs: readonly Program[], seesAll: boolean) {
-    this.#leading = [outbox];
-    this.#harmless = programs;
-    this.#seesAll = seesAll;
-    this.#followWays();
+  constructor(outbox: QualifiedName, programs: readonly Program[], complete: boolean) {
+    this.#outboxNames = [outbox];
+    this.complete = complete;
+    for (const program of programs) this.#add(program);
   }
 
   static async read(sql: Session, schema: string, name: string): Promise<OutboxWriters> {
-    const programs = await queryRows(
+    const rows = await queryRows(
       sql,
-      `select event_object_schema as "schema", event_object_table as name, action_statement as text
+      `select 'trigger' as kind, event_object_schema as "schema", event_object_table as name, action_statement as text
          from information_schema.triggers
-       union all select routine_schema, routine_name, routine_definition from information_schema.routines
+       union all select 'routine', routine_schema, routine_name, routine_definition from information_schema.routines
          where routine_schema not in ('sys', 'mysql')
-       union all select table_schema, table_name, view_definition from information_schema.views
+       union all select 'view', table_schema, table_name, view_definition from information_schema.views
          where table_schema not in ('sys', 'mysql', 'information_schema', 'performance_schema')`,
     );
-    return new OutboxWriters(
-      { schema, name },
-      programs.map((row) => ({
-        schema: row['schema'] ?? '',
-        name: row['name'] ?? '',
-        text: row['text'] ?? null,
-      })),
-      await seesAll(sql),
+    const programs = rows.map((row) => ({
+      kind: row['kind'] as ProgramKind,
+      schema: row['schema'] ?? '',
+      name: row['name'] ?? '',
+      text: row['text'] ?? '',
+    }));
+    return new OutboxWriters({ schema, name }, programs, await seesAll(sql));
+  }
+
+  /** Whether a known program leads from this statement to the outbox. */
+  reaches({ inserts, targets }: Write, statement: string, database: string): boolean {
+    const { onInsert, onWrite, onUse } = (this.#paths ??= this.#findPaths());
+    const entries = inserts ? onInsert : onWrite;
+    if (targets.some((target) => entries.some((entry) => isSame(entry, target)))) return true;
+    if (mentionsAny(statement, database, onUse)) return true;
+    // A function that changed rows is logged as a call. It may have been dropped since.
+    return (
+      this.complete && targets.length === 0 && !mentionsAny(statement, database, [...this.#programs.values()])
     );
   }
 
-  /** @param database in which the statement ran */
-  mayWrite(statement: string, database: string): boolean {
-    if (!this.#seesAll) return true;
-    if (this.#names(statement, database)) return true;
-    // A function that changed rows is logged as a call of it.
-    return /^\s*(call|select|do)\b/i.test(statement) && !this.#isHarmlessCall(statement, database);
+  /** Learns from DDL in the log. Nothing is forgotten, because a part of the log may be read again. */
+  learn(effect: Effect, statement: string): void {
+    if (effect.kind === 'define') this.#add({ ...effect.target, kind: effect.program, text: statement });
+    if (effect.kind !== 'rename') return;
+    const renamed = [...this.#programs.values()].filter((program) => isSame(program, effect.target));
+    for (const program of renamed) this.#add({ ...program, ...effect.to });
   }
 
-  /** Programs can be created while the log is read: the log has that too. */
-  learn(statement: string, database: string): void {
-    if (!/^\s*(?:\/\*.*?\*\/\s*)*(?:CREATE|ALTER)\b/is.test(statement)) return;
-    const created = TRIGGER_TABLE.exec(statement)?.[1] ?? CREATES.exec(statement)?.[1];
-    if (created === undefined) return;
-    const parts = created.split('.').map((part) => part.trim().replace(/^`(.*)`$/, '$1'));
-    const schema = parts.length === 2 ? (parts[0] ?? '') : database;
-    this.#harmless = [...this.#harmless, { schema, name: parts.at(-1) ?? '', text: statement }];
-    this.#followWays();
+  /** The outbox was renamed, so programs may refer to it by this name. */
+  alias(name: QualifiedName): void {
+    if (!this.#outboxNames.some((known) => isSame(known, name))) this.#outboxNames.push(name);
+    this.#paths = null;
   }
 
-  /** Moves what leads to the outbox over, until nothing more does. A text that may not be seen may say anything. */
-  #followWays(): void {
-    for (let before = Infinity; this.#harmless.length < before;) {
-      before = this.#harmless.length;
-      const isLeading = ({ text, schema }: Program): boolean => text === null || this.#names(text, schema);
-      const leading = this.#harmless.filter(isLeading);
-      this.#leading.push(...leading);
-      this.#harmless = this.#harmless.filter((program) => !leading.includes(program));
-    }
+  #add(program: Program): void {
+    this.#programs.set(JSON.stringify([program.schema, program.name, program.text]), program);
+    this.#paths = null;
   }
 
-  #names(text: string, database: string): boolean {
-    const words = new Set(text.toLowerCase().split(/[^\p{L}\p{N}_$]+/u));
-    return this.#leading.some(
-      ({ schema, name }) =>
-        isNamed(name, words, text) && (schema === database || isNamed(schema, words, text)),
+  #findPaths(): Paths {
+    // The server does not let a trigger insert into its own table.
+    const programs = [...this.#programs.values()].filter(
+      (program) => program.kind !== 'trigger' || !this.#outboxNames.some((name) => isSame(name, program)),
     );
-  }
-
-  #isHarmlessCall(statement: string, database: string): boolean {
-    const words = new Set(statement.toLowerCase().split(/[^\p{L}\p{N}_$]+/u));
-    return this.#harmless.some(
-      ({ schema, name }) =>
-        isNamed(name, words, statement) && (schema === database || isNamed(schema, words, statement)),
-    );
+    const unreadable = programs.filter(({ text }) => text === '');
+    const onInsert = [...unreadable, ...dependents(programs, [...this.#outboxNames, ...unreadable])];
+    const views = onInsert.filter(({ kind }) => kind === 'view');
+    const withViews = (wanted: ProgramKind): Program[] => {
+      const direct = onInsert.filter(({ kind }) => kind === wanted);
+      return [...direct, ...dependents(views, direct)];
+    };
+    return { onInsert, onWrite: withViews('trigger'), onUse: withViews('routine') };
   }
 }
 
-/** Names of other characters than words have are looked for anywhere. */
-function isNamed(name: string, words: ReadonlySet<string>, text: string): boolean {
-  const lower = name.toLowerCase();
-  return words.has(lower) || (!/^[\p{L}\p{N}_$]+$/u.test(lower) && text.toLowerCase().includes(lower));
+/** Names that lead to the outbox as the target of an insert, as the target of any write, or anywhere in a statement. */
+type Paths = Readonly<Record<'onInsert' | 'onWrite' | 'onUse', readonly QualifiedName[]>>;
+
+/** The programs that mention one of the names, directly or through each other. */
+function dependents(programs: readonly Program[], names: readonly QualifiedName[]): Program[] {
+  const direct = programs.filter(({ text, schema }) => mentionsAny(text, schema, names));
+  if (direct.length === 0) return [];
+  const rest = programs.filter((program) => !direct.includes(program));
+  return [...direct, ...dependents(rest, direct)];
 }
 
-/** Privileges that come by a role are not told here: the answer errs towards no. */
+/** Errs towards yes: strings and comments count, and case does not. */
+export function mentionsAny(text: string, database: string, names: readonly QualifiedName[]): boolean {
+  if (names.length === 0) return false;
+  const lower = text.toLowerCase();
+  const separator = /[^\p{L}\p{N}_$]+/u;
+  const words = new Set(lower.split(separator));
+  const has = (name: string): boolean =>
+    separator.test(name) ? lower.includes(name.toLowerCase()) : words.has(name.toLowerCase());
+  return names.some(({ schema, name }) => has(name) && (schema === database || has(schema)));
+}
+
+function isSame(a: QualifiedName, b: QualifiedName): boolean {
+  return a.name.toLowerCase() === b.name.toLowerCase() && a.schema.toLowerCase() === b.schema.toLowerCase();
+}
+
+/** Privileges held through a role are not listed here, so the answer errs towards no. */
 async function seesAll(sql: Session): Promise<boolean> {
   const rows = await queryRows(
     sql,

@@ -1,9 +1,10 @@
 import { queryRows, type Connector } from '../connection/connection.js';
 import { mysqlError } from '../config/errors.js';
-import { parseExecuted, type Flavour } from '../position/gtids.js';
+import { parseExecuted, withGtid, type Flavour } from '../position/gtids.js';
 import type { FilePosition } from '../position/position.js';
 import type { Session } from '../connection/session.js';
 import { queryVariables } from '../connection/variables.js';
+import { transactionStarts } from './transaction-starts.js';
 
 /** What has to be known of a server before its log is read. */
 export interface ServerFacts {
@@ -22,9 +23,8 @@ export async function inspectServer(
   metadata: 'full' | 'minimal',
 ): Promise<ServerFacts> {
   const variables = await readVariables(sql);
-  const version = variables.get('version') ?? '';
-  const flavour: Flavour = /mariadb/i.test(version) ? 'mariadb' : 'mysql';
-  checkVersion(flavour, version, connector.target);
+  const facts = factsOf(variables);
+  checkVersion(facts.flavour, facts.version, connector.target);
   if (variables.get('log_bin') !== 'ON') {
     throw mysqlError(
       'MYSQL_BINLOG_OFF',
@@ -49,6 +49,12 @@ export async function inspectServer(
   need('binlog_format', 'ROW', 'MYSQL_BINLOG_FORMAT');
   need('binlog_row_image', 'FULL', 'MYSQL_ROW_IMAGE');
   if (metadata === 'full') need('binlog_row_metadata', 'FULL', 'MYSQL_ROW_METADATA');
+  return facts;
+}
+
+export function factsOf(variables: ReadonlyMap<string, string>): ServerFacts {
+  const version = variables.get('version') ?? '';
+  const flavour: Flavour = /mariadb/i.test(version) ? 'mariadb' : 'mysql';
   return {
     flavour,
     version,
@@ -57,12 +63,12 @@ export async function inspectServer(
   };
 }
 
-/** What tells this server from others: where positions in files belong. */
-export async function readServer(sql: Session): Promise<string> {
-  return serverOf(await readVariables(sql));
+/** The facts without the checks. A failover or a change of gtid_mode alters them. */
+export async function readFacts(sql: Session): Promise<ServerFacts> {
+  return factsOf(await readVariables(sql));
 }
 
-export function serverOf(variables: ReadonlyMap<string, string>): string {
+function serverOf(variables: ReadonlyMap<string, string>): string {
   const serverId = variables.get('server_id') ?? '0';
   return variables.get('server_uuid') ?? variables.get('server_uid') ?? `server_id ${serverId}`;
 }
@@ -100,15 +106,53 @@ export interface LogEnd {
 }
 
 export async function readLogEnd(sql: Session, facts: ServerFacts): Promise<LogEnd> {
+  const first = await readStatus(sql, facts);
+  if (facts.flavour === 'mysql') return first;
+  // MariaDB reports offset and GTIDs separately. Reading the few transactions in between spares a scan of the file.
+  let executed = await readLogged(sql, facts);
+  const { at } = await readStatus(sql, facts);
+  if (at.file !== first.at.file) return { at, executed: await mariadbPosition(sql, at) };
+  if (at.offset === first.at.offset) return { at, executed };
+  for await (const { offset, gtid } of transactionStarts(sql, first.at)) {
+    if (offset >= at.offset) break;
+    executed = withGtid(executed, gtid);
+  }
+  return { at, executed };
+}
+
+async function readStatus(sql: Session, facts: ServerFacts): Promise<LogEnd> {
   const [row] = await queryRows(sql, statusStatement(facts));
   if (row === undefined) {
     throw mysqlError('MYSQL_BINLOG_OFF', 'The server shows no binlog position.', 'Start it with log_bin.');
   }
   const at = { file: row['File'] ?? '', offset: Number(row['Position']) };
-  if (!facts.gtids) return { at, executed: '' };
-  if (facts.flavour === 'mysql')
-    return { at, executed: (row['Executed_Gtid_Set'] ?? '').replaceAll(/\s/g, '') };
-  return { at, executed: await mariadbPosition(sql, at) };
+  return { at, executed: facts.gtids ? (row['Executed_Gtid_Set'] ?? '').replaceAll(/\s/g, '') : '' };
+}
+
+/** Every GTID in the log, including those that the engine has not committed yet. */
+export async function readLogged(sql: Session, facts: ServerFacts): Promise<string> {
+  if (facts.flavour === 'mariadb') {
+    const [row] = await queryRows(sql, 'select @@global.gtid_binlog_pos as logged');
+    return row?.['logged'] ?? '';
+  }
+  const [owned] = await queryRows(sql, 'select @@global.gtid_owned as owned');
+  const [executed] = await queryRows(sql, 'select @@global.gtid_executed as executed');
+  const texts = [executed?.['executed'] ?? '', withoutOwners(owned?.['owned'] ?? '')];
+  const text = texts.filter((one) => one !== '').join(',');
+  return parseExecuted('mysql', text).text;
+}
+
+/** `uuid:23#7:24#9` names the session that owns each. */
+export function withoutOwners(owned: string): string {
+  return owned.replaceAll(/#\d+/g, '').replaceAll(/\s/g, '');
+}
+
+/** The binlog position of the consistent snapshot that a MariaDB session has open. */
+export async function snapshotPosition(sql: Session): Promise<FilePosition> {
+  const rows = await queryRows(sql, "show status like 'binlog_snapshot_%'");
+  const value = (name: string): string =>
+    rows.find((row) => String(row['Variable_name']).toLowerCase() === name)?.['Value'] ?? '';
+  return { file: value('binlog_snapshot_file'), offset: Number(value('binlog_snapshot_position')) };
 }
 
 /** The newer statement came with MySQL 8.2 and was the only one from 8.4 on. MariaDB keeps the older one. */
@@ -118,7 +162,7 @@ export function statusStatement({ flavour, version }: Pick<ServerFacts, 'flavour
   return isOld ? 'show master status' : 'show binary log status';
 }
 
-/** MariaDB's GTID position at a place in its files. */
+/** MariaDB's GTID position at an offset. Before 11.4 the server reads the file up to there. */
 export async function mariadbPosition(sql: Session, { file, offset }: FilePosition): Promise<string> {
   const [row] = await queryRows(sql, 'select binlog_gtid_pos(?, ?) as position', [file, offset]);
   return row?.['position'] ?? '';

@@ -5,7 +5,17 @@ import { queryRows } from '../connection/connection.js';
 import { mysqlError } from '../config/errors.js';
 import { OutboxWriters } from './outbox-writers.js';
 import type { Session } from '../connection/session.js';
-import type { ColumnType } from '../protocol/values.js';
+import { quoteTable } from '@strandline/sql-kit';
+import { SqlTokens, type QualifiedName } from './sql-tokens.js';
+
+/** A column as its declaration says. */
+export interface ColumnType {
+  readonly name: string;
+  /** Lower case, as INFORMATION_SCHEMA prints it: `bigint unsigned`, `binary(16)`, `enum('a','b')`, `uuid`. */
+  readonly type: string;
+  /** Of a column of characters; null for others. */
+  readonly charset: string | null;
+}
 
 /** The outbox table as the catalog has it. */
 export interface TableFacts {
@@ -16,6 +26,25 @@ export interface TableFacts {
   readonly columns: readonly ColumnType[];
   readonly charsets: Charsets;
   readonly writers: OutboxWriters;
+  /** Collations of the free-text columns, by lower-case column name. */
+  readonly collations: ReadonlyMap<string, string>;
+  /** The table has an auto-increment column. */
+  readonly autoIncrement: boolean;
+  /** The server compares table names without regard to case (lower_case_table_names). */
+  readonly ignoresCase: boolean;
+}
+
+export function sameName(a: QualifiedName, b: QualifiedName, ignoresCase: boolean): boolean {
+  if (!ignoresCase) return a.name === b.name && a.schema === b.schema;
+  return a.name.toLowerCase() === b.name.toLowerCase() && a.schema.toLowerCase() === b.schema.toLowerCase();
+}
+
+/** `BASE TABLE` or `VIEW`; null if nothing that this user may see has the name. */
+export async function tableType(sql: Session, { schema, name }: QualifiedName): Promise<string | null> {
+  const query =
+    'select table_type as type from information_schema.tables where table_schema = ? and table_name = ?';
+  const [row] = await queryRows(sql, query, [schema, name]);
+  return row?.['type'] ?? null;
 }
 
 export async function findTable(sql: Session, outbox: OutboxTable): Promise<TableFacts> {
@@ -32,7 +61,8 @@ export async function findTable(sql: Session, outbox: OutboxTable): Promise<Tabl
   }
   const [table] = await queryRows(
     sql,
-    `select table_schema as "schema", table_name as name, table_type as type, engine as engine
+    `select table_schema as "schema", table_name as name, table_type as type, engine as engine,
+            @@lower_case_table_names as folding
      from information_schema.tables where table_schema = ? and table_name = ?`,
     [schema, name],
   );
@@ -54,11 +84,12 @@ export async function findTable(sql: Session, outbox: OutboxTable): Promise<Tabl
   }
   const columns = await queryRows(
     sql,
-    `select column_name as name, lower(column_type) as type, character_set_name as charset from information_schema.columns
-     where table_schema = ? and table_name = ? order by ordinal_position`,
+    `select column_name as name, lower(column_type) as type, character_set_name as charset,
+            collation_name as collated, extra as extra
+     from information_schema.columns where table_schema = ? and table_name = ? order by ordinal_position`,
     [schema, name],
   );
-  const jsonColumns = await jsonTextColumns(sql, schema, name);
+  const jsonColumns = await jsonTextColumns(sql, { schema, name });
   return {
     schema: table['schema'] ?? schema,
     name: table['name'] ?? name,
@@ -72,23 +103,34 @@ export async function findTable(sql: Session, outbox: OutboxTable): Promise<Tabl
       sql,
       columns.map((column) => column['charset'] ?? null),
     ),
+    collations: new Map(
+      columns
+        .filter(({ type }) => /^\w*(char|text)/.test(type ?? ''))
+        .map((column) => [(column['name'] ?? '').toLowerCase(), column['collated'] ?? '']),
+    ),
+    autoIncrement: columns.some(({ extra }) => /auto_increment/i.test(extra ?? '')),
+    ignoresCase: Number(table['folding']) !== 0,
     writers: await OutboxWriters.read(sql, table['schema'] ?? schema, table['name'] ?? name),
   };
 }
 
-/** No such column, no such table: MySQL lists checks with fewer columns, and before 8.0.16 not at all. */
-const NOT_LISTED = new Set([1054, 1109]);
+const ER_TABLEACCESS_DENIED = 1142;
 
-/** MariaDB's JSON is a text column with a check that its text is JSON; on MySQL it is a type. */
-async function jsonTextColumns(sql: Session, schema: string, table: string): Promise<ReadonlySet<string>> {
-  const checks = await queryRows(
-    sql,
-    `select constraint_name as name from information_schema.check_constraints
-     where constraint_schema = ? and table_name = ? and level = 'Column' and check_clause like 'json_valid(%'`,
-    [schema, table],
-  ).catch((error: unknown) => {
-    if (NOT_LISTED.has(errnoOf(error))) return [];
+/**
+ * MariaDB's JSON is a text column with a json_valid check. information_schema hides checks from a user who has only
+ * SELECT on the table; SHOW CREATE TABLE hides them only from one who has nothing but column privileges.
+ */
+async function jsonTextColumns(sql: Session, table: QualifiedName): Promise<ReadonlySet<string>> {
+  const [row] = await queryRows(sql, `show create table ${quoteTable(table)}`).catch((error: unknown) => {
+    if (errnoOf(error) === ER_TABLEACCESS_DENIED) return [];
     throw error;
   });
-  return new Set(checks.map((check) => check['name'] ?? ''));
+  const columns = new Set<string>();
+  for (const line of (row?.['Create Table'] ?? '').split('\n')) {
+    const tokens = new SqlTokens(line, '');
+    if (tokens.keyword === 'CONSTRAINT') continue;
+    const { name } = tokens.name();
+    if (tokens.seek('CHECK') !== '' && tokens.accept('(') && tokens.accept('JSON_VALID')) columns.add(name);
+  }
+  return columns;
 }

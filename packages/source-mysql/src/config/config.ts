@@ -22,9 +22,20 @@ export interface MysqlOptions extends ReaderOptions {
    * Where a pipeline without a saved offset starts: with what commits from `now` on, with all that the binlog still has
    * (`earliest`), or with the rows that are in the table (`snapshot`) and then what commits. Without it such a pipeline
    * does not start: a binlog knows nothing of its readers, so an offset that was lost looks like a first run, and to
-   * start with what commits now would leave out all that came since. Take `now` out again after the first start.
+   * start with what commits now would leave out all that came since. Prefer `firstStart`, which is safe to leave in.
    */
   readonly start?: 'now' | 'earliest' | 'snapshot';
+  /**
+   * Like `start`, but it applies only once: the start is recorded in the table `strandline_starts` beside the outbox, and
+   * from then on a missing offset is an error (`MYSQL_OFFSET_MISSING`). `start` overrides it.
+   */
+  readonly firstStart?: 'now' | 'earliest' | 'snapshot';
+  /**
+   * `true` folds case, accents and trailing spaces in `event.key`, so that spellings which a case-insensitive collation
+   * treats as one key are handled in order. `false` keeps the exact text. Unset is `false`, with a warning for such a
+   * collation. Change it only while no key is parked or held.
+   */
+  readonly foldKeys?: boolean;
   /** The replica id of this reader; by default derived from the pipeline's name. */
   readonly serverId?: number;
   /**
@@ -41,12 +52,17 @@ export interface MysqlOptions extends ReaderOptions {
   readonly undecidedXa?: 'refuse' | 'ignore';
 }
 
+export interface MysqlOutbox extends OutboxTable {
+  readonly foldKeys?: boolean | undefined;
+}
+
 /** Validated, with every default filled in. */
 export interface MysqlConfig extends ReaderConfig {
   readonly connection: MysqlEndpoint;
-  readonly outbox: OutboxTable;
-  /** Null: a pipeline without an offset does not start. */
+  readonly outbox: MysqlOutbox;
+  /** Null: a pipeline without an offset does not start, unless `firstStart` applies. */
   readonly start: 'now' | 'earliest' | 'snapshot' | null;
+  readonly firstStart?: MysqlOptions['firstStart'];
   readonly serverId: number | null;
   readonly metadata: 'full' | 'minimal';
   readonly undecidedXa: 'refuse' | 'ignore';
@@ -72,6 +88,8 @@ const schema = z
       .optional(),
     outbox,
     start: z.enum(['now', 'earliest', 'snapshot']).nullable().default(null),
+    firstStart: z.enum(['now', 'earliest', 'snapshot']).optional(),
+    foldKeys: z.boolean().optional(),
     serverId: z.number().int().min(1).max(0xffff_ffff).nullable().default(null),
     metadata: z.enum(['full', 'minimal']).default('full'),
     undecidedXa: z.enum(['refuse', 'ignore']).default('refuse'),
@@ -92,8 +110,12 @@ export function parseMysqlOptions(options: MysqlOptions): MysqlConfig {
       'Correct the options of mysql({ … }).',
     );
   }
-  const { url, connection, ...rest } = result.data;
-  return Object.freeze({ ...rest, connection: endpointOf(connection ?? url ?? '') });
+  const { url, connection, foldKeys, ...rest } = result.data;
+  return Object.freeze({
+    ...rest,
+    outbox: { ...rest.outbox, foldKeys },
+    connection: endpointOf(connection ?? url ?? ''),
+  });
 }
 
 /** Throws `MYSQL_CONFIG`, without the URL in the message. */

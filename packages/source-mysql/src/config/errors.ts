@@ -30,6 +30,8 @@ export type MysqlErrorCode =
   | 'MYSQL_HISTORY_GONE'
   /** The saved offset lies ahead of what the server has. */
   | 'MYSQL_POSITION_AHEAD'
+  /** Unread transactions were logged in another gtid_mode, and the server does not send them in this one. */
+  | 'MYSQL_GTID_MODE'
   | 'MYSQL_POSITION'
   /** The saved offset belongs to another server, or another table. */
   | 'MYSQL_OFFSET_FOREIGN'

@@ -1,85 +1,117 @@
-import type { Logger } from '@strandline/core';
+import { statusStatement, type ServerFacts } from '../catalog/server.js';
+import type { TableFacts } from '../catalog/table.js';
+import { mysqlError } from '../config/errors.js';
+import { completeUpTo, RESNAPSHOT } from '../config/remedies.js';
 import { errnoOf } from '../connection/connect-errors.js';
 import { queryRows } from '../connection/connection.js';
-import { mysqlError } from '../config/errors.js';
-import { statusStatement, type ServerFacts } from '../catalog/server.js';
 import type { Session } from '../connection/session.js';
-import type { TableFacts } from '../catalog/table.js';
+import { queryVariables } from '../connection/variables.js';
+import type { FilePosition } from '../position/position.js';
+import { excludingFilter, FILTERS, listOf, type Settings } from './replication-filters.js';
 
-/** Errors that say the server has no such statement or name for it. */
-const UNKNOWN = new Set([1064, 1193]);
+export interface Coverage {
+  /** The end of the log before the settings were read: the check vouches for the log up to here. */
+  readonly end: FilePosition;
+  readonly isReplica: boolean;
+  /** What could not be ruled out. */
+  readonly warning: string | null;
+}
+
+const VARIABLES = ['log_replica_updates', 'log_slave_updates', 'read_only', 'gtid_slave_pos', ...FILTERS];
+const ER_PARSE_ERROR = 1064;
+const ER_SPECIFIC_ACCESS_DENIED = 1227;
 
 /**
- * Checks that rows of the table are in this server's log at all. Two settings keep them out without a trace:
+ * Checks that inserts into the outbox reach this server's log. Binlog filters, replication filters and
+ * `log_replica_updates = OFF` keep them out without a trace. Throws `MYSQL_NOT_LOGGED`.
  *
- * - `binlog-do-db` and `binlog-ignore-db`, which with row format go by the database of the table;
- * - `log_replica_updates = OFF` (MariaDB's default) on a replica, whose own log lacks what it replicates.
+ * @param position the last position known to be complete, for the error
  */
 export async function checkCoverage(
   sql: Session,
   facts: ServerFacts,
   table: TableFacts,
-  log: Logger,
-): Promise<void> {
-  await checkFilters(sql, facts, table);
-  if (!(await logsReplicated(sql))) await checkReplica(sql, table, log);
-}
-
-async function checkFilters(sql: Session, facts: ServerFacts, { schema, label }: TableFacts): Promise<void> {
-  const [status] = await queryRows(sql, statusStatement(facts));
-  const only = databases(status?.['Binlog_Do_DB']);
-  const without = databases(status?.['Binlog_Ignore_DB']);
-  const isLogged = only.length > 0 ? only.includes(schema) : !without.includes(schema);
-  if (isLogged) return;
-  throw mysqlError(
-    'MYSQL_NOT_LOGGED',
-    `The server logs no changes of ${label}: ${
-      only.length > 0
-        ? `binlog-do-db names ${only.join(', ')} only`
-        : `binlog-ignore-db names ${without.join(', ')}`
-    }.`,
-    'Take the database out of the filter in the configuration of the server, and restart it.',
-  );
-}
-
-function databases(list: string | null | undefined): string[] {
-  return (list ?? '').split(',').filter((name) => name !== '');
-}
-
-async function logsReplicated(sql: Session): Promise<boolean> {
-  const rows = await queryRows(
-    sql,
-    "show global variables where variable_name in ('log_replica_updates', 'log_slave_updates')",
-  );
-  return rows.some((row) => row['Value'] === 'ON');
-}
-
-async function checkReplica(sql: Session, { label }: TableFacts, log: Logger): Promise<void> {
-  const channels = await replicaChannels(sql);
-  if (channels === null) {
-    log.warn(
-      {},
-      'log_replica_updates is OFF, and this user may not see whether the server is a replica: if it is, rows that it replicates are not in its log and are not delivered. Grant replication client (MariaDB: replica monitor) to have it checked',
+  position?: string,
+): Promise<Coverage> {
+  const refuse = (problem: string, remedy: string): Error =>
+    mysqlError(
+      'MYSQL_NOT_LOGGED',
+      `The server does not log inserts into ${table.label}: ${problem}.${completeUpTo(position)}`,
+      `${remedy} Rows inserted meanwhile stay missing from this server's binlog. ${RESNAPSHOT}`,
+      { position },
     );
-    return;
+  const [status = {}] = await queryRows(sql, statusStatement(facts));
+  const binlogFilter = excludingBinlogFilter(status, table.schema);
+  if (binlogFilter !== null) throw refuse(binlogFilter, 'Change the filter and restart the server.');
+
+  const variables = await queryVariables(sql, 'global', VARIABLES);
+  const listed = await replicaChannels(sql, facts);
+  const channels = listed ?? (await defaultChannel(sql, variables));
+  const logsReplicated =
+    (variables.get('log_replica_updates') ?? variables.get('log_slave_updates')) === 'ON';
+  if (channels.length > 0 && !logsReplicated) {
+    throw refuse(
+      'it is a replica with log_replica_updates = OFF',
+      'Connect to the primary, or start this server with log_replica_updates (log_slave_updates) = ON.',
+    );
   }
-  if (channels === 0) return;
-  throw mysqlError(
-    'MYSQL_NOT_LOGGED',
-    `The server is a replica with log_replica_updates = OFF: rows of ${label} that it replicates are not in its log.`,
-    'Connect to the primary, or start this server with log_replica_updates (log_slave_updates) = ON.',
+  const filters = channels.flatMap((channel) => excludingFilter(channel, table) ?? []);
+  // A writable server that replicates only selected tables is usually the primary of its other ones.
+  const mayBeLocal =
+    variables.get('read_only') === 'OFF' && filters.every((filter) => filter.includes('_do_'));
+  if (filters.length > 0 && filters.length === channels.length && !mayBeLocal) {
+    throw refuse(
+      `it is a replica whose ${filters.join(' and ')} leaves the table out`,
+      'Connect to the primary, or to a replica that never had this filter.',
+    );
+  }
+  const isHidden = listed === null && hasReplicated(variables);
+  return {
+    end: { file: status['File'] ?? '', offset: Number(status['Position']) },
+    isReplica: channels.length > 0 || isHidden,
+    warning: warningOf(filters, isHidden),
+  };
+}
+
+function warningOf(filters: readonly string[], isHidden: boolean): string | null {
+  if (filters.length > 0)
+    return `The replication filter ${filters.join(' and ')} leaves the outbox out: rows inserted on that channel's source are not delivered.`;
+  return isHidden
+    ? 'Only the default replication connection is checked for filters. To check all, run: grant replica monitor on *.* to <user>;'
+    : null;
+}
+
+function excludingBinlogFilter(status: Record<string, string | null>, schema: string): string | null {
+  const only = listOf(status['Binlog_Do_DB']);
+  const without = listOf(status['Binlog_Ignore_DB']);
+  if (only.length > 0) return only.includes(schema) ? null : `binlog-do-db names ${only.join(', ')} only`;
+  return without.includes(schema) ? `binlog-ignore-db names ${without.join(', ')}` : null;
+}
+
+/** Null if this user may not list them. */
+async function replicaChannels(sql: Session, { flavour }: ServerFacts): Promise<Settings[] | null> {
+  const statement = flavour === 'mariadb' ? 'show all slaves status' : 'show replica status';
+  const rows = await queryRows(sql, statement).catch((error: unknown) => {
+    if (errnoOf(error) === ER_SPECIFIC_ACCESS_DENIED) return null;
+    // MySQL before 8.0.22.
+    if (errnoOf(error) === ER_PARSE_ERROR) return queryRows(sql, 'show slave status');
+    throw error;
+  });
+  return (
+    rows?.map(
+      (row) => new Map(Object.entries(row).map(([name, value]) => [name.toLowerCase(), value ?? ''])),
+    ) ?? null
   );
 }
 
-/** From how many servers it replicates; null when this user may not see that. */
-async function replicaChannels(sql: Session): Promise<number | null> {
-  // MariaDB's own, MySQL's from 8.0.22 on, and the one before.
-  for (const statement of ['show all slaves status', 'show replica status', 'show slave status']) {
-    try {
-      return (await queryRows(sql, statement)).length;
-    } catch (error) {
-      if (!UNKNOWN.has(errnoOf(error))) return null;
-    }
-  }
-  return null;
+/** MariaDB shows every user whether it replicates, and the filters of its default connection. */
+async function defaultChannel(sql: Session, variables: Settings): Promise<Settings[]> {
+  const [running] = await queryRows(sql, "show global status like 'Slaves_running'");
+  const isReplica =
+    Number(running?.['Value']) > 0 || (hasReplicated(variables) && variables.get('read_only') !== 'OFF');
+  return isReplica ? [variables] : [];
+}
+
+function hasReplicated(variables: Settings): boolean {
+  return (variables.get('gtid_slave_pos') ?? '') !== '';
 }

@@ -1,6 +1,8 @@
 import { StrandlineError } from '@strandline/core';
 import { errnoOf } from '../connection/connect-errors.js';
 import { mysqlError } from '../config/errors.js';
+import { RESNAPSHOT } from '../config/remedies.js';
+import { purged } from '../protocol/log-errors.js';
 
 /** ER_MASTER_FATAL_ERROR_READING_BINLOG / ER_SOURCE_FATAL_ERROR_READING_BINLOG: many things under one number. */
 const FATAL_READING_BINLOG = 1236;
@@ -29,6 +31,9 @@ export function streamError(error: unknown, position: string): Error {
 }
 
 function fatalReading(message: string, position: string, cause: unknown): Error {
+  if (/Cannot replicate anonymous/i.test(message)) return wrongGtidMode('ON', position, cause);
+  if (/Cannot replicate GTID|GTID_MODE = \w+ instead of ON/i.test(message))
+    return wrongGtidMode('OFF', position, cause);
   if (
     /impossible position|> file size|not in the master's binlog|greater than|has more GTIDs|ahead/i.test(
       message,
@@ -58,11 +63,11 @@ function serverIdInUse(message: string, position: string, cause: unknown): Error
   );
 }
 
-export function purged(detail: string, position: string, cause?: unknown): Error {
+export function wrongGtidMode(mode: 'ON' | 'OFF', position: string, cause?: unknown): Error {
   return mysqlError(
-    'MYSQL_PURGED',
-    `The binlog from this position on is no longer there (${detail}).`,
-    "Raise binlog_expire_logs_seconds. What was committed between the offset and the oldest log can't be read any more: look for it in the table, and start under a new pipeline name with start: 'snapshot' or 'earliest'.",
+    'MYSQL_GTID_MODE',
+    `Unread transactions were logged ${mode === 'ON' ? 'without' : 'with'} GTIDs, and the server does not send them while gtid_mode is ${mode}.`,
+    `Run: set global gtid_mode = ${mode}_PERMISSIVE; then start the pipeline, and set the mode back to ${mode} once it has caught up. ${RESNAPSHOT}`,
     { cause, position },
   );
 }
@@ -71,7 +76,7 @@ export function positionAhead(detail: string, position: string, cause?: unknown)
   return mysqlError(
     'MYSQL_POSITION_AHEAD',
     `The position lies ahead of what the server has (${detail}).`,
-    'The server was reset or restored, or a failover has lost transactions that were handled already. Find out which; then start under a new pipeline name.',
+    `If this is a replica, let it catch up. Otherwise the server was reset or restored, or a failover lost transactions that were already handled. ${RESNAPSHOT}`,
     { cause, position },
   );
 }

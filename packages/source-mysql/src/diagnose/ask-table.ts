@@ -1,14 +1,15 @@
 import { StrandlineError } from '@strandline/core';
 import { backquoteName } from '@strandline/sql-kit';
-import { checkIdentity, checkReachable, identityOf, logPlaceOf } from '../continuity/identity.js';
+import { checkContinuity } from '../continuity/continuity.js';
+import { checkCoverage } from '../continuity/log-coverage.js';
+import { offsetLost, StartRecord } from '../continuity/start-record.js';
+import { checkIdentity, identityOf } from '../continuity/identity.js';
 import { derivedServerId, queryRows } from '../connection/connection.js';
 import type { MysqlConfig } from '../config/config.js';
-import { PositionOrder } from '../position/position-order.js';
-import { parseLogPosition, placePosition } from '../position/position.js';
+import { parseLogPosition } from '../position/position.js';
 import { RowMapper } from '../protocol/row-mapper.js';
-import { readLogStart, type ServerFacts } from '../catalog/server.js';
+import type { ServerFacts } from '../catalog/server.js';
 import type { Session } from '../connection/session.js';
-import { purged } from '../continuity/stream-errors.js';
 import type { TableFacts } from '../catalog/table.js';
 import type { MysqlFacts, Refused, TableState } from './facts.js';
 
@@ -65,21 +66,14 @@ export async function askReach(
   sql: Session,
   facts: ServerFacts,
   table: TableFacts,
-  offset: MysqlFacts['offset'],
+  { offset, config, pipeline }: Pick<MysqlFacts, 'offset' | 'config'> & { readonly pipeline: string },
 ): Promise<null> {
-  if (offset === null) return null;
-  checkIdentity(facts, offset, identityOf(facts, table));
-  const place = logPlaceOf(offset.watermark);
-  const position = parseLogPosition(offset.watermark);
-  if (place === null || position === null) return null;
-  await checkReachable(sql, facts, place, offset.watermark);
-  // MariaDB says what it has purged only to who asks for the log.
-  const start = await readLogStart(sql, facts);
-  const earliest = parseLogPosition(placePosition(facts.server, start));
-  const isBefore =
-    earliest !== null && new PositionOrder(facts.flavour).inLog({ ...position, ...place }, earliest) < 0;
-  if (facts.flavour === 'mariadb' && isBefore) {
-    throw purged(`the oldest log is ${start.at.file}`, offset.watermark);
+  if (offset !== null) checkIdentity(offset, identityOf(facts, table));
+  if (offset === null && config.start === null && config.firstStart !== undefined) {
+    const startedAt = await new StartRecord(sql, table, pipeline).startedAt();
+    if (startedAt !== null) throw offsetLost(pipeline, startedAt);
   }
+  const position = offset === null ? null : parseLogPosition(offset.watermark);
+  await (position === null ? checkCoverage(sql, facts, table) : checkContinuity({ sql, table, position }));
   return null;
 }

@@ -4,7 +4,7 @@ import type { MysqlConfig } from '../config/config.js';
 import { errnoOf } from '../connection/connect-errors.js';
 import { queryRows } from '../connection/connection.js';
 import { lockName } from '../connection/lock.js';
-import { serverOf, type ServerFacts } from '../catalog/server.js';
+import { factsOf as serverFactsOf } from '../catalog/server.js';
 import type { Session } from '../connection/session.js';
 import { findTable, type TableFacts } from '../catalog/table.js';
 import {
@@ -46,13 +46,18 @@ async function factsOf(sql: Session, { config, pipeline, offset, lag }: Diagnosi
   const server = await askServer(sql, config.connection.settings.options.host ?? 'localhost');
   const asking = new Asking((error) => unasked(error, server));
   const service = await askService(sql, asking, server);
-  const facts = serverFactsOf(server);
+  const facts = serverFactsOf(server.variables);
   const found = await refusable(asking, () => findTable(sql, config.outbox));
   const ofTable = async <T>(ask: (table: TableFacts) => Promise<T>): Promise<Asked<T> | Refused> =>
     'answer' in found ? refusable(asking, () => ask(found.answer)) : found;
   const owner = await ofTable(({ label }) => askOwner(sql, lockName(label, pipeline)));
   return {
-    ...{ config, offset, lag, service, server },
+    // Without an offset, `firstStart` needs the same privileges as `start`.
+    config: offset === null ? { ...config, start: config.start ?? config.firstStart ?? null } : config,
+    offset,
+    lag,
+    service,
+    server,
     grants: await asking.ask(() => askGrants(sql, server)),
     table: await ofTable((table) => askTable(sql, table, { config, pipeline, server: facts.server })),
     log: await asking.ask(() => askLog(sql, server)),
@@ -60,7 +65,7 @@ async function factsOf(sql: Session, { config, pipeline, offset, lag }: Diagnosi
     prepared: await asking.ask(async () => (await queryRows(sql, 'xa recover')).length),
     keptHours: keepHours(service, 0) === null ? { answer: null } : await asking.ask(() => askKeptHours(sql)),
     owner: 'code' in owner ? { answer: null } : owner,
-    reach: await ofTable((table) => askReach(sql, facts, table, offset)),
+    reach: await ofTable((table) => askReach(sql, facts, table, { offset, config, pipeline })),
   };
 }
 
@@ -74,15 +79,6 @@ async function refusable<T>(asking: Asking, ask: () => Promise<T>): Promise<Aske
     }
   });
   return 'answer' in asked ? asked.answer : asked;
-}
-
-function serverFactsOf({ flavour, variables }: ServerState): ServerFacts {
-  return {
-    flavour,
-    version: variables.get('version') ?? '',
-    server: serverOf(variables),
-    gtids: flavour === 'mariadb' || variables.get('gtid_mode') === 'ON',
-  };
 }
 
 /** ER_SPECIFIC_ACCESS_DENIED_ERROR and others that name what is missing: `you need (at least one of) the … privilege(s)`. */

@@ -32,8 +32,8 @@ export const RETENTION_CHECKS: readonly Check<MysqlFacts>[] = [
   {
     check: 'mysql-offset',
     why: 'The pipeline goes on from its offset: the log must have all that follows.',
-    judge: ({ reach, offset }: MysqlFacts): Verdict | null => {
-      if (offset === null) return null;
+    judge: ({ reach, offset, table }: MysqlFacts): Verdict | null => {
+      if (offset === null && ('code' in table || !('code' in reach))) return null;
       if ('code' in reach) return fail(`${reach.code}: ${reach.problem}`, reach.remedy);
       answerOf(reach);
       return pass('the log has all that follows it');
@@ -79,7 +79,7 @@ function startVerdict({ config: { start }, offset }: MysqlFacts): Verdict {
     return start === 'now'
       ? warn(
           "there is an offset, and start: 'now' is left in: should the offset be lost, what commits until the next start is left out",
-          "Take start: 'now' out of mysql({ … }).",
+          "Take start: 'now' out of mysql({ … }), or replace it with firstStart: 'now'.",
         )
       : pass('there is an offset');
   }

@@ -5,11 +5,14 @@ import {
   type Position,
   type Transaction,
 } from '@strandline/core';
+import type { FilePosition } from './position.js';
 
 /** What all rows of one transaction share. */
 export interface TransactionContext {
   /** The GTID where the server has one, else `file:offset` of the transaction's start. */
   readonly id: string;
+  /** Where it starts in the log; absent for rows of a snapshot. */
+  readonly at?: FilePosition;
   /** When it was logged, Unix milliseconds; the log has whole seconds. */
   readonly timestamp: number;
   /** The same as text, made for the first row that is asked. */

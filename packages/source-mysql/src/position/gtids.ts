@@ -24,6 +24,23 @@ export function withGtid(executed: string, gtid: string): string {
   return [...others, gtid].join(',');
 }
 
+/** A MariaDB GTID. */
+export interface DomainGtid {
+  readonly domain: string;
+  /** The id of the server that first logged the transaction. */
+  readonly origin: string;
+  readonly sequence: bigint;
+  readonly text: string;
+}
+
+/** The MariaDB GTIDs in a list. */
+export function parseDomains(list: string): DomainGtid[] {
+  return list.split(',').flatMap((entry) => {
+    const [text, domain = '', origin = '', sequence = ''] = /^(\d+)-(\d+)-(\d+)$/.exec(entry.trim()) ?? [];
+    return text === undefined ? [] : [{ domain, origin, sequence: BigInt(sequence), text }];
+  });
+}
+
 /** Reads the text that `toString` or the server printed; throws `MYSQL_POSITION` for any other. */
 export function parseExecuted(flavour: Flavour, text: string): Executed {
   return flavour === 'mysql' ? mysqlSet(text) : mariadbPosition(text);

@@ -1,6 +1,7 @@
 import type { Position } from '@strandline/core';
-import { parseExecuted, type Executed, type Flavour } from './gtids.js';
-import { compareLog, parsePosition, type LogPosition } from './position.js';
+import { parseDomains, parseExecuted, type Executed, type Flavour } from './gtids.js';
+import { placeAfter } from './log-place.js';
+import { compareFiles, compareLog, parsePosition, WHOLE, type LogPosition } from './position.js';
 
 const KNOWN_SETS = 64;
 
@@ -23,7 +24,24 @@ export class PositionOrder {
   }
 
   inLog(a: LogPosition, b: LogPosition): number {
-    return compareLog((text) => this.#set(text), a, b);
+    const order = this.#flavour === 'mariadb' ? this.#onMariadb(a, b) : acrossGtidModes(a, b);
+    return order ?? compareLog((text) => this.#set(text), a, b);
+  }
+
+  /**
+   * Without gtid_strict_mode a replica's own transactions take numbers that its primary uses again. So the files decide
+   * within one server, and between servers the two transactions' own numbers count before those of their predecessors.
+   */
+  #onMariadb(a: LogPosition, b: LogPosition): number | null {
+    if (a.gtid !== '' && a.gtid === b.gtid) return a.ordinal - b.ordinal;
+    if (a.gtid === '' || b.gtid === '') {
+      const [left, right] = [a, b].map((one) => this.#set(placeAfter({ ...one, from: null }).executed).text);
+      if (left === right) return (a.ordinal % WHOLE) - (b.ordinal % WHOLE);
+    }
+    if (a.server === b.server) return inFiles(a, b);
+    const [left, right] = parseDomains(`${a.gtid},${b.gtid}`);
+    if (left === undefined || left.domain !== right?.domain) return null;
+    return Number(left.sequence - right.sequence) || null;
   }
 
   #set(text: string): Executed {
@@ -34,4 +52,14 @@ export class PositionOrder {
     this.#sets.set(text, set);
     return set;
   }
+}
+
+/** A position from a time without GTIDs has only the files in common with the others of its server. */
+function acrossGtidModes(a: LogPosition, b: LogPosition): number | null {
+  const lacksGtids = (a.gtid === '' && a.executed === '') || (b.gtid === '' && b.executed === '');
+  return lacksGtids && a.server === b.server ? inFiles(a, b) : null;
+}
+
+function inFiles(a: LogPosition, b: LogPosition): number {
+  return compareFiles(a.at, b.at) || a.ordinal - b.ordinal;
 }

@@ -25,6 +25,10 @@ export class TransactionPositions implements TransactionContext {
     this.timestamp = timestamp;
   }
 
+  get at(): FilePosition {
+    return this.#group.at;
+  }
+
   position(ordinal: number): Position {
     this.#parts ??= this.#format();
     return this.#parts[0] + String(ordinal) + this.#parts[1];
@@ -41,11 +45,13 @@ export class TransactionPositions implements TransactionContext {
 export class DecidedPositions implements TransactionContext {
   readonly id: string;
   readonly timestamp: number;
+  readonly at: FilePosition;
   readonly #parts: readonly [string, string];
 
   constructor(server: string, { group, executed, timestamp, from }: Decision) {
     this.id = idOf(group);
     this.timestamp = timestamp;
+    this.at = group.at;
     this.#parts = formatParts({ server, at: group.at, gtid: group.gtid, executed, from });
   }
 

@@ -1,6 +1,8 @@
 import type {
   BinlogEvent,
   GtidEvent,
+  GtidListEvent,
+  IntVarEvent,
   MariadbGtidEvent,
   QueryEvent,
   RotateEvent,
@@ -9,11 +11,23 @@ import type {
   TransactionStart,
   XaPrepareEvent,
 } from './binlog-events.js';
-import { EVENT_TYPES } from './binlog-events.js';
+import { EVENT_TYPES, HEADER_LENGTH, INSERT_ID } from './binlog-events.js';
+import type { DomainSequences } from './domain-sequences.js';
+import { readLoadQuery } from './framing.js';
+import type { LoggedStatement, OutboxTracker } from './outbox-tracker.js';
 import type { MysqlEvent, TransactionContext } from '../position/event.js';
 import { Group, type HeldRows } from './group.js';
 import { History, type Flavour } from '../position/gtids.js';
-import { changedByStatement, incident, partialImage, unknownEvent, unproven } from './log-errors.js';
+import {
+  damaged,
+  gapError,
+  incident,
+  partialImage,
+  purged,
+  unknownEvent,
+  unproven,
+  type Gap,
+} from './log-errors.js';
 import { formatPosition, WHOLE, type FilePosition } from '../position/position.js';
 import { PreparedTransactions, type Prepared } from './prepared.js';
 import { bare, isSame, type Decision, type GroupPlace, type Reading } from '../position/reading.js';
@@ -29,16 +43,19 @@ import {
 export interface AssemblerOptions {
   readonly flavour: Flavour;
   readonly server: string;
-  readonly schema: string;
-  readonly table: string;
+  readonly outbox: Pick<OutboxTracker, 'isOutbox' | 'apply' | 'renamed'>;
+  /** Set for a MariaDB replica, and after a change of server. */
+  readonly sequences: DomainSequences | null;
   readonly gtids: boolean;
   readonly reading: Reading;
   /** Bytes of the dump that were read so far. */
   read(): number;
   /** The mapper of the layout that a table map tells. */
   mapperFor(map: TableMapEvent): RowMapper;
-  /** Does a statement that changes rows touch the outbox? It has no rows to read then. */
-  touchesOutbox(statement: string, database: string): boolean;
+  /** The server left out a replicated transaction after this position. */
+  skipped(position: string): void;
+  /** Whether a position is at or before the one from which the dump continues. */
+  isSettled(position: string): boolean;
   /** A statement of another kind was logged, such as DDL. Throws when rows can't be told any more behind it. */
   statement(text: string, database: string, place: GroupPlace): void;
 }
@@ -95,6 +112,10 @@ export class Assembler {
   /** What is read was handed over before. */
   #known: boolean;
   #stopped = false;
+  /** The offset that follows the latest BEGIN. */
+  #afterBegin = 0;
+  /** The next statement generated an auto-increment value. */
+  #generatedId = false;
 
   constructor(options: AssemblerOptions, sink: AssemblerSink) {
     const { reading, gtids, flavour } = options;
@@ -108,8 +129,12 @@ export class Assembler {
   raw(type: number, body: Buffer): void {
     if (type === EVENT_TYPES.incident) throw incident(this.#at(), this.#position());
     if (type !== EVENT_TYPES.loadQuery) throw unknownEvent(type, this.#at(), this.#position());
-    const text = body.toString('latin1');
-    if (this.#options.touchesOutbox(text, '')) throw this.#statementError('LOAD DATA');
+    this.#statement(readLoadQuery(body));
+  }
+
+  /** The error for an event that fails its checksum at this point of the dump. */
+  damaged(): Error {
+    return damaged(this.#place(), this.#position());
   }
 
   event(event: BinlogEvent): void {
@@ -125,9 +150,12 @@ export class Assembler {
         this.#commit(event);
         return;
       case 'FramingGtid':
+        // A dump by GTID leaves out transactions that were read before.
+        this.#end.offset = Math.max(this.#end.offset, (event as TransactionStart).start);
         this.#begin((event as TransactionStart).gtid, (event as TransactionStart).isBegin);
         return;
       case 'Begin':
+        this.#afterBegin = event.nextPosition;
         this.#open().explicit = true;
         return;
       case 'Query':
@@ -153,12 +181,25 @@ export class Assembler {
         this.#rotate(event as RotateEvent);
         return;
       default:
-        if (this.#group === null) this.#idle(event);
+        this.#other(event);
     }
   }
 
-  #begin(gtid: string, explicit: boolean): Group {
+  #other(event: BinlogEvent): void {
+    const type = event.getTypeName();
+    if (type === 'IntVar') this.#generatedId ||= (event as IntVarEvent).type === INSERT_ID;
+    if (type === 'MariadbGtidList')
+      this.#options.sequences?.listed((event as GtidListEvent).gtids.map(({ gtid }) => gtid).join(','));
+    if (this.#group === null) this.#idle(event);
+  }
+
+  #begin(logged: string, explicit: boolean): Group {
     this.#finishStandalone();
+    // While gtid_mode is being changed, a dump by file meets GTIDs without knowing the set that they extend.
+    const gtid = this.#history === null ? '' : logged;
+    const step = gtid === '' ? undefined : this.#options.sequences?.step(gtid);
+    if (step === 'broken') throw purged(`it continues with ${gtid}`, this.#position());
+    if (step === 'skips') this.#options.skipped(this.#position());
     const at = this.#at();
     const { proven } = this.#options.reading;
     const isProven = proven !== null && isSame(proven.group, { gtid, at });
@@ -178,9 +219,8 @@ export class Assembler {
   }
 
   #tableMap(map: TableMapEvent): void {
-    const { schema, table } = this.#options;
     const group = this.#open();
-    if (map.schemaName !== schema || map.tableName !== table) return;
+    if (!this.#options.outbox.isOutbox({ schema: map.schemaName, name: map.tableName })) return;
     group.map(map.tableId, this.#options.mapperFor(map));
   }
 
@@ -190,7 +230,9 @@ export class Assembler {
     if (mapper === null) return;
     for (const index of mapper.needed) {
       const present = (event.columns_present_bitmap[index >> 3] ?? 0) & (1 << (index & 7));
-      if (present === 0) throw partialImage(index, this.#at(), this.#position());
+      if (present !== 0) continue;
+      this.#stopAt(partialImage(index));
+      return;
     }
     group.timestamp = event.timestamp;
     if (group.proven === null) group.hold(mapper, event.rows, event.size);
@@ -221,6 +263,7 @@ export class Assembler {
   #apply(statement: Statement, event: QueryEvent): void {
     switch (statement.kind) {
       case 'commit':
+        if (this.#endsPlaceholder(event)) this.#options.skipped(this.#position());
         this.#commit(event);
         return;
       case 'rollback':
@@ -243,23 +286,42 @@ export class Assembler {
       case 'rollbackTo':
         this.#rollbackTo(statement.name);
         return;
-      case 'change':
-        if (this.#options.touchesOutbox(statement.text, event.schema))
-          throw this.#statementError(firstWords(statement.text));
-        this.#passStatement(event);
-        return;
       default:
-        this.#options.statement(event.query, event.schema, this.#group ?? { gtid: '', at: this.#at() });
+        this.#statement(event);
         this.#passStatement(event);
     }
   }
 
+  /** A MySQL replica logs a transaction that it filtered or skipped as its GTID, BEGIN and COMMIT. */
+  #endsPlaceholder({ nextPosition, size }: QueryEvent): boolean {
+    const { gtid } = this.#open();
+    const isReplicated = gtid.includes(':') && !gtid.startsWith(this.#options.server);
+    // Each event has a header, so none fits between the two.
+    return isReplicated && nextPosition - this.#afterBegin - size < 2 * HEADER_LENGTH;
+  }
+
+  #statement({ query, schema, statusVars }: Omit<LoggedStatement, 'generatedId'>): void {
+    const { outbox } = this.#options;
+    const group = this.#open();
+    const gap = outbox.apply({ query, schema, statusVars, generatedId: this.#generatedId });
+    this.#generatedId = false;
+    if (gap !== null) this.#stopAt(gap);
+    this.#options.statement(query, schema, group);
+    this.#prepared.trackRename(outbox.renamed, group);
+  }
+
+  /** Throws, unless an operator has set the offset past this transaction. */
+  #stopAt(gap: Gap): void {
+    const after = this.#positionsOf(this.#open()).position(WHOLE);
+    if (!this.#options.isSettled(after)) throw gapError(gap, this.#place(), this.#position(), after);
+  }
+
   /** DDL and the like stand alone: the statement is its own transaction. */
   #passStatement(event: BinlogEvent): void {
-    if (this.#group?.explicit === true) return;
+    const group = this.#open();
+    if (group.explicit) return;
     this.#moveEnd(event);
-    if (this.#group !== null) this.#close(this.#group);
-    else if (this.#history === null) this.#passFiles();
+    this.#close(group);
   }
 
   #commit(event: BinlogEvent): void {
@@ -345,7 +407,7 @@ export class Assembler {
       later,
     };
     this.#readElsewhere({
-      start: placeOf(prepared),
+      start: this.#options.outbox.renamed ? from : placeOf(prepared),
       proven: { group: bare(prepared), dropped: prepared.dropped, decision },
       behind: null,
     });
@@ -457,7 +519,7 @@ export class Assembler {
       ordinal: 0,
       gtid: '',
       executed: this.#history?.text ?? '',
-      from: null,
+      from: this.#prepared.resumeAt,
     });
   }
 
@@ -468,17 +530,8 @@ export class Assembler {
   #unproven(): Error {
     return unproven(this.#at(), this.#position());
   }
-
-  #statementError(statement: string): Error {
-    return changedByStatement(statement, this.#at(), this.#position());
-  }
 }
 
 function xidOf({ xidFormatId, xidGtrid, xidBqual }: XaPrepareEvent): string {
   return canonicalXid(`X'${xidGtrid.toString('hex')}',X'${xidBqual.toString('hex')}',${String(xidFormatId)}`);
-}
-
-/** The verb of a statement, and no value of it. */
-function firstWords(text: string): string {
-  return text.split(/\s+/, 2).join(' ').toUpperCase();
 }

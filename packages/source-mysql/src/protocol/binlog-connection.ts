@@ -2,6 +2,7 @@ import type { Socket } from 'node:net';
 import ZongJi from '@vlasky/zongji';
 import type { Connection, ConnectionOptions } from 'mysql2';
 import type { BinlogEvent } from './binlog-events.js';
+import { CHECKSUM_LENGTH } from './checksum.js';
 import { DumpReader, type PacketLibrary } from './dump-reader.js';
 import { isEvent, type RawPacket } from './raw-packet.js';
 
@@ -20,8 +21,8 @@ export interface BinlogStart {
   readonly executed: string | null;
   readonly file: string;
   readonly offset: number;
-  readonly schema: string;
-  readonly table: string;
+  /** Whether the rows of a table are decoded. Asked at each table map. */
+  readonly wants: (schema: string, table: string) => boolean;
   /** Milliseconds between signs of life of an idle server. */
   readonly heartbeat: number;
   /** Milliseconds without any after which the connection is given up; not while it is paused. */
@@ -42,6 +43,9 @@ interface RawConnection extends Omit<Connection, 'sequenceId' | 'threadId'> {
 /** What zongji has beyond its public types. */
 interface RawZongji {
   readonly useChecksum: boolean;
+  readonly isMariaDb: boolean;
+  /** Its table filter. The public option takes fixed names, which cannot follow a rename. */
+  _skipSchema: (schema: string, table: string) => boolean;
   readonly tableMap: Record<number, unknown>;
   /** What it keeps of GTIDs: these are kept here, and what it does with them at each transaction would only cost. */
   _executedGtids: unknown;
@@ -52,14 +56,13 @@ interface RawZongji {
 
 const EOF_MARKER = 0xfe;
 const EOF_LENGTH = 9;
-const CHECKSUM_LENGTH = 4;
 /** The longest that a paused socket may keep the server waiting, in seconds (a year is the server's own limit). */
 const NET_WRITE_TIMEOUT = 31_536_000;
 
 /**
  * One dump of the binlog, over zongji. From the library come the dump command, the framing and the decoding;
  * ours are what it lacks: the first error ends the stream (the library goes on past it), compressed
- * transactions are expanded, each log file's own checksum is heeded, heartbeats are asked for before the dump,
+ * transactions are expanded, checksums are verified, heartbeats are asked for before the dump,
  * and silence is measured.
  */
 export class BinlogConnection {
@@ -111,12 +114,12 @@ export class BinlogConnection {
     this.#timer = setInterval(() => {
       this.#checkSilence(start.silenceTimeout);
     }, start.silenceTimeout / 4);
+    this.#raw._skipSchema = (schema, table) => !start.wants(schema, table);
     this.#zongji.start({
       serverId: start.serverId,
       ...(start.executed === null
         ? { filename: start.file, position: start.offset }
         : { gtidSet: start.executed }),
-      includeSchema: { [start.schema]: [start.table] },
       // Changes and removals of outbox rows are no events; decoding them would only cost.
       excludeEvents: ['updaterows', 'deleterows', 'partialupdaterows'],
     });
@@ -287,6 +290,7 @@ export class BinlogConnection {
     const isHeld = (): boolean => this.#isHeld(connection);
     const library: PacketLibrary = {
       checksum: raw.useChecksum ? CHECKSUM_LENGTH : 0,
+      isMariadb: raw.isMariaDb,
       tableMap: raw.tableMap,
       get held() {
         return isHeld();

@@ -26,6 +26,19 @@ export interface MariadbGtidEvent extends GtidEvent {
 export interface QueryEvent extends EventBase {
   readonly schema: string;
   readonly query: string;
+  readonly statusVars: string;
+}
+
+/** Precedes a statement that read LAST_INSERT_ID() or generated an auto-increment value. */
+export interface IntVarEvent extends EventBase {
+  readonly type: number;
+}
+
+/** The type of an `IntVarEvent` for a generated value. */
+export const INSERT_ID = 2;
+
+export interface GtidListEvent extends EventBase {
+  readonly gtids: readonly { readonly gtid: string }[];
 }
 
 /** A column as the log (or INFORMATION_SCHEMA) describes it. */
@@ -65,6 +78,8 @@ export type BinlogEvent = EventBase;
 export interface TransactionStart extends GtidEvent {
   /** It begins a transaction, which a commit or a rollback ends. */
   readonly isBegin: boolean;
+  /** The offset of the event in its file; not positive where it is unknown. */
+  readonly start: number;
 }
 
 /** What the events that `Framing` reads have in common. They have the library's names where it has such a class. */
@@ -99,6 +114,7 @@ export class FramingGtidEvent extends FramingEvent implements TransactionStart {
     size: number,
     readonly gtid: string,
     readonly isBegin: boolean,
+    readonly start: number,
   ) {
     super(timestamp, nextPosition, size);
   }
@@ -111,6 +127,7 @@ export class FramingGtidEvent extends FramingEvent implements TransactionStart {
 /** Type codes in the common header (sql/log_event.h): those that are told apart before the library reads them. */
 export const EVENT_TYPES = {
   query: 2,
+  rotate: 4,
   formatDescription: 15,
   xid: 16,
   loadQuery: 18,

@@ -1,14 +1,16 @@
 import { EVENT_TYPES, HEADER, HEADER_LENGTH, isUnknown, type BinlogEvent } from './binlog-events.js';
+import { CHECKSUM_LENGTH, ChecksumMismatch, hasValidChecksum } from './checksum.js';
 import { Framing } from './framing.js';
 import { mysqlError } from '../config/errors.js';
 import { bodyOf, headerOf, innerPacket, withoutExcess, type RawPacket } from './raw-packet.js';
-import { TableMaps } from './table-maps.js';
+import { spatialAsBlob, TableMaps } from './table-maps.js';
 import { expandPayload } from './transaction-payload.js';
 
 /** The library as far as it reads packets. What it reads comes back by `DumpReader.event`. */
 export interface PacketLibrary {
   /** Bytes that it takes for the checksum of every event: the server's setting when the dump began. */
   readonly checksum: number;
+  readonly isMariadb: boolean;
   /** Its table maps by table id. */
   readonly tableMap: Readonly<Record<number, unknown>>;
   read(packet: RawPacket): void;
@@ -25,11 +27,9 @@ export interface DumpSink {
   begun(): void;
 }
 
-const CHECKSUM_LENGTH = 4;
-
 /**
  * Looks at each packet of a dump before the library does, and leaves it what it is needed for: compressed
- * transactions are expanded, each log file's own checksum is heeded, a transaction's frame and table maps that came
+ * transactions are expanded, checksums are verified, a transaction's frame and table maps that came
  * before are told at once.
  */
 export class DumpReader {
@@ -44,6 +44,7 @@ export class DumpReader {
   /** What the library reads at the moment. */
   #given: RawPacket | null = null;
   #bytes = 0;
+  #betweenFiles = true;
 
   constructor(library: PacketLibrary, sink: DumpSink) {
     this.#library = library;
@@ -69,6 +70,7 @@ export class DumpReader {
     this.#bytes += packet.end - packet.offset;
     const header = headerOf(packet);
     const type = packet.buffer.readUInt8(header + HEADER.type);
+    this.#verify(packet, type);
     if (type === EVENT_TYPES.transactionPayload) {
       const kept = packet.clone();
       this.#inner = { packet: kept, events: expandPayload(bodyOf(kept, this.#checksum)) };
@@ -76,8 +78,6 @@ export class DumpReader {
       return;
     }
     if (type === EVENT_TYPES.formatDescription) {
-      // This event has a checksum in any case, and before it the algorithm of all that follow in its file.
-      this.#checksum = packet.buffer[packet.end - CHECKSUM_LENGTH - 1] === 1 ? CHECKSUM_LENGTH : 0;
       this.#library.read(packet);
       this.#sink.begun();
       return;
@@ -86,6 +86,18 @@ export class DumpReader {
     if (isRaw || isUnknown(type, packet.buffer.readUInt16LE(header + HEADER.flags)))
       this.#sink.raw(type, bodyOf(packet, this.#checksum));
     this.#handOn(packet, type, this.#checksum);
+  }
+
+  /** By default the server sends events as they are on its disk, unchecked. */
+  #verify(packet: RawPacket, type: number): void {
+    // A file's first event names the checksum algorithm of the file. It follows a rotation: anywhere else, it is
+    // another event with a damaged type.
+    if (type === EVENT_TYPES.formatDescription && this.#betweenFiles)
+      this.#checksum = packet.buffer[packet.end - CHECKSUM_LENGTH - 1] === 0 ? 0 : CHECKSUM_LENGTH;
+    this.#betweenFiles =
+      type === EVENT_TYPES.rotate || (this.#betweenFiles && type !== EVENT_TYPES.formatDescription);
+    if (this.#checksum > 0 && !hasValidChecksum(packet.buffer, headerOf(packet), packet.end))
+      throw new ChecksumMismatch('it does not match its checksum');
   }
 
   /** Goes on with the events inside of a compressed transaction, one packet each, until they are held up. */
@@ -119,6 +131,7 @@ export class DumpReader {
         return;
       }
       this.#tableMaps.expect(packet.buffer, body, end);
+      if (this.#library.isMariadb) spatialAsBlob(packet.buffer, body, end);
     }
     const excess = checksum - this.#library.checksum;
     const given = excess === 0 ? packet : withoutExcess(packet, excess);

@@ -25,7 +25,7 @@ export async function readBegun(
         else reject(error instanceof Error ? error : new Error(String(error)));
       },
     });
-    const place = { executed: null, file, offset: 4, schema: '', table: '' };
+    const place = { executed: null, file, offset: 4, wants: () => false };
     // Its failure is told by `ended` as well.
     connection.start({ serverId, ...place, heartbeat: HEARTBEAT, silenceTimeout }).catch(() => undefined);
   });

@@ -6,6 +6,7 @@ import {
   HEADER_LENGTH,
   XidEvent,
   type BinlogEvent,
+  type QueryEvent,
 } from './binlog-events.js';
 
 /** MariaDB's GTID event: the group has no end but its one statement (FL_STANDALONE, sql/log_event.h). */
@@ -63,7 +64,14 @@ export class Framing {
       this.#sourceText = `${uuidText(this.#source)}:`;
     }
     const gtid = this.#sourceText + number;
-    return new FramingGtidEvent(timestampOf(buffer, at), nextPositionOf(buffer, at), size, gtid, false);
+    return new FramingGtidEvent(
+      timestampOf(buffer, at),
+      nextPositionOf(buffer, at),
+      size,
+      gtid,
+      false,
+      startOf(buffer, at),
+    );
   }
 }
 
@@ -77,7 +85,14 @@ function mariadbGtid(buffer: Buffer, at: number, size: number): BinlogEvent | nu
   const isStandalone = (buffer.readUInt8(body + 12) & STANDALONE) !== 0;
   const gtid = `${String(domain)}-${String(buffer.readUInt32LE(at + HEADER.serverId))}-${number}`;
   // It is the BEGIN as well.
-  return new FramingGtidEvent(timestampOf(buffer, at), nextPositionOf(buffer, at), size, gtid, !isStandalone);
+  return new FramingGtidEvent(
+    timestampOf(buffer, at),
+    nextPositionOf(buffer, at),
+    size,
+    gtid,
+    !isStandalone,
+    startOf(buffer, at),
+  );
 }
 
 function isBegin(buffer: Buffer, body: number, end: number): boolean {
@@ -99,6 +114,22 @@ function timestampOf(buffer: Buffer, at: number): number {
 
 function nextPositionOf(buffer: Buffer, at: number): number {
   return buffer.readUInt32LE(at + HEADER.nextPosition);
+}
+
+function startOf(buffer: Buffer, at: number): number {
+  return nextPositionOf(buffer, at) - buffer.readUInt32LE(at + HEADER.length);
+}
+
+/** The statement in the body of a LOAD DATA event: a query event with 13 more fixed bytes. */
+export function readLoadQuery(body: Buffer): Pick<QueryEvent, 'query' | 'schema' | 'statusVars'> {
+  const variables = QUERY_HEAD.length + 13;
+  const schema = variables + body.readUInt16LE(QUERY_HEAD.variablesLength);
+  const query = schema + body.readUInt8(QUERY_HEAD.schemaLength) + 1;
+  return {
+    statusVars: body.toString('utf8', variables, schema),
+    schema: body.toString('utf8', schema, query - 1),
+    query: body.toString('utf8', query),
+  };
 }
 
 function uuidText(bytes: Buffer): string {

@@ -1,6 +1,7 @@
 import type { TableMapEvent } from './binlog-events.js';
 import type { Charsets } from '../catalog/charsets.js';
-import { baseType, type ColumnType } from './values.js';
+import { baseType } from './values.js';
+import type { ColumnType } from '../catalog/table.js';
 
 /** What a table map says of its columns without their names, as the library has parsed it. */
 interface LoggedLayout {

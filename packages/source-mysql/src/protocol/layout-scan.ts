@@ -5,21 +5,36 @@ import type { LiveLogOptions } from './live-log-options.js';
 import type { LogPlace } from '../position/log-place.js';
 import { compareFiles, type FilePosition } from '../position/position.js';
 import { readLogEnd, type LogEnd } from '../catalog/server.js';
-import { findTable, type TableFacts } from '../catalog/table.js';
+import type { QualifiedName } from '../catalog/sql-tokens.js';
+import { effectsOf } from '../catalog/statement-effects.js';
+import { RESNAPSHOT } from '../config/remedies.js';
+import { findTable, sameName, type TableFacts } from '../catalog/table.js';
 
 /** Milliseconds between signs of life, of which each tells how far the log was read. */
 const HEARTBEAT = 500;
 
-/** DDL after which rows of the table may have another layout. */
-const CHANGES_TABLE =
-  /^\s*(?:\/\*[\s\S]*?\*\/\s*)*(?:ALTER\s+(?:ONLINE\s+|IGNORE\s+)*TABLE|RENAME\s+TABLES?|DROP\s+(?:TABLES?|DATABASE|SCHEMA)|CREATE\s+(?:OR\s+REPLACE\s+)?TABLE)\b/i;
-
-/** Whether behind this statement rows of the table may have another layout. */
-export function changesLayout({ schema, name }: TableFacts, statement: string, database: string): boolean {
-  if (!CHANGES_TABLE.test(statement)) return false;
-  const text = statement.toLowerCase();
-  if (/^\s*drop\s+(database|schema)\b/.test(text)) return text.includes(schema.toLowerCase());
-  return text.includes(name.toLowerCase()) && (database === schema || text.includes(schema.toLowerCase()));
+/** Whether rows of the table may have another layout after this statement. */
+export function changesLayout(
+  table: Pick<TableFacts, 'schema' | 'name' | 'ignoresCase'>,
+  statement: string,
+  database: string,
+): boolean {
+  const isOutbox = (name: QualifiedName): boolean => sameName(name, table, table.ignoresCase);
+  return effectsOf(statement, database).some((effect) => {
+    switch (effect.kind) {
+      case 'alter':
+      case 'drop':
+        return isOutbox(effect.target);
+      case 'create':
+        return !effect.ifMissing && isOutbox(effect.target);
+      case 'rename':
+        return isOutbox(effect.target) || isOutbox(effect.to);
+      case 'dropDatabase':
+        return isOutbox({ schema: effect.schema, name: table.name });
+      default:
+        return false;
+    }
+  });
 }
 
 /**
@@ -90,8 +105,7 @@ async function lookThrough(
         executed: facts.gtids ? start.executed : null,
         file: start.at.file,
         offset: start.at.offset,
-        schema: table.schema,
-        table: table.name,
+        wants: (schema, name) => sameName({ schema, name }, table, table.ignoresCase),
         heartbeat: HEARTBEAT,
         silenceTimeout: config.silenceTimeout,
       })
@@ -103,6 +117,6 @@ export function changed({ label }: TableFacts, where: string): Error {
   return mysqlError(
     'MYSQL_TABLE_CHANGED',
     `The table ${label} was changed ${where}, and the log has no column names to read its rows by.`,
-    "Start again: with the columns of now, what follows can be read. Should rows from before a change be left in the log, they can't be: set binlog_row_metadata = FULL for the next time, handle them yourself and start under a new pipeline name.",
+    `Start again to read on with the current columns. If the error recurs, unread rows precede the change and cannot be decoded; binlog_row_metadata = FULL prevents that. ${RESNAPSHOT}`,
   );
 }

@@ -2,6 +2,7 @@ import type { Logger } from '@strandline/core';
 import type { MysqlConfig } from '../config/config.js';
 import type { Connector } from '../connection/connection.js';
 import type { LogPlace } from '../position/log-place.js';
+import type { LogPosition } from '../position/position.js';
 import type { MysqlPending } from './pending.js';
 import type { LogEnd, ServerFacts } from '../catalog/server.js';
 import type { TableFacts } from '../catalog/table.js';
@@ -13,8 +14,13 @@ export interface LiveLogOptions {
   readonly table: TableFacts;
   readonly serverId: number;
   readonly start: LogPlace;
+  /** The position that `start` continues. */
+  readonly resumes?: LogPosition;
+  readonly isReplica?: boolean;
   /** Up to where the table's columns of now take in its changes; needed where the log has no column names. */
   readonly layouts?: LogEnd;
   readonly pending: MysqlPending;
   readonly log: Logger;
+  /** Logs a warning unless it was logged before. */
+  readonly warnOnce: (message: string, position?: string) => void;
 }

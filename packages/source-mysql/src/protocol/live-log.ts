@@ -2,17 +2,24 @@ import type { LiveLogOptions } from './live-log-options.js';
 import { Assembler } from './assembler.js';
 import type { TableMapEvent } from './binlog-events.js';
 import { BinlogConnection } from './binlog-connection.js';
+import { ChecksumMismatch } from './checksum.js';
+import { DomainSequences } from './domain-sequences.js';
+import { OutboxTracker } from './outbox-tracker.js';
+import { PositionOrder } from '../position/position-order.js';
 import { withSession } from '../connection/connection.js';
 import { mysqlError } from '../config/errors.js';
 import { parseExecuted } from '../position/gtids.js';
 import { layoutProblem } from './layout-check.js';
 import { changed, changesLayout } from './layout-scan.js';
 import { faultOf } from './log-errors.js';
-import { compareFiles } from '../position/position.js';
+import { compareFiles, formatPosition } from '../position/position.js';
 import type { GroupPlace, Reading } from '../position/reading.js';
 import { RowMapper } from './row-mapper.js';
 import { loggedColumns, refuseUnknownTypes, sameColumns, tune } from './tuning.js';
-import type { ColumnType } from './values.js';
+import type { ColumnType } from '../catalog/table.js';
+
+const SKIPPED =
+  'The server filtered or skipped a replicated transaction after this position. If that inserted outbox rows, set the offset back to the position and read the primary.';
 
 /** Why a live log ended. */
 export interface Failure {
@@ -31,6 +38,7 @@ interface Dump {
  */
 export class LiveLog {
   readonly #options: LiveLogOptions;
+  readonly #sequences: DomainSequences | null;
   #dump: Dump | null = null;
   #paused = false;
   #failure: Failure | null = null;
@@ -40,7 +48,13 @@ export class LiveLog {
   #map: TableMapEvent | null = null;
 
   constructor(options: LiveLogOptions) {
+    const { facts, resumes, start } = options;
     this.#options = options;
+    const changedServer = resumes !== undefined && resumes.server !== facts.server;
+    this.#sequences =
+      facts.flavour === 'mariadb' && (changedServer || options.isReplica === true)
+        ? new DomainSequences(start.executed, changedServer)
+        : null;
   }
 
   /** Resolves once the server sends its log, and rejects with its error when it refuses. A pause before that holds. */
@@ -51,9 +65,10 @@ export class LiveLog {
   }
 
   async #read(reading: Reading): Promise<void> {
-    const { facts, table, serverId, config, connector } = this.#options;
+    const { facts, table, serverId, config, connector, warnOnce } = this.#options;
     const { start } = reading;
-    const assembler = this.#assemblerOf(reading, () => connection.read);
+    const outbox = new OutboxTracker(table, warnOnce);
+    const assembler = this.#assemblerOf(reading, outbox, () => connection.read);
     const connection: BinlogConnection = new BinlogConnection(connector.options, {
       event: (event) => {
         assembler.event(event);
@@ -64,7 +79,8 @@ export class LiveLog {
       },
       ended: (error) => {
         // One that was replaced by another has nothing more to say.
-        if (this.#dump?.connection === connection) this.#fail(error);
+        if (this.#dump?.connection === connection)
+          this.#fail(error instanceof ChecksumMismatch ? assembler.damaged() : error);
       },
     });
     this.#dump = { connection, assembler };
@@ -74,28 +90,31 @@ export class LiveLog {
       executed: facts.gtids ? start.executed : null,
       file: start.at.file,
       offset: start.at.offset,
-      schema: table.schema,
-      table: table.name,
+      wants: (schema, name) => outbox.isOutbox({ schema, name }),
       heartbeat: Math.min(config.silenceTimeout / 3, 10_000),
       silenceTimeout: config.silenceTimeout,
     });
   }
 
-  #assemblerOf(reading: Reading, read: () => number): Assembler {
-    const { facts, table, pending } = this.#options;
+  #assemblerOf(reading: Reading, outbox: OutboxTracker, read: () => number): Assembler {
+    const { facts, pending, resumes, warnOnce } = this.#options;
     return new Assembler(
       {
         flavour: facts.flavour,
         server: facts.server,
-        schema: table.schema,
-        table: table.name,
+        outbox,
+        sequences: this.#sequences,
+        skipped: (position) => {
+          warnOnce(SKIPPED, position);
+        },
         gtids: facts.gtids,
         reading,
         read,
         mapperFor: (map) => this.#mapperFor(map),
-        touchesOutbox: (statement, database) => table.writers.mayWrite(statement, database),
+        isSettled: (position) =>
+          resumes !== undefined &&
+          new PositionOrder(facts.flavour).compare(position, formatPosition(resumes)) <= 0,
         statement: (statement, database, place) => {
-          table.writers.learn(statement, database);
           this.#refuseChange(statement, database, place);
         },
       },
@@ -156,7 +175,7 @@ export class LiveLog {
     if (config.metadata === 'full' || !changesLayout(table, statement, database)) return;
     const isKnown =
       layouts !== undefined &&
-      (gtid === ''
+      (gtid === '' || facts.flavour === 'mariadb'
         ? compareFiles(at, layouts.at) < 0
         : parseExecuted(facts.flavour, layouts.executed).contains(gtid));
     if (!isKnown) throw changed(table, `at ${at.file}:${String(at.offset)}`);

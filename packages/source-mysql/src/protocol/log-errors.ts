@@ -1,14 +1,55 @@
-import { mysqlError, MysqlSourceError } from '../config/errors.js';
+import { mysqlError, MysqlSourceError, type MysqlErrorCode } from '../config/errors.js';
+import { completeUpTo, RESNAPSHOT, setOffset } from '../config/remedies.js';
 import type { FilePosition } from '../position/position.js';
 
-/** What in the log would lose a row: the stream stops before it. `position` is that of the transaction. */
+/** A transaction whose outbox rows cannot be read from the log. The stream stops before it. */
+export interface Gap {
+  readonly code: MysqlErrorCode;
+  readonly problem: string;
+  readonly remedy: string;
+}
+
+export const SEE_PROGRAMS = 'grant select, trigger, show view, execute on *.* to <user>;';
+
+/** @param position before the transaction @param after the position that skips it */
+export function gapError(
+  { code, problem, remedy }: Gap,
+  at: FilePosition,
+  position: string,
+  after: string,
+): Error {
+  return mysqlError(
+    code,
+    `The transaction at ${text(at)} ${problem}.`,
+    `${remedy} To skip this transaction and handle its rows yourself, run ${setOffset(after)}. ${RESNAPSHOT}`,
+    { position },
+  );
+}
+
+export function purged(detail: string, position: string, cause?: unknown): Error {
+  return mysqlError(
+    'MYSQL_PURGED',
+    `The server's binlog lacks transactions that follow the position (${detail}).${completeUpTo(position)}`,
+    `Connect to a server that still has them, and raise binlog_expire_logs_seconds if they expired. ${RESNAPSHOT} To go on without them, run ${setOffset('earliest')}.`,
+    { cause, position },
+  );
+}
+
+export function damaged(at: FilePosition, position: string): Error {
+  return mysqlError(
+    'MYSQL_DECODE',
+    `An event in the transaction at ${text(at)} does not match its checksum.`,
+    `Start again, in case it was damaged in transit. If the file is damaged, connect to another server of the topology. ${RESNAPSHOT}`,
+    { position },
+  );
+}
 
 /** An incident event: the server could not log something. */
 export function incident(at: FilePosition, position: string): Error {
   return mysqlError(
     'MYSQL_INCIDENT',
     `The server says that its log lacks events, at ${text(at)}.`,
-    "Look for what was committed at that time in the table; then start under a new pipeline name with start: 'snapshot'.",
+    RESNAPSHOT,
     { position },
   );
 }
@@ -55,24 +96,34 @@ export function unproven(at: FilePosition, position: string): Error {
   );
 }
 
-/** @param statement its verb, and no value of it */
-export function changedByStatement(statement: string, at: FilePosition, position: string): Error {
-  return mysqlError(
-    'MYSQL_STATEMENT',
-    `A change of the outbox table at ${text(at)} was logged as a statement (${statement}): it has no rows to read.`,
-    "Set binlog_format = ROW, globally and for the sessions that write the outbox. Handle that statement's rows yourself, and start under a new pipeline name. If it is of another table: grant select, trigger, show view and execute on *.* lets this user see that nothing leads from there to the outbox.",
-    { position },
-  );
+/** @param path whether the way from the statement to the outbox is known, or may be hidden from this user */
+export function changedByStatement(verb: string, path: 'known' | 'hidden'): Gap {
+  const useRows = 'Set binlog_format = ROW, globally and for the sessions that write the outbox.';
+  const logged = `was logged as a statement (${verb}), without rows`;
+  if (path === 'known')
+    return { code: 'MYSQL_STATEMENT', problem: `may insert into the outbox and ${logged}`, remedy: useRows };
+  return {
+    code: 'MYSQL_STATEMENT',
+    problem: `${logged}, and this user cannot see whether a trigger, view or routine leads from it to the outbox`,
+    remedy: `To have that checked at the next start, run: ${SEE_PROGRAMS} ${useRows}`,
+  };
+}
+
+export function replacedByView(label: string): Gap {
+  return {
+    code: 'MYSQL_TABLE_CHANGED',
+    problem: `replaces ${label} with a view of another table, whose rows are not read`,
+    remedy: 'Set outbox.table to the table that the application writes.',
+  };
 }
 
 /** @param index of a mapped column that the row image does not have */
-export function partialImage(index: number, at: FilePosition, position: string): Error {
-  return mysqlError(
-    'MYSQL_ROW_IMAGE',
-    `A row of the outbox at ${text(at)} was logged without its column ${String(index + 1)}, which is mapped.`,
-    'Set binlog_row_image = FULL, globally and for the sessions that write the outbox.',
-    { position },
-  );
+export function partialImage(index: number): Gap {
+  return {
+    code: 'MYSQL_ROW_IMAGE',
+    problem: `has an outbox row without its column ${String(index + 1)}, which is mapped`,
+    remedy: 'Set binlog_row_image = FULL, globally and for the sessions that write the outbox.',
+  };
 }
 
 function text({ file, offset }: FilePosition): string {

@@ -13,6 +13,9 @@ export interface Prepared extends GroupPlace {
   readonly before: HistoryMark | null;
 }
 
+/** No xid has this text. */
+const RENAME = 'rename';
+
 /** Those with rows of the outbox, by their xid. Together they hold as many rows as one transaction may. */
 export class PreparedTransactions {
   /** In the order in which they were read. */
@@ -23,6 +26,12 @@ export class PreparedTransactions {
     const isHeld = !overflown && this.#rows + count <= HELD.rows;
     if (isHeld) this.#rows += count;
     this.#byXid.set(xid, { gtid, at, before, count, dropped, rows: isHeld ? rows : null });
+  }
+
+  /** While the outbox has another name, reading must resume at the rename to learn that name, as at an XA PREPARE. */
+  trackRename(renamed: boolean, group: Group): void {
+    if (!renamed) this.delete(RENAME);
+    else if (!this.#byXid.has(RENAME)) this.add(RENAME, group);
   }
 
   get(xid: string): Prepared | undefined {

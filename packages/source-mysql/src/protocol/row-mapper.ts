@@ -1,9 +1,12 @@
 import type { Charsets } from '../catalog/charsets.js';
 import { EVENT_OVERHEAD, markUndeliverable, NO_COLUMNS, type PayloadFormat } from '@strandline/core';
-import { computeKey, NULL_KEY, rowFault, type OutboxTable, type RowFault } from '@strandline/source-kit';
+import { computeKey, NULL_KEY, rowFault, type RowFault } from '@strandline/source-kit';
+import { foldKey } from '../catalog/key-collation.js';
+import type { MysqlOutbox } from '../config/config.js';
 import { mysqlError, MysqlSourceError } from '../config/errors.js';
 import { MysqlEvent, type TransactionContext } from '../position/event.js';
-import { codecOf, isBinary, type Codec, type ColumnType } from './values.js';
+import { codecOf, isBinary, type Codec } from './values.js';
+import type { ColumnType } from '../catalog/table.js';
 
 /** A column that is mapped to something. */
 export interface MappedColumn {
@@ -32,7 +35,7 @@ const UNREADABLE_REMEDY = 'Map another column, or change the type of this one.';
 
 /** Maps rows of one table layout to events. Only mapped columns are made text, unless the key is a function. */
 export class RowMapper {
-  readonly #outbox: OutboxTable;
+  readonly #outbox: MysqlOutbox;
   readonly #table: string;
   readonly #nullKey: 'reject' | 'unordered';
   readonly #id: MappedColumn;
@@ -50,7 +53,7 @@ export class RowMapper {
 
   /** Throws `MYSQL_COLUMN_MISSING` when a mapped column is not there, `MYSQL_DECODE` when it can't be read. */
   constructor(
-    outbox: OutboxTable,
+    outbox: MysqlOutbox,
     table: string,
     columns: readonly ColumnType[],
     nullKey: 'reject' | 'unordered',
@@ -142,11 +145,15 @@ export class RowMapper {
 
   #keyOf<Row>(read: Read<Row>, row: Row): string | null | RowFault {
     const { key } = this.#outbox;
-    if (typeof key === 'function') return computeKey(key, record(this.#all, read, row));
+    if (typeof key === 'function') return this.#folded(computeKey(key, record(this.#all, read, row)));
     const [first] = this.#key;
-    if (typeof key === 'string') return first === undefined ? null : read(first, row);
-    const parts = this.#key.map((column) => read(column, row));
+    if (typeof key === 'string') return first === undefined ? null : this.#folded(read(first, row));
+    const parts = this.#key.map((column) => this.#folded(read(column, row)));
     return parts.includes(null) ? null : JSON.stringify(parts);
+  }
+
+  #folded<Key>(key: Key): Key | string {
+    return this.#outbox.foldKeys === true && typeof key === 'string' ? foldKey(key) : key;
   }
 }
 

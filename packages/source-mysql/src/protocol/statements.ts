@@ -1,12 +1,8 @@
-/**
- * What a statement in the log means for the transaction that it stands in. The log of a row-format server has
- * only control statements and DDL; anything else changed rows that are not in the log as rows.
- */
+/** What a statement in the log means for its transaction. `effectsOf` reads the `other` ones. */
 export type Statement =
-  | { readonly kind: 'begin' | 'commit' | 'rollback' | 'harmless' }
+  | { readonly kind: 'begin' | 'commit' | 'rollback' | 'other' }
   | { readonly kind: 'savepoint' | 'rollbackTo'; readonly name: string }
-  | { readonly kind: 'xaStart' | 'xaEnd' | 'xaCommit' | 'xaRollback'; readonly xid: string }
-  | { readonly kind: 'change'; readonly text: string };
+  | { readonly kind: 'xaStart' | 'xaEnd' | 'xaCommit' | 'xaRollback'; readonly xid: string };
 
 const CONTROL: Readonly<Record<string, 'begin' | 'commit' | 'rollback'>> = {
   BEGIN: 'begin',
@@ -30,9 +26,6 @@ const ROLLBACK_TO = /^ROLLBACK\s+TO\s+(?:SAVEPOINT\s+)?(.*)$/is;
 /** Comments and hints before the first word. */
 const LEADING = /^(?:\s|\/\*[\s\S]*?\*\/|--[^\n]*\n|#[^\n]*\n)+/;
 
-/** Statements that change rows: in the log as a statement, they have no rows to read. */
-const CHANGES = /^(INSERT|REPLACE|UPDATE|DELETE|LOAD|CALL|SELECT|DO|WITH|HANDLER|TABLE|VALUES)\b/i;
-
 export function readStatement(query: string): Statement {
   const text = query.replace(LEADING, '').trim();
   const control = CONTROL[text.toUpperCase()];
@@ -46,7 +39,7 @@ export function readStatement(query: string): Statement {
   if (rollbackTo !== null) return { kind: 'rollbackTo', name: unquoted(rollbackTo[1] ?? '') };
   const savepoint = SAVEPOINT.exec(text);
   if (savepoint !== null) return { kind: 'savepoint', name: unquoted(savepoint[1] ?? '') };
-  return CHANGES.test(text) ? { kind: 'change', text } : { kind: 'harmless' };
+  return { kind: 'other' };
 }
 
 /** `X'6162',X'63',1 ONE PHASE` as one string, the same for each statement about one XA transaction. */

@@ -4,6 +4,27 @@ import type { BinlogEvent, TableMapEvent } from './binlog-events.js';
 type LibraryMaps = Readonly<Record<number, unknown>>;
 
 const TABLE_ID_LENGTH = 6;
+const FLAGS_LENGTH = 2;
+const BLOB = 252;
+const GEOMETRY = 255;
+/** A length-encoded number that starts with this byte continues in two more. */
+const TWO_BYTES = 252;
+
+/**
+ * Relabels the spatial columns in the body of a table map as BLOBs, which are stored alike. MariaDB lists a charset for
+ * them and the library expects none, so every later column would get the charset of its predecessor.
+ */
+export function spatialAsBlob(bytes: Buffer, body: number, end: number): void {
+  let at = body + TABLE_ID_LENGTH + FLAGS_LENGTH;
+  // Database and table: a length, the name and a zero byte each.
+  at += bytes.readUInt8(at) + 2;
+  at += bytes.readUInt8(at) + 2;
+  const isWide = bytes[at] === TWO_BYTES;
+  const count = isWide ? bytes.readUInt16LE(at + 1) : bytes.readUInt8(at);
+  at += isWide ? 3 : 1;
+  for (const stop = Math.min(at + count, end); at < stop; at += 1)
+    if (bytes[at] === GEOMETRY) bytes[at] = BLOB;
+}
 
 /**
  * Every statement in the log is preceded by the description of its table, mostly the same bytes again and again;

@@ -2,7 +2,8 @@ import type { TableMapEvent } from './binlog-events.js';
 import { unicodeText, type Charsets } from '../catalog/charsets.js';
 import { mysqlError } from '../config/errors.js';
 import { fieldOf, type MappedColumn } from './row-mapper.js';
-import { baseType, type ColumnType } from './values.js';
+import { baseType } from './values.js';
+import type { ColumnType } from '../catalog/table.js';
 
 /** What the library decodes a row by, and keeps between a table map and its rows. */
 interface DecodedColumn {

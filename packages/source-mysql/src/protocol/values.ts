@@ -1,17 +1,9 @@
 import { mysqlLiteral } from '@strandline/sql-kit';
 import type { Charsets } from '../catalog/charsets.js';
+import type { ColumnType } from '../catalog/table.js';
 import { jsonText } from './json-binary.js';
 import { inet4Text, inet6Text, uuidText } from './mariadb-texts.js';
 import { doubleText, floatText } from './number-text.js';
-
-/** A column as its declaration says. */
-export interface ColumnType {
-  readonly name: string;
-  /** Lower case, as INFORMATION_SCHEMA prints it: `bigint unsigned`, `binary(16)`, `enum('a','b')`, `uuid`. */
-  readonly type: string;
-  /** Of a column of characters; null for others. */
-  readonly charset: string | null;
-}
 
 /**
  * How the values of a column become text, from the log and from a query.

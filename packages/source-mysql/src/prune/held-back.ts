@@ -1,6 +1,7 @@
 import type { Offset, Position, Relation, SourceIdentity } from '@strandline/core';
 import { parseExecuted, withGtid, type Flavour } from '../position/gtids.js';
-import type { LogPlace } from '../position/log-place.js';
+import { positionAt, type LogPlace } from '../position/log-place.js';
+import { PositionOrder } from '../position/position-order.js';
 import { compareFiles, parseLogPosition, WHOLE, type LogPosition } from '../position/position.js';
 
 /** The outbox's server, and the table. */
@@ -38,8 +39,14 @@ export function notSettled(
 ): string | null {
   const position = parseLogPosition(watermark);
   if (position === null) return 'it is reading the rows that were there when it started';
-  if (!here.gtids) return notSettledInFiles(end, position, now);
   const settled = settledBy(position);
+  const isLocal = position.server === here.server;
+  if (!here.gtids || (isLocal && settled === '')) return notSettledInFiles(end, position, now);
+  // MariaDB's numbers can go backwards within one log.
+  if (isLocal && here.flavour === 'mariadb') {
+    const isAtEnd = new PositionOrder('mariadb').inLog(position, positionAt(here.server, end)) === 0;
+    return isAtEnd ? null : notSettledInFiles(end, position, now);
+  }
   if (identity['server'] !== here.server && isOfOther(settled, now.executed, here.flavour))
     return named ? FOREIGN : null;
   if (!parseExecuted(here.flavour, now.executed).covers(settled)) return AHEAD;
@@ -50,6 +57,11 @@ export function notSettled(
 const FOREIGN =
   'its offset is of another topology: this server has not executed one transaction of its origins. Start it afresh on this server';
 const AHEAD = 'its offset lies ahead of the log: it is of another server, or of one whose log was reset';
+
+/** Whether the position is of a server that shares no history with this one. */
+export function isUnrelated(position: LogPosition, here: OutboxPlace, now: LogPlace): boolean {
+  return position.server !== here.server && isOfOther(settledBy(position), now.executed, here.flavour);
+}
 
 /** A row of a transaction says nothing of the rest of it. */
 function settledBy({ executed, gtid, ordinal }: LogPosition): string {

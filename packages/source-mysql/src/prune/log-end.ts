@@ -1,7 +1,6 @@
 import { queryRows } from '../connection/connection.js';
-import { parseExecuted } from '../position/gtids.js';
 import type { LogPlace } from '../position/log-place.js';
-import { statusStatement, type ServerFacts } from '../catalog/server.js';
+import { readLogged, statusStatement, type ServerFacts } from '../catalog/server.js';
 import type { Session } from '../connection/session.js';
 
 /**
@@ -15,22 +14,5 @@ import type { Session } from '../connection/session.js';
 export async function logEnd(sql: Session, facts: ServerFacts): Promise<LogPlace> {
   const [status] = await queryRows(sql, statusStatement(facts));
   const at = { file: status?.['File'] ?? '', offset: Number(status?.['Position']) };
-  return { at, executed: facts.gtids ? await everythingLogged(sql, facts) : '' };
-}
-
-async function everythingLogged(sql: Session, facts: ServerFacts): Promise<string> {
-  if (facts.flavour === 'mariadb') {
-    const [row] = await queryRows(sql, 'select @@global.gtid_binlog_pos as logged');
-    return row?.['logged'] ?? '';
-  }
-  const [owned] = await queryRows(sql, 'select @@global.gtid_owned as owned');
-  const [executed] = await queryRows(sql, 'select @@global.gtid_executed as executed');
-  const texts = [executed?.['executed'] ?? '', withoutOwners(owned?.['owned'] ?? '')];
-  const text = texts.filter((one) => one !== '').join(',');
-  return parseExecuted('mysql', text).text;
-}
-
-/** `uuid:23#7:24#9` names the session that owns each. */
-export function withoutOwners(owned: string): string {
-  return owned.replaceAll(/#\d+/g, '').replaceAll(/\s/g, '');
+  return { at, executed: facts.gtids ? await readLogged(sql, facts) : '' };
 }

@@ -14,7 +14,8 @@ import { SqlPruner } from '@strandline/source-kit';
 import type { MysqlConfig } from '../config/config.js';
 import { errnoOf } from '../connection/connect-errors.js';
 import { derivedServerId, queryRows, randomServerId, type Connector } from '../connection/connection.js';
-import { mysqlError } from '../config/errors.js';
+import { mysqlError, MysqlSourceError } from '../config/errors.js';
+import { checkContinuity } from '../continuity/continuity.js';
 import { readBegun } from '../protocol/file-begun.js';
 import { lockName } from '../connection/lock.js';
 import type { LogPlace } from '../position/log-place.js';
@@ -22,7 +23,7 @@ import { parseLogPosition, placePosition } from '../position/position.js';
 import { inspectServer, type ServerFacts } from '../catalog/server.js';
 import type { Session } from '../connection/session.js';
 import { findTable, type TableFacts } from '../catalog/table.js';
-import { fileOf, notSettled, relationOf, type OutboxPlace } from './held-back.js';
+import { fileOf, isUnrelated, notSettled, relationOf, type OutboxPlace } from './held-back.js';
 import { Load } from './load.js';
 import { logEnd } from './log-end.js';
 import { Partitions } from './partitions.js';
@@ -165,8 +166,23 @@ class MysqlPruner extends SqlPruner implements OutboxPruner {
     }
     // After a reset of the log the same names and numbers come again.
     const saved = fileOf(offset.watermark, this.#place.server);
-    if (saved === null || (await this.#begunOf(saved.file)) === saved.begun) return null;
+    if (saved === null || (await this.#begunOf(saved.file)) === saved.begun)
+      return this.#gapAfter(offset, now);
     return `its offset lies in ${saved.file}, which this server does not have any more`;
+  }
+
+  /** An offset at the end of the log proves nothing if rows of the table can be missing from that log. */
+  async #gapAfter({ watermark }: Offset, now: LogPlace): Promise<string | null> {
+    const { sql, table, facts } = this.#parts;
+    const position = parseLogPosition(watermark);
+    if (position === null || isUnrelated(position, this.#place, now)) return null;
+    try {
+      const continuity = await checkContinuity({ sql, table, position });
+      return continuity.facts.gtids === facts.gtids ? null : 'gtid_mode has changed since pruning began';
+    } catch (error) {
+      if (error instanceof MysqlSourceError && !error.transient) return `${error.code}: ${error.message}`;
+      throw error;
+    }
   }
 
   async #begunOf(file: string): Promise<number | null> {

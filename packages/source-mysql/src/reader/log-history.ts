@@ -1,6 +1,7 @@
 import { withSession } from '../connection/connection.js';
 import { mysqlError, MysqlSourceError } from '../config/errors.js';
-import { isoTime, readBegun } from '../protocol/file-begun.js';
+import { begunOf } from '../stream/connect-log.js';
+import { isoTime } from '../protocol/file-begun.js';
 import type { LiveLogOptions } from '../protocol/live-log-options.js';
 import { LogFiles } from '../catalog/log-files.js';
 import type { LogPlace } from '../position/log-place.js';
@@ -61,10 +62,6 @@ function hasPurged({ gtids }: ServerFacts, file: string, executed: string): bool
 async function oldestOf(live: Live, sql: Session): Promise<Begun> {
   const [file = ''] = (await LogFiles.read(sql, live.facts.server)).names;
   return { file, begun: await begunOf(live, file) };
-}
-
-function begunOf({ connector, serverId, config }: Live, file: string): Promise<number> {
-  return readBegun(connector.options, serverId, file, config.silenceTimeout);
 }
 
 /** For a reader beside the owner: says of a log that was purged what of it is there yet. */

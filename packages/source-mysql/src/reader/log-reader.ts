@@ -17,7 +17,7 @@ import { LogFiles } from '../catalog/log-files.js';
 import { LogFollower } from '../stream/log-follower.js';
 import { explainHistory } from './log-history.js';
 import { PositionOrder } from '../position/position-order.js';
-import { parseLogPosition, placePosition } from '../position/position.js';
+import { formatPosition, parseLogPosition, placePosition } from '../position/position.js';
 import { readerStart, type ReaderStart } from './reader-start.js';
 import { readLogEnd } from '../catalog/server.js';
 import { streamError } from '../continuity/stream-errors.js';
@@ -58,14 +58,7 @@ export class MysqlLogReader implements LogReader {
         const start = await readerStart(live, identity, sql, from);
         const head = placePosition(live.facts.server, await readLogEnd(sql, live.facts));
         const files = await LogFiles.read(sql, live.facts.server);
-        const connected = await connectLog({
-          live,
-          start: start.place,
-          from: parseLogPosition(start.position),
-          watermark: start.position,
-          layouts: null,
-          signal,
-        });
+        const connected = await connectLog({ live, from: start.position, signal });
         return { start, connected, files, head };
       });
       const reader = new MysqlLogReader(live, identity, opened, signal);
@@ -86,25 +79,23 @@ export class MysqlLogReader implements LogReader {
   private constructor(
     live: Live,
     identity: MysqlIdentity,
-    { start: { place, position, after, since }, connected, files }: Opened,
+    { start: { position, after, since }, connected, files }: Opened,
     signal: AbortSignal,
   ) {
     this.identity = identity;
-    this.#start = position;
+    this.#start = formatPosition(position);
     this.#since = since;
     this.#files = files;
     this.#order = new PositionOrder(live.facts.flavour);
     this.#log = new LogFollower({
       live,
       order: this.#order,
-      start: place,
-      from: parseLogPosition(position),
+      from: position,
       after,
-      watermark: position,
       connected,
       // Nobody owns it.
       check: () => undefined,
-      explain: (error) => explainHistory(streamError(error, position), live),
+      explain: (error) => explainHistory(error, live),
     });
     this.#batches = this.#log.read();
     this.#signal = signal;

@@ -1,19 +1,17 @@
 import type { LogStart, Position } from '@strandline/core';
 import { mysqlError } from '../config/errors.js';
-import { checkIdentity, placeAfter, type MysqlIdentity } from '../continuity/identity.js';
+import { checkIdentity, type MysqlIdentity } from '../continuity/identity.js';
 import type { LiveLogOptions } from '../protocol/live-log-options.js';
 import { placeBefore } from './log-history.js';
-import type { LogPlace } from '../position/log-place.js';
-import { parseLogPosition, placePosition, type LogPosition } from '../position/position.js';
+import { positionAt, type LogPlace } from '../position/log-place.js';
+import { parseLogPosition, type LogPosition } from '../position/position.js';
 import { readLogEnd, readLogStart } from '../catalog/server.js';
 import type { Session } from '../connection/session.js';
 import { refusePrepared } from '../catalog/undecided-xa.js';
 
 /** Where a reader begins. */
 export interface ReaderStart {
-  readonly place: LogPlace;
-  /** The position that it stands for. */
-  readonly position: Position;
+  readonly position: LogPosition;
   /** What lies at or before it is left out. */
   readonly after: LogPosition | null;
   /** Unix seconds: what committed before is left out. */
@@ -29,8 +27,7 @@ export async function readerStart(
 ): Promise<ReaderStart> {
   const { facts, config } = live;
   const at = (place: LogPlace, since: number | null = null): ReaderStart => ({
-    place,
-    position: placePosition(facts.server, place),
+    position: positionAt(facts.server, place),
     after: null,
     since,
   });
@@ -43,10 +40,10 @@ export async function readerStart(
     const since = secondsOf(from.time);
     return at(await placeBefore(live, sql, since), since);
   }
-  checkIdentity(facts, { identity: from.identity, watermark: from.after }, identity);
+  checkIdentity({ identity: from.identity, watermark: from.after }, identity);
   const after = parseLogPosition(from.after);
   if (after === null) throw inSnapshot(from.after);
-  return { place: placeAfter(after), position: from.after, after, since: null };
+  return { position: after, after, since: null };
 }
 
 /** The log has no fractions of a second: what committed in the same one is read too. */

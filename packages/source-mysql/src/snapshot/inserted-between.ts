@@ -1,8 +1,10 @@
 import { IdSet, type Ids } from '@strandline/source-kit';
 import { mysqlError } from '../config/errors.js';
+import { RESNAPSHOT } from '../config/remedies.js';
 import { LiveLog } from '../protocol/live-log.js';
 import type { LiveLogOptions } from '../protocol/live-log-options.js';
-import type { LogPlace } from '../position/log-place.js';
+import { positionAt, type LogPlace } from '../position/log-place.js';
+import { PositionOrder } from '../position/position-order.js';
 import { parseExecuted, withGtid } from '../position/gtids.js';
 import { createPending } from '../protocol/pending.js';
 import { compareFiles, parsePosition } from '../position/position.js';
@@ -50,20 +52,25 @@ function tooMany(label: string): Error {
   return mysqlError(
     'MYSQL_SNAPSHOT_STALE',
     `Since the start snapshot of ${label} was taken, more rows were inserted than can be kept in mind to read it on.`,
-    "Start under a new pipeline name with start: 'snapshot' to take it again: what was handled of it comes again.",
+    RESNAPSHOT,
   );
 }
 
 type Facts = Pick<LiveLogOptions, 'facts'>;
 
 function atEnd({ facts }: Facts, start: LogPlace, end: LogPlace): boolean {
-  return facts.gtids ? start.executed === end.executed : compareFiles(start.at, end.at) >= 0;
+  if (!facts.gtids) return compareFiles(start.at, end.at) >= 0;
+  return (
+    parseExecuted(facts.flavour, start.executed).text === parseExecuted(facts.flavour, end.executed).text
+  );
 }
 
 function reached({ facts }: Facts, passed: string, end: LogPlace): boolean {
   const position = parsePosition(passed);
   if (position.kind !== 'log') return false;
   if (!facts.gtids) return compareFiles(position.at, end.at) >= 0;
+  if (facts.flavour === 'mariadb')
+    return new PositionOrder('mariadb').inLog(position, positionAt(facts.server, end)) >= 0;
   // The last transaction of the end is the one whose passing completes the set.
   const { gtid, executed } = position;
   return gtid !== '' && parseExecuted(facts.flavour, withGtid(executed, gtid)).covers(end.executed);

@@ -1,8 +1,7 @@
 import type { Offset, Position, SourceBatch } from '@strandline/core';
 import type { LiveLogOptions } from '../protocol/live-log-options.js';
-import type { LogPlace } from '../position/log-place.js';
 import { PatientQueries } from '../connection/patient-queries.js';
-import { placePosition } from '../position/position.js';
+import { formatPosition, type LogPosition } from '../position/position.js';
 import { SnapshotOrder, type Ids } from '@strandline/source-kit';
 import type { Session } from '../connection/session.js';
 import { SnapshotReader } from './snapshot-reader.js';
@@ -14,7 +13,7 @@ export interface SnapshotPhaseRequest {
   readonly order: readonly string[];
   readonly offset: Offset;
   /** What commits from here on is in the stream. */
-  readonly place: LogPlace;
+  readonly from: LogPosition;
   readonly streamed: Ids;
 }
 
@@ -30,8 +29,8 @@ export class SnapshotPhase {
 
   /** The rest of the rows; then the position from which the log goes on. */
   async *read(): AsyncGenerator<SourceBatch> {
-    const { live, sql, order, offset, place, streamed } = this.#request;
-    const { table, config, facts, connector } = live;
+    const { live, sql, order, offset, from, streamed } = this.#request;
+    const { table, config, connector } = live;
     try {
       const reader = new SnapshotReader({
         sql,
@@ -46,7 +45,7 @@ export class SnapshotPhase {
         streamed,
       });
       for await (const events of reader.read()) yield { events, passed: null };
-      yield { events: [], passed: placePosition(facts.server, place) };
+      yield { events: [], passed: formatPosition(from) };
     } finally {
       this.close();
     }

@@ -1,11 +1,10 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Logger } from '@strandline/core';
-import { quoteName } from '@strandline/sql-kit';
+import { backquoteName, quoteName } from '@strandline/sql-kit';
 import { errnoOf } from '../connection/connect-errors.js';
-import { queryRows } from '../connection/connection.js';
 import { mysqlError } from '../config/errors.js';
 import type { LogPlace } from '../position/log-place.js';
-import { mariadbPosition, readLogEnd, type ServerFacts } from '../catalog/server.js';
+import { mariadbPosition, readLogEnd, snapshotPosition, type ServerFacts } from '../catalog/server.js';
 import type { Session } from '../connection/session.js';
 import type { TableFacts } from '../catalog/table.js';
 
@@ -47,10 +46,7 @@ export async function openSnapshot(
   await sql.run('set session transaction isolation level repeatable read');
   if (facts.flavour === 'mariadb') {
     await sql.run('start transaction with consistent snapshot, read only');
-    const rows = await queryRows(sql, "show status like 'binlog_snapshot_%'");
-    const value = (name: string): string =>
-      rows.find((row) => String(row['Variable_name']).toLowerCase() === name)?.['Value'] ?? '';
-    const at = { file: value('binlog_snapshot_file'), offset: Number(value('binlog_snapshot_position')) };
+    const at = await snapshotPosition(sql);
     return { at, executed: await mariadbPosition(locker, at) };
   }
   await lockTable(locker, table, log, signal);
@@ -94,7 +90,7 @@ function mayNotLock(table: TableFacts, cause: unknown): Error {
   return mysqlError(
     'MYSQL_PRIVILEGE',
     `The user may not lock ${table.label} (${cause instanceof Error ? cause.message : String(cause)}), which start: 'snapshot' does for a moment.`,
-    `Run: grant select, lock tables on ${quoteName(table.schema)}.* to <user>; (with sql_mode ANSI_QUOTES).`,
+    `Run: grant lock tables on ${backquoteName(table.schema)}.* to <user>;`,
     { cause },
   );
 }

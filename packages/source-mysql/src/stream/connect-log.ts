@@ -1,20 +1,20 @@
-import { checkPast } from '../continuity/identity.js';
-import { scanLayouts } from '../protocol/layout-scan.js';
-import { LiveLog } from '../protocol/live-log.js';
-import type { LiveLogOptions } from '../protocol/live-log-options.js';
-import type { LogPlace } from '../position/log-place.js';
-import type { LogPosition } from '../position/position.js';
 import type { LogEnd } from '../catalog/server.js';
+import { withSession } from '../connection/connection.js';
+import { checkContinuity, type Continuity } from '../continuity/continuity.js';
+import type { LogPosition } from '../position/position.js';
+import { readBegun } from '../protocol/file-begun.js';
+import { scanLayouts } from '../protocol/layout-scan.js';
+import type { LiveLogOptions } from '../protocol/live-log-options.js';
+import { LiveLog } from '../protocol/live-log.js';
+
+type Live = Omit<LiveLogOptions, 'start' | 'layouts'>;
 
 export interface LogRequest {
-  readonly live: Omit<LiveLogOptions, 'start' | 'layouts'>;
-  readonly start: LogPlace;
-  /** The position that `start` stands for, to see whether this is still its log; null when it has none. */
-  readonly from: LogPosition | null;
-  /** What is saved, for errors. */
-  readonly watermark: string;
-  /** As of an earlier connection. */
-  readonly layouts: LogEnd | null;
+  readonly live: Live;
+  /** The dump continues from this position. */
+  readonly from: LogPosition;
+  /** The connection that this one replaces. */
+  readonly former?: ConnectedLog | null;
   readonly signal: AbortSignal;
 }
 
@@ -23,18 +23,18 @@ export interface ConnectedLog {
   /** Paused: nothing is wanted yet. */
   readonly log: LiveLog;
   readonly layouts: LogEnd | null;
+  readonly continuity: Continuity;
 }
 
-/**
- * Checks that the log from a place on is there and can be read, and has the server send it. Rejects with the error of
- * the check, or with the server's when it refuses.
- */
-export async function connectLog(request: LogRequest): Promise<ConnectedLog> {
-  const { live, start, from, watermark, signal } = request;
-  if (from !== null) await checkPast(live, from, start, watermark);
+/** Checks continuity and starts a dump. Rejects with the error of the check, or with the server's refusal. */
+export async function connectLog({ live, from, former, signal }: LogRequest): Promise<ConnectedLog> {
+  const continuity = await checkBeforeDump(live, from);
+  const { facts, start, isReplica } = continuity;
+  const options = { ...live, facts, start, isReplica, resumes: from };
+  const known = former?.continuity.facts.server === facts.server ? former.layouts : null;
   const layouts =
-    live.config.metadata === 'minimal' ? (request.layouts ?? (await scanLayouts(live, start, signal))) : null;
-  const log = new LiveLog({ ...live, start, ...(layouts === null ? {} : { layouts }) });
+    live.config.metadata === 'minimal' ? (known ?? (await scanLayouts(options, start, signal))) : null;
+  const log = new LiveLog(layouts === null ? options : { ...options, layouts });
   const close = (): void => {
     log.close();
   };
@@ -43,11 +43,28 @@ export async function connectLog(request: LogRequest): Promise<ConnectedLog> {
   try {
     signal.throwIfAborted();
     await log.start();
-    return { log, layouts };
+    return { log, layouts, continuity };
   } catch (error) {
     log.close();
     throw error;
   } finally {
     signal.removeEventListener('abort', close);
   }
+}
+
+export async function checkBeforeDump(live: Live, position: LogPosition): Promise<Continuity> {
+  const { connector, table, warnOnce } = live;
+  const continuity = await withSession(connector, (sql) =>
+    checkContinuity({ sql, table, position, begunOf: (file) => begunOf(live, file) }),
+  );
+  if (continuity.warning !== null) warnOnce(continuity.warning);
+  return continuity;
+}
+
+/** When a binlog file was created, in Unix seconds. */
+export function begunOf(
+  { connector, serverId, config }: Pick<Live, 'connector' | 'serverId' | 'config'>,
+  file: string,
+): Promise<number> {
+  return readBegun(connector.options, serverId, file, config.silenceTimeout);
 }

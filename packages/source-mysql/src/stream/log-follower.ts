@@ -2,27 +2,24 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Position, SourceBatch } from '@strandline/core';
 import { isTransient } from '../connection/connect-errors.js';
 import { connectLog, type ConnectedLog } from './connect-log.js';
-import { placeAfter } from '../continuity/identity.js';
+import { ContinuityWatch } from '../continuity/continuity-watch.js';
+import { streamError } from '../continuity/stream-errors.js';
+import { MysqlSourceError } from '../config/errors.js';
 import type { LiveLog } from '../protocol/live-log.js';
 import type { LiveLogOptions } from '../protocol/live-log-options.js';
-import type { LogPlace } from '../position/log-place.js';
 import type { MysqlPending } from '../protocol/pending.js';
 import type { PositionOrder } from '../position/position-order.js';
-import { parsePosition, type LogPosition } from '../position/position.js';
-import type { LogEnd } from '../catalog/server.js';
+import { formatPosition, parseLogPosition, parsePosition, type LogPosition } from '../position/position.js';
 import type { Session } from '../connection/session.js';
 import { VisibilityGate } from './visibility-gate.js';
 
 export interface FollowRequest {
   readonly live: Omit<LiveLogOptions, 'start' | 'layouts'>;
   readonly order: PositionOrder;
-  readonly start: LogPlace;
-  /** The position that `start` stands for, to see whether this is still its log; null when it has none. */
-  readonly from: LogPosition | null;
-  /** What lies at or before it is left out; null where all from `start` on is wanted. */
+  /** The position to continue from. */
+  readonly from: LogPosition;
+  /** What lies at or before it is left out; null where the caller does that. */
   readonly after: LogPosition | null;
-  /** For errors. */
-  readonly watermark: Position;
   /** Where it was connected before. */
   readonly connected: ConnectedLog | null;
   /** Asked before each batch and each connect. Throws when nothing more may be read. */
@@ -37,11 +34,14 @@ export class LogFollower {
   readonly #pending: MysqlPending;
   readonly #closing = new AbortController();
   #sql: Session | null = null;
-  #gate: VisibilityGate | null = null;
+  #watch: ContinuityWatch | null = null;
   /** What comes first was handed over before: after a reconnect, or by somebody else. */
   #catchingUp: boolean;
   #live: LiveLog | null;
-  #layouts: LogEnd | null;
+  /** The latest connection, open or not. */
+  #connected: ConnectedLog | null;
+  /** Where the server last refused the dump. */
+  #refusedAt: Position | null = null;
   #resume: LogPosition | null;
   #reconnecting = false;
   #reconnects = 0;
@@ -52,7 +52,7 @@ export class LogFollower {
     this.#catchingUp = request.after !== null;
     this.#resume = request.after;
     this.#live = request.connected?.log ?? null;
-    this.#layouts = request.connected?.layouts ?? null;
+    this.#connected = request.connected;
   }
 
   /** Ends when it is closed. */
@@ -68,8 +68,7 @@ export class LogFollower {
       }
     } finally {
       // `close` does not see what was still being opened.
-      this.#live?.close();
-      this.#sql?.destroy();
+      this.#disconnect();
     }
   }
 
@@ -94,38 +93,51 @@ export class LogFollower {
   close(): void {
     this.#closing.abort();
     this.#pending.wake();
+    this.#disconnect();
+  }
+
+  #disconnect(): void {
     this.#live?.close();
+    this.#live = null;
     this.#sql?.destroy();
+    this.#watch?.close();
+  }
+
+  /** Everything up to here has been handed over. */
+  get #position(): LogPosition {
+    return this.#resume ?? this.#request.from;
   }
 
   async *#readLog(): AsyncGenerator<SourceBatch> {
     const { live, check } = this.#request;
-    const gated = live.config.visibility === 'committed' && live.facts.gtids;
-    this.#live ??= await this.#connect();
-    this.#live.resume();
-    const gate = await this.#openGate();
+    const { log, continuity } = this.#connected ?? (await this.#connect());
+    log.resume();
+    this.#sql = await live.connector.connect();
+    const gate = new VisibilityGate(this.#sql, continuity.facts);
+    const watch = new ContinuityWatch(live, this.#sql, continuity, this.#position);
+    this.#watch = watch;
+    const isVisible =
+      live.config.visibility === 'committed' && continuity.facts.gtids ? gate.isVisible : always;
     while (!this.#isClosed()) {
+      if (watch.due) await watch.check(this.#position);
       check();
-      const taken = this.#pending.take(gated ? gate.isVisible : always);
+      const taken = this.#pending.take(isVisible);
       if (taken !== null) {
-        if (this.#pending.roomy) this.#live.resume();
+        if (this.#pending.roomy) log.resume();
         const batch = this.#catchingUp ? this.#withoutKnown(taken) : taken;
-        this.#remember(batch);
+        const end = endOf(batch);
+        if (end !== null && !watch.covers(end)) {
+          await watch.extend(this.#position, batch.events.length > 0);
+          check();
+        }
+        this.#resume = end ?? this.#resume;
         yield batch;
         continue;
       }
       const waiting = this.#pending.first;
-      if (waiting !== null) await gate.untilVisible(waiting, this.#closing.signal);
-      else await this.#next(this.#live);
+      if (waiting !== null) await gate.untilVisible(waiting, () => watch.due || this.#isClosed());
+      else await this.#next(log);
     }
-  }
-
-  async #openGate(): Promise<VisibilityGate> {
-    if (this.#gate !== null) return this.#gate;
-    const { connector, facts } = this.#request.live;
-    this.#sql = await connector.connect();
-    this.#gate = new VisibilityGate(this.#sql, facts);
-    return this.#gate;
   }
 
   /**
@@ -151,26 +163,29 @@ export class LogFollower {
     await this.#pending.arrival();
   }
 
-  /** Where the next dump starts: after what was handed over, at the start of a transaction. */
-  #remember({ events, passed }: SourceBatch): void {
-    const position = passed ?? events.at(-1)?.position;
-    if (position === undefined) return;
-    const parsed = parsePosition(position);
-    if (parsed.kind === 'log') this.#resume = parsed;
-  }
-
-  async #connect(): Promise<LiveLog> {
-    const { live, start, from, watermark } = this.#request;
-    const { log, layouts } = await connectLog({
+  async #connect(): Promise<ConnectedLog> {
+    const { live } = this.#request;
+    this.#connected = await connectLog({
       live,
-      start: this.#resume === null ? start : placeAfter(this.#resume),
-      from: this.#resume ?? from,
-      watermark,
-      layouts: this.#layouts,
+      from: this.#position,
+      former: this.#connected,
       signal: this.#closing.signal,
     });
-    this.#layouts = layouts;
-    return log;
+    this.#live = this.#connected.log;
+    return this.#connected;
+  }
+
+  /**
+   * The server ends a dump when gtid_mode changes or its log is reset. One more attempt per position lets the continuity
+   * check adapt to the change or name it.
+   */
+  #mayRetry(error: unknown): boolean {
+    if (isTransient(error)) return true;
+    const position = formatPosition(this.#position);
+    if (error instanceof MysqlSourceError || position === this.#refusedAt) return false;
+    this.#refusedAt = position;
+    const refusal = streamError(error, position);
+    return refusal instanceof MysqlSourceError && ['MYSQL_GTID_MODE', 'MYSQL_STREAM'].includes(refusal.code);
   }
 
   async #recover(failure: unknown): Promise<void> {
@@ -179,22 +194,18 @@ export class LogFollower {
     let error = failure;
     this.#reconnecting = true;
     for (let attempt = 0; ; attempt += 1) {
-      this.#live?.close();
-      this.#live = null;
-      this.#sql?.destroy();
-      this.#sql = null;
-      this.#gate = null;
+      this.#disconnect();
       // What waits was not handed over: the next dump starts before it.
       this.#pending.clear();
       this.#catchingUp = true;
       check();
-      if (!isTransient(error)) throw await explain(error);
+      if (!this.#mayRetry(error)) throw await explain(streamError(error, formatPosition(this.#position)));
       const delay = Math.min(maxDelay, initialDelay * 2 ** attempt) * (0.5 + Math.random() / 2);
       const reason = error instanceof Error ? error.message : String(error);
       live.log.warn({ reason, delay: Math.round(delay) }, 'lost the dump of the binlog: connecting again');
       try {
         await sleep(delay, undefined, { signal: this.#closing.signal });
-        this.#live = await this.#connect();
+        await this.#connect();
         break;
       } catch (next) {
         if (this.#isClosed()) return;
@@ -211,3 +222,8 @@ export class LogFollower {
 }
 
 const always = (): boolean => true;
+
+function endOf({ events, passed }: SourceBatch): LogPosition | null {
+  const position = passed ?? events.at(-1)?.position;
+  return position === undefined ? null : parseLogPosition(position);
+}

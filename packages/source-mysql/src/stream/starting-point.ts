@@ -1,13 +1,17 @@
 import { SNAPSHOT_START } from '@strandline/source-kit';
 import type { Offset, OffsetSeed, OpenRequest, SourceIdentity } from '@strandline/core';
 import { isTransient } from '../connection/connect-errors.js';
-import { connectLog, type ConnectedLog } from './connect-log.js';
+import { begunOf, checkBeforeDump, connectLog, type ConnectedLog } from './connect-log.js';
 import { mysqlError } from '../config/errors.js';
-import { checkIdentity, checkReachable, logPlaceOf, type MysqlIdentity } from '../continuity/identity.js';
+import { checkIdentity, type MysqlIdentity } from '../continuity/identity.js';
 import { insertedBetween } from '../snapshot/inserted-between.js';
 import type { LiveLogOptions } from '../protocol/live-log-options.js';
-import type { LogPlace } from '../position/log-place.js';
-import { parseLogPosition, placePosition } from '../position/position.js';
+import { positionAt, type LogPlace } from '../position/log-place.js';
+import { RESNAPSHOT, setOffset } from '../config/remedies.js';
+import { withSession } from '../connection/connection.js';
+import { checkCoverage } from '../continuity/log-coverage.js';
+import { offsetLost, StartRecord } from '../continuity/start-record.js';
+import { formatPosition, parseLogPosition, type LogPosition } from '../position/position.js';
 import { readLogEnd, readLogStart } from '../catalog/server.js';
 import type { Session } from '../connection/session.js';
 import { openSnapshot, type SnapshotSessions } from '../snapshot/snapshot.js';
@@ -24,7 +28,8 @@ export class StartOverError extends Error {
 /** From where the owner of a pipeline reads. */
 export interface StartingPoint {
   readonly offset: Offset;
-  readonly place: LogPlace;
+  /** The position from which the log is read. */
+  readonly from: LogPosition;
   readonly identity: SourceIdentity;
   /** What comes before the log: the rest of the start snapshot. */
   readonly snapshot: SnapshotPhase | null;
@@ -41,34 +46,81 @@ export async function startingPoint(
   open: OpenRequest,
 ): Promise<StartingPoint> {
   const saved = await open.load();
-  const sql = await live.connector.connect();
+  const { start, firstStart } = live.config;
+  if (saved === null && start === null) {
+    if (firstStart === undefined) throw offsetMissing(open.pipeline);
+    return firstRun(live, identity, await onlyOnce(live, open), firstStart);
+  }
+  if (firstStart !== undefined) await recordLate(live, open.pipeline);
+  return saved === null ? firstRun(live, identity, open, start) : resume(live, identity, saved, open);
+}
+
+/** Throws if the pipeline has started before. The returned request records the start when it claims the offset. */
+async function onlyOnce({ connector, table }: Live, open: OpenRequest): Promise<OpenRequest> {
+  const { pipeline } = open;
+  const startedAt = await withSession(connector, (sql) => new StartRecord(sql, table, pipeline).startedAt());
+  if (startedAt !== null) throw offsetLost(pipeline, startedAt);
+  const claim = (seed: OffsetSeed): Promise<Offset> =>
+    withSession(connector, async (sql) => {
+      const record = new StartRecord(sql, table, pipeline);
+      await record.prepare();
+      const offset = await open.claim(seed);
+      await record.commit();
+      return offset;
+    });
+  return { ...open, claim };
+}
+
+/** For a pipeline that got its offset in another way. It knows where to start, so a refusal does not stop it. */
+async function recordLate({ connector, table, warnOnce }: Live, pipeline: string): Promise<void> {
   try {
-    if (saved === null) return await firstRun(live, identity, open);
-    checkIdentity(live.facts, saved, identity);
-    const place = logPlaceOf(saved.watermark);
-    if (place === null) return await resumeSnapshot(live, identity, saved, open);
-    await checkReachable(sql, live.facts, place, saved.watermark);
-    return await claimLog(live, place, { identity, watermark: saved.watermark }, open);
-  } finally {
-    sql.destroy();
+    await withSession(connector, async (sql) => {
+      const record = new StartRecord(sql, table, pipeline);
+      if ((await record.startedAt()) !== null) return;
+      await record.prepare();
+      await record.commit();
+    });
+  } catch (error) {
+    if (isTransient(error) || !(error instanceof Error)) throw error;
+    warnOnce(error.message);
   }
 }
 
-async function firstRun(live: Live, identity: MysqlIdentity, open: OpenRequest): Promise<StartingPoint> {
+function resume(
+  live: Live,
+  identity: MysqlIdentity,
+  saved: Offset,
+  open: OpenRequest,
+): Promise<StartingPoint> {
+  checkIdentity(saved, identity);
+  const from = parseLogPosition(saved.watermark);
+  if (from === null) return resumeSnapshot(live, identity, saved, open);
+  return claimLog(live, from, { identity, watermark: saved.watermark }, open);
+}
+
+async function firstRun(
+  live: Live,
+  identity: MysqlIdentity,
+  open: OpenRequest,
+  start: Live['config']['start'],
+): Promise<StartingPoint> {
   const { config, connector, facts } = live;
-  if (config.start === null) throw offsetMissing(open.pipeline);
-  if (config.start === 'snapshot') return firstSnapshot(live, identity, open);
-  const sql = await connector.connect();
-  try {
-    if (config.start === 'now') await refusePrepared(sql, config);
-    const place = config.start === 'now' ? await readLogEnd(sql, facts) : await readLogStart(sql, facts);
-    const watermark = placePosition(facts.server, place);
-    const start = await claimLog(live, place, { identity, watermark }, open);
-    live.log.info({ position: watermark }, 'first start of this pipeline');
-    return start;
-  } finally {
-    sql.destroy();
-  }
+  if (start === 'snapshot') return firstSnapshot(live, identity, open);
+  const place = await withSession(connector, async (sql) => {
+    if (start === 'earliest') return readLogStart(sql, facts);
+    await refusePrepared(sql, config);
+    return readLogEnd(sql, facts);
+  });
+  const from = await firstPosition(live, place);
+  const watermark = formatPosition(from);
+  const point = await claimLog(live, from, { identity, watermark }, open);
+  live.log.info({ position: watermark }, 'first start of this pipeline');
+  return point;
+}
+
+/** Adds the creation time of the file, so that a reset of the log is noticed even before the first event. */
+async function firstPosition(live: Live, { at, executed }: LogPlace): Promise<LogPosition> {
+  return positionAt(live.facts.server, { at: { ...at, begun: await begunOf(live, at.file) }, executed });
 }
 
 /**
@@ -77,25 +129,18 @@ async function firstRun(live: Live, identity: MysqlIdentity, open: OpenRequest):
  */
 async function claimLog(
   live: Live,
-  place: LogPlace,
+  from: LogPosition,
   seed: OffsetSeed,
   open: OpenRequest,
 ): Promise<StartingPoint> {
   const { watermark } = seed;
-  const connected = await connectLog({
-    live,
-    start: place,
-    from: parseLogPosition(watermark),
-    watermark,
-    layouts: null,
-    signal: open.signal,
-  }).catch((error: unknown) => {
+  const connected = await connectLog({ live, from, signal: open.signal }).catch((error: unknown) => {
     throw isTransient(error) ? error : streamError(error, watermark);
   });
   try {
     const offset = await open.claim(seed);
     if (offset.watermark !== watermark) throw new StartOverError('the offset moved meanwhile');
-    return { offset, place, identity: {}, snapshot: null, connected };
+    return { offset, from, identity: {}, snapshot: null, connected };
   } catch (error) {
     connected.log.close();
     throw error;
@@ -104,9 +149,11 @@ async function claimLog(
 
 async function firstSnapshot(live: Live, identity: MysqlIdentity, open: OpenRequest): Promise<StartingPoint> {
   return withSnapshot(live, open, async (sessions, order) => {
+    await checkCoverage(sessions.locker, live.facts, live.table);
     await refusePrepared(sessions.locker, live.config);
     const place = await openSnapshot(sessions, live.facts, live.table, live.log, open.signal);
-    const extra = snapshotIdentity(place);
+    const from = await firstPosition(live, place);
+    const extra = snapshotIdentity(from);
     const offset = await open.claim({ identity: { ...identity, ...extra }, watermark: SNAPSHOT_START });
     if (offset.watermark !== SNAPSHOT_START)
       throw new StartOverError('another process made the first offset');
@@ -115,8 +162,8 @@ async function firstSnapshot(live: Live, identity: MysqlIdentity, open: OpenRequ
       'first start of this pipeline: reading the rows that are there',
     );
     const { sql } = sessions;
-    const snapshot = new SnapshotPhase({ live, sql, order, offset, place, streamed: new Set() });
-    return { offset, place, identity: extra, snapshot, connected: null };
+    const snapshot = new SnapshotPhase({ live, sql, order, offset, from, streamed: new Set() });
+    return { offset, from, identity: extra, snapshot, connected: null };
   });
 }
 
@@ -127,17 +174,17 @@ async function resumeSnapshot(
   saved: Offset,
   open: OpenRequest,
 ): Promise<StartingPoint> {
-  const place = placeOf(saved);
+  const from = snapshotOrigin(saved);
+  const { facts, start } = await checkBeforeDump(live, from);
   return withSnapshot(live, open, async (sessions, order) => {
-    await checkReachable(sessions.locker, live.facts, place, saved.watermark);
     const now = await openSnapshot(sessions, live.facts, live.table, live.log, open.signal);
-    const streamed = await insertedBetween(live, place, now, open.signal);
-    const extra = snapshotIdentity(place);
+    const streamed = await insertedBetween({ ...live, facts, resumes: from }, start, now, open.signal);
+    const extra = snapshotIdentity(from);
     const offset = await open.claim({ identity: { ...identity, ...extra }, watermark: saved.watermark });
     if (offset.watermark !== saved.watermark) throw new StartOverError('the offset moved meanwhile');
     const { sql } = sessions;
-    const snapshot = new SnapshotPhase({ live, sql, order, offset, place, streamed });
-    return { offset, place, identity: extra, snapshot, connected: null };
+    const snapshot = new SnapshotPhase({ live, sql, order, offset, from, streamed });
+    return { offset, from, identity: extra, snapshot, connected: null };
   });
 }
 
@@ -172,27 +219,34 @@ function offsetMissing(pipeline: string): Error {
   return mysqlError(
     'MYSQL_OFFSET_MISSING',
     `There is no saved offset of the pipeline ${pipeline}, and a binlog can't tell whether it ever ran.`,
-    "If it never did, say where it begins: mysql({ start: 'now' }), 'earliest' or 'snapshot', for the first start. If it did, put its offset back " +
-      "(strandline offsets import, or offsets set with a position or bookmark), or start with 'earliest' or 'snapshot', which deliver again what they reach.",
+    `If it never did, say where it begins: mysql({ firstStart: 'now' }), 'earliest' or 'snapshot'; start: 'now' needs no write access, but must be removed afterwards. If it did, put its offset back (strandline offsets import), or run ${setOffset('earliest')} to deliver everything in the binlog again.`,
   );
 }
 
-function snapshotIdentity({ at, executed }: LogPlace): SourceIdentity {
-  return { snapshotAt: `${at.file}:${String(at.offset)}`, snapshotExecuted: executed };
+function snapshotIdentity({ server, at, executed }: LogPosition): SourceIdentity {
+  return {
+    snapshotAt: `${at.file}:${String(at.offset)}`,
+    snapshotExecuted: executed,
+    snapshotServer: server,
+    ...(at.begun === undefined ? {} : { snapshotBegun: String(at.begun) }),
+  };
 }
 
-function placeOf({ identity, watermark }: Offset): LogPlace {
+/** Where the snapshot was taken. Offsets saved by 0.1.0 lack `snapshotServer` and `snapshotBegun`. */
+function snapshotOrigin({ identity, watermark }: Offset): LogPosition {
   const match = /^(.+):(\d+)$/.exec(identity['snapshotAt'] ?? '');
   if (match === null) {
     throw mysqlError(
       'MYSQL_OFFSET_MISSING',
       'The saved offset stands in a start snapshot and does not say where in the log that was taken.',
-      'Start under a new pipeline name to take the snapshot again.',
+      RESNAPSHOT,
       { position: watermark },
     );
   }
-  return {
-    at: { file: match[1] ?? '', offset: Number(match[2]) },
-    executed: identity['snapshotExecuted'] ?? '',
-  };
+  const { server = '', snapshotServer = server, snapshotExecuted: executed = '', snapshotBegun } = identity;
+  const at = { file: match[1] ?? '', offset: Number(match[2]) };
+  return positionAt(snapshotServer, {
+    at: snapshotBegun === undefined ? at : { ...at, begun: Number(snapshotBegun) },
+    executed,
+  });
 }

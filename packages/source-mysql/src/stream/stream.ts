@@ -14,10 +14,9 @@ import type { ConnectedLog } from './connect-log.js';
 import type { MysqlIdentity } from '../continuity/identity.js';
 import type { LiveLogOptions } from '../protocol/live-log-options.js';
 import { LogFollower } from './log-follower.js';
-import type { LogPlace } from '../position/log-place.js';
 import type { Ownership } from '../connection/lock.js';
 import { PositionOrder } from '../position/position-order.js';
-import { parseLogPosition } from '../position/position.js';
+import type { LogPosition } from '../position/position.js';
 import type { SnapshotPhase } from '../snapshot/snapshot-phase.js';
 import { streamError } from '../continuity/stream-errors.js';
 
@@ -25,7 +24,8 @@ export interface StreamParts {
   readonly live: Omit<LiveLogOptions, 'start' | 'layouts'>;
   readonly identity: MysqlIdentity;
   readonly offset: Offset;
-  readonly start: LogPlace;
+  /** The position from which the log is read. */
+  readonly from: LogPosition;
   readonly ownership: Ownership;
   /** What comes before the log: the rest of the start snapshot. */
   readonly snapshot: SnapshotPhase | null;
@@ -44,7 +44,7 @@ export class MysqlStream implements SourceStream {
   #closed = false;
 
   constructor(parts: StreamParts) {
-    const { live, offset, start, ownership, snapshot, connected } = parts;
+    const { live, offset, from, ownership, snapshot, connected } = parts;
     this.#parts = parts;
     this.offset = offset;
     this.identity = parts.identity;
@@ -53,11 +53,9 @@ export class MysqlStream implements SourceStream {
     this.#log = new LogFollower({
       live,
       order: this.#order,
-      start,
-      from: snapshot === null ? parseLogPosition(offset.watermark) : null,
+      from,
       // What is settled of it is known to the pipeline, which leaves it out.
       after: null,
-      watermark: offset.watermark,
       connected,
       check: () => {
         this.lost.throwIfAborted();
@@ -65,7 +63,7 @@ export class MysqlStream implements SourceStream {
       explain: async (error) => {
         // A process that stood still can hear first that the next owner's reader has taken the place of its own.
         await ownership.confirm();
-        return streamError(error, offset.watermark);
+        return error;
       },
     });
     this.lost.addEventListener('abort', () => {

@@ -1,0 +1,13 @@
+/** Delivers every row that is still in the table again. The way out of any gap that the binlog cannot fill. */
+export const RESNAPSHOT =
+  "To deliver all rows that are still in the table again, run `strandline offsets reset` and start once with start: 'snapshot'.";
+
+/** The command that moves the offset to a position, `earliest` or `now`. */
+export function setOffset(position: string): string {
+  return `\`strandline offsets set '${position}'\``;
+}
+
+/** A sentence to append to the description of a gap. */
+export function completeUpTo(position = ''): string {
+  return position === '' ? '' : ` The last position known to be complete is '${position}'.`;
+}

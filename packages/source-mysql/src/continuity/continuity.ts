@@ -1,0 +1,148 @@
+import { LogFiles } from '../catalog/log-files.js';
+import { mariadbPosition, readFacts, readLogStart, type ServerFacts } from '../catalog/server.js';
+import { tableType, type TableFacts } from '../catalog/table.js';
+import { mysqlError } from '../config/errors.js';
+import { setOffset } from '../config/remedies.js';
+import type { Session } from '../connection/session.js';
+import { parseExecuted } from '../position/gtids.js';
+import { placeAfter, type LogPlace } from '../position/log-place.js';
+import { compareFiles, formatPosition, type LogPosition } from '../position/position.js';
+import { isoTime } from '../protocol/file-begun.js';
+import { purged } from '../protocol/log-errors.js';
+import { checkDomains, checkGtidSet, withoutDeletedDomains } from './gtid-history.js';
+import { inCurrentMode } from './gtid-mode.js';
+import { foreign } from './identity.js';
+import { checkCoverage, type Coverage } from './log-coverage.js';
+import { positionAhead } from './stream-errors.js';
+
+export interface ContinuityRequest {
+  readonly sql: Session;
+  readonly table: TableFacts;
+  /** Everything up to here has been read. */
+  readonly position: LogPosition;
+  /** When a binlog file was created, in Unix seconds. It takes a dump to find out. */
+  readonly begunOf?: (file: string) => Promise<number | null>;
+  /** Set while a dump is open: the position at the previous check, which errors then name. */
+  readonly verified?: LogPosition;
+}
+
+/** The result of a successful check. */
+export interface Continuity extends Coverage {
+  /** The server as it is now. */
+  readonly facts: ServerFacts;
+  /** Where a dump must start to continue from the position. */
+  readonly start: LogPlace;
+}
+
+interface Check extends ContinuityRequest {
+  readonly facts: ServerFacts;
+  readonly files: LogFiles;
+  readonly watermark: string;
+}
+
+/**
+ * The continuity check: throws unless this server's binlog holds every outbox insert after the position. It runs before
+ * every dump (start, takeover, reconnect, readers), periodically during one, before pruning, and in `doctor`.
+ */
+export async function checkContinuity(request: ContinuityRequest): Promise<Continuity> {
+  const { sql, table, position, verified } = request;
+  const watermark = formatPosition(verified ?? position);
+  const facts = await readFacts(sql);
+  const coverage = await checkCoverage(sql, facts, table, watermark);
+  const type = await tableType(sql, table);
+  if (type === 'VIEW') throw becameView(table, watermark);
+  const check = { ...request, facts, watermark, files: await LogFiles.read(sql, facts.server) };
+  const sameLog = await checkFile(check);
+  const start = verified === undefined ? await resumeAt(check, sameLog) : await keepReading(check, sameLog);
+  const warning =
+    type === null ? 'The outbox table no longer exists under its configured name.' : coverage.warning;
+  return { ...coverage, warning, facts, start };
+}
+
+/** Whether the server still has the position's file. A reset or a restore reuses file names, and GTIDs with them. */
+async function checkFile(check: Check): Promise<boolean> {
+  const { facts, files, position, watermark, begunOf } = check;
+  if (position.server !== facts.server) return false;
+  const { at } = position;
+  const size = files.sizeOf(at.file);
+  if (size === null) {
+    await checkWasPurged(check);
+    return false;
+  }
+  // A position inside a transaction points at its first byte.
+  if (at.offset + Math.sign(position.ordinal) > size)
+    throw positionAhead(`its ${at.file} ends at byte ${String(size)}`, watermark);
+  if (begunOf === undefined) return true;
+  if (at.begun === undefined) {
+    await checkExecutedAt(check);
+    return true;
+  }
+  const begun = (await begunOf(at.file)) ?? at.begun;
+  if (begun === at.begun) return true;
+  throw positionAhead(
+    `its ${at.file} was begun at ${isoTime(begun)}, that of the offset at ${isoTime(at.begun)}`,
+    watermark,
+  );
+}
+
+async function checkWasPurged({ sql, facts, files, position, watermark }: Check): Promise<void> {
+  const { at, executed } = position;
+  const last = files.names.at(-1) ?? '';
+  if (compareFiles({ file: last, offset: Infinity }, at) < 0)
+    throw positionAhead(`its last log is ${last}, the offset is in ${at.file}`, watermark);
+  if (facts.gtids && executed !== '' && (await readLogStart(sql, facts)).executed === '')
+    throw positionAhead(`its log was reset after ${at.file}`, watermark);
+}
+
+/** For a position without the creation time of its file. MariaDB can say what was executed at that offset instead. */
+async function checkExecutedAt({ sql, facts, position: { at, executed }, watermark }: Check): Promise<void> {
+  if (facts.flavour !== 'mariadb') return;
+  const found = await mariadbPosition(sql, at);
+  if (parseExecuted('mariadb', found).text === parseExecuted('mariadb', executed).text) return;
+  throw positionAhead(`its ${at.file} holds other transactions`, watermark);
+}
+
+async function resumeAt(check: Check, sameLog: boolean): Promise<LogPlace> {
+  const { sql, facts, files, position, watermark } = check;
+  const place = placeAfter(position);
+  const hasFile = sameLog && files.sizeOf(place.at.file) !== null;
+  if (facts.flavour === 'mariadb') {
+    if (hasFile) return { at: place.at, executed: await withoutDeletedDomains(sql, place.executed) };
+    await checkDomains(sql, facts, place.executed, watermark);
+    return place;
+  }
+  const sameServer = position.server === facts.server;
+  if (facts.gtids && place.executed !== '') {
+    await checkGtidSet(sql, facts, place.executed, watermark);
+  } else if (!sameServer) {
+    const owner = `the server ${position.server}, and this is ${facts.server}`;
+    throw foreign(`${owner}; without GTIDs positions mean nothing here`, watermark);
+  } else if (!hasFile) {
+    throw purged(`the oldest log is ${files.names[0] ?? ''}`, watermark);
+  }
+  return sameServer ? inCurrentMode(sql, facts, files, place, watermark) : place;
+}
+
+/**
+ * An open dump may already have sent files that were purged since, so a missing file is no gap. While the file exists,
+ * an unread GTID in gtid_purged was never logged: a logical backup has been loaded.
+ */
+async function keepReading({ sql, facts, position, watermark }: Check, sameLog: boolean): Promise<LogPlace> {
+  const place = placeAfter({ ...position, from: null });
+  if (!sameLog || facts.flavour !== 'mysql' || place.executed === '') return place;
+  try {
+    await checkGtidSet(sql, facts, place.executed, watermark);
+  } catch (error) {
+    if ((await LogFiles.read(sql, facts.server)).sizeOf(place.at.file) !== null) throw error;
+  }
+  return place;
+}
+
+function becameView({ label }: TableFacts, position: string): Error {
+  return mysqlError(
+    'MYSQL_TABLE_MISSING',
+    `${label} has become a view.`,
+    `Give the table its name back, or set outbox.table to the table behind the view. Then run ${setOffset(position)}, the last position known to be complete.`,
+    { position },
+  );
+}

@@ -1,0 +1,64 @@
+import type { LogFiles } from '../catalog/log-files.js';
+import { readExecutedBefore, type ServerFacts } from '../catalog/server.js';
+import { transactionStarts } from '../catalog/transaction-starts.js';
+import type { Session } from '../connection/session.js';
+import { History, parseExecuted } from '../position/gtids.js';
+import type { LogPlace } from '../position/log-place.js';
+import type { FilePosition } from '../position/position.js';
+import { wrongGtidMode } from './stream-errors.js';
+
+/**
+ * Translates a position in this MySQL server's files to its current gtid_mode. Every change of the mode starts a new
+ * file. Throws `MYSQL_GTID_MODE` if a dump by GTID would skip anonymous transactions.
+ */
+export async function inCurrentMode(
+  sql: Session,
+  facts: ServerFacts,
+  files: LogFiles,
+  place: LogPlace,
+  watermark: string,
+): Promise<LogPlace> {
+  const { at, executed } = place;
+  const later = files.after(at.file).map((file) => ({ file, offset: 4 }));
+  if (!facts.gtids) return { at: await withoutGtids(sql, facts, place, later[0]), executed: '' };
+  if (await startsAnonymous(sql, executed === '' ? [at, ...later] : later))
+    throw wrongGtidMode('ON', watermark);
+  return executed === '' ? { at, executed: await executedAt(sql, facts, at, later[0]) } : place;
+}
+
+/** Only the next transaction matters: once a dump has started, the server reports anonymous ones itself. */
+async function startsAnonymous(sql: Session, parts: readonly FilePosition[]): Promise<boolean> {
+  for (const part of parts) {
+    const first = await transactionStarts(sql, part).next();
+    if (first.done !== true) return first.value.gtid === '';
+  }
+  return false;
+}
+
+async function executedAt(
+  sql: Session,
+  facts: ServerFacts,
+  at: FilePosition,
+  next?: FilePosition,
+): Promise<string> {
+  const before = await readExecutedBefore(sql, facts, at.file);
+  if (next !== undefined && before === (await readExecutedBefore(sql, facts, next.file))) return before;
+  const history = new History('mysql', before);
+  for await (const { offset, gtid } of transactionStarts(sql, { file: at.file, offset: 4 })) {
+    if (offset >= at.offset) break;
+    if (gtid !== '') history.add(gtid);
+  }
+  return history.text;
+}
+
+/** A GTID position points at the start of its last transaction, which the server refuses to send with gtid_mode = OFF. */
+async function withoutGtids(
+  sql: Session,
+  facts: ServerFacts,
+  { at, executed }: LogPlace,
+  next?: FilePosition,
+): Promise<FilePosition> {
+  if (executed === '' || next === undefined) return at;
+  const beforeNext = await readExecutedBefore(sql, { ...facts, gtids: true }, next.file);
+  return parseExecuted('mysql', executed).covers(beforeNext) ? next : at;
+}

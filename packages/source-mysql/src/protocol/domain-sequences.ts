@@ -1,0 +1,50 @@
+import { parseDomains, type DomainGtid } from '../position/gtids.js';
+
+/**
+ * `broken`: the log does not continue the start position. `skips`: numbers are missing further on, which a replication
+ * filter or a statement without effect also causes.
+ */
+export type Step = 'follows' | 'skips' | 'broken';
+
+/**
+ * Checks MariaDB's sequence numbers. The server does not: asked to continue after a transaction that it never logged, it
+ * starts with the next one that it has.
+ */
+export class DomainSequences {
+  readonly #start: ReadonlyMap<string, DomainGtid>;
+  readonly #changedServer: boolean;
+  /** The highest number of each domain so far, including a replica's own transactions. */
+  readonly #highest = new Map<string, bigint>();
+  readonly #continued = new Set<string>();
+
+  /** @param changedServer the start position was taken in another server's log */
+  constructor(executed: string, changedServer: boolean) {
+    this.#start = new Map(parseDomains(executed).map((gtid) => [gtid.domain, gtid]));
+    this.#changedServer = changedServer;
+    for (const { domain, sequence } of this.#start.values()) this.#raise(domain, sequence);
+  }
+
+  /** Takes in a Gtid_list event: the last transaction of every domain and origin at this point of the log. */
+  listed(state: string): void {
+    const gtids = parseDomains(state);
+    for (const { domain, sequence } of gtids)
+      if (gtids.some(({ text }) => text === this.#start.get(domain)?.text)) this.#raise(domain, sequence);
+  }
+
+  /** Takes in the next transaction. */
+  step(gtid: string): Step {
+    const domain = gtid.slice(0, gtid.indexOf('-'));
+    const sequence = BigInt(gtid.slice(gtid.lastIndexOf('-') + 1));
+    const skips = sequence > (this.#highest.get(domain) ?? 0n) + 1n;
+    // Positions of two servers are ordered by number, so a lower one would be taken for handled.
+    const repeats = sequence <= (this.#start.get(domain)?.sequence ?? 0n);
+    if (this.#changedServer && (repeats || (skips && !this.#continued.has(domain)))) return 'broken';
+    this.#continued.add(domain);
+    this.#raise(domain, sequence);
+    return skips ? 'skips' : 'follows';
+  }
+
+  #raise(domain: string, sequence: bigint): void {
+    if (sequence > (this.#highest.get(domain) ?? 0n)) this.#highest.set(domain, sequence);
+  }
+}

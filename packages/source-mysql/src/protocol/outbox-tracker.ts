@@ -1,0 +1,132 @@
+import { mentionsAny } from '../catalog/outbox-writers.js';
+import type { QualifiedName } from '../catalog/sql-tokens.js';
+import { effectsOf, type Effect, type Write } from '../catalog/statement-effects.js';
+import { sameName, type TableFacts } from '../catalog/table.js';
+import { changedByStatement, replacedByView, SEE_PROGRAMS, type Gap } from './log-errors.js';
+
+/** A statement in the log other than transaction control. */
+export interface LoggedStatement {
+  readonly query: string;
+  /** Its default database. */
+  readonly schema: string;
+  /** MySQL lists the databases that the statement and its triggers used here, each followed by a zero byte. */
+  readonly statusVars: string;
+  /** The statement or one of its triggers generated an auto-increment value. */
+  readonly generatedId: boolean;
+}
+
+type Outbox = Pick<TableFacts, 'schema' | 'name' | 'label' | 'writers' | 'ignoresCase' | 'autoIncrement'>;
+
+/**
+ * Follows the outbox through the statements of one dump. The outbox is the table with the configured name. When that
+ * table is renamed it remains the outbox until another table takes the name, as in an online schema change.
+ */
+export class OutboxTracker {
+  readonly #table: Outbox;
+  readonly #warn: (message: string) => void;
+  #renamedTo: QualifiedName | null = null;
+  /** A view has the configured name. */
+  #behindView = false;
+
+  constructor(table: Outbox, warn: (message: string) => void) {
+    this.#table = table;
+    this.#warn = warn;
+  }
+
+  get renamed(): boolean {
+    return this.#renamedTo !== null;
+  }
+
+  isOutbox(name: QualifiedName): boolean {
+    return this.#isConfigured(name) || this.#isRenamed(name);
+  }
+
+  /** Returns the gap that the statement may leave in the stream, if any. */
+  apply(statement: LoggedStatement): Gap | null {
+    const wasRenamed = this.renamed;
+    let gap: Gap | null = null;
+    for (const effect of effectsOf(statement.query, statement.schema)) {
+      this.#table.writers.learn(effect, statement.query);
+      this.#follow(effect);
+      if (effect.kind === 'write') gap ??= this.#checkWrite(effect, statement);
+      if (effect.kind === 'define' && effect.program === 'view')
+        gap ??= this.#checkView(effect.target, statement);
+    }
+    if (this.#renamedTo !== null) this.#table.writers.alias(this.#renamedTo);
+    if (this.#renamedTo !== null && !wasRenamed)
+      this.#warn(
+        `The outbox was renamed to ${this.#renamedTo.name}; following it until a table has its name again.`,
+      );
+    return gap;
+  }
+
+  #follow(effect: Effect): void {
+    switch (effect.kind) {
+      case 'rename':
+        this.#rename(effect.target, effect.to);
+        return;
+      case 'create':
+        if (this.#isConfigured(effect.target) && !this.#behindView) this.#renamedTo = null;
+        return;
+      case 'drop':
+        if (this.#isConfigured(effect.target)) this.#behindView = false;
+        return;
+      case 'attach':
+        if (this.isOutbox(effect.target))
+          this.#warn(
+            'A partition or tablespace of the outbox was replaced; rows that it brought are not events.',
+          );
+        return;
+      default:
+    }
+  }
+
+  #rename(from: QualifiedName, to: QualifiedName): void {
+    if (this.#isConfigured(to)) this.#renamedTo = null;
+    else if (this.#behindView && this.#isConfigured(from)) this.#behindView = false;
+    else if (this.isOutbox(from)) this.#renamedTo = to;
+  }
+
+  #checkView(view: QualifiedName, { query, schema }: LoggedStatement): Gap | null {
+    if (!this.#isConfigured(view)) return null;
+    this.#behindView = true;
+    const isFollowed = this.#renamedTo !== null && mentionsAny(query, schema, [this.#renamedTo]);
+    return isFollowed ? null : replacedByView(this.#table.label);
+  }
+
+  #checkWrite(write: Write, statement: LoggedStatement): Gap | null {
+    const { writers } = this.#table;
+    const { verb, inserts, targets } = write;
+    if (inserts && targets.some((target) => this.isOutbox(target))) return changedByStatement(verb, 'known');
+    if (writers.reaches(write, statement.query, statement.schema)) return changedByStatement(verb, 'known');
+    // System tables cannot have triggers, and a trigger on the outbox cannot insert into it.
+    const others = targets.filter((target) => target.schema !== 'mysql' && !this.isOutbox(target));
+    if (writers.complete || (targets.length > 0 && others.length === 0)) return null;
+    if (this.#isSuspect(others, statement)) return changedByStatement(verb, 'hidden');
+    this.#warn(
+      `A write to another table was logged as a statement. It shows no sign of an outbox insert, but this user cannot see triggers, views and routines. To have them checked, run: ${SEE_PROGRAMS}`,
+    );
+    return null;
+  }
+
+  /** Judges a statement by the log alone, for a user from whom the catalog hides triggers. */
+  #isSuspect(
+    targets: readonly QualifiedName[],
+    { query, statusVars, generatedId }: LoggedStatement,
+  ): boolean {
+    const { schema, name, autoIncrement } = this.#table;
+    if (autoIncrement && !generatedId) return false;
+    if (generatedId && statusVars.split(/\p{Cc}/u).includes(schema)) return true;
+    // The server logs a function call with the function's database.
+    if (targets.length === 0) return mentionsAny(query, '', [{ schema, name: schema }]);
+    return targets.some((target) => this.#isConfigured({ schema: target.schema, name }));
+  }
+
+  #isConfigured(name: QualifiedName): boolean {
+    return sameName(name, this.#table, this.#table.ignoresCase);
+  }
+
+  #isRenamed(name: QualifiedName): boolean {
+    return this.#renamedTo !== null && sameName(name, this.#renamedTo, this.#table.ignoresCase);
+  }
+}

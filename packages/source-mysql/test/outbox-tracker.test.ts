@@ -1,0 +1,114 @@
+import { describe, expect, it } from 'vitest';
+import { OutboxWriters } from '../src/catalog/outbox-writers.js';
+import { changesLayout } from '../src/protocol/layout-scan.js';
+import { OutboxTracker, type LoggedStatement } from '../src/protocol/outbox-tracker.js';
+
+const OUTBOX = { schema: 'shop', name: 'outbox', label: 'shop.outbox', ignoresCase: false };
+
+interface Options extends Partial<LoggedStatement> {
+  readonly complete?: boolean;
+  readonly autoIncrement?: boolean;
+}
+
+/** The verdict on the last of the statements, which are separated by `;;`. */
+function track(
+  statements: string,
+  { complete = true, autoIncrement = true, ...logged }: Options = {},
+): { tracker: OutboxTracker; verdict: string } {
+  let verdict = 'passes';
+  const writers = new OutboxWriters(OUTBOX, [], complete);
+  const tracker = new OutboxTracker({ ...OUTBOX, writers, autoIncrement }, () => {
+    verdict = 'warns';
+  });
+  for (const query of statements.split(';;')) {
+    verdict = 'passes';
+    if (tracker.apply({ query, schema: 'shop', statusVars: '', generatedId: false, ...logged }))
+      verdict = 'stops';
+  }
+  return { tracker, verdict };
+}
+
+const TRIGGER =
+  'CREATE DEFINER=`a`@`%` TRIGGER t AFTER UPDATE ON orders FOR EACH ROW INSERT outbox SET k = 1;;';
+const FUNCTION = 'create function put() returns int begin insert outbox set k = 1; return 1; end;;';
+const VIEW = 'CREATE ALGORITHM=UNDEFINED SQL SECURITY DEFINER VIEW `v` AS select * from outbox;;';
+
+describe('a statement in the log', () => {
+  it.each([
+    'insert low_priority ignore `shop` . "outbox"(k) values (1)',
+    '# a\n-- b\n/* c */ REPLACE /*+ hint */ outbox set k = 1',
+    '/*M!100100 insert */ /*!50000into*/ outbox values (1)',
+    "set statement a = 'for', b = 2 for set statement c = 1 for insert into outbox values (1)",
+    'analyze format = json insert into outbox select 1',
+    "load data infile 'it\\'s a table x' replace into table outbox",
+    'create or replace table outbox (id int) (select 1 as id)',
+    'SELECT `shop`.`dropped_since`()',
+    'rename table outbox to moved;; insert into moved values (1)',
+    `${TRIGGER} with x as (select 1) update a join orders on a.n = orders.n set orders.n = 2`,
+    `${TRIGGER} update (a join orders on a.n = orders.n) set orders.n = 2`,
+    `${TRIGGER} rename table orders to sales;; delete from sales`,
+    `${TRIGGER} create view w as select * from orders;; update w set n = 1`,
+    `${FUNCTION} create table t select put()`,
+    `${FUNCTION} create view w as select put();; insert into t select * from w`,
+    `${VIEW} insert into v values (1)`,
+  ])('stops the stream: %s', (statements) => {
+    expect(track(statements).verdict).toBe('stops');
+  });
+
+  it.each([
+    "insert into notes values ('insert into outbox')",
+    'insert into archive.outbox select * from shop.outbox',
+    'insert into Outbox values (1)',
+    'delete from outbox',
+    'analyze table outbox update histogram on k',
+    'create temporary table outbox select 1',
+    'create event e on schedule every 1 day do insert into outbox values (1)',
+    'grant insert on outbox to app',
+    `${TRIGGER} replace into sums select count(*) from orders`,
+    `${VIEW} delete from v`,
+  ])('is harmless: %s', (statements) => {
+    expect(track(statements).verdict).toBe('passes');
+  });
+
+  it.each<[string, Options, string]>([
+    ['mysql.heartbeat', { autoIncrement: false }, 'passes'],
+    ['percona.checksums', { autoIncrement: false, statusVars: '\x02percona\0shop\0' }, 'warns'],
+    ['orders', {}, 'warns'],
+    ['orders', { generatedId: true }, 'stops'],
+    ['orders', { autoIncrement: false }, 'stops'],
+    ['crm.orders', { generatedId: true }, 'warns'],
+    ['crm.orders', { generatedId: true, statusVars: '\x02shop\0crm\0' }, 'stops'],
+  ])('with hidden triggers, an insert into %s with %j %s', (table, options, verdict) => {
+    expect(track(`insert into ${table} values (1)`, { complete: false, ...options }).verdict).toBe(verdict);
+  });
+});
+
+it.each([
+  ['rename /* gh-ost */ table outbox to b, ghost to outbox', false],
+  ['rename table outbox to b;; create table outbox like b', false],
+  ['rename table outbox wait 1 to old.a;; alter table old.a add n int, rename as shop.b', true],
+  [
+    'rename table outbox to b;; create view outbox as select * from b;; create table if not exists outbox (n int)',
+    true,
+  ],
+  ['alter table outbox rename column a to b, rename index a to b', false],
+])('after %s the table b is the outbox: %s', (statements, followed) => {
+  expect(track(statements).tracker.isOutbox({ schema: 'shop', name: 'b' })).toBe(followed);
+});
+
+it.each([
+  ['create table outbox_archive like outbox', false],
+  ['create table if not exists outbox (n int)', false],
+  ['alter table t add foreign key (n) references outbox (id)', false],
+  ['alter table outbox add index (a, b), algorithm = inplace', false],
+  ['alter table outbox drop partition p1, p2', false],
+  ['/*!40000 ALTER TABLE outbox DISABLE KEYS */', false],
+  ['drop database shop_test', false],
+  ['alter table outbox add index (a), add `key` int first', true],
+  ['-- migration\nset statement a = 1 for alter online table if exists outbox drop a', true],
+  ['drop table if exists a, shop.outbox', true],
+  ['rename table ghost to outbox', true],
+  ['drop schema if exists `shop`', true],
+])('%s may change the layout: %s', (statement, changes) => {
+  expect(changesLayout(OUTBOX, statement, 'shop')).toBe(changes);
+});
