@@ -80,11 +80,12 @@ const STARTS: Readonly<Record<Choice['start'], string>> = {
 function startLines({ flavour, choice: { start } }: ConfigRequest): string {
   return [
     `// ${STARTS[start]}`,
-    // A binlog knows nothing of its readers, so nothing else tells a first start from an offset that was lost.
     ...(flavour === 'postgres'
-      ? []
-      : ['// Take it out once the pipeline has run: a lost offset would look like a first start.']),
-    `start: ${text(start)},`,
+      ? [`start: ${text(start)},`]
+      : [
+          '// It is recorded in the table strandline_starts; from then on a missing offset is an error.',
+          `firstStart: ${text(start)},`,
+        ]),
   ]
     .map((line) => `    ${line}`)
     .join('\n');

@@ -52,6 +52,7 @@ describe('the plan for MySQL and MariaDB', () => {
       "create user 'strandline'@'%' identified by '<password>';",
       "grant replication slave, replication client on *.* to 'strandline'@'%';",
       "grant select on `my_shop`.`outbox` to 'strandline'@'%';",
+      "grant create, select, insert on `my_shop`.`strandline_starts` to 'strandline'@'%';",
       "grant xa_recover_admin on *.* to 'strandline'@'%';",
     ]);
     expect(texts(server({ flavour: 'mariadb' }))).toHaveLength(3);
@@ -59,8 +60,8 @@ describe('the plan for MySQL and MariaDB', () => {
 
   test('adds what a start snapshot and dead letters need, in a database whose name is no pattern', () => {
     const made = texts(server(), NOTHING, { start: 'snapshot', deadLetters: true });
-    expect(made[4]).toBe("grant lock tables on `my\\_shop`.* to 'strandline'@'%';");
-    expect(made.slice(5)).toEqual(
+    expect(made[5]).toBe("grant lock tables on `my\\_shop`.* to 'strandline'@'%';");
+    expect(made.slice(6)).toEqual(
       ['dead_letters', 'parked_keys', 'letter_owners'].map(
         (name) =>
           `grant create, select, insert, update, delete on \`my_shop\`.\`strandline_${name}\` to 'strandline'@'%';`,

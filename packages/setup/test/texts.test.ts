@@ -103,9 +103,9 @@ export default definePipeline({
       expect(line.trimStart()).toMatch(/^\/\//);
   });
 
-  test('warns of a start that is left in, where the server can not tell a first start', () => {
+  test('lets the start apply only once where the server keeps no slot', () => {
     expect(configText({ ...REQUEST, flavour: 'mariadb' })).toMatch(
-      /Take it out once[^\n]*\n {4}start: 'now'/,
+      /missing offset is an error.\n {4}firstStart: 'now',\n {2}}/,
     );
   });
 });

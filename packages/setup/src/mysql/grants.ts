@@ -9,7 +9,10 @@ export interface Grants {
 const LINE = /^GRANT (.+?) ON (?:TABLE )?(.+?) TO .+?( WITH GRANT OPTION)?$/i;
 
 /** One privilege under two names: MariaDB has renamed it. */
-const SAME: Readonly<Record<string, string>> = { 'BINLOG MONITOR': 'REPLICATION CLIENT' };
+const SAME: Readonly<Record<string, string>> = {
+  'BINLOG MONITOR': 'REPLICATION CLIENT',
+  'SLAVE MONITOR': 'REPLICA MONITOR',
+};
 
 /** Lines of `show grants`; those of roles and of columns are left out. */
 export function parseGrants(lines: readonly string[]): Grants {

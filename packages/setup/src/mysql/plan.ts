@@ -152,6 +152,18 @@ function grantSteps(server: ServerFacts, needs: Needs, choice: Choice): Step[] {
       'To read the log, and to know where it ends.',
     ),
     ...grant(['select'], table, 'For the rows that are there at the first start, and to check the columns.'),
+    ...grant(
+      ['create', 'select', 'insert'],
+      { schema: table.schema, name: 'strandline_starts' },
+      'To record the first start, so that a lost offset is not taken for one.',
+    ),
+    ...(isMysql
+      ? []
+      : grant(
+          ['replica monitor'],
+          'everywhere',
+          'To check that no replication filter leaves the outbox out.',
+        )),
     ...(isMysql && start !== 'earliest'
       ? grant(
           ['xa_recover_admin'],
