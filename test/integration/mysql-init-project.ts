@@ -1,0 +1,224 @@
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
+import { Readable } from 'node:stream';
+import { main } from '@strandline/cli';
+import type { OutboxEvent, StrandlineError } from '@strandline/core';
+import { withConnection, type MysqlServer } from '@strandline/servers';
+import { TestLog, waitUntil } from '@strandline/test-kit';
+import type { RowDataPacket } from 'mysql2/promise';
+import { fileOffsets, mysql, type MysqlOptions, type Pipeline } from 'strandline';
+import { expect, vi } from 'vitest';
+import { loadConfig } from '../../packages/cli/src/load-config.js';
+
+const COLUMNS = 'id bigint primary key auto_increment, k varchar(64) not null, payload text';
+
+/** How a loaded config reaches the project that wrote it. */
+const projects: InitProject[] = [];
+Object.assign(globalThis, { initProjects: projects });
+
+/** A new database with an outbox, and the config and least-privilege user that `strandline init --apply` makes for it. */
+export class InitProject implements AsyncDisposable {
+  readonly events: OutboxEvent[] = [];
+  readonly log = new TestLog();
+  /** Of the database and of the user. */
+  readonly name = `shop${String(projects.length)}`;
+  readonly #index = projects.push(this) - 1;
+  readonly #folder = mkdtempSync(path.join(tmpdir(), 'strandline-project-'));
+  readonly #offsets = path.join(this.#folder, 'offsets');
+  readonly #running: Pipeline[] = [];
+  /** The server that the pipeline reads; statements go to `primary`. */
+  server: MysqlServer;
+  /** Added to the generated source options. */
+  options: { -readonly [Name in keyof MysqlOptions]?: MysqlOptions[Name] } = {};
+  #configs = 0;
+  #error: StrandlineError | null = null;
+
+  private constructor(public primary: MysqlServer) {
+    this.server = primary;
+  }
+
+  static async create(server: MysqlServer, columns = COLUMNS, ...flags: string[]): Promise<InitProject> {
+    const project = new InitProject(server);
+    const { name } = project;
+    const url = await server.createDatabase(name);
+    await project.sql(`create table outbox (${columns})`);
+    const before = process.cwd();
+    process.chdir(project.#folder);
+    try {
+      const mapping = '--table outbox --key k --no-dead-letters --apply'.split(' ');
+      await strandline(['init', '--url', url, '--role', name, ...mapping, ...flags]);
+    } finally {
+      process.chdir(before);
+    }
+    return project;
+  }
+
+  get ids(): number[] {
+    return this.events.map(({ id }) => Number(id));
+  }
+
+  /** Runs statements in one new superuser session; returns the rows of the last. */
+  sql(...statements: string[]): Promise<RowDataPacket[]> {
+    return this.sqlOn(this.primary, ...statements);
+  }
+
+  sqlOn(server: MysqlServer, ...statements: string[]): Promise<RowDataPacket[]> {
+    return withConnection(`${server.url}/${this.name}`, async (connection) => {
+      let rows: RowDataPacket[] = [];
+      for (const statement of statements) [rows] = await connection.query<RowDataPacket[]>(statement);
+      return rows;
+    });
+  }
+
+  async insert(...ids: number[]): Promise<void> {
+    await this.sql(...ids.map((id) => row(id)));
+  }
+
+  /** Why the pruner may not delete the rows that are there now; empty if it may. */
+  async heldBack(): Promise<string> {
+    const pipeline = `${this.name}-outbox`;
+    const offset = await fileOffsets({ directory: this.#offsets }).load(pipeline);
+    const source = mysql({ url: this.#url, outbox: { table: 'outbox', id: 'id', key: 'k' } });
+    const { signal } = new AbortController();
+    await using pruner = await source.pruner?.({
+      pipeline,
+      signal,
+      log: this.log,
+      keep: 0,
+      createdAt: null,
+      ignoreSlots: [],
+      replicas: [],
+      dryRun: true,
+    });
+    if (offset === null || pruner === null || pruner === undefined) throw new Error('Nothing to ask.');
+    const reasons = await pruner.heldBack(await pruner.end(), [{ pipeline, offset }], [pipeline]);
+    return reasons.map(({ why }) => why).join();
+  }
+
+  /** A refusal is reported by `failure` or `delivered`. */
+  async start(): Promise<Pipeline> {
+    const [pipeline] = await loadConfig(this.#writeConfig());
+    if (pipeline === undefined) throw new Error('The config has no pipeline.');
+    const fail = (error: unknown): void => {
+      this.#error = error as StrandlineError;
+    };
+    this.#error = null;
+    this.#running.push(pipeline);
+    pipeline.finished.catch(fail);
+    await pipeline.start().catch(fail);
+    return pipeline;
+  }
+
+  async stop(): Promise<void> {
+    for (const pipeline of this.#running.splice(0)) await pipeline.stop();
+  }
+
+  /** Starts, delivers these new rows and stops. */
+  async deliver(...ids: number[]): Promise<void> {
+    const before = this.ids;
+    await this.start();
+    await this.insert(...ids);
+    await this.delivered(...before, ...ids);
+    await this.stop();
+  }
+
+  /** Waits for exactly these events, counted over all runs. */
+  async delivered(...ids: number[]): Promise<void> {
+    await waitUntil(
+      `${ids.join()} are delivered`,
+      () => this.#error !== null || this.events.length >= ids.length,
+    );
+    if (this.#error !== null) throw this.#error;
+    expect(this.ids).toEqual(ids);
+  }
+
+  async failure(code: string): Promise<StrandlineError> {
+    const error = await waitUntil('the pipeline has stopped', () => this.#error);
+    expect(error.code, error.message).toBe(code);
+    await this.stop();
+    return error;
+  }
+
+  /** Runs the command that the error prints, as an operator would, and starts again. */
+  async follow({ remedy }: StrandlineError, command: 'set' | 'reset'): Promise<void> {
+    const words =
+      printed(remedy, new RegExp(`\`strandline (offsets ${command}.*?)\``)).match(/'.*'|\S+/g) ?? [];
+    await strandline([
+      ...words.map((word) => word.replaceAll("'", '')),
+      '--config',
+      this.#writeConfig(),
+      '--yes',
+    ]);
+    if (command === 'reset')
+      this.options.start = printed(remedy, /start once with start: '(\w+)'/) as 'snapshot';
+    await this.start();
+    // A snapshot on MySQL needs a privilege that init grants only for --start snapshot.
+    if (this.#error?.code === 'MYSQL_PRIVILEGE') await this.followSql(this.#error);
+    this.options = {};
+  }
+
+  /** Runs the statement that the error prints, and starts again. */
+  async followSql({ remedy }: StrandlineError): Promise<void> {
+    await this.sql(printed(remedy, /run: (.*?);/i).replace('<user>', this.name));
+    await this.start();
+  }
+
+  loseOffset(): void {
+    rmSync(this.#offsets, { recursive: true });
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.stop();
+    rmSync(this.#folder, { recursive: true });
+  }
+
+  #read(name: string): string {
+    return readFileSync(path.join(this.#folder, name), 'utf8');
+  }
+
+  get #url(): string {
+    const url = new URL(printed(this.#read('.env.strandline'), /^DATABASE_URL=(.*)$/m));
+    url.port = String(this.server.port);
+    return url.href;
+  }
+
+  /** The generated config with a recording handler, under a new name because a module is loaded only once. */
+  #writeConfig(): string {
+    const self = `globalThis.initProjects[${String(this.#index)}]`;
+    const text = this.#read('strandline.config.ts')
+      .replace("env('DATABASE_URL')", JSON.stringify(this.#url))
+      .replace(/directory: '.*'/, `directory: ${JSON.stringify(this.#offsets)}`)
+      .replace(/firstStart: .*/, `$& ...${self}.options,`)
+      .replace('handle(event', `log: ${self}.log, $&`)
+      .replace(/ctx\.log\.info\(.*\);/, `${self}.events.push(event);`);
+    this.#configs += 1;
+    const file = path.join(this.#folder, `run${String(this.#configs)}.config.ts`);
+    writeFileSync(file, text);
+    return file;
+  }
+}
+
+export function row(id: number, table = 'outbox'): string {
+  return `insert into ${table} (id, k, payload) values (${String(id)}, 'a', '{"amount": ${String(id)}00}')`;
+}
+
+function printed(text: string, pattern: RegExp): string {
+  expect(text).toMatch(pattern);
+  return pattern.exec(text)?.[1] ?? '';
+}
+
+async function strandline(args: string[]): Promise<void> {
+  let written = '';
+  const output = {
+    write(text: string, done?: (error?: Error | null) => void): void {
+      written += text;
+      done?.(null);
+    },
+  };
+  // The command sets a log level unless there is one.
+  vi.stubEnv('LOG_LEVEL', 'warn');
+  const code = await main(args, { stdin: Readable.from([]), stdout: output, stderr: output });
+  vi.unstubAllEnvs();
+  expect(code, written).toBe(0);
+}
