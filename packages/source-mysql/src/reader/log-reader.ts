@@ -112,11 +112,15 @@ export class MysqlLogReader implements LogReader {
   }
 
   async *#readAll(): AsyncGenerator<SourceBatch> {
-    if (this.#found !== null) yield this.#found;
-    this.#found = null;
-    for await (const batch of this.#batches) {
-      const events = this.#since === null ? batch.events : this.#eventsSince(batch.events, this.#since);
-      if (events.length > 0 || batch.passed !== null) yield { events, passed: batch.passed };
+    try {
+      if (this.#found !== null) yield this.#found;
+      this.#found = null;
+      for await (const batch of this.#batches) {
+        const events = this.#since === null ? batch.events : this.#eventsSince(batch.events, this.#since);
+        if (events.length > 0 || batch.passed !== null) yield { events, passed: batch.passed };
+      }
+    } finally {
+      this.#end();
     }
   }
 
