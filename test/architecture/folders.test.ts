@@ -30,12 +30,7 @@ const LAYERS: Readonly<Record<string, string>> = {
     '* diagnose prune reader stream snapshot continuity protocol catalog position connection config',
 };
 
-/** Packages whose folders still import each other. */
-const UNORDERED: readonly string[] = ['demo', 'pipeline'];
-
-const packages = readdirSync(path.join(root, 'packages')).filter(
-  (name) => name in LAYERS || !UNORDERED.includes(name),
-);
+const packages = readdirSync(path.join(root, 'packages'));
 
 test.each(packages)('%s: imports only point down its layers', (name) => {
   const src = path.join(root, 'packages', name, 'src');
