@@ -42,7 +42,8 @@ export async function askTable(
   for (const { index, name: column } of indexed)
     keys.set(index ?? '', [...(keys.get(index ?? '') ?? []), column ?? '']);
   return {
-    ...{ schema, label },
+    schema,
+    label,
     sqlName: `${backquoteName(schema)}.${backquoteName(name)}`,
     columns: columnsProblem(table, config),
     nullable: nullable.map((column) => column['name'] ?? ''),

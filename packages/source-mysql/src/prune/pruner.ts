@@ -64,7 +64,12 @@ export async function openPruner(
     const age = ageTest(asked, table, key);
     const byAge = age.column !== null && indexes.some(({ columns }) => columns[0] === age.column);
     return new MysqlPruner({
-      ...{ sql, connector, config, asked, facts, table },
+      sql,
+      connector,
+      config,
+      asked,
+      facts,
+      table,
       rows: new Rows({ sql, table, key, age, byAge }),
       partitions: new Partitions(sql, table, age, asked.log),
       load: new Load(sql, asked.replicas, config, asked.signal),
