@@ -6,7 +6,7 @@ import { connect, Deployment, MAPPING, PARTITIONED, PLAIN, row, STOCK } from './
 
 let server: PostgresServer;
 beforeAll(async () => {
-  server = await startPostgres({ exclusive: true, settings: STOCK });
+  server = await startPostgres({ exclusive: true, settings: { ...STOCK, max_prepared_transactions: '1' } });
 });
 afterAll(() => server[Symbol.asyncDispose]());
 
@@ -69,6 +69,25 @@ describe('a change that keeps a row out of the stream', () => {
     await waitUntil('it waits for the writer', () => app.log.has('waits for open outbox transactions'));
     await writer.query('commit');
     await app.failure('PG_PUBLICATION_CHANGED');
+  });
+
+  test('is found when its commit is in the log long before it is visible', async () => {
+    await using app = await Deployment.create(server);
+    await app.startWithRow({ visibility: 'logged' });
+    await app.sql(
+      "alter system set synchronous_standby_names = 'absent'",
+      'select pg_reload_conf()',
+      'checkpoint',
+    );
+    const committed = app.sql(GAP.join(';'));
+    try {
+      await waitUntil('it waits', () => app.log.has('open transaction that alters the publication'));
+    } finally {
+      await app.sql('alter system reset synchronous_standby_names', 'select pg_reload_conf()');
+      await committed;
+    }
+    await app.failure('PG_PUBLICATION_CHANGED');
+    expect(app.ids).toEqual([1]);
   });
 
   test('stops a standby that takes over, and readers', async () => {
@@ -305,11 +324,16 @@ describe('the slot', () => {
     expect(app.log.has('no offset and no slot')).toBe(true);
   });
 
-  test('is refused if it has two_phase', async () => {
+  test('with two_phase is refused at the first start, or else at the first prepared event', async () => {
     await using app = await Deployment.create(server);
     await app.sql("select pg_create_logical_replication_slot('$name', 'pgoutput', false, true)");
     await app.start();
     expect((await app.failure('PG_SLOT_MISMATCH')).message).toContain('two_phase');
+    await app.define().offset.set('earliest');
+    await app.startWithRow();
+    await app.sql(`begin; ${row(2)}; prepare transaction 'two'`, "commit prepared 'two'");
+    await app.follow(await app.failure('PG_SLOT_MISMATCH'), SNAPSHOT);
+    await app.delivers(1, 1, 2);
   });
 
   // Last, because it changes a setting of the server.

@@ -16,6 +16,7 @@ export interface SlotFacts {
   /** Transactions whose commit record starts at or after this are still to come. */
   readonly confirmed: Lsn;
   readonly activePid: number | null;
+  readonly twoPhase: boolean;
 }
 
 /** The slot, or null when there is none. Throws for one that can never serve. */
@@ -42,6 +43,7 @@ export async function findSlot(sql: pg.Client, name: string, version: number): P
   const activePid = slot['active_pid'];
   return {
     confirmed: parseLsn(slot['confirmed'] ?? '') ?? 0n,
+    twoPhase: slot['two_phase'] === 'true',
     activePid: activePid === null || activePid === undefined ? null : Number(activePid),
   };
 }
@@ -60,9 +62,15 @@ function slotMismatch(slot: Readonly<Record<string, string | null>>): string | n
   if (slot['database'] !== slot['here']) return `belongs to the database ${slot['database'] ?? '?'}`;
   if (slot['plugin'] !== 'pgoutput') return `decodes with ${slot['plugin'] ?? '?'} and not with pgoutput`;
   if (slot['temporary'] === 'true') return 'is temporary';
-  if (slot['two_phase'] === 'true')
-    return 'was created with two_phase, so it sends transactions before they commit';
   return null;
+}
+
+export function slotIsTwoPhase(name: string): Error {
+  return postgresError(
+    'PG_SLOT_MISMATCH',
+    `The replication slot ${name} was created with two_phase, so it sends prepared transactions before they commit.`,
+    `Replace it with an ordinary slot. ${snapshotRemedy(name)} Leave out the reset if the pipeline has no offset.`,
+  );
 }
 
 export function slotLost(name: string, reason: string | null, cause?: unknown): Error {

@@ -139,7 +139,10 @@ async function ensurePublication(
 }
 
 /** What the decoder has to know of a checked server. */
-export function decoderOptions({ table, server, identity }: Session, config: PostgresConfig): DecoderOptions {
+export function decoderOptions(
+  { table, server, identity, slot }: Session,
+  config: PostgresConfig,
+): DecoderOptions {
   return {
     table: table &&
       config.outbox && {
@@ -152,5 +155,6 @@ export function decoderOptions({ table, server, identity }: Session, config: Pos
     messages: config.messages,
     nullKey: config.nullKey,
     encoding: server.encoding,
+    twoPhaseSlot: slot?.twoPhase === true ? identity.slot : undefined,
   };
 }

@@ -18,6 +18,7 @@ import { toPostgresMicros } from '../position/timestamps.js';
 import { mappedColumns } from '../catalog/publication.js';
 import { messageText } from './message-text.js';
 import { withCurrentNames } from './renamed-columns.js';
+import { slotIsTwoPhase } from '../catalog/slot.js';
 
 export interface DecodedTable {
   readonly outbox: OutboxTable;
@@ -36,6 +37,8 @@ export interface DecoderOptions {
   readonly table: DecodedTable | null;
   /** The database's encoding. Default UTF8. */
   readonly encoding?: string;
+  /** The slot's name, if it was created with two_phase. */
+  readonly twoPhaseSlot?: string | undefined;
   readonly messages: OutboxMessages | null;
   readonly nullKey: 'reject' | 'unordered';
 }
@@ -210,6 +213,7 @@ export class Decoder implements PgoutputVisitor {
 
   #transaction(): OpenTransaction {
     if (this.#open !== null) return this.#open;
+    if (this.#options.twoPhaseSlot !== undefined) throw slotIsTwoPhase(this.#options.twoPhaseSlot);
     throw postgresError(
       'PG_PROTOCOL',
       'A row arrived outside of a transaction.',

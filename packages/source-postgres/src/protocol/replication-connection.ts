@@ -143,6 +143,7 @@ export class ReplicationConnection {
       },
     };
     // An end without an error is a failure too.
+    // oxlint-disable-next-line typescript/no-unsafe-class-instance-assignment -- the library does not export the base class
     const over = service.subscribe(plugin, slotName(options.slot)).then(() => {
       throw new Error('Connection terminated by the server');
     });

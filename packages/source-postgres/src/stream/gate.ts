@@ -16,8 +16,8 @@ import type { PostgresPending } from './pending.js';
 
 /** Milliseconds between checks while a transaction is held back. The last one repeats. */
 const BACKOFF = [0, 0, 1, 2, 5, 10, 20, 50, 100];
-/** After this many checks, about five seconds, an unfinished publication change is logged. */
-const WARN_AFTER = 55;
+/** After this many checks, about a second, an unfinished publication change is logged. */
+const WARN_AFTER = 18;
 /** Least milliseconds between checks for idle progress: a busy server sends a keepalive after most commits. */
 const IDLE_INTERVAL = 100;
 

@@ -15,6 +15,7 @@ import {
   createSlotStatement,
   findSlot,
   slotAdvanced,
+  slotIsTwoPhase,
   slotMissing,
   type SlotFacts,
 } from '../catalog/slot.js';
@@ -71,6 +72,8 @@ function resuming(offset: Offset | null, confirmed: Lsn, from: Checkpoint): Star
 
 /** The slot is there, the offset is not: the slot remembers what was confirmed, which was saved before. */
 function withoutOffset({ config, slot: name, log }: SessionRequest, slot: SlotFacts): StartingPoint {
+  // A pipeline that already runs on such a slot continues until an event is in a prepared transaction.
+  if (slot.twoPhase) throw slotIsTwoPhase(name);
   if (config.start === 'snapshot') {
     throw postgresError(
       'PG_OFFSET_MISSING',
