@@ -8,6 +8,9 @@ export interface ChaosArguments {
   readonly databases: readonly DatabaseName[];
   /** From the outbox through Kafka to the handlers, instead of to handlers at once. */
   readonly kafka: boolean;
+  /** DBA operations instead of faults. Such a run is measured in rounds, not minutes. */
+  readonly dba: boolean;
+  readonly rounds: number;
   /** Plays what has failed once, and nothing else. */
   readonly failed: boolean;
   readonly json: boolean;
@@ -23,6 +26,8 @@ export const USAGE = `npm run chaos -- [options]
   --seed S         a whole number; by default STRANDLINE_TEST_SEED, or 1
   --database NAME  one of ${DATABASES.join(', ')}, or all, one after the other (default)
   --kafka          through Kafka: relays, three brokers and three consumers are part of it
+  --dba            DBA operations instead of faults: DDL, publication changes, restore, promotion
+  --rounds N       with --dba, in place of --minutes: rounds for each database, with consecutive seeds (default 10)
   --failed         play the seeds that have failed once (src/seeds.ts) instead
   --json           print one line of JSON at the end instead of a table
   --help           print this
@@ -32,12 +37,15 @@ command that repeats it.
 `;
 
 export function parseArguments(args: readonly string[]): ChaosArguments {
-  const { minutes, seed, database, kafka, failed, json, help } = parse(args);
+  const { minutes, seed, database, kafka, dba, rounds, failed, json, help } = parse(args);
+  if (dba && (kafka || failed)) throw new UsageError('--dba cannot be combined with --kafka or --failed.');
   return {
     minutes: number('minutes', minutes, 0.2, 10_000),
     seed: seed === undefined ? null : wholeNumber('seed', seed),
     databases: database === 'all' ? DATABASES : [databaseNamed(database)],
     kafka,
+    dba,
+    rounds: wholeNumber('rounds', rounds, 1),
     failed,
     json,
     help,
@@ -56,8 +64,8 @@ function databaseNamed(name: string): DatabaseName {
   throw new UsageError(`--database is ${name}; it must be one of ${DATABASES.join(', ')}, or all.`);
 }
 
-function wholeNumber(name: string, text: string): number {
-  const value = number(name, text, 0, 2 ** 31 - 1);
+function wholeNumber(name: string, text: string, least = 0): number {
+  const value = number(name, text, least, 2 ** 31 - 1);
   if (Number.isInteger(value)) return value;
   throw new UsageError(`--${name} is ${text}; it must be a whole number.`);
 }
@@ -77,6 +85,8 @@ function parse(args: readonly string[]) {
         seed: { type: 'string' },
         database: { type: 'string', default: 'all' },
         kafka: { type: 'boolean', default: false },
+        dba: { type: 'boolean', default: false },
+        rounds: { type: 'string', default: '10' },
         failed: { type: 'boolean', default: false },
         json: { type: 'boolean', default: false },
         help: { type: 'boolean', default: false, short: 'h' },

@@ -1,6 +1,9 @@
 import { testSeed } from '@strandline/test-kit';
 import { ServerError } from '@strandline/servers';
 import { commandOf, parseArguments, UsageError, USAGE, type ChaosArguments } from './arguments.js';
+import { drawDbaPlan } from './dba/plan.js';
+import { dbaText, hasFindings } from './dba/report.js';
+import { runDbaPlan, type DbaOutcome } from './dba/run.js';
 import { failureText } from './failure.js';
 import { textOf } from './figures.js';
 import type { DatabaseName } from './names.js';
@@ -27,6 +30,7 @@ async function main(args: readonly string[]): Promise<number> {
     process.stdout.write(USAGE);
     return 0;
   }
+  if (parsed.dba) return dbaRounds(parsed);
   if (parsed.kafka) return throughKafka(parsed);
   const outcomes: Outcome[] = [];
   for (const round of parsed.failed ? FAILED_SEEDS : roundsOf(parsed)) {
@@ -59,6 +63,19 @@ async function throughKafka(parsed: ChaosArguments): Promise<number> {
     process.stdout.write(`${JSON.stringify(records)}\n`);
   }
   return outcomes.some(({ faults }) => faults.length > 0) ? 1 : 0;
+}
+
+async function dbaRounds({ seed, rounds, databases, json }: ChaosArguments): Promise<number> {
+  const outcomes: DbaOutcome[] = [];
+  for (let round = 0; round < rounds; round += 1) {
+    for (const database of databases) {
+      const outcome = await runDbaPlan(drawDbaPlan((seed ?? testSeed) + round, database));
+      outcomes.push(outcome);
+      (json ? process.stderr : process.stdout).write(`${dbaText(outcome)}\n`);
+    }
+  }
+  if (json) process.stdout.write(`${JSON.stringify(outcomes)}\n`);
+  return outcomes.some(hasFindings) ? 1 : 0;
 }
 
 function roundsOf({ minutes, seed, databases }: ChaosArguments): Round[] {

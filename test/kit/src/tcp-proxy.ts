@@ -88,6 +88,11 @@ export class TcpProxy implements AsyncDisposable {
     for (const pair of this.#pairs) this.#end(pair);
   }
 
+  /** New connections go to the host and port of this URL, as after a failover. */
+  redirect(targetUrl: string): void {
+    this.#target.host = new URL(targetUrl).host;
+  }
+
   /** After a `cut` new connections work again. */
   mend(): void {
     this.#isCut = false;
