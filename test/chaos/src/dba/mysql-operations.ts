@@ -34,7 +34,10 @@ export const MYSQL_OPERATIONS: Catalog<MysqlCluster> = {
       'insert into report select * from outbox',
       'drop table report',
     ),
-    'statement-on-other-table': statements(asStatement('replace into orders values (1)')),
+    'statement-heartbeat': statements(
+      ['create database if not exists ops', 'create table if not exists ops.heartbeat (id int primary key)'],
+      asStatement('replace into ops.heartbeat values (1)'),
+    ),
     'switch-log': statements('flush binary logs', 'analyze table outbox'),
   },
   disruptive: {
@@ -53,6 +56,11 @@ export const MYSQL_OPERATIONS: Catalog<MysqlCluster> = {
     },
     'statement-on-outbox': {
       ...statements(asStatement(`insert into outbox ${MANUAL_ROW}`)),
+      stops: ['MYSQL_STATEMENT'],
+    },
+    // A limit (docs/mysql.md): nothing is missing, but this role cannot rule out a trigger that writes the outbox.
+    'statement-beside-outbox': {
+      ...statements(asStatement('replace into orders values (1)')),
       stops: ['MYSQL_STATEMENT'],
     },
     purge: {

@@ -37,7 +37,7 @@ export interface Catalog<Target extends Cluster> {
 }
 
 /** An operation that runs each step and commits outbox rows after it. A list of statements shares a session. */
-export function statements(...steps: (string | string[])[]): Operation<Cluster> {
+export function statements<Target extends Cluster>(...steps: (string | string[])[]): Operation<Target> {
   return {
     async run({ cluster, write }) {
       for (const step of steps) {
