@@ -55,7 +55,7 @@ describe('the plan for MySQL and MariaDB', () => {
       "grant create, select, insert on `my_shop`.`strandline_starts` to 'strandline'@'%';",
       "grant xa_recover_admin on *.* to 'strandline'@'%';",
     ]);
-    expect(texts(server({ flavour: 'mariadb' }))).toHaveLength(3);
+    expect(texts(server({ flavour: 'mariadb' }))).toHaveLength(5);
   });
 
   test('adds what a start snapshot and dead letters need, in a database whose name is no pattern', () => {

@@ -123,6 +123,8 @@ export async function queryBytes(
 
 /** The library's own escaping writes backslashes, which are no escapes in these sessions. */
 function withValues(sql: string, values: readonly (string | number)[]): string {
+  // A quoted name may contain a question mark.
+  if (values.length === 0) return sql;
   let index = 0;
   return sql.replaceAll('?', () => {
     const value = values[index];

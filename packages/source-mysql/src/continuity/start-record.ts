@@ -1,4 +1,4 @@
-import { backquoteTable, quoteTable } from '@strandline/sql-kit';
+import { backquoteTable, mysqlLiteral, quoteTable } from '@strandline/sql-kit';
 import { tableType, type TableFacts } from '../catalog/table.js';
 import { mysqlError } from '../config/errors.js';
 import { RESNAPSHOT, setOffset } from '../config/remedies.js';
@@ -13,19 +13,22 @@ import type { Session } from '../connection/session.js';
 export class StartRecord {
   readonly #sql: Session;
   readonly #table: { readonly schema: string; readonly name: string };
-  readonly #key: readonly [pipeline: string, outbox: string];
+  readonly #pipeline: string;
+  /** The primary key, as SQL literals. */
+  readonly #key: string;
 
   constructor(sql: Session, outbox: TableFacts, pipeline: string) {
     this.#sql = sql;
     this.#table = { schema: outbox.schema, name: 'strandline_starts' };
-    this.#key = [pipeline, outbox.name];
+    this.#pipeline = pipeline;
+    this.#key = `${mysqlLiteral(pipeline)}, ${mysqlLiteral(outbox.name)}`;
   }
 
   /** When the pipeline first started; null if it never did. */
   async startedAt(): Promise<string | null> {
     if ((await tableType(this.#sql, this.#table)) === null) return null;
-    const query = `select started_at from ${quoteTable(this.#table)} where pipeline = ? and outbox = ?`;
-    const [row] = await queryRows(this.#sql, query, this.#key);
+    const query = `select started_at from ${quoteTable(this.#table)} where (pipeline, outbox) = (${this.#key})`;
+    const [row] = await queryRows(this.#sql, query);
     return row === undefined ? null : `${String(row['started_at'])} UTC`;
   }
 
@@ -44,16 +47,14 @@ export class StartRecord {
         ) engine = InnoDB character set utf8mb4 collate utf8mb4_bin`);
       }
       await sql.run('start transaction');
-      await queryRows(
-        sql,
-        `insert into ${table} (pipeline, outbox, started_at) values (?, ?, utc_timestamp())`,
-        this.#key,
+      await sql.run(
+        `insert into ${table} (pipeline, outbox, started_at) values (${this.#key}, utc_timestamp())`,
       );
     } catch (cause) {
       if (isTransient(cause)) throw cause;
       throw mysqlError(
         'MYSQL_OFFSET_MISSING',
-        `The first start of the pipeline ${this.#key[0]} cannot be recorded (${cause instanceof Error ? cause.message : String(cause)}).`,
+        `The first start of the pipeline ${this.#pipeline} cannot be recorded (${cause instanceof Error ? cause.message : String(cause)}).`,
         `Run: grant create, select, insert on ${backquoteTable(this.#table)} to <user>; On a read-only server, remove firstStart and give a new pipeline its offset with ${setOffset('now')}.`,
         { cause },
       );
