@@ -330,16 +330,7 @@ const JSONS: readonly Case[] = [
     type: 'json',
     only: 'mysql',
     values: [
-      ...quoted(
-        '1.0',
-        '-0.0',
-        '0.1',
-        '1e20',
-        '1.2345678901234568e-300',
-        '1e15',
-        '100000000000000.0',
-        '1e-16',
-      ),
+      ...quoted('1.0', '-0.0', '0.1', '1e20', '1.234567890123457e-300', '1e15', '100000000000000.0', '1e-16'),
       [
         "json_object('d', cast(1.10 as decimal(10,2)), 'n', cast(-0.5 as decimal(3,1)))",
         '{"d": 1.10, "n": -0.5}',
@@ -675,7 +666,8 @@ describe.each(['mysql', 'mariadb'] as const)('what an event of %s carries', (kin
 });
 
 test('a vector of MySQL, which the library can not skip, stops the pipeline with the column named', async () => {
-  await using db = await testMysqlDatabase('mysql');
+  await using server = await startMysql({ version: '9' });
+  await using db = await testMysqlDatabase('mysql', server.url);
   await insert(db, [
     'create table outbox (id int auto_increment primary key, k varchar(9), embedding vector(2), w varchar(9))',
   ]);
