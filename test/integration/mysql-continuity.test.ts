@@ -190,6 +190,8 @@ describe.each(['mysql', 'mariadb'] as const)('a stock %s, set up by init', (kind
     await app.start();
     await app.follow(await app.failure('MYSQL_TABLE_CHANGED'), 'reset');
     await app.delivered(1, 2, 3);
+    await app.insert(9);
+    await app.delivered(1, 2, 3, 9);
   });
 
   test('JSON is parsed, a spatial column shifts nothing, and keys fold only on request', async () => {
@@ -213,6 +215,24 @@ describe.each(['mysql', 'mariadb'] as const)('a stock %s, set up by init', (kind
     expect(app.log.count('collation')).toBe(1);
   });
 
+  test('an incident stops it', async () => {
+    await using app = await InitProject.create(await stock(kind));
+    await app.deliver(1);
+    await app.sql(
+      'create table notes (t text) engine = MyISAM',
+      'set global max_binlog_stmt_cache_size = 4096',
+    );
+    await expect(
+      app.sql("insert into notes values (repeat('x', 60000)), (repeat('y', 60000))"),
+    ).rejects.toThrow();
+    await app.sql('set global max_binlog_stmt_cache_size = default', row(2));
+    await app.start();
+    await app.follow(await app.failure('MYSQL_INCIDENT'), 'reset');
+    await app.delivered(1, 1, 2);
+    await app.insert(9);
+    await app.delivered(1, 1, 2, 9);
+  });
+
   test('a flipped bit stops it', async () => {
     await using app = await InitProject.create(await stock(kind));
     await app.deliver(1);
@@ -225,6 +245,8 @@ describe.each(['mysql', 'mariadb'] as const)('a stock %s, set up by init', (kind
     await app.start();
     await app.follow(await app.failure('MYSQL_DECODE'), 'reset');
     await app.delivered(1, 1, 2);
+    await app.insert(9);
+    await app.delivered(1, 1, 2, 9);
     expect(app.events[2]?.payloadText).toBe('{"amount": 200}');
   });
 
@@ -238,6 +260,8 @@ describe.each(['mysql', 'mariadb'] as const)('a stock %s, set up by init', (kind
     await app.start();
     await app.follow(await app.failure('MYSQL_POSITION_AHEAD'), 'reset');
     await app.delivered(1, 2, 1, 2, 3);
+    await app.insert(9);
+    await app.delivered(1, 2, 1, 2, 3, 9);
   });
 
   test.each([
@@ -253,6 +277,17 @@ describe.each(['mysql', 'mariadb'] as const)('a stock %s, set up by init', (kind
     await app.follow(await app.failure('MYSQL_PURGED'), command);
     await app.delivered(...ids);
   });
+});
+
+test('MariaDB is not asked to scan its binlog for a visibility check', async () => {
+  await using app = await InitProject.create(await stock('mariadb'));
+  await app.sql("set global log_output = 'TABLE', global general_log = ON");
+  await app.deliver(1);
+  const queries = JSON.stringify(
+    await app.sql('set global general_log = OFF', 'select argument from mysql.general_log'),
+  );
+  expect(queries).toContain('consistent snapshot');
+  expect(queries).not.toContain('binlog_gtid_pos');
 });
 
 describe('a change of gtid_mode', () => {
@@ -323,6 +358,8 @@ describe('the periodic check', () => {
     expect(error.message).toContain(`known to be complete is '${String(error.position)}'`);
     await app.follow(error, 'reset');
     await app.delivered(1);
+    await app.insert(9);
+    await app.delivered(1, 9);
   });
 
   test('notices an older view that was swapped in', async () => {

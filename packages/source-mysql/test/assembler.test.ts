@@ -33,6 +33,7 @@ function assemble(): { assembler: Assembler; passed: string[]; read: (bytes: num
     server: SERVER,
     outbox: { isOutbox: () => false, apply: () => null, renamed: false },
     sequences: null,
+    resumesAt: null,
     skipped: () => undefined,
     gtids: false,
     reading: { start: { at: { file: 'log.1', offset: 4 }, executed: '' }, proven: null, behind: null },

@@ -28,7 +28,7 @@ import {
   unproven,
   type Gap,
 } from './log-errors.js';
-import { formatPosition, WHOLE, type FilePosition } from '../position/position.js';
+import { compareFiles, formatPosition, WHOLE, type FilePosition } from '../position/position.js';
 import { PreparedTransactions, type Prepared } from './prepared.js';
 import { bare, isSame, type Decision, type GroupPlace, type Reading } from '../position/reading.js';
 import type { LogRow, RowMapper } from './row-mapper.js';
@@ -44,6 +44,8 @@ export interface AssemblerOptions {
   readonly flavour: Flavour;
   readonly server: string;
   readonly outbox: Pick<OutboxTracker, 'isOutbox' | 'apply' | 'renamed'>;
+  /** The position that the dump continues, if it lies in this server's files. */
+  readonly resumesAt: FilePosition | null;
   /** Set for a MariaDB replica, and after a change of server. */
   readonly sequences: DomainSequences | null;
   readonly gtids: boolean;
@@ -126,8 +128,14 @@ export class Assembler {
   }
 
   /** An event that the library has no class for. */
-  raw(type: number, body: Buffer): void {
-    if (type === EVENT_TYPES.incident) throw incident(this.#at(), this.#position());
+  raw(type: number, body: Buffer, nextPosition: number): void {
+    if (type === EVENT_TYPES.incident) {
+      // MariaDB logs an incident without a GTID, so a dump by GTID also sends those from before its start.
+      const { resumesAt } = this.#options;
+      const end = { file: this.#end.file, offset: nextPosition };
+      if (resumesAt !== null && nextPosition > 0 && compareFiles(end, resumesAt) <= 0) return;
+      throw incident(this.#at(), this.#position());
+    }
     if (type !== EVENT_TYPES.loadQuery) throw unknownEvent(type, this.#at(), this.#position());
     this.#statement(readLoadQuery(body));
   }

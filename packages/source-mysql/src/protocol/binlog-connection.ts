@@ -10,7 +10,7 @@ export interface BinlogListener {
   /** One event, in stream order. A throw ends the connection. */
   event(event: BinlogEvent): void;
   /** An event that only its type tells apart, such as LOAD DATA in statement format. */
-  raw(type: number, body: Buffer): void;
+  raw(type: number, body: Buffer, nextPosition: number): void;
   /** The connection has ended, whatever ended it. Called once. */
   ended(error: unknown): void;
 }
@@ -307,8 +307,8 @@ export class BinlogConnection {
           this.fail(error);
         }
       },
-      raw: (type, body) => {
-        this.#listener.raw(type, body);
+      raw: (type, body, nextPosition) => {
+        this.#listener.raw(type, body, nextPosition);
       },
       begun: () => {
         this.#begin();

@@ -22,7 +22,7 @@ export interface DumpSink {
   /** One event, in stream order. */
   event(event: BinlogEvent): void;
   /** An event that only its type tells apart, such as LOAD DATA in statement format. */
-  raw(type: number, body: Buffer): void;
+  raw(type: number, body: Buffer, nextPosition: number): void;
   /** A file of the log has been described: the server has accepted the dump. */
   begun(): void;
 }
@@ -84,7 +84,11 @@ export class DumpReader {
     }
     const isRaw = type === EVENT_TYPES.incident || type === EVENT_TYPES.loadQuery;
     if (isRaw || isUnknown(type, packet.buffer.readUInt16LE(header + HEADER.flags)))
-      this.#sink.raw(type, bodyOf(packet, this.#checksum));
+      this.#sink.raw(
+        type,
+        bodyOf(packet, this.#checksum),
+        packet.buffer.readUInt32LE(header + HEADER.nextPosition),
+      );
     this.#handOn(packet, type, this.#checksum);
   }
 

@@ -74,8 +74,8 @@ export class LiveLog {
         assembler.event(event);
         if (this.#options.pending.full) this.pause();
       },
-      raw: (type, body) => {
-        assembler.raw(type, body);
+      raw: (type, body, nextPosition) => {
+        assembler.raw(type, body, nextPosition);
       },
       ended: (error) => {
         // One that was replaced by another has nothing more to say.
@@ -103,6 +103,7 @@ export class LiveLog {
         flavour: facts.flavour,
         server: facts.server,
         outbox,
+        resumesAt: resumes?.server === facts.server ? resumes.at : null,
         sequences: this.#sequences,
         skipped: (position) => {
           warnOnce(SKIPPED, position);
