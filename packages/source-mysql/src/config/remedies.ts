@@ -1,6 +1,6 @@
 /** Delivers every row that is still in the table again. The way out of any gap that the binlog cannot fill. */
 export const RESNAPSHOT =
-  "To deliver all rows that are still in the table again, run `strandline offsets reset` and start once with start: 'snapshot'.";
+  "To deliver all rows that are still in the table again, run `strandline offsets reset` if the pipeline has an offset, and start once with start: 'snapshot'.";
 
 /** The command that moves the offset to a position, `earliest` or `now`. */
 export function setOffset(position: string): string {

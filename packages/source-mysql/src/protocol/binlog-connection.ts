@@ -4,6 +4,7 @@ import type { Connection, ConnectionOptions } from 'mysql2';
 import type { BinlogEvent } from './binlog-events.js';
 import { CHECKSUM_LENGTH } from './checksum.js';
 import { DumpReader, type PacketLibrary } from './dump-reader.js';
+import { layoutMismatch } from './log-errors.js';
 import { isEvent, type RawPacket } from './raw-packet.js';
 
 export interface BinlogListener {
@@ -54,6 +55,9 @@ interface RawZongji {
   readonly _warnedUnsupported: Set<string>;
 }
 
+/** zongji's error, which has no code, for a table map with more columns than the catalog. */
+const COLUMN_DROPPED = 'schema changed between binlog event and metadata fetch';
+
 const EOF_MARKER = 0xfe;
 const EOF_LENGTH = 9;
 /** The longest that a paused socket may keep the server waiting, in seconds (a year is the server's own limit). */
@@ -91,7 +95,8 @@ export class BinlogConnection {
     // Changes of outbox rows are no events: that the library can't decode some of them loses nothing.
     this.#raw._warnedUnsupported.add('PartialUpdateRows');
     this.#zongji.on('error', (error: unknown) => {
-      this.fail(error);
+      const isDropped = String(error).includes(COLUMN_DROPPED);
+      this.fail(isDropped ? layoutMismatch('has more columns than the table', error) : error);
     });
     this.#zongji.on('binlog', (event: BinlogEvent) => {
       this.#reader?.event(event);

@@ -7,11 +7,10 @@ import { DomainSequences } from './domain-sequences.js';
 import { OutboxTracker } from './outbox-tracker.js';
 import { PositionOrder } from '../position/position-order.js';
 import { withSession } from '../connection/connection.js';
-import { mysqlError } from '../config/errors.js';
 import { parseExecuted } from '../position/gtids.js';
 import { layoutProblem } from './layout-check.js';
 import { changed, changesLayout } from './layout-scan.js';
-import { faultOf } from './log-errors.js';
+import { faultOf, layoutMismatch, missingColumnNames } from './log-errors.js';
 import { compareFiles, formatPosition } from '../position/position.js';
 import type { GroupPlace, Reading } from '../position/reading.js';
 import { RowMapper } from './row-mapper.js';
@@ -200,25 +199,13 @@ export class LiveLog {
     const { table, config } = this.#options;
     refuseUnknownTypes(map, table.label, table.columns);
     if (!map.hasSelfDescribingMetadata()) {
-      if (config.metadata === 'full')
-        throw this.#layoutError(
-          'MYSQL_ROW_METADATA',
-          'carries no column names (binlog_row_metadata = MINIMAL)',
-        );
+      if (config.metadata === 'full') throw missingColumnNames(table.label);
       const problem = layoutProblem(map, table.columns, table.charsets);
       if (problem === null) return table.columns;
-      throw this.#layoutError('MYSQL_TABLE_CHANGED', problem);
+      throw layoutMismatch(problem);
     }
     const columns = loggedColumns(map, table.columns, table.charsets);
     const known = this.#columns;
     return known !== null && sameColumns(known, columns) ? known : columns;
-  }
-
-  #layoutError(code: 'MYSQL_ROW_METADATA' | 'MYSQL_TABLE_CHANGED', problem: string): Error {
-    return mysqlError(
-      code,
-      `A table map of ${this.#options.table.label} in the log ${problem}.`,
-      "Set binlog_row_metadata = FULL, with which the log describes its rows itself. What was logged before can be read with metadata: 'minimal' if the table has not changed since.",
-    );
   }
 }

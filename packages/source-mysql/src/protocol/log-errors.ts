@@ -78,6 +78,24 @@ export function undecodable(cause: unknown): Error {
   );
 }
 
+export function missingColumnNames(label: string): Error {
+  return mysqlError(
+    'MYSQL_ROW_METADATA',
+    `A table map of ${label} in the log carries no column names (binlog_row_metadata = MINIMAL).`,
+    "Set binlog_row_metadata = FULL, with which the log describes its rows itself. What was logged before can be read with metadata: 'minimal' if the table has not changed since.",
+  );
+}
+
+/** For rows that were logged without column names. */
+export function layoutMismatch(problem: string, cause?: unknown): Error {
+  return mysqlError(
+    'MYSQL_TABLE_CHANGED',
+    `A table map of the outbox in the log ${problem}.`,
+    `Its rows cannot be decoded with the current columns; binlog_row_metadata = FULL prevents that for later rows. ${RESNAPSHOT}`,
+    { cause },
+  );
+}
+
 export function unknownEvent(type: number, at: FilePosition, position: string): Error {
   return mysqlError(
     'MYSQL_DECODE',
