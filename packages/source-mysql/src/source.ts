@@ -40,6 +40,8 @@ import { findTable } from './catalog/table.js';
 
 /** Milliseconds before everything is looked at anew when another process got in between. */
 const START_OVER_DELAY = 100;
+/** Warnings name other tables, whose number has no limit. */
+const REMEMBERED_WARNINGS = 1_000;
 
 /** The order of opening: take the lock, load the offset, check, have the log sent, claim the offset, read. */
 export class MysqlSource implements Source {
@@ -181,6 +183,7 @@ export class MysqlSource implements Source {
       log,
       warnOnce: (message, position) => {
         if (!warned.has(message)) log.warn({ table: table.label, position }, message);
+        if (warned.size >= REMEMBERED_WARNINGS) warned.clear();
         warned.add(message);
       },
     };

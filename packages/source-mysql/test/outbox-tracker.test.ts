@@ -6,6 +6,7 @@ import { OutboxTracker, type LoggedStatement } from '../src/protocol/outbox-trac
 const OUTBOX = { schema: 'shop', name: 'outbox', label: 'shop.outbox', ignoresCase: false };
 
 interface Options extends Partial<LoggedStatement> {
+  readonly flavour?: 'mysql' | 'mariadb';
   readonly complete?: boolean;
   readonly autoIncrement?: boolean;
 }
@@ -13,11 +14,11 @@ interface Options extends Partial<LoggedStatement> {
 /** The verdict on the last of the statements, which are separated by `;;`. */
 function track(
   statements: string,
-  { complete = true, autoIncrement = true, ...logged }: Options = {},
+  { flavour = 'mysql', complete = true, autoIncrement = true, ...logged }: Options = {},
 ): { tracker: OutboxTracker; verdict: string } {
   let verdict = 'passes';
   const writers = new OutboxWriters(OUTBOX, [], complete);
-  const tracker = new OutboxTracker({ ...OUTBOX, writers, autoIncrement }, () => {
+  const tracker = new OutboxTracker({ ...OUTBOX, writers, autoIncrement }, flavour, () => {
     verdict = 'warns';
   });
   for (const query of statements.split(';;')) {
@@ -72,14 +73,31 @@ describe('a statement in the log', () => {
 
   it.each<[string, Options, string]>([
     ['mysql.heartbeat', { autoIncrement: false }, 'passes'],
-    ['percona.checksums', { autoIncrement: false, statusVars: '\x02percona\0shop\0' }, 'warns'],
     ['orders', {}, 'warns'],
     ['orders', { generatedId: true }, 'stops'],
     ['orders', { autoIncrement: false }, 'stops'],
-    ['crm.orders', { generatedId: true }, 'warns'],
+    ['crm.orders', { generatedId: true, statusVars: '\x01crm\0' }, 'warns'],
+    ['crm.orders', { statusVars: '\x02crm\0shop\0' }, 'stops'],
+    ['crm.orders', { autoIncrement: false, statusVars: '\x02crm\0shop\0' }, 'stops'],
+    ['crm.orders', {}, 'stops'],
+    ['crm.orders', { flavour: 'mariadb' }, 'warns'],
+    ['crm.orders', { flavour: 'mariadb', generatedId: true }, 'stops'],
     ['crm.orders', { generatedId: true, statusVars: '\x02shop\0crm\0' }, 'stops'],
   ])('with hidden triggers, an insert into %s with %j %s', (table, options, verdict) => {
     expect(track(`insert into ${table} values (1)`, { complete: false, ...options }).verdict).toBe(verdict);
+  });
+
+  it.each([
+    ['replace into tools.sums (t, n) select 1, count(*) from orders', false, 'warns'],
+    ['replace into sums select count(*) from outbox', false, 'warns'],
+    ['insert into tools.archive select * from outbox', true, 'warns'],
+    ['insert into hidden_view select uuid(), k from outbox', false, 'stops'],
+    ['insert into tools.orders select * from carts', true, 'stops'],
+    ['insert into tools.orders set count = 1', true, 'stops'],
+    ['SELECT `tools`.`put`()', true, 'stops'],
+  ])('with hidden triggers, %s (auto-increment: %s) %s', (query, autoIncrement, verdict) => {
+    const statusVars = '\x02tools\0shop\0';
+    expect(track(query, { complete: false, autoIncrement, statusVars }).verdict).toBe(verdict);
   });
 });
 

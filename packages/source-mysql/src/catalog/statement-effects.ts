@@ -61,6 +61,18 @@ export function effectsOf(statement: string, database: string): Effect[] {
   }
 }
 
+/** The first table that an INSERT … SELECT reads, and whether it selects an aggregate, as a checksum does. */
+export function sourceOf(
+  statement: string,
+  database: string,
+): { table: QualifiedName; summarizes: boolean } | null {
+  const tokens = new SqlTokens(statement, database);
+  tokens.seek('SELECT');
+  const summarizes = tokens.seek('COUNT', 'SUM', 'BIT_XOR', 'FROM') !== 'FROM';
+  if (summarizes) tokens.seek('FROM');
+  return tokens.done ? null : { table: tokens.name(), summarizes };
+}
+
 /** Skips a WITH clause, and MariaDB's SET STATEMENT … FOR and ANALYZE, which execute the statement that follows. */
 function readVerb(tokens: SqlTokens): string {
   const verb = tokens.next().toUpperCase();

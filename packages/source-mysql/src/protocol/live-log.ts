@@ -66,7 +66,7 @@ export class LiveLog {
   async #read(reading: Reading): Promise<void> {
     const { facts, table, serverId, config, connector, warnOnce } = this.#options;
     const { start } = reading;
-    const outbox = new OutboxTracker(table, warnOnce);
+    const outbox = new OutboxTracker(table, facts.flavour, warnOnce);
     const assembler = this.#assemblerOf(reading, outbox, () => connection.read);
     const connection: BinlogConnection = new BinlogConnection(connector.options, {
       event: (event) => {

@@ -1,7 +1,8 @@
 import { mentionsAny } from '../catalog/outbox-writers.js';
 import type { QualifiedName } from '../catalog/sql-tokens.js';
-import { effectsOf, type Effect, type Write } from '../catalog/statement-effects.js';
+import { effectsOf, sourceOf, type Effect, type Write } from '../catalog/statement-effects.js';
 import { sameName, type TableFacts } from '../catalog/table.js';
+import type { Flavour } from '../position/gtids.js';
 import { changedByStatement, replacedByView, SEE_PROGRAMS, type Gap } from './log-errors.js';
 
 /** A statement in the log other than transaction control. */
@@ -23,13 +24,15 @@ type Outbox = Pick<TableFacts, 'schema' | 'name' | 'label' | 'writers' | 'ignore
  */
 export class OutboxTracker {
   readonly #table: Outbox;
+  readonly #flavour: Flavour;
   readonly #warn: (message: string) => void;
   #renamedTo: QualifiedName | null = null;
   /** A view has the configured name. */
   #behindView = false;
 
-  constructor(table: Outbox, warn: (message: string) => void) {
+  constructor(table: Outbox, flavour: Flavour, warn: (message: string) => void) {
     this.#table = table;
+    this.#flavour = flavour;
     this.#warn = warn;
   }
 
@@ -103,23 +106,37 @@ export class OutboxTracker {
     const others = targets.filter((target) => target.schema !== 'mysql' && !this.isOutbox(target));
     if (writers.complete || (targets.length > 0 && others.length === 0)) return null;
     if (this.#isSuspect(others, statement)) return changedByStatement(verb, 'hidden');
+    const names = others.map(({ schema, name }) => `${schema}.${name}`).join(', ');
     this.#warn(
-      `A write to another table was logged as a statement. It shows no sign of an outbox insert, but this user cannot see triggers, views and routines. To have them checked, run: ${SEE_PROGRAMS}`,
+      `A write to ${names} was logged as a statement. It shows no sign of an outbox insert, but this user cannot see triggers, views and routines. To have them checked, run: ${SEE_PROGRAMS}`,
     );
     return null;
   }
 
   /** Judges a statement by the log alone, for a user from whom the catalog hides triggers. */
-  #isSuspect(
-    targets: readonly QualifiedName[],
-    { query, statusVars, generatedId }: LoggedStatement,
-  ): boolean {
-    const { schema, name, autoIncrement } = this.#table;
-    if (autoIncrement && !generatedId) return false;
-    if (generatedId && statusVars.split(/\p{Cc}/u).includes(schema)) return true;
-    // The server logs a function call with the function's database.
-    if (targets.length === 0) return mentionsAny(query, '', [{ schema, name: schema }]);
-    return targets.some((target) => this.#isConfigured({ schema: target.schema, name }));
+  #isSuspect(targets: readonly QualifiedName[], statement: LoggedStatement): boolean {
+    const { name, autoIncrement } = this.#table;
+    // A function is logged only if it changed rows, and the call does not say where.
+    if (targets.length === 0) return true;
+    const isBeside = targets.some(({ schema }) => this.#isConfigured({ schema, name }));
+    const usesDatabase = isBeside || this.#mayUseDatabase(targets, statement);
+    if (autoIncrement && statement.generatedId) return usesDatabase ?? true;
+    const source = sourceOf(statement.query, statement.schema);
+    const isChecksum = source?.summarizes === true;
+    // The server does not let a trigger write a table that its statement reads. A view could still copy rows back.
+    if (source !== null && this.isOutbox(source.table) && (isChecksum || autoIncrement)) return false;
+    if (isBeside) return !autoIncrement;
+    // A checksum uses the database by reading it.
+    return usesDatabase === true && !isChecksum;
+  }
+
+  /** Whether the statement or its triggers may have used the outbox's database. Null on MariaDB, which does not log that. */
+  #mayUseDatabase(targets: readonly QualifiedName[], { statusVars }: LoggedStatement): boolean | null {
+    if (this.#flavour === 'mariadb') return null;
+    const listed = statusVars.toLowerCase().split(/\p{Cc}/u);
+    const isListed = ({ schema }: QualifiedName): boolean => listed.includes(schema.toLowerCase());
+    // The list is left out if it is too long, or if a foreign key references one of the tables.
+    return isListed(this.#table) || !targets.some(isListed);
   }
 
   #isConfigured(name: QualifiedName): boolean {
