@@ -1,4 +1,4 @@
-import { readFileSync, truncateSync, writeFileSync } from 'node:fs';
+import { readFileSync, renameSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import {
   startMariadb,
@@ -79,13 +79,16 @@ async function purge(app: InitProject): Promise<void> {
 }
 
 describe.each(['mysql', 'mariadb'] as const)('a stock %s, set up by init', (kind) => {
-  test.each(['now', 'snapshot'])('a lost offset is not a first start (--start %s)', async (start) => {
+  test.each([
+    ['now', 'set'],
+    ['snapshot', 'reset'],
+  ] as const)('a lost offset is not a first start (--start %s)', async (start, command) => {
     await using app = await InitProject.create(await stock(kind), undefined, '--start', start);
     await app.deliver(1);
     await app.insert(2);
     app.loseOffset();
     await app.start();
-    await app.follow(await app.failure('MYSQL_OFFSET_MISSING'), 'set');
+    await app.follow(await app.failure('MYSQL_OFFSET_MISSING'), command);
     await app.delivered(1, 1, 2);
   });
 
@@ -146,6 +149,86 @@ describe.each(['mysql', 'mariadb'] as const)('a stock %s, set up by init', (kind
     await app.followSql(await app.failure('MYSQL_STATEMENT'));
     await app.insert(2);
     await app.delivered(1, 2);
+  });
+
+  // MariaDB's log shows such a trigger only by the id that it generates.
+  test.each(kind === 'mysql' ? ['null', 'new.n'] : ['null'])(
+    'a hidden trigger in another database stops it (id %s)',
+    async (id) => {
+      await using app = await InitProject.create(await stock(kind));
+      const crm = `crm_${app.name}`;
+      await app.sql(
+        `create database ${crm}`,
+        `use ${crm}`,
+        'create table orders (n int primary key)',
+        `create trigger placed after insert on orders for each row insert into ${app.name}.outbox (id, k) values (${id}, 'a')`,
+      );
+      await app.start();
+      await app.sql(AS_STATEMENT, `use ${crm}`, 'insert into orders values (1)');
+      await app.follow(await app.failure('MYSQL_STATEMENT'), 'set');
+      // MySQL does not list the databases of a statement on a table that a foreign key references.
+      await app.sql(
+        AS_STATEMENT,
+        `use ${crm}`,
+        'create table items (n int, foreign key (n) references orders (n))',
+        'insert into orders values (2)',
+      );
+      await app.follow(await app.failure('MYSQL_STATEMENT'), 'reset');
+      await app.delivered(1, 2);
+    },
+  );
+
+  test('tools do not stop an outbox without auto-increment, and each table that they write is named once', async () => {
+    await using app = await InitProject.create(await stock(kind), 'id int primary key, k text, payload text');
+    await app.sql(
+      'create database tools',
+      'create table tools.sums (n int)',
+      'create table sums (n int)',
+      'create table orders (n int)',
+    );
+    await app.start();
+    await app.sql(
+      AS_STATEMENT,
+      'replace into sums select count(*) from outbox',
+      'replace into tools.sums select count(*) from orders',
+      'update tools.sums set n = 1',
+    );
+    await app.insert(1);
+    await app.delivered(1);
+    expect([app.log.count('tools.sums'), app.log.count(`${app.name}.sums`)]).toEqual([1, 1]);
+  });
+
+  test('with minimal metadata, a change of columns needs a restart, or a snapshot if rows were unread', async () => {
+    await using app = await InitProject.create(await stock(kind));
+    await app.sql('set global binlog_row_metadata = MINIMAL');
+    app.options.metadata = 'minimal';
+    await app.start();
+    await app.sql(row(1), 'alter table outbox add note text first', row(2));
+    expect((await app.failure('MYSQL_TABLE_CHANGED')).remedy).toMatch(/^Start again/);
+    await app.start();
+    await app.delivered(1, 2);
+    await app.stop();
+    await app.sql(row(3), 'alter table outbox drop note');
+    await app.start();
+    await app.follow(await app.failure('MYSQL_TABLE_CHANGED'), 'reset');
+    await app.insert(4);
+    await app.delivered(1, 2, 1, 2, 3, 4);
+  });
+
+  test('rows logged with minimal metadata are read as advised, or by a snapshot after an unlogged change', async () => {
+    await using app = await InitProject.create(await stock(kind));
+    await app.start();
+    await app.sql('set global binlog_row_metadata = MINIMAL', row(1));
+    expect((await app.failure('MYSQL_ROW_METADATA')).remedy).toContain("metadata: 'minimal'");
+    app.options.metadata = 'minimal';
+    await app.start();
+    await app.delivered(1);
+    await app.stop();
+    await app.sql(row(2), 'set sql_log_bin = 0', 'alter table outbox add note text first');
+    await app.start();
+    await app.follow(await app.failure('MYSQL_TABLE_CHANGED'), 'reset');
+    await app.insert(3);
+    await app.delivered(1, 1, 2, 3);
   });
 
   test('a partial row image can be skipped', async () => {
@@ -288,6 +371,81 @@ test('MariaDB is not asked to scan its binlog for a visibility check', async () 
   );
   expect(queries).toContain('consistent snapshot');
   expect(queries).not.toContain('binlog_gtid_pos');
+});
+
+test.each(['now', 'snapshot'])(
+  'without GTIDs, offsets skip keeps the neighbours of an event (--start %s)',
+  async (start) => {
+    const columns = 'id int primary key, k varchar(9), payload text';
+    await using app = await InitProject.create(await stock('mysql'), columns, '--start', start);
+    await setGtidMode(app, 'OFF');
+    if (start === 'now') await app.deliver();
+    await app.sql("insert into outbox (id, k) values (1, 'a'), (2, null), (3, 'a'), (4, null)");
+    await app.start();
+    await app.skip(await app.failure('MYSQL_NULL_KEY'));
+    await app.skip(await app.failure('MYSQL_NULL_KEY'));
+    await app.delivered(1, 3);
+    await app.stop();
+    await app.deliver(5);
+  },
+);
+
+describe('a server that does not log the outbox', () => {
+  /** Restarts a server's data under the settings of another one, which has the same password. */
+  async function moveData(from: MysqlServer, to: MysqlServer): Promise<void> {
+    await Promise.all([from.stop(), to.stop()]);
+    rmSync(to.dataDirectory ?? '', { recursive: true });
+    renameSync(from.dataDirectory ?? '', to.dataDirectory ?? '');
+    await to.start();
+  }
+
+  test('binlog-do-db: a snapshot without the filter delivers the unlogged rows', async () => {
+    await using filtered = await startMariadb({ origin: 'local', settings: { 'binlog-do-db': 'billing' } });
+    await using corrected = await startReplica(filtered, { origin: 'local' });
+    await using app = await InitProject.create(filtered);
+    await app.insert(1);
+    await app.start();
+    const error = await app.failure('MYSQL_NOT_LOGGED');
+    expect(error.remedy).toMatch(/^Change the filter and restart/);
+    await moveData(filtered, corrected);
+    app.server = app.primary = corrected;
+    await app.follow(error, 'reset');
+    await app.insert(2);
+    await app.delivered(1, 2);
+  });
+
+  test('log_replica_updates: the primary continues the offset, and the corrected replica needs a snapshot', async () => {
+    await using primary = await startMariadb({ origin: 'local' });
+    await using silent = await startReplica(primary, {
+      origin: 'local',
+      settings: { 'log-slave-updates': 'OFF' },
+    });
+    await using corrected = await startReplica(primary, { origin: 'local' });
+    await using app = await InitProject.create(primary);
+    await app.deliver(1);
+    await app.insert(2);
+    await silent.catchUp();
+    app.server = silent;
+    await app.start();
+    const error = await app.failure('MYSQL_NOT_LOGGED');
+    expect(error.remedy).toMatch(/^Connect to the primary, or start this server with log_replica_updates/);
+    app.server = primary;
+    await app.start();
+    await app.delivered(1, 2);
+    await app.stop();
+
+    await app.insert(3);
+    await silent.catchUp();
+    await moveData(silent, corrected);
+    app.server = corrected;
+    await app.start();
+    await app.failure('MYSQL_PURGED');
+    await app.follow(error, 'reset');
+    await app.insert(4);
+    await app.delivered(1, 2, 1, 2, 3, 4);
+    await app.stop();
+    await app.deliver(5);
+  });
 });
 
 describe('a change of gtid_mode', () => {
@@ -464,7 +622,29 @@ describe.each(['mysql', 'mariadb'] as const)('a replica of %s', (kind) => {
     expect(await app.heldBack()).toContain('MYSQL_NOT_LOGGED');
   });
 
-  if (kind === 'mysql') return;
+  if (kind === 'mysql') {
+    // Last, because it ends the replication.
+    test('refuses a file offset of the primary, and both remedies work', async () => {
+      await using app = await InitProject.create(primary);
+      await app.deliver(1);
+      await replica.catchUp();
+      await replica.promote();
+      await setGtidMode(app, 'OFF');
+      await app.deliver(2);
+      app.server = replica;
+      await app.start();
+      const error = await app.failure('MYSQL_OFFSET_FOREIGN');
+      expect(error.remedy).toMatch(/^Correct the connection/);
+      app.server = primary;
+      await app.deliver(3);
+      app.server = app.primary = replica;
+      await app.insert(4);
+      await app.follow(error, 'reset');
+      await app.insert(5);
+      await app.delivered(1, 2, 3, 1, 4, 5);
+    });
+    return;
+  }
 
   test.each([
     ['at', []],

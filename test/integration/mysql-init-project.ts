@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { Readable } from 'node:stream';
 import { main } from '@strandline/cli';
-import type { OutboxEvent, StrandlineError } from '@strandline/core';
+import type { Offset, OutboxEvent, StrandlineError } from '@strandline/core';
 import { withConnection, type MysqlServer } from '@strandline/servers';
 import { TestLog, waitUntil } from '@strandline/test-kit';
 import type { RowDataPacket } from 'mysql2/promise';
@@ -78,7 +78,7 @@ export class InitProject implements AsyncDisposable {
   /** Why the pruner may not delete the rows that are there now; empty if it may. */
   async heldBack(): Promise<string> {
     const pipeline = `${this.name}-outbox`;
-    const offset = await fileOffsets({ directory: this.#offsets }).load(pipeline);
+    const offset = await this.#offset();
     const source = mysql({ url: this.#url, outbox: { table: 'outbox', id: 'id', key: 'k' } });
     const { signal } = new AbortController();
     await using pruner = await source.pruner?.({
@@ -142,20 +142,21 @@ export class InitProject implements AsyncDisposable {
 
   /** Runs the command that the error prints, as an operator would, and starts again. */
   async follow({ remedy }: StrandlineError, command: 'set' | 'reset'): Promise<void> {
-    const words =
-      printed(remedy, new RegExp(`\`strandline (offsets ${command}.*?)\``)).match(/'.*'|\S+/g) ?? [];
-    await strandline([
-      ...words.map((word) => word.replaceAll("'", '')),
-      '--config',
-      this.#writeConfig(),
-      '--yes',
-    ]);
+    if (command === 'reset' && (await this.#offset()) === null)
+      expect(remedy).toContain('offsets reset` if the pipeline has an offset');
+    else await this.#run(printed(remedy, new RegExp(`\`strandline (offsets ${command}.*?)\``)));
     if (command === 'reset')
       this.options.start = printed(remedy, /start once with start: '(\w+)'/) as 'snapshot';
     await this.start();
     // A snapshot on MySQL needs a privilege that init grants only for --start snapshot.
     if (this.#error?.code === 'MYSQL_PRIVILEGE') await this.followSql(this.#error);
-    this.options = {};
+    delete this.options.start;
+  }
+
+  /** Skips one event with the command that its error prints, and starts again. */
+  async skip({ message }: StrandlineError): Promise<void> {
+    await this.#run(printed(message, /^strandline (offsets skip .*) --yes/m));
+    await this.start();
   }
 
   /** Runs the statement that the error prints, and starts again. */
@@ -171,6 +172,15 @@ export class InitProject implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     await this.stop();
     rmSync(this.#folder, { recursive: true });
+  }
+
+  async #run(command: string): Promise<void> {
+    const words = (command.match(/'.*'|\S+/g) ?? []).map((word) => word.replaceAll("'", ''));
+    await strandline([...words, '--config', this.#writeConfig(), '--yes']);
+  }
+
+  #offset(): Promise<Offset | null> {
+    return fileOffsets({ directory: this.#offsets }).load(`${this.name}-outbox`);
   }
 
   #read(name: string): string {
