@@ -59,6 +59,34 @@ describe('a change that keeps a row out of the stream', () => {
     },
   );
 
+  test('keeps the rows in and after the gap from being pruned', async () => {
+    await using app = await Deployment.create(
+      server,
+      `${PLAIN}; alter table outbox add primary key (id), add created_at timestamptz default now()`,
+    );
+    await app.sql(`grant delete on outbox to ${app.name}`);
+    const keptByPruning = async (patience: number): Promise<unknown[]> => {
+      await using pruner = app.define();
+      await pruner.prune({ keep: 0, patience });
+      return (await app.sql('select id from outbox order by id')).map(({ id }) => id);
+    };
+    await app.startWithRow();
+    expect(await keptByPruning(30_000)).toEqual([]);
+
+    // No event follows this gap, so only idle progress could take the offset past it.
+    await app.sql(INSERTS_OFF, row(2), INSERTS_ON);
+    await app.failure('PG_PUBLICATION_CHANGED');
+    expect(await keptByPruning(0)).toEqual([2]);
+    await app.sql(row(3));
+    await app.start();
+    const error = await app.failure('PG_PUBLICATION_CHANGED');
+    expect(await keptByPruning(0)).toEqual([2, 3]);
+
+    await app.follow(error, SNAPSHOT);
+    await app.delivers(1, 2, 3);
+    expect(await keptByPruning(30_000)).toEqual([]);
+  });
+
   test('is found when the row commits after the change was undone', async () => {
     await using app = await Deployment.create(server);
     await using writer = await connect(app.admin);
@@ -88,6 +116,33 @@ describe('a change that keeps a row out of the stream', () => {
     }
     await app.failure('PG_PUBLICATION_CHANGED');
     expect(app.ids).toEqual([1]);
+  });
+
+  test.each([
+    ['a setting', INSERTS_OFF, INSERTS_ON],
+    ['the list of tables', `${ALTER} drop table outbox`, `${ALTER} add table outbox`],
+    ['a table swap', `alter table outbox rename to former; ${PLAIN}`, `${ALTER} add table outbox`],
+  ])('is found when it follows an event in a commit that waits for a standby: %s', async (_, off, on) => {
+    await using app = await Deployment.create(server);
+    await app.startWithRow();
+    await app.sql(
+      "alter system set synchronous_standby_names = 'absent'",
+      'select pg_reload_conf()',
+      'checkpoint',
+    );
+    await app.caughtUp();
+    // The server sends row 2 before other sessions learn of the change, so it does not describe the table again.
+    const committed = app.sql([row(2), off, row(3), on].join(';'));
+    try {
+      await app.until(`select from pg_stat_replication, pg_stat_activity
+        where wait_event = 'SyncRep' and sent_lsn >= pg_current_wal_flush_lsn()`);
+    } finally {
+      await app.sql('alter system reset synchronous_standby_names', 'select pg_reload_conf()');
+      await committed;
+    }
+    await waitUntil('it judges the commit', () => app.ids.includes(2) || app.log.has('missed rows'));
+    expect(app.ids).toEqual([1]);
+    await app.failure('PG_PUBLICATION_CHANGED');
   });
 
   test('stops a standby that takes over, and readers', async () => {
@@ -320,7 +375,9 @@ describe('the slot', () => {
     expect(app.log.has('no offset and no slot')).toBe(false);
     await app.dropSlot();
     app.storage.clear();
-    await app.start();
+    await app.start({ create: false });
+    await app.failure('PG_SLOT_MISSING');
+    await app.start({ create: true });
     expect(app.log.has('no offset and no slot')).toBe(true);
   });
 

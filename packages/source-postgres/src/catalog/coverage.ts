@@ -101,6 +101,29 @@ export async function readCoverage(sql: pg.Client, statement: pg.QueryConfig): P
   return { coverage, snapshot, clock: toPostgresMicros(millis), defective, changing };
 }
 
+const SNAPSHOT_IF_UNCHANGED = `
+  select pg_current_snapshot()::text as snapshot
+  where (select xmin::text from pg_publication where oid = $1) = $2
+    and ($3::oid = 0 or exists (select from pg_publication_rel where oid = $3))
+    and ($4::oid = 0 or $5 = (
+      select (select nspname from pg_namespace where oid = relnamespace) || '.' || relname from pg_class where oid = $4))`;
+
+/**
+ * pg_current_snapshot(), if a few lookups by oid prove that the table is published in it as before. Otherwise null, and
+ * always for a table that is published through its schema or a parent: `readCoverage` has to decide.
+ */
+export async function snapshotIfUnchanged(
+  sql: pg.Client,
+  { publication, publicationVersion, membership, tableOid, table }: Coverage & { readonly table: string },
+): Promise<string | null> {
+  const { rows } = await sql.query<{ snapshot: string }>({
+    name: 'strandline_snapshot',
+    text: SNAPSHOT_IF_UNCHANGED,
+    values: [Number(publication), publicationVersion, Number(membership), Number(tableOid), table],
+  });
+  return rows[0]?.snapshot ?? null;
+}
+
 /** Whether two fingerprints agree on how the table is published. A field that `before` lacks is not compared. */
 export function isPublishedAlike(before: Partial<Coverage>, now: Coverage): boolean {
   return PUBLISHING.every((field) => (before[field] ?? now[field]) === now[field]);

@@ -1,7 +1,12 @@
 import type { Position, SourceBatch } from '@strandline/core';
 import { pause } from '@strandline/core/timing';
 import type pg from 'pg';
-import { coverageStatement, isPublishedAlike, readCoverage } from '../catalog/coverage.js';
+import {
+  coverageStatement,
+  isPublishedAlike,
+  readCoverage,
+  snapshotIfUnchanged,
+} from '../catalog/coverage.js';
 import { afterCatalogChange } from '../continuity/catalog-change.js';
 import type { Access, Checkpoint } from '../continuity/checkpoint.js';
 import { checkContinuity, type Continuity } from '../continuity/continuity.js';
@@ -21,8 +26,6 @@ const WARN_AFTER = 18;
 /** Least milliseconds between checks for idle progress: a busy server sends a keepalive after most commits. */
 const IDLE_INTERVAL = 100;
 
-const SNAPSHOT = { name: 'strandline_snapshot', text: 'select pg_current_snapshot()::text as snapshot' };
-
 export interface GateOptions {
   readonly request: SessionRequest;
   readonly access: Access;
@@ -37,8 +40,8 @@ export interface GateOptions {
  * Holds decoded events and idle progress back until the catalog shows that the stream before them has no gap and, with
  * visibility: 'committed', until other sessions can see them.
  *
- * One round trip answers both. It releases every transaction that its snapshot sees, so a backlog costs one. The catalog
- * is left out of it where the stream itself shows that nothing has changed: see `described`.
+ * One round trip answers both. It releases every transaction that its snapshot sees, so a backlog costs one. Most of the
+ * catalog is left out of it where the stream itself shows that nothing has changed: see `described`.
  */
 export class Gate implements DecoderSink {
   readonly #options: GateOptions;
@@ -166,9 +169,11 @@ export class Gate implements DecoderSink {
     return !table.partitioned && this.#options.request.config.messages === null && server.version >= 150_000;
   }
 
+  /** No description announces a change that a transaction makes after its last streamed row. */
   async #askVisibility(): Promise<void> {
-    const { rows } = await this.#session.sql.query<{ snapshot: string }>(SNAPSHOT);
-    if (rows[0] !== undefined) this.#visible = new TransactionSnapshot(rows[0].snapshot);
+    const snapshot = await snapshotIfUnchanged(this.#session.sql, this.#session.identity);
+    if (snapshot === null) await this.#check();
+    else this.#visible = new TransactionSnapshot(snapshot);
   }
 
   async #check(): Promise<void> {
