@@ -117,6 +117,7 @@ describe('a Postgres URL', () => {
     ['sslmode=prefer', {}, true],
     ['sslmode=prefer&sslrootcert=FILE', { ca: TEXT }, false],
     ['sslmode=prefer&channel_binding=require', {}, false],
+    ['sslmode=prefer&ssl=true', {}, false],
     ['sslmode=require', {}, false],
     ['sslMode=verify-ca', {}, false],
     ['ssl=require', {}, false],
@@ -133,6 +134,22 @@ describe('a Postgres URL', () => {
     const settings = postgresSettings(urlOf('postgres', query));
     expect([settings.options.ssl, settings.isTlsOptional]).toEqual([ssl, isTlsOptional]);
   });
+
+  test('with sslmode=prefer does not make the ssl option optional', () => {
+    const connectionString = urlOf('postgres', 'sslmode=prefer');
+    expect(postgresSettings({ connectionString, ssl: true }).isTlsOptional).toBe(false);
+  });
+
+  test.each(['channel_binding=require', 'sslpassword=x', 'ssl_min_protocol_version=TLSv1.3'])(
+    'with only %s keeps the checks of the ssl option',
+    (query) => {
+      const pinned = { servername: 'db', checkServerIdentity: () => new Error('another certificate') };
+      for (const ssl of [pinned, { rejectUnauthorized: false }]) {
+        const { options } = postgresSettings({ connectionString: urlOf('postgres', query), ssl });
+        expect(options.ssl).toMatchObject(ssl);
+      }
+    },
+  );
 
   test.each(['postgres://u@a:1,[::1]:2/db', 'postgres://u@/db?host=a,::1&port=1,2'])(
     '%s lists hosts',

@@ -71,7 +71,13 @@ function takeTls(
     parameters.choice('sslmode', SSL_MODES) ?? (ssl === 'disable' && (isImplied || base) ? undefined : ssl);
   // The driver reads PGSSLMODE itself, but has no fallback for `prefer`.
   const ambient = base === undefined && process.env['PGSSLMODE'] === 'prefer' ? 'prefer' : undefined;
-  const mode = takeTlsMode(parameters, named) ?? (isImplied ? 'verify-full' : ambient);
+  const asked = takeTlsMode(parameters, named);
+  // As in node-postgres, only a mode or a certificate replaces the `ssl` option and the checks that it configures.
+  const hasCertificate =
+    trustsSystem || (material.ca ?? material.cert ?? material.key ?? material.crl) !== undefined;
+  if (asked === undefined && isImplied && !hasCertificate && typeof base === 'object')
+    return { ssl: { ...base, ...certificatesOf(base), ...material }, isTlsOptional: false };
+  const mode = asked ?? (isImplied ? 'verify-full' : ambient);
   if (mode === undefined) return { ssl: undefined, isTlsOptional: false };
   if (mode === 'disable') {
     if (!isNeeded) return { ssl: false, isTlsOptional: false };
@@ -80,13 +86,20 @@ function takeTls(
       'Use sslmode=verify-full.',
     );
   }
-  const { ca, cert, key, passphrase } = typeof base === 'object' ? base : {};
-  const tls: TlsOptions = { ...withoutEmpty({ ca, cert, key, passphrase }), ...material };
+  const tls: TlsOptions = { ...certificatesOf(base), ...material };
+  const isDemanded =
+    isNeeded || Boolean(base) || (ssl !== undefined && ssl !== 'disable' && ssl !== 'prefer');
   const hasRoot = trustsSystem || tls.ca !== undefined;
   return {
     ssl: { ...tls, ...verification(mode, isLibpq, hasRoot) },
-    isTlsOptional: mode === 'prefer' && !isNeeded && (isLibpq || !hasRoot),
+    isTlsOptional: mode === 'prefer' && !isDemanded && (isLibpq || !hasRoot),
   };
+}
+
+/** Read by name, because pg makes `key` non-enumerable in an object that it has used. */
+function certificatesOf(base: ClientConfig['ssl']): TlsOptions {
+  const { ca, cert, key, passphrase } = typeof base === 'object' ? base : {};
+  return withoutEmpty({ ca, cert, key, passphrase });
 }
 
 /** node-postgres verifies chain and host name in every mode. URLs rely on that, so libpq's weaker modes are opt-in. */
