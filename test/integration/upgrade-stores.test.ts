@@ -86,11 +86,19 @@ describe.each(releases())('release %s', (release) => {
       }
     });
 
+    test('that are damaged bookmarks can be deleted', async () => {
+      await using restored = await RESTORE[kind](release, 'not JSON');
+      const { bookmarks } = restored.store;
+      const name = records['postgres']?.bookmarks[0]?.name ?? expect.fail('no bookmark');
+      await expect(bookmarks.get('postgres', name)).rejects.toMatchObject({ code: 'OFFSETS_CORRUPT' });
+      expect(await bookmarks.delete('postgres', name)).toBe(true);
+    });
+
     test('in a newer format are refused by name and left unchanged', async () => {
       await using restored = await RESTORE[kind](release, '99');
       const { store } = restored;
       const before = await restored.dump();
-      const { offset, controls } = records['postgres'] ?? expect.fail('no records');
+      const { offset, controls, bookmarks } = records['postgres'] ?? expect.fail('no records');
       for (const use of [
         () => store.load('postgres'),
         () => store.load('reset'),
@@ -100,6 +108,7 @@ describe.each(releases())('release %s', (release) => {
         () => store.replace('postgres', offset, null),
         () => store.replaced('set'),
         () => store.bookmarks.list('postgres'),
+        () => store.bookmarks.delete('postgres', bookmarks[0]?.name ?? expect.fail('no bookmark')),
         () => store.controls.load('postgres'),
         () => store.controls.change('postgres', controls, { paused: null, held: [] }),
       ])

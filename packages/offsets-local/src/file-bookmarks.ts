@@ -2,7 +2,7 @@ import path from 'node:path';
 import type { Bookmark, BookmarkStore } from '@strandline/core';
 import { z } from 'zod';
 import { directoryName } from './pipeline-name.js';
-import { checked, format, line, parse } from './record.js';
+import { checkDeletable, checked, format, line, parse } from './record.js';
 import { createWhole, namesIn, readWhole, removeFile } from './whole-files.js';
 
 /** Runs work in the directory of a pipeline, one after the other. */
@@ -49,7 +49,11 @@ export class FileBookmarks implements BookmarkStore {
   }
 
   delete(pipeline: string, name: string): Promise<boolean> {
-    return this.#at(pipeline, (directory) => removeFile(fileOf(directory, name)));
+    return this.#at(pipeline, async (directory) => {
+      const file = fileOf(directory, name);
+      checkDeletable((await readWhole(file)) ?? '', file);
+      return removeFile(file);
+    });
   }
 }
 

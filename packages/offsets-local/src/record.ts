@@ -131,6 +131,20 @@ const restore = 'Restore the file from a backup, or remove it and say where the 
 /** @throws OffsetsError `OFFSETS_CORRUPT` for text that is not JSON, or has a newer format. */
 export function parse(text: string, file: string): unknown {
   const value = parseJson(text, file);
+  refuseNewer(value, file);
+  return value;
+}
+
+/** A damaged file may be deleted. @throws OffsetsError `OFFSETS_CORRUPT` for one of a newer format. */
+export function checkDeletable(text: string, file: string): void {
+  try {
+    refuseNewer(JSON.parse(text), file);
+  } catch (error) {
+    if (!(error instanceof SyntaxError)) throw error;
+  }
+}
+
+function refuseNewer(value: unknown, file: string): void {
   const found = (value as { format?: unknown } | null)?.format;
   if (typeof found === 'number' && found > format) {
     const problem = newerFormatProblem(
@@ -140,7 +154,6 @@ export function parse(text: string, file: string): unknown {
     );
     throw new OffsetsError('OFFSETS_CORRUPT', problem, NEWER_FORMAT_REMEDY);
   }
-  return value;
 }
 
 function parseJson(text: string, file: string): unknown {

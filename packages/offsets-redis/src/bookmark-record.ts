@@ -21,8 +21,8 @@ export function encodeBookmark({ position, identity, committedAt, createdAt }: B
   return JSON.stringify({ format, position, identity, committedAt, createdAt });
 }
 
-/** @throws OffsetsError `OFFSETS_CORRUPT` when this version can't read it. */
-export function decodeBookmark(name: string, text: string, key: string, store: string): Bookmark {
+/** @throws OffsetsError `OFFSETS_CORRUPT` for a newer format, but not for damaged text. */
+export function refuseNewerBookmark(name: string, text: string, key: string, store: string): void {
   const newer = newerRecord.safeParse(text);
   if (newer.success) {
     const subject = `the bookmark ${JSON.stringify(name)} in the key ${key} at ${store}`;
@@ -33,6 +33,11 @@ export function decodeBookmark(name: string, text: string, key: string, store: s
     );
     throw new OffsetsError('OFFSETS_CORRUPT', problem, NEWER_FORMAT_REMEDY);
   }
+}
+
+/** @throws OffsetsError `OFFSETS_CORRUPT` when this version can't read it. */
+export function decodeBookmark(name: string, text: string, key: string, store: string): Bookmark {
+  refuseNewerBookmark(name, text, key, store);
   const parsed = record.safeParse(text);
   if (!parsed.success) {
     throw new OffsetsError(

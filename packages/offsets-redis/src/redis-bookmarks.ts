@@ -1,6 +1,6 @@
 import type { Bookmark, BookmarkStore } from '@strandline/core';
 import type { Calls } from './calls.js';
-import { decodeBookmark, encodeBookmark } from './bookmark-record.js';
+import { decodeBookmark, encodeBookmark, refuseNewerBookmark } from './bookmark-record.js';
 import { createBookmarkScript, deleteBookmarkScript } from './bookmark-scripts.js';
 
 /** A field per bookmark in one hash per pipeline. */
@@ -21,7 +21,7 @@ export class RedisBookmarks implements BookmarkStore {
 
   async get(pipeline: string, name: string): Promise<Bookmark | null> {
     const key = this.#calls.keyOf(pipeline, 'bookmarks');
-    const text = new Map(Object.entries(await this.#calls.hash(key))).get(name);
+    const text = await this.#text(key, name);
     return text === undefined ? null : decodeBookmark(name, text, key, this.#calls.name);
   }
 
@@ -35,11 +35,13 @@ export class RedisBookmarks implements BookmarkStore {
   }
 
   async delete(pipeline: string, name: string): Promise<boolean> {
-    const [result] = await this.#calls.run({
-      script: deleteBookmarkScript,
-      key: this.#calls.keyOf(pipeline, 'bookmarks'),
-      args: [name],
-    });
+    const key = this.#calls.keyOf(pipeline, 'bookmarks');
+    refuseNewerBookmark(name, (await this.#text(key, name)) ?? '', key, this.#calls.name);
+    const [result] = await this.#calls.run({ script: deleteBookmarkScript, key, args: [name] });
     return result === 'deleted';
+  }
+
+  async #text(key: string, name: string): Promise<string | undefined> {
+    return new Map(Object.entries(await this.#calls.hash(key))).get(name);
   }
 }
