@@ -19,28 +19,37 @@ export class ChecksumMismatch extends RangeError {}
 /** Whether the event in `bytes[start, end)` matches the CRC32 in its last four bytes. */
 export function hasValidChecksum(bytes: Buffer, start: number, end: number): boolean {
   const stop = end - CHECKSUM_LENGTH;
-  const crc = stop - start < NATIVE_FROM ? shortCrc(bytes, start, stop) : crc32(bytes.subarray(start, stop));
+  const crc =
+    stop - start < NATIVE_FROM ? shortCrc(viewOf(bytes), start, stop) : crc32(bytes.subarray(start, stop));
   return (crc | 0) === bytes.readInt32LE(stop);
 }
 
-function shortCrc(bytes: Buffer, start: number, stop: number): number {
+/** Consecutive events share one chunk of the socket, so its view is reused. */
+let latest: { readonly bytes: Buffer; readonly view: DataView } | null = null;
+
+function viewOf(bytes: Buffer): DataView {
+  if (latest?.bytes !== bytes)
+    latest = { bytes, view: new DataView(bytes.buffer, bytes.byteOffset, bytes.length) };
+  return latest.view;
+}
+
+function shortCrc(view: DataView, start: number, stop: number): number {
+  const tables = TABLES;
   let crc = -1;
   let at = start;
-  for (; at + 8 <= stop; at += 8) {
+  for (; at + 8 <= stop; at += 8)
     crc =
-      lookUp(7, bytes[at], crc) ^
-      lookUp(6, bytes[at + 1], crc >>> 8) ^
-      lookUp(5, bytes[at + 2], crc >>> 16) ^
-      lookUp(4, bytes[at + 3], crc >>> 24) ^
-      lookUp(3, bytes[at + 4], 0) ^
-      lookUp(2, bytes[at + 5], 0) ^
-      lookUp(1, bytes[at + 6], 0) ^
-      lookUp(0, bytes[at + 7], 0);
-  }
-  for (; at < stop; at += 1) crc = lookUp(0, bytes[at], crc) ^ (crc >>> 8);
+      lookUp(tables, 1024, view.getInt32(at, true) ^ crc) ^ lookUp(tables, 0, view.getInt32(at + 4, true));
+  for (; at < stop; at += 1) crc = (tables[(view.getUint8(at) ^ crc) & 0xff] ?? 0) ^ (crc >>> 8);
   return ~crc;
 }
 
-function lookUp(table: number, byte: number | undefined, crc: number): number {
-  return TABLES[(table << 8) | (((byte ?? 0) ^ crc) & 0xff)] ?? 0;
+/** Looks up the bytes of a word in the four tables that begin at `first`. */
+function lookUp(tables: Int32Array, first: number, word: number): number {
+  return (
+    (tables[first + 768 + (word & 0xff)] ?? 0) ^
+    (tables[first + 512 + ((word >>> 8) & 0xff)] ?? 0) ^
+    (tables[first + 256 + ((word >>> 16) & 0xff)] ?? 0) ^
+    (tables[first + (word >>> 24)] ?? 0)
+  );
 }
