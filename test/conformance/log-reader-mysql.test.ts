@@ -1,6 +1,6 @@
 import { mysqlServersOfRun } from '@strandline/servers';
 import { mysql } from '@strandline/source-mysql';
-import { mysqlOutboxSource, MysqlTestOutbox, rowsInTurn, rowsOf } from '@strandline/test-kit';
+import { readerOf, mysqlOutboxSource, MysqlTestOutbox, rowsInTurn, rowsOf } from '@strandline/test-kit';
 import type { RowDataPacket } from 'mysql2/promise';
 import { describeLogReader } from './log-reader.js';
 import { openTransaction } from './open-transaction.js';
@@ -24,7 +24,7 @@ for (const name of mysqlServersOfRun()) {
       belongings: async () => {
         const [rows] = await db.pool.query<RowDataPacket[]>(
           "SELECT id AS id FROM information_schema.processlist WHERE user = ? AND command LIKE 'Binlog Dump%'",
-          [db.name],
+          [readerOf(db.name)],
         );
         return rows.map((row) => String(row['id']));
       },

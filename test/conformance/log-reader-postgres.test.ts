@@ -1,5 +1,5 @@
 import { postgres } from '@strandline/source-postgres';
-import { outboxSource, PostgresTestOutbox, rowsInTurn, rowsOf } from '@strandline/test-kit';
+import { asReader, outboxSource, PostgresTestOutbox, rowsInTurn, rowsOf } from '@strandline/test-kit';
 import { describeLogReader } from './log-reader.js';
 import { openTransaction } from './open-transaction.js';
 
@@ -7,7 +7,8 @@ describeLogReader('Postgres', async () => {
   const outbox = await PostgresTestOutbox.create();
   const { db } = outbox;
   return {
-    source: () => postgres({ ...outboxSource(db), reconnect: { initialDelay: 50, maxDelay: 200 } }),
+    source: () =>
+      postgres({ ...outboxSource(db, asReader(db.url)), reconnect: { initialDelay: 50, maxDelay: 200 } }),
     insert: (...keys) => outbox.insert(rowsOf(...keys)),
     insertMany: (count, payload = 0) =>
       outbox.insertInOneTransaction(

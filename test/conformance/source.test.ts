@@ -1,5 +1,5 @@
 import { postgres } from '@strandline/source-postgres';
-import { outboxSource, PostgresTestOutbox, rowsInTurn, rowsOf } from '@strandline/test-kit';
+import { asReader, outboxSource, PostgresTestOutbox, rowsInTurn, rowsOf } from '@strandline/test-kit';
 import { openTransaction } from './open-transaction.js';
 import { describeSource } from './source.js';
 
@@ -8,7 +8,7 @@ describeSource('Postgres', true, async () => {
   const { db, release } = outbox;
   await db.pool.query('CREATE TABLE elsewhere (n int)');
   return {
-    source: (options = {}) => postgres({ ...outboxSource(db), ...options }),
+    source: (options = {}) => postgres({ ...outboxSource(db, asReader(db.url)), ...options }),
     insert: (...keys) => outbox.insert(rowsOf(...keys)),
     insertMany: (count, payload = 0) =>
       outbox.insertInOneTransaction(

@@ -1,5 +1,6 @@
 import { startPostgres, startRedis, type PostgresServer } from '@strandline/servers';
 import {
+  asReader,
   createOutbox,
   insertRows,
   judge,
@@ -121,7 +122,7 @@ describe('a connection that is dead without a word is given up, and the stream g
     await using db = await testDatabase();
     await createOutbox(db);
     await using proxy = await TcpProxy.start(db.url);
-    await using run = await running(outboxSource(db, proxy.url), { source: deadline });
+    await using run = await running(outboxSource(db, asReader(proxy.url)), { source: deadline });
     await insertRows(db.pool, rowsOf('k'));
     await run.history.untilSucceeded(1);
     proxy.freeze(kind);
@@ -137,7 +138,7 @@ describe('a connection that is dead without a word is given up, and the stream g
     await createOutbox(db);
     const witness = await PostgresCommitWitness.start(db);
     await using proxy = await TcpProxy.start(db.url);
-    await using run = await running(outboxSource(db, proxy.url), {
+    await using run = await running(outboxSource(db, asReader(proxy.url)), {
       source: deadline,
       behaviour: { hold: ['*'] },
       tuning: { window: { events: 100 } },
@@ -160,7 +161,7 @@ describe('a connection that is dead without a word is given up, and the stream g
     await createOutbox(db);
     await insertRows(db.pool, rowsInTurn(rows, 50));
     await using proxy = await TcpProxy.start(db.url);
-    await using run = await running(outboxSource(db, proxy.url), {
+    await using run = await running(outboxSource(db, asReader(proxy.url)), {
       source: { ...deadline, start: 'snapshot' },
       behaviour: { hold: ['*'] },
       tuning: { window: { events: 100 } },
@@ -177,7 +178,7 @@ describe('a connection that is dead without a word is given up, and the stream g
     await using db = await testDatabase();
     await createOutbox(db);
     await using proxy = await TcpProxy.start(db.url);
-    await using run = await running(outboxSource(db, proxy.url), { source: deadline });
+    await using run = await running(outboxSource(db, asReader(proxy.url)), { source: deadline });
     proxy.freezeNewOnes();
     proxy.freeze();
     await insertRows(db.pool, rowsOf('k'));
@@ -197,7 +198,7 @@ describe('a connection that is dead without a word is given up, and the stream g
     await using db = await testDatabase();
     await createOutbox(db);
     await using proxy = await TcpProxy.start(db.url);
-    await using run = await running(outboxSource(db, proxy.url), { source: deadline });
+    await using run = await running(outboxSource(db, asReader(proxy.url)), { source: deadline });
     proxy.freezeLater(doomed);
     await db.pool.query(
       `SELECT pg_terminate_backend(active_pid) FROM pg_replication_slots WHERE slot_name = $1`,

@@ -2,7 +2,13 @@ import { open, readdir } from 'node:fs/promises';
 import path from 'node:path';
 import type { OutboxEvent } from '@strandline/core';
 import { startMariadb, startMysql, type MysqlServer } from '@strandline/servers';
-import { testMysqlDatabase, TestLog, waitUntil, type TestMysqlDatabase } from '@strandline/test-kit';
+import {
+  asReader,
+  testMysqlDatabase,
+  TestLog,
+  waitUntil,
+  type TestMysqlDatabase,
+} from '@strandline/test-kit';
 import { definePipeline, memoryOffsets, mysql, type Pipeline } from 'strandline';
 import { describe, expect, test } from 'vitest';
 
@@ -31,7 +37,7 @@ function pipelineOn(db: TestMysqlDatabase, events: OutboxEvent[], log: TestLog):
   return definePipeline({
     name: `damaged-${db.name}`,
     source: mysql({
-      url: db.url,
+      url: asReader(db.url),
       serverId: db.serverId(),
       start: 'earliest',
       outbox: { table: 'outbox', id: 'id', key: 'id', payload: 'payload' },

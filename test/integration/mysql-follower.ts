@@ -1,5 +1,5 @@
 import type { Offset, OutboxEvent } from '@strandline/core';
-import { TestLog, waitUntil, type MysqlServerKind } from '@strandline/test-kit';
+import { asReader, TestLog, waitUntil, type MysqlServerKind } from '@strandline/test-kit';
 import type { Connection, Pool } from 'mysql2/promise';
 import { definePipeline, memoryOffsets, mysql, type MysqlOptions, type Pipeline } from 'strandline';
 import { expect } from 'vitest';
@@ -27,7 +27,7 @@ export class Follower implements AsyncDisposable {
     this.pipeline = definePipeline({
       name,
       source: mysql({
-        ...(source.connection === undefined ? { url } : {}),
+        ...(source.connection === undefined ? { url: asReader(url) } : {}),
         outbox: { table: 'outbox', id: 'id', key: 'key', payload: 'payload' },
         reconnect: { initialDelay: 20, maxDelay: 200 },
         start: 'now',

@@ -1,5 +1,6 @@
 import { startReplica } from '@strandline/servers';
 import {
+  readerOf,
   testMysqlDatabase,
   waitUntil,
   type MysqlServerKind,
@@ -61,7 +62,7 @@ async function purgeTo(db: TestMysqlDatabase, file: string): Promise<void> {
 async function dumps(db: TestMysqlDatabase): Promise<number[]> {
   const [rows] = await db.pool.query<RowDataPacket[]>(
     "SELECT id AS id FROM information_schema.processlist WHERE user = ? AND command LIKE 'Binlog Dump%'",
-    [db.name],
+    [readerOf(db.name)],
   );
   return rows.map((row) => Number(row['id']));
 }

@@ -1,6 +1,7 @@
 import { once } from 'node:events';
 import { OwnershipLostError, type Offset } from '@strandline/core';
 import {
+  readerOf,
   MemoryHistory,
   MysqlTestOutbox,
   rowsInTurn,
@@ -171,7 +172,7 @@ test.each(['mysql', 'mariadb'] as const)(
     await outbox.db.waitFor(
       'it waits for the lock',
       `SELECT count(*) = 1 FROM information_schema.processlist WHERE user = ? AND left(info, 16) = 'select get_lock('`,
-      [outbox.db.name],
+      [readerOf(outbox.db.name)],
     );
     proxy.freeze();
     proxy.freezeNewOnes();

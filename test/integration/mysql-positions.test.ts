@@ -1,5 +1,6 @@
 import { startMysql, startReplica, type MysqlServer } from '@strandline/servers';
 import {
+  readerOf,
   testMysqlDatabase,
   waitUntil,
   type MysqlServerKind,
@@ -75,7 +76,7 @@ async function reset(db: TestMysqlDatabase): Promise<void> {
 async function killDump(db: TestMysqlDatabase): Promise<void> {
   const [rows] = await db.pool.query<RowDataPacket[]>(
     "SELECT id AS id FROM information_schema.processlist WHERE user = ? AND command LIKE 'Binlog Dump%'",
-    [db.name],
+    [readerOf(db.name)],
   );
   expect(rows).toHaveLength(1);
   await db.pool.query(`KILL ${String(rows[0]?.['id'])}`);

@@ -1,6 +1,6 @@
 import type { LogReader, LogStart, LogState, OutboxEvent, Position } from '@strandline/core';
 import { mysql, type MysqlOptions } from '@strandline/source-mysql';
-import { TestLog, waitUntil } from '@strandline/test-kit';
+import { asReader, TestLog, waitUntil } from '@strandline/test-kit';
 
 /** What a reader on the table `outbox` has handed out so far. */
 export class BesideOwner implements AsyncDisposable {
@@ -65,7 +65,7 @@ export function inspect(url: string): Promise<LogState> {
 
 function sourceOn(url: string, options: Partial<MysqlOptions> = {}): ReturnType<typeof mysql> {
   return mysql({
-    url,
+    url: asReader(url),
     outbox: { table: 'outbox', id: 'id', key: 'key', payload: 'payload' },
     reconnect: { initialDelay: 20, maxDelay: 200 },
     ...options,

@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Offset, OffsetStore, OutboxEvent } from '@strandline/core';
 import {
+  asReader,
   offsetsWith,
   testMysqlDatabase,
   TestLog,
@@ -28,7 +29,7 @@ function snapshotPipeline({ db, storage, offsets, log, url, outbox, handle }: Se
   return definePipeline({
     name: db.name,
     source: mysql({
-      url: url ?? db.url,
+      url: asReader(url ?? db.url),
       serverId: db.serverId(),
       start: 'snapshot',
       outbox: { table: 'outbox', id: 'id', key: 'k', payload: 'payload', ...outbox },

@@ -1,5 +1,6 @@
 import { startMariadb, startMysql, type MysqlServer } from '@strandline/servers';
 import {
+  readerOf,
   testMysqlDatabase,
   waitUntil,
   type MysqlServerKind,
@@ -368,7 +369,7 @@ async function decide(db: TestMysqlDatabase, verb: string, name: string): Promis
 async function killDump(db: TestMysqlDatabase): Promise<number> {
   const [rows] = await db.pool.query(
     "SELECT id FROM information_schema.processlist WHERE user = ? AND command LIKE 'Binlog Dump%'",
-    [db.name],
+    [readerOf(db.name)],
   );
   const dumps = rows as Record<string, number>[];
   for (const dump of dumps)

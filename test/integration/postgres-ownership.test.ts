@@ -1,5 +1,6 @@
 import type { Offset } from '@strandline/core';
 import {
+  asReader,
   createOutbox,
   insertRows,
   outboxSource,
@@ -37,7 +38,7 @@ describe('a session of one’s own that the server still believes in', () => {
   test('is ended and replaced by its own process; nothing comes twice', async () => {
     await using app = await App.create();
     await using proxy = await TcpProxy.start(app.db.url);
-    const { url } = outboxSource(app.db, proxy.url);
+    const { url } = outboxSource(app.db, asReader(proxy.url));
     const owner = await app.start({ url, silenceTimeout: 1_000, reconnect: { initialDelay: 10 } });
     const ids = await insertRows(app.db.pool, rowsInTurn(20, 4));
     await app.untilHandled(20);

@@ -2,6 +2,7 @@ import { inspect } from 'node:util';
 import type { Offset } from '@strandline/core';
 import {
   createOutbox,
+  createOutboxTable,
   outboxSource,
   TestLog,
   testDatabase,
@@ -43,6 +44,13 @@ export class App implements AsyncDisposable {
   static async create(serverUrl?: string): Promise<App> {
     const db = await testDatabase(serverUrl);
     return new App(db, await createOutbox(db));
+  }
+
+  /** With that table but no publication, as the superuser: for tests of privileges and publications. */
+  static async unprepared(serverUrl?: string): Promise<App> {
+    const db = await testDatabase(serverUrl);
+    await createOutboxTable(db);
+    return new App(db, outboxSource(db));
   }
 
   /** With tables of the test's own making. */

@@ -57,11 +57,18 @@ export { PlantedClock } from './planted-clock.js';
 export { PlantedDisk } from './planted-disk.js';
 export { PostgresCommitWitness, type PostgresTransaction } from './postgres-commit-witness.js';
 export { PostgresOutboxSession } from './postgres-outbox-session.js';
-export { createOutbox, insertRows, outboxSource, type OutboxSource } from './postgres-outbox.js';
+export {
+  createOutbox,
+  createOutboxTable,
+  insertRows,
+  outboxSource,
+  type OutboxSource,
+} from './postgres-outbox.js';
 export { PostgresTestOutbox } from './postgres-test-outbox.js';
 export { testDatabase, type TestDatabase } from './postgres-fixture.js';
 export { testRedis, type TestRedis } from './redis-fixture.js';
 export { testRedisCluster, type TestRedisCluster } from './redis-cluster-fixture.js';
+export { asReader, readerOf } from './reader-role.js';
 export { Random } from './random.js';
 export {
   ScriptedFailure,

@@ -42,8 +42,8 @@ export class MysqlCommitWitness extends CommitWitness {
     const committed: { place: string; tokens: string[] }[] = [];
     let open = { place: '', tokens: [] as string[] };
     for await (const { type, at, info } of this.#log()) {
-      if (/^gtid/i.test(type)) {
-        const gtid = /GTID_NEXT= '([^']+)'|GTID ([\d-]+)/.exec(info);
+      if (/^(anonymous_)?gtid/i.test(type)) {
+        const gtid = /GTID_NEXT= '([^']+:\d+)'|GTID ([\d-]+)/.exec(info);
         open = { place: `${at}/${gtid?.[1] ?? gtid?.[2] ?? ''}`, tokens: [] };
       } else if (/^(rows_query|annotate_rows)$/i.test(type)) {
         const token = /token ([0-9a-f-]{36})/.exec(info)?.[1];

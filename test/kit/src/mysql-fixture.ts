@@ -9,6 +9,7 @@ import {
   type Session,
 } from '@strandline/servers';
 import mysql from 'mysql2/promise';
+import { readerOf } from './reader-role.js';
 import { leaseServer, type MysqlServerKind } from './servers-on-demand.js';
 import { uniqueName } from './unique-name.js';
 import { uniqueServerId } from './unique-server-id.js';
@@ -70,6 +71,7 @@ async function createDatabase(
     const account = `${mysql.escape(name)}@'%'`;
     await connection.query(`CREATE USER ${account} IDENTIFIED BY ${mysql.escape(url.password)}`);
     await connection.query(`GRANT ALL ON *.* TO ${account} WITH GRANT OPTION`);
+    await createReader(connection, kind, name, url.password);
   });
   const { pool, idle } = createPool(url.href);
 
@@ -98,7 +100,7 @@ async function createDatabase(
         await pool.end();
         await dropMysqlDatabase(superusersUrl, name);
         await withConnection(superusersUrl, async (connection) => {
-          await connection.query(`DROP USER ${mysql.escape(name)}@'%'`);
+          await connection.query(`DROP USER ?@'%', ?@'%'`, [name, readerOf(name)]);
           await assertNothingRemains(connection, name);
         });
         if (left.length > 0)
@@ -108,6 +110,27 @@ async function createDatabase(
       }
     },
   };
+}
+
+/** The grants of `strandline init` for a table named `outbox`. */
+async function createReader(
+  connection: mysql.Connection,
+  kind: MysqlServerKind,
+  database: string,
+  password: string,
+): Promise<void> {
+  const account = `${mysql.escape(readerOf(database))}@'%'`;
+  const statements = [
+    `CREATE USER ${account} IDENTIFIED BY ${mysql.escape(password)}`,
+    `GRANT REPLICATION SLAVE, REPLICATION CLIENT ON *.* TO ${account}`,
+    // The table does not exist yet, and only a grant that includes CREATE may name such a table.
+    `GRANT CREATE, SELECT ON ${database}.outbox TO ${account}`,
+    `REVOKE CREATE ON ${database}.outbox FROM ${account}`,
+    ...(kind === 'mysql'
+      ? [`GRANT XA_RECOVER_ADMIN ON *.* TO ${account}`, `GRANT LOCK TABLES ON ${database}.* TO ${account}`]
+      : []),
+  ];
+  for (const statement of statements) await connection.query(statement);
 }
 
 /** A pool, and which of its connections are nobody's at the moment, by the server's numbers of them. */
@@ -128,7 +151,10 @@ async function sessionsLeft(
   let left: Session[] = [];
   const look = async (): Promise<boolean> => {
     const sessions = await sessionsOf(connection);
-    left = sessions.filter(({ id, user, database }) => (user === name || database === name) && !idle.has(id));
+    left = sessions.filter(
+      ({ id, user, database }) =>
+        (user === name || user === readerOf(name) || database === name) && !idle.has(id),
+    );
     // A server notices that a reader is gone when it has something to send it, and this goes to the binlog.
     if (left.some(({ command }) => command.startsWith('Binlog Dump')))
       await connection.query(`DROP TABLE IF EXISTS ${mysql.escapeId(name, true)}.no_such_table`);

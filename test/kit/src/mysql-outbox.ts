@@ -2,6 +2,7 @@ import { randomUUID } from 'node:crypto';
 import type mysql from 'mysql2/promise';
 import type { TestMysqlDatabase } from './mysql-fixture.js';
 import type { OutboxRow } from './outbox-row.js';
+import { asReader } from './reader-role.js';
 
 /** What mysql({ … }) needs to read the outbox of a test: plain data, so that it can go to another process. */
 export interface MysqlOutboxSource {
@@ -30,9 +31,13 @@ export async function createMysqlOutbox(db: TestMysqlDatabase): Promise<MysqlOut
   return mysqlOutboxSource(db.url);
 }
 
-/** For an outbox that is there already. */
+/** For an outbox that is there already, read with the reader's account. */
 export function mysqlOutboxSource(url: string): MysqlOutboxSource {
-  return { url, start: 'now', outbox: { table: 'outbox', id: 'id', key: 'key', payload: 'payload' } };
+  return {
+    url: asReader(url),
+    start: 'now',
+    outbox: { table: 'outbox', id: 'id', key: 'key', payload: 'payload' },
+  };
 }
 
 /**

@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto';
 import type { RowDataPacket } from 'mysql2/promise';
 import type { TestMysqlDatabase } from './mysql-fixture.js';
 import type { PipelineSessionKind, PipelineSessions } from './pipeline-sessions.js';
+import { readerOf } from './reader-role.js';
 import { waitUntil } from './wait-until.js';
 
 interface MysqlSession {
@@ -9,7 +10,7 @@ interface MysqlSession {
   readonly kind: PipelineSessionKind;
 }
 
-/** The connections that the code under test has: those of the test's user that its pool did not open. */
+/** The connections that the code under test has: those of the test's users that its pool did not open. */
 export class MysqlSessions {
   readonly #db: TestMysqlDatabase;
   readonly #own = new Set<number>();
@@ -35,8 +36,8 @@ export class MysqlSessions {
   async #list(lock: string): Promise<MysqlSession[]> {
     const [rows] = await this.#db.pool.query<RowDataPacket[]>(
       `SELECT id, command, id = coalesce(is_used_lock(?), 0) AS has_lock
-       FROM information_schema.processlist WHERE user = ?`,
-      [lock, this.#db.name],
+       FROM information_schema.processlist WHERE user IN (?, ?)`,
+      [lock, this.#db.name, readerOf(this.#db.name)],
     );
     return rows
       .map((row) => ({

@@ -9,6 +9,7 @@ import { MysqlSessions } from './mysql-sessions.js';
 import type { OutboxRow } from './outbox-row.js';
 import type { DatabaseChoice } from './pipeline-process-protocol.js';
 import type { PipelineSessions } from './pipeline-sessions.js';
+import { asReader } from './reader-role.js';
 import { TestOutbox, type SourceTuning } from './test-outbox.js';
 
 /** On a MySQL or MariaDB of any version. */
@@ -36,7 +37,7 @@ export class MysqlTestOutbox extends TestOutbox {
   }
 
   sourceChoice(tuning: SourceTuning = {}): DatabaseChoice {
-    return { mysql: { ...this.#source, ...tuning } };
+    return { mysql: { ...this.#source, ...tuning, url: asReader(tuning.url ?? this.url) } };
   }
 
   session(): Promise<MysqlOutboxSession> {

@@ -1,5 +1,6 @@
 import { createDatabase, dropDatabase } from '@strandline/servers';
 import pg from 'pg';
+import { readerOf } from './reader-role.js';
 import { providedUrl } from './servers.js';
 import { uniqueName } from './unique-name.js';
 import { waitUntil, type WaitOptions } from './wait-until.js';
@@ -76,6 +77,7 @@ export async function testDatabase(serverUrl?: string): Promise<TestDatabase> {
       const ended = pool.end();
       const left = await connectionsLeft(server, name);
       await dropDatabase(server, name);
+      await withServer(server, (client) => client.query(`DROP ROLE IF EXISTS ${readerOf(name)}`));
       await assertNothingRemains(server, name);
       if (left.length > 0) throw new Error(`The test left connections open to ${name}: ${left.join(', ')}.`);
       await ended;

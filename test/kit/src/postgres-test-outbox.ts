@@ -7,6 +7,7 @@ import { PostgresCommitWitness } from './postgres-commit-witness.js';
 import { testDatabase, type TestDatabase } from './postgres-fixture.js';
 import { PostgresOutboxSession } from './postgres-outbox-session.js';
 import { createOutbox, insertRows, type OutboxSource } from './postgres-outbox.js';
+import { asReader } from './reader-role.js';
 import { TestOutbox, type LogRelease, type SourceTuning } from './test-outbox.js';
 
 export class PostgresTestOutbox extends TestOutbox {
@@ -43,7 +44,7 @@ export class PostgresTestOutbox extends TestOutbox {
   }
 
   sourceChoice(tuning: SourceTuning = {}): DatabaseChoice {
-    return { postgres: { ...this.#source, ...tuning } };
+    return { postgres: { ...this.#source, ...tuning, url: asReader(tuning.url ?? this.url) } };
   }
 
   session(): Promise<PostgresOutboxSession> {

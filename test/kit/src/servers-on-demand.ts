@@ -1,5 +1,8 @@
 import {
   isMysqlServerName,
+  kindOf,
+  mariadbUrlVariable,
+  mysqlUrlVariable,
   startKafka,
   startMysqlServer,
   withConnection,
@@ -14,6 +17,7 @@ import type { RowDataPacket } from 'mysql2/promise';
 import { setTimeout as delay } from 'node:timers/promises';
 import { ServerPool } from './server-pool.js';
 import { errorOf, failureOf, type StartFailure } from './start-failure.js';
+import { stockSettings } from './stock-settings.js';
 
 declare module 'vitest' {
   interface ProvidedContext {
@@ -41,7 +45,9 @@ type Servers = Pick<ServerPool<ServerOnDemand>, 'lease' | typeof Symbol.asyncDis
 const shortLog = 4 * 1024 * 1024;
 
 function start(name: string): Promise<MysqlServer> {
-  return startMysqlServer(name as MysqlServerName);
+  const server = name as MysqlServerName;
+  const isGiven = Boolean(process.env[kindOf(server) === 'mysql' ? mysqlUrlVariable : mariadbUrlVariable]);
+  return startMysqlServer(server, isGiven ? {} : { settings: stockSettings[server] ?? {} });
 }
 
 async function startBroker(): Promise<ServerOnDemand> {
