@@ -55,6 +55,11 @@ const alone = [
  * those that use the processor, and those that write much come after those that read logs from their beginning.
  */
 const LONG = [
+  'package-git',
+  'mysql-continuity',
+  'postgres-failover',
+  'chaos-dba',
+  'package',
   ...['chaos', 'kafka-chaos', 'mutants', 'log-reader-mysql', 'mysql-liveness', 'replay-cli', 'source-mysql'],
   ...['webhook-receivers', 'take-overs', 'bad-input', 'per-key-order', 'newcomer', 'exactly-once-effects'],
   ...[
@@ -145,7 +150,7 @@ export default defineConfig({
       project('mutants', { include: [mutants], testTimeout: 240_000 }),
     ],
     reporters: ['default', file('test/kit/src/harness/reporter.ts')],
-    maxWorkers: 3,
+    maxWorkers: 4,
     sequence: { sequencer: LongOnesFirst },
   },
 });

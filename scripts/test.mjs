@@ -6,7 +6,16 @@
  *   npm test -- NAME …     the matching suites of either group and nothing else; the arguments go to vitest
  */
 import { spawn } from 'node:child_process';
-import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  chmodSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  statfsSync,
+  writeFileSync,
+} from 'node:fs';
 import { availableParallelism } from 'node:os';
 import path from 'node:path';
 import { build, install, requireNode, root, say, turbo, turboEnvironment } from './prepare.mjs';
@@ -48,6 +57,9 @@ const countsFile = path.join(root, '.cache', `test-counts-${process.pid}.jsonl`)
 mkdirSync(path.dirname(countsFile), { recursive: true });
 writeFileSync(countsFile, '');
 
+const runs = runsInMemory();
+if (runs !== undefined) process.env.STRANDLINE_TEST_RUNS = runs;
+
 let failedSteps = 0;
 for (const [name, command] of Object.entries(steps)) {
   const startedAt = Date.now();
@@ -59,7 +71,20 @@ for (const [name, command] of Object.entries(steps)) {
 }
 process.stdout.write(`${closingLine()}\n`);
 rmSync(countsFile);
+if (runs !== undefined) rmSync(runs, { recursive: true, force: true, maxRetries: 5 });
 process.exitCode = failedSteps === 0 ? 0 : 1;
+
+/** A temporary folder in memory for the servers' data, where there is room: the suites write several gigabytes. */
+function runsInMemory() {
+  const memory = '/dev/shm';
+  if (process.env.STRANDLINE_TEST_RUNS !== undefined || !existsSync(memory)) return undefined;
+  const { bavail, bsize } = statfsSync(memory);
+  if (Math.min(bavail * bsize, process.availableMemory()) < 12 * 2 ** 30) return undefined;
+  const folder = mkdtempSync(path.join(memory, 'strandline-test-'));
+  // Under root, the servers run as another user.
+  chmodSync(folder, 0o755);
+  return folder;
+}
 
 /** Runs a Node script on this terminal and forwards signals to it. */
 function run(command) {

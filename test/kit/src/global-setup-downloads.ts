@@ -14,7 +14,7 @@ import type { TestProject } from 'vitest/node';
 /** Downloads, by the names of the test files that need them. */
 const downloads: readonly (readonly [files: RegExp, start: () => Promise<unknown>[]])[] = [
   [/./, () => [prepareMysqlServer('mysql'), prepareMysqlServer('mariadb')]],
-  [/mysql|mariadb/, () => mysqlServersOfRun().map(prepareMysqlServer)],
+  [/mysql|mariadb|column-decoding/, () => mysqlServersOfRun().map(prepareMysqlServer)],
   [/postgres-versions/, () => ['13', '14', '17'].map(preparePostgres)],
   [/chaos|committed-log|binlog-tool/, () => [binlogTool('mysql'), binlogTool('mariadb')]],
   [/kafka/, () => [prepareKafka().then(prepareKafkaCluster)]],
