@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import {
+  waitUntil,
   databaseKinds,
   EffectCounters,
   PipelineRuns,
@@ -53,6 +54,7 @@ describe.each(databaseKinds)('%s: what a handler does by an inbox takes effect o
         await sleep(testRandom() * 300);
         await life.kill();
       }
+      await waitUntil('the writers have written', () => writers.committed > 200);
       await writers.stop();
       const last = await runs.start();
       const committed = await witness.events();
@@ -98,6 +100,7 @@ describe.each(databaseKinds)('%s: what a handler does by an inbox takes effect o
         await sleep(testRandom() * 300);
         former.signal('SIGCONT');
       }
+      await waitUntil('the writers have written', () => writers.committed > 200);
       await writers.stop();
       const committed = await witness.events();
       await counters.until(committed.length);

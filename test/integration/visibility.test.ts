@@ -20,7 +20,7 @@ test.each(databaseKinds)(
       },
     });
     await pipeline.start();
-    await using writers = outbox.writers({ linger: 0, rows: 1, rollbacks: 0, keys: 500 });
+    await using writers = outbox.writers({ linger: 0, interval: 0, rows: 1, rollbacks: 0, keys: 500 });
     await waitUntil('many were read back', () => seen.length >= 3_000, { deadlineMs: 30_000 });
     await writers.stop();
     expect(notFound).toEqual([]);

@@ -10,6 +10,11 @@ export interface WriterOptions {
   readonly keys?: number;
   /** Longest time between the insert and its commit, in milliseconds; default 3. */
   readonly linger?: number;
+  /**
+   * Shortest time between two transactions of a writer, in milliseconds; default 30. Unpaced writers starve the pipeline under test
+   * and pile up a backlog while it restarts.
+   */
+  readonly interval?: number;
   /** Most rows of one transaction; default 5. */
   readonly rows?: number;
   /** Share of the transactions that roll back; default 0.1. */
@@ -31,7 +36,16 @@ export class OutboxWriters implements AsyncDisposable {
 
   constructor(connect: () => Promise<OutboxSession>, options: WriterOptions = {}) {
     this.#connect = connect;
-    this.#options = { writers: 4, keys: 20, linger: 3, rows: 5, rollbacks: 0.1, tolerant: false, ...options };
+    this.#options = {
+      writers: 4,
+      keys: 20,
+      linger: 3,
+      interval: 30,
+      rows: 5,
+      rollbacks: 0.1,
+      tolerant: false,
+      ...options,
+    };
     this.#loops = Array.from({ length: this.#options.writers }, () => this.#write());
     for (const loop of this.#loops) loop.catch(() => undefined); // told by stop()
   }
@@ -58,7 +72,14 @@ export class OutboxWriters implements AsyncDisposable {
     while (!this.#stopped) {
       try {
         await using session = await this.#connect();
-        while (!this.#stopped) this.#committed += await this.#transaction(session, random);
+        while (!this.#stopped) {
+          const { interval } = this.#options;
+          const [rows] = await Promise.all([
+            this.#transaction(session, random),
+            interval > 0 && sleep(interval),
+          ]);
+          this.#committed += rows;
+        }
       } catch (error) {
         if (!this.#options.tolerant) throw error;
         await sleep(20);

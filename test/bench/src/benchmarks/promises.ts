@@ -122,7 +122,7 @@ async function killedInABacklog(outbox: PostgresTestOutbox, runs: PeerRuns): Pro
 
 async function liveLoad(outbox: PostgresTestOutbox, runs: PeerRuns): Promise<void> {
   await runs.start();
-  await using writers = outbox.writers(WRITERS);
+  await using writers = outbox.writers({ ...WRITERS, interval: 0 });
   await sleep(LIVE);
   await writers.stop();
 }
