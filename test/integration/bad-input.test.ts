@@ -78,7 +78,7 @@ describe('rights', () => {
   }
 
   test('no right to replicate: the remedy gives it', async () => {
-    await using app = await App.create();
+    await using app = await App.unprepared();
     await withUser(app, '', async ({ name, url }) => {
       const refused = await app.refusal(app.pipeline({ url }));
       expect(refused).toMatchObject({ code: 'PG_PRIVILEGE' });
@@ -89,7 +89,7 @@ describe('rights', () => {
   });
 
   test('no right to create the publication: the remedy’s command, run by the owner, is enough', async () => {
-    await using app = await App.create();
+    await using app = await App.unprepared();
     await withUser(app, 'REPLICATION', async ({ url }) => {
       const refused = await app.refusal(app.pipeline({ url }));
       expect(refused).toMatchObject({ code: 'PG_PUBLICATION_MISSING' });
@@ -113,7 +113,7 @@ describe('rights', () => {
       'ALTER ROLE $user BYPASSRLS',
     ],
   ])('%s: only a snapshot needs it, and is refused before there is a slot', async (_, sql, repair) => {
-    await using app = await App.create();
+    await using app = await App.unprepared();
     const ids = await insert(app, 'a');
     await withUser(app, 'REPLICATION', async ({ name, url }) => {
       await app.sql(
@@ -151,7 +151,7 @@ describe('the outbox table', () => {
   });
 
   test('is unlogged: the remedy’s command is enough', async () => {
-    await using app = await App.create();
+    await using app = await App.unprepared();
     await app.sql('ALTER TABLE outbox SET UNLOGGED');
     const refused = await app.refusal(app.pipeline());
     expect(refused).toMatchObject({ code: 'PG_TABLE_UNLOGGED' });
@@ -195,7 +195,7 @@ describe('the publication', () => {
   });
 
   test('was dropped and made anew: what was inserted in between can not be in the stream', async () => {
-    await using app = await App.create();
+    await using app = await App.unprepared();
     await runBefore(app);
     await app.sql(`DROP PUBLICATION ${app.source.publication}`);
     await insert(app, 'unseen');
@@ -274,7 +274,7 @@ describe('the publication', () => {
       `ALTER PUBLICATION p SET (publish = 'insert')`,
     ],
   ])('%s; altered, it serves', async (_, make, problem, repair) => {
-    await using app = await App.create();
+    await using app = await App.unprepared();
     await app.sql('CREATE TABLE other (n int)');
     const named = (sql: string): string =>
       sql.replace('PUBLICATION p', `PUBLICATION ${app.source.publication}`);
@@ -311,7 +311,7 @@ describe('the publication', () => {
 
 describe('create: false', () => {
   test('publication and slot are missing: one after the other, the remedies’ commands are enough', async () => {
-    await using app = await App.create();
+    await using app = await App.unprepared();
     const noPublication = await app.refusal(app.pipeline({ create: false }));
     expect(noPublication).toMatchObject({ code: 'PG_PUBLICATION_MISSING' });
     await app.sql(sqlIn(noPublication.remedy, 'create publication'));
@@ -348,7 +348,7 @@ describe('the slot', () => {
   });
 
   test('belongs to another database', async () => {
-    await using app = await App.create();
+    await using app = await App.unprepared();
     await using other = await testDatabase();
     await other.pool.query(`SELECT pg_create_logical_replication_slot($1, 'pgoutput')`, [other.slot()]);
     const error = await app.refusal(app.pipeline({ slot: other.slot() }));

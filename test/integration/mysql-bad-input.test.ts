@@ -1,5 +1,6 @@
 import { startMariadb, startMysql, startReplica, type MysqlServer } from '@strandline/servers';
 import {
+  readerOf,
   TestLog,
   testMysqlDatabase,
   waitUntil,
@@ -75,6 +76,8 @@ describe.each(bothKinds)('what can not work says why and what to do: %s', (kind)
     await db.pool.query('CREATE VIEW seen AS SELECT * FROM outbox');
     await db.pool.query('CREATE TABLE loose LIKE outbox');
     await db.pool.query('ALTER TABLE loose ENGINE = MyISAM');
+    for (const table of ['seen', 'loose'])
+      await db.pool.query(`GRANT SELECT ON ${table} TO ${readerOf(db.name)}`);
     expect(await refusal(db.url, { outbox: { ...outbox, table: 'seen' } })).toMatchObject({
       code: 'MYSQL_TABLE_MISSING',
     });
