@@ -150,7 +150,7 @@ export default defineConfig({
       project('mutants', { include: [mutants], testTimeout: 240_000 }),
     ],
     reporters: ['default', file('test/kit/src/harness/reporter.ts')],
-    maxWorkers: 4,
+    maxWorkers: 3,
     sequence: { sequencer: LongOnesFirst },
   },
 });

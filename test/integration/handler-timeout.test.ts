@@ -1,10 +1,13 @@
-import { databaseKinds, waitUntil, watchFor } from '@strandline/test-kit';
+import { waitUntil, watchFor } from '@strandline/test-kit';
 import { describe, expect, test } from 'vitest';
 import { FailingShop } from './failing-shop.js';
 
 const TIMEOUT = 200;
 
-describe.each(databaseKinds)('%s: a handler that takes too long', (kind) => {
+/** Nothing here depends on the source. */
+const kind = 'postgres';
+
+describe('a handler that takes too long', () => {
   test('has its signal aborted, is reported, and keeps its key; its place is another key’s', async () => {
     await using shop = await FailingShop.open(kind);
     const { history } = shop;

@@ -42,9 +42,12 @@ const IDS: Readonly<Record<Layout, (n: number) => string>> = {
   camelCase: (n) => `m${String(9 - n)}`,
 };
 
-const CASES = (['postgres', 'mysql'] as const).flatMap((kind) =>
-  (['Debezium', 'Rails', 'camelCase'] as const).map((layout) => [kind, layout] as const),
-);
+/** init.test.ts covers the mapping of each layout; here each runs once to the receiver. */
+const CASES = [
+  ['postgres', 'Debezium'],
+  ['mysql', 'Rails'],
+  ['postgres', 'camelCase'],
+] as const;
 
 describe.each(CASES)('a newcomer with a table on %s as of %s', (kind, layout) => {
   test('has it delivered in order to a service in Python', { timeout: 3 * A_MINUTE }, async () => {

@@ -1,4 +1,4 @@
-import { databaseKinds, waitUntil } from '@strandline/test-kit';
+import { sourceKinds, waitUntil } from '@strandline/test-kit';
 import { describe, expect, test } from 'vitest';
 import { FailingShop } from './failing-shop.js';
 
@@ -6,7 +6,7 @@ import { FailingShop } from './failing-shop.js';
 const HOT = 300;
 const OTHERS = ['b', 'c', 'd'];
 
-describe.each(databaseKinds)('%s: a key that has filled its share of the window', (kind) => {
+describe.each(sourceKinds)('%s: a key that has filled its share of the window', (kind) => {
   test('pauses the source by default, and that is visible', async () => {
     await using shop = await FailingShop.open(kind);
     let letGo: () => void = () => undefined;

@@ -1,8 +1,8 @@
-import { databaseKinds, waitUntil } from '@strandline/test-kit';
+import { sourceKinds, waitUntil } from '@strandline/test-kit';
 import { describe, expect, test } from 'vitest';
 import { FailingShop, NAME } from './failing-shop.js';
 
-describe.each(databaseKinds)('%s: a parked key', (kind) => {
+describe.each(sourceKinds)('%s: a parked key', (kind) => {
   test('that is released from another process runs its letters in order, then what came meanwhile, and is live again', async () => {
     await using shop = await FailingShop.open(kind);
     shop.broken.add('a');

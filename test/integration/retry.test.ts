@@ -1,11 +1,14 @@
-import { databaseKinds, waitUntil } from '@strandline/test-kit';
+import { waitUntil } from '@strandline/test-kit';
 import { PermanentError } from 'strandline';
 import { describe, expect, test } from 'vitest';
 import { FailingShop } from './failing-shop.js';
 
 class Busy extends Error {}
 
-describe.each(databaseKinds)('%s: a failed event is tried again', (kind) => {
+/** Nothing here depends on the source. */
+const kind = 'postgres';
+
+describe('a failed event is tried again', () => {
   test('as the head of its key: what follows waits, others go on, and its backoff takes no place of theirs', async () => {
     await using shop = await FailingShop.open(kind);
     const { history } = shop;

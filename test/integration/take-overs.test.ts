@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import {
-  databaseKinds,
+  sourceKinds,
   faultless,
   onceEach,
   PipelineRuns,
@@ -62,7 +62,7 @@ class Crew {
   }
 }
 
-describe.each(databaseKinds)('%s: three processes of one pipeline', (kind) => {
+describe.each(sourceKinds)('%s: three processes of one pipeline', (kind) => {
   test(
     `lose and stop their owner ${String(TAKE_OVERS)} times at random instants: no gap, no swap, no two owners`,
     PATIENCE,

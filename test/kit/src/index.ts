@@ -88,7 +88,7 @@ export { ServersOnDemand, type MysqlServerKind } from './servers-on-demand.js';
 export { providedUrl } from './servers.js';
 export { TcpProxy, type SessionKind } from './tcp-proxy.js';
 export { TestLog } from './test-log.js';
-export { databaseKinds, testOutbox, type DatabaseKind } from './open-test-outbox.js';
+export { databaseKinds, sourceKinds, testOutbox, type DatabaseKind } from './open-test-outbox.js';
 export { TestOutbox, type LogRelease, type SourceTuning } from './test-outbox.js';
 export { TestPage, type TestPageOptions } from './test-page.js';
 export { uniqueName } from './unique-name.js';

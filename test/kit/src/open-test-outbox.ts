@@ -6,6 +6,9 @@ import type { TestOutbox } from './test-outbox.js';
 export const databaseKinds = ['postgres', 'mysql', 'mariadb'] as const;
 export type DatabaseKind = (typeof databaseKinds)[number];
 
+/** One database per source, for behaviour in which MariaDB runs the same code as MySQL. */
+export const sourceKinds = ['postgres', 'mysql'] as const;
+
 /**
  * `await using outbox = await testOutbox('mysql')`: in a database of its own, empty.
  *

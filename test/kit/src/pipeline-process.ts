@@ -47,7 +47,8 @@ export class PipelineProcess implements AsyncDisposable {
   constructor(options: PipelineProcessOptions) {
     this.run = options.run;
     const child = fork(main, [], {
-      env: { ...process.env, [optionsVariable]: JSON.stringify(options) },
+      // Loading extra certificates is a fifth of the start, and these processes use none.
+      env: { ...process.env, NODE_EXTRA_CA_CERTS: undefined, [optionsVariable]: JSON.stringify(options) },
       execArgv: [], // a test runner's loaders are of no use there
       stdio: ['ignore', 'ignore', 'pipe', 'ipc'],
     });
