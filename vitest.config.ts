@@ -92,7 +92,7 @@ class LongOnesFirst extends BaseSequencer {
   }
 }
 
-/** The test of each promise in docs/promises.md. `npm test` runs these on every database. */
+/** The test of each promise in docs/promises.md. */
 const promises = [
   'completeness',
   'late-commits',

@@ -31,6 +31,9 @@ const tasks = (...names) => [
   `--concurrency=${availableParallelism()}`,
 ];
 
+/** Names of the promise tests that wait for the full run: the third database, and a second large transaction. */
+const deferred = 'mariadb|transaction of wide rows';
+
 const groups = {
   quick: {
     'static checks and unit suites': tasks(
@@ -40,9 +43,12 @@ const groups = {
       'test',
       'test:workspace',
     ),
-    'simulation and promises': projects('simulation', 'promises'),
+    'simulation and promises': [...projects('simulation', 'promises'), '-t', `^(?!.*(${deferred}))`],
   },
-  full: { 'remaining suites': projects('integration', 'servers', 'mutants') },
+  full: {
+    'remaining promises': [...projects('promises'), '-t', deferred],
+    'remaining suites': projects('integration', 'servers', 'mutants'),
+  },
 };
 
 const [group, ...args] = process.argv.slice(2);

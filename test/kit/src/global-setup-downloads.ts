@@ -13,7 +13,7 @@ import type { TestProject } from 'vitest/node';
 
 /** Downloads, by the names of the test files that need them. */
 const downloads: readonly (readonly [files: RegExp, start: () => Promise<unknown>[]])[] = [
-  [/./, () => [prepareMysqlServer('mysql'), prepareMysqlServer('mariadb')]],
+  [/./, () => [prepareMysqlServer('mysql')]],
   [/mysql|mariadb|column-decoding/, () => mysqlServersOfRun().map(prepareMysqlServer)],
   [/postgres-versions/, () => ['13', '14', '17'].map(preparePostgres)],
   [/chaos|committed-log|binlog-tool/, () => [binlogTool('mysql'), binlogTool('mariadb')]],
@@ -29,5 +29,8 @@ const downloads: readonly (readonly [files: RegExp, start: () => Promise<unknown
 export default async function setupDownloads({ vitest }: TestProject): Promise<void> {
   const names = vitest.state.getPaths().map((file) => path.basename(file));
   const needed = downloads.filter(([files]) => names.some((name) => files.test(name)));
-  await Promise.allSettled(needed.flatMap(([, start]) => start()));
+  const started = needed.flatMap(([, start]) => start());
+  // `npm test` excludes MariaDB by test name.
+  if (vitest.config.testNamePattern?.test('mariadb') !== false) started.push(prepareMysqlServer('mariadb'));
+  await Promise.allSettled(started);
 }

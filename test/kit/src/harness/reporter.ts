@@ -1,5 +1,5 @@
 import { appendFileSync } from 'node:fs';
-import type { Reporter, TestModule } from 'vitest/node';
+import type { Reporter, TestCase, TestModule } from 'vitest/node';
 import { requireVariable } from './required.js';
 
 /** Names the tests that were left out, and records the counts that scripts/test.mjs adds up over several runs. */
@@ -9,10 +9,15 @@ export default class SummaryReporter implements Reporter {
     const file = process.env['STRANDLINE_TEST_COUNTS'];
     if (file === undefined) return;
     const count = (state: 'passed' | 'failed' | 'skipped'): number =>
-      modules.flatMap(({ children }) => [...children.allTests(state)]).length;
+      modules.flatMap(({ children }) => [...children.allTests(state)]).filter(isSelected).length;
     const counts = { passed: count('passed'), failed: count('failed'), skipped: count('skipped') };
     appendFileSync(file, `${JSON.stringify(counts)}\n`);
   }
+}
+
+/** vitest reports the tests that `-t` excludes as skipped. */
+function isSelected({ project, fullName }: TestCase): boolean {
+  return project.vitest.config.testNamePattern?.test(fullName.replaceAll(' > ', ' ')) ?? true;
 }
 
 function printLeftOut(modules: readonly TestModule[]): void {
