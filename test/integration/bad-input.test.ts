@@ -440,7 +440,7 @@ describe('the saved offset', () => {
     await using app = await App.create();
     await runBefore(app);
     await app.sql(`SELECT pg_drop_replication_slot('${app.source.slot}')`);
-    await using other = await App.create();
+    await using other = await App.unprepared();
     const error = await app.refusal(app.pipeline({ url: other.db.url }));
     expect(error).toMatchObject({ code: 'PG_OFFSET_FOREIGN' });
     expect(error.message).toContain(`another database: ${app.db.name}`);

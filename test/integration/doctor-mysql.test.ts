@@ -70,6 +70,7 @@ function problems(findings: ReadonlyMap<string, Finding>): Record<string, string
 
 describe.each(['mysql', 'mariadb'] as const)('%s', (kind) => {
   let patient: Patient;
+  const advice = kind === 'mysql' ? { 'mysql-gtid': 'warn' } : {};
   let healthy: Record<string, string>;
   beforeAll(async () => {
     patient = await Patient.create(kind);
@@ -79,8 +80,8 @@ describe.each(['mysql', 'mariadb'] as const)('%s', (kind) => {
     await patient[Symbol.asyncDispose]();
   });
 
-  test('a server as it must be passes', () => {
-    expect(healthy).toEqual({});
+  test('a stock server passes, with the advice to enable GTIDs on MySQL', () => {
+    expect(healthy).toEqual(advice);
   });
 
   test('a user without any right is told which, and the remedies are statements that make it pass', async () => {
@@ -97,8 +98,11 @@ describe.each(['mysql', 'mariadb'] as const)('%s', (kind) => {
     for (const check of ['mysql-replication-slave', 'mysql-replication-client']) await patient.cure(check);
     await patient.cure('mysql-lock-tables', { start: 'snapshot' });
     const left = problems(await patient.diagnose());
-    for (const check of Object.keys(left)) await patient.cure(check);
-    expect(problems(await patient.diagnose({ start: 'snapshot' }))).toEqual({});
+    for (const check of Object.keys(left).filter((name) => !(name in advice))) {
+      // One grant can answer several findings.
+      if (check in problems(await patient.diagnose())) await patient.cure(check);
+    }
+    expect(problems(await patient.diagnose({ start: 'snapshot' }))).toEqual(advice);
   });
 
   test.each([
@@ -127,7 +131,7 @@ describe.each(['mysql', 'mariadb'] as const)('%s', (kind) => {
     const outbox = { table: 'outbox', id: 'id', key: 'key' };
     const running = await patient.diagnose({ outbox }, { offset }, false);
     expect(running.get('mysql-owner')?.found).toMatch(/^connection \d+ of \S+ at \S+ holds the lock/);
-    expect(problems(running)).toEqual({ 'mysql-start': 'warn' });
+    expect(problems(running)).toEqual({ ...advice, 'mysql-start': 'warn' });
     await pipeline.stop();
     if (offset === null) throw new Error('nothing was saved');
     const foreign = { ...offset, identity: { ...offset.identity, table: 'another.outbox' } };

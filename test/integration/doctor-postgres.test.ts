@@ -89,6 +89,7 @@ describe('the remedies are statements that make it pass', () => {
   });
 
   test('a role without any right is told which, and is told the rest all the same', async () => {
+    await patient.run(`drop publication ${patient.outbox.db.publication()}`);
     const findings = await patient.diagnose({ start: 'snapshot' });
     expect(problems(findings)).toMatchObject({
       'postgres-replication': 'fail',

@@ -3,6 +3,7 @@ import type { DiagnosisRequest, Finding } from '@strandline/core';
 import { redisOffsets } from '@strandline/offsets-redis';
 import { startPostgres, startRedis } from '@strandline/servers';
 import {
+  outboxSource,
   PostgresTestOutbox,
   TestLog,
   testOutbox,
@@ -264,13 +265,14 @@ test('strandline doctor tells what to change of store and source, leaves nothing
   await using server = await startRedis({ exclusive: true, args: ['--appendonly', 'no'] });
   const { password } = new URL(server.url);
   await using folder = new CommandFolder();
-  const choice = outbox.sourceChoice();
+  // A role that could create the missing publication, which doctor must not do.
+  await outbox.db.pool.query(`drop publication ${outbox.db.publication()}`);
   writeFileSync(
     folder.file(CONFIG),
     `import { definePipeline, postgres, redisOffsets } from 'strandline';
     export default definePipeline({
       name: 'orders',
-      source: postgres(${JSON.stringify('postgres' in choice ? choice.postgres : {})}),
+      source: postgres(${JSON.stringify(outboxSource(outbox.db))}),
       offsets: redisOffsets({ url: ${JSON.stringify(server.url)}, connectTimeout: 1000 }),
       handle() {},
     });`,

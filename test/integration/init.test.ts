@@ -101,6 +101,10 @@ const CASES = [
   ['mariadb', 'Rails'],
 ] as const;
 
+/** The steps that remain after --apply: stock MySQL has no GTIDs, which init advises and leaves to the operator. */
+const adviceOn = (kind: string) =>
+  kind === 'mysql' ? [{ text: expect.stringContaining('gtid_mode') as string }] : [];
+
 describe.each(CASES)('strandline init on %s, with a table as of %s', (kind, layout) => {
   test('writes a config that runs in order, as a user that may do little else', async () => {
     await using db = await shop(kind);
@@ -120,7 +124,7 @@ describe.each(CASES)('strandline init on %s, with a table as of %s', (kind, layo
     const second = await strandline(...args, '--apply', '--json');
     expect(second).toMatchObject({ code: 0, stderr: '' });
     expect(JSON.parse(second.stdout) as Report).toMatchObject({
-      ...{ steps: [], variables: [], config: { result: 'same' }, envFile: { result: 'same' } },
+      ...{ steps: adviceOn(kind), variables: [], config: { result: 'same' }, envFile: { result: 'same' } },
     });
     expect(folder.read('.env.strandline')).toBe(env);
 
@@ -234,7 +238,7 @@ describe('strandline init', () => {
       text: expect.stringContaining('strandline_outbox') as string,
       done: true,
     });
-    expect(JSON.parse((await strandline(...args)).stdout)).toMatchObject({ steps: [] });
+    expect(JSON.parse((await strandline(...args)).stdout)).toMatchObject({ steps: adviceOn(kind) });
     expect(folder.read('strandline.config.ts')).toContain("strandline_outbox'");
   });
 

@@ -1,5 +1,10 @@
 import { startMariadb, startMysql, type MysqlServer } from '@strandline/servers';
-import { testMysqlDatabase, type MysqlServerKind, type TestMysqlDatabase } from '@strandline/test-kit';
+import {
+  readerOf,
+  testMysqlDatabase,
+  type MysqlServerKind,
+  type TestMysqlDatabase,
+} from '@strandline/test-kit';
 import { writeFile } from 'node:fs/promises';
 import path from 'node:path';
 import type { PoolConnection } from 'mysql2/promise';
@@ -184,8 +189,9 @@ describe.each(bothKinds)('a change of the outbox that was logged as a statement:
     await expectStop(follower, db, 'MYSQL_STATEMENT', /INSERT INTO/);
   });
 
-  test('statements on other tables do not stop it', async () => {
+  test('statements on other tables, and routines whose definitions it may read, do not stop it', async () => {
     await using db = await outboxDatabase(kind);
+    await db.pool.query(`GRANT SELECT, TRIGGER, SHOW VIEW, EXECUTE ON *.* TO ${readerOf(db.name)}`);
     await inSession(db, ['SET GLOBAL log_bin_trust_function_creators = ON'], async (session) => {
       await session.query('CREATE TABLE outbox_archive (n int)');
       await session.query('CREATE TABLE orders (n int)');

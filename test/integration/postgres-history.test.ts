@@ -291,7 +291,7 @@ describe('what the log does not have any more is refused', () => {
   });
 
   test('what is no time, a foreign log, and a publication that is not there', async () => {
-    await using app = await App.create();
+    await using app = await App.unprepared();
     expect(await refusal(app, 'now')).toMatchObject({ code: 'PG_PUBLICATION_MISSING' });
     expect((await app.db.pool.query('SELECT FROM pg_publication')).rowCount).toBe(0);
     await app.start();
@@ -440,7 +440,7 @@ describe('a server', () => {
   });
 
   test('that is only looked at stays as it is: no slot, no publication', async () => {
-    await using app = await App.create();
+    await using app = await App.unprepared();
     const source = postgres(app.source);
     const request = { pipeline: 'app', signal: new AbortController().signal, log: new TestLog() };
     await expect(source.inspect(request)).rejects.toMatchObject({ code: 'PG_PUBLICATION_MISSING' });

@@ -3,7 +3,7 @@
  * the privileges that `strandline init` grants, for the pipeline.
  */
 export function readerOf(database: string): string {
-  return `${database}_reader`;
+  return `${database}_pipeline`;
 }
 
 /** The URL of a test database, or of a proxy to it, with the reader's account. A MySQL user that the test made stays. */

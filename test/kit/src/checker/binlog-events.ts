@@ -1,3 +1,5 @@
+import { randomUUID } from 'node:crypto';
+
 /** One event of a binlog as far as it matters here. */
 export type BinlogEvent =
   /** The beginning of a transaction, or of a statement that is one by itself. */
@@ -82,7 +84,8 @@ export class BinlogEvents {
     const gtid = ofMariadb ?? ofMysql.find((name) => name !== undefined);
     if (gtid === undefined)
       throw new Error(`The binlog has a transaction without a name: ${type.slice(0, 120)}`);
-    this.#take({ what: 'group', gtid });
+    // Without GTIDs every transaction has the same name.
+    this.#take({ what: 'group', gtid: gtid === 'ANONYMOUS' ? `${gtid} ${randomUUID()}` : gtid });
     const begin = lines.find((line) => /^(START TRANSACTION|XA START )/.test(line));
     if (begin !== undefined) this.#take({ what: 'statement', text: begin.replace(endOfStatement, '') });
   }
