@@ -142,11 +142,14 @@ describe.each(databaseKinds)('the tables in %s', (kind) => {
   test('are not reached with a wrong password, or a wrong address', async () => {
     await using db = await letterDatabase(kind);
     const wrong = new URL(db.url);
-    [wrong.username, wrong.password] = ['nobody', 'not-the-password'];
-    await using stranger = closing(deadLetters(db.options(wrong.href)));
-    const refused = await failing(stranger.claim(fence, 'w'));
-    expect(refused).toMatchObject({ code: 'LETTERS_CONFIG', transient: false });
-    expect(inspect(refused, { depth: 9 })).not.toContain('not-the-password');
+    // MySQL 8.4 answers a random third of unknown users with another error.
+    for (let user = 0; user < 20; user += 1) {
+      [wrong.username, wrong.password] = [`nobody${String(user)}`, 'not-the-password'];
+      await using stranger = closing(deadLetters(db.options(wrong.href)));
+      const refused = await failing(stranger.claim(fence, 'w'));
+      expect(refused).toMatchObject({ code: 'LETTERS_CONFIG', transient: false });
+      expect(inspect(refused, { depth: 9 })).not.toContain('not-the-password');
+    }
     const closed = new URL(db.url);
     closed.port = '1';
     await using lost = closing(deadLetters(db.options(closed.href)));

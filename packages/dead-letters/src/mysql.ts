@@ -16,6 +16,7 @@ const TROUBLES: Readonly<Record<number, Trouble>> = {
   1836: 'read-only', // ER_READ_ONLY_MODE
   1045: 'login', // ER_ACCESS_DENIED_ERROR
   1251: 'login', // ER_NOT_SUPPORTED_AUTH_MODE
+  1524: 'login', // ER_PLUGIN_IS_NOT_LOADED
   1049: 'missing', // ER_BAD_DB_ERROR
   1146: 'missing', // ER_NO_SUCH_TABLE
   1046: 'missing', // ER_NO_DB_ERROR

@@ -93,7 +93,7 @@ function asked(connection: Connection, timeout: number, sql: string): Promise<re
 }
 
 /** https://dev.mysql.com/doc/mysql-errors/9.0/en/server-error-reference.html */
-const LOGIN = new Set([1044, 1045, 1049, 1251, 1130]);
+const LOGIN = new Set([1044, 1045, 1049, 1251, 1130, 1524]);
 
 function connectError(cause: unknown, target: string): Error {
   if (cause instanceof ConnectionError) return connectionFailure(cause);

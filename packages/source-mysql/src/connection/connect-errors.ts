@@ -32,6 +32,7 @@ export function connectError(cause: unknown, target: string): MysqlSourceError {
   switch (errno) {
     case 1045: // ER_ACCESS_DENIED_ERROR
     case 1044: // ER_DBACCESS_DENIED_ERROR
+    case 1524: // ER_PLUGIN_IS_NOT_LOADED: MySQL 8.4 gives an unknown user a random plugin, and one of them is disabled
     case 1251:
       return mysqlError(
         'MYSQL_AUTHENTICATION',

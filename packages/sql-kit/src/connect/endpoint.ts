@@ -62,7 +62,11 @@ export abstract class Endpoint<Settings extends { readonly options: Login }> {
         this.tlsRemedies[failure],
         details,
       );
-    if (!this.hasConnected || !this.#canRotate || !/^(28|ER_ACCESS_DENIED_ERROR)/.test(codeOf(cause)))
+    if (
+      !this.hasConnected ||
+      !this.#canRotate ||
+      !/^(28|ER_ACCESS_DENIED_ERROR|ER_PLUGIN_IS_NOT_LOADED)/.test(codeOf(cause))
+    )
       return cause;
     return new ConnectionError(
       'SQL_LOGIN',
