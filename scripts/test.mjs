@@ -75,7 +75,7 @@ for (const [name, command] of Object.entries(steps)) {
   if (code !== 0 || isInterrupted) failedSteps += 1;
   if (isInterrupted) break;
 }
-process.stdout.write(`${closingLine()}\n`);
+if (args.length === 0) process.stdout.write(`${closingLine()}\n`);
 rmSync(countsFile);
 if (runs !== undefined) rmSync(runs, { recursive: true, force: true, maxRetries: 5 });
 process.exitCode = failedSteps === 0 ? 0 : 1;

@@ -75,8 +75,12 @@ export function describeLimits(each: Each, setUp: SetUp): void {
           expect((error as StrandlineError).remedy).not.toBe('');
         }
         expect(await bookmarks.create(name, bookmark)).toBe('exists');
-        expect(await bookmarks.delete(name, bookmark.name)).toBe(true);
-        expect(await bookmarks.create(name, bookmark)).toBe('created');
+        if (text === '{"format": 2}') {
+          await expect(bookmarks.delete(name, bookmark.name)).rejects.toThrow('A newer release');
+        } else {
+          expect(await bookmarks.delete(name, bookmark.name)).toBe(true);
+          expect(await bookmarks.create(name, bookmark)).toBe('created');
+        }
         // A process that is there says it again.
         await instances.report(name, { ...report, id: 'another' }, 600_000);
         expect(await instances.list(name)).toEqual([{ ...report, id: 'another' }]);

@@ -1,5 +1,6 @@
 import type { Offset } from '@strandline/core';
 import {
+  createOutboxTable,
   asReader,
   createOutbox,
   insertRows,
@@ -146,7 +147,8 @@ test('a process that comes back when another one has taken over, and stopped, do
 
 test('of two processes that create the publication at once both start', async () => {
   await using db = await testDatabase();
-  const source = await createOutbox(db);
+  await createOutboxTable(db);
+  const source = outboxSource(db);
   const other = await db.pool.connect();
   await other.query('BEGIN');
   await other.query(

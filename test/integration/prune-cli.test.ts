@@ -1,10 +1,11 @@
-import { testOutbox, waitUntil } from '@strandline/test-kit';
+import { PostgresTestOutbox, readerOf, waitUntil } from '@strandline/test-kit';
 import { writeFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { CommandFolder, CONFIG } from './strandline-command.js';
 
 test('strandline prune tells how much would go, deletes what all have settled, and names who has not', async () => {
-  await using outbox = await testOutbox('postgres');
+  await using outbox = await PostgresTestOutbox.create();
+  await outbox.db.pool.query(`grant delete on outbox to ${readerOf(outbox.db.name)}`);
   await using folder = new CommandFolder();
   const choice = outbox.sourceChoice();
   if (!('postgres' in choice)) throw new Error('it is Postgres');
