@@ -198,9 +198,6 @@ describe('completeness: a start snapshot that is read on', () => {
     const role = `${db.name}_reader`;
     await db.pool.query(`CREATE ROLE ${role} LOGIN REPLICATION PASSWORD 'reader'`);
     await db.pool.query(`GRANT SELECT ON outbox TO ${role}`);
-    await db.pool.query(
-      `CREATE PUBLICATION ${source.publication} FOR TABLE outbox WITH (publish = 'insert')`,
-    );
     await db.pool.query('ALTER TABLE outbox ENABLE ROW LEVEL SECURITY');
     await db.pool.query(`CREATE POLICY one ON outbox USING (key = 'a')`);
     try {
