@@ -131,10 +131,11 @@ export default defineConfig({
   test: {
     projects: [
       // npm test
-      project('unit', {
+      project('unit', { isolate: false, include: ['packages/*/test/**/*.test.ts'], exclude: alone }),
+      project('workspace', {
         isolate: false,
-        include: ['packages/*/test/**/*.test.ts', 'test/**/*.test.ts'],
-        exclude: ['**/node_modules', 'test/{integration,conformance,simulation}/**', fixtures, ...alone],
+        include: ['test/**/*.test.ts'],
+        exclude: ['**/node_modules', 'test/{integration,conformance,simulation}/**', fixtures],
       }),
       project('simulation', { include: ['test/simulation/**/*.test.ts', ...alone], exclude: [mutants] }),
       project('promises', { ...onSharedServers, include: promises }),

@@ -28,7 +28,7 @@ const tasks = (...names) => [
   ...names,
   '--continue',
   '--output-logs=errors-only',
-  `--concurrency=${availableParallelism()}`,
+  `--concurrency=${availableParallelism() + 1}`,
 ];
 
 /** Names of the promise tests that wait for the full run: the third database, and a second large transaction. */
@@ -46,6 +46,8 @@ const groups = {
     'simulation and promises': [...projects('simulation', 'promises'), '-t', `^(?!.*(${deferred}))`],
   },
   full: {
+    // The build checks the types of the packages, and check:types those of the console page.
+    'types of the tests': tasks('check:test-types'),
     'remaining promises': [...projects('promises'), '-t', deferred],
     'remaining suites': projects('integration', 'servers', 'mutants'),
   },
