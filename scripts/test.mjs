@@ -68,6 +68,10 @@ writeFileSync(countsFile, '');
 const runs = runsInMemory();
 if (runs !== undefined) process.env.STRANDLINE_TEST_RUNS = runs;
 
+// MySQL downloads during the static checks. The tests that need it report a failure.
+const { prepareMysql } = await import('../infra/servers/dist/index.js');
+if (args.length === 0) prepareMysql().catch(() => undefined);
+
 let failedSteps = 0;
 for (const [name, command] of Object.entries(steps)) {
   const startedAt = Date.now();
