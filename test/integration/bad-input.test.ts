@@ -515,29 +515,26 @@ describe('while the pipeline runs', () => {
     expect(error.message).toMatch(/are not in the stream/);
   });
 
-  test.concurrent(
-    'the table is renamed: it stops within seconds, and loses no row under either name',
-    async () => {
-      await using app = await App.create();
-      const pipeline = await app.start();
-      await insert(app, 'a', 'b');
-      await app.sql(
-        `BEGIN; INSERT INTO outbox (key) VALUES ('c'); ALTER TABLE outbox RENAME TO events; COMMIT`,
-      );
-      await app.sql(`INSERT INTO events (key) VALUES ('d')`);
-      const error = await app.failure(pipeline);
-      expect(error).toMatchObject({ code: 'PG_TABLE_CHANGED' });
-      expect(error.message).toContain('public.outbox is called public.events now');
-      await app.sql(`INSERT INTO events (key) VALUES ('e')`);
-      expect(await app.refusal(app.pipeline()), 'under the old name').toMatchObject({
-        code: 'PG_TABLE_MISSING',
-      });
-      const renamed = await app.start({ outbox: { ...app.source.outbox, table: 'events' } });
-      await app.untilHandled(5);
-      expect(app.handled.map(({ key }) => key)).toEqual(['a', 'b', 'c', 'd', 'e']);
-      await app.stop(renamed);
-    },
-  );
+  test.concurrent('the table is renamed: it stops within seconds, and loses no row under either name', async () => {
+    await using app = await App.create();
+    const pipeline = await app.start();
+    await insert(app, 'a', 'b');
+    await app.sql(
+      `BEGIN; INSERT INTO outbox (key) VALUES ('c'); ALTER TABLE outbox RENAME TO events; COMMIT`,
+    );
+    await app.sql(`INSERT INTO events (key) VALUES ('d')`);
+    const error = await app.failure(pipeline);
+    expect(error).toMatchObject({ code: 'PG_TABLE_CHANGED' });
+    expect(error.message).toContain('public.outbox is called public.events now');
+    await app.sql(`INSERT INTO events (key) VALUES ('e')`);
+    expect(await app.refusal(app.pipeline()), 'under the old name').toMatchObject({
+      code: 'PG_TABLE_MISSING',
+    });
+    const renamed = await app.start({ outbox: { ...app.source.outbox, table: 'events' } });
+    await app.untilHandled(5);
+    expect(app.handled.map(({ key }) => key)).toEqual(['a', 'b', 'c', 'd', 'e']);
+    await app.stop(renamed);
+  });
 
   test.each([
     ['and named so in the config', 'SELECT', 'events'],

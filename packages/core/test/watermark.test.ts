@@ -7,7 +7,9 @@ import { naiveWatermark } from './naive-watermark.js';
 
 /** One thing that can happen to a watermark. `settle` names the n-th unsettled mark, counted round. */
 type Step =
-  { readonly do: 'append' } | { readonly do: 'pass' } | { readonly do: 'settle'; readonly nth: number };
+  | { readonly do: 'append' }
+  | { readonly do: 'pass' }
+  | { readonly do: 'settle'; readonly nth: number };
 
 const steps: fc.Arbitrary<Step[]> = fc.array(
   fc.oneof(

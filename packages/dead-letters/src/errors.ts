@@ -11,7 +11,11 @@ import { StrandlineError, type ErrorDetails } from '@strandline/core';
  * - `LETTERS_CLOSED`: used after `close()`, or cut short by it.
  */
 export type LettersErrorCode =
-  'LETTERS_CONFIG' | 'LETTERS_UNAVAILABLE' | 'LETTERS_SCHEMA' | 'LETTERS_REFUSED' | 'LETTERS_CLOSED';
+  | 'LETTERS_CONFIG'
+  | 'LETTERS_UNAVAILABLE'
+  | 'LETTERS_SCHEMA'
+  | 'LETTERS_REFUSED'
+  | 'LETTERS_CLOSED';
 
 /** An error of the dead-letter table. Neither it nor its `cause` holds a credential or a payload. */
 export class LettersError extends StrandlineError<LettersErrorCode> {

@@ -9,7 +9,10 @@ import { StrandlineError, type ErrorDetails } from '@strandline/core';
  * - `OFFSETS_CLOSED`: used after `close()`.
  */
 export type OffsetsErrorCode =
-  'OFFSETS_UNAVAILABLE' | 'OFFSETS_CORRUPT' | 'OFFSETS_CONFIG' | 'OFFSETS_CLOSED';
+  | 'OFFSETS_UNAVAILABLE'
+  | 'OFFSETS_CORRUPT'
+  | 'OFFSETS_CONFIG'
+  | 'OFFSETS_CLOSED';
 
 /** An error of the file and the memory offset store. */
 export class OffsetsError extends StrandlineError<OffsetsErrorCode> {

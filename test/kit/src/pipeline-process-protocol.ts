@@ -27,7 +27,14 @@ export type SourceChoice = DatabaseChoice | { readonly kafka: KafkaOptions };
 export type DatabaseChoice = { readonly postgres: PostgresOptions } | { readonly mysql: MysqlOptions };
 
 type TuningField =
-  'concurrency' | 'retry' | 'window' | 'commitInterval' | 'onFailure' | 'parking' | 'maxPerKey' | 'overflow';
+  | 'concurrency'
+  | 'retry'
+  | 'window'
+  | 'commitInterval'
+  | 'onFailure'
+  | 'parking'
+  | 'maxPerKey'
+  | 'overflow';
 
 /** A pipeline as plain data: what its process is told. */
 export interface PipelineProcessOptions {

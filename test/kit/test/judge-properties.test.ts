@@ -5,7 +5,7 @@ import { faultless, idsOf, type Judgement } from '../src/checker/judgement.js';
 import type { HistoryEntry } from '../src/history.js';
 import { CorrectRun, type Draw, type Run } from './correct-run.js';
 
-/** More on request: `JUDGE_RUNS=100000 npx vitest run --project unit test/kit/test/judge-properties.test.ts`. */
+/** More on request: `JUDGE_RUNS=100000 npx vitest run test/kit/test/judge-properties.test.ts`. */
 const numRuns = Number(process.env['JUDGE_RUNS'] ?? 200);
 const patience = { timeout: 20_000 + 50 * numRuns };
 

@@ -5,7 +5,10 @@ import { act, signature } from './act.ts';
 
 /** A place of the log, as the API takes it. */
 export type LogTarget =
-  'earliest' | { readonly bookmark: string } | { readonly position: string } | { readonly time: string };
+  | 'earliest'
+  | { readonly bookmark: string }
+  | { readonly position: string }
+  | { readonly time: string };
 
 export interface ReplayWish {
   readonly from: LogTarget;

@@ -15,7 +15,8 @@ const NAMED = 10;
 
 /** A target as it is read from: bookmarks are positions. */
 export type ResolvedTarget =
-  { readonly position: Position; readonly identity: SourceIdentity | undefined } | { readonly time: string };
+  | { readonly position: Position; readonly identity: SourceIdentity | undefined }
+  | { readonly time: string };
 
 /** Looks bookmarks up. Throws `REPLAY_BOOKMARK`, and what the offset store throws. */
 export async function resolveTarget(

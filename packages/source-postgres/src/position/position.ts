@@ -15,7 +15,8 @@ import { formatLsn, parseLsn, type Lsn } from './lsn.js';
  * grows in commit order. A row's own LSN does not, nor does an id: neither is part of a position.
  */
 export type PostgresPosition =
-  { readonly kind: 'log'; readonly lsn: Lsn; readonly ordinal: number } | SnapshotPosition;
+  | { readonly kind: 'log'; readonly lsn: Lsn; readonly ordinal: number }
+  | SnapshotPosition;
 
 export function logPosition(lsn: Lsn, ordinal: number): Position {
   return rowPosition(formatLsn(lsn), ordinal);

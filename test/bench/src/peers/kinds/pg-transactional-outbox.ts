@@ -51,7 +51,8 @@ const insertMessage = (row: string): string => `
       jsonb_build_object('id', ${row}.id::text, 'key', ${row}.key::text, 'payload', coalesce(${row}.payload, '')))`;
 
 type Controller =
-  'createReplicationMutexConcurrencyController' | 'createReplicationSegmentMutexConcurrencyController';
+  | 'createReplicationMutexConcurrencyController'
+  | 'createReplicationSegmentMutexConcurrencyController';
 
 /** Its table's rows of one reading. With more in front of it, it takes in all at once, and hardly gets to any. */
 const MOST = 5_000;
