@@ -104,7 +104,9 @@ describe('set', () => {
   ] as const)('to %j', async (place, expected) => {
     const { pipeline, store, source } = deskWorld(offsetAt(50));
     const createdAt = '2026-01-01T00:00:00.000Z';
-    const bookmark = { name: 'deploy', position: 'p30', identity: { ...IDENTITY, system: '7300' } };
+    const bookmark = { name: 'deploy', position: 'p30', identity: { ...IDENTITY, timeline: '1' } };
+    const state = await source.inspect();
+    source.inspect = () => Promise.resolve({ ...state, identity: { ...IDENTITY, timeline: '2' } });
     store.marks.set('deploy', { ...bookmark, committedAt: null, createdAt });
     await pipeline.offset.set(place);
     expect(store.saved?.watermark).toBe(expected);
