@@ -31,8 +31,8 @@ const tasks = (...names) => [
   `--concurrency=${availableParallelism() + 1}`,
 ];
 
-/** Names of the promise tests that wait for the full run: the third database, and a second large transaction. */
-const deferred = 'mariadb|transaction of wide rows';
+/** Names of the promise tests that wait for the full run: the third database, and slow variants of a test that stays. */
+const deferred = 'mariadb|wide rows|however many gaps|an earlier owner had settled|owners are stopped';
 
 const groups = {
   quick: {

@@ -32,6 +32,8 @@ describe.each(databaseKinds)('%s: what is read and not settled has a limit', (ki
     await using outbox = await testOutbox(kind);
     await using runs = await PipelineRuns.prepare(outbox, {
       name: 'bounded',
+      sampleEvery: 100,
+      unrecorded: true,
       tuning: { window },
       behaviour: { hold: ['*'] },
     });
@@ -49,13 +51,14 @@ describe.each(databaseKinds)('%s: what is read and not settled has a limit', (ki
     });
 
     life.release();
-    await runs.history.untilSucceeded(rows, 60_000);
+    await life.untilStatus('all rows are settled', ({ settled }) => settled >= rows, 60_000);
     const after = await life.report();
+    expect(after.mostUnsettled).toBeGreaterThan(0);
     expect(after.mostUnsettled).toBeLessThanOrEqual(window.events);
     expect(after.status).toMatchObject({ paused: null, unsettled: 0, source: { state: 'streaming' } });
     // Without limits the rows alone take 200 MiB.
     expect((after.mostRss - before.rss) / MiB).toBeLessThan(128);
-    expect(runs.history.ids('started').length).toBe(rows);
+    expect(after.status.settled).toBe(rows);
   });
 
   test('of bytes: a transaction of wide rows', async () => {
@@ -64,6 +67,7 @@ describe.each(databaseKinds)('%s: what is read and not settled has a limit', (ki
     await using outbox = await testOutbox(kind);
     await using runs = await PipelineRuns.prepare(outbox, {
       name: 'wide',
+      sampleEvery: 1,
       tuning: { window },
       behaviour: { hold: ['*'] },
     });
@@ -89,6 +93,7 @@ describe.each(databaseKinds)('%s: what is read and not settled has a limit', (ki
     await using outbox = await testOutbox(kind);
     await using runs = await PipelineRuns.prepare(outbox, {
       name: 'wide',
+      sampleEvery: 1,
       tuning: { window: { events: 10, bytes: 1_000 } },
     });
     const life = await runs.start();

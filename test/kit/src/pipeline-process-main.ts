@@ -29,7 +29,7 @@ const disk = options.offsets.kind === 'file' ? new PlantedDisk(options.offsets.d
 const write = historyWriter(options.history);
 const handler = new ScriptedHandler(
   (entry) => {
-    write({ ...entry, at: clock.right() });
+    if (options.unrecorded !== true) write({ ...entry, at: clock.right() });
   },
   options.behaviour,
   options.terms === true ? (position) => runOfTerm(options.run, epochAt(position)) : options.run,
@@ -39,8 +39,11 @@ const kill = new PlantedKill(options.killAt ?? null);
 const HANGS_AFTER = 10_000;
 let mostUnsettled = 0;
 let mostBytes = 0;
+let calls = 0;
 
 function observe(): void {
+  calls += 1;
+  if (options.sampleEvery === undefined || calls % options.sampleEvery !== 0) return;
   const { unsettled, bytes } = pipeline.status();
   mostUnsettled = Math.max(mostUnsettled, unsettled);
   mostBytes = Math.max(mostBytes, bytes);

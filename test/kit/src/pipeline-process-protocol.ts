@@ -43,6 +43,10 @@ export interface PipelineProcessOptions {
   readonly offsets: OffsetsChoice;
   readonly tuning?: Pick<PipelineOptions, TuningField>;
   readonly behaviour?: HandlerBehaviour;
+  /** Samples `mostUnsettled` and `mostBytes` at every n-th handler call. Off by default: a status costs more than an event. */
+  readonly sampleEvery?: number;
+  /** Writes no history, for a test of many events that only counts them. */
+  readonly unrecorded?: boolean;
   /** Events are published to Kafka instead of handled. */
   readonly relay?: RelayKafkaOptions;
   /** Connection string of a database with `EffectCounters`, where events are counted over an inbox. */
@@ -61,7 +65,7 @@ export interface PipelineProcessOptions {
 /** What a process looks like from inside. */
 export interface ProcessReport {
   readonly status: PipelineStatus;
-  /** The most events that were admitted and not settled, seen by a handler at any time. */
+  /** The most events that were admitted and not settled, in any sample. */
   readonly mostUnsettled: number;
   readonly mostBytes: number;
   /** Resident memory now, and the most there ever was, in bytes. */
