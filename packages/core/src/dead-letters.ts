@@ -130,6 +130,11 @@ export interface MigrationReport {
   readonly to: number;
   /** A script for a privileged user; empty if the tables were up to date. */
   readonly sql: string;
+  /**
+   * Each separately versioned group of tables, if the store uses more than the dead-letter tables. `sql` then covers all
+   * groups, while `from` and `to` remain those of the dead-letter tables.
+   */
+  readonly groups?: readonly (MigrationReport & { readonly name: string })[];
 }
 
 /**
@@ -195,6 +200,14 @@ export interface DeadLetterStore {
   release(fence: LetterFence): Promise<void>;
   /** Reports pending migrations and, with `apply`, runs them, as `claim` does. Absent if the store has no schema. */
   migrate?(options: { readonly apply: boolean }): Promise<MigrationReport>;
+  /**
+   * Counts the rows that these pipelines have in each of the store's tables and, with `remove`, deletes them. The
+   * pipelines must not be running. An interrupted removal can be repeated.
+   */
+  pipelineRows?(
+    pipelines: readonly string[],
+    options: { readonly remove: boolean },
+  ): Promise<readonly { readonly table: string; readonly rows: number }[]>;
   /** The operator's side of the same table, with connections of its own: whoever opens it closes it. */
   desk(): DeadLetterDesk;
   /**

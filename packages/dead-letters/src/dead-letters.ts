@@ -1,14 +1,12 @@
 import type { DeadLetterDesk, DeadLetterStore } from '@strandline/core';
-import { MysqlEndpoint } from '@strandline/sql-kit';
-import { Connection } from './connection.js';
+import { Database } from './database.js';
 import { SqlDeadLetterDesk } from './desk.js';
-import type { Dialect } from './dialect.js';
-import { Mysql } from './mysql.js';
+import type { FeatureGroup } from './group-access.js';
 import { validate, type DeadLettersOptions, type ValidOptions } from './options.js';
-import { Postgres } from './postgres.js';
 import { SqlDeadLetters } from './store.js';
-import { tablesOf, type Tables } from './tables.js';
-import { Transactions } from './transactions.js';
+
+/** Every group of tables beside the dead letters. */
+const GROUPS: readonly FeatureGroup[] = [];
 
 /**
  * The table in which a pipeline keeps the events that can't be handled, in Postgres, MySQL or MariaDB: the outbox's
@@ -18,8 +16,7 @@ import { Transactions } from './transactions.js';
  */
 export function deadLetters(options: DeadLettersOptions): DeadLetterStore {
   const valid = validate(options);
-  const { transactions, tables } = access(valid);
-  return new SqlDeadLetters(transactions, tables, () => openDesk(valid));
+  return new SqlDeadLetters(new Database(valid, GROUPS), () => openDesk(valid));
 }
 
 /**
@@ -32,17 +29,6 @@ export function deadLetterDesk(options: DeadLettersOptions): DeadLetterDesk {
 }
 
 function openDesk(options: ValidOptions): DeadLetterDesk {
-  const { transactions, tables } = access(options);
+  const { transactions, tables } = new Database(options);
   return new SqlDeadLetterDesk(transactions, tables);
-}
-
-function access(options: ValidOptions): { transactions: Transactions; tables: Tables } {
-  const dialect = dialectOf(options);
-  const tables = tablesOf(options, dialect);
-  const connection = new Connection(dialect, options, dialect.ddl(tables));
-  return { transactions: new Transactions(connection, dialect), tables };
-}
-
-function dialectOf({ endpoint, ...timeouts }: ValidOptions): Dialect {
-  return endpoint instanceof MysqlEndpoint ? new Mysql(endpoint, timeouts) : new Postgres(endpoint, timeouts);
 }

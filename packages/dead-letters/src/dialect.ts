@@ -68,8 +68,8 @@ export interface Dialect {
   readonly textType: string;
   /** What is wrong with a database as a whole for our purpose; null when nothing is. */
   checkDatabase(session: Session): Promise<string | null>;
-  /** `may` is above 0 when this user may make tables there; `isCertain` when it may not be otherwise. */
-  mayCreate(schema: string | null): Question & { readonly isCertain: boolean };
+  /** `may` is above 0 when this user may make these tables there; `isCertain` when it may not be otherwise. */
+  mayCreate(schema: string | null, tables: readonly string[]): Question & { readonly isCertain: boolean };
   /** An insert of so many rows that leaves those alone which are there already. */
   insertNew(table: string, columns: readonly string[], rows: number): string;
   /** An insert into all columns, of no row. */

@@ -26,6 +26,11 @@ export class LettersError extends StrandlineError<LettersErrorCode> {
   }
 }
 
+/** The message without its remedy. */
+export function problemOf({ message, remedy }: LettersError): string {
+  return message.slice(0, message.length - remedy.length).trim();
+}
+
 export function configError(problem: string): LettersError {
   return new LettersError('LETTERS_CONFIG', problem, 'Correct the options of the dead-letter table.');
 }

@@ -1,16 +1,28 @@
 import type { Migration } from '@strandline/sql-kit';
-import { TABLE_NAMES, type Tables } from './tables.js';
+import { createTables, tableName, type Namespace, type TableGroup } from './table-group.js';
+import { tablesOf, type Tables } from './tables.js';
+
+export const DEAD_LETTER_GROUP: TableGroup = {
+  name: 'dead-letter',
+  lock: 'strandline dead letters',
+  tables: [
+    { name: 'dead_letters', ofPipeline: ofOwner },
+    { name: 'parked_keys', ofPipeline: ofOwner },
+    { name: 'letter_owners' },
+  ],
+  migrations: (namespace: Namespace): readonly Migration[] =>
+    migrationsOf(tablesOf(namespace, namespace.dialect)),
+};
+
+function ofOwner(namespace: Namespace): string {
+  return `pipeline = (select id from ${tableName(namespace, 'letter_owners')} where pipeline_hash = ?)`;
+}
 
 /** The history of the tables. The last number is `VERSION`; docs/upgrading.md says how to add one. */
-export function migrationsOf(tables: Tables): readonly Migration[] {
+function migrationsOf(tables: Tables): readonly Migration[] {
   const { dialect, prefix, letters } = tables;
   return [
-    {
-      version: 1,
-      description: 'create the dead-letter tables',
-      pending: ({ catalog }) =>
-        TABLE_NAMES.every((name) => catalog.has(prefix + name)) ? [] : dialect.ddl(tables),
-    },
+    createTables(DEAD_LETTER_GROUP, tables, dialect.ddl(tables)),
     {
       version: 2,
       description: 'record the failure history of dead letters',

@@ -3,7 +3,7 @@ import { backquoteName, type MysqlEndpoint } from '@strandline/sql-kit';
 import type { ConnectionOptions } from 'mysql2';
 import type { Dialect, Link, Question, TableNames, Trouble } from './dialect.js';
 import { unavailable } from './errors.js';
-import { insertInto } from './insert.js';
+import { insertInto, marks } from './insert.js';
 import type { Timeouts } from './options.js';
 import { VERSION } from './tables.js';
 
@@ -87,13 +87,16 @@ export class Mysql implements Dialect {
   }
 
   /** What comes by a role, or by a grant on a pattern of names, is not seen. */
-  mayCreate(schema: string | null): Question & { readonly isCertain: boolean } {
+  mayCreate(schema: string | null, tables: readonly string[]): Question & { readonly isCertain: boolean } {
     const grantee = "concat('''', replace(current_user(), '@', '''@'''), '''')";
     const sql = `select (select count(*) from information_schema.user_privileges
         where grantee = ${grantee} and privilege_type = 'CREATE')
       + (select count(*) from information_schema.schema_privileges
-        where grantee = ${grantee} and privilege_type = 'CREATE' and table_schema = coalesce(?, database())) as may`;
-    return { sql, values: [schema], isCertain: false };
+        where grantee = ${grantee} and privilege_type = 'CREATE' and table_schema = coalesce(?, database()))
+      + (select count(*) = ? from information_schema.table_privileges
+        where grantee = ${grantee} and privilege_type = 'CREATE' and table_schema = coalesce(?, database())
+          and table_name in (${marks(tables.length)})) as may`;
+    return { sql, values: [schema, tables.length, schema, ...tables], isCertain: false };
   }
 
   insertNew(table: string, columns: readonly string[], rows: number): string {

@@ -13,9 +13,11 @@ import type {
   ParkedKey,
 } from '@strandline/core';
 import { claim, noteSuspect, release } from './claim.js';
+import type { Database } from './database.js';
 import { diagnose } from './diagnose/index.js';
 import type { Session } from './dialect.js';
-import { migrate, pendingMigrations } from './migrate.js';
+import { migrate } from './migrate.js';
+import { DEAD_LETTER_GROUP } from './migrations.js';
 import { fencedOwner, type Owner } from './owner-row.js';
 import { readPage } from './pages.js';
 import { park, skip } from './park.js';
@@ -28,14 +30,16 @@ import type { Transactions } from './transactions.js';
 
 /** The owner's side of the tables. Each call that changes something is one transaction behind the owner's row. */
 export class SqlDeadLetters implements DeadLetterStore {
+  readonly #database: Database;
   readonly #transactions: Transactions;
   readonly #tables: Tables;
   readonly #openDesk: () => DeadLetterDesk;
 
   /** @param openDesk makes the operator's side, with a connection of its own */
-  constructor(transactions: Transactions, tables: Tables, openDesk: () => DeadLetterDesk) {
-    this.#transactions = transactions;
-    this.#tables = tables;
+  constructor(database: Database, openDesk: () => DeadLetterDesk) {
+    this.#database = database;
+    this.#transactions = database.transactions;
+    this.#tables = database.tables;
     this.#openDesk = openDesk;
   }
 
@@ -47,7 +51,7 @@ export class SqlDeadLetters implements DeadLetterStore {
     fence: LetterFence,
     watermark: string,
   ): Promise<{ readonly keys: readonly ParkedKey[]; readonly crashes: CrashRecord } | 'fenced'> {
-    await migrate(this.#transactions, this.#tables);
+    await migrate(this.#transactions, this.#tables, DEAD_LETTER_GROUP);
     return this.#transactions.run((session) => claim(session, this.#tables, fence, watermark));
   }
 
@@ -120,19 +124,27 @@ export class SqlDeadLetters implements DeadLetterStore {
   }
 
   migrate({ apply }: { readonly apply: boolean }): Promise<MigrationReport> {
-    return (apply ? migrate : pendingMigrations)(this.#transactions, this.#tables);
+    return this.#database.migrate({ apply });
+  }
+
+  pipelineRows(
+    pipelines: readonly string[],
+    { remove }: { readonly remove: boolean },
+  ): ReturnType<Database['pipelineRows']> {
+    return this.#database.pipelineRows(pipelines, remove);
   }
 
   desk(): DeadLetterDesk {
     return this.#openDesk();
   }
 
-  diagnose(pipelines: readonly string[], limits: LetterLimits): Promise<readonly Finding[]> {
-    return diagnose(this.#transactions, this.#tables, pipelines, limits);
+  async diagnose(pipelines: readonly string[], limits: LetterLimits): Promise<readonly Finding[]> {
+    const findings = await diagnose(this.#transactions, this.#tables, pipelines, limits);
+    return [...findings, ...(await this.#database.diagnose())];
   }
 
   close(): Promise<void> {
-    return this.#transactions.close();
+    return this.#database.close();
   }
 
   #write<T>(fence: LetterFence, work: (session: Session, owner: Owner) => Promise<T>): Promise<T | 'fenced'> {

@@ -2,22 +2,24 @@ import { NEWER_FORMAT_REMEDY, newerFormatProblem } from '@strandline/core';
 import type { Catalog, MigrationSession, StoredVersions } from '@strandline/sql-kit';
 import { LettersError } from './errors.js';
 import { integerOf } from './row.js';
+import { tableName, type Namespace } from './table-group.js';
 import { VERSION, type Tables } from './tables.js';
 import type { Transactions } from './transactions.js';
 
 /**
- * The version marker is the column `letter_owners.version`: its default and its value in every row. Every release
+ * The version marker is the column `version` of a group's last table: its default and its value in every row. Every release
  * checks the row that it locks, so a migration also stops older processes that are still running. A separate version
  * table would need a new grant on MySQL, where `init` grants privileges table by table.
  */
 export async function storedVersions(
   session: MigrationSession,
-  { owners, prefix }: Tables,
+  namespace: Namespace,
+  marker: string,
   catalog: Catalog,
 ): Promise<StoredVersions | null> {
-  const columns = catalog.get(`${prefix}letter_owners`);
+  const columns = catalog.get(namespace.prefix + marker);
   if (columns === undefined) return null;
-  const { rows } = await session.run(`select distinct version from ${owners}`);
+  const { rows } = await session.run(`select distinct version from ${tableName(namespace, marker)}`);
   const declared = Number.parseInt(columns.get('version') ?? '', 10);
   const versions = [Number.isNaN(declared) ? 1 : declared, ...rows.map((row) => integerOf(row, 'version'))];
   return { lowest: Math.min(...versions), highest: Math.max(...versions) };
@@ -32,15 +34,16 @@ export async function checkVersion(transactions: Transactions, { owners, name }:
   if (other !== undefined) throw versionError(name, integerOf(other, 'version'));
 }
 
+export function newerError(tables: string, found: number, supported: number): LettersError {
+  const problem = newerFormatProblem(tables, `version ${String(found)}`, `version ${String(supported)}`);
+  return new LettersError('LETTERS_SCHEMA', problem, NEWER_FORMAT_REMEDY);
+}
+
 export function versionError(database: string, version: number): LettersError {
-  const [found, supported] = [`version ${String(version)}`, `version ${String(VERSION)}`];
-  if (version > VERSION) {
-    const problem = newerFormatProblem(`the dead-letter tables at ${database}`, found, supported);
-    return new LettersError('LETTERS_SCHEMA', problem, NEWER_FORMAT_REMEDY);
-  }
+  if (version > VERSION) return newerError(`the dead-letter tables at ${database}`, version, VERSION);
   return new LettersError(
     'LETTERS_SCHEMA',
-    `The dead-letter table at ${database} is of ${found}, and this is made for ${supported}.`,
+    `The dead-letter table at ${database} is of version ${String(version)}, and this is made for version ${String(VERSION)}.`,
     'Start the pipeline, or run: strandline migrate --apply. Both migrate the tables and keep all dead letters.',
   );
 }

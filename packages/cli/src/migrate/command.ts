@@ -10,7 +10,7 @@ interface MigrateOptions extends PipelineOptions {
 }
 
 const HELP = `
-A pipeline creates and upgrades its dead-letter tables when it starts. If its role has no DDL rights, pipe the output of
+A pipeline creates and upgrades the tables of its SQL store when it starts. If its role has no DDL rights, pipe the output of
 this command into psql or mysql as a privileged user. Without --apply nothing is changed.
 
 Exit codes:
@@ -21,7 +21,7 @@ Exit codes:
 
 export function addMigrate(program: Command, streams: Streams, ended: (exitCode: number) => void): void {
   withJson(withPipeline(program.command('migrate')))
-    .description('print the SQL that creates or upgrades the dead-letter tables')
+    .description('print the SQL that creates or upgrades the tables of the SQL store')
     .option('--apply', 'run the migrations instead of printing them')
     .addHelpText('after', HELP)
     .action(async (options: MigrateOptions) => {
@@ -46,6 +46,10 @@ export function addMigrate(program: Command, streams: Streams, ended: (exitCode:
 /** Always valid SQL, so that a deployment can pipe it into a client unconditionally. */
 function textOf(report: MigrationReport | null, applied: boolean): string {
   if (report === null) return '-- This pipeline has no tables to migrate.';
-  if (report.sql === '') return `-- The dead-letter tables are up to date (version ${String(report.to)}).`;
-  return applied ? `-- Migrated the dead-letter tables to version ${String(report.to)}.` : report.sql;
+  const groups = report.groups ?? [{ name: 'dead-letter', ...report }];
+  const lines = groups.map(({ name, to, sql }) => {
+    if (sql === '') return `-- The ${name} tables are up to date (version ${String(to)}).`;
+    return applied ? `-- Migrated the ${name} tables to version ${String(to)}.` : sql;
+  });
+  return lines.join('\n');
 }

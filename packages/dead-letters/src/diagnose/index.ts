@@ -1,7 +1,8 @@
 import { findingsOf, type Asked, type Finding, type LetterLimits } from '@strandline/core';
-import { LettersError } from '../errors.js';
+import { LettersError, problemOf } from '../errors.js';
 import { SELECTED } from '../letter-rows.js';
-import { pendingMigrations } from '../migrate.js';
+import { mayCreate, pendingMigrations } from '../migrate.js';
+import { DEAD_LETTER_GROUP } from '../migrations.js';
 import { integerOf } from '../row.js';
 import type { Tables } from '../tables.js';
 import { hashOf } from '../text.js';
@@ -36,14 +37,11 @@ async function asked<T>(ask: () => Promise<T>): Promise<Asked<T>> {
   }
 }
 
-function problemOf({ message, remedy }: LettersError): string {
-  return message.slice(0, message.length - remedy.length).trim();
-}
-
 async function askTables(transactions: Transactions, tables: Tables): Promise<TablesState> {
   try {
-    const { from, to, sql: ddl } = await pendingMigrations(transactions, tables);
-    if (from === null) return { kind: 'missing', mayCreate: await mayCreate(transactions, tables), ddl };
+    const { from, to, sql: ddl } = await pendingMigrations(transactions, tables, DEAD_LETTER_GROUP);
+    if (from === null)
+      return { kind: 'missing', mayCreate: await mayCreate(transactions, tables, DEAD_LETTER_GROUP), ddl };
     if (from < to) return { kind: 'outdated', version: to, ddl };
     await transactions.rows(`select ${SELECTED} from ${tables.letters} where 1 = 0`, []);
     for (const sql of usesOf(tables)) await transactions.rows(sql, []);
@@ -52,16 +50,6 @@ async function askTables(transactions: Transactions, tables: Tables): Promise<Ta
     if (!(error instanceof LettersError) || error.code !== 'LETTERS_SCHEMA') throw error;
     return { kind: 'unusable', problem: problemOf(error), remedy: error.remedy };
   }
-}
-
-async function mayCreate(
-  transactions: Transactions,
-  { dialect, schema }: Tables,
-): Promise<'yes' | 'no' | 'unknown'> {
-  const { sql, values, isCertain } = dialect.mayCreate(schema);
-  const [row] = await transactions.rows(sql, values);
-  if (row !== undefined && integerOf(row, 'may') > 0) return 'yes';
-  return isCertain ? 'no' : 'unknown';
 }
 
 /** The servers hold an EXPLAIN against the rights that the statement itself needs, and run nothing. */
