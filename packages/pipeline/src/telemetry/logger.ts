@@ -2,6 +2,8 @@ import { createHmac } from 'node:crypto';
 import type { Logger } from '@strandline/core';
 import pino from 'pino';
 import type { LogKeys } from '../config/options.js';
+import { shortKey } from '../support/short-key.js';
+import { GroupingLog, LineGroups } from './grouping-log.js';
 
 /** Digits of a hash: of a million keys, two share one in one of 37 million cases. */
 const DIGITS = 16;
@@ -18,12 +20,18 @@ const DEEPEST = 6;
 type Disguise = (key: string) => string;
 
 /** The pipeline's logger. Its lines, those of its source and those of `ctx.log` have keys as they are asked for. */
-export function logOf(log: Logger, keys: LogKeys, pipeline: string): Logger {
-  const named = log.child({ pipeline });
-  if (keys === 'plain') return named;
-  if (keys === 'none') return new DisguisingLog(named, () => '(left out)', []);
+export function logOf(log: Logger, keys: LogKeys, pipeline: string): GroupingLog {
+  return new GroupingLog(
+    new DisguisingLog(log.child({ pipeline }), disguiseOf(keys, pipeline), []),
+    new LineGroups(),
+  );
+}
+
+function disguiseOf(keys: LogKeys, pipeline: string): Disguise {
+  if (keys === 'plain') return shortKey;
+  if (keys === 'none') return () => '(left out)';
   const secret = keys === 'hashed' ? pipeline : keys.secret;
-  return new DisguisingLog(named, (key) => hashedKey(key, secret), []);
+  return (key) => hashedKey(key, secret);
 }
 
 /**
@@ -63,17 +71,24 @@ class DisguisingLog implements Logger {
   }
 
   child(fields: Record<string, unknown>): Logger {
+    // The common case of `ctx.log` costs nothing, and stays an instance of the application's own logger.
+    if ('key' in fields && this.#changesNothing(fields)) return this.#log.child(fields);
     const named = this.#log.child(this.#fieldsOf(fields, this.#keys));
     return new DisguisingLog(named, this.#disguise, [...this.#keys, ...keysIn(fields)]);
   }
 
   /** Also what is not written according to the interface, such as a text alone, is passed on. */
   #line(fields: object, message: string): [object, string] {
+    if (this.#changesNothing(fields)) return [fields, message];
     const keys = [...this.#keys, ...keysIn(fields)];
     return [
       typeof fields === 'object' ? this.#fieldsOf(fields, this.#keys) : this.#text(fields, keys),
       typeof message === 'string' ? this.#text(message, keys) : message,
     ] as [object, string];
+  }
+
+  #changesNothing(fields: object): boolean {
+    return this.#disguise === shortKey && !this.#keys.some(isLong) && !hasLongKey(fields, 0);
   }
 
   /** @param about the keys that the line is about, beside those that these fields name */
@@ -106,7 +121,7 @@ class DisguisingLog implements Logger {
 
   #text(text: unknown, keys: readonly string[]): unknown {
     if (typeof text !== 'string') return text;
-    return keys.reduce((rest, key) => rest.replace(occurrences(key), this.#disguise(key)), text);
+    return keys.reduce((rest, key) => replaceKey(rest, key, this.#disguise(key)), text);
   }
 }
 
@@ -117,10 +132,21 @@ function keysIn(fields: unknown): string[] {
   return all.filter((one): one is string => typeof one === 'string' && one !== '');
 }
 
-/** A number is found where no other digit touches it: 7 is not meant by 17 ms. */
-function occurrences(key: string): RegExp {
-  const literal = key.replaceAll(/[\\^$.*+?()[\]{}|]/g, String.raw`\$&`);
-  return /^\d+$/.test(key) ? new RegExp(`(?<!\\d)${literal}(?!\\d)`, 'g') : new RegExp(literal, 'g');
+function isLong(key: string): boolean {
+  return shortKey(key) !== key;
+}
+
+function hasLongKey(value: unknown, depth: number): boolean {
+  if (!isRecord(value) || depth === DEEPEST) return false;
+  return keysIn(value).some(isLong) || Object.values(value).some((field) => hasLongKey(field, depth + 1));
+}
+
+/** A number is found where no other digit touches it: 7 is not meant by 17 ms. No RegExp, which a huge key would exceed. */
+function replaceKey(text: string, key: string, replacement: string): string {
+  const isNumber = /^\d+$/.test(key);
+  return text.replaceAll(key, (found, at: number) =>
+    isNumber && /\d/.test(text.charAt(at - 1) + text.charAt(at + found.length)) ? found : replacement,
+  );
 }
 
 function errorParts({ name, message, stack, cause }: Error): Record<string, unknown> {

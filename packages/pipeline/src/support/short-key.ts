@@ -1,0 +1,25 @@
+import { createHash } from 'node:crypto';
+
+/** Listings show keys of up to this many characters in full. */
+const LONGEST_LISTED = 256;
+const DIGEST_LENGTH = 16;
+/** The length of an abbreviation at most, and of the longest key that is never abbreviated. */
+export const ABBREVIATION_LENGTH = 64;
+const PREFIX_LENGTH = ABBREVIATION_LENGTH - DIGEST_LENGTH - 1;
+const ABBREVIATION = /^.{46,47}…[0-9a-f]{16}$/s;
+
+/**
+ * The key, or for one over `longest` characters its beginning, an ellipsis and 16 digits of its SHA-256. A key has the same
+ * abbreviation everywhere, and commands accept it in place of the key.
+ */
+export function shortKey(key: string, longest: number = LONGEST_LISTED): string {
+  if (key.length <= Math.max(longest, ABBREVIATION_LENGTH)) return key;
+  // Half a surrogate pair would not survive a terminal or a URL.
+  const prefix = key.slice(0, PREFIX_LENGTH).replace(/[\ud800-\udbff]$/, '');
+  return `${prefix}…${createHash('sha256').update(key).digest('hex').slice(0, DIGEST_LENGTH)}`;
+}
+
+/** The beginning of the key that `text` abbreviates; null if `text` is not an abbreviation. */
+export function abbreviatedPrefix(text: string): string | null {
+  return ABBREVIATION.test(text) ? text.slice(0, -DIGEST_LENGTH - 1) : null;
+}
