@@ -62,3 +62,4 @@ export type { StrandView } from './status/strand-view.js';
 export type { PartitionStatus, PipelineStatus } from './status/status.js';
 export type { StoredReason, Totals } from './telemetry/counters.js';
 export type { ThreadsOptions, ThreadsStatus } from './config/threads.js';
+export { shortKey } from './support/short-key.js';

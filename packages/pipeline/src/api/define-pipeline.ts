@@ -34,6 +34,7 @@ import type { PipelineStatus } from '../status/status.js';
 import type { StrandList, StrandQuery } from '../status/strand-list.js';
 import { emit } from '../telemetry/channels.js';
 import type { Totals } from '../telemetry/counters.js';
+import type { GroupingLog } from '../telemetry/grouping-log.js';
 import { KeyHistory } from '../telemetry/key-history.js';
 import { defaultLogger, logOf } from '../telemetry/logger.js';
 import type { PipelineState } from '../telemetry/states.js';
@@ -58,7 +59,7 @@ class PipelineFacade implements Pipeline {
   readonly bookmarks: BookmarkDesk;
   readonly control: ControlDesk;
   readonly #config: PipelineConfig;
-  readonly #log: Logger;
+  readonly #log: GroupingLog;
   readonly #lifecycle: Lifecycle;
   readonly #runner: Runner;
   readonly #keys: KeyOperations;
@@ -203,6 +204,7 @@ class PipelineFacade implements Pipeline {
   async #close(): Promise<void> {
     await this.#reporter.end(this.#lifecycle.state === 'failed' ? 'failed' : 'left');
     await this.#replays.close();
+    this.#log.flush();
     await closeHandlers(this.#config, this.#log);
     await this.offsets.close();
     await this.deadLetters?.close();
