@@ -4,6 +4,7 @@ import type { Logger } from './logger.js';
 import type { LogReader, LogReaderRequest, LogState } from './log-reader.js';
 import type { Offset, OffsetSeed } from './offset.js';
 import type { OutboxPruner, PrunerRequest } from './outbox-pruner.js';
+import type { OutboxReader } from './outbox-reader.js';
 import type { Position } from './position.js';
 import type { SourceBatch } from './source-batch.js';
 import type { SourceIdentity } from './source-identity.js';
@@ -109,4 +110,6 @@ export interface Source {
    * StrandlineError when it can't be told which rows are old, or the user may not delete.
    */
   pruner?(request: PrunerRequest): Promise<OutboxPruner | null>;
+  /** Queries of the outbox table; null if the source is configured without one. The caller closes it. */
+  outbox?(request: Pick<LogReaderRequest, 'pipeline' | 'signal' | 'log'>): Promise<OutboxReader | null>;
 }

@@ -14,5 +14,6 @@ export function sourceOnDemand(name: string, load: () => Promise<Required<Source
     inspect: async (request) => (await loaded()).inspect(request),
     diagnose: async (request) => (await loaded()).diagnose(request),
     pruner: async (request) => (await loaded()).pruner(request),
+    outbox: async (request) => (await loaded()).outbox(request),
   };
 }

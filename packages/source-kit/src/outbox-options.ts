@@ -35,6 +35,11 @@ export interface OutboxTableOptions {
    * The table does not know the commit order of old rows, so name the columns that come closest.
    */
   readonly snapshotOrder?: readonly string[];
+  /**
+   * A SQL condition, such as `processed_at is null`: `start: 'snapshot'` delivers only the existing rows that match it.
+   * Rows committed after the start are all delivered.
+   */
+  readonly snapshotWhere?: string;
 }
 
 /** The same, validated, with every default filled in. */
@@ -48,6 +53,7 @@ export interface OutboxTable {
   readonly headers?: string | undefined;
   readonly columns: readonly string[];
   readonly snapshotOrder?: readonly string[] | undefined;
+  readonly snapshotWhere?: string | undefined;
 }
 
 /** What a server allows. */
@@ -85,6 +91,11 @@ export function outboxSchema(limits: OutboxLimits): z.ZodType<OutboxTable> {
     headers: column.optional(),
     columns: z.array(column).max(limits.columns).default([]),
     snapshotOrder: z.array(column).min(1).max(limits.keyColumns).optional(),
+    snapshotWhere: z
+      .string()
+      .trim()
+      .min(1, 'must be a SQL condition, such as processed_at is null')
+      .optional(),
   });
   return z.preprocess((outbox, context) => {
     if (typeof outbox !== 'object' || outbox === null || Array.isArray(outbox)) return outbox;

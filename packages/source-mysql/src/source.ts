@@ -8,10 +8,12 @@ import {
   type LogState,
   type OpenRequest,
   type OutboxPruner,
+  type OutboxReader,
   type PrunerRequest,
   type Source,
   type SourceStream,
 } from '@strandline/core';
+import { SqlOutboxReader } from '@strandline/source-kit';
 import type { MysqlConfig } from './config/config.js';
 import { connectError, isTransient } from './connection/connect-errors.js';
 import {
@@ -36,6 +38,7 @@ import type { Session } from './connection/session.js';
 import { startingPoint, StartOverError } from './stream/starting-point.js';
 import { MysqlStream } from './stream/stream.js';
 import { streamError } from './continuity/stream-errors.js';
+import { MysqlOutboxSession, queryError } from './table/outbox-session.js';
 import { findTable } from './catalog/table.js';
 
 /** Milliseconds before everything is looked at anew when another process got in between. */
@@ -104,6 +107,21 @@ export class MysqlSource implements Source {
       return await openPruner(connector, this.#config, asked);
     } catch (error) {
       throw asked.signal.aborted ? error : explain(error, connector);
+    }
+  }
+
+  async outbox({ signal }: Pick<LogReaderRequest, 'signal'>): Promise<OutboxReader> {
+    const config = this.#config;
+    const connector = createConnector(config.connection, config, signal);
+    const refusal = (refused: Error): Error => queryError(refused, config.outbox.table);
+    try {
+      return await SqlOutboxReader.open({
+        connect: () => MysqlOutboxSession.connect(connector, config),
+        explain: (error) => explain(error, connector, refusal),
+        signal,
+      });
+    } catch (error) {
+      throw signal.aborted ? error : explain(error, connector, refusal);
     }
   }
 
@@ -190,7 +208,11 @@ export class MysqlSource implements Source {
   }
 }
 
-function explain(error: unknown, connector: Connector): unknown {
+function explain(
+  error: unknown,
+  connector: Connector,
+  refusal = (refused: Error): Error => streamError(refused, ''),
+): unknown {
   if (error instanceof StrandlineError || !(error instanceof Error)) return error;
-  return isTransient(error) ? connectError(error, connector.target) : streamError(error, '');
+  return isTransient(error) ? connectError(error, connector.target) : refusal(error);
 }

@@ -10,10 +10,12 @@ import {
   type Offset,
   type OpenRequest,
   type OutboxPruner,
+  type OutboxReader,
   type PrunerRequest,
   type Source,
   type SourceStream,
 } from '@strandline/core';
+import { SqlOutboxReader } from '@strandline/source-kit';
 import { connectError, isTransient } from './connection/connect-errors.js';
 import type { PostgresConfig } from './config/config.js';
 import { createConnector, endClient } from './connection/connection.js';
@@ -34,6 +36,7 @@ import { streamError } from './stream/stream-errors.js';
 import { slotAdvanced } from './catalog/slot.js';
 import { StartOverError } from './config/errors.js';
 import { checkContinuity } from './continuity/continuity.js';
+import { PostgresOutboxSession, queryError } from './table/outbox-session.js';
 import type { Lsn } from './position/lsn.js';
 
 /** Milliseconds before everything is looked at anew when another process got in between. */
@@ -76,6 +79,18 @@ export class PostgresSource implements Source {
 
   async pruner(asked: PrunerRequest): Promise<OutboxPruner | null> {
     return this.#look(asked, (request) => openPruner(request, asked));
+  }
+
+  async outbox(open: Pick<LogReaderRequest, 'pipeline' | 'signal' | 'log'>): Promise<OutboxReader | null> {
+    const { outbox } = this.#config;
+    if (outbox === null) return null;
+    return this.#look(open, (request) =>
+      SqlOutboxReader.open({
+        connect: () => PostgresOutboxSession.connect(request, outbox),
+        explain: (error) => explain(error, request, (refused) => queryError(refused, outbox.table)),
+        signal: open.signal,
+      }),
+    );
   }
 
   /** For who looks on: nothing is created for it. */
@@ -207,8 +222,12 @@ function beforeFork(offset: Offset, fork: Lsn): Offset {
   };
 }
 
-function explain(error: unknown, { connector, slot, publication }: SessionRequest): unknown {
+function explain(
+  error: unknown,
+  { connector, slot, publication }: SessionRequest,
+  refusal = (refused: Error): Error => streamError(refused, slot, publication),
+): unknown {
   // An error of the offset store passes through: it says itself what is wrong, and where.
   if (error instanceof StrandlineError || !(error instanceof Error)) return error;
-  return isTransient(error) ? connectError(error, connector.target) : streamError(error, slot, publication);
+  return isTransient(error) ? connectError(error, connector.target) : refusal(error);
 }

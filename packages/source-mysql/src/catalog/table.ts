@@ -30,6 +30,7 @@ export interface TableFacts {
   readonly collations: ReadonlyMap<string, string>;
   /** The table has an auto-increment column. */
   readonly autoIncrement: boolean;
+  readonly autoIncrementColumn?: string | undefined;
   /** The server compares table names without regard to case (lower_case_table_names). */
   readonly ignoresCase: boolean;
 }
@@ -89,6 +90,7 @@ export async function findTable(sql: Session, outbox: OutboxTable): Promise<Tabl
      from information_schema.columns where table_schema = ? and table_name = ? order by ordinal_position`,
     [schema, name],
   );
+  const counter = columns.find(({ extra }) => /auto_increment/i.test(extra ?? ''));
   const jsonColumns = await jsonTextColumns(sql, { schema, name });
   return {
     schema: table['schema'] ?? schema,
@@ -108,7 +110,8 @@ export async function findTable(sql: Session, outbox: OutboxTable): Promise<Tabl
         .filter(({ type }) => /^\w*(char|text)/.test(type ?? ''))
         .map((column) => [(column['name'] ?? '').toLowerCase(), column['collated'] ?? '']),
     ),
-    autoIncrement: columns.some(({ extra }) => /auto_increment/i.test(extra ?? '')),
+    autoIncrement: counter !== undefined,
+    autoIncrementColumn: counter?.['name'] ?? undefined,
     ignoresCase: Number(table['folding']) !== 0,
     writers: await OutboxWriters.read(sql, table['schema'] ?? schema, table['name'] ?? name),
   };

@@ -98,7 +98,15 @@ const schema = z
   .refine((config) => (config.url === undefined) !== (config.connection === undefined), {
     path: ['url'],
     error: 'give either url or connection',
-  });
+  })
+  .refine(
+    ({ outbox: { snapshotWhere }, start, firstStart }) =>
+      snapshotWhere === undefined || start === 'snapshot' || firstStart === 'snapshot',
+    {
+      path: ['firstStart'],
+      error: 'must be snapshot with outbox.snapshotWhere, which filters the start snapshot',
+    },
+  );
 
 /** Validates the options and fills in the defaults; throws `MYSQL_CONFIG` with field, value and rule. */
 export function parseMysqlOptions(options: MysqlOptions): MysqlConfig {

@@ -44,6 +44,7 @@ export type MysqlErrorCode =
   /** XA transactions were prepared before the start: their rows can't be read any more. */
   | 'MYSQL_XA_PREPARED'
   | 'MYSQL_SNAPSHOT_ORDER'
+  | 'MYSQL_SNAPSHOT_FILTER'
   /** Too much was inserted since the start snapshot was taken to read it on. */
   | 'MYSQL_SNAPSHOT_STALE'
   /** There is no telling which rows are old. */
@@ -52,6 +53,8 @@ export type MysqlErrorCode =
   | 'MYSQL_PRUNE_KEY'
   /** The user may not delete rows. */
   | 'MYSQL_PRUNE_PRIVILEGE'
+  /** The server refused a query of the outbox table. */
+  | 'MYSQL_QUERY'
   | 'MYSQL_ROW'
   | 'MYSQL_NULL_KEY'
   | 'MYSQL_DECODE'

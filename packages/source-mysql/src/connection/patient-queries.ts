@@ -6,6 +6,7 @@ import type { Session } from './session.js';
 const SENDING = new Set(['Sending to client', 'Writing to net']);
 /** Looks in a row that find nobody at work: an answer may have left between the first and what was heard before it. */
 const LOOKS = 2;
+const PAGE = 5_000;
 
 /**
  * Queries that may take as long as they like, since they may have to sort a table, over a session that may die without
@@ -24,12 +25,26 @@ export class PatientQueries {
   }
 
   /** Rows as the bytes that the server sends. Rejects when the session is lost, and has ended it then. */
-  async bytes(sql: string): Promise<(Buffer | null)[][]> {
+  bytes(sql: string): Promise<(Buffer | null)[][]> {
+    return this.#unlessLost(queryBytes(this.#session, sql, Infinity));
+  }
+
+  /** The same in pages, for a result of any size. A caller that leaves early must destroy the session. */
+  async *pages(sql: string): AsyncGenerator<(Buffer | null)[][]> {
+    const pages = this.#session.pages(sql, PAGE);
+    for (;;) {
+      const next = await this.#unlessLost(pages.next());
+      if (next.done === true) return;
+      yield next.value;
+    }
+  }
+
+  async #unlessLost<T>(answer: Promise<T>): Promise<T> {
     const over = new AbortController();
     const lost = this.#untilLost(over.signal);
     lost.catch(() => undefined);
     try {
-      return await Promise.race([queryBytes(this.#session, sql, Infinity), lost]);
+      return await Promise.race([answer, lost]);
     } finally {
       over.abort();
     }

@@ -1,6 +1,8 @@
 import { withDeadline } from '@strandline/core/timing';
+import type { Connection as CallbackConnection } from 'mysql2';
 import type { Connection, QueryOptions } from 'mysql2/promise';
 import type { Socket } from 'node:net';
+import type { Readable } from 'node:stream';
 
 /**
  * A session for queries. Each answer has a deadline: a connection can die without a word at any time, and the server
@@ -72,6 +74,35 @@ export class Session {
       },
     );
     return rows as unknown[];
+  }
+
+  /**
+   * The rows of a query as bytes, in pages. The socket is paused while nobody asks for the next page. There is no deadline,
+   * and a caller that leaves early must destroy the session.
+   */
+  async *pages(sql: string, size: number): AsyncGenerator<(Buffer | null)[][]> {
+    const { connection } = this.#connection as unknown as { readonly connection: CallbackConnection };
+    const rows: Readable = connection
+      .query({ sql, typeCast: false, rowsAsArray: true })
+      .stream({ highWaterMark: size });
+    const fail = (error: Error): void => {
+      rows.destroy(error);
+    };
+    // The library reports a broken connection to the connection only.
+    connection.on('error', fail);
+    this.#waiting.add(fail);
+    try {
+      let page: (Buffer | null)[][] = [];
+      for await (const row of rows) {
+        if (page.push(row as (Buffer | null)[]) < size) continue;
+        yield page;
+        page = [];
+      }
+      if (page.length > 0) yield page;
+    } finally {
+      connection.off('error', fail);
+      this.#waiting.delete(fail);
+    }
   }
 
   /**

@@ -84,6 +84,10 @@ export class RowMapper {
     this.needed = [...mapped.keys()];
   }
 
+  get id(): MappedColumn {
+    return this.#id;
+  }
+
   /** The event of a row from the log. */
   toEvent(row: LogRow, context: TransactionContext, ordinal: number): MysqlEvent {
     return this.#event(fromLog, row, context, ordinal);

@@ -1,4 +1,4 @@
-import { snapshotPosition } from '@strandline/source-kit';
+import { snapshotFilter, snapshotPosition } from '@strandline/source-kit';
 import type { Position, PositionRange } from '@strandline/core';
 import type { OutboxTable } from '@strandline/source-kit';
 import { quoteName } from '@strandline/sql-kit';
@@ -63,8 +63,7 @@ export class SnapshotReader {
     const { sql, patient, after, ranks } = this.#request;
     await this.#anchorBounds();
     for (let last = orderValues(after); ;) {
-      const condition = last === null ? '' : ` where ${this.#compared(last, '>')}`;
-      const page = `${this.#select()}${condition} ${this.#orderBy('')} limit ${String(PAGE)}`;
+      const page = `${this.#select()}${this.#where(last)} ${this.#orderBy('')} limit ${String(PAGE)}`;
       const rows = await patient.bytes(page);
       ranks.startBatch();
       const events = rows.map((cells) => this.#event(cells)).filter((event) => event !== null);
@@ -83,6 +82,13 @@ export class SnapshotReader {
     // The client refuses some names of columns; these are names that no column has, for the order's sake.
     const cells = [...order, ...mapped].map((cell, index) => `${cell} as "strandline cell ${String(index)}"`);
     return `select ${cells.join(', ')} from ${quoteName(table.schema)}.${quoteName(table.name)}`;
+  }
+
+  /** The rows after `read` that pass the filter and meet the condition. */
+  #where(read: readonly string[] | null, condition: string | null = null): string {
+    const unread = read === null ? null : this.#compared(read, '>');
+    const terms = [snapshotFilter(this.#request.outbox), condition, unread].filter((term) => term !== null);
+    return terms.length === 0 ? '' : ` where ${terms.join(' and ')}`;
   }
 
   #orderBy(direction: '' | ' desc'): string {
@@ -126,11 +132,8 @@ export class SnapshotReader {
     const { patient, after, ranks } = this.#request;
     const row = orderValues(bound);
     if (row === null) return;
-    const read = orderValues(after);
-    const unread = read === null ? '' : ` and ${this.#compared(read, '>')}`;
-    const [found] = await patient.bytes(
-      `${this.#select()} where ${this.#compared(row, comparison)}${unread} ${this.#orderBy(direction)} limit 1`,
-    );
+    const where = this.#where(orderValues(after), this.#compared(row, comparison));
+    const [found] = await patient.bytes(`${this.#select()}${where} ${this.#orderBy(direction)} limit 1`);
     if (found !== undefined) ranks.anchor(bound, snapshotPosition(this.#values(found)));
     else if (comparison === '<=') ranks.anchor(bound, null);
   }

@@ -4,6 +4,7 @@ import { isTransient } from '../connection/connect-errors.js';
 import { begunOf, checkBeforeDump, connectLog, type ConnectedLog } from './connect-log.js';
 import { mysqlError } from '../config/errors.js';
 import { checkIdentity, type MysqlIdentity } from '../continuity/identity.js';
+import { checkSnapshotFilter } from '../snapshot/check-filter.js';
 import { insertedBetween } from '../snapshot/inserted-between.js';
 import type { LiveLogOptions } from '../protocol/live-log-options.js';
 import { positionAt, type LogPlace } from '../position/log-place.js';
@@ -203,6 +204,7 @@ async function withSnapshot(
   try {
     // Whether there is an order to read in must be known first.
     const order = await snapshotOrder(locker, table, config.outbox);
+    await checkSnapshotFilter(locker, table, config.outbox);
     sql = await connector.connect();
     return await work({ sql, locker }, order);
   } catch (error) {

@@ -151,6 +151,10 @@ const schema = z
   .refine((config) => !config.filtered || config.start === 'now', {
     path: ['start'],
     error: 'must be now with filtered: a snapshot has the rows that the filter leaves out',
+  })
+  .refine((config) => config.outbox?.snapshotWhere === undefined || config.start === 'snapshot', {
+    path: ['start'],
+    error: 'must be snapshot with outbox.snapshotWhere, which filters the start snapshot',
   });
 
 /** Validates the options and fills in the defaults; throws `PG_CONFIG` with field, value and rule. */

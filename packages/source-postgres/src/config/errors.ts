@@ -45,6 +45,7 @@ export type PostgresErrorCode =
   /** The slot's connection counts as a synchronous standby: commits would wait for their own handling. */
   | 'PG_SYNC_STANDBY'
   | 'PG_SNAPSHOT_ORDER'
+  | 'PG_SNAPSHOT_FILTER'
   /** Too much was inserted since the start snapshot was taken to read it on. */
   | 'PG_SNAPSHOT_STALE'
   /** There is no telling which rows are old. */
@@ -57,6 +58,8 @@ export type PostgresErrorCode =
   | 'PG_PRUNE_TABLE'
   /** The user may not delete rows, or not see how far replicas are. */
   | 'PG_PRUNE_PRIVILEGE'
+  /** The server refused a query of the outbox table. */
+  | 'PG_QUERY'
   | 'PG_ROW'
   | 'PG_NULL_KEY'
   | 'PG_MESSAGE'

@@ -3,6 +3,7 @@ import type { Offset, Position, SourceBatch } from '@strandline/core';
 import { postgresLiteral } from '@strandline/sql-kit';
 import type { PostgresConfig } from '../config/config.js';
 import type { SnapshotIdentity } from '../continuity/identity.js';
+import { checkSnapshotFilter } from './check-filter.js';
 import { insertedSince } from './inserted-since.js';
 import { parseLsn, type Lsn } from '../position/lsn.js';
 import { logPosition, parsePosition } from '../position/position.js';
@@ -66,6 +67,7 @@ export class SnapshotPhase {
     }
     // A policy would leave rows out without a word; off makes it an error.
     await sql.query('set local row_security = off');
+    await checkSnapshotFilter(sql, table, outbox);
     this.#reader = new SnapshotReader({
       sql,
       table,

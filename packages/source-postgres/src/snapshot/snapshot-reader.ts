@@ -1,9 +1,10 @@
-import { snapshotPosition, type Ids } from '@strandline/source-kit';
+import { snapshotFilter, snapshotPosition, type Ids } from '@strandline/source-kit';
 import type { Position, PositionRange } from '@strandline/core';
 import { postgresLiteral, quoteName } from '@strandline/sql-kit';
 import type pg from 'pg';
 import type { OutboxTable } from '@strandline/source-kit';
 import { unhurried } from '../connection/connection.js';
+import { textRows } from '../connection/text-rows.js';
 import { postgresError } from '../config/errors.js';
 import type { PostgresEvent, TransactionContext } from '../protocol/event.js';
 import type { TableFacts } from '../catalog/outbox-table.js';
@@ -45,9 +46,6 @@ interface Layout {
   readonly columns: readonly string[];
 }
 
-// The server's own text of each value, as the log has it: `col::text` differs for booleans and char(n).
-const RAW_TEXT = { getTypeParser: () => (value: unknown) => value };
-
 /**
  * Reads the rows that were in the outbox before the slot's consistent point, in the configured order. The
  * session must be in a repeatable read transaction.
@@ -66,7 +64,7 @@ export class SnapshotReader {
 
   /** Events in order, some at a time; ends the session's transaction when there are no more. */
   async *read(): AsyncGenerator<readonly PostgresEvent[]> {
-    const { sql } = this.#request;
+    const { sql, outbox } = this.#request;
     await this.#anchorBounds();
     await sql.query(
       `declare strandline_snapshot no scroll cursor for ${this.#select()} ${this.#orderBy('')}`,
@@ -78,17 +76,19 @@ export class SnapshotReader {
       this.#order.startBatch();
       const events = rows.map((row) => this.#event(row)).filter((event) => event !== null);
       if (events.length > 0) yield events;
-      rows = await this.#query({ text: fetch(nextFetch(rows)) });
+      // A filter may have to skip most of the table before it has enough rows.
+      const text = fetch(nextFetch(rows));
+      rows = await this.#query(outbox.snapshotWhere === undefined ? { text } : unhurried(text));
     }
     await sql.query('commit');
   }
 
   /** The rows that are to be read, and of them those that meet the condition. */
   #select(condition?: string): string {
-    const { table, after } = this.#request;
+    const { table, outbox, after } = this.#request;
     const row = orderValues(after);
-    const unread = row === null ? [] : [`${this.#orderTuple()} > ${this.#literal(row)}`];
-    const conditions = condition === undefined ? unread : [...unread, condition];
+    const unread = row === null ? null : `${this.#orderTuple()} > ${this.#literal(row)}`;
+    const conditions = [snapshotFilter(outbox), unread, condition].filter((term) => typeof term === 'string');
     const where = conditions.length === 0 ? '' : ` where ${conditions.join(' and ')}`;
     return `${this.#projection()} from ${table.sqlName}${where}`;
   }
@@ -167,13 +167,8 @@ export class SnapshotReader {
     );
   }
 
-  async #query(query: pg.QueryConfig): Promise<(string | null)[][]> {
-    const result = await this.#request.sql.query<(string | null)[]>({
-      ...query,
-      rowMode: 'array',
-      types: RAW_TEXT,
-    });
-    return result.rows;
+  #query(query: pg.QueryConfig): Promise<(string | null)[][]> {
+    return textRows(this.#request.sql, query);
   }
 }
 

@@ -19,6 +19,7 @@ import {
   slotMissing,
   type SlotFacts,
 } from '../catalog/slot.js';
+import { checkSnapshotFilter } from '../snapshot/check-filter.js';
 import { inSnapshot, snapshotIdentityOf } from '../snapshot/snapshot-phase.js';
 import { snapshotOrderColumns } from '../snapshot/snapshot-reader.js';
 import type { Checkpoint } from '../continuity/checkpoint.js';
@@ -169,6 +170,7 @@ async function firstRunFromSnapshot(
   if (table !== null && request.config.outbox !== null) {
     snapshotOrderColumns(table, request.config.outbox);
     await checkReadable(sql, table);
+    await checkSnapshotFilter(sql, table, request.config.outbox);
   }
   const claimed = await open.claim({ identity, watermark: SNAPSHOT_START });
   if (claimed.watermark !== SNAPSHOT_START) throw new StartOverError('another process took the snapshot');

@@ -1,0 +1,41 @@
+import type { OutboxEvent, Transaction } from './event.js';
+import type { Position } from './position.js';
+
+/** A row to read, and the parts of its event that the table does not store. */
+export interface RowReference {
+  /** As `event.id` has it. */
+  readonly id: string;
+  readonly position: Position;
+  readonly transaction: Transaction;
+}
+
+/**
+ * - `insertion`: all rows, in the reader's `order`.
+ * - `all`: all rows, in any order.
+ * - `filtered-out`: the rows that `outbox.snapshotWhere` excludes from the start snapshot, in any order.
+ */
+export type ScannedRows = 'insertion' | 'all' | 'filtered-out';
+
+/**
+ * Queries the outbox table. It needs only the right to select from it, and works when the log has a gap or the slot is
+ * gone. Make one call at a time. A lost connection is reopened once per call; after that the error is transient.
+ */
+export interface OutboxReader {
+  /** As `event.table` has it. */
+  readonly table: string;
+  /**
+   * One result for each reference, in the same order: the row as it is now, mapped as a streamed row is, or null if it
+   * was deleted. Check `isUndeliverable`. All rows are held in memory, so ask for a few hundred at a time.
+   */
+  read(rows: readonly RowReference[]): Promise<readonly (OutboxEvent | null)[]>;
+  /** Those of the ids that are in the table. */
+  existing(ids: readonly string[]): Promise<readonly string[]>;
+  /** The order of an `insertion` scan, for people: `created_at, id`. It approximates the commit order. */
+  readonly order: string;
+  /** The ids of rows in one consistent snapshot, in pages. A scan is not retried. */
+  scan(rows: ScannedRows): AsyncIterable<readonly string[]>;
+  /** A position at or after every row that this reader has seen so far. */
+  logEnd(): Promise<Position>;
+  /** Idempotent. */
+  close(): Promise<void>;
+}

@@ -1,0 +1,114 @@
+import {
+  StrandlineError,
+  type OutboxEvent,
+  type OutboxReader,
+  type Position,
+  type RowReference,
+  type ScannedRows,
+} from '@strandline/core';
+
+/** The queries of one database on one connection. */
+export interface OutboxSession {
+  readonly table: string;
+  readonly order: string;
+  /** For each row that was found, by its exact id, a function that makes its event. */
+  rows(ids: readonly string[]): Promise<ReadonlyMap<string, (reference: RowReference) => OutboxEvent>>;
+  /** May include ids that the server considers equal to one that was asked for. */
+  ids(ids: readonly string[]): Promise<readonly string[]>;
+  scan(rows: ScannedRows): AsyncIterable<readonly string[]>;
+  logEnd(): Promise<Position>;
+  /** Makes a running query fail. Never rejects. */
+  close(): Promise<void>;
+}
+
+export interface OutboxDriver {
+  connect(): Promise<OutboxSession>;
+  /** Turns a client library's error into the source's. */
+  explain(error: unknown): unknown;
+  readonly signal: AbortSignal;
+}
+
+/** An `OutboxReader` that replaces its connection after any failure. */
+export class SqlOutboxReader implements OutboxReader {
+  readonly table: string;
+  readonly order: string;
+  readonly #driver: OutboxDriver;
+  #session: OutboxSession | null;
+
+  static async open(driver: OutboxDriver): Promise<OutboxReader> {
+    return new SqlOutboxReader(driver, await driver.connect());
+  }
+
+  private constructor(driver: OutboxDriver, session: OutboxSession) {
+    this.table = session.table;
+    this.order = session.order;
+    this.#driver = driver;
+    this.#session = session;
+    driver.signal.addEventListener('abort', this.#abort);
+  }
+
+  async read(rows: readonly RowReference[]): Promise<readonly (OutboxEvent | null)[]> {
+    if (rows.length === 0) return [];
+    const found = await this.#ask((session) => session.rows(rows.map(({ id }) => id)));
+    return rows.map((reference) => found.get(reference.id)?.(reference) ?? null);
+  }
+
+  async existing(ids: readonly string[]): Promise<readonly string[]> {
+    if (ids.length === 0) return [];
+    const found = new Set(await this.#ask((session) => session.ids(ids)));
+    return ids.filter((id) => found.has(id));
+  }
+
+  async *scan(rows: ScannedRows): AsyncGenerator<readonly string[]> {
+    try {
+      yield* (await this.#connected()).scan(rows);
+    } catch (error) {
+      throw this.#explain(error);
+    } finally {
+      // A scan that was left early still occupies its connection.
+      await this.#disconnect();
+    }
+  }
+
+  logEnd(): Promise<Position> {
+    return this.#ask((session) => session.logEnd());
+  }
+
+  close(): Promise<void> {
+    this.#driver.signal.removeEventListener('abort', this.#abort);
+    return this.#disconnect();
+  }
+
+  /** The server or a proxy may have closed an idle connection, so a transient failure is tried once more. */
+  async #ask<T>(query: (session: OutboxSession) => Promise<T>, retry = true): Promise<T> {
+    try {
+      return await query(await this.#connected());
+    } catch (cause) {
+      await this.#disconnect();
+      const error = this.#explain(cause);
+      if (retry && error instanceof StrandlineError && error.transient) return this.#ask(query, false);
+      throw error;
+    }
+  }
+
+  async #connected(): Promise<OutboxSession> {
+    this.#driver.signal.throwIfAborted();
+    this.#session ??= await this.#driver.connect();
+    this.#driver.signal.throwIfAborted();
+    return this.#session;
+  }
+
+  async #disconnect(): Promise<void> {
+    const session = this.#session;
+    this.#session = null;
+    await session?.close();
+  }
+
+  #explain(error: unknown): unknown {
+    return this.#driver.signal.aborted ? this.#driver.signal.reason : this.#driver.explain(error);
+  }
+
+  readonly #abort = (): void => {
+    void this.#disconnect();
+  };
+}

@@ -1,0 +1,157 @@
+import type { OutboxEvent, Position, RowReference, ScannedRows } from '@strandline/core';
+import { filteredOut, insertionOrder, type OrderCandidate, type OutboxSession } from '@strandline/source-kit';
+import { mysqlLiteral, quoteName, quoteTable } from '@strandline/sql-kit';
+import { inspectServer, type ServerFacts } from '../catalog/server.js';
+import { findTable, type ColumnType, type TableFacts } from '../catalog/table.js';
+import type { MysqlConfig } from '../config/config.js';
+import { mysqlError } from '../config/errors.js';
+import { errnoOf } from '../connection/connect-errors.js';
+import type { Connector } from '../connection/connection.js';
+import { PatientQueries } from '../connection/patient-queries.js';
+import type { Session } from '../connection/session.js';
+import { placePosition } from '../position/position.js';
+import { RowMapper, type MappedColumn } from '../protocol/row-mapper.js';
+import { baseType, isBinary, isSerial } from '../protocol/values.js';
+import { logEnd } from '../prune/log-end.js';
+
+type Cells = readonly (Buffer | null)[];
+
+interface Connected {
+  readonly sql: Session;
+  readonly patient: PatientQueries;
+  readonly facts: ServerFacts;
+  readonly table: TableFacts;
+}
+
+/** Queries of the outbox table. They take no locks and do not read the binlog. */
+export class MysqlOutboxSession implements OutboxSession {
+  readonly table: string;
+  readonly order: string;
+  readonly #connected: Connected;
+  readonly #config: MysqlConfig;
+  readonly #mapper: RowMapper;
+  readonly #id: MappedColumn;
+  readonly #orderBy: string;
+
+  static async connect(connector: Connector, config: MysqlConfig): Promise<OutboxSession> {
+    const sql = await connector.connect();
+    try {
+      const facts = await inspectServer(connector, sql, config.metadata);
+      const table = await findTable(sql, config.outbox);
+      // One statement then reads one snapshot of committed rows, whatever the server's default is.
+      await sql.run('set session transaction isolation level read committed');
+      // Server defaults that would cut a scan short, or keep a transaction open.
+      await sql.run('set session sql_select_limit = 18446744073709551615, session autocommit = 1');
+      const patient = new PatientQueries(connector, sql, config.silenceTimeout);
+      return new MysqlOutboxSession({ sql, patient, facts, table }, config);
+    } catch (error) {
+      sql.destroy();
+      throw error;
+    }
+  }
+
+  private constructor(connected: Connected, config: MysqlConfig) {
+    const { table } = connected;
+    const { outbox } = config;
+    this.table = table.label;
+    this.#connected = connected;
+    this.#config = config;
+    this.#mapper = new RowMapper(outbox, table.label, table.columns, config.nullKey, table.charsets);
+    this.#id = this.#mapper.id;
+    const columns = insertionOrder(outbox, table.columns.map(candidateOf));
+    const counter = table.autoIncrementColumn;
+    const ordered =
+      outbox.snapshotOrder !== undefined || columns.includes(outbox.id) || counter === undefined;
+    const order = [...new Set(ordered ? [...columns, outbox.id] : [counter])];
+    this.order = order.join(', ');
+    this.#orderBy = order.map(quoteName).join(', ');
+  }
+
+  async rows(ids: readonly string[]): Promise<Map<string, (reference: RowReference) => OutboxEvent>> {
+    const rows = await this.#byId([this.#id, ...this.#mapper.mapped.values()], ids);
+    return new Map(rows.map((cells) => [this.#idOf(cells), (reference) => this.#event(cells, reference)]));
+  }
+
+  async ids(ids: readonly string[]): Promise<string[]> {
+    return (await this.#byId([this.#id], ids)).map((cells) => this.#idOf(cells));
+  }
+
+  async *scan(rows: ScannedRows): AsyncGenerator<string[]> {
+    const filter = rows === 'filtered-out' ? ` and ${filteredOut(this.#config.outbox)}` : '';
+    const order = rows === 'insertion' ? ` order by ${this.#orderBy}` : '';
+    const select = `${this.#select([this.#id])} where ${quoteName(this.#id.name)} is not null${filter}${order}`;
+    for await (const page of this.#connected.patient.pages(select))
+      yield page.map((cells) => this.#idOf(cells));
+  }
+
+  async logEnd(): Promise<Position> {
+    const { sql, facts } = this.#connected;
+    return placePosition(facts.server, await logEnd(sql, facts));
+  }
+
+  close(): Promise<void> {
+    this.#connected.sql.destroy();
+    return Promise.resolve();
+  }
+
+  #select(columns: readonly MappedColumn[]): string {
+    // The client refuses some column names, and `order by` would prefer an alias to the column.
+    const cells = columns.map(
+      ({ name, codec }, index) => `${codec.select(quoteName(name))} as "strandline cell ${String(index)}"`,
+    );
+    return `select ${cells.join(', ')} from ${quoteTable(this.#connected.table)}`;
+  }
+
+  #byId(columns: readonly MappedColumn[], ids: readonly string[]): Promise<Cells[]> {
+    const type = this.#connected.table.columns[this.#id.index]?.type ?? '';
+    const list = ids.map((id) => idLiteral(id, type)).join(', ');
+    return this.#connected.patient.bytes(
+      `${this.#select(columns)} where ${quoteName(this.#id.name)} in (${list})`,
+    );
+  }
+
+  #idOf([bytes]: Cells): string {
+    return bytes === null || bytes === undefined ? '' : this.#id.codec.fromQuery(bytes);
+  }
+
+  #event(cells: Cells, { position, transaction }: RowReference): OutboxEvent {
+    const { id, commitTime, ordinal } = transaction;
+    const context = { id, timestamp: Date.parse(commitTime), commitTime, position: () => position };
+    const row = new Map(this.#mapper.needed.map((column, index) => [column, cells[index + 1] ?? null]));
+    return this.#mapper.fromQuery(row, context, ordinal);
+  }
+}
+
+/** A quoted number would be compared as a double, which cannot tell large ids apart. */
+function idLiteral(id: string, type: string): string {
+  if (isBinary(type) && /^0x(?:[\da-f]{2})*$/.test(id)) return `x'${id.slice(2)}'`;
+  const isNumber = isSerial(type) || baseType(type) === 'decimal';
+  if (isNumber) return /^-?\d+(\.\d+)?$/.test(id) ? id : 'null';
+  return mysqlLiteral(id);
+}
+
+function candidateOf({ name, type }: ColumnType): OrderCandidate {
+  if (isSerial(type)) return { name, kind: 'integer' };
+  return { name, kind: /^(timestamp|datetime)/.test(type) ? 'time' : 'other' };
+}
+
+/** ER_TABLEACCESS_DENIED_ERROR, ER_COLUMNACCESS_DENIED_ERROR */
+const DENIED = new Set([1142, 1143]);
+
+/** Explains why the server refused a query of the table, for a reason that no retry changes. */
+export function queryError(cause: Error, table: string): Error {
+  if (DENIED.has(errnoOf(cause))) {
+    return mysqlError(
+      'MYSQL_PRIVILEGE',
+      `The user may not read the table ${table} (${cause.message}).`,
+      `Run: grant select on ${table} to <user>;`,
+      { cause },
+    );
+  }
+  return mysqlError(
+    'MYSQL_QUERY',
+    `The server refused a query of the table ${table} (${cause.message}).`,
+    'Check the column names and conditions in outbox: { … }.',
+    { cause },
+  );
+}

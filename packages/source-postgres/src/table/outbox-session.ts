@@ -1,0 +1,136 @@
+import type { OutboxEvent, Position, RowReference, ScannedRows } from '@strandline/core';
+import {
+  filteredOut,
+  insertionOrder,
+  type OrderCandidate,
+  type OutboxSession,
+  type OutboxTable,
+} from '@strandline/source-kit';
+import { quoteName } from '@strandline/sql-kit';
+import type pg from 'pg';
+import { findOutboxTable, type TableFacts } from '../catalog/outbox-table.js';
+import { errorCodeOf } from '../connection/connect-errors.js';
+import { endClient, unhurried } from '../connection/connection.js';
+import { textRows } from '../connection/text-rows.js';
+import type { SessionRequest } from '../continuity/session.js';
+import { RowMapper } from '../protocol/row-mapper.js';
+import { logEnd } from '../prune/log-end.js';
+import { postgresError } from '../config/errors.js';
+
+const SCAN_PAGE = 10_000;
+/** undefined_function, undefined_object: the id's type has no equality, or no array type. */
+const NOT_COMPARABLE = new Set(['42883', '42704']);
+
+/** Queries of the outbox table. They use neither the slot nor the publication. */
+export class PostgresOutboxSession implements OutboxSession {
+  readonly table: string;
+  readonly order: string;
+  readonly #sql: pg.Client;
+  readonly #outbox: OutboxTable;
+  readonly #facts: TableFacts;
+  readonly #mapper: RowMapper;
+  readonly #orderBy: string;
+
+  static async connect({ connector, config }: SessionRequest, outbox: OutboxTable): Promise<OutboxSession> {
+    const sql = await connector.sql();
+    try {
+      const facts = await findOutboxTable(sql, outbox);
+      // A policy would hide rows silently; off makes it an error.
+      await sql.query('set row_security = off');
+      const mapper = new RowMapper(outbox, facts.name, facts.columns, config.nullKey);
+      return new PostgresOutboxSession(sql, outbox, facts, mapper);
+    } catch (error) {
+      await endClient(sql);
+      throw error;
+    }
+  }
+
+  private constructor(sql: pg.Client, outbox: OutboxTable, facts: TableFacts, mapper: RowMapper) {
+    this.table = facts.name;
+    this.#sql = sql;
+    this.#outbox = outbox;
+    this.#facts = facts;
+    this.#mapper = mapper;
+    const columns = insertionOrder(outbox, facts.columns.map(candidateOf));
+    const complete = columns.includes(outbox.id);
+    // Transaction ids are assigned in the order of first writes, and one transaction's rows are mostly stored in order.
+    this.order = [...columns, ...(complete ? [] : ['xmin', 'ctid'])].join(', ');
+    this.#orderBy = [...columns.map(quoteName), ...(complete ? [] : ['age(xmin) desc', 'ctid'])].join(', ');
+  }
+
+  async rows(ids: readonly string[]): Promise<Map<string, (reference: RowReference) => OutboxEvent>> {
+    const names = this.#facts.columns.map(({ name }) => name);
+    const idIndex = names.indexOf(this.#outbox.id);
+    const rows = await this.#byId(names, ids);
+    return new Map(rows.map((cells) => [cells[idIndex] ?? '', (reference) => this.#event(cells, reference)]));
+  }
+
+  async ids(ids: readonly string[]): Promise<string[]> {
+    return (await this.#byId([this.#outbox.id], ids)).map(([id]) => id ?? '');
+  }
+
+  async *scan(rows: ScannedRows): AsyncGenerator<string[]> {
+    const id = quoteName(this.#outbox.id);
+    const filter = rows === 'filtered-out' ? ` and ${filteredOut(this.#outbox)}` : '';
+    const order = rows === 'insertion' ? ` order by ${this.#orderBy}` : '';
+    const select = `select ${id} from ${this.#facts.sqlName} where ${id} is not null${filter}${order}`;
+    // Read committed takes the cursor's snapshot after the table's lock, so a rewritten table does not look empty.
+    await this.#sql.query('begin isolation level read committed read only');
+    await this.#sql.query(unhurried(`declare strandline_scan no scroll cursor for ${select}`));
+    for (;;) {
+      const page = await textRows(this.#sql, unhurried(`fetch ${String(SCAN_PAGE)} from strandline_scan`));
+      if (page.length === 0) break;
+      yield page.map(([text]) => text ?? '');
+    }
+    await this.#sql.query('commit');
+  }
+
+  logEnd(): Promise<Position> {
+    return logEnd(this.#sql);
+  }
+
+  close(): Promise<void> {
+    return endClient(this.#sql);
+  }
+
+  #byId(columns: readonly string[], ids: readonly string[]): Promise<(string | null)[][]> {
+    const select = (operand: string): Promise<(string | null)[][]> => {
+      const text = `select ${columns.map(quoteName).join(', ')} from ${this.#facts.sqlName} where ${operand} = any($1)`;
+      // Without an index on the id this reads the whole table.
+      return textRows(this.#sql, { ...unhurried(text), values: [ids] });
+    };
+    const id = quoteName(this.#outbox.id);
+    return select(id).catch((error: unknown) => {
+      if (!NOT_COMPARABLE.has(errorCodeOf(error) ?? '')) throw error;
+      return select(`${id}::text`);
+    });
+  }
+
+  #event(cells: readonly (string | null)[], { position, transaction }: RowReference): OutboxEvent {
+    const context = { xid: Number(transaction.id), commitMicros: 0n, commitTime: transaction.commitTime };
+    return this.#mapper.fromValues(cells, { position, context, ordinal: transaction.ordinal });
+  }
+}
+
+function candidateOf({ name, typeName }: TableFacts['columns'][number]): OrderCandidate {
+  if (/^(smallint|integer|bigint)$/.test(typeName)) return { name, kind: 'integer' };
+  return { name, kind: typeName.startsWith('timestamp') ? 'time' : 'other' };
+}
+
+/** Explains why the server refused a query of the table, for a reason that no retry changes. */
+export function queryError(cause: Error, table: string): Error {
+  if (errorCodeOf(cause) === '42501') {
+    return postgresError(
+      'PG_PRIVILEGE',
+      `The server denied reading the table ${table} (${cause.message}).`,
+      `Run: grant select on ${table} to <user>; With row-level security, also: alter role <user> bypassrls;`,
+      { cause },
+    );
+  }
+  return postgresError(
+    'PG_QUERY',
+    `The server refused a query of the table ${table} (${cause.message}).`,
+    'Check the column names and conditions in outbox: { … }.',
+    { cause },
+  );
+}

@@ -1,0 +1,112 @@
+import type { OutboxEvent, OutboxReader, Source } from '@strandline/core';
+import {
+  databaseKinds,
+  MysqlTestOutbox,
+  PostgresTestOutbox,
+  rowsInTurn,
+  TestLog,
+  testOutbox,
+  type DatabaseKind,
+  type TestOutbox,
+} from '@strandline/test-kit';
+import { mysql, postgres } from 'strandline';
+import { describe, expect, it, onTestFinished } from 'vitest';
+
+const request = {
+  pipeline: 'rows',
+  log: new TestLog(),
+  get signal() {
+    return new AbortController().signal;
+  },
+};
+
+async function run(outbox: TestOutbox, sql: string): Promise<void> {
+  if (outbox instanceof PostgresTestOutbox) await outbox.db.pool.query(sql);
+  if (outbox instanceof MysqlTestOutbox) await outbox.db.pool.query(sql);
+}
+
+function sourceWith(outbox: TestOutbox, mapping: { readonly id: string }): Source {
+  const choice = outbox.sourceChoice();
+  return 'postgres' in choice
+    ? postgres({ ...choice.postgres, outbox: { ...choice.postgres.outbox, ...mapping } })
+    : mysql({ ...choice.mysql, outbox: { ...choice.mysql.outbox, ...mapping } });
+}
+
+async function open(source: Source): Promise<OutboxReader> {
+  const reader = await source.outbox?.(request);
+  if (reader === null || reader === undefined) throw new Error('The source has no outbox reader.');
+  onTestFinished(() => reader.close());
+  return reader;
+}
+
+async function scanned(pages: AsyncIterable<readonly string[]>): Promise<string[]> {
+  const ids: string[] = [];
+  for await (const page of pages) ids.push(...page);
+  return ids;
+}
+
+/** Column types with two literals each. */
+const BOTH = [
+  ['bigint', '9007199254740993', '9007199254740992'],
+  ['decimal(30,2)', '12345678901234567890123.10', '-1'],
+  ['varchar(40)', "'it''s {a,\"b\"} ?'", "'NULL'"],
+  ['char(8)', "'ab'", "'ä'"],
+] as const;
+const UUID = ['uuid', "'f0000000-0000-4000-8000-000000000001'", "'00000000-0000-4000-8000-000000000002'"];
+const BINARY = ['binary(4)', "x'00ff'", "x'27005c01'"];
+const ID_TYPES: Readonly<Record<DatabaseKind, readonly (readonly string[])[]>> = {
+  postgres: [...BOTH, UUID, ['bytea', "'\\x00ff'", "'\\x27'"], ['json', "'[1]'", "'{}'"]],
+  mysql: [...BOTH, BINARY, ['text charset latin1', "'é'", "'e'"]],
+  mariadb: [...BOTH, BINARY, UUID],
+};
+
+describe.each(databaseKinds)('the outbox reader on %s', (kind) => {
+  it('returns the events that the log delivered, for any type of id', async () => {
+    await using outbox = await testOutbox(kind);
+    const types = ID_TYPES[kind];
+    const names = types.map((_, index) => `c${String(index)}`);
+    await run(
+      outbox,
+      `alter table outbox ${types.map(([type = ''], i) => `add c${String(i)} ${type}`).join()}`,
+    );
+    if (kind !== 'postgres') await run(outbox, 'alter table outbox drop token');
+    const from = { ...request, from: 'now' } as const;
+    const logs = [];
+    for (const id of names) logs.push(await sourceWith(outbox, { id }).reader(from));
+    const key = kind === 'postgres' ? 'key' : '`key`';
+    const rows = [1, 2].map((n) => `('k', 'p', ${types.map((type) => type[n]).join()})`);
+    await run(outbox, `insert into outbox (${key}, payload, ${names.join()}) values ${rows.join()}`);
+
+    for (const [index, log] of logs.entries()) {
+      const streamed: OutboxEvent[] = [];
+      for await (const { events } of log.read()) if (streamed.push(...events) === 2) break;
+      await log.close();
+      const reader = await open(sourceWith(outbox, { id: names[index] ?? '' }));
+      const ids = streamed.map(({ id }) => id);
+      expect(JSON.stringify(await reader.read(streamed))).toBe(JSON.stringify(streamed));
+      expect(await reader.existing(ids)).toEqual(ids);
+      expect((await scanned(reader.scan('insertion'))).sort()).toEqual(ids.sort());
+      await reader.close();
+    }
+  });
+
+  it('scans one snapshot, reports deleted rows, and survives a lost connection', async () => {
+    await using outbox = await testOutbox(kind);
+    await outbox.insertInOneTransaction(rowsInTurn(12_000, 3));
+    const before = await outbox.idsAbove('0');
+    const reader = await open(outbox.source());
+    const ids: string[] = [];
+    for await (const page of reader.scan('insertion')) {
+      if (ids.length === 0) await run(outbox, 'delete from outbox where id > 11000');
+      ids.push(...page);
+    }
+    expect(ids).toEqual(before);
+
+    const transaction = { id: '7', ordinal: 1, commitTime: '2026-01-01T00:00:00.000001Z' };
+    const references = ['11999', '2'].map((id) => ({ id, position: 'p', transaction }));
+    expect(await reader.read(references)).toMatchObject([null, references[1]]);
+    if (kind === 'postgres') await outbox.sessionsOf(request.pipeline).end('query');
+    expect(await reader.existing(['11999', '2'])).toEqual(['2']);
+    await reader.close();
+  });
+});
