@@ -25,9 +25,9 @@ const LAYERS: Readonly<Record<string, string>> = {
     '* diagnose offsets log group record-event.ts wire identity.ts position.ts config.ts errors.ts',
   'sql-kit': 'migrations connect url *',
   'source-mysql':
-    '* diagnose prune reader stream snapshot continuity protocol catalog position connection config',
+    '* diagnose table prune reader stream snapshot continuity protocol catalog position connection config',
   'source-postgres':
-    '* diagnose prune reader stream snapshot continuity protocol catalog position connection config',
+    '* diagnose table prune reader stream snapshot continuity protocol catalog position connection config',
 };
 
 const packages = readdirSync(path.join(root, 'packages'));

@@ -83,6 +83,7 @@ export type {
   PrunerRequest,
   ServerLoad,
 } from './outbox-pruner.js';
+export type { OutboxReader, RowReference, ScannedRows } from './outbox-reader.js';
 export { delayCeiling, nextDelay, type RetryPolicy } from './retry-policy.js';
 export { cut, shortError, type ShortError } from './short-error.js';
 export type { SourceBatch } from './source-batch.js';

@@ -1,6 +1,7 @@
 export { Asking, QUESTION_LIMIT, unlessUnasked, type Explain } from './asking.js';
 export { IdSet, type Ids } from './id-set.js';
 export { leastUlid, leastUuid } from './id-times.js';
+export { insertionOrder, type OrderCandidate } from './insertion-order.js';
 export { sourceOnDemand } from './on-demand.js';
 export {
   outboxSchema,
@@ -14,6 +15,8 @@ export { Pending, type PendingLimits, type PendingOptions } from './pending.js';
 export type { OutboxPreset } from './presets.js';
 export { readerFields, type ReaderConfig, type ReaderOptions } from './reader-options.js';
 export { SqlPruner, type PrunableRows, type ScannedRow } from './sql-pruner.js';
+export { SqlOutboxReader, type OutboxSession } from './sql-outbox-reader.js';
+export { filteredOut, snapshotFilter } from './snapshot-filter.js';
 export { SnapshotOrder } from './snapshot-order.js';
 export {
   parseSnapshotPosition,
