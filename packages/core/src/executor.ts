@@ -5,6 +5,7 @@ import { Holds } from './holds.js';
 import { ParkedStrands } from './parked-strands.js';
 import type { Permits, PermitWaiter } from './permits.js';
 import type { Position } from './position.js';
+import type { Probe } from './probe-choice.js';
 import { Progress } from './progress.js';
 import { nextDelay, type RetryPolicy } from './retry-policy.js';
 import { StrandTable, type StrandCounts } from './strand-table.js';
@@ -86,13 +87,23 @@ export class Executor {
     this.strands.append(entry);
   }
 
-  /** Returns the next strand, now running with its events in flight, or null when none may run. */
-  take(): Strand | null {
+  /** Whether a strand is ready and this executor's own limits let it run. */
+  get canTake(): boolean {
     const { strands } = this;
-    if (strands.running >= this.#concurrency || this.holds.paused || !strands.hasReady) return null;
+    return strands.running < this.#concurrency && !this.holds.paused && strands.hasReady;
+  }
+
+  /**
+   * Returns the next strand, now running with its events in flight, or null when none may run.
+   *
+   * @param probe given while the circuit breaker is open
+   */
+  take(probe: Probe | null = null): Strand | null {
+    const { strands } = this;
+    if (!this.canTake) return null;
     // Checked last, because a refusal joins the queue for a permit.
     if (this.#shared?.permits.acquire(this.#shared.waiter) === false) return null;
-    const strand = strands.startNext();
+    const strand = probe === null ? strands.startNext() : strands.startProbe(probe, this.#options.random());
     // A retry has the same events, whatever has queued behind them since.
     if (strand.attempt === 0) strand.inFlight = strand.alone ? 1 : Math.min(this.#batch, strand.length);
     strand.attempt += 1;
@@ -109,12 +120,13 @@ export class Executor {
    * Records a failed call. The head stays the head.
    *
    * @param notBefore the least delay of the next attempt, in milliseconds
+   * @param spent the attempts that count against the retry policy
    */
-  fail(strand: Strand, error: unknown, now: number, notBefore = 0): FailureDecision {
+  fail(strand: Strand, error: unknown, now: number, notBefore = 0, spent = strand.attempt): FailureDecision {
     this.#endCall(strand);
     strand.failed(error, now);
     const { retry, random } = this.#options;
-    const delay = nextDelay(retry, strand.attempt, now - strand.firstFailedAt, error, random());
+    const delay = nextDelay(retry, spent, now - strand.firstFailedAt, error, random());
     if (delay === null) {
       this.strands.move(strand, 'exhausted');
       return { outcome: 'exhausted' };
@@ -133,6 +145,15 @@ export class Executor {
     this.#endCall(strand);
     strand.attempt -= 1;
     this.strands.requeue(strand);
+  }
+
+  /** Like `putBack`, but the strand waits in backoff until `dueAt`. */
+  defer(strand: Strand, dueAt: number): void {
+    this.#endCall(strand);
+    strand.attempt -= 1;
+    const isHeld = this.holds.has(strand.key);
+    if (!isHeld) strand.tryAgainAt(dueAt);
+    this.strands.move(strand, isHeld ? 'held' : 'backoff');
   }
 
   /**

@@ -31,7 +31,15 @@ export interface HandlerContext {
   readonly settledBefore: string | null;
   /**
    * Should this attempt fail, the next one comes no sooner than that, in milliseconds from the failure: what an
-   * outside service asked for (`Retry-After`). The attempts that the policy allows are counted all the same.
+   * outside service asked for (`Retry-After`). The attempt counts, unless `rateLimited` is given.
    */
-  retryAfter(milliseconds: number): void;
+  retryAfter(milliseconds: number, options?: RetryAfterOptions): void;
+}
+
+export interface RetryAfterOptions {
+  /**
+   * The service refused the call because of its rate limit, so the failure is no fault of the event. It spends no attempt,
+   * unless `retry.attempts` is set. With `pipeline` all keys wait, and then ramp up; with `key` only this one waits.
+   */
+  readonly rateLimited?: 'key' | 'pipeline' | undefined;
 }

@@ -27,7 +27,14 @@ export class ReadyQueue {
     return strand;
   }
 
-  /** Takes out those that fit, in one pass over all: only an operator asks for it. */
+  /** In queue order. */
+  toArray(): Strand[] {
+    const strands: Strand[] = [];
+    for (let strand = this.#first; strand !== null; strand = strand.nextReady) strands.push(strand);
+    return strands;
+  }
+
+  /** Takes out those that fit, in one pass over all. Only operator commands and probes need it. */
   withdraw(fits: (strand: Strand) => boolean): Strand[] {
     const withdrawn: Strand[] = [];
     let strand = this.#first;

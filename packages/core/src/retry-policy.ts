@@ -32,7 +32,7 @@ export function delayCeiling(policy: RetryPolicy, attempt: number): number {
 
 /**
  * The delay before the next call, or null to give up.
- * @param attempt calls made so far, at least 1
+ * @param attempt attempts spent so far; 0 if all failures were excused
  * @param elapsed milliseconds since the first failure of this event
  * @param random a number in [0, 1)
  */
@@ -50,7 +50,7 @@ export function nextDelay(
 }
 
 /** A question that can't be answered must not end the process: the event would be delivered again, and asked about again. */
-function isRetryable({ retryable }: RetryPolicy, error: unknown): boolean {
+export function isRetryable({ retryable }: RetryPolicy, error: unknown): boolean {
   try {
     return !(error instanceof PermanentError) && retryable?.(error) !== false;
   } catch {

@@ -1,6 +1,7 @@
 import { BackoffHeap } from './backoff-heap.js';
 import { invariant } from './errors.js';
 import { LiveStrands } from './live-strands.js';
+import { chooseProbe, type Probe } from './probe-choice.js';
 import type { Progress } from './progress.js';
 import { ReadyQueue } from './ready-queue.js';
 import { Strand, type Entry, type StrandState } from './strand.js';
@@ -100,6 +101,14 @@ export class StrandTable {
     return strand;
   }
 
+  /** Makes the ready strand running that suits a probe of the circuit breaker. */
+  startProbe(probe: Probe, random: number): Strand {
+    const strand = chooseProbe(this.#ready.toArray(), probe, random);
+    invariant(strand !== undefined, 'no strand is ready');
+    this.move(strand, 'running');
+    return strand;
+  }
+
   /** Settles the events in flight, then requeues the strand, or deletes it if it is empty. */
   settleInFlight(strand: Strand): void {
     const count = strand.inFlight;
@@ -118,7 +127,7 @@ export class StrandTable {
     this.move(strand, this.#isHeld(strand.key) ? 'held' : 'ready');
   }
 
-  /** Moving a ready strand scans the ready queue; only operator commands do that. */
+  /** Moving a ready strand scans the ready queue; only operator commands and probes do that. */
   move(strand: Strand, next: StrandState): void {
     if (strand.state === 'ready') this.#ready.withdraw((other) => other === strand);
     else if (strand.state === 'backoff') this.#backoff.remove(strand);

@@ -30,7 +30,7 @@ export class Entry extends Mark {
  *
  *     ready ──take──► running ──succeed──► ready, or gone when empty
  *       ▲                │  └─markStuck─► stuck ──succeed, fail──► as if it were running
- *       │               fail
+ *       │           fail, defer
  *       │                ├──► backoff ──its time comes, tryNow──► ready
  *       │                └──► exhausted ──skip, narrow──► ready, or gone when empty
  *       │                         └─────halt──► halted ──tryAfresh──► ready
@@ -72,6 +72,8 @@ export class Strand {
   #alone = 0;
   /** What is known of the present head's failures. Few heads fail: the others carry no room for it. */
   #failures: HeadFailures | null = null;
+  /** The end of a backoff for a head that was deferred and has not failed. */
+  #deferredUntil: number | null = null;
 
   constructor(readonly key: string) {}
 
@@ -104,7 +106,7 @@ export class Strand {
 
   /** When the present head is tried again, while in backoff; NaN otherwise. */
   get dueAt(): number {
-    return this.#failures?.dueAt ?? NaN;
+    return this.#failures?.dueAt ?? this.#deferredUntil ?? NaN;
   }
 
   /** What the present head last failed with. */
@@ -123,9 +125,10 @@ export class Strand {
     else this.#failures.add(error, now);
   }
 
-  /** The present head, which has failed, is tried again then, or (NaN) waits for no moment any more. */
+  /** The present head is tried again then, or (NaN) waits for no moment any more. */
   tryAgainAt(dueAt: number): void {
     if (this.#failures !== null) this.#failures.dueAt = dueAt;
+    else this.#deferredUntil = Number.isNaN(dueAt) ? null : dueAt;
   }
 
   /** The head is handled by itself. */

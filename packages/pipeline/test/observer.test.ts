@@ -137,6 +137,7 @@ describe('what an owner tells of itself', () => {
     const run = new Session({
       config: pipelineConfig({
         concurrency: 40,
+        breaker: false,
         handle: ({ id }) => {
           if (id.startsWith('1')) return held.promise;
           throw Object.assign(new Error('\u0001'.repeat(100_000)), {

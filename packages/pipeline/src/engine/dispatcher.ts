@@ -1,7 +1,8 @@
-import type { Strand } from '@strandline/core';
+import { deferralOf, type Strand } from '@strandline/core';
 import type { BatchHandler, Handler } from '../config/options.js';
 import { Condition } from '../support/promises.js';
 import { TurnWatch } from '../telemetry/turn-watch.js';
+import type { CallGate } from './call-gate.js';
 import { failureFields } from './failures.js';
 import { TurnContext } from './handler-context.js';
 import { NOT_CALLED, type AnyHandler } from './handlers.js';
@@ -17,6 +18,7 @@ export type OnExhausted = (strand: Strand, error: unknown) => void;
 /** Calls the handler for each strand that the executor hands out, and reports the outcome back to it. */
 export class Dispatcher {
   readonly inFlight: InFlight;
+  readonly gate: CallGate;
   /** True while a handler is on the stack, that is, until its first await. */
   calling = false;
   readonly #context: SessionContext;
@@ -34,6 +36,7 @@ export class Dispatcher {
 
   constructor(context: SessionContext, handle: Handler | BatchHandler, exhausted: OnExhausted) {
     this.#context = context;
+    this.gate = context.gate;
     this.#handle = handle as AnyHandler;
     this.#exhausted = exhausted;
     this.#watch = new TurnWatch(context.labels, context.labels.replay === null ? 'live' : 'replay');
@@ -47,11 +50,13 @@ export class Dispatcher {
   pump(): void {
     if (!this.#yielded) this.#startCalls();
     this.#context.shared?.permits.serve();
+    this.gate.serve();
   }
 
   /** Starts no more calls. Those in flight continue. */
   stopTaking(): void {
     this.#taking = false;
+    this.gate.leave();
     clearTimeout(this.#wakeTimer);
   }
 
@@ -72,7 +77,8 @@ export class Dispatcher {
         this.#yielded = true;
         break;
       }
-      const strand = executor.take();
+      if (!executor.canTake || !this.gate.allows()) break;
+      const strand = executor.take(this.gate.nextProbe());
       if (strand === null) break;
       this.#call(strand, wall);
     }
@@ -83,6 +89,7 @@ export class Dispatcher {
     const { scope } = this.#context;
     const { event } = strand.head;
     const ctx = new TurnContext(event, strand.attempt, scope);
+    ctx.call = this.gate.begin();
     const batch = scope.isBatched ? strand.inFlightEvents() : null;
     const input = batch ?? event;
     const watched = this.#watch.begin(event, strand.attempt, batch, wall);
@@ -105,27 +112,40 @@ export class Dispatcher {
   #settle(strand: Strand, ctx: TurnContext, value: unknown, threw: boolean): void {
     const { executor, signals } = this.#context;
     if (threw) {
-      this.#fail(strand, ctx, value);
+      const delay = deferralOf(value);
+      if (delay === null) this.#fail(strand, ctx, value);
+      else this.#defer(strand, ctx, delay);
     } else if (value === NOT_CALLED) {
+      this.gate.withdrawn(ctx);
       executor.putBack(strand);
       ctx.watched?.end('put-back', null);
     } else {
+      this.gate.succeeded(strand.head.event, ctx);
       executor.succeed(strand);
       ctx.watched?.end('settled', null);
     }
     signals.settled();
   }
 
+  #defer(strand: Strand, ctx: TurnContext, delay: number): void {
+    const dueAt = performance.now() + delay;
+    this.gate.withdrawn(ctx);
+    this.#context.executor.defer(strand, dueAt);
+    ctx.watched?.end('put-back', null);
+    this.#wakeNoLaterThan(dueAt);
+  }
+
   #fail(strand: Strand, ctx: TurnContext, error: unknown): void {
     const { executor, counters, history, log } = this.#context;
     const fields = failureFields(strand, error);
     history.addHead(strand, 'failed', error);
-    const decision = executor.fail(strand, error, performance.now(), ctx.notBefore);
+    const { attempts, excused } = this.gate.failed(strand.head.event, ctx, error);
+    const decision = executor.fail(strand, error, performance.now(), ctx.notBefore, attempts);
     const outcome = executor.failures.narrow(strand) ? 'narrowed' : decision.outcome;
     counters[outcome === 'exhausted' ? 'exhausted' : 'retries'] += 1;
     ctx.watched?.end(outcome === 'held' ? 'retry' : outcome, error);
     if (decision.outcome === 'retry') this.#wakeNoLaterThan(decision.dueAt);
-    if (outcome !== 'exhausted') log.warn(fields, RETRY_MESSAGES[outcome]);
+    if (outcome !== 'exhausted') log[excused ? 'debug' : 'warn'](fields, RETRY_MESSAGES[outcome]);
     else this.#exhausted(strand, error);
   }
 
@@ -156,7 +176,8 @@ export class Dispatcher {
 
   #isIdle(): boolean {
     const { strands, holds } = this.#context.executor;
-    return strands.running + strands.stuck === 0 && (!this.#taking || holds.paused || !strands.hasReady);
+    if (strands.running + strands.stuck > 0) return false;
+    return !this.#taking || holds.paused || !strands.hasReady || this.gate.isPaused;
   }
 }
 

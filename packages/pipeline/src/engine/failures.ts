@@ -25,7 +25,8 @@ export function halt(
 }
 
 /** Reports a call that has exceeded `handlerTimeout`, and aborts its signal. */
-export function timeOut(context: SessionContext, { key, id, position }: OutboxEvent, ctx: TurnContext): void {
+export function timeOut(context: SessionContext, event: OutboxEvent, ctx: TurnContext): void {
+  const { key, id, position } = event;
   const { handlerTimeout } = context.config;
   const call = { key, id, position, attempt: ctx.attempt };
   context.counters.timeouts += 1;
@@ -34,7 +35,9 @@ export function timeOut(context: SessionContext, { key, id, position }: OutboxEv
     { ...call, handlerTimeout },
     'handler takes too long: its signal is aborted, and its key waits until it has ended',
   );
-  ctx.abort(new HandlerTimeoutError(handlerTimeout));
+  const error = new HandlerTimeoutError(handlerTimeout);
+  context.gate.timedOut(event, ctx, error);
+  ctx.abort(error);
 }
 
 export function reportTimeoutEnd({ labels }: SessionContext, event: OutboxEvent, ctx: TurnContext): void {

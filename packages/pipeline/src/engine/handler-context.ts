@@ -1,9 +1,14 @@
-import type { HandlerContext, Logger, OutboxEvent } from '@strandline/core';
+import type { HandlerContext, Logger, OutboxEvent, RetryAfterOptions } from '@strandline/core';
 import type { PipelineConfig } from '../config/config.js';
 import { LONGEST_TIMEOUT } from '../config/validation.js';
 import { pipelineError } from '../support/errors.js';
 import type { WatchedTurn } from '../telemetry/turn-watch.js';
 import { idempotencyKey } from './idempotency-key.js';
+
+/** Who waits after a call that a rate limit has refused. Null for any other call. */
+export type RateLimited = 'key' | 'pipeline' | null;
+
+export const RATE_LIMITED: readonly RateLimited[] = [null, 'key', 'pipeline'];
 
 /** The values that all handler calls of a session share. */
 export interface HandlerScope {
@@ -36,6 +41,9 @@ export class TurnContext implements HandlerContext {
   #aborted: ((reason: unknown) => void) | null = null;
   /** Milliseconds that a failure of this turn waits at least. */
   notBefore = 0;
+  rateLimited: RateLimited = null;
+  /** The number that the `CallGate` has given this call. */
+  call = 0;
   /** Set where somebody listens to this turn. */
   watched: WatchedTurn | null = null;
 
@@ -86,12 +94,16 @@ export class TurnContext implements HandlerContext {
     return this.#scope.log.child({ key, position, attempt: this.attempt });
   }
 
-  retryAfter(milliseconds: number): void {
+  retryAfter(milliseconds: number, options?: RetryAfterOptions): void {
     if (!(milliseconds >= 0 && milliseconds <= LONGEST_TIMEOUT)) {
       throw new RangeError(
         `ctx.retryAfter(${String(milliseconds)}): it takes 0 to ${String(LONGEST_TIMEOUT)} milliseconds.`,
       );
     }
+    const rateLimited = options?.rateLimited ?? null;
+    if (!RATE_LIMITED.includes(rateLimited))
+      throw new RangeError("ctx.retryAfter: rateLimited must be 'key' or 'pipeline'.");
+    this.rateLimited = rateLimited;
     this.notBefore = milliseconds;
   }
 

@@ -3,6 +3,9 @@ import type { PipelineConfig } from '../config/config.js';
 import type { OfPipeline } from '../telemetry/channels.js';
 import { Counters } from '../telemetry/counters.js';
 import { KeyHistory } from '../telemetry/key-history.js';
+import { CallGate } from './call-gate.js';
+import { CallQueue } from './call-queue.js';
+import { Destination } from './destination.js';
 import { handlerScope, type HandlerScope } from './handler-context.js';
 import { OwnershipGuard } from './ownership-guard.js';
 import { SharedWindow } from './shared-window.js';
@@ -23,12 +26,23 @@ export interface SessionSignals {
 export interface SharedLimits {
   readonly permits: Permits;
   readonly window: SharedWindow;
+  /** All partitions call the same destination, so they have one circuit breaker. */
+  readonly calls: CallQueue;
   /** The number of keys whose dead letters are being redelivered. */
   readonly releases: { count: number };
 }
 
-export function sharedLimits({ concurrency, window }: PipelineConfig): SharedLimits {
-  return { permits: new Permits(concurrency), window: new SharedWindow(window), releases: { count: 0 } };
+export function sharedLimits(config: PipelineConfig, log: Logger): SharedLimits {
+  return {
+    permits: new Permits(config.concurrency),
+    window: new SharedWindow(config.window),
+    calls: callQueue(config, log),
+    releases: { count: 0 },
+  };
+}
+
+function callQueue(config: PipelineConfig, log: Logger): CallQueue {
+  return new CallQueue(new Destination(config, log));
 }
 
 export interface ContextOptions {
@@ -53,6 +67,7 @@ export class SessionContext {
   readonly shared: SharedLimits | undefined;
   readonly executor: Executor;
   readonly guard: OwnershipGuard;
+  readonly gate: CallGate;
   readonly scope: HandlerScope;
   /** Included in every diagnostics message. */
   readonly labels: OfPipeline;
@@ -78,6 +93,7 @@ export class SessionContext {
     });
     const prove = stream.proveOwnership?.bind(stream) ?? null;
     this.guard = new OwnershipGuard({ log, prove, confirmed: signals.dispatch });
+    this.gate = new CallGate(config, shared?.calls ?? callQueue(config, log), signals.dispatch);
     this.scope = handlerScope(config, log, replayOf);
     this.labels = { pipeline: this.scope.eventsOf, replay: replayOf === undefined ? null : config.name };
   }

@@ -29,7 +29,7 @@ export function partitionedOpener(source: PartitionedSource, offsets: OffsetStor
         'Correct from and to (--from, --to): a position names its partition, such as 3:1042.',
       );
     }
-    const shared = sharedLimits(config);
+    const shared = sharedLimits(config, log);
     const open = (partition: number): Promise<OpenedWork> =>
       openWork({
         config: { ...config, source: source.partition(partition), partition },

@@ -49,7 +49,7 @@ export class PartitionedRunner implements Runner {
     this.#options = options;
     this.#source = source;
     this.#request = { pipeline: config.name, signal: lifecycle.signal, log };
-    this.#shared = sharedLimits(config);
+    this.#shared = sharedLimits(config, log);
     this.offsets = new AggregateOffsets({
       pipeline: config.name,
       store: source.offsets(config.offsets),

@@ -52,14 +52,16 @@ export class Interventions {
     this.#controls = controls;
   }
 
-  /** Retries a head in backoff at once, or a halted one with a full set of attempts. */
+  /** Retries a head in backoff at once, or a halted one with a full set of attempts. An open breaker probes with it. */
   retry(key: string, options: InterventionOptions): Intervention {
-    const { executor, history, log } = this.#context;
+    const { executor, gate, history, log } = this.#context;
     const strand = this.#strandOf(key, options.position);
     const { attempt, state } = strand;
     const { position } = strand.head.event;
     if (executor.holds.has(key)) throw notRetried(key, 'held');
-    if (state !== 'halted' && state !== 'backoff') throw notRetried(key, state);
+    const awaitsProbe = state === 'ready' && gate.openFor > 0;
+    if (state !== 'halted' && state !== 'backoff' && !awaitsProbe) throw notRetried(key, state);
+    gate.probeWith(key);
     if (state === 'halted') {
       this.#restore(strand);
       executor.failures.tryAfresh(strand);

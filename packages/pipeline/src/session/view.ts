@@ -1,5 +1,6 @@
 import type { Executor, SourceStream } from '@strandline/core';
 import type { DeadLetterQueue } from '../dead-letters/dead-letter-queue.js';
+import type { CallGate } from '../engine/call-gate.js';
 import type { Committer } from '../engine/committer.js';
 import type { InFlight } from '../engine/in-flight.js';
 import type { Admission } from './admission.js';
@@ -11,7 +12,10 @@ export interface SessionView {
   readonly executor: ExecutorView;
   readonly admission: View<Admission, 'newest' | 'settledBefore'>;
   readonly backpressure: View<Backpressure, 'reason'>;
-  readonly dispatcher: { readonly inFlight: View<InFlight, 'turns' | 'stuck'> };
+  readonly dispatcher: {
+    readonly inFlight: View<InFlight, 'turns' | 'stuck'>;
+    readonly gate: View<CallGate, 'status'>;
+  };
   readonly committer: View<Committer, 'watermark' | 'unsaved' | 'available'>;
   readonly deadLetters: View<DeadLetterQueue, 'status'> | null;
 }

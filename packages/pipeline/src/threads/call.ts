@@ -1,4 +1,5 @@
 import { identityOf, type HandlerContext, type OutboxEvent } from '@strandline/core';
+import type { RateLimited } from '../engine/handler-context.js';
 import { NOT_CALLED } from '../engine/handlers.js';
 
 /** What a turn's context tells beside what it tells handlers. */
@@ -39,8 +40,8 @@ export class Call {
     this.#resolve(NOT_CALLED);
   }
 
-  fail(error: unknown, notBefore = 0): void {
-    if (notBefore > 0) this.ctx.retryAfter(notBefore);
+  fail(error: unknown, notBefore = 0, rateLimited: RateLimited = null): void {
+    this.ctx.retryAfter(notBefore, { rateLimited: rateLimited ?? undefined });
     this.#reject(error);
   }
 

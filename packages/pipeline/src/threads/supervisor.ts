@@ -124,7 +124,7 @@ export class Supervisor {
   #answered(call: Call, answer: Answer): void {
     this.#restarts.worked();
     if (call.isSuspect && answer.how !== 'not-called') this.#options.suspicion.clear(call.identity);
-    if (answer.how === 'failed') call.fail(answer.error, answer.notBefore);
+    if (answer.how === 'failed') call.fail(answer.error, answer.notBefore, answer.rateLimited);
     else if (answer.how === 'not-called') call.putBack();
     else call.succeed();
   }

@@ -147,11 +147,18 @@ describe('an answer', () => {
 
   it('says what failed, and how long the next attempt waits', () => {
     const writer = new ByteWriter();
-    writeAnswer(writer, { id: 2, how: 'failed', error: new Error('no'), notBefore: 1_500 });
+    writeAnswer(writer, {
+      id: 2,
+      how: 'failed',
+      error: new Error('no'),
+      notBefore: 1_500,
+      rateLimited: 'pipeline',
+    });
     expect(readAnswer(new ByteReader(writer.take()))).toMatchObject({
       id: 2,
       how: 'failed',
       notBefore: 1_500,
+      rateLimited: 'pipeline',
       error: new Error('no'),
     });
   });

@@ -1,3 +1,4 @@
+import { RATE_LIMITED, type RateLimited } from '../../engine/handler-context.js';
 import type { ByteReader, ByteWriter } from './bytes.js';
 import { restoreThrown, thrownText } from './thrown.js';
 
@@ -10,6 +11,7 @@ export type Answer =
       readonly error: unknown;
       /** What `ctx.retryAfter` asked for, in milliseconds. */
       readonly notBefore: number;
+      readonly rateLimited: RateLimited;
     };
 
 const HOW: readonly Answer['how'][] = ['succeeded', 'not-called', 'failed'];
@@ -19,6 +21,7 @@ export function writeAnswer(to: ByteWriter, answer: Answer): void {
   to.byte(HOW.indexOf(answer.how));
   if (answer.how !== 'failed') return;
   to.number(answer.notBefore);
+  to.byte(RATE_LIMITED.indexOf(answer.rateLimited));
   to.text(thrownText(answer.error));
 }
 
@@ -27,5 +30,6 @@ export function readAnswer(from: ByteReader): Answer {
   const how = HOW[from.byte()] ?? 'succeeded';
   if (how !== 'failed') return { id, how };
   const notBefore = from.number();
-  return { id, how, notBefore, error: restoreThrown(from.words()) };
+  const rateLimited = RATE_LIMITED[from.byte()] ?? null;
+  return { id, how, notBefore, rateLimited, error: restoreThrown(from.words()) };
 }

@@ -1,8 +1,9 @@
-import { PermanentError, readThrown } from '@strandline/core';
+import { DeferError, deferralOf, PermanentError, readThrown } from '@strandline/core';
 
 /** What was thrown, as it crosses between threads: texts and numbers, as JSON. */
 type ThrownRecord =
   | { readonly kind: 'value'; readonly value: unknown }
+  | { readonly kind: 'deferral'; readonly delay: number }
   | {
       readonly kind: 'error';
       readonly permanent: boolean;
@@ -29,14 +30,16 @@ export function thrownText(thrown: unknown): string {
 }
 
 /**
- * What was thrown, made anew: an error with the same name, message, code, stack, causes and plain fields. A `PermanentError` is
- * one again; of other classes the name is all that is left.
+ * What was thrown, made anew: an error with the same name, message, code, stack, causes and plain fields. A `PermanentError` or
+ * `DeferError` is one again; of other classes the name is all that is left.
  */
 export function restoreThrown(text: string): unknown {
   return restored(JSON.parse(text) as ThrownRecord);
 }
 
 function recordOf(thrown: unknown, depth: number): ThrownRecord {
+  const delay = deferralOf(thrown);
+  if (delay !== null) return { kind: 'deferral', delay };
   const { isError, name, message, stack, cause } = readThrown(thrown);
   if (!isError) return { kind: 'value', value: plain(thrown) };
   return {
@@ -53,6 +56,7 @@ function recordOf(thrown: unknown, depth: number): ThrownRecord {
 
 function restored(record: ThrownRecord): unknown {
   if (record.kind === 'value') return record.value;
+  if (record.kind === 'deferral') return new DeferError(record.delay);
   const { permanent, name, message, code, stack, fields, cause } = record;
   const options = cause === null ? undefined : { cause: restored(cause) };
   const error = permanent ? new PermanentError(message, options) : new Error(message, options);

@@ -115,9 +115,9 @@ export class Calls {
     this.#options.answers.add({ id, how: 'succeeded' });
   }
 
-  #failed(id: number, { notBefore }: TurnContext, error: unknown): void {
+  #failed(id: number, { notBefore, rateLimited }: TurnContext, error: unknown): void {
     this.#running.delete(id);
-    this.#options.answers.add({ id, how: 'failed', error, notBefore });
+    this.#options.answers.add({ id, how: 'failed', error, notBefore, rateLimited });
   }
 }
 

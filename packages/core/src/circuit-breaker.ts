@@ -1,0 +1,154 @@
+/** Times in milliseconds. */
+export interface BreakerPolicy {
+  /** The breaker opens when this many keys have failed with no success in between. */
+  readonly keys: number;
+  readonly initialProbeDelay: number;
+  readonly maxProbeDelay: number;
+  /** After being open for this long it closes, and stays closed until a call has succeeded. */
+  readonly maxOpen: number;
+}
+
+/** Slow growth, so that the first seconds have enough probes to find a healthy key among poison keys. */
+const PROBE_BACKOFF = 1.25;
+/** Each successful probe multiplies the threshold by `ESCALATION`, up to `MAX_ESCALATION` times the policy's. */
+const ESCALATION = 10;
+const MAX_ESCALATION = 100;
+/** Consecutive successes that restore the threshold: directly after closing, and after any later failure. */
+const CLEAN_RECOVERY = 3;
+const LATE_RECOVERY = 30;
+
+/** What the breaker remembers about an event that has failed. The caller keeps one per failing head. */
+export class FailingHead {
+  /** Failures that count against the retry limit. */
+  attempts = 0;
+  /** The number of its first failed call that no outage explains. */
+  firstCall = 0;
+
+  /** @param isPoison it has used up its retries before, so its failures say nothing about the destination */
+  constructor(readonly isPoison = false) {}
+}
+
+/**
+ * Tells an outage of the destination from keys that fail on their own (poison keys). It has no clock or I/O: the caller
+ * numbers each handler call with `begin` and reports its outcome.
+ *
+ *     closed ──`threshold` keys fail, and no call succeeds──► open
+ *     open ──a call succeeds, or `maxOpen` has passed──► closed
+ *
+ * Only a success can tell the two apart, and it is used in two ways:
+ * - A head that failed before a successful call began is taken for poison. It spends attempts and cannot open the breaker.
+ * - A successful probe raises the threshold, so that a long run of untried poison keys is worked through with few pauses.
+ *
+ * Both are undone by signs that the outage was real: the first when one of the failed heads succeeds, the second after a
+ * run of successes.
+ */
+export class CircuitBreaker {
+  readonly #policy: BreakerPolicy;
+  /** The keys that have failed since the last success, fewer than `#threshold`. */
+  readonly #failing = new Map<string, FailingHead>();
+  #threshold: number;
+  #successesToRestore = 0;
+  #openedAt: number | null = null;
+  #probeDelay = 0;
+  #nextProbeAt = 0;
+  // These are call numbers, which order the calls by their start.
+  #lastCall = 0;
+  #lastSuccess = 0;
+  #firstOfOutage = 0;
+  #lastBeforeOpening = 0;
+  #lastBeforeClosing = 0;
+  /** Failures up to this call were caused by an outage. */
+  #explained = 0;
+
+  constructor(policy: BreakerPolicy) {
+    this.#policy = policy;
+    this.#threshold = policy.keys;
+  }
+
+  get isOpen(): boolean {
+    return this.#openedAt !== null;
+  }
+
+  /** Null while closed. */
+  get openedAt(): number | null {
+    return this.#openedAt;
+  }
+
+  /** Meaningful only while open. */
+  get nextProbeAt(): number {
+    return this.#nextProbeAt;
+  }
+
+  /** Numbers a call that is starting. */
+  begin(): number {
+    this.#lastCall += 1;
+    return this.#lastCall;
+  }
+
+  /** Schedules the next probe from the start of this one, so that a probe that hangs does not delay recovery. */
+  probed(now: number): void {
+    this.#probeDelay = Math.min(this.#policy.maxProbeDelay, this.#probeDelay * PROBE_BACKOFF);
+    this.#nextProbeAt = now + this.#probeDelay;
+  }
+
+  /** @param head given if the event had failed before */
+  succeeded(call: number, head?: FailingHead): void {
+    if (call > this.#lastSuccess) this.#lastSuccess = call;
+    if (this.#openedAt !== null) {
+      // A slow call that began before the failures says nothing about the present.
+      if (call < this.#firstOfOutage) return;
+      if (call > this.#lastBeforeOpening)
+        this.#threshold = Math.min(this.#threshold * ESCALATION, this.#policy.keys * MAX_ESCALATION);
+      this.#close(CLEAN_RECOVERY);
+    } else if (this.#successesToRestore > 0 && call > this.#lastBeforeClosing) {
+      this.#successesToRestore -= 1;
+      if (this.#successesToRestore === 0) this.#threshold = this.#policy.keys;
+    }
+    if (head !== undefined && head.firstCall > this.#explained && head.firstCall <= this.#lastBeforeClosing)
+      this.#explained = this.#lastBeforeClosing;
+    if (this.#failing.size > 0) this.#failing.clear();
+  }
+
+  /**
+   * Records a retryable failure or a timeout. Returns true if it is put down to an outage and so spends no attempt.
+   * Opening also refunds the attempts of the heads that caused it.
+   */
+  failed(call: number, key: string, head: FailingHead, now: number): boolean {
+    if (head.firstCall <= this.#explained) head.firstCall = call;
+    if (this.#openedAt !== null || call <= this.#lastBeforeClosing) return true;
+    if (this.#threshold === Infinity) return false;
+    if (this.#successesToRestore > 0) this.#successesToRestore = LATE_RECOVERY;
+    if (head.isPoison || head.firstCall < this.#lastSuccess) return false;
+    this.#failing.set(key, head);
+    if (this.#failing.size < this.#threshold) return false;
+    this.#open(now);
+    return true;
+  }
+
+  /** Closes the breaker and returns true if it has been open for `maxOpen`. */
+  expire(now: number): boolean {
+    if (this.#openedAt === null || now - this.#openedAt < this.#policy.maxOpen) return false;
+    this.#threshold = Infinity;
+    this.#close(1);
+    return true;
+  }
+
+  #open(now: number): void {
+    this.#firstOfOutage = Infinity;
+    for (const head of this.#failing.values()) {
+      head.attempts = 0;
+      this.#firstOfOutage = Math.min(this.#firstOfOutage, head.firstCall);
+    }
+    this.#failing.clear();
+    this.#openedAt = now;
+    this.#lastBeforeOpening = this.#lastCall;
+    this.#probeDelay = this.#policy.initialProbeDelay;
+    this.#nextProbeAt = now + this.#probeDelay;
+  }
+
+  #close(successesToRestore: number): void {
+    this.#openedAt = null;
+    this.#lastBeforeClosing = this.#lastCall;
+    this.#successesToRestore = successesToRestore;
+  }
+}

@@ -1,0 +1,82 @@
+import { delayCeiling, type BreakerPolicy, type RetryPolicy } from '@strandline/core';
+import { z } from 'zod';
+import { LONGEST_TIMEOUT } from './validation.js';
+
+export interface BreakerOptions {
+  /** The breaker opens when this many keys have failed with no success in between. Default 10. */
+  readonly keys?: number;
+  /** The longest time between probes, in milliseconds. Default 1,000, or `retry.maxDelay` if that is less. */
+  readonly maxProbeDelay?: number;
+  /**
+   * Milliseconds after which an open breaker gives up, and the retry policy applies until a call succeeds. Default 12 hours.
+   * An explicit `retry.attempts` or `retry.maxElapsed` shortens it to the time that those retries would take.
+   */
+  readonly maxOpen?: number;
+}
+
+export interface BreakerConfig {
+  /** Null when the breaker is off. */
+  readonly breaker: BreakerPolicy | null;
+  /** The user has set `retry.attempts`, so calls during an outage or under a rate limit count too. */
+  readonly countsEveryCall: boolean;
+}
+
+const DEFAULT_KEYS = 10;
+// Milliseconds.
+const SHORTEST_PROBE_DELAY = 10;
+const INITIAL_PROBE_DELAY = 50;
+const MAX_PROBE_DELAY = 1_000;
+const MAX_OPEN = 12 * 3_600_000;
+/** A retry limit that is reached sooner than this leaves no time for a useful pause. */
+const SHORTEST_OPEN = 1_000;
+/** Bounds the sum in `backoffTime`. */
+const SUMMED_RETRIES = 1_000;
+
+export const breakerSchema = z.union(
+  [
+    z.boolean(),
+    z.strictObject({
+      keys: z.number().int().min(2).max(10_000).optional(),
+      maxProbeDelay: z.number().min(SHORTEST_PROBE_DELAY).max(LONGEST_TIMEOUT).optional(),
+      maxOpen: z.union([z.number().min(SHORTEST_OPEN), z.literal(Infinity)]).optional(),
+    }),
+  ],
+  'must be true, false or { keys, maxProbeDelay, maxOpen }',
+);
+
+/** Handler calls per second. The least is one a day. */
+export const rateLimitSchema = z.number('must be a number of handler calls per second').min(1 / 86_400);
+
+/** @param explicit the retry options as the user wrote them */
+export function breakerConfig(
+  given: z.output<typeof breakerSchema>,
+  retry: RetryPolicy,
+  explicit: Partial<RetryPolicy> | undefined,
+): BreakerConfig {
+  const countsEveryCall = explicit?.attempts !== undefined && retry.attempts < Infinity;
+  const options = typeof given === 'boolean' ? {} : given;
+  const retryTime = Math.min(retry.maxElapsed, countsEveryCall ? backoffTime(retry) : Infinity);
+  if (given === false || retryTime < SHORTEST_OPEN) return { breaker: null, countsEveryCall };
+  const maxProbeDelay = options.maxProbeDelay ?? probeDelay(retry.maxDelay, MAX_PROBE_DELAY);
+  const breaker = {
+    keys: options.keys ?? DEFAULT_KEYS,
+    initialProbeDelay: probeDelay(retry.initialDelay, Math.min(INITIAL_PROBE_DELAY, maxProbeDelay)),
+    maxProbeDelay,
+    maxOpen: Math.min(options.maxOpen ?? MAX_OPEN, retryTime),
+  };
+  return { breaker, countsEveryCall };
+}
+
+/** Short retry delays shorten the probe delays too. */
+function probeDelay(retryDelay: number, longest: number): number {
+  return Math.max(SHORTEST_PROBE_DELAY, Math.min(retryDelay, longest));
+}
+
+/** The longest time that an event spends in backoff before its attempts are used up. */
+function backoffTime(retry: RetryPolicy): number {
+  const retries = retry.attempts - 1;
+  const summed = Math.min(retries, SUMMED_RETRIES);
+  let time = (retries - summed) * delayCeiling(retry, SUMMED_RETRIES);
+  for (let attempt = 1; attempt <= summed; attempt += 1) time += delayCeiling(retry, attempt);
+  return time;
+}
