@@ -1,6 +1,8 @@
 export type { Bookmark, BookmarkStore } from './bookmarks.js';
+export { CircuitBreaker, FailingHead, type BreakerPolicy } from './circuit-breaker.js';
 export { describeConfigIssues, type ConfigIssue } from './config-issues.js';
 export { NO_CONTROLS, type Controls, type ControlStore, type HeldKey, type Order } from './controls.js';
+export { DeferError, deferralOf } from './deferral.js';
 export type { DiagnosisRequest } from './diagnosis.js';
 export type {
   CrashRecord,
@@ -47,7 +49,7 @@ export {
 } from './finding.js';
 export { timedBy, withAttempt, type FailedAttempts, type FailureHistory } from './failure-history.js';
 export { EVENT_OVERHEAD, LazyEvent, NO_COLUMNS, type EventTexts } from './lazy-event.js';
-export type { HandlerContext } from './handler-context.js';
+export type { HandlerContext, RetryAfterOptions } from './handler-context.js';
 export type { HandlerDiagnosisRequest, HandlerParts } from './handler-parts.js';
 export type { Logger } from './logger.js';
 export type { InstanceRegister, InstanceReport } from './instances.js';
@@ -84,7 +86,10 @@ export type {
   ServerLoad,
 } from './outbox-pruner.js';
 export type { OutboxReader, RowReference, ScannedRows } from './outbox-reader.js';
-export { delayCeiling, nextDelay, type RetryPolicy } from './retry-policy.js';
+export type { Probe } from './probe-choice.js';
+export { Ramp } from './ramp.js';
+export { RateLimiter } from './rate-limiter.js';
+export { delayCeiling, isRetryable, nextDelay, type RetryPolicy } from './retry-policy.js';
 export { cut, shortError, type ShortError } from './short-error.js';
 export type { SourceBatch } from './source-batch.js';
 export type { SourceIdentity } from './source-identity.js';

@@ -8,6 +8,8 @@ export type {
   ReplayStart,
   ThreadedPipelineOptions,
 } from './config/options.js';
+export type { BreakerOptions } from './config/breaker.js';
+export type { BreakerStatus } from './engine/destination.js';
 export type { ControlDesk, Ordered } from './operations/controls.js';
 export type { Happening, HappeningKind } from './telemetry/key-history.js';
 export type { Intervention, InterventionOptions } from './session/interventions.js';

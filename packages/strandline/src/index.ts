@@ -1,4 +1,5 @@
 export {
+  DeferError,
   OwnershipLostError,
   PermanentError,
   StrandlineError,
@@ -43,6 +44,8 @@ export {
   type BatchPipelineOptions,
   type BookmarkDesk,
   type BookmarkView,
+  type BreakerOptions,
+  type BreakerStatus,
   type ControlDesk,
   type Handler,
   type HandlerContext,

@@ -1,4 +1,4 @@
-import { invariant, type HandlerParts } from '@strandline/core';
+import { invariant, RateLimiter, type HandlerParts } from '@strandline/core';
 import type { PipelineConfig } from '../config/config.js';
 import type { AnyPipelineOptions, Handler } from '../config/options.js';
 import { isPartitioned, parseOptions } from '../config/schema.js';
@@ -24,6 +24,7 @@ export function configure(options: AnyPipelineOptions): PipelineConfig {
     source: isPartitioned(source) ? new AggregateLog(source) : source,
     partitioned: isPartitioned(source) ? source : undefined,
     threads: pool,
+    rateLimiter: parsed.rateLimit === undefined ? undefined : new RateLimiter(parsed.rateLimit),
     // Bound, so that `this` works in them. A bound function has no properties, so the parts come from the originals.
     handle: handle.bind(options),
     onReplayStart: options.onReplayStart?.bind(options),

@@ -5,9 +5,11 @@ import {
   type Logger,
   type OffsetStore,
   type PartitionedSource,
+  type RateLimiter,
   type RetryPolicy,
   type Source,
 } from '@strandline/core';
+import type { BreakerConfig } from './breaker.js';
 import type {
   BatchHandler,
   FailurePolicy,
@@ -20,7 +22,7 @@ import type { PruneConfig } from './prune.js';
 import type { ThreadsStatus } from './threads.js';
 
 /** Validated options with every default filled in, and every handler a function. */
-export interface PipelineConfig {
+export interface PipelineConfig extends BreakerConfig {
   readonly name: string;
   /** For a partitioned source: the aggregate of all partitions, or the one that `partition` names. */
   readonly source: Source;
@@ -30,6 +32,8 @@ export interface PipelineConfig {
   readonly offsets: OffsetStore;
   readonly concurrency: number;
   readonly retry: RetryPolicy;
+  /** Enforces `rateLimit` for all sessions and replays of this process. */
+  readonly rateLimiter: RateLimiter | undefined;
   readonly onFailure: FailurePolicy;
   readonly deadLetters: DeadLetterStore | undefined;
   readonly parking: ParkingOptions;

@@ -10,6 +10,7 @@ import type {
   RetryPolicy,
   Source,
 } from '@strandline/core';
+import type { BreakerOptions } from './breaker.js';
 import type { PruneOptions } from './prune.js';
 import type { ThreadsOptions } from './threads.js';
 
@@ -67,6 +68,13 @@ interface CommonOptions {
    * Default: 10 attempts, from 100 ms up to 30 s, doubling, full jitter, for every error but a `PermanentError`.
    */
   readonly retry?: Partial<RetryPolicy>;
+  /**
+   * The circuit breaker pauses dispatch while many keys fail and none succeeds, so that an outage spends no attempts.
+   * Default: on.
+   */
+  readonly breaker?: boolean | BreakerOptions;
+  /** The most handler calls per second in this process, including retries, dead letters and replays. Default: no limit. */
+  readonly rateLimit?: number;
   /**
    * What becomes of an event that no retry could help. `park` (default with `deadLetters`): it and the later events
    * of its key go to the dead-letter table, in order, until somebody releases the key. `skip`: it alone goes there.

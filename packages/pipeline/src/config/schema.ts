@@ -7,6 +7,7 @@ import type {
   Source,
 } from '@strandline/core';
 import { z } from 'zod';
+import { breakerConfig, breakerSchema, rateLimitSchema, type BreakerConfig } from './breaker.js';
 import type { PipelineConfig } from './config.js';
 import type { AnyPipelineOptions, Handler, ParkingOptions } from './options.js';
 import { pruneSchema } from './prune.js';
@@ -86,6 +87,8 @@ const schema = z
     ),
     concurrency: count.max(MOST_AT_ONCE).optional(),
     retry: retrySchema.default(DEFAULT_RETRY),
+    breaker: breakerSchema.default(true),
+    rateLimit: rateLimitSchema.optional(),
     onFailure: z.enum(['park', 'halt', 'skip']).optional(),
     deadLetters: z
       .custom<DeadLetterStore>(
@@ -154,7 +157,9 @@ function handlerFault(handler: Handler | URL, isThreaded: boolean): string | nul
   return handler.protocol === 'file:' ? null : 'must be a file: URL';
 }
 
-export type ParsedOptions = z.output<typeof schema> & Pick<PipelineConfig, 'concurrency' | 'onFailure'>;
+export type ParsedOptions = Omit<z.output<typeof schema>, 'breaker'> &
+  BreakerConfig &
+  Pick<PipelineConfig, 'concurrency' | 'onFailure'>;
 
 /** Validates options and fills in defaults. It constructs nothing. Throws `PIPELINE_CONFIG`. */
 export function parseOptions(options: AnyPipelineOptions): ParsedOptions {
@@ -164,6 +169,7 @@ export function parseOptions(options: AnyPipelineOptions): ParsedOptions {
   const byDefault = DEFAULT_CONCURRENCY * (parsed.threads?.count ?? 1);
   return {
     ...parsed,
+    ...breakerConfig(parsed.breaker, parsed.retry, options.retry),
     concurrency: parsed.concurrency ?? ownConcurrency(parsed.handle) ?? byDefault,
     onFailure: parsed.onFailure ?? (parsed.deadLetters === undefined ? 'halt' : 'park'),
   };

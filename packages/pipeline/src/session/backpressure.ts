@@ -121,7 +121,8 @@ export class Backpressure {
     // A single event larger than the window must pass, and so must the events that a failed head waits for.
     if (isFull && progress.unsettled > 0 && catchUp?.waitsForLog !== true) return 'window';
     if (this.#committer.unsaved >= window.events) return 'offsets';
-    return strands.ready + spare >= this.#maxReady ? 'handlers' : null;
+    // An open breaker needs the whole window, to find a healthy key behind poison keys.
+    return strands.ready + spare >= this.#maxReady && this.#context.gate.openFor === 0 ? 'handlers' : null;
   }
 
   readonly #reportStall = (): void => {
