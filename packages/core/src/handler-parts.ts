@@ -1,5 +1,6 @@
 import type { Finding } from './finding.js';
 import type { Logger } from './logger.js';
+import type { PipelineResource } from './resources.js';
 
 /** What a handler is given that opens something, or looks at what it needs. */
 export interface HandlerDiagnosisRequest {
@@ -22,6 +23,8 @@ export interface HandlerParts {
   open?(request: HandlerDiagnosisRequest): Promise<void>;
   /** Whether what it needs is there: a service that answers, a table. Touches nothing and delivers nothing. */
   diagnose?(request: HandlerDiagnosisRequest): Promise<readonly Finding[]>;
+  /** What it has stored for a pipeline and its replays, by their names, for `destroy`. */
+  resources?(pipelines: readonly string[]): Promise<readonly PipelineResource[]>;
   /** Lets go of connections. Called once no call of the handler is under way any more. Idempotent. */
   close?(): Promise<void>;
 }

@@ -89,6 +89,11 @@ export interface OffsetStore {
    * it, and a single offset that can't be read is an error: whoever asks must not take it for one that is not there.
    */
   list(): Promise<readonly RegisteredPipeline[]>;
+  /**
+   * Erases everything kept under the name, the offset last. Unlike `replace` it also forgets the epoch, and so fences
+   * nobody: the pipeline must not be running. Idempotent.
+   */
+  remove?(pipeline: string): Promise<void>;
   readonly bookmarks: BookmarkStore;
   readonly instances: InstanceRegister;
   readonly controls: ControlStore;

@@ -2,6 +2,7 @@ import type { DiagnosisRequest } from './diagnosis.js';
 import type { Finding } from './finding.js';
 import type { Logger } from './logger.js';
 import type { OffsetStore } from './offset.js';
+import type { ResourcesRequest, SourceResources } from './resources.js';
 import type { Source } from './source.js';
 
 /** What a partitioned source needs from the pipeline when this process joins those that share its partitions. */
@@ -51,6 +52,8 @@ export interface PartitionedSource {
    * `assigned`. Throws a StrandlineError for what can't come right by itself.
    */
   join(request: JoinRequest): Promise<Membership>;
+  /** What the cluster keeps for the pipeline, for `destroy`. */
+  resources?(request: ResourcesRequest): Promise<SourceResources>;
   /** How cluster, topic and group are set up. Touches nothing. */
   diagnose?(request: DiagnosisRequest): Promise<readonly Finding[]>;
 }

@@ -7,6 +7,7 @@ import { MysqlDatabase } from './mysql.js';
 import { validate, type InboxOptions } from './options.js';
 import { isPostgresPool, recognised } from './pools.js';
 import { PostgresDatabase } from './postgres.js';
+import { inboxResources } from './resources.js';
 
 /** What an event does to a database, over a connection that has a transaction open. */
 export type Effect<Tx> = (tx: Tx, event: OutboxEvent, ctx: HandlerContext) => unknown;
@@ -42,7 +43,7 @@ export function inbox<Tx extends PoolClient | PoolConnection>(
   const opened = open<Tx>(pool, effect, options);
   const handle = (event: OutboxEvent, ctx: HandlerContext): Promise<void> =>
     opened.run([event], ctx, (tx) => effect(tx, event, ctx));
-  return Object.assign(handle, partsOf(opened));
+  return Object.assign(handle, partsOf(opened, pool, options));
 }
 
 /** The same for a pipeline with `batch`: one transaction per batch, for those of its events that are not recorded yet. */
@@ -64,12 +65,19 @@ export function batchInbox<Tx extends PoolClient | PoolConnection>(
   const opened = open<Tx>(pool, effect, options);
   const handle = (events: readonly OutboxEvent[], ctx: HandlerContext): Promise<void> =>
     opened.run(events, ctx, (tx, fresh) => effect(tx, fresh, ctx));
-  return Object.assign(handle, partsOf(opened));
+  return Object.assign(handle, partsOf(opened, pool, options));
 }
 
 /** The pool is the application's, so nothing of it is closed. */
-function partsOf(opened: { diagnose(): Promise<readonly Finding[]> }): HandlerParts {
-  return { diagnose: () => opened.diagnose() };
+function partsOf(
+  opened: { diagnose(): Promise<readonly Finding[]> },
+  pool: unknown,
+  options: InboxOptions,
+): HandlerParts {
+  return {
+    diagnose: () => opened.diagnose(),
+    resources: (pipelines) => inboxResources(recognised(pool), validate(options), pipelines),
+  };
 }
 
 function open<Tx>(pool: unknown, effect: unknown, options: InboxOptions): Inbox<Tx> {

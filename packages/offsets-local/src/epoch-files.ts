@@ -1,4 +1,4 @@
-import { open, unlink } from 'node:fs/promises';
+import { open, rm, unlink } from 'node:fs/promises';
 import path from 'node:path';
 import { fileError } from './errors.js';
 import { hasCode, makeDirectory, namesIn, readWhole, syncDirectory, writeWhole } from './whole-files.js';
@@ -62,6 +62,18 @@ export class EpochFiles {
     } catch (error) {
       if (hasCode((error as Error).cause, 'ENOENT') && (await this.list()).newest > epoch) return;
       throw error;
+    }
+  }
+
+  /** Removes the pipeline's directory, the newest offset last. */
+  async removeAll(): Promise<void> {
+    const [newest = 0] = (await this.list()).saved;
+    const others = (await namesIn(this.directory)).map((name) => path.join(this.directory, name));
+    try {
+      for (const file of [...others.filter((one) => one !== this.file(newest)), this.directory])
+        await rm(file, { recursive: true, force: true });
+    } catch (error) {
+      throw fileError(error, this.directory);
     }
   }
 

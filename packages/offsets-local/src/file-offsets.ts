@@ -101,6 +101,10 @@ class FileOffsets implements OffsetStore {
     return this.#inTurn(pipeline, (files) => readReplaced(files.directory, pipeline));
   }
 
+  remove(pipeline: string): Promise<void> {
+    return this.#inTurn(pipeline, (files) => files.removeAll());
+  }
+
   diagnose(): Promise<readonly Finding[]> {
     return diagnoseDirectory(this.#directory);
   }

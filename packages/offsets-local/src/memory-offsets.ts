@@ -96,6 +96,14 @@ class MemoryOffsets implements OffsetStore {
     return this.#answer(pipeline, () => this.#beside.replaced.get(pipeline) ?? null);
   }
 
+  remove(pipeline: string): Promise<void> {
+    return this.#answer(pipeline, () => {
+      const { resetAt, replaced, bookmarks, controls, instances } = this.#beside;
+      for (const kept of [resetAt, replaced, bookmarks, controls, instances, this.#storage])
+        kept.delete(pipeline);
+    });
+  }
+
   diagnose(): Promise<readonly Finding[]> {
     return Promise.resolve(diagnoseMemory());
   }

@@ -28,7 +28,7 @@ import {
 import { RedisBookmarks } from './redis-bookmarks.js';
 import { RedisControls } from './redis-controls.js';
 import { RedisInstances } from './redis-instances.js';
-import { claimScript, commitScript, fields, format, replaceScript } from './scripts.js';
+import { claimScript, commitScript, fields, format, removeScript, replaceScript } from './scripts.js';
 import { validate } from './validate.js';
 
 /**
@@ -142,6 +142,11 @@ class RedisOffsets implements OffsetStore {
       if (offset !== null) registered.push({ pipeline, offset });
     }
     return registered;
+  }
+
+  async remove(pipeline: string): Promise<void> {
+    for (const kept of ['instances', 'controls', 'bookmarks', 'offset'] as const)
+      await this.#calls.run({ script: removeScript, key: this.#calls.keyOf(pipeline, kept), args: [] });
   }
 
   diagnose(): Promise<readonly Finding[]> {

@@ -113,6 +113,11 @@ redis.call('HSET', key, 'format', '${format}', 'vacant', ARGV[5], 'identity', AR
 return {'replaced'}
 `);
 
+export const removeScript = script(`
+redis.call('DEL', KEYS[1])
+return {'removed'}
+`);
+
 export function script(lua: string): Script {
   return { lua, sha: createHash('sha1').update(lua).digest('hex') };
 }

@@ -18,7 +18,7 @@ export type KafkaRelay = ((
   given: OutboxEvent | readonly OutboxEvent[],
   ctx: HandlerContext,
 ) => Promise<void>) &
-  Required<HandlerParts> & {
+  Required<Omit<HandlerParts, 'resources'>> & {
     /** Of each pipeline that it has published for since it was closed last. */
     status(): readonly RelayStatus[];
   };

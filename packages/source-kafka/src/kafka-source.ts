@@ -8,7 +8,9 @@ import {
   type Membership,
   type OffsetStore,
   type PartitionedSource,
+  type ResourcesRequest,
   type Source,
+  type SourceResources,
 } from '@strandline/core';
 import { Cluster } from '@strandline/kafka-kit/client';
 import type { KafkaConfig } from './config.js';
@@ -25,6 +27,7 @@ import { GroupCommits, type GroupCommit } from './offsets/group-commits.js';
 import { GroupOffsets, type PartitionCommits } from './offsets/group-offsets.js';
 import { PartitionSource, type Shared } from './partition-source.js';
 import { RecordMapper } from './record-event.js';
+import { findResources } from './resources.js';
 import { startingPoint } from './starting-point.js';
 
 /** Milliseconds that a member mostly takes at most to learn its new epoch, and between tries of a commit meanwhile. */
@@ -139,6 +142,11 @@ export class KafkaSource implements PartitionedSource, Shared, PartitionCommits 
 
   clear(pipeline: string, partition: number): Promise<void> {
     return this.#commitsOf(pipeline).clear(partition);
+  }
+
+  resources(request: ResourcesRequest): Promise<SourceResources> {
+    const group = this.#groupOf(request.pipeline);
+    return findResources(this.#cluster, { topic: this.config.topic, group }, request);
   }
 
   diagnose(request: DiagnosisRequest): Promise<readonly Finding[]> {

@@ -34,6 +34,7 @@ export function kafka(options: KafkaOptions): PartitionedSource {
     }),
     offsets: (store) => new GroupOffsets(store, commits, config.metadataBytes),
     join: async (request) => (await loaded()).join(request),
+    resources: async (request) => (await loaded()).resources(request),
     diagnose: async (request) => (await loaded()).diagnose(request),
   };
 }

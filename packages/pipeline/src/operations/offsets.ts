@@ -197,7 +197,7 @@ function viewOf(offset: Offset | null, state: LogState): OffsetLogView {
 const AT_REST: ReadonlySet<string> = new Set(['idle', 'stopped', 'failed']);
 
 /** Throws `PIPELINE_RUNNING` while the pipeline runs or stands by, here or in any process that says so. */
-async function mustNotRun(context: OperationsContext): Promise<void> {
+export async function mustNotRun(context: OperationsContext): Promise<void> {
   const { name, offsets } = context;
   const { state } = context.lifecycle;
   if (!AT_REST.has(state)) throw running(name, `is ${state} in this process`);

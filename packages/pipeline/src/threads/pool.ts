@@ -26,7 +26,7 @@ export type ThreadedHandler = ((
   events: OutboxEvent | readonly OutboxEvent[],
   ctx: HandlerContext,
 ) => unknown) &
-  Required<Omit<HandlerParts, 'concurrency'>>;
+  Required<Omit<HandlerParts, 'concurrency' | 'resources'>>;
 
 /**
  * The threads of a pipeline. A key's calls go to the supervisor of its hash, for all handlers of the pipeline, and suspects

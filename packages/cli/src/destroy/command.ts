@@ -1,0 +1,101 @@
+import type { DestroyItem, Pipeline } from '@strandline/pipeline';
+import type { Command } from 'commander';
+import { atChosen } from '../at-chosen.js';
+import { choosePipeline } from '../choose-pipeline.js';
+import { confirm, mustBeConfirmable } from '../confirm.js';
+import { exitCodes } from '../exit-codes.js';
+import { logFrom } from '../log.js';
+import { withJson, withPipeline, type PipelineOptions } from '../options.js';
+import { written, type Streams } from '../streams.js';
+import { json, printable, table } from '../text.js';
+
+interface DestroyOptions extends PipelineOptions {
+  readonly yes?: true;
+  readonly dryRun?: true;
+}
+
+const HELP = `
+Removes the replication slot, publication or consumer group, the offset and bookmarks, and the pipeline's rows in the
+dead-letter, history and inbox tables. Undelivered events and dead letters cannot be delivered afterwards. The outbox, the
+tables themselves and anything that another pipeline uses are kept. It is safe to run again.
+
+Exit codes:
+  0    done, or nothing was left
+  1    refused or failed, or a statement is left for a privileged user
+  2    wrong arguments, or a wrong config
+`;
+
+const OUTCOMES: Readonly<Record<DestroyItem['outcome'], string>> = {
+  planned: 'remove',
+  removed: 'removed',
+  kept: 'keep',
+  denied: 'denied',
+};
+
+/** Adds `destroy`. */
+export function addDestroy(program: Command, streams: Streams, ended: (exitCode: number) => void): void {
+  withJson(withPipeline(program.command('destroy')))
+    .description('remove what a retired pipeline has left on its servers')
+    .option('--dry-run', 'only list it')
+    .option('-y, --yes', 'do not ask for confirmation')
+    .addHelpText('after', HELP)
+    .action(async (options: DestroyOptions) => {
+      logFrom('warn');
+      const exitCode = await atChosen(
+        options,
+        streams,
+        (config) => {
+          const pipeline = choosePipeline(config, options.pipeline);
+          return { pipelines: [pipeline], part: pipeline };
+        },
+        (pipeline) => destroy(pipeline, options, streams),
+      );
+      ended(exitCode);
+    });
+}
+
+async function destroy(pipeline: Pipeline, options: DestroyOptions, streams: Streams): Promise<number> {
+  const { name } = pipeline;
+  const { yes, dryRun = false } = options;
+  const items = await pipeline.destroy({
+    dryRun,
+    review: async (planned) => {
+      if (yes === true) return;
+      await written(options.json === true ? streams.stderr : streams.stdout, listText(planned));
+      mustBeConfirmable(`Destroying the pipeline ${name}`, yes, streams);
+      await confirm(`Destroy the pipeline ${name}? This cannot be undone.`, yes, streams);
+    },
+  });
+  await written(
+    streams.stdout,
+    options.json === true ? json({ pipeline: name, items }) : listText(items) + summary(name, items),
+  );
+  return items.some(({ outcome }) => outcome === 'denied') ? exitCodes.fault : exitCodes.stopped;
+}
+
+function listText(items: readonly DestroyItem[]): string {
+  return table(
+    items.map(({ outcome, name, detail, reason }) => [
+      OUTCOMES[outcome],
+      printable(`${name}${detail === null ? '' : ` (${detail})`}${reason === null ? '' : `: ${reason}`}`),
+    ]),
+  );
+}
+
+function summary(pipeline: string, items: readonly DestroyItem[]): string {
+  const having = (wanted: DestroyItem['outcome']): DestroyItem[] =>
+    items.filter(({ outcome }) => outcome === wanted);
+  const statements = (heading: string, of: readonly DestroyItem[]): string => {
+    const lines = of.flatMap(({ statement }) => (statement === null ? [] : [`  ${printable(statement)}\n`]));
+    return lines.length === 0 ? '' : `${heading}\n${lines.join('')}`;
+  };
+  if (having('planned').length > 0) return 'Dry run: nothing was removed.\n';
+  const kept = statements('If nothing else uses what was kept, remove it with:', having('kept'));
+  if (having('denied').length > 0)
+    return (
+      statements('This user lacks a privilege. To finish, run as a privileged user:', having('denied')) + kept
+    );
+  return having('removed').length > 0
+    ? `Destroyed the pipeline ${pipeline}.\n${kept}`
+    : `Nothing to remove for the pipeline ${pipeline}.\n${kept}`;
+}

@@ -1,0 +1,71 @@
+import { shortError, type PipelineResource } from '@strandline/core';
+import type { PipelineConfig } from '../../config/config.js';
+import { pipelineError } from '../../support/errors.js';
+import type { OperationsContext } from '../context.js';
+import { planRemoval } from './plan.js';
+
+/** One thing that a server keeps for the pipeline, and what became of it. */
+export interface DestroyItem {
+  readonly name: string;
+  readonly detail: string | null;
+  /** `planned`: not removed yet. `kept`: others may use it. `denied`: this user lacks the privilege. */
+  readonly outcome: 'planned' | 'removed' | 'kept' | 'denied';
+  /** Why it is kept. */
+  readonly reason: string | null;
+  /** How a privileged user removes it, if there is a statement for that. */
+  readonly statement: string | null;
+}
+
+export interface DestroyOptions {
+  /** Only list. */
+  readonly dryRun?: boolean;
+  /** Receives the list before anything is removed, if there is something to remove. Throw to cancel. */
+  readonly review?: (items: readonly DestroyItem[]) => unknown;
+}
+
+export async function destroy(
+  context: OperationsContext,
+  config: PipelineConfig,
+  { dryRun = false, review }: DestroyOptions,
+): Promise<readonly DestroyItem[]> {
+  const listed = (await planRemoval(context, config)).map(plannedItem);
+  const confirmed = new Set(listed.filter(({ outcome }) => outcome === 'planned').map(({ name }) => name));
+  if (dryRun || confirmed.size === 0) return listed;
+  await review?.(listed);
+  const items: DestroyItem[] = [];
+  // A confirmation can take minutes, so every check is made again.
+  for (const resource of await planRemoval(context, config)) {
+    const item = plannedItem(resource);
+    if (item.outcome === 'kept') items.push(item);
+    else if (confirmed.has(item.name)) items.push({ ...item, outcome: await remove(resource, items) });
+    else items.push({ ...item, outcome: 'kept', reason: 'it was not in the confirmed list' });
+  }
+  return items;
+}
+
+function plannedItem({ name, detail, shared, statement }: PipelineResource): DestroyItem {
+  return {
+    name,
+    detail: detail ?? null,
+    outcome: shared === undefined ? 'planned' : 'kept',
+    reason: shared ?? null,
+    statement: statement ?? null,
+  };
+}
+
+async function remove(
+  resource: PipelineResource,
+  before: readonly DestroyItem[],
+): Promise<'removed' | 'denied'> {
+  try {
+    return await resource.remove();
+  } catch (cause) {
+    const removed = before.filter(({ outcome }) => outcome === 'removed').map(({ name }) => name);
+    throw pipelineError(
+      'PIPELINE_DESTROY',
+      `Cannot remove the ${resource.name}: ${shortError(cause).message} (removed so far: ${removed.join(', ') || 'nothing'}).`,
+      'Correct the cause and run `strandline destroy` again: it continues with what is left.',
+      { cause },
+    );
+  }
+}

@@ -1,0 +1,99 @@
+import {
+  readPart,
+  type PipelineResource,
+  type RegisteredPipeline,
+  type SourceResources,
+} from '@strandline/core';
+import type { PipelineConfig } from '../../config/config.js';
+import type { OperationsContext } from '../context.js';
+import { mustNotRun } from '../offsets.js';
+import { offsetResource, sqlResources } from './stored-state.js';
+
+/**
+ * Everything that the pipeline has left on its servers, in the order of removal. The slot comes first: the server refuses
+ * to drop it while it is read. The offset comes last, so that a repeated run can still check the source's identity.
+ */
+export async function planRemoval(
+  context: OperationsContext,
+  config: PipelineConfig,
+): Promise<PipelineResource[]> {
+  const { name, signal, log } = context;
+  const { offsets, partitioned, source } = config;
+  await mustNotRun(context);
+  const registered = await offsets.list();
+  const own = registered.filter((one) => nameOf(one) === name);
+  const others = registered.filter((one) => nameOf(one) !== name && !isReplay(one));
+  const identities = own.map(({ offset }) => offset.identity);
+  const found = await (partitioned ?? source).resources?.({
+    pipeline: name,
+    identities,
+    others,
+    signal,
+    log,
+  });
+  const replays = replaysOf(name, registered.filter(isReplay), others, found);
+  const removedReplays = replays.filter(({ shared }) => shared === undefined);
+  for (const replay of removedReplays) await mustNotRun({ ...context, name: replay.name });
+  // A deleted topic has no partitions to ask for; those that were ever read are among the offsets.
+  const parts = await context.runner.storedNames().catch(() => []);
+  const names = [...new Set([name, ...own.map(({ pipeline }) => pipeline), ...parts])];
+
+  const resources = [...(found?.resources ?? [])];
+  const handlerNames = [...new Set([name, `${name}-replay`, ...removedReplays.map((one) => one.name)])];
+  const foreignNames = new Set([
+    ...others.map(nameOf),
+    ...replays.flatMap((one) => (one.shared ? [one.name] : [])),
+  ]);
+  for (const handler of config.handlerParts)
+    resources.push(
+      ...((await handler.resources?.(handlerNames.filter((one) => !foreignNames.has(one)))) ?? []),
+    );
+  resources.push(...(await sqlResources(config, [...names, ...removedReplays.flatMap((one) => one.stored)])));
+  for (const { name: replay, stored, shared } of replays) {
+    const resource = await offsetResource(offsets, `replay ${replay}`, stored);
+    if (resource !== null) resources.push({ ...resource, shared });
+  }
+  const state = await offsetResource(offsets, `pipeline ${name}`, names);
+  if (state !== null) resources.push(state);
+  // Several handlers can have one inbox.
+  return [...new Map(resources.map((resource) => [resource.name, resource])).values()];
+}
+
+interface SavedReplay {
+  readonly name: string;
+  /** The names of its offsets: one for each partition. */
+  readonly stored: readonly string[];
+  readonly shared: string | undefined;
+}
+
+/** A replay's offset names its log but not its pipeline. Where several pipelines read that log, its name decides. */
+function replaysOf(
+  pipeline: string,
+  replays: readonly RegisteredPipeline[],
+  others: readonly RegisteredPipeline[],
+  source: SourceResources | undefined,
+): SavedReplay[] {
+  const readsSameLog = ({ offset }: RegisteredPipeline): boolean =>
+    source?.isSameLog(offset.identity) ?? false;
+  const neighbours = others.filter(readsSameLog).map(nameOf);
+  const isDefault = (name: string): boolean => name === `${pipeline}-replay`;
+  const candidates = replays.filter((one) => (source ? readsSameLog(one) : isDefault(nameOf(one))));
+  return [...new Set(candidates.map(nameOf))]
+    .filter((name) => !neighbours.some((other) => name === `${other}-replay`))
+    .map((name) => ({
+      name,
+      stored: candidates.filter((one) => nameOf(one) === name).map((one) => one.pipeline),
+      shared:
+        isDefault(name) || neighbours[0] === undefined
+          ? undefined
+          : `it may belong to the pipeline ${neighbours[0]}`,
+    }));
+}
+
+function nameOf({ pipeline }: RegisteredPipeline): string {
+  return readPart(pipeline)?.pipeline ?? pipeline;
+}
+
+function isReplay({ offset }: RegisteredPipeline): boolean {
+  return offset.identity['replay'] !== undefined;
+}
