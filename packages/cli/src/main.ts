@@ -3,6 +3,7 @@ import { Command, CommanderError } from 'commander';
 import { addBookmark } from './bookmarks/command.js';
 import { addControl } from './control/command.js';
 import { addDeadLetters } from './dead-letters/command.js';
+import { addDestroy } from './destroy/command.js';
 import { addDoctor } from './doctor/command.js';
 import { readDotenv } from './dotenv.js';
 import { exitCodes, exitCodesHelp } from './exit-codes.js';
@@ -68,6 +69,7 @@ function createProgram(streams: Streams, ended: (exitCode: number) => void): Com
   addTail(program, streams, ended);
   addPrune(program, streams, ended);
   addMigrate(program, streams, ended);
+  addDestroy(program, streams, ended);
   return program;
 }
 

@@ -107,3 +107,4 @@ export {
   type UndeliverableEvent,
 } from './undeliverable.js';
 export { isReloadable, registerReloadable, reloadable, reloadableOptions } from './reloadable.js';
+export type { PipelineResource, ResourcesRequest, SourceResources } from './resources.js';

@@ -6,6 +6,7 @@ import type { Offset, OffsetSeed } from './offset.js';
 import type { OutboxPruner, PrunerRequest } from './outbox-pruner.js';
 import type { OutboxReader } from './outbox-reader.js';
 import type { Position } from './position.js';
+import type { ResourcesRequest, SourceResources } from './resources.js';
 import type { SourceBatch } from './source-batch.js';
 import type { SourceIdentity } from './source-identity.js';
 import type { ReadOptions } from './undeliverable.js';
@@ -103,6 +104,8 @@ export interface Source {
   reader(request: LogReaderRequest): Promise<LogReader>;
   /** Where the log stands now, and how far it reaches. */
   inspect(request: Pick<LogReaderRequest, 'pipeline' | 'signal' | 'log'>): Promise<LogState>;
+  /** What the server keeps for the pipeline, for `destroy`. */
+  resources?(request: ResourcesRequest): Promise<SourceResources>;
   /** How its server is set up: what could lose the log before it was read. Touches nothing. */
   diagnose?(request: DiagnosisRequest): Promise<readonly Finding[]>;
   /**

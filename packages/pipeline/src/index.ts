@@ -65,3 +65,4 @@ export type { PartitionStatus, PipelineStatus } from './status/status.js';
 export type { StoredReason, Totals } from './telemetry/counters.js';
 export type { ThreadsOptions, ThreadsStatus } from './config/threads.js';
 export { shortKey } from './support/short-key.js';
+export type { DestroyItem, DestroyOptions } from './operations/destroy/destroy.js';

@@ -12,6 +12,7 @@ export function sourceOnDemand(name: string, load: () => Promise<Required<Source
     open: async (request) => (await loaded()).open(request),
     reader: async (request) => (await loaded()).reader(request),
     inspect: async (request) => (await loaded()).inspect(request),
+    resources: async (request) => (await loaded()).resources(request),
     diagnose: async (request) => (await loaded()).diagnose(request),
     pruner: async (request) => (await loaded()).pruner(request),
     outbox: async (request) => (await loaded()).outbox(request),

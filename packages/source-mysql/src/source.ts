@@ -10,7 +10,9 @@ import {
   type OutboxPruner,
   type OutboxReader,
   type PrunerRequest,
+  type ResourcesRequest,
   type Source,
+  type SourceResources,
   type SourceStream,
 } from '@strandline/core';
 import { SqlOutboxReader } from '@strandline/source-kit';
@@ -32,6 +34,7 @@ import { MysqlLogReader } from './reader/log-reader.js';
 import { readLogState } from './continuity/log-state.js';
 import { createPending } from './protocol/pending.js';
 import { openPruner } from './prune/pruner.js';
+import { findResources } from './resources.js';
 import { RowMapper } from './protocol/row-mapper.js';
 import { inspectServer } from './catalog/server.js';
 import type { Session } from './connection/session.js';
@@ -88,6 +91,15 @@ export class MysqlSource implements Source {
       });
     } catch (error) {
       throw signal.aborted ? error : explain(error, connector);
+    }
+  }
+
+  async resources(request: ResourcesRequest): Promise<SourceResources> {
+    const connector = createConnector(this.#config.connection, this.#config, request.signal);
+    try {
+      return await findResources(connector, this.#config.outbox, request);
+    } catch (error) {
+      throw request.signal.aborted ? error : explain(error, connector);
     }
   }
 

@@ -12,7 +12,9 @@ import {
   type OutboxPruner,
   type OutboxReader,
   type PrunerRequest,
+  type ResourcesRequest,
   type Source,
+  type SourceResources,
   type SourceStream,
 } from '@strandline/core';
 import { SqlOutboxReader } from '@strandline/source-kit';
@@ -25,6 +27,7 @@ import { LiveLog } from './stream/live-log.js';
 import { createPending } from './stream/pending.js';
 import { logPosition, readBound } from './position/position.js';
 import { openPruner } from './prune/pruner.js';
+import { findResources } from './resources.js';
 import { HeldLog } from './stream/held-log.js';
 import { openLogReader } from './reader/open-reader.js';
 import { openSession, type SessionRequest } from './continuity/session.js';
@@ -70,6 +73,10 @@ export class PostgresSource implements Source {
 
   async inspect(open: Pick<LogReaderRequest, 'pipeline' | 'signal' | 'log'>): Promise<LogState> {
     return this.#look(open, inspectLog);
+  }
+
+  async resources(asked: ResourcesRequest): Promise<SourceResources> {
+    return this.#look(asked, (request) => findResources(request, asked));
   }
 
   async diagnose(asked: DiagnosisRequest): Promise<readonly Finding[]> {

@@ -11,8 +11,10 @@ import type { PipelineConfig } from '../config/config.js';
 import type { BatchPipelineOptions, PipelineOptions, ThreadedPipelineOptions } from '../config/options.js';
 import { closeHandlers } from '../engine/handlers.js';
 import { BookmarkOperations, type BookmarkDesk } from '../operations/bookmarks.js';
+import type { OperationsContext } from '../operations/context.js';
 import { ControlOperations, type ControlDesk } from '../operations/controls.js';
 import { DeadLetterOperations } from '../operations/dead-letters.js';
+import { destroy, type DestroyItem, type DestroyOptions } from '../operations/destroy/destroy.js';
 import { diagnosePipeline } from '../operations/diagnose.js';
 import { KeyOperations, type PayloadView } from '../operations/keys.js';
 import { OffsetOperations, type OffsetDesk } from '../operations/offsets.js';
@@ -59,6 +61,7 @@ class PipelineFacade implements Pipeline {
   readonly bookmarks: BookmarkDesk;
   readonly control: ControlDesk;
   readonly #config: PipelineConfig;
+  readonly #context: OperationsContext;
   readonly #log: GroupingLog;
   readonly #lifecycle: Lifecycle;
   readonly #runner: Runner;
@@ -77,6 +80,7 @@ class PipelineFacade implements Pipeline {
     const { offsets } = runner;
     const context = { name, source, offsets, log, history, runner, lifecycle, signal: lifecycle.signal };
     this.#config = config;
+    this.#context = context;
     this.#log = log;
     this.#lifecycle = lifecycle;
     this.#runner = runner;
@@ -167,6 +171,10 @@ class PipelineFacade implements Pipeline {
 
   prune(request: PruneRequest = {}): Promise<PruneReport> {
     return pruneOnce(request, this.#config, this.#lifecycle.signal, this.#log);
+  }
+
+  destroy(options: DestroyOptions = {}): Promise<readonly DestroyItem[]> {
+    return destroy(this.#context, this.#config, options);
   }
 
   strands(query: StrandQuery = {}): Promise<StrandList> {

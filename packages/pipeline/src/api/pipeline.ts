@@ -10,6 +10,7 @@ import type {
 import type { BookmarkDesk } from '../operations/bookmarks.js';
 import type { ControlDesk } from '../operations/controls.js';
 import type { PipelineDesk } from '../operations/dead-letters.js';
+import type { DestroyItem, DestroyOptions } from '../operations/destroy/destroy.js';
 import type { PayloadView } from '../operations/keys.js';
 import type { OffsetDesk } from '../operations/offsets.js';
 import type { PruneReport, PruneRequest } from '../prune/prune-once.js';
@@ -78,6 +79,11 @@ export interface Pipeline extends AsyncDisposable {
    * elsewhere or not at all. Throws `PIPELINE_CONFIG`, and what source and offset store throw.
    */
   prune(request?: PruneRequest): Promise<PruneReport>;
+  /**
+   * Removes what a retired pipeline has left on its servers, except for anything shared. Throws `PIPELINE_RUNNING`, the
+   * source's error for an offset of another log, and `PIPELINE_DESTROY`, after which it can be repeated.
+   */
+  destroy(options?: DestroyOptions): Promise<readonly DestroyItem[]>;
   /** What could not be handled, for an operator; null without `deadLetters`. Closed when the pipeline stops. */
   readonly deadLetters: PipelineDesk | null;
   /** Where the pipeline stands, for an operator to look at and to change while it does not run. Closed like `offsets`. */

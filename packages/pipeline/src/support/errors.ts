@@ -7,6 +7,8 @@ export type PipelineErrorCode =
   | 'PIPELINE_STATE'
   /** The offset can't be changed while the pipeline runs somewhere. */
   | 'PIPELINE_RUNNING'
+  /** `destroy` could not remove something. It can be repeated. */
+  | 'PIPELINE_DESTROY'
   /** There is no offset, or none that was replaced. */
   | 'PIPELINE_NO_OFFSET'
   /** The offset was changed by somebody else between looking and doing. */
