@@ -40,7 +40,7 @@ async function joined(servers: readonly RedisServer[]): Promise<TestRedisCluster
   const admins = servers.map(({ url }) => new Redis(url));
   const client = new Cluster(
     servers.map(({ host, port }) => ({ host, port })),
-    { redisOptions: { password } },
+    { lazyConnect: true, redisOptions: { password } },
   );
   client.on('error', () => undefined); // whoever waits for it below is told
   try {
@@ -54,6 +54,8 @@ async function joined(servers: readonly RedisServer[]): Promise<TestRedisCluster
       const infos = await Promise.all(admins.map((admin) => admin.cluster('INFO')));
       return infos.every((info) => info.includes('cluster_state:ok') && info.includes('cluster_size:3'));
     });
+    // Only now: between failed attempts the client lists no nodes, or only some.
+    await client.connect();
   } catch (error) {
     client.disconnect();
     throw error;
