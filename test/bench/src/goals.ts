@@ -18,8 +18,8 @@ const everywhere = (bound: number): Readonly<Record<DatabaseName, number>> => ({
   mariadb: bound,
 });
 
-const timeLimit = (what: string, ms: number): GoalEntry => ({
-  benchmark: 'lifecycle',
+const timeLimit = (what: string, ms: number, benchmark = 'lifecycle'): GoalEntry => ({
+  benchmark,
   what,
   unit: 'ms',
   rule: '<',
@@ -187,6 +187,8 @@ export const GOALS = {
   stopWithoutDatabase: timeLimit('stop while the database is unreachable', 5_000),
   stopWithoutRedis: timeLimit('stop while Redis is down', 5_000),
   liveDuringReplay: timeLimit('commit to live handler during a replay, p50', 500),
+  keyList: timeLimit('a list of 100,000 live keys', 5_000, 'key-lists'),
+  keyListDelay: timeLimit('event loop delay during a list of 100,000 live keys', 250, 'key-lists'),
 } as const satisfies Record<string, GoalEntry>;
 
 export type GoalName = keyof typeof GOALS;

@@ -2,6 +2,7 @@ import { DRAINS, HANDLERS, KEYS } from '../workloads/workloads.js';
 import type { Benchmark } from './benchmark.js';
 import { draining } from './drain.js';
 import { isolation } from './isolation.js';
+import { keyLists } from './key-lists.js';
 import { latency } from './latency.js';
 import { lifecycle } from './lifecycle.js';
 import { memory } from './memory.js';
@@ -64,6 +65,11 @@ export const BENCHMARKS = {
     about: 'the time of takeovers and stops, and of live delivery during a replay',
     minutes: 2,
     run: lifecycle,
+  },
+  'key-lists': {
+    about: "the response time of the console's key list with 100,000 live keys",
+    minutes: 1,
+    run: keyLists,
   },
   release: {
     about: 'one key, parked with many followers and released',
