@@ -94,6 +94,15 @@ export class Pending<Event extends OutboxEvent, Context extends object, Place> {
     return this.#parts[0]?.context ?? null;
   }
 
+  /** The oldest or newest event that has not been handed over, with its transaction. */
+  peek(which: 'oldest' | 'newest'): { readonly event: Event; readonly context: Context } | null {
+    const hasEvents = ({ count }: Part<Context, Place>): boolean => count > 0;
+    const part = which === 'oldest' ? this.#parts.find(hasEvents) : this.#parts.findLast(hasEvents);
+    const event = this.#events.at(which === 'oldest' ? 0 : -1);
+    const context = part?.context ?? null;
+    return event === undefined || context === null ? null : { event, context };
+  }
+
   /** Takes the longest run from the front whose transactions are all `visible`; null when that is nothing. */
   take(visible: (context: Context) => boolean): SourceBatch | null {
     let last: Part<Context, Place> | null = null;

@@ -196,10 +196,10 @@ export class MysqlSource implements Source {
     const table = await findTable(sql, config.outbox);
     // A mapper of the catalog's columns throws for one that is missing, as it would for the log's.
     new RowMapper(config.outbox, table.label, table.columns, config.nullKey, table.charsets);
-    if (!facts.gtids && config.visibility === 'committed') {
+    if (!facts.gtids && table.indexedId === undefined && config.visibility === 'committed') {
       log.warn(
-        {},
-        "without GTIDs it can't be told when a transaction becomes visible: events are handed out when they are logged",
+        { table: table.label },
+        'an event may reach the handler before its row is visible: enable GTIDs or index the id column',
       );
     }
     const warned = new Set<string>();

@@ -102,7 +102,7 @@ function gtidSteps({ flavour, variables }: ServerFacts): Step[] {
         "set persist gtid_mode = 'ON_PERMISSIVE';",
         "set persist gtid_mode = 'ON';",
       ].join('\n'),
-      'Advised, not needed: without GTIDs a saved position holds on this one server only, and an event may reach the handler before its row can be seen.',
+      'Advised, not needed: without GTIDs a saved position holds on this one server only.',
       'whoever knows the replicas: read on enabling GTIDs online first',
     ),
   ];

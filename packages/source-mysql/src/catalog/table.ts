@@ -28,6 +28,8 @@ export interface TableFacts {
   readonly writers: OutboxWriters;
   /** Collations of the free-text columns, by lower-case column name. */
   readonly collations: ReadonlyMap<string, string>;
+  /** The outbox's id column, if an index begins with it. */
+  readonly indexedId: ColumnType | undefined;
   /** The table has an auto-increment column. */
   readonly autoIncrement: boolean;
   readonly autoIncrementColumn?: string | undefined;
@@ -92,15 +94,23 @@ export async function findTable(sql: Session, outbox: OutboxTable): Promise<Tabl
   );
   const counter = columns.find(({ extra }) => /auto_increment/i.test(extra ?? ''));
   const jsonColumns = await jsonTextColumns(sql, { schema, name });
+  const types = columns.map((column) => {
+    const columnName = column['name'] ?? '';
+    const type = jsonColumns.has(columnName) ? 'json' : (column['type'] ?? '');
+    return { name: columnName, type, charset: column['charset'] ?? null };
+  });
+  const [index] = await queryRows(
+    sql,
+    `select column_name as name from information_schema.statistics
+     where table_schema = ? and table_name = ? and column_name = ? and seq_in_index = 1 and index_type = 'BTREE'`,
+    [schema, name, outbox.id],
+  );
   return {
     schema: table['schema'] ?? schema,
     name: table['name'] ?? name,
     label: `${schema}.${name}`,
-    columns: columns.map((column) => {
-      const columnName = column['name'] ?? '';
-      const type = jsonColumns.has(columnName) ? 'json' : (column['type'] ?? '');
-      return { name: columnName, type, charset: column['charset'] ?? null };
-    }),
+    columns: types,
+    indexedId: types.find((column) => column.name === index?.['name']),
     charsets: await Charsets.read(
       sql,
       columns.map((column) => column['charset'] ?? null),

@@ -113,11 +113,10 @@ export class LogFollower {
     const { log, continuity } = this.#connected ?? (await this.#connect());
     log.resume();
     this.#sql = await live.connector.connect();
-    const gate = new VisibilityGate(this.#sql, continuity.facts);
+    const gate = new VisibilityGate(this.#sql, continuity.facts, live.table, this.#pending);
     const watch = new ContinuityWatch(live, this.#sql, continuity, this.#position);
     this.#watch = watch;
-    const isVisible =
-      live.config.visibility === 'committed' && continuity.facts.gtids ? gate.isVisible : always;
+    const isVisible = live.config.visibility === 'committed' ? gate.isVisible : always;
     while (!this.#isClosed()) {
       if (watch.due) await watch.check(this.#position);
       check();

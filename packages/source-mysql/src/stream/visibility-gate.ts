@@ -1,10 +1,13 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { snapshotPosition, type ServerFacts } from '../catalog/server.js';
+import type { TableFacts } from '../catalog/table.js';
 import { queryRows } from '../connection/connection.js';
 import type { Session } from '../connection/session.js';
 import type { TransactionContext } from '../position/event.js';
 import { parseExecuted } from '../position/gtids.js';
 import { compareFiles } from '../position/position.js';
+import type { MysqlPending } from '../protocol/pending.js';
+import { RowProbe } from './row-probe.js';
 
 /** Milliseconds between queries while a transaction stays invisible. The last delay repeats. */
 const DELAYS = [0, 0, 1, 2, 5, 10, 20, 50, 100];
@@ -16,16 +19,21 @@ type Visible = (context: TransactionContext) => boolean;
  *
  * MySQL adds a GTID to `gtid_executed` once the engine has committed. MariaDB advances its GTID position before that,
  * but a consistent snapshot reports its binlog file and offset. They are compared as they are, because
- * `binlog_gtid_pos()` reads the whole file before MariaDB 11.4.
+ * `binlog_gtid_pos()` reads the whole file before MariaDB 11.4. MySQL without GTIDs reports neither, so a row of
+ * the transaction is looked up; InnoDB commits in the order of the log.
  */
 export class VisibilityGate {
   readonly #sql: Session;
   readonly #facts: ServerFacts;
+  readonly #probe: RowProbe | undefined;
+  readonly #pending: MysqlPending;
   #visible: Visible = () => false;
 
-  constructor(sql: Session, facts: ServerFacts) {
+  constructor(sql: Session, facts: ServerFacts, table: TableFacts, pending: MysqlPending) {
     this.#sql = sql;
     this.#facts = facts;
+    this.#probe = table.indexedId && new RowProbe(sql, table, table.indexedId);
+    this.#pending = pending;
   }
 
   readonly isVisible: Visible = (context) => this.#visible(context);
@@ -35,8 +43,23 @@ export class VisibilityGate {
     for (let round = 0; !this.isVisible(context) && !interrupted(); round += 1) {
       const delay = DELAYS[Math.min(round, DELAYS.length - 1)] ?? 0;
       if (delay > 0) await sleep(delay);
-      this.#visible = await (this.#facts.flavour === 'mysql' ? this.#askMysql() : this.#askMariadb());
+      this.#visible = await this.#ask(round);
     }
+  }
+
+  #ask(round: number): Promise<Visible> {
+    if (this.#facts.flavour === 'mariadb') return this.#askMariadb();
+    return this.#facts.gtids ? this.#askMysql() : this.#probeRow(round === 0 ? 'newest' : 'oldest');
+  }
+
+  /** The newest row answers for the whole backlog. While its commit is delayed, the oldest one lets the others pass. */
+  async #probeRow(which: 'oldest' | 'newest'): Promise<Visible> {
+    const waiting = this.#pending.peek(which);
+    const end = waiting?.context.at;
+    if (this.#probe === undefined) return () => true;
+    if (waiting === null || end === undefined) return this.#visible;
+    if (!(await this.#probe.isCommitted(waiting.event.id))) return this.#visible;
+    return ({ at }) => at === undefined || compareFiles(at, end) <= 0;
   }
 
   async #askMysql(): Promise<Visible> {

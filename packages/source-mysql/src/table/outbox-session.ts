@@ -1,6 +1,6 @@
 import type { OutboxEvent, Position, RowReference, ScannedRows } from '@strandline/core';
 import { filteredOut, insertionOrder, type OrderCandidate, type OutboxSession } from '@strandline/source-kit';
-import { mysqlLiteral, quoteName, quoteTable } from '@strandline/sql-kit';
+import { quoteName, quoteTable } from '@strandline/sql-kit';
 import { inspectServer, type ServerFacts } from '../catalog/server.js';
 import { findTable, type ColumnType, type TableFacts } from '../catalog/table.js';
 import type { MysqlConfig } from '../config/config.js';
@@ -10,8 +10,9 @@ import type { Connector } from '../connection/connection.js';
 import { PatientQueries } from '../connection/patient-queries.js';
 import type { Session } from '../connection/session.js';
 import { placePosition } from '../position/position.js';
+import { idLiteral } from '../protocol/id-literal.js';
 import { RowMapper, type MappedColumn } from '../protocol/row-mapper.js';
-import { baseType, isBinary, isSerial } from '../protocol/values.js';
+import { isSerial } from '../protocol/values.js';
 import { logEnd } from '../prune/log-end.js';
 
 type Cells = readonly (Buffer | null)[];
@@ -120,14 +121,6 @@ export class MysqlOutboxSession implements OutboxSession {
     const row = new Map(this.#mapper.needed.map((column, index) => [column, cells[index + 1] ?? null]));
     return this.#mapper.fromQuery(row, context, ordinal);
   }
-}
-
-/** A quoted number would be compared as a double, which cannot tell large ids apart. */
-function idLiteral(id: string, type: string): string {
-  if (isBinary(type) && /^0x(?:[\da-f]{2})*$/.test(id)) return `x'${id.slice(2)}'`;
-  const isNumber = isSerial(type) || baseType(type) === 'decimal';
-  if (isNumber) return /^-?\d+(\.\d+)?$/.test(id) ? id : 'null';
-  return mysqlLiteral(id);
 }
 
 function candidateOf({ name, type }: ColumnType): OrderCandidate {
