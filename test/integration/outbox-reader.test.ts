@@ -69,7 +69,7 @@ describe.each(databaseKinds)('the outbox reader on %s', (kind) => {
       outbox,
       `alter table outbox ${types.map(([type = ''], i) => `add c${String(i)} ${type}`).join()}`,
     );
-    if (kind !== 'postgres') await run(outbox, 'alter table outbox drop token');
+    if (kind !== 'postgres') await run(outbox, 'alter table outbox drop token, drop place');
     const from = { ...request, from: 'now' } as const;
     const logs = [];
     for (const id of names) logs.push(await sourceWith(outbox, { id }).reader(from));
