@@ -18,6 +18,8 @@ export type CliErrorCode =
   | 'CLI_CANCELLED'
   /** There is no letter by that number or of that key, no bookmark by that name, or the key is not held. */
   | 'CLI_NOTHING_FOUND'
+  /** A time that was typed does not exist. */
+  | 'CLI_TIME'
   /** A file that was named can't be read. */
   | 'CLI_FILE'
   /** The process that was asked does not answer. */

@@ -1,28 +1,56 @@
-import { normalTime, type LogPlace } from '@strandline/pipeline';
+import { parseTime, TIME_EXAMPLES, type LogPlace, type Pipeline } from '@strandline/pipeline';
 import { InvalidArgumentError } from 'commander';
+import { cliError } from './errors.js';
+import type { Streams } from './streams.js';
 
 /** What the help says of places. */
 export const PLACES = `
 Places in the log are told apart by how they look:
   earliest, now           the oldest that the log has, and its end
-  2026-01-31T12:00:00Z    a time, with its zone: before the first transaction that committed then or later
+  7d, "2h ago"            a time before now, in s, m, h, d or w
+  2026-12-18              a date or time in the local zone (TZ), such as "2026-12-18 10:00"
+  2026-01-31T12:00:00Z    a time with its zone
   16/B374D848:3           a position, as logs and events have it: it has a slash, a colon or a semicolon in it
-  anything else           the name of a bookmark
+  anything else           the name of a bookmark. An existing bookmark wins over a time such as 7d
+A time stands before the first transaction that committed then or later. The instant and zone used are printed on stderr.
 `;
 
+/** A text that could be a bookmark's name is returned as one; `resolvePlace` decides whether it is a time. */
 export function parsePlace(text: string): LogPlace | 'earliest' | 'now' {
   if (text === 'earliest' || text === 'now') return text;
-  if (/^\d{4}-\d{2}-\d{2}T/.test(text)) return { time: parseTime(text) };
+  const isDate = /^\d{4}-\d\d?-\d\d?[T ]/.test(text);
+  if (!isDate && /^[\w.-]{1,100}$/.test(text)) return { bookmark: text };
+  const time = parseTime(text);
+  if (time !== null && 'problem' in time) throw new InvalidArgumentError(`It ${time.problem}.`);
+  if (time !== null) return { time: text };
+  if (isDate) throw new InvalidArgumentError(`Use a time such as ${TIME_EXAMPLES}.`);
   if (/[/:;]/.test(text)) return { position: text };
-  if (/^[\w.-]{1,100}$/.test(text)) return { bookmark: text };
   throw new InvalidArgumentError(
-    'Use a bookmark, a position, a time such as 2026-01-31T12:00:00Z, earliest or now.',
+    `Use a bookmark, a position, a time such as ${TIME_EXAMPLES}, earliest or now.`,
   );
 }
 
-function parseTime(text: string): string {
-  const time = normalTime(text);
-  if (time === null)
-    throw new InvalidArgumentError('Use a time with its zone, such as 2026-01-31T12:00:00Z.');
-  return time;
+/** Turns a typed time into an instant, unless a bookmark has that name, and says on stderr what the text was taken for. */
+export async function resolvePlace<End extends string | undefined>(
+  place: LogPlace | End,
+  { offsets, name }: Pick<Pipeline, 'offsets' | 'name'>,
+  { stderr }: Pick<Streams, 'stderr'>,
+): Promise<LogPlace | End> {
+  if (typeof place !== 'object' || 'position' in place) return place;
+  const text = 'time' in place ? place.time : place.bookmark;
+  const time = parseTime(text);
+  if (time === null) return place;
+  const quoted = JSON.stringify(text);
+  if ('bookmark' in place && (await offsets.bookmarks.get(name, text)) !== null) {
+    stderr.write(`Using the bookmark ${quoted}, not the time.\n`);
+    return place;
+  }
+  if ('problem' in time)
+    throw cliError(
+      'CLI_TIME',
+      `${quoted} ${time.problem}, and no bookmark has that name.`,
+      `Use a time such as ${TIME_EXAMPLES}.`,
+    );
+  stderr.write(`${quoted} is ${time.instant} (${time.local}, ${time.zone}).\n`);
+  return time.relative ? { time: time.instant, typed: text } : { time: time.instant };
 }

@@ -254,8 +254,8 @@ describe('a dry run', () => {
 
 describe('a replay that can not be', () => {
   it.each([
-    ['its options are wrong', { from: { time: '2026-01-01' } }, 'REPLAY_CONFIG'],
-    ['a time has no zone', { from: { time: '2026-01-01T00:00:00' } }, 'REPLAY_CONFIG'],
+    ['its options are wrong', { from: { time: 'soon' } }, 'REPLAY_CONFIG'],
+    ['a date is impossible', { from: { time: '2026-02-30T00:00:00Z' } }, 'REPLAY_CONFIG'],
     ['it has the name of the pipeline', { from: 'earliest', as: 'shop' }, 'REPLAY_CONFIG'],
     ['its name is none', { from: 'earliest', as: 'Shop!' }, 'REPLAY_CONFIG'],
     ['there is no such handler', { from: 'earliest', handler: 'gone' }, 'REPLAY_CONFIG'],

@@ -24,6 +24,9 @@ export interface Choice {
   readonly create: boolean;
   readonly mapping: Mapping;
   readonly start: Start;
+  /** For a start snapshot: which existing rows it delivers, and in which order. */
+  readonly snapshotWhere?: string | undefined;
+  readonly snapshotOrder?: readonly string[] | undefined;
   /** The user that the pipeline logs in as. */
   readonly role: string;
   readonly deadLetters: boolean;

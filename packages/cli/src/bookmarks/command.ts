@@ -6,7 +6,7 @@ import { cliError } from '../errors.js';
 import { exitCodes } from '../exit-codes.js';
 import { logFrom } from '../log.js';
 import { withJson, withPipeline, withYes, type PipelineOptions } from '../options.js';
-import { parsePlace, PLACES } from '../place.js';
+import { parsePlace, PLACES, resolvePlace } from '../place.js';
 import type { Streams } from '../streams.js';
 import {
   create,
@@ -35,12 +35,12 @@ export function addBookmark(program: Command, streams: Streams, ended: (exitCode
     .addHelpText('after', HELP);
   const run = async (
     options: PipelineOptions,
-    command: (at: AtBookmarks) => Promise<void>,
+    command: (at: AtBookmarks, pipeline: Pipeline) => Promise<void>,
   ): Promise<void> => {
     logFrom('warn');
     ended(
-      await atPipeline(options, streams, bookmarksOf, (desk, { name }) =>
-        command({ pipeline: name, desk, streams }),
+      await atPipeline(options, streams, bookmarksOf, (desk, pipeline) =>
+        command({ pipeline: pipeline.name, desk, streams }, pipeline),
       ),
     );
   };
@@ -49,7 +49,11 @@ export function addBookmark(program: Command, streams: Streams, ended: (exitCode
     .description('name a position; one that has the name already stays as it is')
     .argument('<name>', '1 to 100 of letters, digits, dot, dash and underscore')
     .addOption(new Option('--at <place>', 'which (default: now)').argParser(parsePlace))
-    .action((name: string, options: CreateOptions) => run(options, (at) => create(at, name, options)));
+    .action((name: string, options: CreateOptions) =>
+      run(options, async (at, pipeline) =>
+        create(at, name, { ...options, at: await resolvePlace(options.at ?? 'now', pipeline, streams) }),
+      ),
+    );
 
   withJson(withPipeline(group.command('list')))
     .description('list the bookmarks by name')

@@ -11,6 +11,7 @@ import {
 } from '@strandline/setup';
 import type { Asker } from './asker.js';
 import { decideMapping } from './decide-mapping.js';
+import { decideStart } from './decide-start.js';
 import { decideTable } from './decide-table.js';
 import { DEFAULT_OFFSETS, type InitOptions } from './options.js';
 
@@ -50,7 +51,7 @@ export async function decide(survey: Survey, options: InitOptions, asker: Asker 
       table,
       create: make !== null,
       mapping: columns.mapping,
-      start: options.start,
+      ...decideStart(options, candidate?.table ?? null, columns.mapping.id),
       role: options.role,
       deadLetters: options.deadLetters,
     },

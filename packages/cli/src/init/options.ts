@@ -17,6 +17,8 @@ export interface InitOptions {
   readonly webhook?: string;
   readonly deadLetters: boolean;
   readonly start: Start;
+  readonly snapshotWhere?: string;
+  readonly snapshotOrder?: readonly string[];
   readonly role: string;
   readonly out: string;
   readonly force?: true;
@@ -53,6 +55,13 @@ export function withInitOptions(command: Command): Command {
         .choices(['now', 'snapshot', 'earliest'])
         .default('now'),
     )
+    .addOption(
+      new Option(
+        '--snapshot-where <condition>',
+        "start with a snapshot of the rows that match, such as 'processed_at is null'",
+      ).implies({ start: 'snapshot' }),
+    )
+    .option('--snapshot-order <column>', 'the order of the snapshot; repeat it for several columns', several)
     .option('--role <name>', 'the user that the pipeline logs in as', DEFAULT_ROLE)
     .option('--out <file>', 'the config to write', 'strandline.config.ts')
     .option('--force', 'overwrite a config that is there')

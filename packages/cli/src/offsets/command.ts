@@ -1,4 +1,5 @@
 import { readFile } from 'node:fs/promises';
+import type { Pipeline } from '@strandline/pipeline';
 import type { Command } from 'commander';
 import { atPipeline } from '../at-pipeline.js';
 import { isConfirmable } from '../confirm.js';
@@ -6,7 +7,7 @@ import { cliError } from '../errors.js';
 import { exitCodes } from '../exit-codes.js';
 import { logFrom } from '../log.js';
 import { withJson, withPipeline, withYes, type PipelineOptions } from '../options.js';
-import { parsePlace, PLACES } from '../place.js';
+import { parsePlace, PLACES, resolvePlace } from '../place.js';
 import { written, type Streams } from '../streams.js';
 import { offsetOf, type AtOffset, type ChangeOptions } from './at-offset.js';
 import { change } from './change.js';
@@ -26,25 +27,23 @@ Exit codes:
   2    wrong arguments, or a wrong config
 `;
 
+type OffsetCommand = (at: AtOffset, pipeline: Pipeline) => Promise<void>;
+
 /** Adds `offsets` and the commands below it. */
 export function addOffsets(program: Command, streams: Streams, ended: (exitCode: number) => void): void {
   const group = program
     .command('offsets')
     .description('look at where a pipeline stands, and move it')
     .addHelpText('after', HELP);
-  const run = async (options: PipelineOptions, command: (at: AtOffset) => Promise<void>): Promise<void> => {
+  const run = async (options: PipelineOptions, command: OffsetCommand): Promise<void> => {
     logFrom('warn');
     ended(
-      await atPipeline(options, streams, offsetOf, (desk, { name }) =>
-        command({ pipeline: name, desk, streams }),
+      await atPipeline(options, streams, offsetOf, (desk, pipeline) =>
+        command({ pipeline: pipeline.name, desk, streams }, pipeline),
       ),
     );
   };
-  const confirmed = async (
-    what: string,
-    options: ChangeOptions,
-    command: (at: AtOffset) => Promise<void>,
-  ): Promise<void> => {
+  const confirmed = async (what: string, options: ChangeOptions, command: OffsetCommand): Promise<void> => {
     if (isConfirmable(what, options.yes, streams)) await run(options, command);
     else ended(exitCodes.usage);
   };
@@ -57,8 +56,10 @@ export function addOffsets(program: Command, streams: Streams, ended: (exitCode:
     .description('everything up to there counts as handled, and what follows is delivered')
     .argument('<place>', 'a bookmark, a position, a time, earliest or now', parsePlace)
     .action((place: ReturnType<typeof parsePlace>, options: ChangeOptions) =>
-      confirmed('To set an offset', options, (at) =>
-        change(at, options, (review) => at.desk.set(place, review)),
+      confirmed('To set an offset', options, (at, pipeline) =>
+        change(at, options, async (review) =>
+          at.desk.set(await resolvePlace(place, pipeline, streams), review),
+        ),
       ),
     );
 

@@ -1,5 +1,6 @@
 import type { Pipeline, Replay, ReplaySummary } from '@strandline/pipeline';
 import { confirm } from '../confirm.js';
+import { resolvePlace } from '../place.js';
 import { written, type Streams } from '../streams.js';
 import { json } from '../text.js';
 import { commandOf, replayOptionsOf, type ReplayCommandOptions } from './options.js';
@@ -17,6 +18,10 @@ export async function replay(
   stop: AbortSignal,
 ): Promise<'completed' | 'interrupted'> {
   const { from, to } = options;
+  const range = {
+    from: await resolvePlace(from.place, pipeline, streams),
+    to: await resolvePlace(to?.place ?? 'now', pipeline, streams),
+  };
   if (options.dryRun !== true) {
     await confirm(
       `Call the handlers of ${pipeline.name} again for what lies after ${from.text}, up to ${to?.text ?? 'now'}?`,
@@ -33,7 +38,7 @@ export async function replay(
   if (stop.aborted) onStop();
   let running: Replay;
   try {
-    running = await pipeline.replay(replayOptionsOf(options));
+    running = await pipeline.replay({ ...replayOptionsOf(options), ...range });
   } catch (error) {
     if (!stop.aborted) throw error;
     tellHowToGoOn(options, streams);

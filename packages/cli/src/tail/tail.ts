@@ -1,6 +1,7 @@
 import { recordOf, type OutboxEvent } from '@strandline/core';
 import type { LogPlace, Pipeline } from '@strandline/pipeline';
 import type { PipelineOptions } from '../options.js';
+import { resolvePlace } from '../place.js';
 import { written, type Streams } from '../streams.js';
 import { json, printable } from '../text.js';
 
@@ -16,10 +17,11 @@ export interface TailCommandOptions extends PipelineOptions {
 export async function tail(
   pipeline: Pipeline,
   options: TailCommandOptions,
-  { stdout }: Streams,
+  streams: Streams,
   stop: AbortSignal,
 ): Promise<void> {
-  const { from, key, type, limit = Infinity } = options;
+  const { key, type, limit = Infinity } = options;
+  const from = await resolvePlace(options.from, pipeline, streams);
   const events = pipeline.tail({
     ...(from === undefined ? {} : { from }),
     ...(key === undefined ? {} : { key }),
@@ -29,7 +31,7 @@ export async function tail(
   const line = options.json === true ? jsonLine : textLine;
   let count = 0;
   for await (const event of events) {
-    await written(stdout, line(event, options.payload === true));
+    await written(streams.stdout, line(event, options.payload === true));
     count += 1;
     if (count >= limit) return;
   }

@@ -1,7 +1,7 @@
 import type { LogReaderRequest, LogState, Position, SourceIdentity } from '@strandline/core';
 import type { LogTarget } from '../replay/options.js';
 import { checkTarget, resolveTarget } from '../replay/targets.js';
-import { normalTime } from '../replay/time.js';
+import { requireTime, TIME_EXAMPLES } from '../replay/time.js';
 import { pipelineError } from '../support/errors.js';
 import type { OperationsContext } from './context.js';
 
@@ -58,14 +58,14 @@ export async function mustBeReachable(
 
 /** Before the first transaction that committed at the time or later. */
 async function atTime(text: string, context: OperationsContext): Promise<LocatedPosition> {
-  const time = normalTime(text);
-  if (time === null)
+  const time = requireTime(text);
+  if ('problem' in time)
     throw pipelineError(
       'PIPELINE_POSITION',
-      `${JSON.stringify(text)} is no time with its zone.`,
-      'Write it like 2026-01-31T12:00:00Z.',
+      `${JSON.stringify(text)} ${time.problem}.`,
+      `Use a time such as ${TIME_EXAMPLES}.`,
     );
-  const reader = await context.source.reader({ ...opening(context), from: { time } });
+  const reader = await context.source.reader({ ...opening(context), from: { time: time.instant } });
   await reader.close();
   return { position: reader.start, identity: reader.identity };
 }

@@ -5,7 +5,7 @@ import type { BatchHandler, Handler } from '../config/options.js';
 import { pipelineName } from '../config/schema.js';
 import { validated } from '../config/validation.js';
 import { pipelineError } from '../support/errors.js';
-import { normalTime } from './time.js';
+import { requireTime } from './time.js';
 
 /** A place in a pipeline's log. */
 export type LogTarget =
@@ -13,8 +13,12 @@ export type LogTarget =
   | { readonly bookmark: string }
   /** A position as events have it, and the log that it belongs to; default: the log as it is now. */
   | { readonly position: Position; readonly identity?: SourceIdentity | undefined }
-  /** Before the first transaction that committed at this time or later: ISO 8601 with its zone, by the server's clock. */
-  | { readonly time: string };
+  /**
+   * Before the first transaction that committed at this time or later, by the server's clock: `7d`, `2h ago`,
+   * `2026-12-18 10:00` in this process's zone, or ISO 8601. `typed` is the relative text that `time` was computed from:
+   * an interrupted replay is recognized by it.
+   */
+  | { readonly time: string; readonly typed?: string | undefined };
 
 /** Which events are meant. */
 export interface EventFilter {
@@ -59,21 +63,23 @@ const place = z.union(
   [
     z.strictObject({ bookmark: text }),
     z.strictObject({ position: text, identity: z.record(z.string(), z.string()).optional() }),
-    z.strictObject({
-      time: z.string().transform((time, ctx) => {
-        const normal = normalTime(time);
-        if (normal !== null) return normal;
-        ctx.addIssue('must be a time with its zone, such as 2026-01-31T12:00:00Z');
-        return z.NEVER;
-      }),
-    }),
+    z.strictObject({ time: z.string(), typed: text.optional() }),
   ],
-  'must be { bookmark }, { position } or { time }, the time with its zone, such as 2026-01-31T12:00:00Z',
+  'must be { bookmark }, { position } or { time }',
 );
 
+/** Runs after the union has matched, which would otherwise replace the message. */
+function withInstant<End extends string>(target: LogTarget | End, context: z.RefinementCtx): LogTarget | End {
+  if (typeof target === 'string' || !('time' in target)) return target;
+  const time = requireTime(target.time);
+  if ('instant' in time) return { time: time.instant, typed: time.relative ? target.time : target.typed };
+  context.addIssue({ code: 'custom', path: ['time'], message: time.problem });
+  return z.NEVER;
+}
+
 /** Where a reading begins or ends. */
-export const startSchema = z.union([z.literal('earliest'), place]);
-export const endSchema = z.union([z.literal('now'), place]);
+export const startSchema = z.union([z.literal('earliest'), place]).transform(withInstant<'earliest'>);
+export const endSchema = z.union([z.literal('now'), place]).transform(withInstant<'now'>);
 export const filterSchema = { key: z.string().optional(), type: z.string().optional() };
 
 const schema = z.strictObject({

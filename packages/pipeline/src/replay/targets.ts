@@ -16,14 +16,14 @@ const NAMED = 10;
 /** A target as it is read from: bookmarks are positions. */
 export type ResolvedTarget =
   | { readonly position: Position; readonly identity: SourceIdentity | undefined }
-  | { readonly time: string };
+  | Extract<LogTarget, { readonly time: string }>;
 
 /** Looks bookmarks up. Throws `REPLAY_BOOKMARK`, and what the offset store throws. */
 export async function resolveTarget(
   target: LogTarget,
   { name, offsets }: Pick<PipelineConfig, 'name' | 'offsets'>,
 ): Promise<ResolvedTarget> {
-  if ('time' in target) return { time: target.time };
+  if ('time' in target) return target;
   if ('position' in target) return { position: target.position, identity: target.identity };
   const bookmark = await offsets.bookmarks.get(name, target.bookmark);
   if (bookmark !== null) return bookmark;
@@ -33,14 +33,14 @@ export async function resolveTarget(
 /** Where a reader starts for a target. A position of which nothing else is known belongs to the log as it is now. */
 export function startOf(target: ResolvedTarget | 'earliest' | 'now', { identity }: LogState): LogStart {
   if (target === 'earliest' || target === 'now') return target;
-  if ('time' in target) return target;
+  if ('time' in target) return { time: target.time };
   return { after: target.position, identity: target.identity ?? identity };
 }
 
 /** As text, the same for the same target. */
 export function targetText(target: ResolvedTarget | 'earliest' | 'now'): string {
   if (typeof target === 'string') return target;
-  return 'time' in target ? `time:${target.time}` : `position:${target.position}`;
+  return 'time' in target ? `time:${target.typed ?? target.time}` : `position:${target.position}`;
 }
 
 /** Throws what the source says of a position that belongs to another log. */

@@ -121,7 +121,7 @@ describe('set', () => {
     ['behind the log', { position: position(9) }, 'PIPELINE_POSITION', 'begins after p10'],
     ['ahead of it', { position: position(101) }, 'PIPELINE_POSITION', 'ends at p100'],
     ['of another kind of log', { position: 'file;4' }, 'LOG_POSITION', ''],
-    ['a time without its zone', { time: '2026-01-31T12:00:00' }, 'PIPELINE_POSITION', 'zone'],
+    ['an impossible date', { time: '2026-02-30T12:00:00Z' }, 'PIPELINE_POSITION', 'no 2026-02-30'],
     ['no bookmark', { bookmark: 'nowhere' }, 'REPLAY_BOOKMARK', 'nowhere'],
     ['a bookmark of another log', { bookmark: 'foreign' }, 'LOG_FOREIGN', ''],
   ])('%s is refused', async (_, place, code, says) => {

@@ -1,15 +1,19 @@
-import { mysqlLiteral } from '@strandline/sql-kit';
+import { mysqlLiteral, quoteTable } from '@strandline/sql-kit';
 import type { Choice } from '../choice.js';
 import { tableNameOf, type Database } from '../database.js';
 import type { Survey } from '../facts.js';
 import type { ConnectionTarget } from '../place.js';
 import { runSteps } from '../run-steps.js';
+import { checkSnapshotFilter } from '../snapshot-filter.js';
 import type { Step } from '../steps.js';
 import { hostsOf, readNeeds } from './needs.js';
 import { plan } from './plan.js';
 import { serverFacts } from './server-facts.js';
-import { changing, looking } from './session.js';
+import { changing, errnoOf, looking } from './session.js';
 import { readTables } from './tables.js';
+
+/** ER_BAD_FIELD_ERROR, ER_PARSE_ERROR, ER_NO_SUCH_TABLE, ER_SP_DOES_NOT_EXIST */
+const INVALID_CONDITION = new Set([1054, 1064, 1146, 1305]);
 
 export class MysqlDatabase implements Database {
   readonly #place: ConnectionTarget;
@@ -27,7 +31,17 @@ export class MysqlDatabase implements Database {
     });
   }
 
-  missing(choice: Choice): Promise<readonly Step[]> {
+  async missing(choice: Choice): Promise<readonly Step[]> {
+    await checkSnapshotFilter(
+      choice,
+      (condition) =>
+        looking(this.#place, async (session) => {
+          // As in the pipeline's sessions.
+          await session.rows("set session sql_mode = 'ANSI_QUOTES,NO_BACKSLASH_ESCAPES'");
+          await session.rows(`select 1 from ${quoteTable(choice.table)} where ${condition} limit 0`);
+        }),
+      (error) => INVALID_CONDITION.has(errnoOf(error)),
+    );
     return looking(this.#place, async (session) => {
       const server = await serverFacts(session, this.#place.target);
       return plan(server, await readNeeds(session, server, choice), choice);

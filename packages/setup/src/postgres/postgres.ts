@@ -1,9 +1,10 @@
-import { postgresLiteral } from '@strandline/sql-kit';
+import { codeOf, postgresLiteral, quoteTable } from '@strandline/sql-kit';
 import type { Choice } from '../choice.js';
 import { tableNameOf, type Database } from '../database.js';
 import type { Survey } from '../facts.js';
 import type { ConnectionTarget } from '../place.js';
 import { runSteps } from '../run-steps.js';
+import { checkSnapshotFilter } from '../snapshot-filter.js';
 import type { Step } from '../steps.js';
 import { readNeeds } from './needs.js';
 import { plan } from './plan.js';
@@ -40,7 +41,17 @@ export class PostgresDatabase implements Database {
     });
   }
 
-  missing(choice: Choice): Promise<readonly Step[]> {
+  async missing(choice: Choice): Promise<readonly Step[]> {
+    await checkSnapshotFilter(
+      choice,
+      (condition) =>
+        looking(this.#place, (session) =>
+          // With a parameter the server accepts only one statement.
+          session.rows(`select from ${quoteTable(choice.table)} where ${condition} limit $1`, [0]),
+        ),
+      // Data exceptions and syntax errors, except insufficient_privilege.
+      (error) => /^(22|42(?!501))/.test(codeOf(error)),
+    );
     return looking(this.#place, async (session) => {
       const server = await serverFacts(session, this.#place.target);
       return plan(server, await readNeeds(session, choice), choice);

@@ -1,0 +1,45 @@
+import { guessSnapshotOrder, setupError, type Choice, type TableFacts } from '@strandline/setup';
+import type { InitOptions } from './options.js';
+
+/**
+ * Where the first start begins. A snapshot needs an order, which only an integer id gives by itself.
+ *
+ * @param table null for a table that is still to be created
+ */
+export function decideStart(
+  { start, snapshotWhere, snapshotOrder }: InitOptions,
+  table: TableFacts | null,
+  id: string,
+): Pick<Choice, 'start' | 'snapshotWhere' | 'snapshotOrder'> {
+  if (start !== 'snapshot') {
+    if (snapshotWhere === undefined && snapshotOrder === undefined) return { start };
+    throw setupError(
+      'SETUP_CHOICE',
+      `--snapshot-where and --snapshot-order apply to a snapshot, but --start is ${start}.`,
+      'Use --start snapshot, or leave --start out.',
+    );
+  }
+  if (snapshotWhere?.trim() === '')
+    throw setupError(
+      'SETUP_CHOICE',
+      '--snapshot-where is empty.',
+      "Give a SQL condition, such as 'processed_at is null'.",
+    );
+  if (table === null) return { start, snapshotWhere, snapshotOrder };
+  const names = table.columns.map(({ name }) => name);
+  const unknown = snapshotOrder?.find((name) => !names.includes(name));
+  if (unknown !== undefined)
+    throw setupError(
+      'SETUP_COLUMN',
+      `The table ${table.name} has no column ${JSON.stringify(unknown)} for --snapshot-order.`,
+      `Use one of ${names.join(', ')}.`,
+    );
+  const order = snapshotOrder ?? guessSnapshotOrder(table, id);
+  if (order === null)
+    throw setupError(
+      'SETUP_CHOICE',
+      `The id ${id} is not an integer and no column holds the creation time, so the order of the existing rows is unknown.`,
+      `Name the column that comes closest with --snapshot-order; --snapshot-order ${id} accepts an arbitrary order.`,
+    );
+  return { start, snapshotWhere, snapshotOrder: order.length === 0 ? undefined : order };
+}
