@@ -56,7 +56,7 @@ export type { EventFilter, LogTarget as LogPlace, ReplayOptions } from './replay
 export type { Replay, ReplayState, ReplayStatus, ReplaySummary } from './replay/replay.js';
 export type { TailOptions } from './replay/tail.js';
 export type { Counted } from './replay/tally.js';
-export { normalTime } from './replay/time.js';
+export { normalTime, parseTime, TIME_EXAMPLES, type ParsedTime, type TimeProblem } from './replay/time.js';
 export type { PauseReason, PipelineState } from './telemetry/states.js';
 export type { KeyView, LetterView, WaitingEvent } from './status/key-view.js';
 export type { StrandList, StrandQuery, StrandSort } from './status/strand-list.js';

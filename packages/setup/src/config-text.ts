@@ -50,7 +50,7 @@ ${handleLines(request.webhook)}
 }
 
 function outboxLines({ choice, key, textPayload }: ConfigRequest): string {
-  const { table, mapping } = choice;
+  const { table, mapping, snapshotWhere, snapshotOrder } = choice;
   const [only = '', ...more] = mapping.key;
   return [
     `table: ${text(`${table.schema}.${table.name}`)},`,
@@ -66,6 +66,18 @@ function outboxLines({ choice, key, textPayload }: ConfigRequest): string {
       ? ["// payloadFormat: 'json', // when the text in that column is JSON: event.payload is then parsed"]
       : []),
     ...(mapping.headers === null ? [] : [`headers: ${text(mapping.headers)},`]),
+    ...(snapshotWhere === undefined
+      ? []
+      : [
+          '// Of the existing rows, the first start delivers only these.',
+          `snapshotWhere: ${text(snapshotWhere)},`,
+        ]),
+    ...(snapshotOrder === undefined
+      ? []
+      : [
+          '// Their commit order is unknown; this order is used.',
+          `snapshotOrder: [${snapshotOrder.map(text).join(', ')}],`,
+        ]),
   ]
     .map((line) => `      ${line}`)
     .join('\n');

@@ -24,5 +24,6 @@ export { kindOf } from './guess/words.js';
 export { openDatabase } from './open-database.js';
 export { OUTBOX_MAPPING, outboxTableIn } from './outbox-table.js';
 export { newPassword, newWebhookSecret } from './password.js';
+export { guessSnapshotOrder } from './guess/snapshot-order.js';
 export { loginOf, placeOf, shownUrl, urlOf, type ConnectionTarget } from './place.js';
 export { hasPassword, PASSWORD, type Step } from './steps.js';

@@ -2,6 +2,7 @@ import { adminError } from '../errors.js';
 import { change, keyText, look, positionText, z, type Api, type ApiParts } from './parts.js';
 import { ReplayList, viewOf } from './replay-list.js';
 import { replaySchema } from './schemas.js';
+import { pinTime, timesSchema } from './times.js';
 
 const tag = 'replays';
 const place = z
@@ -37,9 +38,16 @@ export function addReplays(api: Api, parts: ApiParts): void {
       restart: z.boolean().optional(),
       dryRun: z.boolean().optional(),
     },
-    answer: replaySchema,
+    answer: replaySchema.extend({ times: timesSchema }),
     described: 'It runs',
-    run: async (pipeline, asked) => viewOf(replays.add(pipeline.name, await pipeline.replay(asked))),
+    run: async (pipeline, asked) => {
+      const times: z.infer<typeof timesSchema> = [];
+      const range = {
+        from: pinTime<'earliest'>(asked.from, times),
+        to: pinTime<'now'>(asked.to ?? 'now', times),
+      };
+      return { ...viewOf(replays.add(pipeline.name, await pipeline.replay({ ...asked, ...range }))), times };
+    },
   });
   change(api, parts, {
     path: '/replays/stop',

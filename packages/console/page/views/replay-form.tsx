@@ -138,8 +138,10 @@ function PlaceField({
       label={label}
       value={value}
       onInput={onInput}
-      placeholder={kind === 'time' ? '2026-05-01T12:00:00Z' : ''}
-      {...(kind === 'time' ? { hint: 'With its zone, such as Z or +02:00' } : {})}
+      placeholder={kind === 'time' ? '2h ago' : ''}
+      {...(kind === 'time'
+        ? { hint: "7d, 2026-12-18 10:00 in the server's zone, or with a zone such as Z or +02:00" }
+        : {})}
     />
   );
 }

@@ -1,0 +1,18 @@
+import { parseTime, type LogPlace } from '@strandline/pipeline';
+import { z } from './parts.js';
+
+export const timesSchema = z
+  .array(z.object({ typed: z.string(), instant: z.string(), zone: z.string() }))
+  .describe("What each time in the request was taken for. Without a zone, the server process's applies.");
+
+/** Fixes the instant of a typed time, and adds it to `times`. Anything else is left for the pipeline to judge. */
+export function pinTime<Other extends string>(
+  place: LogPlace | Other,
+  times: z.infer<typeof timesSchema>,
+): LogPlace | Other {
+  if (typeof place !== 'object' || !('time' in place)) return place;
+  const time = parseTime(place.time);
+  if (time === null || 'problem' in time) return place;
+  times.push({ typed: place.time, instant: time.instant, zone: time.zone });
+  return time.relative ? { time: time.instant, typed: place.time } : { time: time.instant };
+}
