@@ -1,0 +1,162 @@
+import type { EventRecord } from './event-record.js';
+import type { Transaction } from './event.js';
+import type { Position } from './position.js';
+import type { SourceIdentity } from './source-identity.js';
+
+/** Identifies the owner that writes. A write with an older epoch than the claimed one is refused. */
+export interface HistoryFence {
+  readonly pipeline: string;
+  readonly epoch: number;
+}
+
+export interface HistorySettings {
+  /** Milliseconds for which an entry is kept at least. */
+  readonly retention: number;
+  /** Whether entries include the content of their events, so that a replay needs no outbox row. */
+  readonly payloads: boolean;
+}
+
+/** The parts of an event that are otherwise read from its outbox row. */
+export type EventContent = Omit<EventRecord, 'id' | 'key' | 'position' | 'table' | 'transaction'>;
+
+/** One recorded event. */
+export interface HistoryEntry {
+  readonly id: string;
+  readonly key: string;
+  readonly position: Position;
+  readonly table: string;
+  readonly transaction: Transaction;
+  /** CRC-32 of the payload text. It reveals a row that was updated, or whose id was reused. */
+  readonly checksum: number;
+  /** Null unless payloads are kept. */
+  readonly content: EventContent | null;
+}
+
+/**
+ * A range of the log that is recorded without a gap. A new span begins whenever the pipeline resumes outside the existing
+ * ones. Rows read from the table, by a start snapshot or a repair, have spans of their own, whose `after` is a snapshot position.
+ */
+export interface HistorySpan {
+  /** Grows in the order in which spans were begun, which need not be their order in the log. */
+  readonly id: number;
+  readonly identity: SourceIdentity;
+  /** Exclusive. It advances as entries expire. */
+  readonly after: Position;
+  /** Inclusive. */
+  readonly through: Position;
+  /** The commit time from which the span is complete. Null if it begins with the pipeline's first event. */
+  readonly since: string | null;
+  /** The log has changed since, so its positions are meaningless. Its entries still show what was delivered. */
+  readonly obsolete: boolean;
+}
+
+export interface HistoryState extends HistorySettings {
+  /** The epoch of the last owner that recorded. */
+  readonly epoch: number;
+  /** Grows with every change of the spans. */
+  readonly revision: number;
+  /** Ordered by id. */
+  readonly spans: readonly HistorySpan[];
+}
+
+/** One atomic change by the owner. */
+export interface HistoryWrite {
+  /** The revision that this change is based on. */
+  readonly revision: number;
+  /** Spans to create or update. */
+  readonly spans: readonly HistorySpan[];
+  /** Entries to append, in commit order. `after` is where the span ended before. */
+  readonly append: {
+    readonly span: number;
+    readonly after: Position;
+    readonly entries: readonly HistoryEntry[];
+  } | null;
+  /** Ids of recorded events that are not settled yet. */
+  readonly pending: readonly string[];
+  /** Ids that were pending and are settled now. */
+  readonly settled: readonly string[];
+}
+
+/** Consecutive entries of one span. It is the unit of searching and of expiry. */
+export interface HistorySegment {
+  readonly id: number;
+  readonly span: number;
+  /** The position before its first entry, and that of its last one. */
+  readonly after: Position;
+  readonly last: Position;
+  /** The latest commit time in this segment or an earlier one of the span. */
+  readonly latest: string;
+  /** When its last entry was written, in Unix milliseconds. The retention counts from then. */
+  readonly writtenAt: number;
+}
+
+/** Keeps entries, and the outbox rows that they need, from expiring under a running replay. Times are Unix milliseconds. */
+export interface HistoryHold {
+  /** A UUID. */
+  readonly holder: string;
+  /** Segments written at this time or later count as within the retention. */
+  readonly cutoff: number;
+  /** A time in the past releases the hold. */
+  readonly lapsesAt: number;
+}
+
+export interface HistoryRead {
+  readonly span: number;
+  /** Skips the leading segments for which this is true. It must never be true after it was false: the search is binary. */
+  readonly skip?: (segment: HistorySegment) => boolean;
+  /** Only the entries of this key, found by an index. */
+  readonly key?: string | undefined;
+  /** Whether to load `content`. Without it, `content` is always null. */
+  readonly content: boolean;
+}
+
+/** What is known about an event id. */
+export interface RecordedId {
+  /** Recorded, but not settled when the history was last written. */
+  readonly pending: boolean;
+  /** An entry within the retention has no content, so a replay needs the outbox row. */
+  readonly needsRow: boolean;
+  /** The spans that have an entry for it. Empty once they have expired. */
+  readonly spans: readonly number[];
+}
+
+/**
+ * The events that pipelines have read, in commit order. Positions are opaque here: only the caller can compare them.
+ * Errors are those of the dead-letter store.
+ */
+export interface HistoryStore {
+  /** Creates the tables if needed, fences earlier owners and stores the settings. */
+  claim(fence: HistoryFence, settings: HistorySettings): Promise<HistoryState | 'fenced'>;
+  /** `changed`, and nothing is written, if the revision is not the current one. */
+  write(fence: HistoryFence, write: HistoryWrite): Promise<'stored' | 'changed' | 'fenced'>;
+  /** Null if the pipeline has never recorded. */
+  state(pipeline: string): Promise<HistoryState | null>;
+  /** Entries of a span in commit order, in pages of bounded size. */
+  read(pipeline: string, read: HistoryRead): AsyncIterable<readonly HistoryEntry[]>;
+  /** The entries of a key in all spans, most recently recorded first, without content. */
+  newest(pipeline: string, key: string, limit: number): Promise<readonly HistoryEntry[]>;
+  /** Looks ids up by an index. Ids that were never recorded are absent from the result. */
+  lookUp(pipeline: string, ids: readonly string[]): Promise<ReadonlyMap<string, RecordedId>>;
+  /** The ids of all settled events, also of expired ones whose rows may still exist, in pages. An id can repeat. */
+  settledIds(pipeline: string): AsyncIterable<readonly string[]>;
+  /** The ids of recorded events that were not settled when the history was last written. */
+  pendingIds(pipeline: string): Promise<readonly string[]>;
+  /** The oldest segment that is past the retention, with the ids of its entries. */
+  expired(pipeline: string): Promise<(HistorySegment & { readonly ids: readonly string[] }) | null>;
+  /**
+   * Deletes a segment and moves the start of its span behind it.
+   *
+   * @param remember ids whose rows still exist. Without them, such a row would look as if it had never been read.
+   */
+  expire(
+    fence: HistoryFence,
+    segment: HistorySegment,
+    remember: readonly string[],
+  ): Promise<'stored' | 'fenced'>;
+  /** Creates, renews or releases a hold, from any process. */
+  hold(pipeline: string, hold: HistoryHold): Promise<void>;
+  /** Remembered ids, in a stable order. `after` is the last id of the previous page. */
+  remembered(pipeline: string, after: string | null, limit: number): Promise<readonly string[]>;
+  /** Deletes remembered ids, once their rows are gone. */
+  forget(fence: HistoryFence, ids: readonly string[]): Promise<'stored' | 'fenced'>;
+}

@@ -1,0 +1,100 @@
+import type { HistoryEntry } from '@strandline/core';
+import { ByteWriter } from './bytes.js';
+import { writeEntry } from './entry-codec.js';
+import type { Scope } from './scope.js';
+import type { Segment } from './segments.js';
+
+/**
+ * Larger content is not kept on MySQL and MariaDB. In base64, and beside the rest of its segment, it would exceed MariaDB's
+ * default max_allowed_packet of 16 MiB, and the offset could never pass the event.
+ */
+const MYSQL_CONTENT_BYTES = 10 * 1_024 * 1_024;
+
+const COLUMNS = '(segment, ordinal, key_hash, id_hash, data, content)';
+
+/** New rows of one segment, inserted with one statement. */
+export class EntryRows {
+  /** Of the whole segment, these rows included. */
+  entries: number;
+  contentBytes: number;
+  readonly #scope: Scope;
+  readonly #segment: Segment;
+  readonly #data = new ByteWriter();
+  /** Where each row's data begins, and where the last one ends. */
+  readonly #bounds = [0];
+  readonly #keyHashes: number[] = [];
+  readonly #idHashes: number[] = [];
+  /** Sparse. */
+  readonly #contents: (Buffer | undefined)[] = [];
+
+  constructor(scope: Scope, segment: Segment) {
+    this.#scope = scope;
+    this.#segment = segment;
+    this.entries = segment.entries;
+    this.contentBytes = segment.contentBytes;
+  }
+
+  add(entry: HistoryEntry): void {
+    if (entry.content !== null) this.#addContent(Buffer.from(JSON.stringify(entry.content)));
+    writeEntry(this.#data, entry, this.#segment.base);
+    this.#bounds.push(this.#data.length);
+    this.#keyHashes.push(this.#scope.hash(entry.key));
+    this.#idHashes.push(this.#scope.hash(entry.id));
+    this.entries += 1;
+  }
+
+  async insert(): Promise<void> {
+    await (this.#scope.isMysql ? this.#insertValues() : this.#insertArrays());
+  }
+
+  #addContent(content: Buffer): void {
+    if (this.#scope.isMysql && content.length > MYSQL_CONTENT_BYTES) return;
+    this.#contents[this.#keyHashes.length] = content;
+    this.contentBytes += content.length;
+  }
+
+  #insertValues(): Promise<unknown> {
+    const { id, entries } = this.#segment;
+    const hex = this.#data.bytes.toString('hex');
+    const rows = this.#keyHashes.map((keyHash, index) => {
+      const data = hex.slice(2 * (this.#bounds[index] ?? 0), 2 * (this.#bounds[index + 1] ?? 0));
+      const content = this.#contents[index]?.toString('base64');
+      const numbers = `${String(id)},${String(entries + index)},${String(keyHash)},${String(this.#idHashes[index])}`;
+      return `(${numbers},x'${data}',${content === undefined ? 'null' : `from_base64('${content}')`})`;
+    });
+    return this.#scope.session.run(`insert into ${this.#scope.entries} ${COLUMNS} values ${rows.join(',')}`);
+  }
+
+  /** The server cuts the rows out of two binary parameters, which is cheaper for both sides than parsing a value for each. */
+  #insertArrays(): Promise<unknown> {
+    const contentBounds = [0];
+    for (const content of this.#contents)
+      contentBounds.push((contentBounds.at(-1) ?? 0) + (content?.length ?? 0));
+    const contents = Buffer.concat(this.#contents.filter((content) => content !== undefined));
+    const ranges = (bounds: readonly number[]): string[] => [
+      array(bounds.slice(0, -1)),
+      array(bounds.slice(1)),
+    ];
+    return this.#scope.session.run(
+      `insert into ${this.#scope.entries} ${COLUMNS}
+        select ?::int, ?::int + n - 1, key_hash, id_hash, substr(?::bytea, data_from + 1, data_to - data_from),
+          nullif(substr(?::bytea, content_from + 1, content_to - content_from), '')
+        from unnest(?::int[], ?::int[], ?::int[], ?::int[], ?::int[], ?::int[])
+          with ordinality as r (key_hash, id_hash, data_from, data_to, content_from, content_to, n)`,
+      [
+        this.#segment.id,
+        this.#segment.entries,
+        this.#data.bytes,
+        contents,
+        array(this.#keyHashes),
+        array(this.#idHashes),
+        ...ranges(this.#bounds),
+        ...ranges(contentBounds),
+      ],
+    );
+  }
+}
+
+function array(numbers: readonly number[]): string {
+  return `{${numbers.join(',')}}`;
+}

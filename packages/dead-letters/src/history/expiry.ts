@@ -1,0 +1,36 @@
+import type { HistorySegment } from '@strandline/core';
+import { toStored } from '../text.js';
+import { justAfter } from './entry-codec.js';
+import { cutoffOf } from './holds.js';
+import { IdMarks } from './id-marks.js';
+import { idsIn } from './read.js';
+import type { Scope } from './scope.js';
+import { findSegments } from './segments.js';
+import { deleteExpiredSpans } from './spans.js';
+
+/** Only the first segment qualifies, so that a clock that steps back cannot open a hole inside a span. */
+export async function expiredSegment(scope: Scope): Promise<(HistorySegment & { ids: string[] }) | null> {
+  const [first] = await findSegments(scope, 'id > 0 order by id limit 1', []);
+  if (first === undefined || first.writtenAt >= (await cutoffOf(scope))) return null;
+  return { ...first, ids: await idsIn(scope, first.id) };
+}
+
+export async function expire(
+  scope: Scope,
+  segment: HistorySegment,
+  remember: readonly string[],
+): Promise<void> {
+  const { session, pipeline } = scope;
+  const [current] = await findSegments(scope, 'id = ?', [segment.id]);
+  if (current?.last !== segment.last) return;
+  await new IdMarks(scope, 'remembered').add(remember);
+  await session.run(`delete from ${scope.entries} where segment = ?`, [segment.id]);
+  await session.run(`delete from ${scope.segments} where id = ?`, [segment.id]);
+  await session.run(`update ${scope.spans} set after_position = ?, since = ? where pipeline = ? and id = ?`, [
+    toStored(segment.last),
+    justAfter(segment.latest),
+    pipeline,
+    segment.span,
+  ]);
+  await deleteExpiredSpans(scope);
+}

@@ -1,0 +1,79 @@
+import { chunksOf } from '../chunks.js';
+import { marks } from '../insert.js';
+import { hashOf } from '../text.js';
+import { ByteWriter } from './bytes.js';
+import { readId } from './entry-codec.js';
+import type { Scope } from './scope.js';
+
+/** Ids for each statement. */
+export const ID_CHUNK = 1_000;
+
+/** A set of one pipeline's event ids: those that are pending, or those that are remembered after their entries expired. */
+export class IdMarks {
+  readonly #scope: Scope;
+  /** The values of `pipeline` and `pending`. */
+  readonly #set: readonly [number, number];
+
+  constructor(scope: Scope, kind: 'pending' | 'remembered') {
+    this.#scope = scope;
+    this.#set = [scope.pipeline, Number(kind === 'pending')];
+  }
+
+  async add(ids: readonly string[]): Promise<void> {
+    const { session, namespace, ids: table } = this.#scope;
+    for (const chunk of chunksOf(ids, ID_CHUNK)) {
+      const out = new ByteWriter();
+      const values = chunk.flatMap((id) => {
+        const from = out.length;
+        out.identifier(id);
+        return [...this.#set, wideHash(id), out.bytes.subarray(from)];
+      });
+      const columns = ['pipeline', 'pending', 'id_hash', 'event_id'];
+      await session.run(namespace.dialect.insertNew(table, columns, chunk.length), values);
+    }
+  }
+
+  async remove(ids: readonly string[]): Promise<void> {
+    for (const chunk of chunksOf(ids, ID_CHUNK))
+      await this.#scope.session.run(`delete ${this.#where(`id_hash in (${marks(chunk.length)})`)}`, [
+        ...this.#set,
+        ...chunk.map(wideHash),
+      ]);
+  }
+
+  /** Those of at most `ID_CHUNK` ids that are in the set. */
+  among(ids: readonly string[]): Promise<string[]> {
+    return this.#select(`id_hash in (${marks(ids.length)})`, ids.map(wideHash));
+  }
+
+  page(after: string | null, limit: number): Promise<string[]> {
+    return this.#select('id_hash > ? order by id_hash limit ?', [
+      after === null ? '-1' : wideHash(after),
+      limit,
+    ]);
+  }
+
+  async *pages(): AsyncGenerator<string[]> {
+    for (let after: string | null = null; ;) {
+      const page = await this.page(after, 10 * ID_CHUNK);
+      after = page.at(-1) ?? null;
+      if (after === null) return;
+      yield page;
+    }
+  }
+
+  async #select(condition: string, values: readonly (string | number)[]): Promise<string[]> {
+    const sql = `select event_id ${this.#where(condition)}`;
+    const { rows } = await this.#scope.session.run(sql, [...this.#set, ...values]);
+    return rows.map((row) => readId(row['event_id'] as Buffer));
+  }
+
+  #where(condition: string): string {
+    return `from ${this.#scope.ids} where pipeline = ? and pending = ? and ${condition}`;
+  }
+}
+
+/** 63 bits, as decimal text. Unlike the hash of an entry, it has to be unique. */
+function wideHash(id: string): string {
+  return String(hashOf(id).readBigUInt64BE() >> 1n);
+}

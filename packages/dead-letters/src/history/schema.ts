@@ -1,0 +1,127 @@
+import type { FeatureGroup } from '../group-access.js';
+import { createTables, tableName, type Namespace } from '../table-group.js';
+
+export const ENTRIES = 'history';
+export const SEGMENTS = 'history_segments';
+export const SPANS = 'history_spans';
+export const IDS = 'history_ids';
+export const HOLDS = 'history_holds';
+export const OWNERS = 'history_owners';
+
+const ofOwner = (namespace: Namespace): string =>
+  `pipeline = (select id from ${tableName(namespace, OWNERS)} where pipeline_hash = ?)`;
+
+export const HISTORY_GROUP: FeatureGroup = {
+  name: 'history',
+  lock: 'strandline history',
+  why: 'The offset only advances past events that the history has recorded.',
+  isRequired: true,
+  tables: [
+    {
+      name: ENTRIES,
+      ofPipeline: (namespace) =>
+        `segment in (select id from ${tableName(namespace, SEGMENTS)} where ${ofOwner(namespace)})`,
+    },
+    { name: SEGMENTS, ofPipeline: ofOwner },
+    { name: SPANS, ofPipeline: ofOwner },
+    { name: IDS, ofPipeline: ofOwner },
+    { name: HOLDS, ofPipeline: ofOwner },
+    { name: OWNERS },
+  ],
+  migrations: (namespace) => [createTables(HISTORY_GROUP, namespace, ddlOf(namespace))],
+};
+
+/** Columns, and secondary indexes by name. */
+type Definition = readonly [name: string, columns: readonly string[], indexes?: Record<string, string>];
+
+/**
+ * An entry has four 32-bit columns, so that each index tuple has the smallest size that Postgres allows. Everything that
+ * many entries share is in their segment. The hashes can collide: readers compare the decoded key or id.
+ */
+function ddlOf(namespace: Namespace): readonly string[] {
+  const isMysql = namespace.dialect.kind === 'mysql';
+  const text = namespace.dialect.textType;
+  const blob = isMysql ? 'longblob' : 'bytea';
+  const id = `id integer ${isMysql ? 'not null auto_increment' : 'generated always as identity'} primary key`;
+  const required = (type: string, ...names: string[]): string[] =>
+    names.map((name) => `${name} ${type} not null`);
+  const definitions: readonly Definition[] = [
+    [
+      ENTRIES,
+      [
+        ...required('integer', 'segment', 'ordinal', 'key_hash', 'id_hash'),
+        `data ${blob} not null`,
+        `content ${blob}`,
+        'primary key (segment, ordinal)',
+      ],
+      { key: 'key_hash, segment', id: 'id_hash' },
+    ],
+    [
+      SEGMENTS,
+      [
+        id,
+        ...required('integer', 'pipeline', 'span', 'entries'),
+        ...required('bigint', 'content_bytes', 'opened_at', 'written_at', 'base_time'),
+        ...required(text, 'base', 'after_position', 'last_position', 'latest_commit'),
+      ],
+      { span: 'pipeline, span, id' },
+    ],
+    [
+      SPANS,
+      [
+        ...required('integer', 'pipeline', 'id', 'obsolete'),
+        ...required(text, 'source_identity', 'after_position', 'through_position'),
+        `since ${text}`,
+        'written_at bigint not null',
+        'primary key (pipeline, id)',
+      ],
+    ],
+    [
+      IDS,
+      [
+        ...required('integer', 'pipeline', 'pending'),
+        'id_hash bigint not null',
+        `event_id ${blob} not null`,
+        'primary key (pipeline, pending, id_hash)',
+      ],
+    ],
+    [
+      HOLDS,
+      [
+        'pipeline integer not null',
+        'holder varchar(36) not null',
+        ...required('bigint', 'cutoff', 'lapses_at'),
+        'primary key (pipeline, holder)',
+      ],
+    ],
+    [
+      OWNERS,
+      [
+        id,
+        `pipeline_hash ${isMysql ? 'binary(32)' : 'bytea'} not null unique`,
+        `pipeline_name ${text} not null`,
+        'version integer not null default 1',
+        ...['epoch', 'revision', 'retention'].map((name) => `${name} bigint not null default 0`),
+        'payloads integer not null default 0',
+      ],
+    ],
+  ];
+  return definitions.flatMap((definition) => statementsOf(namespace, definition));
+}
+
+function statementsOf(namespace: Namespace, [name, columns, indexes = {}]: Definition): readonly string[] {
+  const table = tableName(namespace, name);
+  const create = (lines: readonly string[]): string =>
+    `create table if not exists ${table} (\n  ${lines.join(',\n  ')}\n)`;
+  const named = Object.entries(indexes).map(
+    ([suffix, on]) => [`${namespace.prefix}${name}_${suffix}`, on] as const,
+  );
+  if (namespace.dialect.kind === 'mysql') {
+    const keys = named.map(([index, on]) => `key ${index} (${on})`);
+    return [`${create([...columns, ...keys])} engine = InnoDB row_format = dynamic`];
+  }
+  return [
+    create(columns),
+    ...named.map(([index, on]) => `create index if not exists ${index} on ${table} (${on})`),
+  ];
+}

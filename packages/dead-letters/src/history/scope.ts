@@ -1,0 +1,78 @@
+import { crc32 } from 'node:zlib';
+import { NEWER_FORMAT_REMEDY, newerFormatProblem, type HistorySettings } from '@strandline/core';
+import type { Row, Session } from '../dialect.js';
+import { LettersError } from '../errors.js';
+import { integerOf } from '../row.js';
+import { tableName, type Namespace } from '../table-group.js';
+import { hashOf } from '../text.js';
+import { ENTRIES, HOLDS, IDS, OWNERS, SEGMENTS, SPANS } from './schema.js';
+
+/** One pipeline's history, and the session through which to reach it. */
+export class Scope implements HistorySettings {
+  readonly session: Session;
+  readonly namespace: Namespace;
+  /** The id of its row in the owners table. */
+  readonly pipeline: number;
+  readonly epoch: number;
+  readonly revision: number;
+  readonly retention: number;
+  readonly payloads: boolean;
+  readonly entries: string;
+  readonly segments: string;
+  readonly spans: string;
+  readonly ids: string;
+  readonly holds: string;
+  readonly owners: string;
+
+  /**
+   * Null if the pipeline has never recorded.
+   *
+   * @param lock every change locks the owner's row first, so that changes of one pipeline never overlap
+   */
+  static async of(
+    session: Session,
+    namespace: Namespace,
+    name: string,
+    lock: boolean,
+  ): Promise<Scope | null> {
+    const sql = `select * from ${tableName(namespace, OWNERS)} where pipeline_hash = ?`;
+    const [row] = (await session.run(lock ? `${sql} for update` : sql, [hashOf(name)])).rows;
+    return row === undefined ? null : new Scope(session, namespace, row);
+  }
+
+  private constructor(session: Session, namespace: Namespace, row: Row) {
+    const version = integerOf(row, 'version');
+    if (version !== 1) {
+      const what = `the history at ${namespace.name}`;
+      const problem = newerFormatProblem(what, `version ${String(version)}`, 'version 1');
+      throw new LettersError('LETTERS_SCHEMA', problem, NEWER_FORMAT_REMEDY);
+    }
+    this.session = session;
+    this.namespace = namespace;
+    this.pipeline = integerOf(row, 'id');
+    this.epoch = integerOf(row, 'epoch');
+    this.revision = integerOf(row, 'revision');
+    this.retention = integerOf(row, 'retention');
+    this.payloads = integerOf(row, 'payloads') === 1;
+    this.entries = tableName(namespace, ENTRIES);
+    this.segments = tableName(namespace, SEGMENTS);
+    this.spans = tableName(namespace, SPANS);
+    this.ids = tableName(namespace, IDS);
+    this.holds = tableName(namespace, HOLDS);
+    this.owners = tableName(namespace, OWNERS);
+  }
+
+  get isMysql(): boolean {
+    return this.namespace.dialect.kind === 'mysql';
+  }
+
+  /** Goes between an insert and the assignments for a row that exists already. */
+  orUpdate(primaryKey: string): string {
+    return this.isMysql ? 'on duplicate key update' : `on conflict (${primaryKey}) do update set`;
+  }
+
+  /** The index value of a key or id. The seed keeps pipelines on the same outbox apart. */
+  hash(text: string): number {
+    return crc32(text, this.pipeline) | 0;
+  }
+}

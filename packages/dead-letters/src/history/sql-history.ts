@@ -1,0 +1,178 @@
+import type {
+  HistoryEntry,
+  HistoryFence,
+  HistoryHold,
+  HistoryRead,
+  HistorySegment,
+  HistorySettings,
+  HistoryState,
+  HistoryStore,
+  HistoryWrite,
+  RecordedId,
+} from '@strandline/core';
+import type { Session } from '../dialect.js';
+import { LettersError } from '../errors.js';
+import type { GroupAccess } from '../group-access.js';
+import { hashOf, toStored } from '../text.js';
+import { append } from './append.js';
+import { expire, expiredSegment } from './expiry.js';
+import { saveHold } from './holds.js';
+import { IdMarks } from './id-marks.js';
+import { idsIn, lookUp, newestOfKey, readSpan } from './read.js';
+import { OWNERS } from './schema.js';
+import { Scope } from './scope.js';
+import { nextSegment } from './segments.js';
+import { readState, saveSpan } from './spans.js';
+
+/** The history tables. Each change is one transaction behind the owner's row; reads are single statements. */
+export class SqlHistory implements HistoryStore {
+  readonly #writer: GroupAccess;
+  readonly #reader: GroupAccess;
+  readonly #statements: Session;
+  #hasTables = false;
+
+  /** Two connections, so that a long replay does not delay the offset. */
+  constructor(writer: GroupAccess, reader: GroupAccess) {
+    this.#writer = writer;
+    this.#reader = reader;
+    this.#statements = {
+      run: async (sql, values = []) => ({ rows: await reader.rows(sql, values), changed: 0 }),
+    };
+  }
+
+  async claim(
+    fence: HistoryFence,
+    { retention, payloads }: HistorySettings,
+  ): Promise<HistoryState | 'fenced'> {
+    const { namespace } = this.#writer;
+    await this.#writer.migrate({ apply: true });
+    this.#hasTables = true;
+    return this.#writer.run(async (session) => {
+      const insert = namespace.dialect.insertNew(
+        this.#writer.table(OWNERS),
+        ['pipeline_hash', 'pipeline_name'],
+        1,
+      );
+      await session.run(insert, [hashOf(fence.pipeline), toStored(fence.pipeline)]);
+      const scope = await this.#lock(session, fence);
+      if (scope === 'fenced') return scope;
+      const claimed = { epoch: fence.epoch, retention, payloads };
+      await session.run(`update ${scope.owners} set epoch = ?, retention = ?, payloads = ? where id = ?`, [
+        fence.epoch,
+        retention,
+        Number(payloads),
+        scope.pipeline,
+      ]);
+      return { ...(await readState(scope)), ...claimed };
+    });
+  }
+
+  write(fence: HistoryFence, write: HistoryWrite): Promise<'stored' | 'changed' | 'fenced'> {
+    return this.#writer.run(async (session) => {
+      const scope = await this.#lock(session, fence);
+      if (scope === 'fenced') return scope;
+      if (scope.revision !== write.revision) return 'changed';
+      for (const span of write.spans) await saveSpan(scope, span);
+      if (write.append !== null) await append(scope, write.append);
+      const pending = new IdMarks(scope, 'pending');
+      await pending.remove(write.settled);
+      await pending.add(write.pending);
+      await session.run(`update ${scope.owners} set revision = revision + 1 where id = ?`, [scope.pipeline]);
+      return 'stored';
+    });
+  }
+
+  async state(pipeline: string): Promise<HistoryState | null> {
+    const scope = await this.#scope(pipeline);
+    return scope && readState(scope);
+  }
+
+  async *read(pipeline: string, read: HistoryRead): AsyncGenerator<readonly HistoryEntry[]> {
+    const scope = await this.#scope(pipeline);
+    if (scope !== null) yield* readSpan(scope, read);
+  }
+
+  async newest(pipeline: string, key: string, limit: number): Promise<readonly HistoryEntry[]> {
+    const scope = await this.#scope(pipeline);
+    return scope === null ? [] : newestOfKey(scope, key, limit);
+  }
+
+  async lookUp(pipeline: string, ids: readonly string[]): Promise<ReadonlyMap<string, RecordedId>> {
+    const scope = await this.#scope(pipeline);
+    return scope === null ? new Map() : lookUp(scope, ids);
+  }
+
+  async *settledIds(pipeline: string): AsyncGenerator<readonly string[]> {
+    const scope = await this.#scope(pipeline);
+    if (scope === null) return;
+    const pending = new Set(await this.pendingIds(pipeline));
+    const isSettled = (id: string): boolean => !pending.has(id);
+    for (const { id: span } of (await readState(scope)).spans) {
+      let segment = await nextSegment(scope, span, 0);
+      for (; segment !== undefined; segment = await nextSegment(scope, span, segment.id))
+        yield (await idsIn(scope, segment.id)).filter(isSettled);
+    }
+    // Last, because expiry moves ids from the entries to here.
+    for await (const page of new IdMarks(scope, 'remembered').pages()) yield page.filter(isSettled);
+  }
+
+  async pendingIds(pipeline: string): Promise<readonly string[]> {
+    const scope = await this.#scope(pipeline);
+    const pages: string[][] = [];
+    if (scope !== null) for await (const page of new IdMarks(scope, 'pending').pages()) pages.push(page);
+    return pages.flat();
+  }
+
+  async expired(pipeline: string): ReturnType<HistoryStore['expired']> {
+    const scope = await this.#scope(pipeline);
+    return scope && expiredSegment(scope);
+  }
+
+  expire(
+    fence: HistoryFence,
+    segment: HistorySegment,
+    remember: readonly string[],
+  ): Promise<'stored' | 'fenced'> {
+    return this.#change(fence, (scope) => expire(scope, segment, remember));
+  }
+
+  async hold(pipeline: string, hold: HistoryHold): Promise<void> {
+    const scope = await this.#scope(pipeline);
+    if (scope !== null) await saveHold(scope, hold);
+  }
+
+  async remembered(pipeline: string, after: string | null, limit: number): Promise<readonly string[]> {
+    const scope = await this.#scope(pipeline);
+    return scope === null ? [] : new IdMarks(scope, 'remembered').page(after, limit);
+  }
+
+  forget(fence: HistoryFence, ids: readonly string[]): Promise<'stored' | 'fenced'> {
+    return this.#change(fence, (scope) => new IdMarks(scope, 'remembered').remove(ids));
+  }
+
+  #change(fence: HistoryFence, work: (scope: Scope) => Promise<void>): Promise<'stored' | 'fenced'> {
+    return this.#writer.run(async (session) => {
+      const scope = await this.#lock(session, fence);
+      if (scope === 'fenced') return scope;
+      await work(scope);
+      return 'stored';
+    });
+  }
+
+  /** Before the first start there are no tables, and a reader must not create them. */
+  async #scope(pipeline: string): Promise<Scope | null> {
+    this.#hasTables ||= (await this.#reader.migrate({ apply: false })).from !== null;
+    return this.#hasTables ? Scope.of(this.#statements, this.#reader.namespace, pipeline, false) : null;
+  }
+
+  async #lock(session: Session, { pipeline, epoch }: HistoryFence): Promise<Scope | 'fenced'> {
+    const { namespace } = this.#writer;
+    const scope = await Scope.of(session, namespace, pipeline, true);
+    if (scope !== null) return scope.epoch > epoch ? 'fenced' : scope;
+    throw new LettersError(
+      'LETTERS_SCHEMA',
+      `The history of the pipeline ${JSON.stringify(pipeline)} at ${namespace.name} was deleted while it was in use.`,
+      'Restart the pipeline. The history then begins at the saved offset.',
+    );
+  }
+}
