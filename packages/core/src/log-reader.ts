@@ -28,6 +28,8 @@ export interface LogReader extends AsyncDisposable {
   readonly identity: SourceIdentity;
   /** Reading begins after this position. */
   readonly start: Position;
+  /** Set when reading from a time, if the source cannot tell whether its log reaches back that far. */
+  readonly mayLackEarlier?: boolean;
   /**
    * Batches in commit order, as those of the owner. Connection losses are healed inside where the log still has what
    * follows; it throws a StrandlineError otherwise. Waits for more at the end of the log.

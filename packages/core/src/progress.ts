@@ -50,6 +50,11 @@ export class Progress {
     return oldest instanceof Entry ? oldest.event : null;
   }
 
+  /** Oldest first. */
+  *unsettledEvents(): Generator<OutboxEvent> {
+    for (let mark = this.#watermark.oldest; mark instanceof Entry; mark = mark.newer) yield mark.event;
+  }
+
   get unsettled(): number {
     return this.#watermark.unsettled;
   }

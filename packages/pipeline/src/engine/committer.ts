@@ -1,4 +1,10 @@
-import { OwnershipLostError, type CommitResult, type Position, type PositionRange } from '@strandline/core';
+import {
+  OwnershipLostError,
+  type CommitResult,
+  type Position,
+  type PositionRange,
+  type SourceIdentity,
+} from '@strandline/core';
 import { storedAs } from '../config/config.js';
 import { errorFields } from '../support/error-fields.js';
 import { isRetryable } from '../support/errors.js';
@@ -11,6 +17,17 @@ export interface Checkpoint {
   readonly completed: readonly PositionRange[];
   /** Everything that committed before this time is settled. Null when unknown. */
   readonly settledBefore: string | null;
+}
+
+/** State that must be durable before the offset moves. */
+export interface CommitPrerequisite {
+  /** It needs a commit even if the offset has not changed. */
+  readonly isFull: boolean;
+  start(): void;
+  /** Stores everything that is settled now, and returns the identity to save with the watermark. */
+  beforeCommit(watermark: Position): Promise<SourceIdentity>;
+  /** Never rejects. */
+  close(): Promise<void>;
 }
 
 /**
@@ -27,6 +44,7 @@ export class Committer {
   readonly #context: SessionContext;
   readonly #checkpoint: () => Checkpoint;
   readonly #saved: (watermark: Position) => void;
+  readonly #prerequisite: CommitPrerequisite | null;
   readonly #hurryAt: number;
   #timer: NodeJS.Timeout | undefined;
   #pending: Promise<void> | null = null;
@@ -34,7 +52,13 @@ export class Committer {
   #revision: number;
 
   /** @param saved called once the store has acknowledged a watermark */
-  constructor(context: SessionContext, checkpoint: () => Checkpoint, saved: (watermark: Position) => void) {
+  constructor(
+    context: SessionContext,
+    checkpoint: () => Checkpoint,
+    saved: (watermark: Position) => void,
+    prerequisite: CommitPrerequisite | null = null,
+  ) {
+    this.#prerequisite = prerequisite;
     this.#context = context;
     this.#checkpoint = checkpoint;
     this.#saved = saved;
@@ -45,11 +69,8 @@ export class Committer {
 
   start(): void {
     if (this.#stopped) return;
-    this.#timer = setTimeout(() => {
-      void this.#commit().then(() => {
-        this.start();
-      });
-    }, this.#context.config.commitInterval);
+    this.#prerequisite?.start();
+    this.#schedule();
   }
 
   /** Settled events that a crash would deliver again. */
@@ -60,25 +81,37 @@ export class Committer {
   /** Commits early when half a window is unsaved. */
   hurry(): void {
     if (this.available && this.#pending === null && !this.#stopped && this.unsaved >= this.#hurryAt)
-      void this.#commit();
+      void this.commit();
   }
 
   /** Stops the timer and makes a last commit. Never rejects. */
   async finish(): Promise<void> {
     this.#stopped = true;
     clearTimeout(this.#timer);
-    await this.#commit();
+    await this.commit();
+    await this.#prerequisite?.close();
   }
 
-  async #commit(): Promise<void> {
+  /** Commits now, if there is anything to save. Never rejects. */
+  async commit(): Promise<void> {
     // A loop, because several callers may wait for one commit. With none pending, `#pending` must be set synchronously.
     while (this.#pending !== null) await this.#pending;
     const { watermark, settled } = this.#context.executor.progress;
-    if (watermark === this.watermark && settled === this.savedSettled) return;
+    if (watermark === this.watermark && settled === this.savedSettled && this.#prerequisite?.isFull !== true)
+      return;
     this.#pending = this.#save(watermark, settled).finally(() => {
       this.#pending = null;
     });
     await this.#pending;
+  }
+
+  #schedule(): void {
+    if (this.#stopped) return;
+    this.#timer = setTimeout(() => {
+      void this.commit().then(() => {
+        this.#schedule();
+      });
+    }, this.#context.config.commitInterval);
   }
 
   async #save(watermark: Position, settled: number): Promise<void> {
@@ -92,8 +125,10 @@ export class Committer {
     };
     try {
       const checkpoint = this.#checkpoint();
+      const identity =
+        this.#prerequisite === null ? stream.identity : await this.#prerequisite.beforeCommit(watermark);
       const result = await config.offsets.commit(storedAs(config), {
-        identity: stream.identity,
+        identity,
         watermark,
         completed: checkpoint.completed,
         epoch: stream.offset.epoch,
@@ -127,7 +162,7 @@ export class Committer {
   #onError(error: unknown): void {
     const { log, signals } = this.#context;
     if (!isRetryable(error)) {
-      signals.failed(error);
+      (error instanceof OwnershipLostError ? signals.lost : signals.failed)(error);
       return;
     }
     const fields = { err: errorFields(error) };

@@ -1,10 +1,12 @@
-import type { Logger, LogReader, LogReaderRequest, LogState, Offset } from '@strandline/core';
+import type { Logger, LogReader, LogReaderRequest, LogState, Offset, Position } from '@strandline/core';
 import { storedAs, type PipelineConfig } from '../config/config.js';
 import type { SharedLimits } from '../engine/session-context.js';
+import { isFromTable } from '../history/spans.js';
 import { pipelineError, type PipelineError } from '../support/errors.js';
 import type { LogEnd } from './log-part.js';
 import type { ReplayRequest } from './options.js';
 import { rangeOf, savedRange, withoutRange, withRange, type ReplayRange } from './range.js';
+import { RecordedLog } from './recorded-log.js';
 import { checkTarget, resolveTarget, startOf, targetText, type ResolvedTarget } from './targets.js';
 
 export interface OpenReplayRequest {
@@ -46,19 +48,27 @@ export async function openReplay(replay: OpenReplayRequest): Promise<OpenedRepla
   const unfinished = saved === null ? null : savedRange(saved, request.name);
   const goesOn = saved !== null && unfinished !== null && !request.restart;
   const opening: Omit<LogReaderRequest, 'from'> = { pipeline: config.name, signal, log };
+  const { key } = request.filter;
   if (goesOn) {
     const range = rangeOf(saved, request, asked.text);
     const from = { after: saved.watermark, identity: withoutRange(saved.identity) };
-    const reader = await config.source.reader({ ...opening, from });
+    const recorded =
+      config.history && (await RecordedLog.of(config, opening, await config.source.inspect(opening)));
+    const reader = await (recorded?.open(from, range.until, key) ??
+      config.source.reader({ ...opening, from }));
     return owned(reader, () => claimed(replay, reader, range, saved));
   }
   const state = await config.source.inspect(opening);
-  const end = await endOf(asked, state, config, opening);
-  const reader = await config.source.reader({ ...opening, from: startOf(asked.from, state) });
+  const recorded = await RecordedLog.of(config, opening, state);
+  if (recorded === null) await checkTarget(asked.to, state, config, opening);
+  const end = endOf(asked, state);
+  const until = recorded === null ? end.until : await recordedEnd(asked, end, recorded);
+  const from = startOf(asked.from, state);
+  const reader = await (recorded?.open(from, until, key) ?? config.source.reader({ ...opening, from }));
   return owned(reader, async () => {
     if (asked.to !== 'now' && reader.compare(reader.start, end.until) > 0)
       throw wrongRange(`It would begin at ${reader.start}, after its end at ${end.until}.`);
-    const range = { ...end, asked: asked.text, after: reader.start };
+    const range = { until, before: end.before, asked: asked.text, after: reader.start };
     if (request.dryRun) return { reader, range, offset: null, isNew: true };
     return claimed(replay, reader, range, saved);
   });
@@ -83,13 +93,7 @@ async function ask(request: ReplayRequest, config: PipelineConfig): Promise<Aske
 }
 
 /** Where a new replay ends. Throws `REPLAY_RANGE`. */
-async function endOf(
-  { from, to }: Asked,
-  state: LogState,
-  config: PipelineConfig,
-  opening: Omit<LogReaderRequest, 'from'>,
-): Promise<LogEnd> {
-  await checkTarget(to, state, config, opening);
+function endOf({ from, to }: Asked, state: LogState): LogEnd {
   const until = to === 'now' || 'time' in to ? state.head : to.position;
   if (state.compare(until, state.head) > 0)
     throw wrongRange(`${until} lies ahead of the log, which ends at ${state.head}.`);
@@ -97,6 +101,15 @@ async function endOf(
   if (before !== null && typeof from === 'object' && 'time' in from && from.time > before)
     throw wrongRange(`It would begin at ${from.time}, after its end at ${before}.`);
   return { until, before };
+}
+
+/** Where the events of a range end in the history. A gap or a deleted row after an end time does not matter. */
+async function recordedEnd({ to }: Asked, { until }: LogEnd, recorded: RecordedLog): Promise<Position> {
+  if (to === 'now') return until;
+  if ('time' in to) return (await recorded.coverage.find(to.time)).beforeEntry ?? until;
+  if (isFromTable(to.position)) throw wrongRange(`A replay cannot end at ${to.position}, inside a snapshot.`);
+  if (to.identity !== undefined) await recorded.checkIdentity(to.position, to.identity);
+  return until;
 }
 
 /** Closes the reader when what needs it fails. */
@@ -125,7 +138,9 @@ async function claimed(
   const offset = await offsets.claim(offsetName, seed);
   const isNew = offset.completed.length === 0 && offset.watermark === range.after;
   if (!goesOn && !isNew) throw taken(name);
-  return { reader, range, offset, isNew };
+  // Positions in a recorded snapshot have no order, so what was settled there above the watermark is handled again.
+  const completed = offset.completed.filter(({ first }) => !isFromTable(first));
+  return { reader, range, offset: { ...offset, completed }, isNew };
 }
 
 function wrongRange(problem: string): PipelineError {

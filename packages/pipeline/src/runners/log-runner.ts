@@ -4,6 +4,7 @@ import { storedAs } from '../config/config.js';
 import { claimTable } from '../dead-letters/table.js';
 import { openHandlers } from '../engine/handlers.js';
 import type { SharedLimits } from '../engine/session-context.js';
+import { openHistory, seedWithMark } from '../history/open-history.js';
 import { Pruning } from '../prune/pruning.js';
 import { Session, type SessionOptions } from '../session/session.js';
 import type { InstanceDetails } from '../status/instance-details.js';
@@ -24,7 +25,7 @@ export interface LogRunnerOptions extends RunnerOptions {
   readonly shared?: SharedLimits;
 }
 
-type Ownership = Pick<SessionOptions, 'stream' | 'claimed' | 'controls'>;
+type Ownership = Pick<SessionOptions, 'stream' | 'claimed' | 'recording' | 'controls'>;
 
 /** Runs one log, or one partition: waits for ownership, runs a session, and starts over when ownership is lost. */
 export class LogRunner implements Runner {
@@ -110,7 +111,7 @@ export class LogRunner implements Runner {
     const stream = await config.source.open({
       pipeline: config.name,
       load: () => this.offsets.load(storedAs(config)),
-      claim: (seed) => this.offsets.claim(storedAs(config), seed),
+      claim: async (seed) => this.offsets.claim(storedAs(config), await seedWithMark(config, seed)),
       standby: (owner) => {
         this.#working('standby');
         log.info({ owner }, 'standing by: another process owns this pipeline');
@@ -122,9 +123,11 @@ export class LogRunner implements Runner {
     try {
       const claimed = await claimTable(config, stream.offset);
       if (claimed === 'fenced') return null;
+      const recording = await openHistory(config, stream);
+      if (recording === 'fenced') return null;
       // Read before the first dispatch: a held key must not run just because a process has died.
       const controls = await this.offsets.controls.load(config.name);
-      ownership = { stream, claimed, controls };
+      ownership = { stream, claimed, recording, controls };
       return ownership;
     } finally {
       if (ownership === null) await stream.close();

@@ -1,7 +1,9 @@
 import { isUndeliverable, type OutboxEvent, type SourceBatch } from '@strandline/core';
+import { pause } from '@strandline/core/timing';
 import type { DeadLetterQueue } from '../dead-letters/dead-letter-queue.js';
-import type { Checkpoint } from '../engine/committer.js';
+import type { Checkpoint, Committer } from '../engine/committer.js';
 import type { SessionContext } from '../engine/session-context.js';
+import type { Recorder } from '../history/recorder.js';
 import { yieldToEventLoop } from '../support/promises.js';
 import { emit } from '../telemetry/channels.js';
 import { AlreadySettled } from './already-settled.js';
@@ -14,6 +16,16 @@ import { skipAdvice } from './skip-advice.js';
  */
 const YIELD_EVERY = 512;
 
+/** Milliseconds between attempts to write a full history queue. */
+const HISTORY_RETRY = 100;
+
+interface Components {
+  readonly backpressure: Backpressure;
+  readonly committer: Committer;
+  readonly deadLetters: DeadLetterQueue | null;
+  readonly recorder: Recorder | null;
+}
+
 /** Reads the stream into the executor, leaving out events that an earlier owner has settled. */
 export class Admission {
   /** The last event admitted. */
@@ -21,13 +33,17 @@ export class Admission {
   readonly #context: SessionContext;
   readonly #backpressure: Backpressure;
   readonly #deadLetters: DeadLetterQueue | null;
+  readonly #committer: Committer;
+  readonly #recorder: Recorder | null;
   readonly #earlier: AlreadySettled;
 
-  constructor(context: SessionContext, backpressure: Backpressure, deadLetters: DeadLetterQueue | null) {
+  constructor(context: SessionContext, { backpressure, committer, deadLetters, recorder }: Components) {
     const { stream } = context;
     this.#context = context;
     this.#backpressure = backpressure;
     this.#deadLetters = deadLetters;
+    this.#committer = committer;
+    this.#recorder = recorder;
     this.#earlier = new AlreadySettled(stream.offset, (a, b) => stream.compare(a, b));
   }
 
@@ -52,11 +68,23 @@ export class Admission {
       const next = await batches.next();
       if (next.done === true || this.#backpressure.isStopped()) return;
       await this.#admit(next.value);
+      if (this.#recorder?.isFull === true) await this.#waitForHistory(this.#recorder);
       sinceYield += next.value.events.length;
       if (sinceYield < YIELD_EVERY) continue;
       sinceYield = 0;
       await yieldToEventLoop();
     }
+  }
+
+  /** Events that an earlier owner has settled, and payloads, fill the queue without counting against the window. */
+  async #waitForHistory(recorder: Recorder): Promise<void> {
+    this.#backpressure.publish('offsets');
+    await this.#committer.commit();
+    while (recorder.isFull && !this.#backpressure.isStopped()) {
+      await pause(HISTORY_RETRY);
+      if (!this.#backpressure.isStopped()) await this.#committer.commit();
+    }
+    this.#backpressure.publish(null);
   }
 
   async #admit({ events, passed }: SourceBatch): Promise<void> {
@@ -76,15 +104,21 @@ export class Admission {
           if (this.#backpressure.isStopped()) return;
         }
         executor.admit(event);
+        this.#recorder?.add(event);
         this.newest = event;
       } else {
-        if (known === 'settled') executor.progress.pass(event.position);
+        if (known === 'settled') {
+          executor.progress.pass(event.position);
+          // An undeliverable event is settled only by an operator's skip, and no replay could deliver it.
+          if (!isUndeliverable(event)) this.#recorder?.add(event);
+        }
         duplicates += 1;
       }
       catchUp?.admitted(event);
     }
     if (passed !== null && this.#earlier.lookUp(passed) !== 'behind') {
       executor.progress.pass(passed);
+      this.#recorder?.passed(passed);
       catchUp?.passed(passed);
     }
     counters.duplicates += duplicates;

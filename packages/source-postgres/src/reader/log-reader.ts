@@ -14,6 +14,7 @@ export interface LogReaderParts {
   readonly request: SessionRequest;
   readonly identity: SourceIdentity;
   readonly start: Position;
+  readonly mayLackEarlier: boolean;
   readonly live: LiveLog;
   readonly log: Logger;
   /** Closes it. */
@@ -27,6 +28,7 @@ export interface LogReaderParts {
 export class PostgresLogReader implements LogReader {
   readonly identity: SourceIdentity;
   readonly start: Position;
+  readonly mayLackEarlier: boolean;
   readonly #parts: LogReaderParts;
   readonly #closing = new AbortController();
   #live: LiveLog;
@@ -35,6 +37,7 @@ export class PostgresLogReader implements LogReader {
     this.#parts = parts;
     this.identity = parts.identity;
     this.start = parts.start;
+    this.mayLackEarlier = parts.mayLackEarlier;
     this.#live = parts.live;
     parts.signal.addEventListener('abort', this.#abort, { once: true });
   }

@@ -53,14 +53,15 @@ export async function openLogReader(
     // Nothing is confirmed before it is handed over: 0 says nothing to the server.
     live = await LiveLog.start(continuity, { request, resume, slot, confirmed: 0n, pending, sink });
     let start = isAfter(from) ? from.after : logPosition(slot.begins, 0);
+    let mayLackEarlier = false;
     if (time !== null) {
       const found = await untilFound(time, live, pending, signal);
       if (found > slot.begins) start = logPosition(found, 0);
-      await checkReach(time, session, { slot: name, begins: slot.begins, log });
+      mayLackEarlier = !(await checkReach(time, session, { slot: name, begins: slot.begins, log }));
     }
     signal.throwIfAborted();
     const { identity } = continuity.session;
-    return new PostgresLogReader({ request, identity, start, live, log, signal });
+    return new PostgresLogReader({ request, identity, start, mayLackEarlier, live, log, signal });
   } catch (error) {
     await live?.close();
     await endClient(session.sql);
@@ -159,7 +160,7 @@ async function untilFound(
   }
 }
 
-/** Was something at that time or later released before? Refused when that is certain, and said when it can't be told. */
+/** Was something at that time or later released before? Refused when that is certain, and logged, with the result false, when it can't be told. */
 async function checkReach(
   time: FromTime,
   { sql }: Session,
@@ -168,13 +169,14 @@ async function checkReach(
     begins,
     log,
   }: { readonly slot: string; readonly begins: Lsn; readonly log: LogReaderRequest['log'] },
-): Promise<void> {
-  if (time.sawEarlier) return;
+): Promise<boolean> {
+  if (time.sawEarlier) return true;
   const reach = await reachesBackTo(sql, begins, time.time);
   if (reach === 'no') throw historyGone(slot, begins, time.text);
-  if (reach === 'yes') return;
+  if (reach === 'yes') return true;
   log.warn(
     { time: time.text, begins: logPosition(begins, 0) },
     'the log has nothing from before that time: whether it reaches back so far can not be told',
   );
+  return false;
 }

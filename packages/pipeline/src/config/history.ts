@@ -1,0 +1,28 @@
+import type { HistorySettings, HistoryStore } from '@strandline/core';
+import { z } from 'zod';
+
+/** Records every event in the `deadLetters` database, so that it can be replayed after the log is gone. */
+export interface HistoryOptions {
+  /** Milliseconds for which an event stays replayable, from when it was recorded. Default: 7 days. */
+  readonly retention?: number;
+  /**
+   * Also keeps payloads, types, headers and mapped columns. Needed when outbox rows are deleted or updated within the
+   * retention, and when there is no outbox table. Default false: a replay reads them from the row.
+   */
+  readonly payloads?: boolean;
+}
+
+export interface HistoryConfig extends HistorySettings {
+  readonly store: HistoryStore;
+}
+
+const DAY = 86_400_000;
+
+export const historySchema = z.strictObject({
+  retention: z
+    .int()
+    .min(1_000, 'must be at least 1000 (milliseconds)')
+    .max(36_500 * DAY, 'must be at most 100 years, in milliseconds')
+    .default(7 * DAY),
+  payloads: z.boolean().default(false),
+});

@@ -1,0 +1,17 @@
+import { crc32 } from 'node:zlib';
+import type { EventContent, HistoryEntry, OutboxEvent } from '@strandline/core';
+
+export function entryOf(event: OutboxEvent, payloads: boolean): HistoryEntry {
+  const { id, key, position, table, transaction } = event;
+  const content = payloads ? contentOf(event) : null;
+  return { id, key, position, table, transaction, checksum: checksumOf(event), content };
+}
+
+export function contentOf(event: OutboxEvent): EventContent {
+  const { type, payloadText, payloadFormat, headersText, columns, bytes } = event;
+  return { type, payloadText, payloadFormat, headersText, columns, bytes };
+}
+
+export function checksumOf({ payloadText }: OutboxEvent): number {
+  return crc32(payloadText ?? '');
+}

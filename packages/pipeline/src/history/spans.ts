@@ -1,0 +1,116 @@
+import { crc32 } from 'node:zlib';
+import {
+  SNAPSHOT_PREFIX,
+  type HistoryEntry,
+  type HistorySpan,
+  type HistoryStore,
+  type Offset,
+  type Position,
+  type SourceIdentity,
+} from '@strandline/core';
+
+export type Compare = (a: Position, b: Position) => number;
+
+/** The watermark of a pipeline that has not handled any row of its start snapshot. */
+export const SNAPSHOT_START: Position = `${SNAPSHOT_PREFIX}start`;
+
+/** Whether a position belongs to a row that was read from the table. Such positions cannot be compared with each other. */
+export function isFromTable(position: Position): boolean {
+  return position.startsWith(SNAPSHOT_PREFIX);
+}
+
+/** The usable spans of the log, in its order. They can touch, but not overlap. */
+export function logSpans(spans: readonly HistorySpan[], compare: Compare): HistorySpan[] {
+  return spans
+    .filter(
+      ({ obsolete, after, through }) => !obsolete && !isFromTable(after) && compare(after, through) <= 0,
+    )
+    .sort((a, b) => compare(a.after, b.after) || compare(a.through, b.through));
+}
+
+/** The span that has what directly follows a position. */
+export function spanAfter(
+  spans: readonly HistorySpan[],
+  position: Position,
+  compare: Compare,
+): HistorySpan | undefined {
+  return spans.find(({ after, through }) => compare(after, position) <= 0 && compare(position, through) < 0);
+}
+
+export interface SpanRange {
+  readonly span: number;
+  readonly after: Position;
+  readonly through: Position;
+  readonly key?: string | undefined;
+  readonly content: boolean;
+}
+
+/** The entries of a log span between two positions, in pages that are not empty. */
+export async function* entriesBetween(
+  store: HistoryStore,
+  pipeline: string,
+  { after, through, ...read }: SpanRange,
+  compare: Compare,
+): AsyncGenerator<readonly HistoryEntry[]> {
+  const pages = store.read(pipeline, { ...read, skip: ({ last }) => compare(last, after) <= 0 });
+  for await (const page of pages) {
+    const end = countThrough(page, through, compare);
+    const entries = page.slice(countThrough(page, after, compare), end);
+    if (entries.length > 0) yield entries;
+    if (end < page.length) return;
+  }
+}
+
+/** How many of the ordered entries lie at or before a position. Binary search, because comparing parses positions. */
+export function countThrough(entries: readonly HistoryEntry[], position: Position, compare: Compare): number {
+  let [low, high] = [0, entries.length];
+  while (low < high) {
+    const middle = (low + high) >> 1;
+    if (compare(entries[middle]?.position ?? position, position) <= 0) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+}
+
+/** Identity fields that differ between logs whose positions are unrelated. */
+const LOG_FIELDS = ['source', 'system', 'database', 'flavour', 'cluster', 'topicId'];
+
+/** @param servers whether the server must be the same too. With GTIDs, another one can continue the log. */
+export function isSameLog(a: SourceIdentity, b: SourceIdentity, servers: 'same' | 'any'): boolean {
+  return (
+    LOG_FIELDS.every((field) => a[field] === b[field]) && (servers === 'any' || a['server'] === b['server'])
+  );
+}
+
+/*
+ * The watermark also advances while there are no events. Writing that to a history in the source's database would advance
+ * the log, and so the watermark, for ever. The offset carries a mark instead, which says that there is no event between
+ * the end of a span and the watermark. It is a checksum of both, so it is void once either was changed by anything else.
+ * A partition needs no mark, because its log is not the history's database.
+ */
+
+/** The field of an offset's identity that holds the mark. Pruners also read its presence as "this pipeline records". */
+export const MARK_FIELD = 'history';
+
+export function markOf({ id, through }: HistorySpan, watermark: Position): string {
+  return crc32(`${String(id)} ${through} ${watermark}`).toString(36);
+}
+
+export function markedSpan(spans: readonly HistorySpan[], offset: Offset): HistorySpan | undefined {
+  return spans.find((span) => markOf(span, offset.watermark) === offset.identity[MARK_FIELD]);
+}
+
+/** The spans, with the marked one extended to the watermark. */
+export function withMark(
+  spans: readonly HistorySpan[],
+  offset: Offset | null,
+  compare: Compare,
+): readonly HistorySpan[] {
+  if (offset === null || isFromTable(offset.watermark)) return spans;
+  const marked = markedSpan(spans, offset);
+  return spans.map((span) =>
+    span === marked && !isFromTable(span.after) && compare(span.through, offset.watermark) < 0
+      ? { ...span, through: offset.watermark }
+      : span,
+  );
+}

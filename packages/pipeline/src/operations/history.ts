@@ -1,0 +1,121 @@
+import type { HistoryEntry, LetterState, Position } from '@strandline/core';
+import { z } from 'zod';
+import type { HistoryConfig } from '../config/history.js';
+import { validated } from '../config/validation.js';
+import { isFromTable } from '../history/spans.js';
+import type { OperationsContext } from './context.js';
+import type { PipelineDesk } from './dead-letters.js';
+
+export interface RecordedEvent {
+  readonly id: string;
+  readonly position: Position;
+  /** By the source's clock. For a row of a start snapshot or a repair, it is when the row was read. */
+  readonly committedAt: string;
+  readonly transaction: string;
+  /** `pending`: read, and not handled yet. `parked` and `skipped`: it is in the dead-letter table. */
+  readonly state: 'delivered' | 'pending' | 'parked' | 'skipped';
+}
+
+export interface KeyEvents {
+  readonly key: string;
+  /** The newest events, oldest first. */
+  readonly events: readonly RecordedEvent[];
+  /** Whether the history has older events of the key. */
+  readonly more: boolean;
+}
+
+export interface HistoryCoverage {
+  /** Milliseconds. */
+  readonly retention: number;
+  readonly payloads: boolean;
+  /** The recorded ranges of the log. `since` is a commit time, or null for one that begins with the pipeline. */
+  readonly ranges: readonly {
+    readonly after: Position;
+    readonly through: Position;
+    readonly since: string | null;
+  }[];
+}
+
+/** The recorded events of a pipeline, from any process that has its definition. Errors are those of the SQL store. */
+export interface HistoryClient {
+  /** Looks a key up by an index. `limit` is 1 to 100,000, by default 100. Throws `PIPELINE_CONTROL` for a wrong one. */
+  ofKey(key: string, options?: { readonly limit?: number | undefined }): Promise<KeyEvents>;
+  coverage(): Promise<HistoryCoverage>;
+}
+
+const querySchema = z.strictObject({ key: z.string(), limit: z.int().min(1).max(100_000).default(100) });
+
+const STATES: Readonly<Record<LetterState, RecordedEvent['state']>> = {
+  waiting: 'parked',
+  skipped: 'skipped',
+  discarded: 'skipped',
+  handled: 'delivered',
+};
+
+export class HistoryOperations implements HistoryClient {
+  readonly #context: OperationsContext;
+  readonly #config: HistoryConfig;
+  readonly #deadLetters: PipelineDesk | null;
+
+  constructor(context: OperationsContext, config: HistoryConfig, deadLetters: PipelineDesk | null) {
+    this.#context = context;
+    this.#config = config;
+    this.#deadLetters = deadLetters;
+  }
+
+  async ofKey(key: string, options: { readonly limit?: number | undefined } = {}): Promise<KeyEvents> {
+    const { limit } = validated(
+      querySchema,
+      { key, ...options },
+      'history',
+      'PIPELINE_CONTROL',
+      'Correct the query.',
+    );
+    const { store } = this.#config;
+    let found: (HistoryEntry & { readonly pending: boolean })[] = [];
+    for (const name of await this.#context.runner.storedNames()) {
+      const entries = await store.newest(name, key, limit + 1);
+      const known = await store.lookUp(
+        name,
+        entries.map(({ id }) => id),
+      );
+      found = found.concat(
+        entries.map((entry) => ({ ...entry, pending: known.get(entry.id)?.pending === true })),
+      );
+    }
+    const stored = found.length === 0 ? null : await this.#deadLetterStates(key);
+    const events = found
+      .slice(0, limit)
+      .reverse()
+      .map(({ id, position, transaction, pending }) => ({
+        id,
+        position,
+        committedAt: transaction.commitTime,
+        transaction: transaction.id,
+        state: stored?.get(id) ?? (pending ? ('pending' as const) : ('delivered' as const)),
+      }));
+    return { key, events, more: found.length > limit };
+  }
+
+  async coverage(): Promise<HistoryCoverage> {
+    const { store, retention, payloads } = this.#config;
+    const names = await this.#context.runner.storedNames();
+    const states = await Promise.all(names.map((name) => store.state(name)));
+    const ranges = states
+      .flatMap((state) => state?.spans ?? [])
+      .filter(({ obsolete, after }) => !obsolete && !isFromTable(after))
+      .map(({ after, through, since }) => ({ after, through, since }));
+    return { retention, payloads, ranges };
+  }
+
+  async #deadLetterStates(key: string): Promise<ReadonlyMap<string, RecordedEvent['state']>> {
+    const states = new Map<string, RecordedEvent['state']>();
+    for (let after: string | null = null; ;) {
+      const page: Awaited<ReturnType<PipelineDesk['list']>> =
+        (await this.#deadLetters?.list({ key }, { after, limit: 1_000 })) ?? [];
+      for (const { event, state } of page) states.set(event.id, STATES[state]);
+      after = page.at(-1)?.id ?? null;
+      if (after === null) return states;
+    }
+  }
+}
