@@ -1,6 +1,7 @@
 import type { OutboxEvent } from './event.js';
 import type { FailureHistory } from './failure-history.js';
 import type { Finding } from './finding.js';
+import type { HistoryStore } from './history.js';
 
 /** Why an event could not be handled: what is kept of the error, without any payload. */
 export interface LetterError {
@@ -208,6 +209,11 @@ export interface DeadLetterStore {
     pipelines: readonly string[],
     options: { readonly remove: boolean },
   ): Promise<readonly { readonly table: string; readonly rows: number }[]>;
+  /**
+   * The event history in the same database, closed with this store. `required` means that the pipeline records to it, so
+   * `migrate` and `diagnose` cover its tables.
+   */
+  history?(use: 'required' | 'if-present'): HistoryStore;
   /** The operator's side of the same table, with connections of its own: whoever opens it closes it. */
   desk(): DeadLetterDesk;
   /**

@@ -51,6 +51,20 @@ export { timedBy, withAttempt, type FailedAttempts, type FailureHistory } from '
 export { EVENT_OVERHEAD, LazyEvent, NO_COLUMNS, type EventTexts } from './lazy-event.js';
 export type { HandlerContext, RetryAfterOptions } from './handler-context.js';
 export type { HandlerDiagnosisRequest, HandlerParts } from './handler-parts.js';
+export type {
+  EventContent,
+  HistoryEntry,
+  HistoryFence,
+  HistoryHold,
+  HistoryRead,
+  HistorySegment,
+  HistorySettings,
+  HistorySpan,
+  HistoryState,
+  HistoryStore,
+  HistoryWrite,
+  RecordedId,
+} from './history.js';
 export type { Logger } from './logger.js';
 export type { InstanceRegister, InstanceReport } from './instances.js';
 export type { LogReader, LogReaderRequest, LogStart, LogState } from './log-reader.js';

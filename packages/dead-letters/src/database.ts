@@ -37,7 +37,11 @@ export class Database {
   use(group: FeatureGroup, connection: 'shared' | 'dedicated' = 'shared'): GroupAccess {
     const shared = this.#used.get(group) ?? new GroupAccess(group, this.tables, this.transactions);
     this.#used.set(group, shared);
-    if (connection === 'shared') return shared;
+    return connection === 'shared' ? shared : this.open(group);
+  }
+
+  /** A group over a dedicated connection, without declaring that it is used. */
+  open(group: FeatureGroup): GroupAccess {
     const transactions = this.#connect();
     this.#dedicated.push(transactions);
     return new GroupAccess(group, this.tables, transactions);

@@ -2,11 +2,12 @@ import type { DeadLetterDesk, DeadLetterStore } from '@strandline/core';
 import { Database } from './database.js';
 import { SqlDeadLetterDesk } from './desk.js';
 import type { FeatureGroup } from './group-access.js';
+import { HISTORY_GROUP } from './history/schema.js';
 import { validate, type DeadLettersOptions, type ValidOptions } from './options.js';
 import { SqlDeadLetters } from './store.js';
 
 /** Every group of tables beside the dead letters. */
-const GROUPS: readonly FeatureGroup[] = [];
+const GROUPS: readonly FeatureGroup[] = [HISTORY_GROUP];
 
 /**
  * The table in which a pipeline keeps the events that can't be handled, in Postgres, MySQL or MariaDB: the outbox's

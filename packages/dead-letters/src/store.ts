@@ -5,6 +5,7 @@ import type {
   DeadLetterStore,
   Failure,
   Finding,
+  HistoryStore,
   LetterFence,
   LetterLimits,
   LetterResult,
@@ -18,6 +19,8 @@ import { diagnose } from './diagnose/index.js';
 import type { Session } from './dialect.js';
 import { migrate } from './migrate.js';
 import { DEAD_LETTER_GROUP } from './migrations.js';
+import { HISTORY_GROUP } from './history/schema.js';
+import { SqlHistory } from './history/sql-history.js';
 import { fencedOwner, type Owner } from './owner-row.js';
 import { readPage } from './pages.js';
 import { park, skip } from './park.js';
@@ -34,6 +37,7 @@ export class SqlDeadLetters implements DeadLetterStore {
   readonly #transactions: Transactions;
   readonly #tables: Tables;
   readonly #openDesk: () => DeadLetterDesk;
+  #history: HistoryStore | undefined;
 
   /** @param openDesk makes the operator's side, with a connection of its own */
   constructor(database: Database, openDesk: () => DeadLetterDesk) {
@@ -132,6 +136,12 @@ export class SqlDeadLetters implements DeadLetterStore {
     { remove }: { readonly remove: boolean },
   ): ReturnType<Database['pipelineRows']> {
     return this.#database.pipelineRows(pipelines, remove);
+  }
+
+  history(use: 'required' | 'if-present'): HistoryStore {
+    const database = this.#database;
+    if (use === 'required') database.use(HISTORY_GROUP);
+    return (this.#history ??= new SqlHistory(database.open(HISTORY_GROUP), database.open(HISTORY_GROUP)));
   }
 
   desk(): DeadLetterDesk {

@@ -48,6 +48,8 @@ export { hashedKey } from './telemetry/logger.js';
 export { definePipeline } from './api/define-pipeline.js';
 export type { Pipeline } from './api/pipeline.js';
 export type { PruneFigures, PruneState } from './prune/figures.js';
+export type { HistoryOptions } from './config/history.js';
+export type { HistoryClient, HistoryCoverage, KeyEvents, RecordedEvent } from './operations/history.js';
 export type { PruneOptions } from './config/prune.js';
 export type { PauseKind, PrunePause } from './prune/throttle.js';
 export type { PruneReport, PruneRequest } from './prune/prune-once.js';

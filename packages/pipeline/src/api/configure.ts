@@ -19,6 +19,7 @@ export function configure(options: AnyPipelineOptions): PipelineConfig {
     Object.entries(parsed.handlers).map(([name, given]) => [name, callable(given)]),
   );
   const handle = callable(parsed.handle);
+  const store = parsed.history && deadLetters?.history?.('required');
   return Object.freeze({
     ...parsed,
     source: isPartitioned(source) ? new AggregateLog(source) : source,
@@ -33,6 +34,7 @@ export function configure(options: AnyPipelineOptions): PipelineConfig {
     batch,
     deadLetters,
     log,
+    history: store && parsed.history && Object.freeze({ ...parsed.history, store }),
     prune: prune && Object.freeze(prune),
   });
 }

@@ -16,6 +16,7 @@ import { ControlOperations, type ControlDesk } from '../operations/controls.js';
 import { DeadLetterOperations } from '../operations/dead-letters.js';
 import { destroy, type DestroyItem, type DestroyOptions } from '../operations/destroy/destroy.js';
 import { diagnosePipeline } from '../operations/diagnose.js';
+import { HistoryOperations, type HistoryClient } from '../operations/history.js';
 import { KeyOperations, type PayloadView } from '../operations/keys.js';
 import { OffsetOperations, type OffsetDesk } from '../operations/offsets.js';
 import { pruneOnce, type PruneReport, type PruneRequest } from '../prune/prune-once.js';
@@ -57,6 +58,7 @@ export function pipelineOf(config: PipelineConfig): Pipeline {
 /** The composition root: one lifecycle, a runner for the kind of source, and the operator's commands. */
 class PipelineFacade implements Pipeline {
   readonly deadLetters: DeadLetterOperations | null;
+  readonly history: HistoryClient | null;
   readonly offset: OffsetDesk;
   readonly bookmarks: BookmarkDesk;
   readonly control: ControlDesk;
@@ -85,6 +87,7 @@ class PipelineFacade implements Pipeline {
     this.#lifecycle = lifecycle;
     this.#runner = runner;
     this.deadLetters = deadLetters ? new DeadLetterOperations(context, deadLetters, parking.limits) : null;
+    this.history = config.history ? new HistoryOperations(context, config.history, this.deadLetters) : null;
     this.offset = new OffsetOperations(context, config);
     this.bookmarks = new BookmarkOperations(context);
     this.control = new ControlOperations(context);

@@ -11,6 +11,7 @@ import type { BookmarkDesk } from '../operations/bookmarks.js';
 import type { ControlDesk } from '../operations/controls.js';
 import type { PipelineDesk } from '../operations/dead-letters.js';
 import type { DestroyItem, DestroyOptions } from '../operations/destroy/destroy.js';
+import type { HistoryClient } from '../operations/history.js';
 import type { PayloadView } from '../operations/keys.js';
 import type { OffsetDesk } from '../operations/offsets.js';
 import type { PruneReport, PruneRequest } from '../prune/prune-once.js';
@@ -86,6 +87,8 @@ export interface Pipeline extends AsyncDisposable {
   destroy(options?: DestroyOptions): Promise<readonly DestroyItem[]>;
   /** What could not be handled, for an operator; null without `deadLetters`. Closed when the pipeline stops. */
   readonly deadLetters: PipelineDesk | null;
+  /** The recorded events; null without `history`. Closed like `deadLetters`. */
+  readonly history?: HistoryClient | null;
   /** Where the pipeline stands, for an operator to look at and to change while it does not run. Closed like `offsets`. */
   readonly offset: OffsetDesk;
   /** Named positions of the log, to replay from or to go back to. Closed like `offsets`. */

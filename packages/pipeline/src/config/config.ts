@@ -10,6 +10,7 @@ import {
   type Source,
 } from '@strandline/core';
 import type { BreakerConfig } from './breaker.js';
+import type { HistoryConfig } from './history.js';
 import type {
   BatchHandler,
   FailurePolicy,
@@ -54,6 +55,7 @@ export interface PipelineConfig extends BreakerConfig {
   /** What the handlers bring along, each handler once. */
   readonly handlerParts: readonly HandlerParts[];
   readonly onReplayStart: ((start: ReplayStart) => unknown) | undefined;
+  readonly history?: HistoryConfig | undefined;
   readonly prune: PruneConfig | undefined;
 }
 

@@ -11,6 +11,7 @@ import type {
   Source,
 } from '@strandline/core';
 import type { BreakerOptions } from './breaker.js';
+import type { HistoryOptions } from './history.js';
 import type { PruneOptions } from './prune.js';
 import type { ThreadsOptions } from './threads.js';
 
@@ -112,6 +113,8 @@ interface CommonOptions {
    * throws, the replay does not start.
    */
   onReplayStart?(start: ReplayStart): unknown;
+  /** Records every event, for replays beyond the log and for `verify`. Needs `deadLetters`. Default: off. */
+  readonly history?: HistoryOptions;
   /** Deletes rows of the outbox that every pipeline on it has settled. Default: none are deleted. */
   readonly prune?: PruneOptions;
   /** A pino logger, or anything with its methods. Default: pino to stderr, its level from LOG_LEVEL or info. */

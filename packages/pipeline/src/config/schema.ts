@@ -9,6 +9,7 @@ import type {
 import { z } from 'zod';
 import { breakerConfig, breakerSchema, rateLimitSchema, type BreakerConfig } from './breaker.js';
 import type { PipelineConfig } from './config.js';
+import { historySchema } from './history.js';
 import type { AnyPipelineOptions, Handler, ParkingOptions } from './options.js';
 import { pruneSchema } from './prune.js';
 import { threadsSchema } from './threads.js';
@@ -122,7 +123,12 @@ const schema = z
     handle: moduleOrFunction,
     handlers: z.record(z.string(), moduleOrFunction).default({}),
     onReplayStart: functionOf.optional(),
+    history: historySchema.optional(),
     prune: pruneSchema.optional(),
+  })
+  .refine(({ history, deadLetters }) => history === undefined || hasMethods(deadLetters, ['history']), {
+    path: ['history'],
+    error: 'needs deadLetters: deadLetters({ … }), whose database stores it',
   })
   .refine(({ prune, source }) => prune === undefined || hasMethods(source, ['pruner']), {
     path: ['prune'],

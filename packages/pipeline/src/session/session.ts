@@ -5,6 +5,8 @@ import { Committer } from '../engine/committer.js';
 import { Dispatcher } from '../engine/dispatcher.js';
 import { halt } from '../engine/failures.js';
 import { SessionContext, type ContextOptions } from '../engine/session-context.js';
+import type { OpenedHistory } from '../history/open-history.js';
+import { Recorder } from '../history/recorder.js';
 import { Admission } from './admission.js';
 import { Backpressure } from './backpressure.js';
 import { ControlSync } from './control-sync.js';
@@ -15,6 +17,8 @@ import type { SessionView } from './view.js';
 export interface SessionOptions extends ContextOptions {
   /** The claimed dead-letter table; null without one. */
   readonly claimed: ClaimedTable | null;
+  /** The claimed event history. A replay records none. */
+  readonly recording?: OpenedHistory | null;
   /** The pause and holds, read after the offset was claimed. A replay has none. */
   readonly controls?: Controls;
   /** Replaces the failure policy: the first event that is out of retries ends the session with the returned error. */
@@ -40,7 +44,7 @@ export class Session implements SessionView {
   readonly interventions: Interventions;
   readonly shutdown: Shutdown;
 
-  constructor({ claimed, controls, failWith, ...options }: SessionOptions) {
+  constructor({ claimed, recording, controls, failWith, ...options }: SessionOptions) {
     const context = new SessionContext(options, {
       dispatch: this.#dispatch,
       settled: this.#settled,
@@ -53,10 +57,12 @@ export class Session implements SessionView {
     });
     this.stream = context.stream;
     this.executor = context.executor;
-    this.committer = new Committer(context, () => this.admission.checkpoint(), this.#confirm);
+    const recorder = recording ? new Recorder(context, recording) : null;
+    this.committer = new Committer(context, () => this.admission.checkpoint(), this.#confirm, recorder);
     this.deadLetters = claimed && new DeadLetterQueue(context, claimed, this.committer);
     this.backpressure = new Backpressure(context, this.committer, this.deadLetters);
-    this.admission = new Admission(context, this.backpressure, this.deadLetters);
+    const { backpressure, committer, deadLetters } = this;
+    this.admission = new Admission(context, { backpressure, committer, deadLetters, recorder });
     const handle = this.deadLetters?.crashes.handler() ?? context.config.handle;
     this.dispatcher = new Dispatcher(context, handle, (strand, error) => {
       if (failWith !== undefined) {

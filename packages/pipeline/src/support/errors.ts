@@ -49,6 +49,12 @@ export type PipelineErrorCode =
   | 'THREAD_HUNG'
   /** The handler of this event went on after its signal had aborted, and its thread was ended. */
   | 'THREAD_UNHEEDING'
+  /** A write to the history was committed after it had timed out. Transient. */
+  | 'HISTORY_CHANGED'
+  /** The pipeline has no `history`. */
+  | 'HISTORY_OFF'
+  /** Neither the log nor the history has all events of the range. */
+  | 'REPLAY_INCOMPLETE'
   /** Wrong options of a replay or a tail. */
   | 'REPLAY_CONFIG'
   /** There is no bookmark by that name. */
