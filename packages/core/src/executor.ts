@@ -7,7 +7,7 @@ import type { Permits, PermitWaiter } from './permits.js';
 import type { Position } from './position.js';
 import type { Probe } from './probe-choice.js';
 import { Progress } from './progress.js';
-import { nextDelay, type RetryPolicy } from './retry-policy.js';
+import { isRetryable, retryDelay, type FailureCharge, type RetryPolicy } from './retry-policy.js';
 import { StrandTable, type StrandCounts } from './strand-table.js';
 import type { Strand } from './strand.js';
 
@@ -120,13 +120,18 @@ export class Executor {
    * Records a failed call. The head stays the head.
    *
    * @param notBefore the least delay of the next attempt, in milliseconds
-   * @param spent the attempts that count against the retry policy
+   * @param charge by default every call spends an attempt
    */
-  fail(strand: Strand, error: unknown, now: number, notBefore = 0, spent = strand.attempt): FailureDecision {
+  fail(strand: Strand, error: unknown, now: number, notBefore = 0, charge?: FailureCharge): FailureDecision {
     this.#endCall(strand);
     strand.failed(error, now);
     const { retry, random } = this.#options;
-    const delay = nextDelay(retry, spent, now - strand.firstFailedAt, error, random());
+    const { retryable, attempts } = charge ?? {
+      retryable: isRetryable(retry, error),
+      attempts: strand.attempt,
+    };
+    const jitter = random();
+    const delay = retryable ? retryDelay(retry, attempts, now - strand.firstFailedAt, jitter) : null;
     if (delay === null) {
       this.strands.move(strand, 'exhausted');
       return { outcome: 'exhausted' };

@@ -1,4 +1,5 @@
 import type { OutboxEvent, PayloadFormat, Transaction } from './event.js';
+import { parseEventJson } from './invalid-json.js';
 import type { Position } from './position.js';
 
 /** The texts of an event, as the server prints them. */
@@ -54,12 +55,12 @@ export abstract class LazyEvent implements OutboxEvent {
   abstract readonly transaction: Transaction;
 
   get payload(): unknown {
-    if (this.#payload === undefined) this.#payload = decodePayload(this.payloadText, this.payloadFormat);
+    if (this.#payload === undefined) this.#payload = decodePayload(this);
     return this.#payload;
   }
 
   get headers(): Readonly<Record<string, unknown>> {
-    this.#headers ??= parseHeaders(this.headersText);
+    this.#headers ??= parseHeaders(this);
     return this.#headers;
   }
 
@@ -70,17 +71,17 @@ export abstract class LazyEvent implements OutboxEvent {
   }
 }
 
-function decodePayload(text: string | null, format: PayloadFormat): unknown {
+function decodePayload({ id, payloadText: text, payloadFormat: format }: LazyEvent): unknown {
   if (text === null) return null;
-  if (format === 'json') return JSON.parse(text);
+  if (format === 'json') return parseEventJson(text, id, 'payload');
   // Bytes have a mark of two characters (`\x` of Postgres, `0x` of MySQL), then two digits a byte.
   if (format === 'bytes') return Buffer.from(text.slice(2), 'hex');
   return text;
 }
 
-function parseHeaders(text: string | null): Readonly<Record<string, unknown>> {
+function parseHeaders({ id, headersText: text }: LazyEvent): Readonly<Record<string, unknown>> {
   if (text === null) return NO_HEADERS;
-  const headers: unknown = JSON.parse(text);
+  const headers = parseEventJson(text, id, 'headers');
   return typeof headers === 'object' && headers !== null && !Array.isArray(headers)
     ? (headers as Record<string, unknown>)
     : NO_HEADERS;

@@ -1,4 +1,4 @@
-import { PermanentError } from './errors.js';
+import { isPermanent } from './invalid-json.js';
 
 /** When a failed head is tried again. Times in milliseconds. */
 export interface RetryPolicy {
@@ -22,6 +22,13 @@ export interface RetryPolicy {
   readonly retryable?: ((error: unknown) => boolean) | undefined;
 }
 
+/** How a failed call counts against the retry policy. */
+export interface FailureCharge {
+  readonly retryable: boolean;
+  /** The attempts that the event has spent. */
+  readonly attempts: number;
+}
+
 /** The ceiling of the delay before call number `attempt + 1`, in milliseconds. */
 export function delayCeiling(policy: RetryPolicy, attempt: number): number {
   // factor ** attempt overflows to Infinity for large attempts, and an initialDelay of 0 times that is NaN: a
@@ -43,7 +50,16 @@ export function nextDelay(
   error: unknown,
   random: number,
 ): number | null {
-  if (!isRetryable(policy, error)) return null;
+  return isRetryable(policy, error) ? retryDelay(policy, attempt, elapsed, random) : null;
+}
+
+/** Like `nextDelay`, for an error that is known to be retryable. */
+export function retryDelay(
+  policy: RetryPolicy,
+  attempt: number,
+  elapsed: number,
+  random: number,
+): number | null {
   if (attempt >= policy.attempts || elapsed >= policy.maxElapsed) return null;
   const ceiling = delayCeiling(policy, attempt);
   return policy.jitter === 'full' ? ceiling * random : ceiling;
@@ -52,7 +68,7 @@ export function nextDelay(
 /** A question that can't be answered must not end the process: the event would be delivered again, and asked about again. */
 export function isRetryable({ retryable }: RetryPolicy, error: unknown): boolean {
   try {
-    return !(error instanceof PermanentError) && retryable?.(error) !== false;
+    return !isPermanent(error) && retryable?.(error) !== false;
   } catch {
     return true;
   }

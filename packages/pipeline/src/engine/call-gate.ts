@@ -1,13 +1,17 @@
-import { FailingHead, isRetryable, type OutboxEvent, type PermitWaiter, type Probe } from '@strandline/core';
+import {
+  FailingHead,
+  isRetryable,
+  type FailureCharge,
+  type OutboxEvent,
+  type PermitWaiter,
+  type Probe,
+} from '@strandline/core';
 import type { PipelineConfig } from '../config/config.js';
 import type { CallQueue } from './call-queue.js';
 import type { BreakerStatus, Destination } from './destination.js';
 import type { TurnContext } from './handler-context.js';
 
-/** How a failed call counts. */
-export interface FailureCharge {
-  /** The attempts that the event has spent, for the retry policy. */
-  readonly attempts: number;
+export interface GateCharge extends FailureCharge {
   /** An outage or a rate limit caused the failure, so it has spent no attempt. */
   readonly excused: boolean;
 }
@@ -128,19 +132,19 @@ export class CallGate {
     this.#destination.failed(call, event.key, this.#headOf(event), error);
   }
 
-  failed(event: OutboxEvent, ctx: TurnContext, error: unknown): FailureCharge {
+  failed(event: OutboxEvent, ctx: TurnContext, error: unknown): GateCharge {
     const { retry, countsEveryCall } = this.#config;
     const head = this.#headOf(event);
     // A halted event that is retried starts with a full set.
     if (ctx.attempt === 1) head.attempts = 0;
     this.#destination.ended(ctx.call);
     if (ctx.rateLimited === 'pipeline') this.#destination.throttle(ctx.notBefore);
+    const retryable = isRetryable(retry, error);
     const blameless =
-      isRetryable(retry, error) &&
-      (ctx.rateLimited !== null || this.#destination.failed(ctx.call, event.key, head, error));
-    if (countsEveryCall) return { attempts: ctx.attempt, excused: false };
+      retryable && (ctx.rateLimited !== null || this.#destination.failed(ctx.call, event.key, head, error));
+    if (countsEveryCall) return { retryable, attempts: ctx.attempt, excused: false };
     if (!blameless) head.attempts += 1;
-    return { attempts: head.attempts, excused: blameless };
+    return { retryable, attempts: head.attempts, excused: blameless };
   }
 
   #headOf(event: OutboxEvent): FailingHead {

@@ -1,4 +1,4 @@
-import { deferralOf, type Strand } from '@strandline/core';
+import { deferralOf, withoutEventText, type Strand } from '@strandline/core';
 import type { BatchHandler, Handler } from '../config/options.js';
 import { Condition } from '../support/promises.js';
 import { TurnWatch } from '../telemetry/turn-watch.js';
@@ -113,7 +113,7 @@ export class Dispatcher {
     const { executor, signals } = this.#context;
     if (threw) {
       const delay = deferralOf(value);
-      if (delay === null) this.#fail(strand, ctx, value);
+      if (delay === null) this.#fail(strand, ctx, withoutEventText(value, strand.inFlightEvents()));
       else this.#defer(strand, ctx, delay);
     } else if (value === NOT_CALLED) {
       this.gate.withdrawn(ctx);
@@ -139,13 +139,13 @@ export class Dispatcher {
     const { executor, counters, history, log } = this.#context;
     const fields = failureFields(strand, error);
     history.addHead(strand, 'failed', error);
-    const { attempts, excused } = this.gate.failed(strand.head.event, ctx, error);
-    const decision = executor.fail(strand, error, performance.now(), ctx.notBefore, attempts);
+    const charge = this.gate.failed(strand.head.event, ctx, error);
+    const decision = executor.fail(strand, error, performance.now(), ctx.notBefore, charge);
     const outcome = executor.failures.narrow(strand) ? 'narrowed' : decision.outcome;
     counters[outcome === 'exhausted' ? 'exhausted' : 'retries'] += 1;
     ctx.watched?.end(outcome === 'held' ? 'retry' : outcome, error);
     if (decision.outcome === 'retry') this.#wakeNoLaterThan(decision.dueAt);
-    if (outcome !== 'exhausted') log[excused ? 'debug' : 'warn'](fields, RETRY_MESSAGES[outcome]);
+    if (outcome !== 'exhausted') log[charge.excused ? 'debug' : 'warn'](fields, RETRY_MESSAGES[outcome]);
     else this.#exhausted(strand, error);
   }
 

@@ -1,4 +1,4 @@
-import { DeferError, deferralOf, PermanentError, readThrown } from '@strandline/core';
+import { DeferError, deferralOf, isPermanent, PermanentError, readThrown } from '@strandline/core';
 
 /** What was thrown, as it crosses between threads: texts and numbers, as JSON. */
 type ThrownRecord =
@@ -44,7 +44,7 @@ function recordOf(thrown: unknown, depth: number): ThrownRecord {
   if (!isError) return { kind: 'value', value: plain(thrown) };
   return {
     kind: 'error',
-    permanent: thrown instanceof PermanentError,
+    permanent: isPermanent(thrown),
     name,
     message: message.slice(0, LONGEST_TEXT),
     code: codeOf(thrown as object),
