@@ -12,13 +12,14 @@ export function envelopeOf(event: OutboxEvent, idempotencyKey: string): string {
 }
 
 /** JSON as it is; bytes as base64; text as a JSON string. */
-function dataOf({ payloadText, payloadFormat, payload, id }: OutboxEvent): string {
+function dataOf(event: OutboxEvent): string {
+  const { payloadText, payloadFormat, id } = event;
   if (payloadText === null) return 'null';
   switch (payloadFormat) {
     case 'text':
       return JSON.stringify(payloadText);
     case 'bytes':
-      return JSON.stringify((payload as Buffer).toString('base64'));
+      return JSON.stringify((event.payload as Buffer).toString('base64'));
     case 'json':
       return checkedJson(payloadText, id);
   }
@@ -28,7 +29,7 @@ function dataOf({ payloadText, payloadFormat, payload, id }: OutboxEvent): strin
  * A text column may hold anything, and what is no JSON would make the envelope say something else. The parser's own error
  * is left out: it shows a part of the text.
  */
-function checkedJson(text: string, id: string): string {
+export function checkedJson(text: string, id: string): string {
   try {
     JSON.parse(text);
     return text;

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import type { HandlerContext, OutboxEvent } from '@strandline/core';
-import { envelopeOf } from './envelope.js';
+import { checkedJson, envelopeOf } from './envelope.js';
 import { WebhookRefusedError } from './errors.js';
 import { headerText } from './header-text.js';
 import type { ValidOptions } from './options.js';
@@ -72,12 +72,14 @@ function headersOf(event: OutboxEvent): Readonly<Record<string, unknown>> {
   }
 }
 
-function payloadOf({ payloadText, payloadFormat, payload }: OutboxEvent): { type: string; body: Buffer } {
+function payloadOf(event: OutboxEvent): { type: string; body: Buffer } {
+  const { payloadText, payloadFormat, id } = event;
   if (payloadFormat === 'bytes') {
-    return { type: 'application/octet-stream', body: (payload as Buffer | null) ?? Buffer.alloc(0) };
+    return { type: 'application/octet-stream', body: (event.payload as Buffer | null) ?? Buffer.alloc(0) };
   }
-  const type = payloadFormat === 'json' ? JSON_TYPE : 'text/plain; charset=utf-8';
-  return { type, body: Buffer.from(payloadText ?? (payloadFormat === 'json' ? 'null' : '')) };
+  return payloadFormat === 'json'
+    ? { type: JSON_TYPE, body: Buffer.from(checkedJson(payloadText ?? 'null', id)) }
+    : { type: 'text/plain; charset=utf-8', body: Buffer.from(payloadText ?? '') };
 }
 
 /** Those of them that are made of values without a limit of their own are bounded: a receiver would refuse them for good. */

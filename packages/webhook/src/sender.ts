@@ -1,18 +1,24 @@
-import type { ErrorDetails, HandlerContext, OutboxEvent } from '@strandline/core';
+import { DeferError, type ErrorDetails, type HandlerContext, type OutboxEvent } from '@strandline/core';
 import { WebhookError, WebhookRefusedError } from './errors.js';
 import { exchange } from './exchange.js';
 import { failureOf } from './failures.js';
 import type { Message } from './message.js';
 import type { ValidOptions } from './options.js';
+import { OriginPauses } from './origin-pauses.js';
 import { outcomeOf, type Answer } from './outcome.js';
 import { Pools } from './pools.js';
 import { shownUrl } from './shown-url.js';
 import { signatureOf } from './signature.js';
 
+const TOO_MANY_REQUESTS = 429;
+/** Milliseconds. A rate-limited call spends no attempt, so `Retry-After: 0` or a date in the past would retry without end. */
+const SHORTEST_PAUSE = 100;
+
 /** Posts messages, one attempt each, and says by its error whether another one can help. */
 export class Sender {
   readonly #options: ValidOptions;
   readonly #pools: Pools;
+  readonly #pauses = new OriginPauses();
   #underWay = 0;
 
   constructor(options: ValidOptions) {
@@ -22,21 +28,34 @@ export class Sender {
 
   /**
    * @param head the event, or the first one of several
-   * @throws WebhookError, WebhookRefusedError, and the reason of `ctx.signal`.
+   * @throws WebhookError, WebhookRefusedError, DeferError while the origin is paused, and the reason of `ctx.signal`.
    */
   async post(message: Message, head: OutboxEvent, ctx: HandlerContext): Promise<void> {
     const { permanent, maxRetryAfter } = this.#options;
+    const paused = this.#pauses.remaining(message.url.origin);
+    if (paused > 0) throw new DeferError(paused);
     const details = { position: head.position, key: head.key };
     const answer = await this.#attempt(message, details, ctx);
     const outcome = outcomeOf(answer, { permanent, maxRetryAfter }, Date.now());
     if (outcome.kind === 'settled') return;
-    if (outcome.kind === 'retry' && outcome.after !== null) ctx.retryAfter(outcome.after);
+    if (outcome.kind === 'retry' && outcome.after !== null) {
+      if (answer.status === TOO_MANY_REQUESTS) this.#slowDown(message.url, outcome.after, ctx);
+      else ctx.retryAfter(outcome.after);
+    }
     throw notTaken(outcome.kind, answer.status, message.url, details);
   }
 
   /** Ends the connections. With requests under way, of another pipeline that has the same handler, those that are idle. */
   async close(): Promise<void> {
     await this.#pools.close(this.#underWay > 0);
+  }
+
+  /** With one URL the whole pipeline waits. With a rule, only the keys that go to this origin do. */
+  #slowDown({ origin }: URL, asked: number, ctx: HandlerContext): void {
+    const delay = Math.max(asked, SHORTEST_PAUSE);
+    const hasOneUrl = this.#options.url !== null;
+    if (!hasOneUrl) this.#pauses.pause(origin, delay);
+    ctx.retryAfter(delay, { rateLimited: hasOneUrl ? 'pipeline' : 'key' });
   }
 
   async #attempt(message: Message, details: ErrorDetails, ctx: HandlerContext): Promise<Answer> {

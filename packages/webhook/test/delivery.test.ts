@@ -1,4 +1,4 @@
-import { PermanentError } from '@strandline/core';
+import { DeferError, PermanentError, recordOf, restoreEvent } from '@strandline/core';
 import { Webhook } from 'standardwebhooks';
 import { afterEach, describe, expect, it } from 'vitest';
 import { waitUntil } from '@strandline/test-kit';
@@ -145,6 +145,45 @@ describe('an answer', () => {
     const limited = context();
     await failureOf(hook({ url: receiver.url(), maxRetryAfter: 1_000 })(event(), limited));
     expect([ctx.waits, limited.waits]).toEqual([[7_000], [1_000]]);
+  });
+
+  it.each([
+    [429, '7', [7_000], ['pipeline']],
+    [429, '0', [100], ['pipeline']],
+    [429, 'soon', [], []],
+    [503, '7', [7_000], [undefined]],
+  ])('%i with Retry-After %s waits %j, rate-limited: %j', async (status, after, waits, rateLimited) => {
+    await using receiver = await TestReceiver.listen();
+    receiver.react = answering(status, { 'retry-after': after });
+    const ctx = context();
+    expect((await failureOf(hook({ url: receiver.url() })(event(), ctx))).code).toBe('WEBHOOK_STATUS');
+    expect(ctx).toMatchObject({ waits, rateLimited });
+  });
+
+  it('429 with Retry-After defers only the keys of that origin when a rule gives the URL', async () => {
+    await using busy = await TestReceiver.listen();
+    await using other = await TestReceiver.listen();
+    busy.react = answering(429, { 'retry-after': '600' });
+    const handle = hook({
+      url: ({ key }) => (key === 'other' ? other.url() : busy.url(`/${key}`)),
+      refusePrivateAddresses: false,
+    });
+    const ctx = context();
+    await failureOf(handle(event({ key: 'a' }), ctx));
+    expect(ctx.rateLimited).toEqual(['key']);
+    expect(await failureOf(handle(event({ key: 'b' }), context()))).toBeInstanceOf(DeferError);
+    await handle(event({ key: 'other' }), context());
+    expect([busy.received.length, other.received.length]).toEqual([1, 1]);
+  });
+
+  it.each(['envelope', 'payload'] as const)('is not asked for with invalid JSON as the %s', async (body) => {
+    await using receiver = await TestReceiver.listen();
+    const invalid = restoreEvent(recordOf(event({ payloadText: 'pin=4711' })));
+    const failure = await failureOf(hook({ url: receiver.url(), body })(invalid, context()));
+    expect(failure).toBeInstanceOf(PermanentError);
+    expect(failure.code).toBe('WEBHOOK_PAYLOAD');
+    expect(failure.stack).not.toContain('4711');
+    expect(receiver.received).toEqual([]);
   });
 
   it('is judged by the rule that was given', async () => {

@@ -36,10 +36,12 @@ export function event(overrides: Partial<OutboxEvent> = {}): OutboxEvent {
 export interface TestContext extends HandlerContext {
   /** What `retryAfter` was called with. */
   readonly waits: number[];
+  readonly rateLimited: (string | undefined)[];
 }
 
 export function context(overrides: Partial<HandlerContext> = {}): TestContext {
   const waits: number[] = [];
+  const rateLimited: (string | undefined)[] = [];
   return {
     pipeline: 'shop',
     replay: false,
@@ -51,8 +53,12 @@ export function context(overrides: Partial<HandlerContext> = {}): TestContext {
     },
     idempotencyKeyOf: ({ table, id }) => `shop/${table}/${id}`,
     settledBefore: null,
-    retryAfter: (milliseconds) => waits.push(milliseconds),
+    retryAfter: (milliseconds, options) => {
+      waits.push(milliseconds);
+      rateLimited.push(options?.rateLimited);
+    },
     waits,
+    rateLimited,
     ...overrides,
   };
 }
