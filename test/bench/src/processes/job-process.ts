@@ -4,6 +4,7 @@ import { waitOnly } from '../readers/bare-waits.js';
 import { flood } from '../readers/flooding.js';
 import { readWithLiveKeys } from '../readers/live-keys.js';
 import { readNoting } from '../readers/noting.js';
+import { readAndPost } from '../readers/posting.js';
 import { readAndRelease } from '../readers/releasing.js';
 import { readWithStrandline } from '../readers/strandline.js';
 import { readThreaded } from '../readers/threaded.js';
@@ -37,6 +38,8 @@ function carryOut(order: Order): Promise<unknown> {
       return readWithLiveKeys(order.settings, ready);
     case 'noting':
       return readNoting(order.settings, ready);
+    case 'posting':
+      return readAndPost(order.settings, ready);
     case 'bareWaits':
       return waitOnly(order.settings, ready);
     case 'flooding':

@@ -2,6 +2,7 @@ import type { BareWaitsSettings } from '../readers/bare-waits.js';
 import type { FloodingSettings } from '../readers/flooding.js';
 import type { LiveKeysReading, LiveKeysSettings } from '../readers/live-keys.js';
 import type { NotingSettings } from '../readers/noting.js';
+import type { PostingSettings } from '../readers/posting.js';
 import type { Reading, ReaderSettings } from '../readers/reading.js';
 import type { ReleasingReading, ReleasingSettings } from '../readers/releasing.js';
 import type { StrandlineReading, StrandlineSettings } from '../readers/strandline.js';
@@ -17,6 +18,7 @@ export interface Jobs {
   readonly releasing: { readonly settings: ReleasingSettings; readonly result: ReleasingReading };
   readonly liveKeys: { readonly settings: LiveKeysSettings; readonly result: LiveKeysReading };
   readonly noting: { readonly settings: NotingSettings; readonly result: unknown };
+  readonly posting: { readonly settings: PostingSettings; readonly result: number };
   readonly bare: { readonly settings: ReaderSettings; readonly result: Reading };
   readonly bareWaits: { readonly settings: BareWaitsSettings; readonly result: Reading };
   readonly flooding: { readonly settings: FloodingSettings; readonly result: Reading };

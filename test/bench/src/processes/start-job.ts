@@ -17,16 +17,21 @@ export interface RunningJob<Name extends JobName> {
 /**
  * Starts a process for one measurement: each has a heap and a compiler that nothing else has warmed up, as the
  * process of a user has.
+ *
+ * @param onLog receives the process's stderr, which is otherwise inherited
  */
 export function startJob<Name extends JobName>(
   job: Name,
   settings: Jobs[Name]['settings'],
+  onLog?: (chunk: Buffer) => void,
 ): RunningJob<Name> {
   // 'advanced' passes typed arrays as they are.
   const child = fork(SCRIPT, [], {
     serialization: 'advanced',
     execArgv: [...process.execArgv, '--expose-gc'],
+    stdio: ['inherit', 'inherit', onLog === undefined ? 'inherit' : 'pipe', 'ipc'],
   });
+  if (onLog !== undefined) child.stderr?.on('data', onLog);
   let onReady: () => void = () => undefined;
   const ready = new Promise<void>((resolve) => {
     onReady = resolve;
