@@ -65,6 +65,7 @@ export type {
   HistoryWrite,
   RecordedId,
 } from './history.js';
+export { isPermanent, withoutEventText } from './invalid-json.js';
 export type { Logger } from './logger.js';
 export type { InstanceRegister, InstanceReport } from './instances.js';
 export type { LogReader, LogReaderRequest, LogStart, LogState } from './log-reader.js';
@@ -103,7 +104,14 @@ export type { OutboxReader, RowReference, ScannedRows } from './outbox-reader.js
 export type { Probe } from './probe-choice.js';
 export { Ramp } from './ramp.js';
 export { RateLimiter } from './rate-limiter.js';
-export { delayCeiling, isRetryable, nextDelay, type RetryPolicy } from './retry-policy.js';
+export {
+  delayCeiling,
+  isRetryable,
+  nextDelay,
+  retryDelay,
+  type FailureCharge,
+  type RetryPolicy,
+} from './retry-policy.js';
 export { cut, shortError, type ShortError } from './short-error.js';
 export type { SourceBatch } from './source-batch.js';
 export type { SourceIdentity } from './source-identity.js';

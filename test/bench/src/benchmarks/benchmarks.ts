@@ -7,6 +7,7 @@ import { latency } from './latency.js';
 import { lifecycle } from './lifecycle.js';
 import { memory } from './memory.js';
 import { observed } from './observed.js';
+import { outage } from './outage.js';
 import { peers } from './peers.js';
 import { promises } from './promises.js';
 import { recovery } from './recovery.js';
@@ -60,6 +61,11 @@ export const BENCHMARKS = {
     about: 'SIGKILL under live load and at full rate: the time until work goes on, and duplicates',
     minutes: 1,
     run: recovery,
+  },
+  outage: {
+    about: 'a webhook that is down for five minutes: calls, log, and the time until delivery resumes',
+    minutes: 6,
+    run: outage,
   },
   lifecycle: {
     about: 'the time of takeovers and stops, and of live delivery during a replay',
