@@ -36,6 +36,41 @@ export function describeReleasing(each: Each): void {
       expect(await store.unpark(fence, 'never parked')).toBe(true);
     });
 
+    each('concurrent calls for many keys each get their own answer', async (claimed) => {
+      const { store, desk, fence } = claimed;
+      const keys = ['a', 'b', 'c', 'never parked'];
+      await parked(claimed, 'a', 1, 3);
+      await parked(claimed, 'b', 4, 4);
+      await parked(claimed, 'c', 5, 6);
+      const former = { ...fence, epoch: fence.epoch - 1 };
+      const [none, ...pages] = await Promise.all([
+        store.read(former, 'a', 2),
+        ...keys.map((key) => store.read(fence, key, 2)),
+      ]);
+      expect(none).toEqual([]);
+      expect(pages.map(ids)).toEqual([['1', '2'], ['4'], ['5', '6'], []]);
+      await Promise.all(pages.map((page) => store.handled(fence, page)));
+      expect(await desk.counts(PIPELINE)).toEqual({ keys: 1, waiting: 1, skipped: 0 });
+      const unparked = [store.unpark(former, 'b'), ...keys.map((key) => store.unpark(fence, key))];
+      expect(await Promise.all(unparked)).toEqual(['fenced', false, true, true, true]);
+    });
+
+    each('a released dead letter that fails can be skipped, and its key stays released', async (claimed) => {
+      const { store, desk, fence } = claimed;
+      await parked(claimed, 'a', 1, 2);
+      await desk.retry(PIPELINE, { key: 'a' });
+      const head = await headOf(claimed, 'a');
+      const again = { ...failure('again'), attempts: 7 };
+      expect(await store.skipFailed?.(fence, head, again)).toBe('stored');
+      expect(await store.skipFailed?.(fence, head, again)).toBe('stored');
+      expect(await desk.show(PIPELINE, head.id)).toMatchObject({
+        state: 'skipped',
+        failure: { attempts: 7 },
+      });
+      expect(await desk.counts(PIPELINE)).toEqual({ keys: 1, waiting: 1, skipped: 1 });
+      expect(await store.released(fence, 10)).toEqual(['a']);
+    });
+
     each(
       'several that were handled are noted at once, in whatever state they are by then',
       async (claimed) => {

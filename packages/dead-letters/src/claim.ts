@@ -74,7 +74,7 @@ async function parkedKeys(session: Session, tables: Tables, pipeline: number): P
  * Where the first waiting letter of each key lies. One look into the index for each: a subquery that depends on the
  * key makes MySQL read the whole table for each, when most letters are of one key.
  */
-async function firstPositions(
+export async function firstPositions(
   session: Session,
   { letters }: Tables,
   hashes: readonly Buffer[],

@@ -1,42 +1,89 @@
-import type { DeadLetter } from '@strandline/core';
-import type { Value } from './dialect.js';
+import type { DeadLetter, LetterFence } from '@strandline/core';
+import type { Question, Row } from './dialect.js';
 import { marks } from './insert.js';
 import { fromRow, SELECTED } from './letter-rows.js';
 import { integerOf } from './row.js';
 import type { Tables } from './tables.js';
+import { hashOf } from './text.js';
 import type { Transactions } from './transactions.js';
 
 /** Bytes of a page, about; one letter may be larger. */
 const PAGE_BYTES = 8 * 1024 * 1024;
+/** Dead letters that the keys of one batch share. */
+const BATCH_LETTERS = 2_000;
+
+/** A request for the next waiting dead letters of a key. */
+export interface KeyPage {
+  readonly key: string;
+  readonly limit: number;
+}
 
 /**
- * Letters that a query finds, as many as memory can take at once: what they hold is known before they are read. What
- * no longer fits `still` by then is left out.
+ * The dead letters that a query finds, up to a page's bytes. Their sizes are known before they are read.
  *
  * @param find selects `id` and `bytes`, in the order that is wanted
  */
 export async function readPage(
   transactions: Transactions,
-  { letters }: Tables,
-  find: { readonly sql: string; readonly values: readonly Value[] },
-  still = '',
+  tables: Tables,
+  find: Question,
 ): Promise<DeadLetter[]> {
-  const found = await transactions.rows(find.sql, find.values);
+  const ids = idsWithin(await transactions.rows(find.sql, find.values), PAGE_BYTES);
+  const byId = await readLetters(transactions, tables, ids, { sql: '', values: [] });
+  return ids.flatMap((id) => byId.get(id) ?? []);
+}
+
+/** The next waiting dead letters of several keys, which share one page but get at least one each. A former owner gets none. */
+export async function readWaiting(
+  transactions: Transactions,
+  tables: Tables,
+  { pipeline, epoch }: LetterFence,
+  requests: readonly KeyPage[],
+): Promise<Map<KeyPage, DeadLetter[]>> {
+  const share = Math.ceil(BATCH_LETTERS / requests.length);
+  const lookups = requests.map(
+    (_, index) => `(select ${String(index)} as n, id, bytes, place from ${tables.letters}
+      where key_hash = ? and state = 'waiting' order by place limit ?)`,
+  );
+  const found = await transactions.rows(
+    lookups.join(' union all '),
+    requests.flatMap(({ key, limit }) => [hashOf(pipeline, key), Math.min(limit, share)]),
+  );
+  const rowsOf = requests.map((): Row[] => []);
+  for (const row of found.toSorted((a, b) => integerOf(a, 'place') - integerOf(b, 'place')))
+    rowsOf[integerOf(row, 'n')]?.push(row);
+  const idsOf = rowsOf.map((rows) => idsWithin(rows, PAGE_BYTES / requests.length));
+  const byId = await readLetters(transactions, tables, idsOf.flat(), {
+    sql: `and state = 'waiting' and exists (select 1 from ${tables.owners} where pipeline_hash = ? and epoch <= ?)`,
+    values: [hashOf(pipeline), epoch],
+  });
+  return new Map(
+    requests.map((request, index) => [request, idsOf[index]?.flatMap((id) => byId.get(id) ?? []) ?? []]),
+  );
+}
+
+/** The first row is always included. */
+function idsWithin(rows: readonly Row[], maxBytes: number): string[] {
   const ids: string[] = [];
   let bytes = 0;
-  for (const row of found) {
+  for (const row of rows) {
     bytes += integerOf(row, 'bytes');
-    if (ids.length > 0 && bytes > PAGE_BYTES) break;
+    if (ids.length > 0 && bytes > maxBytes) break;
     ids.push(String(row['id']));
   }
-  if (ids.length === 0) return [];
+  return ids;
+}
+
+async function readLetters(
+  transactions: Transactions,
+  { letters }: Tables,
+  ids: readonly string[],
+  condition: Question,
+): Promise<Map<string, DeadLetter>> {
+  if (ids.length === 0) return new Map();
   const rows = await transactions.rows(
-    `select ${SELECTED} from ${letters} where id in (${marks(ids.length)}) ${still}`,
-    ids,
+    `select ${SELECTED} from ${letters} where id in (${marks(ids.length)}) ${condition.sql}`,
+    [...ids, ...condition.values],
   );
-  const byId = new Map(rows.map((row) => [String(row['id']), row]));
-  return ids.flatMap((id) => {
-    const row = byId.get(id);
-    return row === undefined ? [] : [fromRow(row)];
-  });
+  return new Map(rows.map((row) => [String(row['id']), fromRow(row)]));
 }

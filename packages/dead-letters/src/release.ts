@@ -1,40 +1,67 @@
 import type { DeadLetter, Failure, LetterResult, LetterState } from '@strandline/core';
 import { chunksOf } from './chunks.js';
+import { firstPositions } from './claim.js';
 import type { Row, Session } from './dialect.js';
 import { marks } from './insert.js';
-import { countDown, readKey, releaseKey } from './key-row.js';
+import { countDown, releaseKey } from './key-row.js';
 import { FAILURE, failureOf, toFailureColumns } from './letter-rows.js';
 import { saveCounts, type Owner } from './owner-row.js';
+import { integerOf } from './row.js';
 import type { Tables } from './tables.js';
 import { hashOf } from './text.js';
 
-/** Released letters of one key were handled. Those that an operator has meanwhile skipped were handled all the same. */
+/** Marks dead letters of any keys as handled, including those that an operator has skipped meanwhile. */
 export async function handled(
   session: Session,
   tables: Tables,
   owner: Owner,
   letters: readonly DeadLetter[],
 ): Promise<LetterResult> {
-  const [first] = letters;
-  if (first === undefined) return 'stored';
-  const become = async (chunk: readonly DeadLetter[], state: LetterState): Promise<number> => {
-    const { changed } = await session.run(
-      `update ${tables.letters} set state = 'handled', handled_in = ?
-        where id in (${marks(chunk.length)}) and pipeline = ? and state = ?`,
-      [owner.epoch, ...chunk.map(({ id }) => id), owner.id, state],
+  const keyOf = new Map(letters.map(({ id, event }) => [id, event.key]));
+  const waited = new Map<string, number>();
+  let count = 0;
+  for (const chunk of chunksOf([...keyOf.keys()])) {
+    // Found by id alone: without statistics, Postgres may prefer an index that begins with the pipeline.
+    const { rows } = await session.run(
+      `select id, pipeline, state from ${tables.letters} where id in (${marks(chunk.length)})`,
+      chunk,
     );
-    return changed;
-  };
-  let [waited, skipped] = [0, 0];
-  for (const chunk of chunksOf(letters)) {
-    const count = await become(chunk, 'waiting');
-    waited += count;
-    if (count < chunk.length) skipped += await become(chunk, 'skipped');
+    const ids: string[] = [];
+    for (const row of rows) {
+      const [id, state] = [String(row['id']), row['state']];
+      const key = keyOf.get(id) ?? '';
+      if (integerOf(row, 'pipeline') !== owner.id || (state !== 'waiting' && state !== 'skipped')) continue;
+      ids.push(id);
+      if (state === 'waiting') waited.set(key, (waited.get(key) ?? 0) + 1);
+    }
+    if (ids.length === 0) continue;
+    await session.run(
+      `update ${tables.letters} set state = 'handled', handled_in = ? where id in (${marks(ids.length)})`,
+      [owner.epoch, ...ids],
+    );
+    count += ids.length;
   }
-  if (waited + skipped === 0) return 'stored';
-  await saveCounts(session, tables, { ...owner, held: owner.held - waited - skipped });
-  if (waited > 0) await countDown(session, tables, owner, first.event.key, waited);
+  if (count > 0) await saveCounts(session, tables, { ...owner, held: owner.held - count });
+  await countDownAll(session, tables, owner, waited);
   return 'stored';
+}
+
+/** One statement for all keys whose count falls by the same number. */
+async function countDownAll(
+  session: Session,
+  { keys }: Tables,
+  owner: Owner,
+  counts: ReadonlyMap<string, number>,
+): Promise<void> {
+  for (const fewer of new Set(counts.values())) {
+    const hashes = [...counts].flatMap(([key, count]) =>
+      count === fewer ? hashOf(owner.pipeline, key) : [],
+    );
+    await session.run(
+      `update ${keys} set waiting = waiting - ? where pipeline = ? and key_hash in (${marks(hashes.length)})`,
+      [fewer, owner.id, ...hashes],
+    );
+  }
 }
 
 /** A released letter failed again. Said twice it does not take back a release that came in between. */
@@ -48,13 +75,39 @@ export async function failed(
 ): Promise<LetterResult> {
   const found = await readLetter(session, tables, owner, letter);
   if (found?.['state'] !== 'waiting' || isSame(failureOf(found), failure)) return 'stored';
-  const columns = FAILURE.map((column) => `${column} = ?`).join(', ');
-  await session.run(`update ${tables.letters} set ${columns} where id = ?`, [
-    ...toFailureColumns(failure),
-    letter.id,
-  ]);
+  await saveFailure(session, tables, letter, failure, 'waiting');
   await releaseKey(session, tables, owner, letter.event.key, retryAt);
   return 'stored';
+}
+
+/** A released dead letter failed and is skipped. Its key stays released. */
+export async function skipFailed(
+  session: Session,
+  tables: Tables,
+  owner: Owner,
+  letter: DeadLetter,
+  failure: Failure,
+): Promise<LetterResult> {
+  const found = await readLetter(session, tables, owner, letter);
+  if (found?.['state'] !== 'waiting' || isSame(failureOf(found), failure)) return 'stored';
+  await saveFailure(session, tables, letter, failure, 'skipped');
+  await countDown(session, tables, owner, letter.event.key, 1);
+  return 'stored';
+}
+
+async function saveFailure(
+  session: Session,
+  { letters }: Tables,
+  { id }: DeadLetter,
+  failure: Failure,
+  state: LetterState,
+): Promise<void> {
+  const columns = FAILURE.map((column) => `${column} = ?`).join(', ');
+  await session.run(`update ${letters} set ${columns}, state = ? where id = ?`, [
+    ...toFailureColumns(failure),
+    state,
+    id,
+  ]);
 }
 
 function isSame(known: Failure | null, failure: Failure): boolean {
@@ -66,19 +119,24 @@ function isSame(known: Failure | null, failure: Failure): boolean {
   );
 }
 
-/** Whether the key is live now. It is looked at the letters themselves: somebody may have deleted some by hand. */
-export async function unpark(session: Session, tables: Tables, owner: Owner, key: string): Promise<boolean> {
-  const row = await readKey(session, tables, owner, key);
-  if (row === null) return true;
-  const hash = hashOf(owner.pipeline, key);
-  const { rows } = await session.run(
-    `select id from ${tables.letters} where key_hash = ? and state = 'waiting' limit 1`,
-    [hash],
-  );
-  if (rows.length > 0) return false;
-  await session.run(`delete from ${tables.keys} where pipeline = ? and key_hash = ?`, [owner.id, hash]);
-  if (row.waiting !== 0) await saveCounts(session, tables, { ...owner, held: owner.held - row.waiting });
-  return true;
+/** Returns the keys that are live now. It checks the dead letters and not the counts: some may have been deleted by hand. */
+export async function unpark(
+  session: Session,
+  tables: Tables,
+  owner: Owner,
+  keys: readonly string[],
+): Promise<Set<string>> {
+  const hashes = keys.map((key) => hashOf(owner.pipeline, key));
+  const waiting = await firstPositions(session, tables, hashes);
+  const empty = hashes.filter((_, index) => !waiting.has(index));
+  if (empty.length > 0) {
+    const rowsOfKeys = `${tables.keys} where pipeline = ? and key_hash in (${marks(empty.length)})`;
+    const { rows } = await session.run(`select waiting from ${rowsOfKeys}`, [owner.id, ...empty]);
+    await session.run(`delete from ${rowsOfKeys}`, [owner.id, ...empty]);
+    const missing = rows.reduce((sum, row) => sum + integerOf(row, 'waiting'), 0);
+    if (missing !== 0) await saveCounts(session, tables, { ...owner, held: owner.held - missing });
+  }
+  return new Set(keys.filter((_, index) => !waiting.has(index)));
 }
 
 async function readLetter(

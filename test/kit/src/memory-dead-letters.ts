@@ -33,6 +33,14 @@ export class MemoryDeadLetters {
         done(() => this.#table.write(fence, (held) => this.#table.handled(held, letters))),
       failed: (fence, letter, failure, retryAt) =>
         done(() => this.#table.write(fence, (held) => this.#table.failed(held, letter, failure, retryAt))),
+      skipFailed: (fence, { id }, failure) =>
+        done(() =>
+          this.#table.write(fence, (held) => {
+            const letter = byId(held, id);
+            if (letter?.state === 'waiting') Object.assign(letter, { state: 'skipped', failure });
+            return 'stored';
+          }),
+        ),
       unpark: (fence, key) =>
         done(() =>
           this.#table.write(fence, (held) => {
