@@ -109,6 +109,14 @@ export class ParkedStrands {
     for (const entry of strand.cut(strand.inFlight)) this.append(entry);
   }
 
+  /** Parks the events behind the head, or behind the batch that is in flight. Those stay live, and come first. */
+  divertQueued(strand: Strand): void {
+    const { key } = strand;
+    invariant(!this.has(key), () => `the key ${JSON.stringify(key)} is parked already`);
+    this.divert(key);
+    for (const entry of strand.cut(Math.max(1, strand.inFlight))) this.append(entry);
+  }
+
   /** Undoes `divertFollowers` when the head could not be stored. */
   restoreFollowers({ key }: Strand): void {
     this.#makeLive(key);

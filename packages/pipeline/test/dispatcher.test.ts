@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { configure } from '../src/api/configure.js';
 import type { BatchHandler, Handler } from '../src/config/options.js';
 import { Dispatcher } from '../src/engine/dispatcher.js';
-import { halt } from '../src/engine/failures.js';
+import { HaltedKeys } from '../src/engine/halted-keys.js';
 import { SessionContext } from '../src/engine/session-context.js';
 import {
   event,
@@ -54,7 +54,7 @@ class Setup {
     );
     this.executor = context.executor;
     this.dispatcher = new Dispatcher(context, config.handle, (strand, error) => {
-      halt(context, strand, error);
+      new HaltedKeys(context).halt(strand, error);
     });
   }
 

@@ -146,6 +146,12 @@ export class FakeLetters implements DeadLetterStore {
     return 'stored';
   }
 
+  async skipFailed(fence: LetterFence, letter: DeadLetter, failure: Failure): Promise<LetterResult> {
+    if ((await this.#open(fence)) === 'fenced') return 'fenced';
+    Object.assign(this.#kept(letter), { state: 'skipped', failure });
+    return 'stored';
+  }
+
   async unpark(fence: LetterFence, key: string): Promise<boolean | 'fenced'> {
     if ((await this.#open(fence)) === 'fenced') return 'fenced';
     if (this.waiting(key).length > 0) return false;

@@ -1,6 +1,6 @@
 import { PermanentError, StrandlineError, type Offset, type OutboxEvent } from '@strandline/core';
 import { testSeed } from '@strandline/test-kit';
-import { describe, expect, it } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import type { PipelineOptions } from '../src/config/options.js';
 import { Session } from '../src/session/session.js';
 import { FakeLetters } from './fake-letters.js';
@@ -11,6 +11,13 @@ const RUNS = Number(process.env['LETTERS_RUNS'] ?? 60);
 const KEYS = ['a', 'b', 'c'];
 /** Parking has the most that can go wrong. */
 const POLICIES = ['park', 'park', 'skip', 'halt'] as const;
+/** None, explicit, and automatic: in a small window, and with a backoff in which heads overflow too. */
+const OVERFLOWS: readonly Partial<PipelineOptions>[] = [
+  { overflow: 'pause' },
+  { maxPerKey: 2, overflow: 'park' },
+  { window: { events: 4 }, retry: { attempts: 2, initialDelay: 10, maxDelay: 10 } },
+  { window: { events: 12 } },
+];
 const ACTS = ['retry', 'retry', 'retry', 'retry', 'skip', 'discard'] as const;
 
 /** mulberry32: a number in [0, 1) per call, the same ones for a seed. */
@@ -261,7 +268,7 @@ async function play(seed: number): Promise<void> {
     parking: { poll: 10 },
     retry: { attempts: 2, initialDelay: 0, maxDelay: 1 },
     onFailure: POLICIES[Math.floor(random() * POLICIES.length)] ?? 'park',
-    ...(random() < 0.5 ? { maxPerKey: 2, overflow: 'park' as const } : {}),
+    ...OVERFLOWS[Math.floor(random() * OVERFLOWS.length)],
   });
   let life = await world.boot();
   const steps = 12 + Math.floor(random() * 12);
@@ -278,6 +285,8 @@ async function play(seed: number): Promise<void> {
       world.letters.away = !world.letters.away;
     }
     await wait(random() * 12);
+    // To the checks for slow keys, every live key seems to stall for two seconds.
+    vi.advanceTimersByTime(2_000);
     if (world.failure !== null) throw world.failure as Error;
   }
   // Everything works again, and somebody releases what waits.
@@ -289,7 +298,7 @@ async function play(seed: number): Promise<void> {
     life = await world.boot();
   }
   life.give(world.log.length);
-  const giveUpAt = performance.now() + 8_000;
+  const giveUpAt = performance.now() + 45_000;
   for (;;) {
     world.noteSkipped();
     const missing = world.judge.missing();
@@ -302,6 +311,14 @@ async function play(seed: number): Promise<void> {
   }
   life.dead = true;
 }
+
+beforeEach(() => {
+  vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] });
+});
+
+afterEach(() => {
+  vi.useRealTimers();
+});
 
 describe(`per-key order under every policy, whatever fails, crashes or is released (${String(RUNS)} seeds from ${String(testSeed)})`, () => {
   it(
@@ -316,6 +333,7 @@ describe(`per-key order under every policy, whatever fails, crashes or is releas
             }),
           ),
         );
+        vi.clearAllTimers();
       }
     },
     60_000 + RUNS * 300,

@@ -13,7 +13,7 @@ export class CatchUp {
   /** The position of each key's first dead letter, until the log reaches it. */
   readonly #ahead = new Map<string, Position>();
   readonly #waiting = new Map<string, () => void>();
-  /** How far the log has been read. It holds the event itself, because an event's position is computed on first access. */
+  /** Holds the event itself, because an event's position is computed on first access. */
   #logAt: { readonly position: Position };
 
   constructor(context: SessionContext, keys: readonly ParkedKey[], stopping: AbortSignal) {
@@ -26,6 +26,11 @@ export class CatchUp {
       if (stream.compare(position, watermark) <= 0) executor.parked.divert(key);
       else this.#ahead.set(key, position);
     }
+  }
+
+  /** How far the log has been read. */
+  get position(): Position {
+    return this.#logAt.position;
   }
 
   /** Called before an event is admitted. */

@@ -1,14 +1,19 @@
 import { setMaxListeners } from 'node:events';
 import type { Position } from '@strandline/core';
 import type { Committer } from '../engine/committer.js';
+import type { HaltedKeys } from '../engine/halted-keys.js';
 import type { SessionContext } from '../engine/session-context.js';
 import { Tasks } from '../support/promises.js';
+import { Attempts } from './attempts.js';
 import { CatchUp } from './catch-up.js';
 import { CrashDetector } from './crash-detector.js';
 import { FollowerWriter } from './follower-writer.js';
 import { HeadWriter } from './head-writer.js';
+import { Isolation } from './isolation.js';
+import { LetterCaller } from './letter-caller.js';
 import { Redelivery } from './redelivery.js';
 import { Releaser } from './releaser.js';
+import { RetryRounds } from './retry-rounds.js';
 import { Schedule } from './schedule.js';
 import { DeadLetterTable, type ClaimedTable } from './table.js';
 
@@ -31,23 +36,40 @@ export class DeadLetterQueue {
   readonly followers: FollowerWriter;
   readonly releaser: Releaser;
   readonly crashes: CrashDetector;
-  readonly #redelivery: Redelivery;
+  readonly #caller: LetterCaller;
+  readonly #isolation: Isolation;
   readonly #writes = new Tasks();
   readonly #stopping = new AbortController();
 
-  constructor(context: SessionContext, claimed: ClaimedTable, committer: Committer) {
+  constructor(context: SessionContext, claimed: ClaimedTable, committer: Committer, halted: HaltedKeys) {
     const stopping = this.#stopping.signal;
     // Each waiting key listens, and Node takes more than ten listeners for a leak.
     setMaxListeners(Infinity, stopping);
     this.table = new DeadLetterTable(context, claimed, stopping);
     this.catchUp = new CatchUp(context, claimed.keys, stopping);
-    this.followers = new FollowerWriter(context, this.table, this.#writes);
+    this.followers = new FollowerWriter(context, this.table, this.#writes, claimed.keys);
     this.crashes = new CrashDetector(context, this.table, claimed.crashes);
-    this.#redelivery = new Redelivery(context, this.crashes, stopping);
-    const { table, catchUp, followers } = this;
-    const parts = { table, catchUp, followers, schedule: new Schedule(context.config.parking.schedule) };
-    this.releaser = new Releaser(context, { ...parts, committer, redelivery: this.#redelivery, stopping });
-    this.heads = new HeadWriter(context, { ...parts, releaser: this.releaser, writes: this.#writes });
+    const caller = new LetterCaller(context, this.crashes, stopping);
+    const { table, catchUp, followers, crashes } = this;
+    const schedule = new Schedule(context.config);
+    const parts = { table, catchUp, followers, schedule, rounds: new RetryRounds(), stopping };
+    const attempts = new Attempts(context, { ...parts, caller });
+    const redelivery = new Redelivery(context, { ...parts, attempts });
+    this.releaser = new Releaser(context, { ...parts, committer, redelivery });
+    const { released } = this.releaser;
+    this.heads = new HeadWriter(context, { ...parts, released, halted, writes: this.#writes });
+    this.#isolation = new Isolation(context, {
+      ...parts,
+      crashes,
+      heads: this.heads,
+      permits: caller.permits,
+    });
+    this.#caller = caller;
+  }
+
+  start(): void {
+    this.releaser.released.start();
+    this.#isolation.start();
   }
 
   status(): DeadLetterStatus {
@@ -61,6 +83,7 @@ export class DeadLetterQueue {
 
   settled(): void {
     this.releaser.recheck();
+    this.#caller.permits.serve();
     this.crashes.settled();
   }
 
@@ -72,11 +95,12 @@ export class DeadLetterQueue {
   /** Starts no more redeliveries, and stops waiting for the log or an unreachable table. */
   stopTaking(): void {
     this.#stopping.abort();
+    this.#isolation.stop();
   }
 
   abort(reason: unknown): void {
     this.crashes.abort();
-    this.#redelivery.abort(reason);
+    this.#caller.abort(reason);
   }
 
   /** Resolves when no dead letter is being handled or stored. */

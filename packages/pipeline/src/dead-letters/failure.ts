@@ -45,3 +45,8 @@ export function failureOf(strand: Strand, error: unknown): Failure {
     history: timedBy(strand.failureHistory, at),
   };
 }
+
+/** Null for a head that has not failed. */
+export function lastFailureOf(strand: Strand): Failure | null {
+  return Number.isNaN(strand.firstFailedAt) ? null : failureOf(strand, strand.lastError);
+}

@@ -1,4 +1,4 @@
-import type { NewLetter, ParkedStrand } from '@strandline/core';
+import type { NewLetter, ParkedKey, ParkedStrand, Strand } from '@strandline/core';
 import type { SessionContext } from '../engine/session-context.js';
 import type { Tasks } from '../support/promises.js';
 import { emit } from '../telemetry/channels.js';
@@ -12,20 +12,26 @@ export class FollowerWriter {
   readonly #context: SessionContext;
   readonly #table: DeadLetterTable;
   readonly #writes: Tasks;
-  /** Keys parked for exceeding `maxPerKey`. The table releases their dead letters at once. */
-  readonly #overflowing = new Set<string>();
+  /** Keys whose events pass through the table without having failed, and whether any has been stored. */
+  readonly #overflowing = new Map<string, boolean>();
   readonly #full = new Set<string>();
   #storing = 0;
 
-  constructor(context: SessionContext, table: DeadLetterTable, writes: Tasks) {
+  constructor(context: SessionContext, table: DeadLetterTable, writes: Tasks, claimed: readonly ParkedKey[]) {
     this.#context = context;
     this.#table = table;
     this.#writes = writes;
+    for (const { key, state } of claimed) if (state === 'released') this.#overflowing.set(key, true);
   }
 
   /** Parked keys for which the table has no capacity. */
   get fullKeys(): readonly string[] {
     return [...this.#full];
+  }
+
+  /** Overflowing keys of which the table has taken nothing. It does not list them as released, but they may be live again. */
+  get refusedKeys(): readonly string[] {
+    return this.fullKeys.filter((key) => this.#overflowing.get(key) === false);
   }
 
   /** Starts every write that may start now. */
@@ -46,16 +52,25 @@ export class FollowerWriter {
 
   /** Parks a key that has not failed: its further events are stored, and handled from the table. */
   overflow(key: string): void {
-    const { executor, labels, log } = this.#context;
+    const { executor, log } = this.#context;
     if (executor.parked.has(key)) return;
     executor.parked.divert(key);
-    this.#overflowing.add(key);
-    emit('strandline:key:parked', () => ({ ...labels, key }));
+    this.#beginOverflow(key);
     log.warn(
       { key },
       'a key has filled its share of the window: what follows is stored, and handled from there',
     );
     this.pump();
+  }
+
+  /** Like `overflow`, and also moves the key's queued events. Its head, and the rest of a batch in flight, stay live. */
+  overflowQueued(strand: Strand): void {
+    this.#context.executor.parked.divertQueued(strand);
+    this.#beginOverflow(strand.key);
+  }
+
+  headOverflowed(key: string): void {
+    this.#overflowing.set(key, true);
   }
 
   headParked(key: string): void {
@@ -67,6 +82,12 @@ export class FollowerWriter {
     this.#full.delete(key);
   }
 
+  #beginOverflow(key: string): void {
+    const { labels } = this.#context;
+    this.#overflowing.set(key, false);
+    emit('strandline:key:parked', () => ({ ...labels, key }));
+  }
+
   async #store(strand: ParkedStrand): Promise<void> {
     const { executor, log } = this.#context;
     const { key, storing } = strand;
@@ -76,6 +97,7 @@ export class FollowerWriter {
     this.#storing -= 1;
     if (result === 'stored') {
       this.#full.delete(key);
+      if (this.#overflowing.has(key)) this.#overflowing.set(key, true);
       this.#table.reportStored(key, reason, storing);
       executor.parked.stored(strand);
     } else if (result === 'full' && !executor.parked.retrySmaller(strand) && !this.#full.has(key)) {

@@ -1,14 +1,15 @@
 import { readThrown, type LetterResult, type NewLetter, type Strand } from '@strandline/core';
-import { halt } from '../engine/failures.js';
+import type { HaltedKeys } from '../engine/halted-keys.js';
 import type { SessionContext } from '../engine/session-context.js';
 import { errorFields } from '../support/error-fields.js';
 import { HandlerCrashError } from '../support/errors.js';
 import type { Tasks } from '../support/promises.js';
 import { emit } from '../telemetry/channels.js';
 import type { CatchUp } from './catch-up.js';
-import { failureOf } from './failure.js';
+import { failureOf, lastFailureOf } from './failure.js';
 import type { FollowerWriter } from './follower-writer.js';
-import type { Releaser } from './releaser.js';
+import type { ReleasedKeys } from './released-keys.js';
+import type { RetryRounds } from './retry-rounds.js';
 import type { Schedule } from './schedule.js';
 import { WRITE_CHUNK, type DeadLetterTable } from './table.js';
 
@@ -21,7 +22,9 @@ interface HeadWriterParts {
   readonly table: DeadLetterTable;
   readonly catchUp: CatchUp;
   readonly followers: FollowerWriter;
-  readonly releaser: Releaser;
+  readonly released: ReleasedKeys;
+  readonly rounds: RetryRounds;
+  readonly halted: HaltedKeys;
   readonly schedule: Schedule;
   readonly writes: Tasks;
 }
@@ -65,10 +68,26 @@ export class HeadWriter {
     const wasHalted = strand.state === 'halted';
     if (wasHalted) this.restore(strand);
     failures.giveUp(strand);
-    const failure = Number.isNaN(strand.firstFailedAt) ? null : failureOf(strand, strand.lastError);
+    const failure = lastFailureOf(strand);
     return this.#store(strand, { event: strand.head.event, reason: 'operator', failure }, how, () => {
       if (this.restore(strand) && !wasHalted) strands.requeue(strand);
       else failures.halt(strand);
+    });
+  }
+
+  /**
+   * Moves a held strand, or one in backoff, to the table with its head, to be released at once. The caller keeps it to
+   * `WRITE_CHUNK` events, so that it is stored whole or not at all.
+   */
+  overflow(strand: Strand): void {
+    const { failures, strands } = this.#context.executor;
+    const failure = lastFailureOf(strand);
+    this.#parts.rounds.adopt(strand, failure);
+    failures.giveUp(strand);
+    void this.#store(strand, { event: strand.head.event, reason: 'overflow', failure }, 'park', () => {
+      this.#parts.rounds.forget(strand.key);
+      this.restore(strand);
+      strands.requeue(strand);
     });
   }
 
@@ -103,18 +122,20 @@ export class HeadWriter {
 
   async #park(strand: Strand, letter: NewLetter): Written {
     const { executor, labels } = this.#context;
-    const { catchUp, followers, releaser, schedule } = this.#parts;
+    const { catchUp, followers, released, schedule } = this.#parts;
     const { key } = strand;
     // All events before the dead letters of an earlier session must be here, to be stored in front of them.
     if (catchUp.isAhead(key) && !(await catchUp.untilReached(key))) return null;
-    const retryAt = letter.reason === 'operator' ? null : schedule.failed(key);
+    const hasFailed = letter.reason === 'failed' || letter.reason === 'crash';
+    const retryAt = hasFailed ? schedule.failed(key, strand.lastError) : null;
     const result = await (executor.parked.has(key)
       ? this.#parkInFront(strand, letter, retryAt)
       : this.#parkFirst(strand, letter, retryAt));
     if (result !== 'stored') return result;
     this.#begun.delete(key);
-    followers.headParked(key);
-    releaser.invalidate(key);
+    if (letter.reason === 'overflow') followers.headOverflowed(key);
+    else followers.headParked(key);
+    released.invalidate(key);
     emit('strandline:key:parked', () => ({ ...labels, key }));
     return result;
   }
@@ -139,7 +160,8 @@ export class HeadWriter {
   async #parkInFront(strand: Strand, letter: NewLetter, retryAt: string | null): Written {
     const { table } = this.#parts;
     const behind = strand.events().slice(1);
-    const live = [letter, ...behind.map((event): NewLetter => ({ event, reason: 'behind', failure: null }))];
+    const reason = letter.reason === 'overflow' ? 'overflow' : 'behind';
+    const live = [letter, ...behind.map((event): NewLetter => ({ event, reason, failure: null }))];
     for (let end = live.length; end > 0; end -= WRITE_CHUNK) {
       const chunk = live.slice(Math.max(0, end - WRITE_CHUNK), end);
       const result = await table.park(strand.key, chunk, 'front', retryAt);
@@ -147,7 +169,7 @@ export class HeadWriter {
       this.#begun.set(strand.key, 'partly stored');
     }
     this.#report(strand, letter, 'parked');
-    if (behind.length > 0) table.reportStored(strand.key, 'behind', behind.length);
+    if (behind.length > 0) table.reportStored(strand.key, reason, behind.length);
     this.#context.executor.failures.skipAll(strand);
     return 'stored';
   }
@@ -158,6 +180,7 @@ export class HeadWriter {
     const fields = { key, position, id, attempt: strand.attempt };
     const text = OUTCOMES[outcome];
     this.#parts.table.reportStored(key, outcome === 'skipped' ? outcome : reason, 1);
+    if (reason === 'overflow') return;
     if (reason === 'operator') log.warn(fields, `given up by an operator: ${text}`);
     else log.error({ ...fields, err: errorFields(strand.lastError) }, `handler failed for good: ${text}`);
     history.addHead(strand, outcome);
@@ -165,6 +188,9 @@ export class HeadWriter {
 
   #halt(strand: Strand, error: unknown, problem?: string): void {
     this.#context.history.addHead(strand, 'halted');
-    halt(this.#context, strand, error, problem);
+    this.#parts.halted.halt(strand, error, problem, () => {
+      if (this.restore(strand)) this.#parts.halted.retry(strand);
+      else if (this.#context.executor.failures.giveUp(strand)) this.exhausted(strand, error);
+    });
   }
 }

@@ -1,95 +1,104 @@
-import { nextDelay, shortError, withAttempt, type DeadLetter, type Failure } from '@strandline/core';
-import { pause } from '@strandline/core/timing';
-import { reportTimeoutEnd, timeOut } from '../engine/failures.js';
-import { TurnContext } from '../engine/handler-context.js';
-import { NOT_CALLED, type AnyHandler } from '../engine/handlers.js';
+import type { DeadLetter } from '@strandline/core';
 import type { SessionContext } from '../engine/session-context.js';
 import { errorFields } from '../support/error-fields.js';
-import { TurnWatch } from '../telemetry/turn-watch.js';
-import type { CrashDetector } from './crash-detector.js';
-import { letterError } from './failure.js';
+import type { Attempts, Exhausted } from './attempts.js';
+import type { FollowerWriter } from './follower-writer.js';
+import type { HandledBuffer } from './handled-buffer.js';
+import { newRound, type RetryRounds } from './retry-rounds.js';
+import type { Schedule } from './schedule.js';
+import type { DeadLetterTable } from './table.js';
 
-/** Calls the pipeline's handler for one dead letter at a time, with the usual retry policy and timeout. */
+interface RedeliveryParts {
+  readonly table: DeadLetterTable;
+  readonly followers: FollowerWriter;
+  readonly attempts: Attempts;
+  readonly rounds: RetryRounds;
+  readonly schedule: Schedule;
+}
+
+/** What the caller provides for one key. */
+export interface KeyRelease {
+  readonly handled: HandledBuffer;
+  /** Called for each dead letter that is handled or skipped. */
+  readonly done: (letter: DeadLetter) => void;
+  /** Whether other released keys wait. */
+  readonly isCrowded: () => boolean;
+}
+
+export type PageOutcome = 'done' | 'parked' | 'backoff' | 'stopped';
+
+/** Delivers a page of one key's dead letters in order, and applies the failure policy to one that runs out of retries. */
 export class Redelivery {
   readonly #context: SessionContext;
-  readonly #crashes: CrashDetector;
-  readonly #stopping: AbortSignal;
-  readonly #inFlight = new Set<TurnContext>();
-  readonly #timedOut = new Set<TurnContext>();
-  readonly #watch: TurnWatch;
+  readonly #parts: RedeliveryParts;
 
-  constructor(context: SessionContext, crashes: CrashDetector, stopping: AbortSignal) {
+  constructor(context: SessionContext, parts: RedeliveryParts) {
     this.#context = context;
-    this.#crashes = crashes;
-    this.#stopping = stopping;
-    this.#watch = new TurnWatch(context.labels, 'letter');
+    this.#parts = parts;
   }
 
-  abort(reason: unknown): void {
-    for (const ctx of this.#inFlight) ctx.abort(reason);
-  }
-
-  /** Calls the handler until it succeeds (null), no retry can help, or the pipeline or its key is stopped. */
-  async run(letter: DeadLetter): Promise<Failure | 'stopped' | null> {
-    const { config, executor, guard, scope, counters, log } = this.#context;
-    const { key, position } = letter.event;
-    const before = letter.failure?.attempts ?? 0;
-    let history = letter.failure?.history ?? [];
-    let firstFailedAt = '';
-    /** On the monotonic clock. */
-    let failingSince = NaN;
-    for (let attempt = 1; ; attempt += 1) {
-      await guard.untilConfirmed(this.#stopping);
-      if (this.#stopping.aborted || !executor.holds.mayRun(key)) return 'stopped';
-      const ctx = new TurnContext(letter.event, attempt, scope);
-      try {
-        const called = (await this.#call(letter, ctx)) !== NOT_CALLED;
-        ctx.watched?.end(called ? 'settled' : 'put-back', null);
-        return called ? null : 'stopped';
-      } catch (error) {
-        const failedAt = new Date(Date.now()).toISOString();
-        const now = performance.now();
-        history = withAttempt(history, before + attempt, failedAt, shortError(error));
-        if (Number.isNaN(failingSince)) [firstFailedAt, failingSince] = [failedAt, now];
-        const delay = nextDelay(config.retry, attempt, now - failingSince, error, Math.random());
-        if (delay === null) {
-          counters.exhausted += 1;
-          ctx.watched?.end('exhausted', error);
-          return {
-            error: letterError(error),
-            attempts: before + attempt,
-            firstFailedAt: letter.failure?.firstFailedAt ?? firstFailedAt,
-            lastFailedAt: failedAt,
-            history,
-          };
-        }
-        counters.retries += 1;
-        ctx.watched?.end('retry', error);
-        log.warn({ key, position, attempt, err: errorFields(error) }, 'handler failed: trying again');
-        await pause(Math.max(delay, ctx.notBefore), this.#stopping);
+  async run(page: readonly DeadLetter[], release: KeyRelease): Promise<PageOutcome> {
+    const { attempts, rounds } = this.#parts;
+    /** Up to this index, dead letters are from a batch that failed, and run one by one. */
+    let narrowed = 0;
+    let index = 0;
+    for (let first = page[index]; first !== undefined; first = page[index]) {
+      const round =
+        rounds.resume(first) ?? newRound(first, index < narrowed ? 1 : this.#batchAt(page, index));
+      const letters = [first, ...page.slice(index + 1, index + round.size)] as const;
+      const outcome = await attempts.run(letters, round, release.isCrowded);
+      if (outcome === 'stopped' || outcome === 'backoff') {
+        if (round.calls > 0 || outcome === 'backoff') rounds.suspend(first.event.key, round);
+        return outcome;
       }
+      if (outcome !== 'handled' && letters.length > 1) {
+        narrowed = index + letters.length;
+        continue;
+      }
+      if (outcome === 'handled') this.#handled(letters, release);
+      else if (!(await this.#giveUp(first, outcome, release))) return 'parked';
+      index += letters.length;
+    }
+    return 'done';
+  }
+
+  /** Only events that overflowed untried are batched, as they would have been had they stayed live. */
+  #batchAt(page: readonly DeadLetter[], index: number): number {
+    const candidates = page.slice(index, index + (this.#context.config.batch?.max ?? 1));
+    const end = candidates.findIndex(({ reason, failure }) => reason !== 'overflow' || failure !== null);
+    return end < 0 ? candidates.length : Math.max(1, end);
+  }
+
+  #handled(letters: readonly DeadLetter[], { handled, done }: KeyRelease): void {
+    this.#context.counters.lettersHandled += letters.length;
+    for (const letter of letters) {
+      this.#parts.schedule.succeeded(letter.event.key);
+      handled.add(letter);
+      done(letter);
     }
   }
 
-  async #call({ event, reason }: DeadLetter, ctx: TurnContext): Promise<unknown> {
-    const { config } = this.#context;
-    const batch = config.batch === undefined ? null : [event];
-    const expire = (): void => {
-      this.#timedOut.add(ctx);
-      timeOut(this.#context, event, ctx);
-    };
-    const timer = config.handlerTimeout === Infinity ? undefined : setTimeout(expire, config.handlerTimeout);
-    this.#inFlight.add(ctx);
-    const watched = this.#watch.begin(event, ctx.attempt, batch, Date.now());
-    ctx.watched = watched;
-    try {
-      const handle = (): unknown => (config.handle as AnyHandler)(batch ?? event, ctx);
-      const call = watched === null ? handle : () => watched.run(handle);
-      return await (reason === 'crash' ? this.#crashes.recorded(event, call) : call());
-    } finally {
-      clearTimeout(timer);
-      this.#inFlight.delete(ctx);
-      if (this.#timedOut.delete(ctx)) reportTimeoutEnd(this.#context, event, ctx);
+  /** Returns true if the dead letter was skipped and its key may go on. */
+  async #giveUp(letter: DeadLetter, { error, failure }: Exhausted, release: KeyRelease): Promise<boolean> {
+    const { config, log } = this.#context;
+    const { table, followers, schedule } = this.#parts;
+    const { key, position, id } = letter.event;
+    const fields = { key, position, id, attempt: failure.attempts, err: errorFields(error) };
+    if (!(await release.handled.flush())) return false;
+    if (config.onFailure === 'skip' && config.recovery.isolates && letter.reason === 'overflow') {
+      const result = await table.write(async (store, fence) => store.skipFailed?.(fence, letter, failure));
+      if (result !== 'stored') return false;
+      release.done(letter);
+      log.error(fields, 'handler failed for good: this event is skipped and kept in the dead-letter table');
+      return true;
     }
+    const retryAt = schedule.failed(key, error);
+    await table.write((store, fence) => store.failed(fence, letter, failure, retryAt));
+    followers.headParked(key);
+    log.error(
+      { ...fields, retryAt },
+      'a released letter failed for good: its key is parked again, at the same place',
+    );
+    return false;
   }
 }

@@ -1,25 +1,39 @@
-import type { ParkingOptions } from '../config/options.js';
+import { isRetryable } from '@strandline/core';
+import type { PipelineConfig } from '../config/config.js';
+import { slowRetryDelay } from '../config/recovery.js';
 
-/** When parked keys are tried again by themselves: later after each failure of a key in a row. */
+/**
+ * Decides when a parked key is released without an operator. The time is stored with the key and survives a restart;
+ * only the doubling of the delay starts again.
+ */
 export class Schedule {
-  readonly #delays: ParkingOptions['schedule'];
-  readonly #failures = new Map<string, number>();
+  readonly #config: PipelineConfig;
+  readonly #rounds = new Map<string, number>();
+  readonly #poison = new Set<string>();
 
-  constructor(delays: ParkingOptions['schedule']) {
-    this.#delays = delays;
+  constructor(config: PipelineConfig) {
+    this.#config = config;
   }
 
-  /** A key is parked, or parked again: when it is released, as an ISO 8601 time; null when somebody has to do it. */
-  failed(key: string): string | null {
-    if (this.#delays === null) return null;
-    const { initialDelay, maxDelay } = this.#delays;
-    const before = this.#failures.get(key) ?? 0;
-    this.#failures.set(key, before + 1);
-    return new Date(Date.now() + Math.min(maxDelay, initialDelay * 2 ** before)).toISOString();
+  /** The key is out of retries. Returns its release time in ISO 8601, or null if it waits for an operator. */
+  failed(key: string, error: unknown): string | null {
+    const { slowRetry } = this.#config.recovery;
+    const retryable = isRetryable(this.#config.retry, error);
+    if (retryable) this.#poison.add(key);
+    if (slowRetry === null || !(retryable || slowRetry.permanent)) return null;
+    const before = this.#rounds.get(key) ?? 0;
+    this.#rounds.set(key, before + 1);
+    return new Date(Date.now() + slowRetryDelay(slowRetry, before)).toISOString();
   }
 
-  /** It is live again. */
+  /** Whether the key has used up its retries in this session, which an outage does not cause. */
+  isPoison(key: string): boolean {
+    return this.#poison.has(key);
+  }
+
+  /** The event that failed has been handled or given up. */
   succeeded(key: string): void {
-    this.#failures.delete(key);
+    this.#rounds.delete(key);
+    this.#poison.delete(key);
   }
 }

@@ -31,6 +31,11 @@ export class SharedWindow {
     this.#bytes = bytes;
   }
 
+  /** The number of partitions that share it. */
+  get size(): number {
+    return this.#members.size;
+  }
+
   /** @param look called when there may be room where there was none */
   join(admitted: Admitted, look: () => void): WindowShare {
     const member: Member = {

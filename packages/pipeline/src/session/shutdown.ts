@@ -3,6 +3,7 @@ import { within } from '@strandline/core/timing';
 import type { DeadLetterQueue } from '../dead-letters/dead-letter-queue.js';
 import type { Committer } from '../engine/committer.js';
 import type { Dispatcher } from '../engine/dispatcher.js';
+import type { HaltedKeys } from '../engine/halted-keys.js';
 import type { SessionContext } from '../engine/session-context.js';
 import { withResolvers } from '../support/promises.js';
 import type { Backpressure } from './backpressure.js';
@@ -17,6 +18,7 @@ interface Components {
   readonly backpressure: Backpressure;
   readonly dispatcher: Dispatcher;
   readonly committer: Committer;
+  readonly halted: HaltedKeys;
   readonly deadLetters: DeadLetterQueue | null;
   readonly controls: ControlSync | null;
   readonly interventions: Interventions;
@@ -120,6 +122,7 @@ export class Shutdown {
 
   #stopTaking(): void {
     this.#components.dispatcher.stopTaking();
+    this.#components.halted.stop();
     this.#components.deadLetters?.stopTaking();
   }
 

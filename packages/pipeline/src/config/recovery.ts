@@ -1,0 +1,48 @@
+import type { AnyPipelineOptions, ParkingOptions } from './options.js';
+
+/** When keys that are out of retries are tried again without an operator. Times are in milliseconds. */
+export interface SlowRetry {
+  readonly initialDelay: number;
+  readonly maxDelay: number;
+  /** Whether keys parked by a permanent error are included. */
+  readonly permanent: boolean;
+  /** Whether keys halted by a retryable error are included. */
+  readonly halted: boolean;
+}
+
+/** Behaviour that is on by default, and off where the user has set an option that it would override. */
+export interface RecoveryConfig {
+  readonly slowRetry: SlowRetry | null;
+  /** Slow, failing and held keys overflow to the dead-letter table. */
+  readonly isolates: boolean;
+  /** Redelivery may use idle `concurrency` as well as `parking.concurrency`. */
+  readonly borrows: boolean;
+}
+
+const DEFAULT_DELAYS = { initialDelay: 60_000, maxDelay: 900_000 };
+
+/** @param options valid options as the user wrote them, without defaults */
+export function recoveryOf(options: AnyPipelineOptions): RecoveryConfig {
+  const { deadLetters, maxPerKey, overflow, onFailure, parking } = options;
+  const keepsPolicy = onFailure !== 'skip' || deadLetters?.skipFailed !== undefined;
+  return {
+    slowRetry: slowRetryOf(options, parking?.schedule),
+    isolates: deadLetters !== undefined && maxPerKey === undefined && overflow !== 'pause' && keepsPolicy,
+    borrows: parking?.concurrency === undefined,
+  };
+}
+
+function slowRetryOf(
+  { onFailure, retry }: AnyPipelineOptions,
+  schedule: ParkingOptions['schedule'] | undefined,
+): SlowRetry | null {
+  if (schedule === null) return null;
+  if (schedule !== undefined) return { ...schedule, permanent: true, halted: onFailure !== 'halt' };
+  const isLimited = [onFailure, retry?.attempts, retry?.maxElapsed].some((option) => option !== undefined);
+  return isLimited ? null : { ...DEFAULT_DELAYS, permanent: false, halted: true };
+}
+
+/** The wait of a key that has run out of retries `rounds` times before. */
+export function slowRetryDelay({ initialDelay, maxDelay }: SlowRetry, rounds: number): number {
+  return Math.min(maxDelay, initialDelay * 2 ** rounds);
+}

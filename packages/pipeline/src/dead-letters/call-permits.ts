@@ -1,0 +1,90 @@
+import { Permits, type PermitWaiter } from '@strandline/core';
+import type { SessionContext } from '../engine/session-context.js';
+
+/** The right to make one handler call. */
+export interface CallPermit {
+  /** The call has timed out: a borrowed permit goes back to the live keys at once. */
+  readonly timedOut: () => void;
+  readonly release: () => void;
+}
+
+/**
+ * Limits the handler calls for dead letters. They have `parking.concurrency` permits of their own. Unless the user has set
+ * that, they also borrow idle ones from the live keys, so that keys do not run slower because they have overflowed.
+ */
+export class CallPermits {
+  readonly #context: SessionContext;
+  readonly #own: Permits;
+  /** Leaves the live keys as many permits as redelivery has of its own. */
+  readonly #maxBorrowed: number;
+  readonly #waiting: ((permit: CallPermit | null) => void)[] = [];
+  readonly #waiter: PermitWaiter = {
+    wake: () => {
+      this.serve();
+    },
+  };
+  readonly #stopping: AbortSignal;
+  #borrowed = 0;
+  /** Calls in flight. */
+  taken = 0;
+
+  constructor(context: SessionContext, stopping: AbortSignal) {
+    const { concurrency, parking, recovery } = context.config;
+    this.#context = context;
+    this.#stopping = stopping;
+    this.#own = context.shared?.releases ?? new Permits(parking.concurrency);
+    this.#maxBorrowed = recovery.borrows ? concurrency - parking.concurrency : 0;
+    stopping.addEventListener('abort', () => {
+      for (const grant of this.#waiting.splice(0)) grant(null);
+    });
+  }
+
+  /** Resolves in order of arrival, and with null when the session stops. */
+  acquire(): Promise<CallPermit | null> {
+    if (this.#stopping.aborted) return Promise.resolve(null);
+    return new Promise((grant) => {
+      this.#waiting.push(grant);
+      this.serve();
+    });
+  }
+
+  /** Grants the permits that are free now. */
+  serve(): void {
+    while (this.#waiting.length > 0) {
+      const permit = this.#takeOwn() ?? this.#borrow();
+      if (permit === null) return;
+      this.taken += 1;
+      this.#waiting.shift()?.(permit);
+    }
+  }
+
+  #takeOwn(): CallPermit | null {
+    if (!this.#own.acquire(this.#waiter)) return null;
+    const release = (): void => {
+      this.taken -= 1;
+      this.#own.release();
+      this.#own.serve();
+    };
+    return { timedOut: () => undefined, release };
+  }
+
+  #borrow(): CallPermit | null {
+    const { executor, signals } = this.#context;
+    if (this.#borrowed >= this.#maxBorrowed || !executor.lend()) return null;
+    this.#borrowed += 1;
+    let isLent = true;
+    const giveBack = (): void => {
+      if (!isLent) return;
+      isLent = false;
+      executor.reclaim();
+      signals.dispatch();
+    };
+    const release = (): void => {
+      this.taken -= 1;
+      this.#borrowed -= 1;
+      giveBack();
+      this.serve();
+    };
+    return { timedOut: giveBack, release };
+  }
+}

@@ -1,0 +1,138 @@
+import type { Strand } from '@strandline/core';
+import type { SessionContext } from '../engine/session-context.js';
+import type { CallPermits } from './call-permits.js';
+import type { CatchUp } from './catch-up.js';
+import type { CrashDetector } from './crash-detector.js';
+import type { FollowerWriter } from './follower-writer.js';
+import type { HeadWriter } from './head-writer.js';
+import { LookAhead } from './look-ahead.js';
+import { CHECK_EVERY, SLOW_EVENT, SlowKeys, type SlowKey } from './slow-keys.js';
+import { WRITE_CHUNK, type DeadLetterTable } from './table.js';
+
+/** The share of the window, in events or bytes, that slow keys may hold. */
+const TOLERATED = 0.25;
+/** Heads being stored at once. Each takes a transaction. */
+const HEADS = 500;
+/** Other keys are clearly present when the pipeline handles this many times the events of its slow keys. */
+const OUTPACED = 10;
+/** Milliseconds of outage after which failing keys overflow, if the log cannot be searched for other keys. */
+const BLIND_OUTAGE = 600_000;
+
+interface IsolationParts {
+  readonly table: DeadLetterTable;
+  readonly catchUp: CatchUp;
+  readonly followers: FollowerWriter;
+  readonly heads: HeadWriter;
+  readonly permits: CallPermits;
+  readonly stopping: AbortSignal;
+  readonly crashes: CrashDetector;
+}
+
+/**
+ * Keeps slow, failing and held keys from filling the window: their queued events overflow to the dead-letter table, from
+ * where they are released at once. A head stays live, with its attempts, unless heads alone take too much of the window.
+ */
+export class Isolation {
+  readonly #context: SessionContext;
+  readonly #parts: IsolationParts;
+  readonly #slowKeys: SlowKeys;
+  readonly #lookAhead: LookAhead;
+  #wasOutage = false;
+  #timer: NodeJS.Timeout | undefined;
+
+  constructor(context: SessionContext, parts: IsolationParts) {
+    this.#context = context;
+    this.#parts = parts;
+    this.#slowKeys = new SlowKeys(context);
+    this.#lookAhead = new LookAhead(context, parts.catchUp);
+  }
+
+  start(): void {
+    if (!this.#context.config.recovery.isolates || this.#parts.stopping.aborted) return;
+    this.#timer = setInterval(this.#check, CHECK_EVERY);
+  }
+
+  stop(): void {
+    clearInterval(this.#timer);
+    this.#lookAhead.cancel();
+  }
+
+  readonly #check = (): void => {
+    const { executor, config } = this.#context;
+    const { progress, strands } = executor;
+    const isOutage = this.#context.gate.openFor > 0;
+    const isOver = this.#wasOutage && !isOutage;
+    this.#wasOutage = isOutage;
+    if (isOver || this.#shareOf(progress.unsettled, progress.bytes) < TOLERATED || this.#allKeysWait()) {
+      this.#slowKeys.reset();
+      this.#lookAhead.cancel();
+      return;
+    }
+    const isSaturated = strands.hasReady || strands.running + this.#parts.permits.taken >= config.concurrency;
+    const slow = this.#slowKeys
+      .check(isSaturated && !isOutage)
+      .filter(({ strand }) => !this.#parts.catchUp.isAhead(strand.key));
+    const events = slow.reduce((sum, { strand }) => sum + strand.length, 0);
+    const bytes = slow.reduce((sum, key) => sum + key.bytes, 0);
+    if (this.#shareOf(events, bytes) < TOLERATED || !this.#othersWait(slow, isOutage)) return;
+    this.#lookAhead.cancel();
+    this.#overflow(slow.map(({ strand }) => strand));
+  };
+
+  /** The cause of the backlog is not in any key, or the table cannot help. */
+  #allKeysWait(): boolean {
+    const { executor, gate, guard } = this.#context;
+    const { table, crashes } = this.#parts;
+    if (executor.holds.paused || guard.unconfirmed || !table.available || crashes.active) return true;
+    // While keys are left that the circuit breaker has not probed, it does not need more.
+    return gate.openFor > 0 ? executor.strands.ready > 0 : gate.isPaused;
+  }
+
+  /**
+   * Several keys that are all slow look the same as a plain backlog, and keys that all fail the same as an outage. They
+   * overflow only if another key is known to run beside them, or is found behind them in the log.
+   */
+  #othersWait(slow: readonly SlowKey[], isOutage: boolean): boolean {
+    if (!isOutage && isEvident(slow)) return true;
+    const answer = this.#lookAhead.findOtherKey(new Set(slow.map(({ strand }) => strand.key)));
+    if (answer !== 'unreadable') return answer === 'found';
+    return !isOutage || this.#context.gate.openFor > BLIND_OUTAGE;
+  }
+
+  #overflow(slow: readonly Strand[]): void {
+    const { executor, log } = this.#context;
+    const { followers, heads } = this.#parts;
+    const queued = slow.filter(
+      (strand) => strand.length > Math.max(1, strand.inFlight) && !executor.parked.has(strand.key),
+    );
+    for (const strand of queued) followers.overflowQueued(strand);
+    // Heads move only when a later check finds that moving the other events was not enough.
+    const capacity = queued.length > 0 ? 0 : HEADS - executor.strands.counts().exhausted;
+    const waiting = slow
+      .filter(({ state, length }) => (state === 'backoff' || state === 'held') && length <= WRITE_CHUNK)
+      .slice(0, Math.max(0, capacity));
+    for (const strand of waiting) heads.overflow(strand);
+    const moved = [...queued, ...waiting];
+    if (moved.length === 0) return;
+    log.warn(
+      { key: moved[0]?.key, count: moved.length },
+      'slow, failing or held keys are filling the window: their events overflow to the dead-letter table, and are handled from there',
+    );
+    this.#context.advance();
+  }
+
+  #shareOf(events: number, bytes: number): number {
+    const { window } = this.#context.config;
+    // The partitions of a process divide the window.
+    const partitions = this.#context.shared?.window.size ?? 1;
+    return partitions * Math.max(events / window.events, bytes / window.bytes);
+  }
+}
+
+/** Whether it is clear without a search that these keys, and not the pipeline as a whole, are slow. */
+function isEvident(slow: readonly SlowKey[]): boolean {
+  const rate = slow.reduce((sum, key) => sum + key.rate, 0);
+  if (slow.length === 1 && rate * SLOW_EVENT <= 1) return true;
+  if (slow.every(({ strand }) => strand.state === 'held' || strand.state === 'halted')) return true;
+  return slow.every(({ rateOfAll }) => rateOfAll > OUTPACED * rate);
+}

@@ -1,0 +1,91 @@
+import type { DeadLetter, OutboxEvent } from '@strandline/core';
+import { reportTimeoutEnd, timeOut } from '../engine/failures.js';
+import { TurnContext } from '../engine/handler-context.js';
+import { NOT_CALLED, type AnyHandler } from '../engine/handlers.js';
+import type { SessionContext } from '../engine/session-context.js';
+import { TurnWatch } from '../telemetry/turn-watch.js';
+import { CallPermits, type CallPermit } from './call-permits.js';
+import type { CrashDetector } from './crash-detector.js';
+
+/** Consecutive dead letters of one key, for one handler call. */
+export type Letters = readonly [DeadLetter, ...DeadLetter[]];
+
+/** `stopped`: the session is ending, or the key is held. The caller reports a call that `threw` to the gate. */
+export type CallOutcome = 'handled' | 'stopped' | { readonly threw: unknown; readonly ctx: TurnContext };
+
+/** Makes one handler call for dead letters, once concurrency, circuit breaker, rate limit and ownership allow it. */
+export class LetterCaller {
+  readonly permits: CallPermits;
+  readonly #context: SessionContext;
+  readonly #crashes: CrashDetector;
+  readonly #stopping: AbortSignal;
+  readonly #inFlight = new Set<TurnContext>();
+  readonly #timedOut = new Set<TurnContext>();
+  readonly #watch: TurnWatch;
+
+  constructor(context: SessionContext, crashes: CrashDetector, stopping: AbortSignal) {
+    this.permits = new CallPermits(context, stopping);
+    this.#context = context;
+    this.#crashes = crashes;
+    this.#stopping = stopping;
+    this.#watch = new TurnWatch(context.labels, 'letter');
+  }
+
+  abort(reason: unknown): void {
+    for (const ctx of this.#inFlight) ctx.abort(reason);
+  }
+
+  async call(letters: Letters, attempt: number): Promise<CallOutcome> {
+    const permit = await this.permits.acquire();
+    if (permit === null) return 'stopped';
+    try {
+      return await this.#callPermitted(letters, attempt, permit);
+    } finally {
+      permit.release();
+    }
+  }
+
+  async #callPermitted(letters: Letters, attempt: number, permit: CallPermit): Promise<CallOutcome> {
+    const { executor, gate, guard, scope } = this.#context;
+    const [{ event }] = letters;
+    const call = await gate.permit(this.#stopping);
+    if (call === null) return 'stopped';
+    const ctx = new TurnContext(event, attempt, scope);
+    ctx.call = call;
+    await guard.untilConfirmed(this.#stopping);
+    try {
+      const mayRun = !this.#stopping.aborted && executor.holds.mayRun(event.key);
+      const called = mayRun && (await this.#invoke(letters, ctx, permit)) !== NOT_CALLED;
+      if (called) gate.succeeded(event, ctx);
+      else gate.withdrawn(ctx);
+      ctx.watched?.end(called ? 'settled' : 'put-back', null);
+      return called ? 'handled' : 'stopped';
+    } catch (error) {
+      return { threw: error, ctx };
+    }
+  }
+
+  async #invoke(letters: Letters, ctx: TurnContext, permit: CallPermit): Promise<unknown> {
+    const { config } = this.#context;
+    const [{ event, reason }] = letters;
+    const batch: OutboxEvent[] | null = config.batch === undefined ? null : letters.map((one) => one.event);
+    const expire = (): void => {
+      this.#timedOut.add(ctx);
+      timeOut(this.#context, event, ctx);
+      permit.timedOut();
+    };
+    const timer = config.handlerTimeout === Infinity ? undefined : setTimeout(expire, config.handlerTimeout);
+    this.#inFlight.add(ctx);
+    const watched = this.#watch.begin(event, ctx.attempt, batch, Date.now());
+    ctx.watched = watched;
+    try {
+      const handle = (): unknown => (config.handle as AnyHandler)(batch ?? event, ctx);
+      const call = watched === null ? handle : () => watched.run(handle);
+      return await (reason === 'crash' ? this.#crashes.recorded(event, call) : call());
+    } finally {
+      clearTimeout(timer);
+      this.#inFlight.delete(ctx);
+      if (this.#timedOut.delete(ctx)) reportTimeoutEnd(this.#context, event, ctx);
+    }
+  }
+}

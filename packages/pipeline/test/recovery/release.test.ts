@@ -1,0 +1,97 @@
+import { DeferError, PermanentError } from '@strandline/core';
+import { expect, it } from 'vitest';
+import { keysOf, pass, take, useManualClock, World, type Options } from './world.js';
+
+useManualClock();
+
+async function parked(keys: readonly string[], options: Options = {}): Promise<World> {
+  const world = await new World().start(options);
+  world.behave = () => Promise.reject(new PermanentError('no'));
+  world.put(keys);
+  await pass(500);
+  expect(await world.waiting()).toBe(keys.length);
+  world.behave = () => undefined;
+  world.calls.length = 0;
+  world.mostAtOnce = 0;
+  return world;
+}
+
+it('releases more keys than one poll lists without waiting for the next poll', async () => {
+  const world = await parked(keysOf('k', 1_200));
+  await world.desk.retry('shop', {});
+  await pass(900);
+  expect(world.isComplete).toBe(true);
+});
+
+it.each<[Options, number]>([
+  [{}, 32],
+  [{ concurrency: 2 }, 4],
+  [{ parking: { concurrency: 3 } }, 3],
+])('with %j makes %i calls at once', async (options, most) => {
+  const world = await parked(keysOf('k', 100), options);
+  world.behave = () => take(100);
+  await world.desk.retry('shop', {});
+  await pass(6_000);
+  expect(world.mostAtOnce).toBe(most);
+  expect(world.isComplete).toBe(true);
+});
+
+it('gives borrowed concurrency back to live keys', async () => {
+  const world = await parked(keysOf('k', 300));
+  world.behave = () => take(100);
+  await world.desk.retry('shop', {});
+  await pass(750);
+  world.put(keysOf('live', 320));
+  await pass(1_200);
+  expect(world.countOf('live')).toBe(320);
+  expect(world.mostAtOnce).toBe(36);
+});
+
+it.each([
+  ['fail', new Error('503')],
+  ['are deferred', new DeferError(60_000)],
+])('lets a healthy key pass released keys that %s', async (_, error) => {
+  const options = { retry: { attempts: Infinity }, parking: { concurrency: 2 }, breaker: false };
+  const world = await parked([...keysOf('bad', 10), 'good'], options);
+  world.behave = ({ key }) => (key === 'good' ? undefined : Promise.reject(error));
+  await world.desk.retry('shop', {});
+  await pass(3_000);
+  expect(world.countOf('good')).toBe(1);
+});
+
+it('counts attempts and keeps the delay over a backoff spent in the table', async () => {
+  const retry = { attempts: 3, initialDelay: 5_000, jitter: 'none' } as const;
+  const world = await parked(['a'], { retry });
+  world.behave = () => Promise.reject(new Error('503'));
+  await world.desk.retry('shop', {});
+  await pass(60_000);
+  const [first] = world.calls;
+  expect(
+    world.calls.map(({ attempt, at }) => [attempt, Math.round((at - (first?.at ?? 0)) / 5_000)]),
+  ).toEqual([
+    [1, 0],
+    [2, 1],
+    [3, 3],
+  ]);
+  expect(await world.desk.show('shop', '1')).toMatchObject({ failure: { attempts: 4 } });
+});
+
+it('does not hammer the destination or spend attempts during an outage', async () => {
+  const world = await parked(keysOf('k', 300));
+  world.behave = () => Promise.reject(new Error('503'));
+  await world.desk.retry('shop', {});
+  await pass(120_000);
+  expect(world.calls.length).toBeLessThan(200);
+  expect(world.kept.said('parked again')).toEqual([]);
+  world.behave = () => undefined;
+  await pass(15_000);
+  expect(world.isComplete).toBe(true);
+});
+
+it('obeys rateLimit', async () => {
+  const world = await parked(keysOf('k', 20), { rateLimit: 50 });
+  await world.desk.retry('shop', {});
+  await pass(2_000);
+  expect((world.calls.at(-1)?.at ?? 0) - (world.calls[0]?.at ?? 0)).toBeGreaterThan(250);
+  expect(world.isComplete).toBe(true);
+});
