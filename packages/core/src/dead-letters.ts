@@ -186,6 +186,11 @@ export interface DeadLetterStore {
     failure: Failure,
     retryAt: string | null,
   ): Promise<LetterResult>;
+  /**
+   * A released dead letter failed and becomes `skipped`; its key stays released. Without this method, a pipeline with
+   * `onFailure: 'skip'` does not overflow by default.
+   */
+  skipFailed?(fence: LetterFence, letter: DeadLetter, failure: Failure): Promise<LetterResult>;
   /** Ends the parking of a key that has no letter waiting; `false` when it has. */
   unpark(fence: LetterFence, key: string): Promise<boolean | 'fenced'>;
   /**

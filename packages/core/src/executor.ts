@@ -64,6 +64,7 @@ export class Executor {
   readonly #shared: ExecutorOptions['shared'];
   #concurrency: number;
   #batch: number;
+  #lent = 0;
 
   constructor(options: ExecutorOptions) {
     invariant(options.concurrency >= 1, 'an executor without concurrency would never run anything');
@@ -90,7 +91,7 @@ export class Executor {
   /** Whether a strand is ready and this executor's own limits let it run. */
   get canTake(): boolean {
     const { strands } = this;
-    return strands.running < this.#concurrency && !this.holds.paused && strands.hasReady;
+    return strands.running + this.#lent < this.#concurrency && !this.holds.paused && strands.hasReady;
   }
 
   /**
@@ -170,6 +171,20 @@ export class Executor {
     if (this.#shared?.permits.markStuck() === false) return false;
     this.strands.move(strand, 'stuck');
     return true;
+  }
+
+  /** Sets aside one permit for a call outside the strands, until `reclaim`. False when none is idle. */
+  lend(): boolean {
+    const { strands } = this;
+    if (strands.hasReady || strands.running + this.#lent >= this.#concurrency) return false;
+    if (this.#shared?.permits.acquire(this.#shared.waiter) === false) return false;
+    this.#lent += 1;
+    return true;
+  }
+
+  reclaim(): void {
+    this.#lent -= 1;
+    this.#shared?.permits.release();
   }
 
   /** Changes the concurrency and batch size of later calls. */

@@ -68,6 +68,8 @@ export class Strand {
   inFlight = 0;
   /** Handler calls for the present head so far. */
   attempt = 0;
+  /** Events settled since the strand was created. */
+  settled = 0;
   /** How many of its oldest events are handled one by one: those of a batch that failed. */
   #alone = 0;
   /** What is known of the present head's failures. Few heads fail: the others carry no room for it. */
@@ -163,6 +165,7 @@ export class Strand {
     if (this.#head === null) this.#tail = null;
     entry.next = null;
     this.#length -= 1;
+    this.settled += 1;
     if (this.#alone > 0) this.#alone -= 1;
     this.#startAfresh();
     return entry;

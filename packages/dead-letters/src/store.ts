@@ -22,10 +22,10 @@ import { DEAD_LETTER_GROUP } from './migrations.js';
 import { HISTORY_GROUP } from './history/schema.js';
 import { SqlHistory } from './history/sql-history.js';
 import { fencedOwner, type Owner } from './owner-row.js';
-import { readPage } from './pages.js';
 import { park, skip } from './park.js';
 import { prune } from './prune.js';
-import { failed, handled, unpark } from './release.js';
+import { releaseCalls, type ReleaseCalls } from './release-calls.js';
+import { failed, skipFailed } from './release.js';
 import { textOf } from './row.js';
 import type { Tables } from './tables.js';
 import { hashOf } from './text.js';
@@ -36,6 +36,7 @@ export class SqlDeadLetters implements DeadLetterStore {
   readonly #database: Database;
   readonly #transactions: Transactions;
   readonly #tables: Tables;
+  readonly #releases: ReleaseCalls;
   readonly #openDesk: () => DeadLetterDesk;
   #history: HistoryStore | undefined;
 
@@ -44,6 +45,7 @@ export class SqlDeadLetters implements DeadLetterStore {
     this.#database = database;
     this.#transactions = database.transactions;
     this.#tables = database.tables;
+    this.#releases = releaseCalls(database.transactions, database.tables);
     this.#openDesk = openDesk;
   }
 
@@ -76,18 +78,11 @@ export class SqlDeadLetters implements DeadLetterStore {
   }
 
   read(fence: LetterFence, key: string, limit: number): Promise<readonly DeadLetter[]> {
-    const { letters, owners } = this.#tables;
-    const find = {
-      sql: `select id, bytes from ${letters}
-        where exists (select 1 from ${owners} where pipeline_hash = ? and epoch <= ?)
-          and key_hash = ? and state = 'waiting' order by place limit ?`,
-      values: [hashOf(fence.pipeline), fence.epoch, hashOf(fence.pipeline, key), limit],
-    };
-    return readPage(this.#transactions, this.#tables, find, "and state = 'waiting'");
+    return this.#releases.read.call(fence, { key, limit });
   }
 
   handled(fence: LetterFence, letters: readonly DeadLetter[]): Promise<LetterResult> {
-    return this.#write(fence, (session, owner) => handled(session, this.#tables, owner, letters));
+    return this.#releases.handled.call(fence, letters);
   }
 
   failed(
@@ -100,8 +95,12 @@ export class SqlDeadLetters implements DeadLetterStore {
     return this.#write(fence, (session, owner) => failed(session, this.#tables, owner, letter, failure, at));
   }
 
+  skipFailed(fence: LetterFence, letter: DeadLetter, failure: Failure): Promise<LetterResult> {
+    return this.#write(fence, (session, owner) => skipFailed(session, this.#tables, owner, letter, failure));
+  }
+
   unpark(fence: LetterFence, key: string): Promise<boolean | 'fenced'> {
-    return this.#write(fence, (session, owner) => unpark(session, this.#tables, owner, key));
+    return this.#releases.unpark.call(fence, key);
   }
 
   async released(fence: LetterFence, limit: number): Promise<readonly string[]> {

@@ -131,7 +131,7 @@ export const mutations: readonly Mutation[] = [
   },
   {
     name: 'an owner in doubt goes on with letters',
-    file: 'pipeline/dead-letters/redelivery.js',
+    file: 'pipeline/dead-letters/letter-caller.js',
     line: 'await guard.untilConfirmed(this.#stopping);',
     becomes: '',
     seed: 4624,
@@ -175,9 +175,9 @@ export const mutations: readonly Mutation[] = [
   },
   {
     name: 'letters are handled beside live events of their key',
-    file: 'pipeline/dead-letters/releaser.js',
-    line: 'if (!strands.has(key))',
-    becomes: 'if (true)',
+    file: 'pipeline/dead-letters/released-keys.js',
+    line: 'if (strands.has(key))',
+    becomes: 'if (false)',
   },
   {
     name: 'letters are handled while what was live before them is not saved',
@@ -230,9 +230,9 @@ export const mutations: readonly Mutation[] = [
   },
   {
     name: 'letters are handled though their key is held',
-    file: 'pipeline/dead-letters/redelivery.js',
-    line: 'if (this.#stopping.aborted || !executor.holds.mayRun(key))',
-    becomes: 'if (this.#stopping.aborted)',
+    file: 'pipeline/dead-letters/letter-caller.js',
+    line: '!this.#stopping.aborted && executor.holds.mayRun(event.key)',
+    becomes: '!this.#stopping.aborted',
   },
   {
     name: 'what an operator skips takes what follows with it',
@@ -242,9 +242,9 @@ export const mutations: readonly Mutation[] = [
   },
   {
     name: 'a letter that failed makes room for the next one',
-    file: 'pipeline/dead-letters/releaser.js',
-    line: 'if (!(await this.#redeliver(letter, handled)))',
-    becomes: 'if (!(await this.#redeliver(letter, handled)) && this.#isStopping())',
+    file: 'pipeline/dead-letters/redelivery.js',
+    line: 'if (!(await this.#giveUp(first, outcome, release)))',
+    becomes: 'if (!(await this.#giveUp(first, outcome, release)) && false)',
     seed: 464,
   },
 ];

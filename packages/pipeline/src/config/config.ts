@@ -20,6 +20,7 @@ import type {
   ReplayStart,
 } from './options.js';
 import type { PruneConfig } from './prune.js';
+import type { RecoveryConfig } from './recovery.js';
 import type { ThreadsStatus } from './threads.js';
 
 /** Validated options with every default filled in, and every handler a function. */
@@ -38,6 +39,7 @@ export interface PipelineConfig extends BreakerConfig {
   readonly onFailure: FailurePolicy;
   readonly deadLetters: DeadLetterStore | undefined;
   readonly parking: ParkingOptions;
+  readonly recovery: RecoveryConfig;
   /** Infinity for none. */
   readonly handlerTimeout: number;
   readonly maxPerKey: number;

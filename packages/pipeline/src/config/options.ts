@@ -35,9 +35,13 @@ export interface ParkingOptions {
   readonly limits: LetterLimits;
   /** Milliseconds between looks for keys that somebody released. Default 1,000. */
   readonly poll: number;
-  /** Parked keys are tried again by themselves after so long, doubling up to `maxDelay`. Default: never. */
+  /**
+   * Keys that are out of retries are tried again after `initialDelay`, doubling up to `maxDelay`; null for never. Default:
+   * 1 to 15 minutes for retryable errors only, unless `onFailure`, `retry.attempts` or `retry.maxElapsed` is set. A
+   * schedule that is set here also releases keys parked by permanent errors.
+   */
   readonly schedule: { readonly initialDelay: number; readonly maxDelay: number } | null;
-  /** Released keys that are worked off at once, beside `concurrency`. Default 4. */
+  /** Released keys that are handled at once, beside `concurrency`. Default: 4, and more while `concurrency` is not used up. */
   readonly concurrency: number;
 }
 
@@ -79,7 +83,8 @@ interface CommonOptions {
   /**
    * What becomes of an event that no retry could help. `park` (default with `deadLetters`): it and the later events
    * of its key go to the dead-letter table, in order, until somebody releases the key. `skip`: it alone goes there.
-   * `halt` (default without): its key stands still and holds the log, until `control.retry` or a restart.
+   * `halt` (default without): its key stands still and holds the log, until `control.retry` or a restart. Left unset,
+   * keys are also tried again by `parking.schedule`.
    */
   readonly onFailure?: FailurePolicy;
   /** Where parked and skipped events are kept, such as `deadLetters({ postgres: { url } })`. */
@@ -96,6 +101,7 @@ interface CommonOptions {
   /**
    * What follows when a key has so many: `pause` (default) reads no more of the log until it has fewer, `park` has
    * the rest stored in the dead-letter table and handled from there, in order, and the other keys don't notice.
+   * With `deadLetters`, slow, failing and held keys overflow automatically, unless `maxPerKey` or `'pause'` is set.
    */
   readonly overflow?: 'pause' | 'park';
   /**

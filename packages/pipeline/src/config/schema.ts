@@ -12,6 +12,7 @@ import type { PipelineConfig } from './config.js';
 import { historySchema } from './history.js';
 import type { AnyPipelineOptions, Handler, ParkingOptions } from './options.js';
 import { pruneSchema } from './prune.js';
+import { recoveryOf } from './recovery.js';
 import { threadsSchema } from './threads.js';
 import { LONGEST_TIMEOUT, validated } from './validation.js';
 
@@ -165,7 +166,7 @@ function handlerFault(handler: Handler | URL, isThreaded: boolean): string | nul
 
 export type ParsedOptions = Omit<z.output<typeof schema>, 'breaker'> &
   BreakerConfig &
-  Pick<PipelineConfig, 'concurrency' | 'onFailure'>;
+  Pick<PipelineConfig, 'concurrency' | 'onFailure' | 'recovery'>;
 
 /** Validates options and fills in defaults. It constructs nothing. Throws `PIPELINE_CONFIG`. */
 export function parseOptions(options: AnyPipelineOptions): ParsedOptions {
@@ -176,6 +177,7 @@ export function parseOptions(options: AnyPipelineOptions): ParsedOptions {
   return {
     ...parsed,
     ...breakerConfig(parsed.breaker, parsed.retry, options.retry),
+    recovery: recoveryOf(options),
     concurrency: parsed.concurrency ?? ownConcurrency(parsed.handle) ?? byDefault,
     onFailure: parsed.onFailure ?? (parsed.deadLetters === undefined ? 'halt' : 'park'),
   };

@@ -10,20 +10,6 @@ export function failureFields({ key, attempt, head }: Strand, error: unknown): o
   return { key, position: head.event.position, attempt, err: errorFields(error) };
 }
 
-/** The `halt` failure policy. */
-export function halt(
-  { executor, log }: SessionContext,
-  strand: Strand,
-  error: unknown,
-  problem = 'handler failed for good',
-): void {
-  executor.failures.halt(strand);
-  log.error(
-    failureFields(strand, error),
-    `${problem}: this key is halted and holds its place in the log; other keys go on. Correct the cause and have it retried, or restart`,
-  );
-}
-
 /** Reports a call that has exceeded `handlerTimeout`, and aborts its signal. */
 export function timeOut(context: SessionContext, event: OutboxEvent, ctx: TurnContext): void {
   const { key, id, position } = event;

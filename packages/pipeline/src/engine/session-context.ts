@@ -28,8 +28,8 @@ export interface SharedLimits {
   readonly window: SharedWindow;
   /** All partitions call the same destination, so they have one circuit breaker. */
   readonly calls: CallQueue;
-  /** The number of keys whose dead letters are being redelivered. */
-  readonly releases: { count: number };
+  /** Handler calls for dead letters. */
+  readonly releases: Permits;
 }
 
 export function sharedLimits(config: PipelineConfig, log: Logger): SharedLimits {
@@ -37,7 +37,7 @@ export function sharedLimits(config: PipelineConfig, log: Logger): SharedLimits 
     permits: new Permits(config.concurrency),
     window: new SharedWindow(config.window),
     calls: callQueue(config, log),
-    releases: { count: 0 },
+    releases: new Permits(config.parking.concurrency),
   };
 }
 

@@ -3,7 +3,7 @@ import { DeadLetterQueue } from '../dead-letters/dead-letter-queue.js';
 import type { ClaimedTable } from '../dead-letters/table.js';
 import { Committer } from '../engine/committer.js';
 import { Dispatcher } from '../engine/dispatcher.js';
-import { halt } from '../engine/failures.js';
+import { HaltedKeys } from '../engine/halted-keys.js';
 import { SessionContext, type ContextOptions } from '../engine/session-context.js';
 import type { OpenedHistory } from '../history/open-history.js';
 import { Recorder } from '../history/recorder.js';
@@ -39,6 +39,7 @@ export class Session implements SessionView {
   readonly admission: Admission;
   readonly dispatcher: Dispatcher;
   readonly committer: Committer;
+  readonly halted: HaltedKeys;
   readonly deadLetters: DeadLetterQueue | null;
   readonly controls: ControlSync | null;
   readonly interventions: Interventions;
@@ -59,7 +60,8 @@ export class Session implements SessionView {
     this.executor = context.executor;
     const recorder = recording ? new Recorder(context, recording) : null;
     this.committer = new Committer(context, () => this.admission.checkpoint(), this.#confirm, recorder);
-    this.deadLetters = claimed && new DeadLetterQueue(context, claimed, this.committer);
+    this.halted = new HaltedKeys(context);
+    this.deadLetters = claimed && new DeadLetterQueue(context, claimed, this.committer, this.halted);
     this.backpressure = new Backpressure(context, this.committer, this.deadLetters);
     const { backpressure, committer, deadLetters } = this;
     this.admission = new Admission(context, { backpressure, committer, deadLetters, recorder });
@@ -68,7 +70,7 @@ export class Session implements SessionView {
       if (failWith !== undefined) {
         this.executor.failures.halt(strand);
         this.shutdown.begin(failWith(strand, error));
-      } else if (this.deadLetters === null) halt(context, strand, error);
+      } else if (this.deadLetters === null) this.halted.halt(strand, error);
       else this.deadLetters.heads.exhausted(strand, error);
     });
     this.controls = controls === undefined ? null : new ControlSync(context, controls, this.backpressure);
@@ -80,7 +82,7 @@ export class Session implements SessionView {
   run(): Promise<void> {
     return this.shutdown.after(() => {
       this.committer.start();
-      this.deadLetters?.releaser.start();
+      this.deadLetters?.start();
       this.controls?.start();
       return this.admission.read();
     });
