@@ -62,6 +62,14 @@ export class ScriptedPipeline implements Pipeline {
     return Promise.reject(new Error('this test prunes nothing'));
   }
 
+  verify(): Promise<never> {
+    return Promise.reject(new Error('this test verifies nothing'));
+  }
+
+  repair(): Promise<never> {
+    return Promise.reject(new Error('this test repairs nothing'));
+  }
+
   replay(): Promise<never> {
     return Promise.reject(new Error('this test replays nothing'));
   }

@@ -2,6 +2,7 @@ import type { DiagnosisRequest } from './diagnosis.js';
 import type { Finding } from './finding.js';
 import type { Logger } from './logger.js';
 import type { LogReader, LogReaderRequest, LogState } from './log-reader.js';
+import type { LogRecovery } from './log-recovery.js';
 import type { Offset, OffsetSeed } from './offset.js';
 import type { OutboxPruner, PrunerRequest } from './outbox-pruner.js';
 import type { OutboxReader } from './outbox-reader.js';
@@ -115,4 +116,6 @@ export interface Source {
   pruner?(request: PrunerRequest): Promise<OutboxPruner | null>;
   /** Queries of the outbox table; null if the source is configured without one. The caller closes it. */
   outbox?(request: Pick<LogReaderRequest, 'pipeline' | 'signal' | 'log'>): Promise<OutboxReader | null>;
+  /** How to continue after a gap in the log. It holds no connection. */
+  recovery?(request: Pick<LogReaderRequest, 'pipeline' | 'signal' | 'log'>): Promise<LogRecovery>;
 }

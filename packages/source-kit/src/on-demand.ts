@@ -16,5 +16,6 @@ export function sourceOnDemand(name: string, load: () => Promise<Required<Source
     diagnose: async (request) => (await loaded()).diagnose(request),
     pruner: async (request) => (await loaded()).pruner(request),
     outbox: async (request) => (await loaded()).outbox(request),
+    recovery: async (request) => (await loaded()).recovery(request),
   };
 }

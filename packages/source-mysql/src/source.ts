@@ -5,6 +5,7 @@ import {
   type Finding,
   type LogReader,
   type LogReaderRequest,
+  type LogRecovery,
   type LogState,
   type OpenRequest,
   type OutboxPruner,
@@ -42,6 +43,7 @@ import { startingPoint, StartOverError } from './stream/starting-point.js';
 import { MysqlStream } from './stream/stream.js';
 import { streamError } from './continuity/stream-errors.js';
 import { MysqlOutboxSession, queryError } from './table/outbox-session.js';
+import { gapOf, restartLog } from './table/recovery.js';
 import { findTable } from './catalog/table.js';
 
 /** Milliseconds before everything is looked at anew when another process got in between. */
@@ -135,6 +137,20 @@ export class MysqlSource implements Source {
     } catch (error) {
       throw signal.aborted ? error : explain(error, connector, refusal);
     }
+  }
+
+  recovery(request: Pick<LogReaderRequest, 'pipeline' | 'signal' | 'log'>): Promise<LogRecovery> {
+    const connector = createConnector(this.#config.connection, this.#config, request.signal);
+    const restart: LogRecovery['restart'] = async () => {
+      try {
+        return await restartLog(
+          await withSession(connector, (sql) => this.#prepare(connector, sql, request)),
+        );
+      } catch (error) {
+        throw request.signal.aborted ? error : explain(error, connector);
+      }
+    };
+    return Promise.resolve({ gapOf, restart });
   }
 
   async #open(connector: Connector, open: OpenRequest): Promise<SourceStream> {

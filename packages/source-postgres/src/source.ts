@@ -6,6 +6,7 @@ import {
   type Finding,
   type LogReader,
   type LogReaderRequest,
+  type LogRecovery,
   type LogState,
   type Offset,
   type OpenRequest,
@@ -40,6 +41,7 @@ import { slotAdvanced } from './catalog/slot.js';
 import { StartOverError } from './config/errors.js';
 import { checkContinuity } from './continuity/continuity.js';
 import { PostgresOutboxSession, queryError } from './table/outbox-session.js';
+import { gapOf, restartLog } from './table/recovery.js';
 import type { Lsn } from './position/lsn.js';
 
 /** Milliseconds before everything is looked at anew when another process got in between. */
@@ -98,6 +100,13 @@ export class PostgresSource implements Source {
         signal: open.signal,
       }),
     );
+  }
+
+  recovery(open: Pick<LogReaderRequest, 'pipeline' | 'signal' | 'log'>): Promise<LogRecovery> {
+    // With `create` as it is set.
+    const restart: LogRecovery['restart'] = () =>
+      this.#look(open, (request) => restartLog({ ...request, config: this.#config }, open.signal));
+    return Promise.resolve({ gapOf, restart });
   }
 
   /** For who looks on: nothing is created for it. */

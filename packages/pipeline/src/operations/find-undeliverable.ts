@@ -7,6 +7,7 @@ import {
   type PositionRange,
   type UndeliverableEvent,
 } from '@strandline/core';
+import { inLog } from '../repair/open-stream.js';
 import { AlreadySettled } from '../session/already-settled.js';
 import { pipelineError } from '../support/errors.js';
 import type { OperationsContext } from './context.js';
@@ -33,7 +34,7 @@ export async function findUndeliverable(
   position: Position,
 ): Promise<FoundEvent> {
   const { name: pipeline, source, signal, log } = context;
-  const { watermark: after, identity } = offset;
+  const { watermark: after, identity } = inLog(offset);
   const inSnapshot = after.startsWith(SNAPSHOT_PREFIX);
   const state = await source.inspect({ pipeline, signal, log });
   if (state.compare(position, state.head) > 0) throw cannotSkip(position, `the log ends at ${state.head}`);

@@ -2,6 +2,9 @@
 export const RESNAPSHOT =
   "To deliver all rows that are still in the table again, run `strandline offsets reset` if the pipeline has an offset, and start once with start: 'snapshot'.";
 
+/** For a gap in the log. A repair needs history, and a finished start snapshot. */
+export const RECOVER = `If the pipeline keeps history, run \`strandline verify --repair\` and then start it: only the missing rows are delivered. ${RESNAPSHOT}`;
+
 /** The command that moves the offset to a position, `earliest` or `now`. */
 export function setOffset(position: string): string {
   return `\`strandline offsets set '${position}'\``;

@@ -2,7 +2,7 @@ import type { Offset, SourceIdentity } from '@strandline/core';
 import type { ServerFacts } from '../catalog/server.js';
 import type { TableFacts } from '../catalog/table.js';
 import { mysqlError } from '../config/errors.js';
-import { RESNAPSHOT, setOffset } from '../config/remedies.js';
+import { RECOVER, setOffset } from '../config/remedies.js';
 
 /** What an offset of this source says about where it belongs. */
 export interface MysqlIdentity extends SourceIdentity {
@@ -38,7 +38,7 @@ export function foreign(owner: string, position: string, advice = ''): Error {
   return mysqlError(
     'MYSQL_OFFSET_FOREIGN',
     `The position belongs to ${owner}.`,
-    `Correct the connection or the name of the pipeline. ${advice}${RESNAPSHOT}`,
+    `Correct the connection or the name of the pipeline. ${advice}${RECOVER}`,
     { position },
   );
 }

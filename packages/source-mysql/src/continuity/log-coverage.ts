@@ -1,7 +1,7 @@
 import { statusStatement, type ServerFacts } from '../catalog/server.js';
 import type { TableFacts } from '../catalog/table.js';
 import { mysqlError } from '../config/errors.js';
-import { completeUpTo, RESNAPSHOT } from '../config/remedies.js';
+import { completeUpTo, RECOVER } from '../config/remedies.js';
 import { errnoOf } from '../connection/connect-errors.js';
 import { queryRows } from '../connection/connection.js';
 import type { Session } from '../connection/session.js';
@@ -37,7 +37,7 @@ export async function checkCoverage(
     mysqlError(
       'MYSQL_NOT_LOGGED',
       `The server does not log inserts into ${table.label}: ${problem}.${completeUpTo(position)}`,
-      `${remedy} Rows inserted meanwhile stay missing from this server's binlog. ${RESNAPSHOT}`,
+      `${remedy} Rows inserted meanwhile stay missing from this server's binlog. ${RECOVER}`,
       { position },
     );
   const [status = {}] = await queryRows(sql, statusStatement(facts));

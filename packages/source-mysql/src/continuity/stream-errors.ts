@@ -1,7 +1,7 @@
 import { StrandlineError } from '@strandline/core';
 import { errnoOf } from '../connection/connect-errors.js';
 import { mysqlError } from '../config/errors.js';
-import { RESNAPSHOT } from '../config/remedies.js';
+import { RECOVER } from '../config/remedies.js';
 import { purged } from '../protocol/log-errors.js';
 
 /** ER_MASTER_FATAL_ERROR_READING_BINLOG / ER_SOURCE_FATAL_ERROR_READING_BINLOG: many things under one number. */
@@ -67,7 +67,7 @@ export function wrongGtidMode(mode: 'ON' | 'OFF', position: string, cause?: unkn
   return mysqlError(
     'MYSQL_GTID_MODE',
     `Unread transactions were logged ${mode === 'ON' ? 'without' : 'with'} GTIDs, and the server does not send them while gtid_mode is ${mode}.`,
-    `Run: set global gtid_mode = ${mode}_PERMISSIVE; then start the pipeline, and set the mode back to ${mode} once it has caught up. ${RESNAPSHOT}`,
+    `Run: set global gtid_mode = ${mode}_PERMISSIVE; then start the pipeline, and set the mode back to ${mode} once it has caught up. ${RECOVER}`,
     { cause, position },
   );
 }
@@ -76,7 +76,7 @@ export function positionAhead(detail: string, position: string, cause?: unknown)
   return mysqlError(
     'MYSQL_POSITION_AHEAD',
     `The position lies ahead of what the server has (${detail}).`,
-    `If this is a replica, let it catch up. Otherwise the server was reset or restored, or a failover lost transactions that were already handled. ${RESNAPSHOT}`,
+    `If this is a replica, let it catch up. Otherwise the server was reset or restored, or a failover lost transactions that were already handled. ${RECOVER}`,
     { cause, position },
   );
 }

@@ -7,7 +7,7 @@ import { compareFiles, type FilePosition } from '../position/position.js';
 import { readLogEnd, type LogEnd } from '../catalog/server.js';
 import type { QualifiedName } from '../catalog/sql-tokens.js';
 import { effectsOf } from '../catalog/statement-effects.js';
-import { RESNAPSHOT } from '../config/remedies.js';
+import { RECOVER } from '../config/remedies.js';
 import { findTable, sameName, type TableFacts } from '../catalog/table.js';
 
 /** Milliseconds between signs of life, of which each tells how far the log was read. */
@@ -117,6 +117,6 @@ export function changed({ label }: TableFacts, where: string): Error {
   return mysqlError(
     'MYSQL_TABLE_CHANGED',
     `The table ${label} was changed ${where}, and the log has no column names to read its rows by.`,
-    `Start again to read on with the current columns. If the error recurs, unread rows precede the change and cannot be decoded; binlog_row_metadata = FULL prevents that. ${RESNAPSHOT}`,
+    `Start again to read on with the current columns. If the error recurs, unread rows precede the change and cannot be decoded; binlog_row_metadata = FULL prevents that. ${RECOVER}`,
   );
 }

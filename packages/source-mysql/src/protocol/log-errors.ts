@@ -1,5 +1,5 @@
 import { mysqlError, MysqlSourceError, type MysqlErrorCode } from '../config/errors.js';
-import { completeUpTo, RESNAPSHOT, setOffset } from '../config/remedies.js';
+import { completeUpTo, RECOVER, setOffset } from '../config/remedies.js';
 import type { FilePosition } from '../position/position.js';
 
 /** A transaction whose outbox rows cannot be read from the log. The stream stops before it. */
@@ -21,7 +21,7 @@ export function gapError(
   return mysqlError(
     code,
     `The transaction at ${text(at)} ${problem}.`,
-    `${remedy} To skip this transaction and handle its rows yourself, run ${setOffset(after)}. ${RESNAPSHOT}`,
+    `${remedy} To skip this transaction and handle its rows yourself, run ${setOffset(after)}. ${RECOVER}`,
     { position },
   );
 }
@@ -30,7 +30,7 @@ export function purged(detail: string, position: string, cause?: unknown): Error
   return mysqlError(
     'MYSQL_PURGED',
     `The server's binlog lacks transactions that follow the position (${detail}).${completeUpTo(position)}`,
-    `Connect to a server that still has them, and raise binlog_expire_logs_seconds if they expired. ${RESNAPSHOT} To go on without them, run ${setOffset('earliest')}.`,
+    `Connect to a server that still has them, and raise binlog_expire_logs_seconds if they expired. ${RECOVER} To go on without them, run ${setOffset('earliest')}.`,
     { cause, position },
   );
 }
@@ -39,19 +39,16 @@ export function damaged(at: FilePosition, position: string): Error {
   return mysqlError(
     'MYSQL_DECODE',
     `An event in the transaction at ${text(at)} does not match its checksum.`,
-    `Start again, in case it was damaged in transit. If the file is damaged, connect to another server of the topology. ${RESNAPSHOT}`,
+    `Start again, in case it was damaged in transit. If the file is damaged, connect to another server of the topology. ${RECOVER}`,
     { position },
   );
 }
 
 /** An incident event: the server could not log something. */
 export function incident(at: FilePosition, position: string): Error {
-  return mysqlError(
-    'MYSQL_INCIDENT',
-    `The server says that its log lacks events, at ${text(at)}.`,
-    RESNAPSHOT,
-    { position },
-  );
+  return mysqlError('MYSQL_INCIDENT', `The server says that its log lacks events, at ${text(at)}.`, RECOVER, {
+    position,
+  });
 }
 
 /** What bytes that are no event make the library, or Node, throw: beside a message also a code, as of a connection. */
@@ -91,7 +88,7 @@ export function layoutMismatch(problem: string, cause?: unknown): Error {
   return mysqlError(
     'MYSQL_TABLE_CHANGED',
     `A table map of the outbox in the log ${problem}.`,
-    `Its rows cannot be decoded with the current columns; binlog_row_metadata = FULL prevents that for later rows. ${RESNAPSHOT}`,
+    `Its rows cannot be decoded with the current columns; binlog_row_metadata = FULL prevents that for later rows. ${RECOVER}`,
     { cause },
   );
 }

@@ -105,18 +105,23 @@ async function firstRun(
   open: OpenRequest,
   start: Live['config']['start'],
 ): Promise<StartingPoint> {
-  const { config, connector, facts } = live;
   if (start === 'snapshot') return firstSnapshot(live, identity, open);
+  const from = await logBoundary(live, start === 'earliest' ? start : 'now');
+  const watermark = formatPosition(from);
+  const point = await claimLog(live, from, { identity, watermark }, open);
+  live.log.info({ position: watermark }, 'first start of this pipeline');
+  return point;
+}
+
+/** Where a pipeline without a position begins to read the log. */
+export async function logBoundary(live: Live, start: 'earliest' | 'now'): Promise<LogPosition> {
+  const { config, connector, facts } = live;
   const place = await withSession(connector, async (sql) => {
     if (start === 'earliest') return readLogStart(sql, facts);
     await refusePrepared(sql, config);
     return readLogEnd(sql, facts);
   });
-  const from = await firstPosition(live, place);
-  const watermark = formatPosition(from);
-  const point = await claimLog(live, from, { identity, watermark }, open);
-  live.log.info({ position: watermark }, 'first start of this pipeline');
-  return point;
+  return firstPosition(live, place);
 }
 
 /** Adds the creation time of the file, so that a reset of the log is noticed even before the first event. */

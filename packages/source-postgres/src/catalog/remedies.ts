@@ -1,4 +1,8 @@
-// The two ways to continue after a gap. Every error about one prints the same commands, and tests run them.
+// The ways to continue after a gap. Every error about one prints the same commands, and tests run them.
+
+/** Needs history, and a finished start snapshot. */
+export const REPAIR =
+  'If the pipeline keeps history, run `strandline verify --repair` and then start it: only the missing rows are delivered.';
 
 /** Reads the table again. It cannot bring back rows that were deleted. */
 export function snapshotRemedy(slot: string): string {

@@ -6,7 +6,7 @@ import { errorCodeOf } from '../connection/connect-errors.js';
 import { endClient, unhurried, type Connector } from '../connection/connection.js';
 import { postgresError } from '../config/errors.js';
 import { formatLsn, parseLsn, type Lsn } from '../position/lsn.js';
-import { RESUME_AT_SLOT, SNAPSHOT_WITHOUT_SLOT, snapshotRemedy } from './remedies.js';
+import { REPAIR, RESUME_AT_SLOT, SNAPSHOT_WITHOUT_SLOT, snapshotRemedy } from './remedies.js';
 
 /** Milliseconds after which it is said that slot creation waits. */
 const PATIENCE = 5_000;
@@ -77,7 +77,7 @@ export function slotLost(name: string, reason: string | null, cause?: unknown): 
   return postgresError(
     'PG_SLOT_LOST',
     `The server has invalidated the replication slot ${name}${reason === null ? '' : ` (${reason})`}: the log between the saved offset and now is gone.`,
-    `Raise max_slot_wal_keep_size or idle_replication_slot_timeout. ${snapshotRemedy(name)}`,
+    `Raise max_slot_wal_keep_size or idle_replication_slot_timeout. ${REPAIR} ${snapshotRemedy(name)}`,
     { cause },
   );
 }
@@ -86,7 +86,7 @@ export function slotMissing(name: string, detail: string, cause?: unknown): Erro
   return postgresError(
     'PG_SLOT_MISSING',
     `There is no replication slot ${name}${detail}.`,
-    `A new slot would skip what was committed since the saved offset. ${SNAPSHOT_WITHOUT_SLOT}`,
+    `A new slot would skip what was committed since the saved offset. ${REPAIR} ${SNAPSHOT_WITHOUT_SLOT}`,
     { cause },
   );
 }
@@ -214,7 +214,7 @@ export function slotAdvanced(name: string, confirmed: Lsn, saved: string): Error
   return postgresError(
     'PG_SLOT_ADVANCED',
     `The replication slot ${name} is confirmed up to ${formatLsn(confirmed)}, past the saved offset ${saved}: it was advanced or made anew by someone else, or the offset store was restored from an older state.`,
-    `The slot no longer holds what was committed between the two. ${snapshotRemedy(name)} If all of it was handled (a restored offset store), ${RESUME_AT_SLOT}.`,
+    `The slot no longer holds what was committed between the two. ${REPAIR} ${snapshotRemedy(name)} If all of it was handled (a restored offset store), ${RESUME_AT_SLOT}.`,
     { position: saved },
   );
 }

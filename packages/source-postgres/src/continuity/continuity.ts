@@ -1,6 +1,6 @@
 import type { Position } from '@strandline/core';
 import { changedWithinSlot, isPublishedAlike } from '../catalog/coverage.js';
-import { READ_LATER, RESUME_AT_SLOT, snapshotRemedy } from '../catalog/remedies.js';
+import { READ_LATER, REPAIR, RESUME_AT_SLOT, snapshotRemedy } from '../catalog/remedies.js';
 import { postgresError, type PostgresErrorCode } from '../config/errors.js';
 import { formatLsn } from '../position/lsn.js';
 import { parsePosition } from '../position/position.js';
@@ -110,8 +110,10 @@ function gapError(
   position: Position,
 ): Error {
   // Resuming at the slot would skip the rest of a start snapshot.
-  const accept =
-    parsePosition(position).kind === 'log' ? ` To continue without the missing rows, ${RESUME_AT_SLOT}.` : '';
-  const remedy = role === 'owner' ? snapshotRemedy(slot) + accept : READ_LATER;
+  const choices =
+    parsePosition(position).kind === 'log'
+      ? `${REPAIR} ${snapshotRemedy(slot)} To continue without the missing rows, ${RESUME_AT_SLOT}.`
+      : snapshotRemedy(slot);
+  const remedy = role === 'owner' ? choices : READ_LATER;
   return postgresError(code, `${problem} The stream is complete up to ${position}.`, remedy, { position });
 }

@@ -1,6 +1,6 @@
 import { SNAPSHOT_PREFIX, type OffsetSeed, type SourceIdentity } from '@strandline/core';
 import type { Coverage } from '../catalog/coverage.js';
-import { RESUME_AT_SLOT, SNAPSHOT_WITHOUT_SLOT, snapshotRemedy } from '../catalog/remedies.js';
+import { REPAIR, RESUME_AT_SLOT, SNAPSHOT_WITHOUT_SLOT, snapshotRemedy } from '../catalog/remedies.js';
 import { postgresError } from '../config/errors.js';
 
 /** What an offset of this source says about where it belongs. */
@@ -52,7 +52,7 @@ export function checkOwner(
 export function foreignRemedy(watermark: string, slot: string | null): string {
   const mistake = 'If this is the wrong database, correct the connection or the name of the pipeline.';
   if (slot === null)
-    return `${mistake} Otherwise note that this server does not have the slot. ${SNAPSHOT_WITHOUT_SLOT}`;
+    return `${mistake} Otherwise note that this server does not have the slot. ${REPAIR} ${SNAPSHOT_WITHOUT_SLOT}`;
   if (watermark.startsWith(SNAPSHOT_PREFIX)) return `${mistake} ${snapshotRemedy(slot)}`;
   return `${mistake} If the slot was carried over, as by pg_upgrade or a renamed database, ${RESUME_AT_SLOT}.`;
 }

@@ -2,7 +2,7 @@ import { StrandlineError } from '@strandline/core';
 import { errorCodeOf } from '../connection/connect-errors.js';
 import { postgresError } from '../config/errors.js';
 import { slotLost, slotMissing } from '../catalog/slot.js';
-import { snapshotRemedy } from '../catalog/remedies.js';
+import { REPAIR, snapshotRemedy } from '../catalog/remedies.js';
 
 /** Explains why the server refused the stream, for a reason that no retry changes. */
 export function streamError(error: unknown, slot: string, publication: string): Error {
@@ -15,7 +15,7 @@ export function streamError(error: unknown, slot: string, publication: string): 
         return postgresError(
           'PG_PUBLICATION_MISSING',
           `The publication ${publication} did not exist yet at the slot's place in the log (${message}).`,
-          `The server cannot decode log from a time when the publication did not exist. ${snapshotRemedy(slot)}`,
+          `The server cannot decode log from a time when the publication did not exist. ${REPAIR} ${snapshotRemedy(slot)}`,
           { cause: error },
         );
       }

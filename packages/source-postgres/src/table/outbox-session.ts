@@ -9,6 +9,7 @@ import {
 import { quoteName } from '@strandline/sql-kit';
 import type pg from 'pg';
 import { findOutboxTable, type TableFacts } from '../catalog/outbox-table.js';
+import { publicationMissing } from '../catalog/publication.js';
 import { errorCodeOf } from '../connection/connect-errors.js';
 import { endClient, unhurried } from '../connection/connection.js';
 import { textRows } from '../connection/text-rows.js';
@@ -21,7 +22,7 @@ const SCAN_PAGE = 10_000;
 /** undefined_function, undefined_object: the id's type has no equality, or no array type. */
 const NOT_COMPARABLE = new Set(['42883', '42704']);
 
-/** Queries of the outbox table. They use neither the slot nor the publication. */
+/** Queries of the outbox table. They work without the slot. */
 export class PostgresOutboxSession implements OutboxSession {
   readonly table: string;
   readonly order: string;
@@ -30,22 +31,38 @@ export class PostgresOutboxSession implements OutboxSession {
   readonly #facts: TableFacts;
   readonly #mapper: RowMapper;
   readonly #orderBy: string;
+  /** The publication, if its row filter leaves rows to other pipelines. */
+  readonly #filteredBy: string | null;
 
-  static async connect({ connector, config }: SessionRequest, outbox: OutboxTable): Promise<OutboxSession> {
+  static async connect(request: SessionRequest, outbox: OutboxTable): Promise<OutboxSession> {
+    const { connector, config } = request;
     const sql = await connector.sql();
     try {
       const facts = await findOutboxTable(sql, outbox);
       // A policy would hide rows silently; off makes it an error.
       await sql.query('set row_security = off');
       const mapper = new RowMapper(outbox, facts.name, facts.columns, config.nullKey);
-      return new PostgresOutboxSession(sql, outbox, facts, mapper);
+      return new PostgresOutboxSession(
+        sql,
+        outbox,
+        facts,
+        mapper,
+        config.filtered ? request.publication : null,
+      );
     } catch (error) {
       await endClient(sql);
       throw error;
     }
   }
 
-  private constructor(sql: pg.Client, outbox: OutboxTable, facts: TableFacts, mapper: RowMapper) {
+  private constructor(
+    sql: pg.Client,
+    outbox: OutboxTable,
+    facts: TableFacts,
+    mapper: RowMapper,
+    filteredBy: string | null,
+  ) {
+    this.#filteredBy = filteredBy;
     this.table = facts.name;
     this.#sql = sql;
     this.#outbox = outbox;
@@ -73,7 +90,7 @@ export class PostgresOutboxSession implements OutboxSession {
     const id = quoteName(this.#outbox.id);
     const filter = rows === 'filtered-out' ? ` and ${filteredOut(this.#outbox)}` : '';
     const order = rows === 'insertion' ? ` order by ${this.#orderBy}` : '';
-    const select = `select ${id} from ${this.#facts.sqlName} where ${id} is not null${filter}${order}`;
+    const select = `select ${id} from ${this.#facts.sqlName} where ${id} is not null and ${await this.#published()}${filter}${order}`;
     // Read committed takes the cursor's snapshot after the table's lock, so a rewritten table does not look empty.
     await this.#sql.query('begin isolation level read committed read only');
     await this.#sql.query(unhurried(`declare strandline_scan no scroll cursor for ${select}`));
@@ -91,6 +108,18 @@ export class PostgresOutboxSession implements OutboxSession {
 
   close(): Promise<void> {
     return endClient(this.#sql);
+  }
+
+  async #published(): Promise<string> {
+    if (this.#filteredBy === null) return 'true';
+    // By name from the whole row, because versions before 15 have no such column.
+    const { rows } = await this.#sql.query<{ filter: string | null }>(
+      `select to_jsonb(t) ->> 'rowfilter' as filter from pg_publication_tables t
+       where pubname = $1 and schemaname || '.' || tablename = $2`,
+      [this.#filteredBy, this.table],
+    );
+    if (rows[0] === undefined) throw publicationMissing(this.#filteredBy, this.#facts);
+    return `(${rows[0].filter ?? 'true'})`;
   }
 
   #byId(columns: readonly string[], ids: readonly string[]): Promise<(string | null)[][]> {

@@ -1,0 +1,55 @@
+import type { Pipeline } from '@strandline/pipeline';
+import type { Command } from 'commander';
+import { atPipeline } from '../at-pipeline.js';
+import { endAtCrash } from '../crashes.js';
+import { cliError } from '../errors.js';
+import { exitCodes } from '../exit-codes.js';
+import { logFrom } from '../log.js';
+import { withJson, withPipeline, withYes } from '../options.js';
+import { untilStopped } from '../signals.js';
+import type { Streams } from '../streams.js';
+import { verify, type VerifyCommandOptions } from './verify.js';
+
+const HELP = `
+Compares the outbox table with the history and the dead letters, and lists the committed rows that were never delivered.
+It changes nothing, and is exact while the pipeline and the application run.
+
+--repair delivers those rows through the pipeline's handler, and exits. Stop the pipeline first. After a lost slot, a purged
+binlog or a move to another server, it also sets the position where the next start continues. The commit order of missing
+rows is unknown: the output names the columns that order them. An interrupted repair is continued by the same command, or by
+the next start. It asks for confirmation only before it gives up a log that still exists.
+
+Exit codes:
+  0    nothing is missing, or the repair is complete
+  1    failed, cannot verify, or not confirmed: see the message
+  2    wrong arguments, or a wrong config
+  3    the repair is not finished: the same command continues it
+  4    rows are missing, or the log has a gap
+`;
+
+/** Adds `verify`. */
+export function addVerify(program: Command, streams: Streams, ended: (exitCode: number) => void): void {
+  withYes(withJson(withPipeline(program.command('verify'))))
+    .description('list outbox rows that were never delivered, and deliver them')
+    .option('--repair', 'deliver the missing rows, and continue after a gap in the log')
+    .addHelpText('after', HELP)
+    .action(async (options: VerifyCommandOptions) => {
+      logFrom('warn');
+      endAtCrash();
+      const outcome: { code: number } = { code: exitCodes.stopped };
+      const code = await atPipeline(options, streams, verifiable, async (pipeline) => {
+        outcome.code = await verify(pipeline, options, streams, untilStopped());
+      });
+      ended(code === exitCodes.stopped ? outcome.code : code);
+    });
+}
+
+/** A config may import an older copy of the packages. */
+function verifiable(pipeline: Pipeline): Pipeline {
+  if (typeof (pipeline as Partial<Pipeline>).verify === 'function') return pipeline;
+  throw cliError(
+    'CLI_PIPELINE',
+    `The pipeline ${pipeline.name} is of an older release, which cannot verify.`,
+    'Update the package strandline that the config imports.',
+  );
+}

@@ -1,0 +1,75 @@
+import type { MissingRow, RepairReport, VerifyReport } from '@strandline/pipeline';
+import { amount, printable, table } from '../text.js';
+
+export function rowText({ id, key, type, undeliverable }: MissingRow): string {
+  const fields = [
+    `id=${id}`,
+    ...(key === null ? [] : [`key=${key}`]),
+    ...(type === null ? [] : [`type=${type}`]),
+  ];
+  if (undeliverable !== null) fields.push(`undeliverable=${undeliverable}`);
+  return `missing  ${fields.map(printable).join('  ')}\n`;
+}
+
+export function reportText(pipeline: string, report: VerifyReport): string {
+  const { gap, missing, undeliverable } = report;
+  const counts: readonly (readonly [number, string])[] = [
+    [report.delivered, 'delivered'],
+    [report.deadLetters, 'stored as dead letters'],
+    [report.pending, 'still to be delivered by the pipeline'],
+    [
+      report.preexisting,
+      `not judged: in the table at ${report.preexistingAt}, and older than the history or left out by snapshotWhere`,
+    ],
+  ];
+  const shown = [
+    ...counts.filter(([count], index) => count > 0 || index === 0),
+    [missing, 'missing'] as const,
+  ];
+  const notes = [
+    'Rows that have been deleted from the table cannot be judged.',
+    ...(gap === null
+      ? []
+      : [`The log does not continue the saved offset (${gap.code}). ${printable(gap.problem)}`]),
+    ...(missing === 0
+      ? []
+      : [
+          `The commit order of missing rows is unknown. They are listed and repaired in the order of ${printable(report.order)}.`,
+        ]),
+    ...(undeliverable === 0
+      ? []
+      : [
+          `A repair leaves out ${amount(undeliverable, 'undeliverable row')}. Correct or delete each of them.`,
+        ]),
+  ];
+  return (
+    `${pipeline}: ${amount(report.rows, 'row')} in ${printable(report.table)}\n` +
+    table(shown.map(([count, meaning]) => ['', String(count), meaning])) +
+    `${notes.join('\n')}\n`
+  );
+}
+
+export function adviceText({ gap, missing, undeliverable }: VerifyReport): string {
+  if (gap === null && missing === undeliverable) return '';
+  return 'Stop the pipeline, run `strandline verify --repair`, and start it again.\n';
+}
+
+const UNFINISHED: Readonly<Record<Exclude<RepairReport['state'], 'completed'>, string>> = {
+  interrupted: 'The repair was interrupted.',
+  paused: 'The pipeline is paused; resume it.',
+  blocked: 'The remaining rows belong to keys that are held or halted; release them, or correct the handler.',
+};
+
+export function repairText({ found, rows, settled, state }: RepairReport): string {
+  if (state !== 'completed')
+    return `Repaired ${String(settled)} of ${amount(rows, 'row')}. ${UNFINISHED[state]} Then run the same command, or start the pipeline.\n`;
+  if (rows === 0 && found.gap === null) return 'Nothing to repair.\n';
+  const late =
+    found.gap !== null && rows > found.missing
+      ? ', including those committed before the log was restarted'
+      : '';
+  return (
+    `Repaired ${amount(rows, 'row')}${late}, in the order of ${printable(found.order)}. ` +
+    'Rows that failed, or whose key is parked, are dead letters.\nStart the pipeline to continue with live events.\n'
+  );
+}

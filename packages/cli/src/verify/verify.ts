@@ -1,0 +1,114 @@
+import type { MissingRow, Pipeline, RepairReport, VerifyReport } from '@strandline/pipeline';
+import { confirm, mustBeConfirmable } from '../confirm.js';
+import { cliError } from '../errors.js';
+import { exitCodes } from '../exit-codes.js';
+import type { PipelineOptions } from '../options.js';
+import { tell, type Streams } from '../streams.js';
+import { adviceText, repairText, reportText, rowText } from './text.js';
+
+/** The exit code for missing rows or a gap. */
+const MISSING = 4;
+/** Milliseconds between two lines of progress. */
+const PROGRESS_INTERVAL = 2_000;
+
+export interface VerifyCommandOptions extends PipelineOptions {
+  readonly repair?: true;
+  readonly yes?: true;
+}
+
+/** Resolves with the exit code. */
+export async function verify(
+  pipeline: Pipeline,
+  options: VerifyCommandOptions,
+  streams: Streams,
+  signal: AbortSignal,
+): Promise<number> {
+  const answer = new Answer(pipeline.name, options.json === true, streams);
+  try {
+    if (options.repair === true) return await repair(pipeline, options, streams, answer, signal);
+    const report = await pipeline.verify({ onMissing: answer.rows, signal });
+    await answer.end(report, null);
+    return report.missing === 0 && report.gap === null ? exitCodes.stopped : MISSING;
+  } catch (error) {
+    await answer.abandon();
+    throw error === signal.reason
+      ? cliError('CLI_CANCELLED', 'Interrupted.', 'Run the same command again.')
+      : error;
+  }
+}
+
+async function repair(
+  pipeline: Pipeline,
+  { yes }: VerifyCommandOptions,
+  streams: Streams,
+  answer: Answer,
+  signal: AbortSignal,
+): Promise<number> {
+  let printedAt = performance.now();
+  const result = await pipeline.repair({
+    signal,
+    onMissing: answer.rows,
+    review: async (report) => {
+      await answer.found(report);
+      if (report.gap?.kind !== 'unusable') return;
+      mustBeConfirmable(`To give up the unread log (${report.gap.code})`, yes, streams);
+      const question = `Give up the unread log, and deliver from ${report.table}? Unread events whose rows were deleted are lost.`;
+      await confirm(question, yes, streams);
+    },
+    onProgress: (done, total) => {
+      if (performance.now() - printedAt < PROGRESS_INTERVAL) return;
+      printedAt = performance.now();
+      streams.stderr.write(`Repaired ${String(done)} of ${String(total)} rows.\n`);
+    },
+  });
+  await answer.end(result.found, result);
+  if (result.state !== 'completed') return exitCodes.interrupted;
+  return result.found.undeliverable === 0 ? exitCodes.stopped : MISSING;
+}
+
+/** Writes the rows as they are found, also as JSON, because there can be millions. */
+class Answer {
+  readonly #pipeline: string;
+  readonly #json: boolean;
+  readonly #streams: Streams;
+  #hasRows = false;
+  #hasReport = false;
+
+  constructor(pipeline: string, json: boolean, streams: Streams) {
+    this.#pipeline = pipeline;
+    this.#json = json;
+    this.#streams = streams;
+  }
+
+  readonly rows = (rows: readonly MissingRow[]): Promise<void> => {
+    const isFirst = !this.#hasRows;
+    this.#hasRows = true;
+    if (this.#json)
+      return this.#write((isFirst ? '{"missingRows":[' : ',') + JSON.stringify(rows).slice(1, -1));
+    return this.#write(rows.map(rowText).join(''));
+  };
+
+  async found(report: VerifyReport): Promise<void> {
+    if (this.#json || this.#hasReport) return;
+    this.#hasReport = true;
+    await this.#write(reportText(this.#pipeline, report));
+  }
+
+  async end(report: VerifyReport, repaired: RepairReport | null): Promise<void> {
+    await this.found(report);
+    if (!this.#json) return this.#write(repaired === null ? adviceText(report) : repairText(repaired));
+    const repair = repaired === null ? undefined : { ...repaired, found: undefined };
+    const fields = JSON.stringify({ pipeline: this.#pipeline, ...report, missingRows: undefined, repair });
+    await this.#write(`${this.#hasRows ? '' : '{"missingRows":['}],${fields.slice(1)}\n`);
+  }
+
+  /** Keeps the JSON well-formed after an error. */
+  async abandon(): Promise<void> {
+    if (this.#json && this.#hasRows) await this.#write(']}\n');
+  }
+
+  /** A reader that has gone, such as `head`, must neither stop a repair nor change the exit code. */
+  #write(text: string): Promise<void> {
+    return tell(this.#streams.stdout, text);
+  }
+}

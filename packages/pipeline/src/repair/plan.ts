@@ -1,0 +1,71 @@
+import { randomBytes } from 'node:crypto';
+import type { IdListStore } from '@strandline/core';
+import { pipelineError } from '../support/errors.js';
+import type { RepairPosition } from './position.js';
+
+const PREFIX = 'repair:';
+/** Ids in each page but the last. Positions are mapped to pages by it, so it must not change. */
+const PAGE = 100;
+
+/** The ids that one repair delivers, in their order. It is stored before the offset refers to it. */
+export class RepairPlan {
+  readonly id: string;
+  readonly #lists: IdListStore;
+  readonly #pipeline: string;
+  readonly #list: string;
+
+  /** @param id of a stored plan; by default a new one */
+  constructor(lists: IdListStore, pipeline: string, id: string = randomBytes(8).toString('hex')) {
+    this.id = id;
+    this.#lists = lists;
+    this.#pipeline = pipeline;
+    this.#list = PREFIX + id;
+  }
+
+  /** Resolves with the number of ids. */
+  async write(pages: AsyncIterable<readonly string[]>): Promise<number> {
+    // The note comes first, so that the next repair finds and removes a list that a crash left unfinished.
+    await this.#lists.setNote(this.#pipeline, this.#list, '');
+    let stored = 0;
+    const buffer: string[] = [];
+    const flush = async (): Promise<void> => {
+      const ids = buffer.splice(0, PAGE);
+      await this.#lists.setPage(this.#pipeline, this.#list, stored / PAGE, ids);
+      stored += ids.length;
+    };
+    for await (const ids of pages) {
+      buffer.push(...ids);
+      while (buffer.length >= PAGE) await flush();
+    }
+    if (buffer.length > 0) await flush();
+    await this.#lists.setNote(this.#pipeline, this.#list, String(stored));
+    return stored;
+  }
+
+  /** The number of ids. Throws `VERIFY_PLAN_LOST`. */
+  async size(at: RepairPosition): Promise<number> {
+    const note = (await this.#lists.notes(this.#pipeline)).get(this.#list);
+    if (note === undefined) throw planLost(at);
+    return Number(note);
+  }
+
+  /** Some of the ids that follow a row. There must be at least one. Throws `VERIFY_PLAN_LOST`. */
+  async after(at: RepairPosition): Promise<readonly string[]> {
+    const ids = await this.#lists.page(this.#pipeline, this.#list, Math.floor(at.row / PAGE));
+    if (ids === null) throw planLost(at);
+    return ids.slice(at.row % PAGE);
+  }
+
+  async removeOthers(): Promise<void> {
+    for (const list of (await this.#lists.notes(this.#pipeline)).keys())
+      if (list.startsWith(PREFIX) && list !== this.#list) await this.#lists.remove(this.#pipeline, list);
+  }
+}
+
+export function planLost({ log }: RepairPosition): Error {
+  return pipelineError(
+    'VERIFY_PLAN_LOST',
+    'The offset is in a repair, but the SQL store does not have its list of rows.',
+    `Check that deadLetters names the same database as before. Otherwise run \`strandline offsets set '${log}'\`, and then \`strandline verify --repair\`.`,
+  );
+}

@@ -1,0 +1,72 @@
+import { pause } from '@strandline/core/timing';
+import type { PipelineConfig } from '../config/config.js';
+import { RepairPlan } from '../repair/plan.js';
+import { parseRepairPosition, type RepairPosition } from '../repair/position.js';
+import { Lifecycle } from '../runners/lifecycle.js';
+import { LogRunner } from '../runners/log-runner.js';
+import { KeyHistory } from '../telemetry/key-history.js';
+import type { VerifyContext } from './context.js';
+import type { RepairOptions, RepairReport } from './report.js';
+
+/** Milliseconds between checks of the saved offset. */
+const POLL = 100;
+/** Checks in a row that find nothing to run. Reading the next page of rows takes a moment. */
+const BLOCKED_POLLS = 20;
+
+/**
+ * Owns the pipeline until the offset has left the repair, without reading the log. If another process takes the pipeline
+ * first, that one delivers the rows, and this one only waits.
+ */
+export async function deliverRepair(
+  config: PipelineConfig,
+  context: VerifyContext,
+  start: RepairPosition,
+  onProgress: RepairOptions['onProgress'],
+): Promise<Omit<RepairReport, 'found'>> {
+  const { pipeline, offsets, signal, log } = context;
+  const plan = new RepairPlan(context.lists, pipeline, start.plan);
+  const rows = await plan.size(start);
+  let settled = start.row;
+  const isDone = async (): Promise<boolean> => {
+    const at = parseRepairPosition((await offsets.load(pipeline))?.watermark ?? '');
+    if ((at?.row ?? rows) > settled) onProgress?.(at?.row ?? rows, rows);
+    settled = at?.row ?? rows;
+    return at === null;
+  };
+  const lifecycle = new Lifecycle({ name: pipeline, log, changed: () => undefined });
+  const runner = new LogRunner({
+    config: { ...config, prune: undefined },
+    log,
+    lifecycle,
+    history: new KeyHistory(),
+    repairOnly: true,
+  });
+  const started = lifecycle.start(() => runner.run());
+  // The loop below finds the error in `lifecycle.failure`.
+  for (const ending of [started, lifecycle.finished]) ending.catch(() => undefined);
+  let state: RepairReport['state'] = 'interrupted';
+  try {
+    for (let stalled = 0; !signal.aborted && lifecycle.failure === null && !(await isDone());) {
+      const obstacle = obstacleOf(runner);
+      stalled = obstacle === null ? 0 : stalled + 1;
+      if (obstacle !== null && stalled >= BLOCKED_POLLS) {
+        state = obstacle;
+        break;
+      }
+      await pause(POLL, signal);
+    }
+  } finally {
+    await lifecycle.stop({ wait: true });
+  }
+  if (await isDone()) return { rows, settled, state: 'completed' };
+  if (lifecycle.failure !== null) throw lifecycle.failure as unknown;
+  return { rows, settled, state };
+}
+
+/** What only an operator can resolve. */
+function obstacleOf(runner: LogRunner): 'paused' | 'blocked' | null {
+  const { owned, paused, strands, halted, held, running, backoff } = runner.status();
+  if (!owned || running > 0) return null;
+  if (paused === 'operator') return 'paused';
+  return strands > 0 && backoff === 0 && halted + held >= strands ? 'blocked' : null;
+}

@@ -1,0 +1,141 @@
+import { invariant } from '@strandline/core';
+import { Spool, SpoolDirectory } from './spool.js';
+
+/** Why a row is not missing. If several apply, the first counts. */
+export const REASONS = ['delivered', 'deadLetters', 'pending', 'preexisting'] as const;
+export type Reason = (typeof REASONS)[number];
+
+export interface JoinLimits {
+  /** Lines of one partition that are joined in memory. A larger one is partitioned again. */
+  readonly lines: number;
+  /** Characters that a partition buffers. */
+  readonly buffer: number;
+}
+
+const LIMITS: JoinLimits = { lines: 200_000, buffer: 8_192 };
+const PARTITIONS = 256;
+/** A partition that is still too large at this depth consists of repeats of a few ids. */
+const MAX_DEPTH = 3;
+
+/**
+ * Finds the rows whose ids appear in no other input, by a hash join over temporary files. It needs no common sort order,
+ * so it works for any id type and collation. Time is linear; memory is constant, except for one bit for each row.
+ *
+ * A line is `<tag> <id as JSON>`. The tag is a row's index, or the complement of a reason's index.
+ */
+export class IdJoin {
+  readonly #limits: JoinLimits;
+  readonly #directory = new SpoolDirectory();
+  readonly #partitions: readonly Spool[];
+  readonly #rows: Spool;
+  readonly #counts = REASONS.map(() => 0);
+  #unmatched = new Uint8Array(0);
+
+  constructor(limits: JoinLimits = LIMITS) {
+    this.#limits = limits;
+    this.#partitions = this.#newPartitions();
+    this.#rows = new Spool(this.#directory, limits.buffer * 64);
+  }
+
+  get rows(): number {
+    return this.#rows.count;
+  }
+
+  async addRows(ids: readonly string[]): Promise<void> {
+    for (const id of ids) {
+      const json = JSON.stringify(id);
+      partitionOf(this.#partitions, json, 0).push(`${String(this.#rows.count)} ${json}`);
+      this.#rows.push(json);
+    }
+    await spill([this.#rows, ...this.#partitions]);
+  }
+
+  async addKnown(reason: Reason, ids: readonly string[]): Promise<void> {
+    const tag = String(~REASONS.indexOf(reason));
+    for (const id of ids) {
+      const json = JSON.stringify(id);
+      partitionOf(this.#partitions, json, 0).push(`${tag} ${json}`);
+    }
+    await spill(this.#partitions);
+  }
+
+  /** Call it once, after all input. Resolves with the number of rows for each reason. */
+  async join(signal: AbortSignal): Promise<Record<Reason, number>> {
+    this.#unmatched = new Uint8Array(Math.ceil(this.rows / 8));
+    for (const partition of this.#partitions) await this.#join(partition, 1, signal);
+    const [delivered = 0, deadLetters = 0, pending = 0, preexisting = 0] = this.#counts;
+    return { delivered, deadLetters, pending, preexisting };
+  }
+
+  /** After `join`: the ids without a match, in the order in which they were added. */
+  async *unmatched(pageSize: number): AsyncGenerator<readonly string[]> {
+    let index = 0;
+    let page: string[] = [];
+    for await (const lines of this.#rows.read()) {
+      for (const line of lines) {
+        const isUnmatched = ((this.#unmatched[Math.floor(index / 8)] ?? 0) & (1 << (index % 8))) !== 0;
+        index += 1;
+        if (!isUnmatched || page.push(JSON.parse(line) as string) < pageSize) continue;
+        yield page;
+        page = [];
+      }
+    }
+    if (page.length > 0) yield page;
+  }
+
+  close(): Promise<void> {
+    return this.#directory.remove();
+  }
+
+  async #join(partition: Spool, depth: number, signal: AbortSignal): Promise<void> {
+    signal.throwIfAborted();
+    if (partition.count <= this.#limits.lines || depth === MAX_DEPTH) return this.#joinInMemory(partition);
+    const parts = this.#newPartitions();
+    for await (const lines of partition.read()) {
+      for (const line of lines) partitionOf(parts, line.slice(line.indexOf(' ') + 1), depth).push(line);
+      await spill(parts);
+    }
+    for (const part of parts) await this.#join(part, depth + 1, signal);
+  }
+
+  async #joinInMemory(partition: Spool): Promise<void> {
+    const reasons = new Map<string, number>();
+    await forEachLine(partition, (tag, id) => {
+      if (tag < 0) reasons.set(id, Math.min(~tag, reasons.get(id) ?? Infinity));
+    });
+    await forEachLine(partition, (tag, id) => {
+      if (tag < 0) return;
+      const reason = reasons.get(id);
+      const byte = Math.floor(tag / 8);
+      if (reason === undefined) this.#unmatched[byte] = (this.#unmatched[byte] ?? 0) | (1 << (tag % 8));
+      else this.#counts[reason] = (this.#counts[reason] ?? 0) + 1;
+    });
+  }
+
+  #newPartitions(): Spool[] {
+    return Array.from({ length: PARTITIONS }, () => new Spool(this.#directory, this.#limits.buffer));
+  }
+}
+
+async function forEachLine(spool: Spool, visit: (tag: number, id: string) => void): Promise<void> {
+  for await (const lines of spool.read()) {
+    for (const line of lines) {
+      const space = line.indexOf(' ');
+      visit(Number(line.slice(0, space)), line.slice(space + 1));
+    }
+  }
+}
+
+/** By FNV-1a. Each depth uses another byte of the hash. */
+function partitionOf(partitions: readonly Spool[], id: string, depth: number): Spool {
+  let hash = 0x81_1c_9d_c5;
+  for (let index = 0; index < id.length; index += 1)
+    hash = Math.imul(hash ^ id.charCodeAt(index), 0x01_00_01_93);
+  const partition = partitions[(hash >>> (8 * depth)) % PARTITIONS];
+  invariant(partition !== undefined, 'a hash has no partition');
+  return partition;
+}
+
+async function spill(spools: readonly Spool[]): Promise<void> {
+  for (const spool of spools) await spool.spill();
+}

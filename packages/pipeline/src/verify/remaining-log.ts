@@ -1,0 +1,117 @@
+import {
+  invariant,
+  StrandlineError,
+  type LogReader,
+  type LogStart,
+  type Offset,
+  type OffsetChange,
+  type Position,
+} from '@strandline/core';
+import { inLog } from '../repair/open-stream.js';
+import { loadOffset, type VerifyContext } from './context.js';
+import type { LogGap } from './report.js';
+
+/** What the log will still deliver. */
+export interface RemainingLog {
+  /** The saved offset that was checked. */
+  readonly offset: Offset;
+  readonly gap: LogGap | null;
+  /** Where the log can be read from: the offset, or the oldest position behind a gap. Null if it must be restarted. */
+  readonly resume: OffsetChange | null;
+}
+
+type OnIds = (ids: readonly string[]) => Promise<void>;
+
+/**
+ * Passes on the ids of the events between the saved offset and `end`. Reading the log, instead of waiting for the owner,
+ * gives the same answer whether the pipeline runs, lags or is stopped.
+ */
+export async function readRemainingLog(
+  context: VerifyContext,
+  end: Position,
+  onIds: OnIds,
+): Promise<RemainingLog> {
+  const offset = await loadOffset(context);
+  const resume = inLog(offset);
+  try {
+    await readAfter(context, resume, end, onIds);
+    return { offset, gap: null, resume };
+  } catch (error) {
+    const gap = gapOf(context, error);
+    if (gap.kind === 'unusable') return { offset, gap, resume: null };
+    return readBehindGap(context, { offset, gap, resume: null }, end, onIds);
+  }
+}
+
+export async function readAfter(
+  context: VerifyContext,
+  { watermark: after, identity }: OffsetChange,
+  end: Position,
+  onIds: OnIds,
+): Promise<void> {
+  await readTo(await openReader(context, { after, identity }), end, onIds, context.signal);
+}
+
+/** What is left of a purged binlog, or a slot that was created by hand, still has the commit order of its rows. */
+async function readBehindGap(
+  context: VerifyContext,
+  lost: RemainingLog,
+  end: Position,
+  onIds: OnIds,
+): Promise<RemainingLog> {
+  let reader: LogReader | null = null;
+  try {
+    reader = await openReader(context, 'earliest');
+    const found = await locateGap(context, lost, reader);
+    if (found.resume !== null) await readTo(reader, end, onIds, context.signal);
+    return found;
+  } catch (error) {
+    const gap = gapOf(context, error);
+    return gap.kind === 'lost' ? lost : { ...lost, gap };
+  } finally {
+    await reader?.close();
+  }
+}
+
+async function locateGap(
+  context: VerifyContext,
+  lost: RemainingLog,
+  reader: LogReader,
+): Promise<RemainingLog> {
+  const offset = await loadOffset(context);
+  const saved = inLog(offset);
+  const { identity, start } = reader;
+  if (reader.compare(start, saved.watermark) > 0) {
+    const completed = saved.completed.filter(({ last }) => reader.compare(last, start) > 0);
+    return { ...lost, offset, resume: { identity, watermark: start, completed } };
+  }
+  // A running owner has released the log behind a newer offset.
+  if (offset.watermark !== lost.offset.watermark) return { offset, gap: null, resume: saved };
+  // The log has a hole after the offset.
+  return { ...lost, gap: lost.gap && { ...lost.gap, kind: 'unusable' } };
+}
+
+function openReader({ source, pipeline, signal, log }: VerifyContext, from: LogStart): Promise<LogReader> {
+  return source.reader({ pipeline, signal, log, from });
+}
+
+async function readTo(reader: LogReader, end: Position, onIds: OnIds, signal: AbortSignal): Promise<void> {
+  try {
+    if (reader.compare(reader.start, end) >= 0) return;
+    for await (const { events, passed } of reader.read({ undeliverable: 'include' })) {
+      if (events.length > 0) await onIds(events.map(({ id }) => id));
+      if (passed !== null && reader.compare(passed, end) >= 0) return;
+    }
+    signal.throwIfAborted();
+    invariant(false, 'a log reader ended before it was closed');
+  } finally {
+    await reader.close();
+  }
+}
+
+/** Rethrows an error that is not about a gap. */
+function gapOf({ recovery }: VerifyContext, error: unknown): LogGap {
+  const kind = recovery.gapOf(error);
+  if (kind === null || !(error instanceof StrandlineError)) throw error;
+  return { kind, code: String(error.code), problem: error.message.replace(error.remedy, '').trim() };
+}
