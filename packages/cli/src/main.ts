@@ -17,6 +17,7 @@ import { addReplay } from './replay/command.js';
 import { addRun } from './run/command.js';
 import type { Streams } from './streams.js';
 import { addTail } from './tail/command.js';
+import { addVerify } from './verify/command.js';
 
 /** Runs the command with the arguments after its name; resolves with the exit code. */
 export async function main(args: readonly string[], streams: Streams = process): Promise<number> {
@@ -67,6 +68,7 @@ function createProgram(streams: Streams, ended: (exitCode: number) => void): Com
   addBookmark(program, streams, ended);
   addReplay(program, streams, ended);
   addTail(program, streams, ended);
+  addVerify(program, streams, ended);
   addPrune(program, streams, ended);
   addMigrate(program, streams, ended);
   addDestroy(program, streams, ended);

@@ -2,6 +2,7 @@ import type { OutboxEvent } from './event.js';
 import type { FailureHistory } from './failure-history.js';
 import type { Finding } from './finding.js';
 import type { HistoryStore } from './history.js';
+import type { IdListStore } from './id-lists.js';
 
 /** Why an event could not be handled: what is kept of the error, without any payload. */
 export interface LetterError {
@@ -219,6 +220,10 @@ export interface DeadLetterStore {
    * `migrate` and `diagnose` cover its tables.
    */
   history?(use: 'required' | 'if-present'): HistoryStore;
+  /** Lists of ids for `verify`, closed with this store. Once it is called, `migrate` and `diagnose` cover their table. */
+  idLists?(): IdListStore;
+  /** Replaces the log position of dead letters, given by their ids, when the pipeline moves to another log. */
+  reposition?(pipeline: string, ids: readonly string[], position: string): Promise<void>;
   /** The operator's side of the same table, with connections of its own: whoever opens it closes it. */
   desk(): DeadLetterDesk;
   /**

@@ -66,6 +66,8 @@ export type {
   RecordedId,
 } from './history.js';
 export { isPermanent, withoutEventText } from './invalid-json.js';
+export type { IdListStore } from './id-lists.js';
+export type { GapKind, LogRecovery } from './log-recovery.js';
 export type { Logger } from './logger.js';
 export type { InstanceRegister, InstanceReport } from './instances.js';
 export type { LogReader, LogReaderRequest, LogStart, LogState } from './log-reader.js';

@@ -6,6 +6,7 @@ import type {
   Failure,
   Finding,
   HistoryStore,
+  IdListStore,
   LetterFence,
   LetterLimits,
   LetterResult,
@@ -21,11 +22,13 @@ import { migrate } from './migrate.js';
 import { DEAD_LETTER_GROUP } from './migrations.js';
 import { HISTORY_GROUP } from './history/schema.js';
 import { SqlHistory } from './history/sql-history.js';
+import { ID_LIST_GROUP, SqlIdLists } from './id-lists/sql-id-lists.js';
 import { fencedOwner, type Owner } from './owner-row.js';
 import { park, skip } from './park.js';
 import { prune } from './prune.js';
 import { releaseCalls, type ReleaseCalls } from './release-calls.js';
 import { failed, skipFailed } from './release.js';
+import { reposition } from './reposition.js';
 import { textOf } from './row.js';
 import type { Tables } from './tables.js';
 import { hashOf } from './text.js';
@@ -141,6 +144,14 @@ export class SqlDeadLetters implements DeadLetterStore {
     const database = this.#database;
     if (use === 'required') database.use(HISTORY_GROUP);
     return (this.#history ??= new SqlHistory(database.open(HISTORY_GROUP), database.open(HISTORY_GROUP)));
+  }
+
+  idLists(): IdListStore {
+    return new SqlIdLists(this.#database.use(ID_LIST_GROUP));
+  }
+
+  reposition(pipeline: string, ids: readonly string[], position: string): Promise<void> {
+    return this.#transactions.run((session) => reposition(session, this.#tables, pipeline, ids, position));
   }
 
   desk(): DeadLetterDesk {

@@ -56,6 +56,14 @@ export type { PruneReport, PruneRequest } from './prune/prune-once.js';
 export type { PruneOutcome, PruneSurvey } from './prune/pruning.js';
 export type { EventFilter, LogTarget as LogPlace, ReplayOptions } from './replay/options.js';
 export type { Replay, ReplayState, ReplayStatus, ReplaySummary } from './replay/replay.js';
+export type {
+  LogGap,
+  MissingRow,
+  RepairOptions,
+  RepairReport,
+  VerifyOptions,
+  VerifyReport,
+} from './verify/report.js';
 export type { TailOptions } from './replay/tail.js';
 export type { Counted } from './replay/tally.js';
 export { normalTime, parseTime, TIME_EXAMPLES, type ParsedTime, type TimeProblem } from './replay/time.js';

@@ -20,6 +20,8 @@ export function configure(options: AnyPipelineOptions): PipelineConfig {
   );
   const handle = callable(parsed.handle);
   const store = parsed.history && deadLetters?.history?.('required');
+  // Declares the table, so that `migrate` and `doctor` cover it.
+  if (store !== undefined && 'outbox' in source) deadLetters?.idLists?.();
   return Object.freeze({
     ...parsed,
     source: isPartitioned(source) ? new AggregateLog(source) : source,

@@ -19,6 +19,7 @@ import { diagnosePipeline } from '../operations/diagnose.js';
 import { HistoryOperations, type HistoryClient } from '../operations/history.js';
 import { KeyOperations, type PayloadView } from '../operations/keys.js';
 import { OffsetOperations, type OffsetDesk } from '../operations/offsets.js';
+import { VerifyOperations } from '../operations/verify.js';
 import { pruneOnce, type PruneReport, type PruneRequest } from '../prune/prune-once.js';
 import { partitionedOpener } from '../replay/open-partitioned.js';
 import { openWork } from '../replay/open-work.js';
@@ -41,6 +42,7 @@ import type { GroupingLog } from '../telemetry/grouping-log.js';
 import { KeyHistory } from '../telemetry/key-history.js';
 import { defaultLogger, logOf } from '../telemetry/logger.js';
 import type { PipelineState } from '../telemetry/states.js';
+import type { RepairOptions, RepairReport, VerifyOptions, VerifyReport } from '../verify/report.js';
 import { configure } from './configure.js';
 import type { Pipeline } from './pipeline.js';
 
@@ -69,6 +71,7 @@ class PipelineFacade implements Pipeline {
   readonly #runner: Runner;
   readonly #keys: KeyOperations;
   readonly #replays: Replays;
+  readonly #verifying: VerifyOperations;
   readonly #reporter: InstanceReporter;
   #reconnectsSeen = 0;
 
@@ -92,6 +95,7 @@ class PipelineFacade implements Pipeline {
     this.bookmarks = new BookmarkOperations(context);
     this.control = new ControlOperations(context);
     this.#keys = new KeyOperations(context, this.deadLetters);
+    this.#verifying = new VerifyOperations(context, config);
     this.#replays = new Replays(
       config,
       log,
@@ -180,6 +184,14 @@ class PipelineFacade implements Pipeline {
     return destroy(this.#context, this.#config, options);
   }
 
+  verify(options: VerifyOptions = {}): Promise<VerifyReport> {
+    return this.#verifying.verify(options);
+  }
+
+  repair(options: RepairOptions = {}): Promise<RepairReport> {
+    return this.#verifying.repair(options);
+  }
+
   strands(query: StrandQuery = {}): Promise<StrandList> {
     return this.#keys.list(query);
   }
@@ -215,6 +227,7 @@ class PipelineFacade implements Pipeline {
   async #close(): Promise<void> {
     await this.#reporter.end(this.#lifecycle.state === 'failed' ? 'failed' : 'left');
     await this.#replays.close();
+    await this.#verifying.idle();
     this.#log.flush();
     await closeHandlers(this.#config, this.#log);
     await this.offsets.close();

@@ -23,6 +23,7 @@ import type { KeyView } from '../status/key-view.js';
 import type { PipelineStatus } from '../status/status.js';
 import type { StrandList, StrandQuery } from '../status/strand-list.js';
 import type { Totals } from '../telemetry/counters.js';
+import type { RepairOptions, RepairReport, VerifyOptions, VerifyReport } from '../verify/report.js';
 
 /** A source, an offset store and a handler, composed. Runs at most once: define another to run again. */
 export interface Pipeline extends AsyncDisposable {
@@ -80,6 +81,16 @@ export interface Pipeline extends AsyncDisposable {
    * elsewhere or not at all. Throws `PIPELINE_CONFIG`, and what source and offset store throw.
    */
   prune(request?: PruneRequest): Promise<PruneReport>;
+  /**
+   * Finds the committed outbox rows that were never delivered and that the stream will not deliver. It changes nothing, and
+   * works from any process, also while the pipeline runs. Throws `VERIFY_UNAVAILABLE`, for example without `history`.
+   */
+  verify(options?: VerifyOptions): Promise<VerifyReport>;
+  /**
+   * Delivers the rows that `verify` finds, and moves the offset past a gap in the log. It delivers no live events: call
+   * `start` afterwards. Throws like `verify`, and `PIPELINE_RUNNING` or `VERIFY_CONFIRMATION`.
+   */
+  repair(options?: RepairOptions): Promise<RepairReport>;
   /**
    * Removes what a retired pipeline has left on its servers, except for anything shared. Throws `PIPELINE_RUNNING`, the
    * source's error for an offset of another log, and `PIPELINE_DESTROY`, after which it can be repeated.

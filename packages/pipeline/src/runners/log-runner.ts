@@ -6,6 +6,8 @@ import { openHandlers } from '../engine/handlers.js';
 import type { SharedLimits } from '../engine/session-context.js';
 import { openHistory, seedWithMark } from '../history/open-history.js';
 import { Pruning } from '../prune/pruning.js';
+import { startBaseline, type Baseline } from '../repair/baseline.js';
+import { openStream } from '../repair/open-stream.js';
 import { Session, type SessionOptions } from '../session/session.js';
 import type { InstanceDetails } from '../status/instance-details.js';
 import { Observer } from '../status/observer.js';
@@ -23,6 +25,8 @@ export interface LogRunnerOptions extends RunnerOptions {
   /** For a partition: the pipeline's lifecycle, and the limits shared with the other partitions. */
   readonly parent?: Lifecycle;
   readonly shared?: SharedLimits;
+  /** Delivers the rows of an unfinished repair, and nothing from the log. */
+  readonly repairOnly?: boolean;
 }
 
 type Ownership = Pick<SessionOptions, 'stream' | 'claimed' | 'recording' | 'controls'>;
@@ -36,6 +40,7 @@ export class LogRunner implements Runner {
   /** The current session and its pruner or, unless `#owned`, the last ones. */
   #session: Session | null = null;
   #pruning: Pruning | null = null;
+  #baseline: Baseline | null = null;
   #owned = false;
   /** The error code of the last attempt to open, while it is being retried. */
   #notOpened: string | null = null;
@@ -107,8 +112,9 @@ export class LogRunner implements Runner {
 
   /** Takes the log and its offset, then the dead-letter table. Null when another process took over in between. */
   async #acquire(): Promise<Ownership | null> {
-    const { config, lifecycle, log } = this.#options;
-    const stream = await config.source.open({
+    const { config, lifecycle, log, repairOnly } = this.#options;
+    const stream = await openStream(config, {
+      repairOnly,
       pipeline: config.name,
       load: () => this.offsets.load(storedAs(config)),
       claim: async (seed) => this.offsets.claim(storedAs(config), await seedWithMark(config, seed)),
@@ -127,6 +133,7 @@ export class LogRunner implements Runner {
       if (recording === 'fenced') return null;
       // Read before the first dispatch: a held key must not run just because a process has died.
       const controls = await this.offsets.controls.load(config.name);
+      this.#baseline = recording && (await startBaseline(config, stream.offset, recording.continues, log));
       ownership = { stream, claimed, recording, controls };
       return ownership;
     } finally {
@@ -159,6 +166,7 @@ export class LogRunner implements Runner {
     } finally {
       lifecycle.signal.removeEventListener('abort', this.#stopSession);
       this.#owned = false;
+      this.#baseline?.stop();
       await this.#pruning?.stop();
       this.#counters.end();
       if (how === 'taken') this.#counters.ownershipsLost += 1;

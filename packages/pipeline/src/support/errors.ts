@@ -55,6 +55,13 @@ export type PipelineErrorCode =
   | 'HISTORY_OFF'
   /** Neither the log nor the history has all events of the range. */
   | 'REPLAY_INCOMPLETE'
+  /** The pipeline lacks what `verify` compares: history, an outbox table, or an offset in the log. */
+  | 'VERIFY_UNAVAILABLE'
+  /** A repair would give up a log that still exists, and nobody confirmed it. */
+  | 'VERIFY_CONFIRMATION'
+  /** The offset is in a repair whose list of rows is gone. */
+  | 'VERIFY_PLAN_LOST'
+  | 'VERIFY_TEMPORARY_FILES'
   /** Wrong options of a replay or a tail. */
   | 'REPLAY_CONFIG'
   /** There is no bookmark by that name. */
