@@ -13,6 +13,8 @@ const PROBE_BACKOFF = 1.25;
 /** Each successful probe multiplies the threshold by `ESCALATION`, up to `MAX_ESCALATION` times the policy's. */
 const ESCALATION = 10;
 const MAX_ESCALATION = 100;
+/** The breaker stays closed while less than this share of the calls has failed: the others may be slow, and succeed yet. */
+const FAILED_SHARE = 0.25;
 /** Consecutive successes that restore the threshold: directly after closing, and after any later failure. */
 const CLEAN_RECOVERY = 3;
 const LATE_RECOVERY = 30;
@@ -44,8 +46,10 @@ export class FailingHead {
  */
 export class CircuitBreaker {
   readonly #policy: BreakerPolicy;
-  /** The keys that have failed since the last success, fewer than `#threshold`. */
+  /** The keys that have failed since the last success. */
   readonly #failing = new Map<string, FailingHead>();
+  /** Their failed calls. */
+  #failures = 0;
   #threshold: number;
   #successesToRestore = 0;
   #openedAt: number | null = null;
@@ -98,7 +102,7 @@ export class CircuitBreaker {
       // A slow call that began before the failures says nothing about the present.
       if (call < this.#firstOfOutage) return;
       if (call > this.#lastBeforeOpening)
-        this.#threshold = Math.min(this.#threshold * ESCALATION, this.#policy.keys * MAX_ESCALATION);
+        this.#threshold = Math.min(this.#threshold * ESCALATION, this.#maxThreshold);
       this.#close(CLEAN_RECOVERY);
     } else if (this.#successesToRestore > 0 && call > this.#lastBeforeClosing) {
       this.#successesToRestore -= 1;
@@ -119,8 +123,12 @@ export class CircuitBreaker {
     if (this.#threshold === Infinity) return false;
     if (this.#successesToRestore > 0) this.#successesToRestore = LATE_RECOVERY;
     if (head.isPoison || head.firstCall < this.#lastSuccess) return false;
-    this.#failing.set(key, head);
+    if (this.#failing.size === 0) [this.#failures, this.#firstOfOutage] = [0, head.firstCall];
+    this.#failures += 1;
+    this.#firstOfOutage = Math.min(this.#firstOfOutage, head.firstCall);
+    if (this.#failing.size < this.#maxThreshold) this.#failing.set(key, head);
     if (this.#failing.size < this.#threshold) return false;
+    if (this.#failures < FAILED_SHARE * (this.#lastCall - this.#firstOfOutage)) return false;
     this.#open(now);
     return true;
   }
@@ -133,12 +141,12 @@ export class CircuitBreaker {
     return true;
   }
 
+  get #maxThreshold(): number {
+    return this.#policy.keys * MAX_ESCALATION;
+  }
+
   #open(now: number): void {
-    this.#firstOfOutage = Infinity;
-    for (const head of this.#failing.values()) {
-      head.attempts = 0;
-      this.#firstOfOutage = Math.min(this.#firstOfOutage, head.firstCall);
-    }
+    for (const head of this.#failing.values()) head.attempts = 0;
     this.#failing.clear();
     this.#openedAt = now;
     this.#lastBeforeOpening = this.#lastCall;

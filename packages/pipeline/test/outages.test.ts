@@ -156,6 +156,18 @@ describe('poison keys', () => {
     expect(shop.handled).toHaveLength(400);
   });
 
+  it('among healthy keys that are slow do not open the breaker', async () => {
+    const shop = await OutageShop.start({ concurrency: 200 });
+    shop.behave = ({ key }, ctx) => {
+      if (!key.startsWith('poison')) return sleep(10_000);
+      ctx.retryAfter(60_000);
+      throw new Error('refused');
+    };
+    shop.append(keysOf('', 200).map((n) => (n.endsWith('0') ? `poison${n}` : n)));
+    await pass(11_000);
+    expect([shop.handled.length, shop.openings]).toEqual([180, 0]);
+  });
+
   it('in one partition do not take the probes of another', async () => {
     const shop = await OutageShop.start();
     shop.append(keysOf('poison', 500));

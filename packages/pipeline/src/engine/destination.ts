@@ -45,7 +45,7 @@ export class Destination {
   #since: number | null = null;
   #lastError: ShortError | null = null;
   #openings = 0;
-  #remindAt = -Infinity;
+  readonly #remindAt = { outage: -Infinity, throttle: -Infinity };
   /** Numbers the calls when there is no breaker to do it. */
   #calls = 0;
 
@@ -122,12 +122,12 @@ export class Destination {
     if (!wasOpen) {
       this.#openings += 1;
       this.#since = Date.now();
-      this.#remindAt = performance.now() + REMIND_EVERY;
+      this.#remindAt.outage = performance.now() + REMIND_EVERY;
       this.#log.warn(
         { key, err: errorFields(error) },
         'circuit breaker opened: many keys fail and none succeeds; dispatch is paused until a probe succeeds',
       );
-    } else if (this.#isReminderDue()) {
+    } else if (this.#isReminderDue('outage')) {
       const fields = { key, err: errorFields(error), openFor: Math.round(this.openFor) };
       this.#log.warn(fields, 'circuit breaker is still open: probes fail');
     }
@@ -144,7 +144,7 @@ export class Destination {
     this.#throttledUntil = Math.max(this.#throttledUntil ?? -Infinity, performance.now() + delay);
     this.#recovering = false;
     this.#ramp.start(this.#throttledUntil);
-    if (this.#isReminderDue())
+    if (this.#isReminderDue('throttle'))
       this.#log.warn({ delay }, 'the destination is limiting the rate: all keys wait as long as it asks');
   }
 
@@ -178,10 +178,10 @@ export class Destination {
     );
   }
 
-  #isReminderDue(): boolean {
+  #isReminderDue(about: 'outage' | 'throttle'): boolean {
     const now = performance.now();
-    if (now < this.#remindAt) return false;
-    this.#remindAt = now + REMIND_EVERY;
+    if (now < this.#remindAt[about]) return false;
+    this.#remindAt[about] = now + REMIND_EVERY;
     return true;
   }
 }
