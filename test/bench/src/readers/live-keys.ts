@@ -42,6 +42,8 @@ export async function readWithLiveKeys(
     offsets: offsetsFor(settings.offsets),
     log: SILENT,
     window: { events: settings.rows + 1, bytes: settings.rows * ROOM_PER_ROW },
+    // Every key is to fail once, and an open breaker would leave most of them untried.
+    breaker: false,
     retry: { attempts: Infinity, initialDelay: delay, maxDelay: LONGEST_DELAY * delay, jitter: 'none' },
     handle(event) {
       if (fails) throw new Error('not yet');
