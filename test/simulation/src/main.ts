@@ -2,8 +2,9 @@ import { availableParallelism } from 'node:os';
 import { parseArgs } from 'node:util';
 import { testSeed } from '@strandline/test-kit/seed';
 import { found } from './found.js';
+import { scenarioOf } from './outage-scenario.js';
 import { play } from './play.js';
-import { drawScenario, type Scenario } from './scenario.js';
+import type { Scenario } from './scenario.js';
 import { playFound, type Figures } from './schedules.js';
 import { shrunk } from './shrink.js';
 import { playOnThreads } from './threads.js';
@@ -54,7 +55,7 @@ async function report(): Promise<void> {
     );
   const [first] = broken;
   if (first !== undefined)
-    await explain(found.find(({ name }) => name === first.name)?.scenario ?? drawScenario(first.seed));
+    await explain(found.find(({ name }) => name === first.name)?.scenario ?? scenarioOf(first.seed));
 }
 
 /** The smallest schedule that is broken in the same way. */

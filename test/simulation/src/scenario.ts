@@ -15,6 +15,8 @@ export type PlannedFault = { readonly at: number } & (
   | { readonly kind: 'cut'; readonly member: number; readonly lasts: number }
   | { readonly kind: 'skew'; readonly member: number; readonly by: number }
   | { readonly kind: 'offsets away' | 'letters away'; readonly lasts: number }
+  /** Every handler call that starts meanwhile fails. */
+  | { readonly kind: 'outage'; readonly lasts: number }
   | { readonly kind: 'retry' | 'skip' | 'discard'; readonly key: string }
   /** An operator holds a key, or pauses the pipeline, from elsewhere; `hold here`: in that process. Later it is let go. */
   | { readonly kind: 'hold'; readonly key: string; readonly lasts: number }
@@ -61,6 +63,23 @@ export interface Scenario {
   /** Whether a transaction's end has a position of its own, or is reported as that of its last row. */
   readonly ownEnd: boolean;
   readonly options: ScenarioOptions;
+  readonly unattended?: Unattended;
+}
+
+/**
+ * A scenario with the default attempts and failure policy, in which the pipeline must recover by itself: no operator
+ * retries a key unless it has met a permanent error.
+ */
+export interface Unattended {
+  /** `outage`: nothing may be parked. `poison`: the poison keys must be, and must not hold up the others. */
+  readonly kind: 'outage' | 'poison' | 'mixed';
+  /** They fail with a retryable error until they are parked or halted. */
+  readonly poisonKeys: readonly string[];
+  /** The option `breaker.keys`. */
+  readonly breakerKeys: number;
+  /** The share of handler calls that are deferred or rate-limited. */
+  readonly defers: number;
+  readonly rateLimit?: number;
 }
 
 /** What the pipeline is told. */
@@ -167,7 +186,7 @@ function drawFaults(
   hasLetters: boolean,
   { span, faults: most }: Size,
 ): PlannedFault[] {
-  const kinds: Exclude<FaultKind, OrderKind>[] = [
+  const kinds: Exclude<FaultKind, OrderKind | 'outage'>[] = [
     'kill',
     'kill',
     'stop',

@@ -1,7 +1,8 @@
 import { found } from './found.js';
+import { scenarioOf } from './outage-scenario.js';
 import { play } from './play.js';
 import type { Seen } from './promises.js';
-import { drawScenario, type FaultKind, type Scenario } from './scenario.js';
+import type { FaultKind, Scenario } from './scenario.js';
 
 /** A seed whose schedule broke a promise. */
 export interface BrokenSeed {
@@ -39,7 +40,7 @@ const ENOUGH = 3;
 export async function playSeeds(first: number, runs: number, enough = ENOUGH): Promise<Figures> {
   const figures = noFigures();
   for (let seed = first; seed < first + runs && figures.broken.length < enough; seed += 1) {
-    add(figures, await playOne(drawScenario(seed)));
+    add(figures, await playOne(scenarioOf(seed)));
   }
   return figures;
 }

@@ -25,6 +25,7 @@ describe(`whatever crashes, fails, hangs, stands still or comes late (${String(S
           'kill',
           'letters away',
           'offsets away',
+          'outage',
           'park now',
           'pause',
           'rest',

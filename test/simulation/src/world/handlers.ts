@@ -1,4 +1,4 @@
-import { PermanentError, type HandlerContext, type OutboxEvent } from '@strandline/core';
+import { DeferError, PermanentError, type HandlerContext, type OutboxEvent } from '@strandline/core';
 import type { Row } from './log.js';
 import type { Member } from './member.js';
 import type { World } from './world.js';
@@ -32,12 +32,14 @@ export class Handlers {
   };
 
   #work(rows: readonly Row[], nth: number, ctx: HandlerContext): unknown {
-    const { draws, scenario, isQuiet } = this.#world;
+    const { destination, draws, scenario, isQuiet } = this.#world;
     const { temper, poison } = scenario;
     const n = rows[0]?.n ?? 0;
     const drawn = draws.unit('handler', n, nth);
-    const failure = !isQuiet && drawn < temper.fails ? this.#failure(drawn) : null;
+    const key = rows[0]?.event.key ?? '';
+    const failure = destination.refusal(key) ?? (isQuiet ? null : this.#failure(key, drawn, ctx));
     if (!isQuiet && rows.some((row) => row.n === poison)) {
+      destination.needOperator.add(key);
       this.#world.die(this.#member);
       return new Promise(() => undefined);
     }
@@ -53,9 +55,18 @@ export class Handlers {
     });
   }
 
-  #failure(drawn: number): Error {
-    const { fails, permanently } = this.#world.scenario.temper;
-    return drawn < fails * permanently ? new PermanentError('never') : new Error('not now');
+  #failure(key: string, drawn: number, ctx: HandlerContext): Error | null {
+    const { temper, unattended } = this.#world.scenario;
+    const defers = unattended?.defers ?? 0;
+    if (drawn < temper.fails * temper.permanently) {
+      this.#world.destination.needOperator.add(key);
+      return new PermanentError('never');
+    }
+    if (drawn < temper.fails) return new Error('not now');
+    if (drawn < 1 - defers) return null;
+    if (drawn < 1 - defers / 2) return new DeferError(20);
+    ctx.retryAfter(20, { rateLimited: 'pipeline' });
+    return new Error('too many requests');
   }
 
   #endNow(rows: readonly Row[], failure: Error | null): unknown {

@@ -62,7 +62,7 @@ export class Member implements Machine {
 
 /** What all processes of a scenario are told; each has its own ends of what they share. */
 export function configOf(world: World): PipelineConfig {
-  const { options } = world.scenario;
+  const { options, unattended } = world.scenario;
   const nobody = new Member(world, 0, 0, null);
   const common = {
     name: PIPELINE,
@@ -88,8 +88,16 @@ export function configOf(world: World): PipelineConfig {
       schedule: options.schedule ? { initialDelay: 40, maxDelay: 160 } : null,
     },
   };
-  // Which of the two it is, is drawn.
-  const drawn = options.batch === 1 ? common : { ...common, batch: { max: options.batch } };
+  const defaults = unattended && {
+    retry: { ...common.retry, attempts: undefined },
+    onFailure: undefined,
+    // Leaving both unset turns automatic overflow on.
+    ...(options.maxPerKey === Infinity ? { maxPerKey: undefined, overflow: undefined } : {}),
+    parking: { ...common.parking, schedule: undefined },
+    breaker: { keys: unattended.breakerKeys },
+    rateLimit: unattended.rateLimit,
+  };
+  const drawn = { ...common, ...defaults, batch: options.batch === 1 ? undefined : { max: options.batch } };
   return parsePipelineOptions(drawn as PipelineOptions);
 }
 

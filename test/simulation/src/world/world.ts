@@ -7,6 +7,7 @@ import { Clock } from '../clock.js';
 import { ALL_KEYS, Promises } from '../promises.js';
 import { Draws } from '../draws.js';
 import type { PlannedFault, Scenario } from '../scenario.js';
+import { Destination } from './destination.js';
 import { Log } from './log.js';
 import { configOf, Member, PIPELINE } from './member.js';
 import { Server } from './server.js';
@@ -18,6 +19,8 @@ const SERVER_PATIENCE = 1_200;
 const STOP_PATIENCE = 300;
 /** Milliseconds in which everything must have come right. */
 const QUIET = 60_000;
+/** The same without an operator: long enough for the slow retries of parked and halted keys. */
+const UNATTENDED = 900_000;
 /** Milliseconds in which nothing may wait that nothing holds up. */
 const ISOLATED = 10_000;
 
@@ -35,6 +38,7 @@ export class World {
   readonly chance: () => number;
   readonly log: Log;
   readonly server: Server;
+  readonly destination: Destination;
   readonly promises: Promises;
   readonly offsets: OffsetStore;
   readonly letters: MemoryDeadLetters;
@@ -62,6 +66,7 @@ export class World {
     this.chance = () => random.unit();
     this.log = new Log(scenario.ownEnd);
     this.server = new Server(this.log);
+    this.destination = new Destination(scenario.unattended);
     this.promises = new Promises(
       this.log,
       () => this.clock.now,
@@ -92,7 +97,8 @@ export class World {
     this.#say(() => 'the faults are over');
     this.isQuiet = true;
     this.promises.quietSince = this.clock.now;
-    await this.#isolated();
+    if (this.scenario.unattended === undefined) await this.#isolated();
+    if (this.scenario.unattended?.kind === 'poison') await this.#poisonIsSetAside();
     await this.#finish();
   }
 
@@ -195,6 +201,9 @@ export class World {
           this.lettersAway -= 1;
         });
         return;
+      case 'outage':
+        this.#outage(fault.lasts);
+        return;
       case 'retry':
       case 'skip':
       case 'discard':
@@ -217,10 +226,44 @@ export class World {
       case 'try now':
       case 'park now':
       case 'skip now':
+        if (fault.kind === 'park now') this.destination.needOperator.add(fault.key);
         this.#with(fault.member, (member) => {
           this.#operateHere(member, fault.kind, fault.key);
         });
     }
+  }
+
+  #outage(lasts: number): void {
+    this.destination.outages += 1;
+    this.clock.after(lasts, () => {
+      this.#say(() => 'the outage is over');
+      this.destination.outages -= 1;
+      if (this.scenario.unattended?.kind !== 'outage') return;
+      const problem = this.destination.problemAfterOutage(lasts, this.promises.seen.terms, this.#givenUp());
+      if (problem !== null) this.promises.broken ??= problem;
+    });
+  }
+
+  /** The healthy keys are handled and the poison keys are parked or halted. Then the poison keys recover. */
+  async #poisonIsSetAside(): Promise<void> {
+    const { poisonKeys } = this.destination;
+    await this.#until(
+      () => this.promises.isDoneBut(poisonKeys) && this.#givenUp() >= poisonKeys.size,
+      ISOLATED,
+    );
+    this.promises.nothingWaitsBut(poisonKeys);
+    if (this.#givenUp() < poisonKeys.size)
+      this.promises.broken ??= 'a poison key is neither parked nor halted';
+    this.#raise();
+    // Waiting for the slow retry takes as long as thirty other schedules, so an operator usually steps in.
+    if (this.chance() > 0.1) for (const key of poisonKeys) this.destination.needOperator.add(key);
+    poisonKeys.clear();
+  }
+
+  /** Dead letters and halted keys. */
+  #givenUp(): number {
+    const halted = this.#crew.map((member) => member?.pipeline.status().halted ?? 0);
+    return halted.reduce((sum, count) => sum + count, this.promises.seen.parked);
   }
 
   #letGo(key: string, lasts: number): void {
@@ -356,7 +399,7 @@ export class World {
   async #finish(): Promise<void> {
     for (const entry of this.hung) this.clock.answer(entry.member, 0, entry.end);
     const isOver = (): boolean => this.promises.isDoneBut(NOBODY) && this.#isSaved();
-    await this.#until(isOver, QUIET);
+    await this.#until(isOver, this.scenario.unattended === undefined ? QUIET : UNATTENDED);
     this.promises.finished(this.#storage.get(PIPELINE) ?? null);
     this.#raise();
     for (const member of this.#crew) if (member !== null) member.isDead = true;
@@ -386,7 +429,10 @@ export class World {
   #help(): void {
     // What was ordered over the network may have come late.
     for (const key of [ALL_KEYS, ...this.scenario.keys]) void this.#order(key, false);
-    for (const key of this.scenario.keys) void this.#operate('retry', key);
+    const helped =
+      this.scenario.unattended === undefined ? this.scenario.keys : [...this.destination.needOperator];
+    if (helped.length === 0) return;
+    for (const key of helped) void this.#operate('retry', key);
     for (const member of this.#crew)
       if (member !== null && !member.isPaused && member.pipeline.status().halted > 0) this.#stop(member);
   }

@@ -1,0 +1,37 @@
+import type { Unattended } from '../scenario.js';
+
+/** The longest delay between probes with the simulation's retry policy, in milliseconds. */
+const PROBE_EVERY = 60;
+/** Calls that each owner may make before its breaker is open and its probes have backed off. */
+const CALLS_TO_OPEN = 30;
+
+/** The service that the handlers call: its outages, and the keys that it always refuses. */
+export class Destination {
+  /** How many outages are in progress. */
+  outages = 0;
+  readonly poisonKeys: Set<string>;
+  /** Keys that have met a permanent error or an operator's decision. In an unattended scenario only these get help. */
+  readonly needOperator = new Set<string>();
+  #refused = 0;
+
+  constructor(plan: Unattended | undefined) {
+    this.poisonKeys = new Set(plan?.poisonKeys);
+  }
+
+  /** The error of a call for this key that starts now, or null. */
+  refusal(key: string): Error | null {
+    if (this.poisonKeys.has(key)) return new Error('poison');
+    if (this.outages === 0) return null;
+    this.#refused += 1;
+    return new Error('unreachable');
+  }
+
+  /** What is wrong at the end of an outage of all keys, or null. */
+  problemAfterOutage(lasted: number, owners: number, givenUp: number): string | null {
+    if (givenUp > 0) return `an outage has parked or halted ${String(givenUp)} events`;
+    const allowed = Math.ceil(lasted / PROBE_EVERY) + owners * CALLS_TO_OPEN;
+    return this.#refused > allowed
+      ? `an outage has caused ${String(this.#refused)} calls, and ${String(allowed)} are allowed`
+      : null;
+  }
+}
