@@ -1,4 +1,4 @@
-import { deferralOf, nextDelay, shortError, withAttempt, type Failure } from '@strandline/core';
+import { deferralOf, retryDelay, shortError, withAttempt, type Failure } from '@strandline/core';
 import { pause } from '@strandline/core/timing';
 import type { TurnContext } from '../engine/handler-context.js';
 import type { SessionContext } from '../engine/session-context.js';
@@ -80,12 +80,14 @@ export class Attempts {
     const isRepeated = round.calls === 0 && failure.error.message === round.failure?.error.message;
     // Any other failure may be an outage, and must be able to open the circuit breaker.
     if (isRepeated && this.#parts.schedule.isPoison(event.key)) gate.failedBefore(event);
-    const { attempts, excused } = gate.failed(event, ctx, error);
+    const { retryable, attempts, excused } = gate.failed(event, ctx, error);
     round.calls += 1;
     round.spent = spentBefore + attempts;
     round.failure = failure;
     if (Number.isNaN(round.failingSince)) round.failingSince = now;
-    const delay = nextDelay(config.retry, round.spent, now - round.failingSince, error, Math.random());
+    const delay = retryable
+      ? retryDelay(config.retry, round.spent, now - round.failingSince, Math.random())
+      : null;
     if (delay === null) {
       counters[letters.length > 1 ? 'retries' : 'exhausted'] += 1;
       ctx.watched?.end(letters.length > 1 ? 'narrowed' : 'exhausted', error);

@@ -1,4 +1,4 @@
-import type { DeadLetter, OutboxEvent } from '@strandline/core';
+import { withoutEventText, type DeadLetter, type OutboxEvent } from '@strandline/core';
 import { reportTimeoutEnd, timeOut } from '../engine/failures.js';
 import { TurnContext } from '../engine/handler-context.js';
 import { NOT_CALLED, type AnyHandler } from '../engine/handlers.js';
@@ -61,7 +61,8 @@ export class LetterCaller {
       ctx.watched?.end(called ? 'settled' : 'put-back', null);
       return called ? 'handled' : 'stopped';
     } catch (error) {
-      return { threw: error, ctx };
+      const events = letters.map((letter) => letter.event);
+      return { threw: withoutEventText(error, events), ctx };
     }
   }
 
