@@ -26,6 +26,17 @@ tests:
       - { series: 'strandline_source_connected{pipeline="shop",instance="a"}', values: '1x60' }
       - { series: 'strandline_offsets_available{pipeline="shop",instance="a"}', values: '1x60' }
       - { series: 'strandline_server_look_age_seconds{pipeline="shop",instance="a"}', values: '15x60' }
+      - { series: 'strandline_hung_handlers{pipeline="shop",instance="a"}', values: '0x60' }
+      - {
+          series: 'strandline_breaker_state{pipeline="shop",instance="a",state="open"}',
+          values: '0x40 1x5 0x15',
+        }
+      # Events are skipped now and then, while others succeed.
+      - {
+          series: 'strandline_letters_stored_total{pipeline="shop",instance="a",reason="skipped"}',
+          values: '0+1x60',
+        }
+      - { series: 'strandline_events_succeeded_total{pipeline="shop",instance="a"}', values: '0+100x60' }
       # A young server that has little log, of which nothing is needed any more; one whose slot may keep little.
       - { series: 'strandline_log_retained_bytes{pipeline="young",instance="a"}', values: '50000000x60' }
       - {
@@ -192,3 +203,43 @@ tests:
           - { labels: '{alertname="StrandlinePurgeNear", pipeline="shop"}', value: 1 }
           - { labels: '{alertname="StrandlineSlotGrows", pipeline="shop"}', value: 1 }
           - { labels: '{alertname="StrandlineSourceAway", pipeline="shop"}', value: 1 }
+
+  - name: events settle or wait, but are not delivered
+    interval: 30s
+    input_series:
+      - { series: 'strandline_breaker_state{pipeline="mail",instance="a",state="open"}', values: '0 1x20' }
+      - { series: 'strandline_hung_handlers{pipeline="mail",instance="a"}', values: '0 32x20' }
+      - {
+          series: 'strandline_letters_stored_total{pipeline="shop",instance="a",reason="failed"}',
+          values: '0+50x20',
+        }
+      - { series: 'strandline_events_succeeded_total{pipeline="shop",instance="a"}', values: '700x20' }
+      # A single poison event, and no other traffic.
+      - {
+          series: 'strandline_letters_stored_total{pipeline="quiet",instance="a",reason="failed"}',
+          values: '0x8 1x12',
+        }
+      - { series: 'strandline_events_succeeded_total{pipeline="quiet",instance="a"}', values: '9x20' }
+    alert_rule_test:
+      - { eval_time: 4m, alertname: StrandlineBreakerOpen, exp_alerts: [] }
+      - eval_time: 7m
+        alertname: StrandlineBreakerOpen
+        exp_alerts:
+          - exp_labels: { severity: critical, pipeline: mail }
+            exp_annotations:
+              summary: The circuit breaker of mail is open
+              description: The destination is failing. Events wait in the log, and delivery resumes when it recovers.
+      - eval_time: 7m
+        alertname: StrandlineHungHandlers
+        exp_alerts:
+          - exp_labels: { severity: warning, pipeline: mail }
+            exp_annotations:
+              summary: mail has 32 hung handlers
+              description: Their keys hold the log. Set handlerTimeout, and pass ctx.signal to whatever the handler waits for.
+      - eval_time: 7m
+        alertname: StrandlineNothingSucceeds
+        exp_alerts:
+          - exp_labels: { severity: critical, pipeline: shop }
+            exp_annotations:
+              summary: Every event of shop is being parked or skipped
+              description: No handler has succeeded for five minutes. Correct the cause, then run `strandline retry-all`.

@@ -45,6 +45,33 @@ groups:
           summary: A handler of {{ $labels.pipeline }} has not ended for {{ $value | humanizeDuration }}
           description: Its key waits until it has ended. `strandline status` names it.
 
+      - alert: StrandlineHungHandlers
+        expr: max by (pipeline) (strandline_hung_handlers) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.pipeline }} has {{ $value }} hung handlers'
+          description: Their keys hold the log. Set handlerTimeout, and pass ctx.signal to whatever the handler waits for.
+
+      - alert: StrandlineBreakerOpen
+        expr: max by (pipeline) (strandline_breaker_state{state="open"}) == 1
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: The circuit breaker of {{ $labels.pipeline }} is open
+          description: The destination is failing. Events wait in the log, and delivery resumes when it recovers.
+
+      # One poison event on a quiet outbox is left to StrandlineParkedKeys.
+      - alert: StrandlineNothingSucceeds
+        expr: |
+          sum by (pipeline) (increase(strandline_letters_stored_total{reason!~"overflow|operator"}[5m])) > 2
+          and sum by (pipeline) (increase(strandline_events_succeeded_total[5m])) == 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: Every event of {{ $labels.pipeline }} is being parked or skipped
+          description: No handler has succeeded for five minutes. Correct the cause, then run `strandline retry-all`.
+
       - alert: StrandlineFailingKey
         expr: max by (pipeline) (strandline_failing_age_seconds) > 600
         labels: { severity: warning }

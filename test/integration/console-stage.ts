@@ -64,6 +64,7 @@ export class ConsoleStage implements AsyncDisposable {
       offsets: redisOffsets({ url: this.redis.url, keyPrefix: this.redis.prefix }),
       deadLetters: deadLetters(this.kind === 'postgres' ? { postgres: { url } } : { mysql: { url } }),
       retry: { attempts: 1_000, initialDelay: 1, maxDelay: 1, jitter: 'none' },
+      history: {},
       window: { bytes: 256 * 1024 * 1024 },
       log: this.log,
       handle: (event, ctx) => this.#handle(event, ctx),

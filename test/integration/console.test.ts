@@ -57,6 +57,20 @@ describe.each(['postgres', 'mysql'] as const)('the console on %s', (kind) => {
       'both drain',
       () => stage.timesHandled('order-43') + stage.timesHandled('order-44') === 2,
     );
+
+    await stage.breakDown('order-45');
+    await stage.park('order-46', 'order-47');
+    await page.getByRole('link', { name: 'Overview', exact: true }).click();
+    const errors = panel(page, 'Errors');
+    const refusals = errors.getByRole('row').filter({ hasText: 'the carrier refuses *' });
+    await refusals.getByRole('cell', { name: '2', exact: true }).waitFor(SOON);
+    stage.broken.clear();
+    stage.refused.clear();
+    await button(errors, 'Retry all').click();
+    await page.getByText('3 keys will run again, in order.').waitFor();
+    await waitUntil('all drain', () =>
+      ['order-45', 'order-46', 'order-47'].every((key) => stage.timesHandled(key) === 1),
+    );
     expect(await opened.faults.all()).toEqual([]);
   });
 
@@ -79,6 +93,15 @@ describe.each(['postgres', 'mysql'] as const)('the console on %s', (kind) => {
     expect(await page.getByRole('progressbar').getAttribute('value')).toBe('1');
     const replayed = stage.handled.filter((one) => one.replay).map(({ key }) => key);
     expect(replayed.toSorted()).toEqual(['again-1', 'again-1', 'again-2']);
+
+    await page.goto('/#/orders/key?key=again-1');
+    const recorded = panel(page, 'Recorded events');
+    await recorded.getByText('delivered').nth(1).waitFor(SOON);
+    await button(recorded, 'Replay these events').click();
+    await button(dialog(page), 'Replay').click();
+    const replayedKeys = (): string[] => stage.handled.filter((one) => one.replay).map(({ key }) => key);
+    await waitUntil('the key is replayed', () => replayedKeys().length >= 5);
+    expect(replayedKeys().slice(3)).toEqual(['again-1', 'again-1']);
     expect(await opened.faults.all()).toEqual([]);
   });
 

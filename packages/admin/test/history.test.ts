@@ -35,6 +35,7 @@ test('a sample tells what was done in its second, whatever was before', () => {
   const history = new History([pipeline], log);
   history.start();
   Object.assign(figures, { admitted: 1_050, settled: 1_020, retries: 3, unsettled: 30, bytes: 900 });
+  Object.assign(figures, { succeeded: 12, lettersStored: { failed: 2, behind: 3, overflow: 3 } });
   CHANNELS['strandline:turn:timed'].publish(timing({}));
   CHANNELS['strandline:turn:timed'].publish(timing({ sinceCommit: null, duration: 0.03 }));
   CHANNELS['strandline:turn:timed'].publish(timing({ kind: 'replay', duration: 9 }));
@@ -43,6 +44,8 @@ test('a sample tells what was done in its second, whatever was before', () => {
   expect(history.of('orders')).toEqual([
     {
       at: Date.now(),
+      succeeded: 12,
+      parked: 5,
       ...{ admitted: 50, settled: 20, retries: 3, unsettled: 30, window: 0.9, lagBytes: 7, oldestAge: 1.5 },
       ...{ sinceCommit: { p50: 0.02, p99: 0.02 }, handler: { p50: 0.03, p99: 0.03 } },
     },

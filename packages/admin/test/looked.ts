@@ -36,6 +36,11 @@ export function looked(parts: Partial<PipelineStatus> = {}): PipelineStatus {
       held: 0,
     },
     ...{ parked: 0, settled: 0 },
+    succeeded: 0,
+    parkedEvents: 0,
+    skippedEvents: 0,
+    hungCalls: [],
+    breaker: null,
     ...parts,
   };
 }

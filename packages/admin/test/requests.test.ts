@@ -1,4 +1,4 @@
-import type { Pipeline } from '@strandline/pipeline';
+import { shortKey, type Pipeline } from '@strandline/pipeline';
 import { StrandlineError } from '@strandline/core';
 import { connect } from 'node:net';
 import pino from 'pino';
@@ -201,13 +201,13 @@ describe('a refused request', () => {
 });
 
 describe('what was changed', () => {
-  test('is kept with the beginning of a long key, and logged with all of it', async () => {
+  test('is kept with the abbreviation of a long key, and passed whole to the logger', async () => {
     const url = await serving();
     await post(url, '/keys/hold', JSON.stringify({ key: LONG_KEY }));
     const { entries } = (await (await fetch(`${url}/api/v1/audit`)).json()) as {
       entries: { about: { key: string } }[];
     };
-    expect(entries[0]?.about.key).toHaveLength(1_025);
+    expect(entries[0]?.about.key).toBe(shortKey(LONG_KEY));
     expect(JSON.stringify(lines).includes(LONG_KEY)).toBe(true);
   });
 

@@ -36,6 +36,12 @@ const details: InstanceDetails = {
   ...{ strands: 0, running: 0, stuck: 0, backoff: 0, exhausted: 0, halted: 0, held: 0 },
   ...{ parked: 0, full: 0 },
   ...{ releasing: 0, settled: 9, turns: [], failing: [], hot: [], parkedKeys: [], fullKeys: [] },
+  succeeded: 9,
+  parkedEvents: 0,
+  skippedEvents: 0,
+  hung: 0,
+  hungFor: 0,
+  breaker: null,
   partial: false,
   prune: null,
   partitions: null,
@@ -408,6 +414,20 @@ describe('the dead-letter table', () => {
     expect(text(report)).toMatch(
       /parked +2 keys with 10 letters that wait, 1 letter skipped, 1 key being worked off\n/,
     );
+  });
+
+  test('fails the check for parked keys, hung handlers and an open breaker', () => {
+    const breaker = { state: 'open', since: 'noon', nextProbeAt: 'one', throttledUntil: null };
+    const troubled = { ...details, parkedEvents: 10, hung: 32, hungFor: 31, breaker };
+    const instances = { value: [instance('a', 'running', { epoch: 3, details: troubled })] };
+    const report = reportOf({ ...seen, instances, letters: null, parkedKeys: 2 });
+    expect(report.problems).toEqual([
+      expect.stringContaining('2 keys parked'),
+      expect.stringContaining('the circuit breaker is open'),
+      expect.stringContaining('32 handlers hung'),
+    ]);
+    expect(text(report)).toMatch(/events +9 succeeded, 10 parked, 0 skipped/);
+    expect(text(report)).toMatch(/breaker +open since noon, next probe at one/);
   });
 
   test('that is away is named, and the owner says how many keys are parked', () => {

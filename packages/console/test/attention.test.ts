@@ -18,10 +18,17 @@ function pipeline(
       epoch: 3,
     },
     ...{ savedWatermark: null, window: { events: 1_000, bytes: 1_000_000 }, sample: null },
+    history: false,
     health: { pipeline: 'orders', state: 'running', ready: true, advancing: true, reasons: [] },
     look: {
       ...{ paused: null, watermark: null, settledBefore: null, watermarkAge: null, source: null },
       partitions: null,
+      succeeded: 9,
+      parkedEvents: 0,
+      skippedEvents: 0,
+      hung: 0,
+      hungFor: 0,
+      breaker: null,
       ...{
         offsetsAvailable: true,
         lettersAvailable: true,
@@ -163,9 +170,24 @@ describe('what somebody should know first', () => {
       look: { parked: 2, parkedKeys: ['1', '2'], fullKeys: ['1'] },
     });
     const concerns = concernsOf(troubled, [strand({})], NOW);
-    expect(concerns.map(({ severity }) => severity)).toEqual(['down', 'stands', 'stands', 'notice']);
+    expect(concerns.map(({ severity }) => severity)).toEqual(['down', 'stands', 'stands', 'stands']);
     expect(concerns[0]?.what).toBe('The offset can not be saved.');
     expect(verdictOf(troubled, concerns).tone).toBe('bad');
+  });
+
+  test.each([
+    ['parked keys', { parked: 3 }, 'warn'],
+    ['keys that are being released', { parked: 3, releasing: 3 }, 'good'],
+    ['hung handlers', { hung: 2, hungFor: 40 }, 'warn'],
+    [
+      'an open breaker',
+      { breaker: { state: 'open', since: null, nextProbeAt: null, throttledUntil: null } },
+      'bad',
+    ],
+  ])('the verdict on %s', (_, look, tone) => {
+    const troubled = pipeline({ look });
+    const concerns = concernsOf(troubled, [], NOW);
+    expect([concerns.length, verdictOf(troubled, concerns).tone]).toEqual([1, tone]);
   });
 
   test('what a pipeline has failed with', () => {

@@ -4,6 +4,7 @@ import type { Session } from './dialect.js';
 import { conditionsOf } from './filter.js';
 import { AT_ONCE, countDown, releaseKey } from './key-row.js';
 import { fromRow, SELECTED } from './letter-rows.js';
+import { SqlLetterOverview } from './overview.js';
 import { lockOwner, saveCounts, type Owner } from './owner-row.js';
 import { readPage } from './pages.js';
 import { retry } from './retry.js';
@@ -18,12 +19,14 @@ const ID = /^\d{1,18}$/;
 
 /** The operator's side of the tables: the same locks in the same order as the owner's, and no fence. */
 export class SqlDeadLetterDesk implements DeadLetterDesk {
+  readonly overview: SqlLetterOverview;
   readonly #transactions: Transactions;
   readonly #tables: Tables;
 
   constructor(transactions: Transactions, tables: Tables) {
     this.#transactions = transactions;
     this.#tables = tables;
+    this.overview = new SqlLetterOverview(transactions, tables);
   }
 
   async list(

@@ -1,25 +1,7 @@
 import type { PipelineState } from '@strandline/pipeline';
+import { DELIVERY } from './delivery.js';
+import { each, flag, isOwner, one, owned, type Instrument } from './instrument.js';
 import type { Look } from './look.js';
-
-/** Every label beside `pipeline` has its values from a closed set: keys, ids and positions are none. */
-export interface Sample {
-  readonly labels: Readonly<Record<string, string>>;
-  readonly value: number;
-}
-
-/** A metric that is read from a look at each pipeline when somebody asks. */
-export interface Instrument {
-  readonly name: string;
-  /** A counter never falls within a process. */
-  readonly kind: 'counter' | 'gauge';
-  /** As OpenTelemetry has it: UCUM. */
-  readonly unit: string;
-  readonly help: string;
-  /** Beside `pipeline`. */
-  readonly labels: readonly string[];
-  /** What is not known has no sample. */
-  readonly read: (look: Look) => readonly Sample[];
-}
 
 const EVENTS = '{event}';
 
@@ -27,28 +9,10 @@ const STATES: readonly PipelineState[] = [
   ...(['idle', 'starting', 'standby', 'running', 'stopping', 'stopped', 'failed'] as const),
 ];
 
-function one(value: number | null | undefined): readonly Sample[] {
-  return value === null || value === undefined ? [] : [{ labels: {}, value }];
-}
-
-function flag(value: boolean): readonly Sample[] {
-  return one(value ? 1 : 0);
-}
-
-/** A sample for each member of a record, the label saying which. */
-function each(label: string, values: Readonly<Record<string, number>>): readonly Sample[] {
-  return Object.entries(values).map(([name, value]) => ({ labels: { [label]: name }, value }));
-}
-
 /** Seconds from then to now, by two clocks: a negative span is none. */
 function since(time: string | null, wall: number): number | null {
   const at = time === null ? NaN : Date.parse(time);
   return Number.isNaN(at) ? null : Math.max(0, wall - at) / 1_000;
-}
-
-/** Nothing of the log is owned here: what would be said of it is not this process's to say. */
-function isOwner({ status }: Look): boolean {
-  return status.owned;
 }
 
 /** The log is not being read to its end. */
@@ -61,11 +25,6 @@ function lagSeconds(look: Look): number | null {
   const unsettled = since(status.oldestCommit, wall);
   if (unsettled !== null) return unsettled;
   return status.source?.state === 'streaming' ? 0 : since(status.settledBefore, wall);
-}
-
-/** Of each instrument that is about the log and its events, for the owner alone. */
-function owned(read: (look: Look) => number | null | undefined): Instrument['read'] {
-  return (look) => (isOwner(look) ? one(read(look)) : []);
 }
 
 const COUNTERS: readonly Instrument[] = [
@@ -405,4 +364,4 @@ const GAUGES: readonly Instrument[] = [
 ];
 
 /** All that is read when somebody asks, in the order in which it is shown. */
-export const INSTRUMENTS: readonly Instrument[] = [...COUNTERS, ...GAUGES];
+export const INSTRUMENTS: readonly Instrument[] = [...COUNTERS, ...GAUGES, ...DELIVERY];

@@ -8,7 +8,8 @@ import {
   recordTimes,
   type HistogramSpec,
 } from './histograms.js';
-import { INSTRUMENTS, type Instrument } from './instruments.js';
+import type { Instrument } from './instrument.js';
+import { INSTRUMENTS } from './instruments.js';
 import { Looks } from './look.js';
 import { parsePrometheusOptions } from './options.js';
 

@@ -72,6 +72,8 @@ export default definePipeline({
   offsets: fileOffsets({ directory: './offsets' }),
   // Where an event that fails for good waits, with all that follows of its key, while other keys go on.
   deadLetters: deadLetters({ postgres: { url }, schema: 'strandline' }),
+  // Milliseconds after which a handler's ctx.signal aborts, and the call stops counting against the concurrency.
+  handlerTimeout: 60_000,
   // Your code. What it throws is tried again, and the key waits. event.payload is the row's; ctx.log knows the key.
   handle(event, ctx) {
     ctx.log.info({ id: event.id, type: event.type }, 'handled');

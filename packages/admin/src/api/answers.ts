@@ -1,10 +1,12 @@
 import type { z } from '@hono/zod-openapi';
 import type { InstanceDetails } from '@strandline/pipeline';
+import type { keyEventsSchema } from './key-events.js';
 import type { pipelineDetailsSchema } from './pipelines.js';
 import type { problemSchema } from './problem.js';
 import type {
   auditSchema,
   bookmarkSchema,
+  errorGroupsSchema,
   findingSchema,
   keySchema,
   letterCountsSchema,
@@ -25,6 +27,8 @@ export type PipelineDetailsAnswer = Looked<z.infer<typeof pipelineDetailsSchema>
 export type StrandAnswer = z.infer<typeof strandSchema>;
 export type StrandListAnswer = z.infer<typeof strandListSchema>;
 export type KeyAnswer = z.infer<typeof keySchema>;
+export type ErrorGroupsAnswer = z.infer<typeof errorGroupsSchema>;
+export type KeyEventsAnswer = z.infer<typeof keyEventsSchema>;
 export type PayloadAnswer = z.infer<typeof payloadSchema>;
 export type LetterAnswer = z.infer<typeof letterSchema>;
 export type LetterCountsAnswer = z.infer<typeof letterCountsSchema>;

@@ -4,6 +4,8 @@ import type { ErrorHandler } from 'hono';
 import { adminError, type AdminError } from '../errors.js';
 import { addAudit } from './audit.js';
 import { addBookmarks } from './bookmarks.js';
+import { addErrors } from './errors.js';
+import { addKeyEvents } from './key-events.js';
 import { addKeys } from './keys.js';
 import { addLetters } from './letters.js';
 import type { Api, ApiParts } from './parts.js';
@@ -24,6 +26,8 @@ export function createApi(parts: ApiParts, readOnly: boolean): Api {
   api.onError(problemsTo(parts.log));
   addPipelines(api, parts, readOnly);
   addKeys(api, parts);
+  addKeyEvents(api, parts);
+  addErrors(api, parts);
   addLetters(api, parts);
   addBookmarks(api, parts);
   addReplays(api, parts);

@@ -9,6 +9,7 @@ import type { PipelineHealth } from '../health/verdict.js';
 import type { History } from '../live/history.js';
 import { answeredWithin, CHANGE_PATIENCE, LOOK_PATIENCE } from './patience.js';
 import { problemSchema } from './problem.js';
+import { withShortKeys, withWholeKey } from './short-keys.js';
 
 /** What the routes work with. */
 export interface ApiParts {
@@ -75,6 +76,8 @@ export interface Change<Body extends z.ZodRawShape, T extends z.ZodType> extends
   readonly action: string;
   /** What it is about, beside who asks for it. */
   readonly body: Body;
+  /** `run` understands an abbreviated key itself, even one that this process cannot resolve. */
+  readonly takesAbbreviation?: true;
   /** @param by who asks */
   readonly run: (pipeline: Pipeline, asked: Asked<Body>, by: string) => Promise<Told<z.infer<T>>>;
 }
@@ -92,8 +95,8 @@ export function look<
     const pipeline = pipelineNamed(parts, name);
     const asked = { ...(query === undefined ? {} : validOf(context, 'query')), ...at };
     const answer = async (): Promise<unknown> =>
-      run(pipeline, defined(asked) as Asked<Query> & Asked<Params>);
-    return answeredWithin(patience ?? LOOK_PATIENCE, answer());
+      run(pipeline, (await withWholeKey(pipeline, defined(asked))) as Asked<Query> & Asked<Params>);
+    return withShortKeys(await answeredWithin(patience ?? LOOK_PATIENCE, answer()), asked);
   });
 }
 
@@ -101,17 +104,17 @@ export function look<
 export function change<T extends z.ZodType, Body extends z.ZodRawShape>(
   api: Api,
   parts: ApiParts,
-  { action, body, run, ...of }: Change<Body, T>,
+  { action, body, run, takesAbbreviation, ...of }: Change<Body, T>,
 ): void {
   const content = { 'application/json': { schema: z.strictObject({ ...body, by }) } };
   const request = { params: named, body: { required: true, content } };
   add(api, createRoute({ ...common(of), method: 'post', request }), async (context) => {
     const pipeline = pipelineNamed(parts, (validOf(context, 'param') as Named).pipeline);
     const { by: who, ...asked } = defined(validOf(context, 'json') as { by?: string });
-    const done = audited(parts, context, { action, pipeline, by: who, about: asked }, (name) =>
-      run(pipeline, asked as Asked<Body>, name),
+    const done = audited(parts, context, { action, pipeline, by: who, about: asked }, async (name) =>
+      run(pipeline, (takesAbbreviation ? asked : await withWholeKey(pipeline, asked)) as Asked<Body>, name),
     );
-    return answeredWithin(CHANGE_PATIENCE, done);
+    return withShortKeys(await answeredWithin(CHANGE_PATIENCE, done), asked);
   });
 }
 

@@ -1,5 +1,6 @@
 import type { LetterCounts } from '@strandline/core';
 import type { Pipeline, PipelineDesk } from '@strandline/pipeline';
+import { historyOf } from './key-events.js';
 import { answers, change, createRoute, look, note, z, type Api, type ApiParts } from './parts.js';
 import { problemOf, problemSchema, type Problem } from './problem.js';
 import {
@@ -25,6 +26,7 @@ export function pipelineView(
     source: source.name,
     offsets: offsets.name,
     deadLetters: deadLetters !== null,
+    history: historyOf(pipeline) !== null,
     state,
     epoch,
     savedWatermark,

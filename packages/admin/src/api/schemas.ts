@@ -27,6 +27,12 @@ export const healthSchema = z
     ready: z.boolean(),
     advancing: z.boolean(),
     reasons: z.array(text),
+    delivering: z.boolean().optional(),
+    succeeded: number.optional(),
+    parkedKeys: number.optional(),
+    hungHandlers: number.optional(),
+    breaker: text.nullable().optional(),
+    warnings: z.array(text).readonly().optional(),
   })
   .openapi('Health');
 
@@ -51,6 +57,8 @@ export const sampleSchema = z
     at: number.openapi({ description: 'Milliseconds since 1970' }),
     admitted: number,
     settled: number,
+    succeeded: number,
+    parked: number,
     retries: number,
     unsettled: number,
     window: number,
@@ -67,6 +75,7 @@ export const pipelineSchema = z
     source: text,
     offsets: text,
     deadLetters: z.boolean(),
+    history: z.boolean(),
     state: text,
     epoch: number.nullable(),
     savedWatermark: text.nullable(),
@@ -155,6 +164,15 @@ export const keySchema = z
     ),
   })
   .openapi('Key');
+
+export const errorGroupsSchema = z
+  .object({
+    groups: z.array(
+      z.object({ error: errorSchema, retrying: number, halted: number, parked: number, keys: z.array(text) }),
+    ),
+    partial: z.boolean(),
+  })
+  .openapi('ErrorGroups');
 
 export const payloadSchema = z
   .object({ text: text.nullable(), length: number, cut: z.boolean() })

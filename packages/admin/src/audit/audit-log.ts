@@ -1,4 +1,5 @@
 import type { Logger } from '@strandline/core';
+import { shortKey } from '@strandline/pipeline';
 
 /** What somebody had this process do. Nothing of a payload is in it. */
 export interface AuditEntry {
@@ -42,5 +43,10 @@ export class AuditLog {
 function shortened(value: unknown): unknown {
   if (typeof value === 'string') return value.length <= LONGEST ? value : `${value.slice(0, LONGEST)}…`;
   if (typeof value !== 'object' || value === null) return value;
-  return Object.fromEntries(Object.entries(value).map(([name, one]) => [name, shortened(one)]));
+  return Object.fromEntries(
+    Object.entries(value).map(([name, one]) => [
+      name,
+      name === 'key' && typeof one === 'string' ? shortKey(one) : shortened(one),
+    ]),
+  );
 }

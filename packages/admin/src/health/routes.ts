@@ -4,7 +4,7 @@ import type { PipelineHealth } from './verdict.js';
 /**
  * - `/livez`: this process answers, so its event loop turns.
  * - `/readyz`: every pipeline is owned or stood by for, its source is connected and its offset can be saved.
- * - `/healthz`: that, and none has work and does nothing of it.
+ * - `/healthz`: that, and none is stalled, behind an open circuit breaker, or parking everything.
  *
  * 200 or 503, with the reasons. They carry no key and no payload, so that a probe needs no token.
  */
@@ -29,7 +29,7 @@ export function healthRoutes(health: () => readonly PipelineHealth[]): Hono {
     return context.json(
       ...answer(
         pipelines,
-        pipelines.every(({ ready, advancing }) => ready && advancing),
+        pipelines.every(({ ready, advancing, delivering }) => ready && advancing && delivering !== false),
       ),
     );
   });
@@ -37,5 +37,6 @@ export function healthRoutes(health: () => readonly PipelineHealth[]): Hono {
 }
 
 function answer(pipelines: readonly PipelineHealth[], well: boolean): [object, 200 | 503] {
-  return [{ status: well ? 'ok' : 'failing', pipelines }, well ? 200 : 503];
+  const degraded = pipelines.some(({ reasons, warnings = [] }) => reasons.length + warnings.length > 0);
+  return [{ status: well ? 'ok' : 'failing', degraded, pipelines }, well ? 200 : 503];
 }

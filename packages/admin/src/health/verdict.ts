@@ -1,14 +1,15 @@
 import type { PipelineStatus } from '@strandline/pipeline';
+import type { DeliveryHealth } from './delivery.js';
 
 /** How one pipeline of this process is. */
-export interface PipelineHealth {
+export interface PipelineHealth extends Partial<DeliveryHealth> {
   readonly pipeline: string;
   readonly state: PipelineStatus['state'];
   /** It owns the pipeline and can work, or could take over at once. */
   readonly ready: boolean;
   /** It gets on, or has nothing to do. */
   readonly advancing: boolean;
-  /** Why it is not ready, or does not advance; empty otherwise. Counts and codes, never a key. */
+  /** Why it is not ready, does not advance or does not deliver; empty otherwise. Counts and codes, never a key. */
   readonly reasons: readonly string[];
 }
 

@@ -1,5 +1,5 @@
 import type { Logger } from '@strandline/core';
-import { listen, type Pipeline, type Timing } from '@strandline/pipeline';
+import { listen, type Pipeline, type Timing, type Totals } from '@strandline/pipeline';
 import { Latencies, type Quantiles } from './latencies.js';
 
 /** Milliseconds between samples, and how many are kept: a quarter of an hour, some 200 kB a pipeline. */
@@ -14,6 +14,9 @@ export interface Sample {
   readonly admitted: number;
   readonly settled: number;
   readonly retries: number;
+  /** Events a second whose handler succeeded, and that were parked or skipped. */
+  readonly succeeded: number;
+  readonly parked: number;
   /** Events that are here and not settled, and how much of the window they take, 0 to 1. */
   readonly unsettled: number;
   readonly window: number;
@@ -33,6 +36,8 @@ interface Counted {
   readonly admitted: number;
   readonly settled: number;
   readonly retries: number;
+  readonly succeeded: number;
+  readonly parked: number;
 }
 
 /** The last quarter of an hour of one pipeline. */
@@ -58,7 +63,7 @@ class PipelineHistory {
     const now = this.#count();
     this.#before = now;
     const span = Math.max(1, now.at - before.at) / 1_000;
-    const per = (name: 'admitted' | 'settled' | 'retries'): number =>
+    const per = (name: Exclude<keyof Counted, 'at'>): number =>
       Math.round(((now[name] - before[name]) / span) * 10) / 10;
     const { unsettled, bytes, source, oldest } = this.#pipeline.details();
     const { window } = this.#pipeline.status();
@@ -67,6 +72,8 @@ class PipelineHistory {
       admitted: per('admitted'),
       settled: per('settled'),
       retries: per('retries'),
+      succeeded: per('succeeded'),
+      parked: per('parked'),
       unsettled,
       window: Math.round(Math.max(unsettled / window.events, bytes / window.bytes) * 1_000) / 1_000,
       lagBytes: source?.lagBytes ?? null,
@@ -78,8 +85,13 @@ class PipelineHistory {
   }
 
   #count(): Counted {
-    const { admitted, settled, retries } = this.#pipeline.totals();
-    return { at: performance.now(), admitted, settled, retries };
+    const totals = this.#pipeline.totals();
+    const { admitted, settled, retries } = totals;
+    // An older copy of the packages, which a config may bring, does not count successes.
+    const { succeeded = 0, lettersStored } = totals as Partial<Totals>;
+    const stored = Object.values(lettersStored ?? {}).reduce((sum, count) => sum + count, 0);
+    const parked = stored - (lettersStored?.overflow ?? 0);
+    return { at: performance.now(), admitted, settled, retries, succeeded, parked };
   }
 }
 

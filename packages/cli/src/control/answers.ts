@@ -1,6 +1,6 @@
 import { hostname, userInfo } from 'node:os';
 import type { HeldKey, Order } from '@strandline/core';
-import type { ControlDesk, OrderOptions } from '@strandline/pipeline';
+import { shortKey, type ControlDesk, type OrderOptions } from '@strandline/pipeline';
 import { cliError } from '../errors.js';
 import type { PipelineOptions } from '../options.js';
 import { written, type Streams } from '../streams.js';
@@ -67,7 +67,8 @@ export async function release(
 }
 
 export async function list({ pipeline, desk, streams }: AtControl, options: PipelineOptions): Promise<void> {
-  const { paused, held } = await desk.controls();
+  const { paused, held: whole } = await desk.controls();
+  const held = whole.map((one) => ({ ...one, key: shortKey(one.key) }));
   const rows = held.length === 0 ? '' : table([HEAD, ...held.map(row)]);
   const text = [
     ...(paused === null ? [] : [`${pipeline} is paused, ${orderText(paused)}\n`]),

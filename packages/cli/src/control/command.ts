@@ -6,6 +6,7 @@ import { logFrom } from '../log.js';
 import { withJson, withPipeline, type PipelineOptions } from '../options.js';
 import type { Streams } from '../streams.js';
 import { hold, list, pause, release, resume, type AtControl, type OrderingOptions } from './answers.js';
+import { addRetryAll } from './retry-all.js';
 
 const HELP = `
 It is kept in the offset store, works from any machine that reaches it, and holds until it is taken back, whatever
@@ -17,7 +18,7 @@ Exit codes:
   2    wrong arguments, or a wrong config
 `;
 
-/** Adds `pause`, `resume`, and `keys` with the commands below it. */
+/** Adds `pause`, `resume`, `retry-all`, and `keys` with the commands below it. */
 export function addControl(program: Command, streams: Streams, ended: (exitCode: number) => void): void {
   const run = async (options: PipelineOptions, command: (at: AtControl) => Promise<void>): Promise<void> => {
     logFrom('warn');
@@ -37,6 +38,8 @@ export function addControl(program: Command, streams: Streams, ended: (exitCode:
     .description('end the pause of a pipeline')
     .addHelpText('after', HELP)
     .action((options: PipelineOptions) => run(options, (at) => resume(at, options)));
+
+  addRetryAll(program, streams, ended);
 
   const keys = program
     .command('keys')

@@ -2,6 +2,7 @@ import type { Pipeline, PipelineDesk } from '@strandline/pipeline';
 import { atPipeline } from '../at-pipeline.js';
 import { cliError } from '../errors.js';
 import type { PipelineOptions } from '../options.js';
+import { withWholeKey } from '../resolve-key.js';
 import type { Streams } from '../streams.js';
 
 /** What a command works with: the dead letters of one pipeline, and where its answer goes. */
@@ -12,13 +13,13 @@ export interface Desk {
 }
 
 /** Runs a command on the dead letters of the pipeline that is meant; resolves with the exit code. */
-export function atDesk(
-  options: PipelineOptions,
+export function atDesk<Options extends PipelineOptions & { readonly key?: string }>(
+  options: Options,
   streams: Streams,
-  command: (desk: Desk) => Promise<void>,
+  command: (desk: Desk, options: Options) => Promise<void>,
 ): Promise<number> {
-  return atPipeline(options, streams, lettersOf, (letters, { name }) =>
-    command({ pipeline: name, letters, streams }),
+  return atPipeline(options, streams, lettersOf, async (letters, pipeline) =>
+    command({ pipeline: pipeline.name, letters, streams }, await withWholeKey(pipeline, options)),
   );
 }
 

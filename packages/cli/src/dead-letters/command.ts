@@ -30,13 +30,16 @@ export function addDeadLetters(program: Command, streams: Streams, ended: (exitC
     .command('dead-letters')
     .description('look at what could not be handled, and decide what becomes of it')
     .addHelpText('after', HELP);
-  const run = async (options: PipelineOptions, command: (desk: Desk) => Promise<void>): Promise<void> => {
+  const run = async <Options extends PipelineOptions>(
+    options: Options,
+    command: (desk: Desk, options: Options) => Promise<void>,
+  ): Promise<void> => {
     ended(await atDesk(options, streams, command));
   };
-  const confirmed = async (
+  const confirmed = async <Options extends PipelineOptions & { readonly yes?: true }>(
     what: string | null,
-    options: PipelineOptions & { readonly yes?: true },
-    command: (desk: Desk) => Promise<void>,
+    options: Options,
+    command: (desk: Desk, options: Options) => Promise<void>,
   ): Promise<void> => {
     if (what === null || isConfirmable(what, options.yes, streams)) await run(options, command);
     else ended(exitCodes.usage);
@@ -46,7 +49,7 @@ export function addDeadLetters(program: Command, streams: Streams, ended: (exitC
     .description('list letters, without their payloads')
     .addOption(new Option('--limit <count>', 'so many at most').argParser(parseLimit).default(50))
     .option('--after <number>', 'the ones after this letter')
-    .action((options: ListOptions) => run(options, (desk) => list(desk, options)));
+    .action((options: ListOptions) => run(options, list));
 
   withJson(withPipeline(group.command('show')))
     .description('show one letter in full, with payload and stack')
@@ -59,24 +62,22 @@ export function addDeadLetters(program: Command, streams: Streams, ended: (exitC
       new Option('--state <state>', 'only what waits, or was skipped').choices(['waiting', 'skipped']),
     )
     .action((options: RetryOptions) =>
-      confirmed(isEverything(options) ? 'To retry everything' : null, options, (desk) =>
-        retry(desk, options),
-      ),
+      confirmed(isEverything(options) ? 'To retry everything' : null, options, retry),
     );
 
   withYes(withJson(withPipeline(group.command('skip'))))
     .description('leave out the head of a key, and release the key')
     .requiredOption('-k, --key <key>', 'the key')
-    .action((options: KeyOptions) => confirmed('To skip', options, (desk) => skip(desk, options)));
+    .action((options: KeyOptions) => confirmed('To skip', options, skip));
 
   withYes(withJson(withPipeline(group.command('discard'))))
     .description('give up all letters of a key that wait or were skipped')
     .requiredOption('-k, --key <key>', 'the key')
-    .action((options: KeyOptions) => confirmed('To discard', options, (desk) => discard(desk, options)));
+    .action((options: KeyOptions) => confirmed('To discard', options, discard));
 
   withState(withFilter(withPipeline(group.command('export'))))
     .description('write letters in full as JSON lines, key by key, each in its order')
     .addOption(new Option('--limit <count>', 'so many at most').argParser(parseLimit))
     .option('--json', 'accepted: it is always JSON')
-    .action((options: ExportOptions) => run(options, (desk) => exportLetters(desk, options)));
+    .action((options: ExportOptions) => run(options, exportLetters));
 }

@@ -1,3 +1,4 @@
+import { shortKey } from '@strandline/pipeline';
 import { written } from '../streams.js';
 import type { Desk } from './at-desk.js';
 import { confirm } from '../confirm.js';
@@ -9,7 +10,7 @@ import { amount, json, printable } from '../text.js';
 export async function discard({ pipeline, letters, streams }: Desk, options: KeyOptions): Promise<void> {
   const { key, yes } = options;
   await confirm(
-    `Give up all letters of the key ${printable(key)} that wait or were skipped? Nothing brings them back.`,
+    `Give up all letters of the key ${printable(shortKey(key))} that wait or were skipped? Nothing brings them back.`,
     yes,
     streams,
   );
@@ -20,6 +21,6 @@ export async function discard({ pipeline, letters, streams }: Desk, options: Key
     streams.stdout,
     options.json === true
       ? json({ pipeline, counts, discarded })
-      : `${amount(discarded, 'letter')} of the key ${printable(key)} discarded\n${countsLine(pipeline, counts)}`,
+      : `${amount(discarded, 'letter')} of the key ${printable(shortKey(key))} discarded\n${countsLine(pipeline, counts)}`,
   );
 }

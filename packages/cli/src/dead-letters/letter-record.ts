@@ -5,6 +5,7 @@ import {
   type EventRecord,
   type Failure,
 } from '@strandline/core';
+import { shortKey } from '@strandline/pipeline';
 
 /** A letter in full, payload included, as JSON can hold it: what `show` and `export` tell. */
 export interface LetterRecord extends Pick<DeadLetter, 'id' | 'place' | 'state' | 'reason' | 'parkedAt'> {
@@ -44,7 +45,7 @@ export function letterSummary(letter: DeadLetter): LetterSummary {
     state,
     reason,
     parkedAt,
-    key: event.key,
+    key: shortKey(event.key),
     event: event.id,
     type: event.type,
     position: event.position,

@@ -1,4 +1,5 @@
 import type { LetterState } from '@strandline/core';
+import { shortKey } from '@strandline/pipeline';
 import { written } from '../streams.js';
 import type { Desk } from './at-desk.js';
 import { confirm } from '../confirm.js';
@@ -27,7 +28,8 @@ export async function retry({ pipeline, letters, streams }: Desk, options: Retry
     const question = `Release everything? ${countsLine(pipeline, await letters.counts()).trimEnd()}.`;
     await confirm(question, yes, streams);
   }
-  const keys = await letters.retry({ ...filterOf(options), ...(state === undefined ? {} : { state }) });
+  const released = await letters.retry({ ...filterOf(options), ...(state === undefined ? {} : { state }) });
+  const keys = released.map((key) => shortKey(key));
   const counts = await letters.counts();
   await written(
     streams.stdout,

@@ -1,4 +1,5 @@
 import type { FailureHistory, ShortError } from '@strandline/core';
+import { shortKey } from '@strandline/pipeline';
 import { cliError } from '../errors.js';
 import { written } from '../streams.js';
 import type { Desk } from './at-desk.js';
@@ -38,7 +39,7 @@ function describe({ event, failure, ...letter }: LetterRecord): string {
     ['reason', letter.reason],
     ['parked at', letter.parkedAt],
     ['place', String(letter.place)],
-    ['key', event.key],
+    ['key', shortKey(event.key)],
     ['event', event.id],
     ['type', event.type],
     ['table', event.table],

@@ -1,3 +1,4 @@
+import { shortKey } from '@strandline/pipeline';
 import { cliError, type CliError } from '../errors.js';
 import { written } from '../streams.js';
 import type { Desk } from './at-desk.js';
@@ -16,7 +17,7 @@ export interface KeyOptions extends PipelineOptions {
 export async function skip({ pipeline, letters, streams }: Desk, options: KeyOptions): Promise<void> {
   const { key, yes } = options;
   await confirm(
-    `Leave out the first letter that waits of the key ${printable(key)}, and release the key?`,
+    `Leave out the first letter that waits of the key ${printable(shortKey(key))}, and release the key?`,
     yes,
     streams,
   );
@@ -27,14 +28,14 @@ export async function skip({ pipeline, letters, streams }: Desk, options: KeyOpt
     streams.stdout,
     options.json === true
       ? json({ pipeline, counts, skipped: letterSummary(skipped) })
-      : `letter ${skipped.id} (event ${printable(skipped.event.id)}) skipped, key ${printable(key)} released\n${countsLine(pipeline, counts)}`,
+      : `letter ${skipped.id} (event ${printable(skipped.event.id)}) skipped, key ${printable(shortKey(key))} released\n${countsLine(pipeline, counts)}`,
   );
 }
 
 export function nothingOf(key: string): CliError {
   return cliError(
     'CLI_NOTHING_FOUND',
-    `The key ${printable(key)} has no such letter: nothing was changed.`,
+    `The key ${printable(shortKey(key))} has no such letter: nothing was changed.`,
     'strandline dead-letters list tells the keys.',
   );
 }

@@ -20,8 +20,8 @@ It works from anywhere that reaches the offset store and the source, whether the
 nothing. What can't be asked is named, and the rest is shown. The owner tells about once a second how it is.
 
 Exit codes:
-  0    every pipeline has an owner, at work or idle
-  1    one has none, or one of its places can't be reached, or keys hold its log until somebody acts: see the lines with !
+  0    every pipeline has an owner, and is delivering or idle
+  1    one has no owner, an unreachable server, parked, halted or held keys, hung handlers or an open circuit breaker: see the lines with !
   2    wrong arguments, or a wrong config
 `;
 

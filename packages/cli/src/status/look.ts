@@ -8,9 +8,9 @@ import {
   type Offset,
   type OffsetStore,
 } from '@strandline/core';
-import type { Pipeline } from '@strandline/pipeline';
+import type { Pipeline, PipelineDesk } from '@strandline/pipeline';
 import { createLog } from '../log.js';
-import { lookAt, type Looked } from './looked.js';
+import { lookAt, valueOf, type Looked } from './looked.js';
 
 /** All that can be seen of a pipeline from outside. */
 export interface Seen {
@@ -24,19 +24,23 @@ export interface Seen {
   readonly log: Looked<LogState>;
   /** Null without a place for dead letters. */
   readonly letters: Looked<LetterCounts> | null;
+  /** Keys that wait for an operator or a scheduled retry; null or absent when it is not known. */
+  readonly parkedKeys?: number | null;
 }
 
 /** Asks the offset store, the source and the dead-letter table at once, and touches nothing. */
 export async function lookAtPipeline({ name, offsets, source, deadLetters }: Pipeline): Promise<Seen> {
-  const [offset, instances, bookmarks, controls, log, letters] = await Promise.all([
+  const [offset, instances, bookmarks, controls, log, letters, parked] = await Promise.all([
     lookAt(() => offsets.load(name)),
     lookAt(() => offsets.instances.list(name)),
     lookAt(() => offsets.bookmarks.list(name)),
     lookAt(() => controlsOf(offsets, name)),
     lookAt((signal) => source.inspect({ pipeline: name, signal, log: createLog('silent') })),
     deadLetters === null ? null : lookAt(() => deadLetters.counts()),
+    lookAt(async () => (deadLetters as Partial<PipelineDesk> | null)?.parkedKeys?.()),
   ]);
-  return { pipeline: name, at: Date.now(), offset, instances, bookmarks, controls, log, letters };
+  const parkedKeys = valueOf(parked) ?? null;
+  return { pipeline: name, at: Date.now(), offset, instances, bookmarks, controls, log, letters, parkedKeys };
 }
 
 /** A store of an older copy of the packages, which a config may bring, has none. */

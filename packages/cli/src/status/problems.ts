@@ -2,6 +2,7 @@ import type { Order } from '@strandline/core';
 import type { InstanceDetails } from '@strandline/pipeline';
 import { orderText } from '../control/answers.js';
 import { amount } from '../text.js';
+import { deliveryProblems } from './delivery.js';
 import type { Instance, Instances } from './instances.js';
 import type { Unasked } from './looked.js';
 
@@ -9,6 +10,7 @@ import type { Unasked } from './looked.js';
 interface Known extends Instances {
   readonly pausedBy: Order | null;
   readonly heldKeys: { readonly count: number } | null;
+  readonly parkedKeys: number | null;
   /** Null when there is none. */
   readonly offset: unknown;
   readonly unasked: readonly Unasked[];
@@ -22,11 +24,11 @@ const PLACES: Readonly<Record<Unasked['place'], string>> = {
 };
 
 /**
- * What needs somebody: each makes the exit code 1. Keys that are parked or tried again are what the policy is for, and
- * a full window is how work is bounded: these are told, and no problem.
+ * What needs somebody: each makes the exit code 1. Keys in backoff, overflowing keys and a full window resolve
+ * themselves, and are only shown.
  */
 export function problemsOf(report: Known): string[] {
-  const { owner, owners, unasked, pausedBy, heldKeys } = report;
+  const { owner, owners, unasked, pausedBy, heldKeys, parkedKeys } = report;
   return [
     ...unasked.map(
       ({ place, code, message }) =>
@@ -36,6 +38,11 @@ export function problemsOf(report: Known): string[] {
     ...(heldKeys === null || heldKeys.count === 0
       ? []
       : [`${amount(heldKeys.count, 'key')} held: what comes of them holds the log. strandline keys release`]),
+    ...(parkedKeys === null || parkedKeys === 0
+      ? []
+      : [
+          `${amount(parkedKeys, 'key')} parked: their events are not delivered. See strandline dead-letters list, then strandline retry-all`,
+        ]),
     ...(owner === null ? ownerless(report) : owners.flatMap(problemsOfOwner)),
     ...unowned(report),
   ];
@@ -85,6 +92,7 @@ function problemsOfOwner({ details }: Instance): string[] {
   if (details === null) return ['its owner is of a version whose report this one can not read'];
   const { halted, full, offsetsAvailable, lettersAvailable, source } = details;
   return [
+    ...deliveryProblems(details),
     ...(halted > 0
       ? [`${amount(halted, 'key')} halted: they hold the log. Correct the cause, and retry or restart`]
       : []),

@@ -1,5 +1,5 @@
 import type { HeldKey, LetterCounts, Order } from '@strandline/core';
-import { mergeDetails, type InstanceDetails } from '@strandline/pipeline';
+import { mergeDetails, shortKey, type InstanceDetails } from '@strandline/pipeline';
 import { sortInstances, type Instances } from './instances.js';
 import { lagOf, type Lag } from './lag.js';
 import type { Seen } from './look.js';
@@ -31,6 +31,8 @@ export interface StatusReport extends Instances {
     readonly retainedBytes: number | null;
   } | null;
   readonly letters: LetterCounts | null;
+  /** Those of `letters.keys` that wait for an operator or a scheduled retry, and are not being delivered. */
+  readonly parkedKeys: number | null;
   readonly bookmarks: number | null;
   /** Who has paused the pipeline; null when nobody has, or it can't be asked. */
   readonly pausedBy: Order | null;
@@ -61,9 +63,13 @@ export function reportOf(seen: Seen): StatusReport {
     lag: lagOf(offset, log, detailsOf(instances)),
     log: log && { head: log.head, earliest: log.earliest, retainedBytes: log.retainedBytes },
     letters: seen.letters && valueOf(seen.letters),
+    parkedKeys: seen.parkedKeys ?? null,
     bookmarks: valueOf(seen.bookmarks)?.length ?? null,
     pausedBy: controls?.paused ?? null,
-    heldKeys: controls && { count: controls.held.length, first: controls.held.slice(0, NAMED) },
+    heldKeys: controls && {
+      count: controls.held.length,
+      first: controls.held.slice(0, NAMED).map((one) => ({ ...one, key: shortKey(one.key) })),
+    },
     unasked: unaskedOf(seen),
   };
   return { ...rest, problems: problemsOf(rest) };

@@ -2,6 +2,7 @@ import type { InstanceDetails } from '@strandline/pipeline';
 import type { Ansis } from 'ansis';
 import { amount, printable, table } from '../text.js';
 import { orderText } from '../control/answers.js';
+import { deliveryFacts } from './delivery.js';
 import type { Instance } from './instances.js';
 import { errorText, partitionsText } from './problems.js';
 import { detailsOf, type StatusReport } from './report.js';
@@ -34,7 +35,7 @@ export function statusText(report: StatusReport, ink: Ansis): string {
     ...others.map((one) => [one.state, instanceText(one)] as const),
     ['saved', offset === null ? savedNothing(report) : savedText(offset)],
     ['lag', lagText(report)],
-    ...(details === null ? [] : workOf(details)),
+    ...(details === null ? [] : [...workOf(details), ...deliveryFacts(details)]),
     ...lettersOf(report),
     ...pruneOf(details),
     ['bookmarks', bookmarks === null ? UNKNOWN : String(bookmarks)],

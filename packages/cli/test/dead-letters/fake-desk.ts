@@ -77,6 +77,10 @@ export class FakeDesk implements PipelineDesk {
     return Promise.resolve(this.letters.find((one) => one.id === id) ?? null);
   }
 
+  async parkedKeys(): Promise<number> {
+    return (await this.counts()).keys;
+  }
+
   counts(): Promise<LetterCounts> {
     const waiting = this.letters.filter(({ state }) => state === 'waiting');
     return Promise.resolve({

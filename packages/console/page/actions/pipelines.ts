@@ -1,5 +1,6 @@
 import { ofPipeline, post } from '../api/client.ts';
 import { askFirst } from '../state/question.ts';
+import { amount } from '../text/numbers.ts';
 import { act, signature } from './act.ts';
 
 export async function pausePipeline(pipeline: string): Promise<void> {
@@ -28,5 +29,18 @@ export async function resumePipeline(pipeline: string): Promise<void> {
     `Resume ${pipeline}`,
     () => post(ofPipeline(pipeline, '/resume'), signature()),
     () => `${pipeline} goes on.`,
+  );
+}
+
+export async function retryAll(pipeline: string): Promise<void> {
+  await act(
+    'Retry all',
+    () =>
+      post<{ parked: number; live: number; complete: boolean }>(
+        ofPipeline(pipeline, '/retry-all'),
+        signature(),
+      ),
+    ({ parked, live, complete }) =>
+      `${amount(parked + live, 'key')} will run again, in order.${complete ? '' : ' Another process with failing keys did not reply.'}`,
   );
 }

@@ -1,35 +1,15 @@
 import type { PipelineAnswer, StrandAnswer } from '@strandline/admin';
 import { amount } from '../text/numbers.ts';
 import { seconds, span } from '../text/times.ts';
-
-/** How bad it is: nothing goes on, a key or the log stands, somebody has ordered it or it heals by itself. */
-export type Severity = 'down' | 'stands' | 'notice';
-
-/** Something that wants somebody to look. */
-export interface Concern {
-  readonly severity: Severity;
-  /** Of the key that it is about; null when it is about the pipeline. */
-  readonly strand: StrandAnswer | null;
-  /** A key of which nothing is live, such as a parked one. */
-  readonly key: string | null;
-  /** What is the matter, since when. */
-  readonly what: string;
-  /** The error behind it. */
-  readonly why: string | null;
-  /** What waits for it. */
-  readonly holdsUp: string | null;
-  /** Where more is to be seen. */
-  readonly leadsTo: 'key' | 'oldest' | 'failing' | 'held' | 'letters' | 'health' | 'none';
-  /** How many keys it stands for, where it is about several. */
-  readonly keys?: number;
-}
+import type { Concern, Severity } from './concern.ts';
+import { deliveryConcerns } from './delivery.ts';
 
 /** Keys in trouble that are named one by one; the others are counted. */
 export const NAMED = 6;
 /** Milliseconds that a key may fail before it counts as stuck: what a second try heals is no trouble. */
 const FRESH = 10_000;
 
-const ORDER: readonly Severity[] = ['down', 'stands', 'notice'];
+const ORDER: readonly Severity[] = ['down', 'outage', 'stands', 'notice'];
 
 /**
  * What somebody should know first, the worst first: what is down, then keys that stand, then what is only to be known.
@@ -45,6 +25,7 @@ export function concernsOf(
 ): Concern[] {
   const concerns = [
     ...ofPipeline(pipeline),
+    ...deliveryConcerns(pipeline, now),
     ...(strands ?? []).slice(0, NAMED).map((strand) => ofStrand(strand, now)),
     ...ofOthers(pipeline, strands),
     ...ofLetters(pipeline),
@@ -65,7 +46,10 @@ function ofPipeline({ look, health, state }: PipelineAnswer): Concern[] {
       why: `${code ?? name}: ${message}`,
       leadsTo: 'health',
     });
-  } else if (!health.ready || !health.advancing) {
+  } else if (
+    !health.ready ||
+    ((!health.advancing || health.delivering === false) && look.breaker?.state !== 'open')
+  ) {
     concerns.push({
       ...NONE,
       severity: 'down',
@@ -198,7 +182,10 @@ function ofLetters({ look }: PipelineAnswer): Concern[] {
     look.parked === 1
       ? 'parked: its events wait in the dead letters'
       : `${amount(look.parked, 'key')} parked: their events wait in the dead letters.`;
-  return [...full, { ...NONE, severity: 'notice', key: some ?? null, what, leadsTo: 'letters' }];
+  // Keys that are being released are delivering.
+  const keys = look.parked - look.releasing;
+  const severity = keys > 0 ? 'stands' : 'notice';
+  return [...full, { ...NONE, severity, keys, key: some ?? null, what, leadsTo: 'letters' }];
 }
 
 /** How the whole is, in a few words. */
@@ -208,6 +195,8 @@ export function verdictOf(
 ): { readonly tone: 'good' | 'warn' | 'bad' | 'calm'; readonly text: string } {
   if (concerns.some(({ severity }) => severity === 'down'))
     return { tone: 'bad', text: 'It does not work: it needs somebody now' };
+  if (concerns.some(({ severity }) => severity === 'outage'))
+    return { tone: 'bad', text: 'The destination is failing: delivery resumes when it recovers' };
   const standing = concerns
     .filter(({ severity }) => severity === 'stands')
     .reduce((sum, { keys = 1 }) => sum + keys, 0);

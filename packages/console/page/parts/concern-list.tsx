@@ -1,5 +1,5 @@
 import type { JSX } from 'preact';
-import type { Concern } from '../attention/attention.ts';
+import type { Concern } from '../attention/concern.ts';
 import { ALL_LETTERS, href, type Route } from '../place/route.ts';
 import { now } from '../state/live.ts';
 import { due } from '../text/times.ts';
@@ -8,7 +8,12 @@ import { KeyActions } from './key-actions.tsx';
 import { Panel } from './panel.tsx';
 import { Foreign, KeyText } from './text.tsx';
 
-const WORDS = { down: ['bad', 'now'], stands: ['warn', 'stuck'], notice: ['calm', 'to know'] } as const;
+const WORDS = {
+  down: ['bad', 'now'],
+  outage: ['bad', 'outage'],
+  stands: ['warn', 'stuck'],
+  notice: ['calm', 'to know'],
+} as const;
 
 /** What wants somebody to look, with what to press. */
 export function ConcernList({

@@ -39,9 +39,10 @@ export function HealthView({ pipeline }: { readonly pipeline: PipelineAnswer }):
           <Badge tone={health.ready ? 'good' : 'bad'}>{health.ready ? 'ready' : 'not ready'}</Badge>{' '}
           <Badge tone={health.advancing ? 'good' : 'bad'}>
             {health.advancing ? 'advancing' : 'not advancing'}
-          </Badge>
+          </Badge>{' '}
+          {health.delivering === false && <Badge tone="bad">not delivering</Badge>}
         </p>
-        {health.reasons.map((reason) => (
+        {[...health.reasons, ...(health.warnings ?? [])].map((reason) => (
           <p key={reason} class="why">
             {reason}
           </p>

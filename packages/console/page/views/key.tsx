@@ -16,6 +16,7 @@ import { usePolled } from '../state/polled.ts';
 import { amount, count } from '../text/numbers.ts';
 import { ago, clock, due, span } from '../text/times.ts';
 import { visible } from '../text/visible.ts';
+import { RecordedEvents } from './recorded-events.tsx';
 import { Timeline } from './timeline.tsx';
 import { WaitingEvents } from './waiting-events.tsx';
 
@@ -41,6 +42,7 @@ export function KeyView({
       </PageTitle>
       <ProblemBox problem={problem} />
       {answer !== null && <Life pipeline={pipeline.name} answer={answer} letters={waits} />}
+      {answer !== null && pipeline.history && <RecordedEvents pipeline={pipeline.name} name={name} />}
     </>
   );
 }

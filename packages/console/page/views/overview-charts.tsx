@@ -32,10 +32,16 @@ export function OverviewCharts({ pipeline }: { readonly pipeline: string }): JSX
             now: rate(newest?.admitted),
           },
           {
-            name: 'settled',
+            name: 'succeeded',
             colour: 'series-2',
-            values: values(({ settled }) => settled),
-            now: rate(newest?.settled),
+            values: values(({ succeeded }) => succeeded),
+            now: rate(newest?.succeeded),
+          },
+          {
+            name: 'parked',
+            colour: 'series-4',
+            values: values(({ parked }) => parked),
+            now: rate(newest?.parked),
           },
           {
             name: 'failed, tried again',

@@ -15,6 +15,7 @@ import { usePolled } from '../state/polled.ts';
 import { bytes, count, percent } from '../text/numbers.ts';
 import { seconds } from '../text/times.ts';
 import { visible } from '../text/visible.ts';
+import { ErrorGroups } from './error-groups.tsx';
 import { OverviewCharts } from './overview-charts.tsx';
 import { OwnerLine } from './owner-line.tsx';
 
@@ -53,6 +54,7 @@ export function OverviewView({ pipeline }: { readonly pipeline: PipelineAnswer }
       <p class={`verdict ${verdict.tone}`}>{verdict.text}</p>
       {state === 'standby' && <OwnerLine pipeline={name} />}
       <ConcernList pipeline={name} concerns={concerns} />
+      <ErrorGroups pipeline={name} />
       <OverviewCharts pipeline={name} />
       <Panel title="Now">
         <Facts
@@ -61,6 +63,9 @@ export function OverviewView({ pipeline }: { readonly pipeline: PipelineAnswer }
             ['Epoch', pipeline.epoch === null ? '–' : String(pipeline.epoch)],
             ['Source', `${pipeline.source}${look.source === null ? '' : `, ${look.source.state}`}`],
             ['Log not read yet', bytes(look.source?.lagBytes)],
+            ['Circuit breaker', look.breaker?.state ?? '–'],
+            ['Events succeeded', count(look.succeeded)],
+            ['Events parked or skipped', count(look.parkedEvents + look.skippedEvents)],
             ['Live keys', count(look.strands)],
             ['Handlers running', count(look.running)],
             ['Unsettled events', `${count(look.unsettled)} of ${count(pipeline.window.events)}`],

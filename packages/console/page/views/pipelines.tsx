@@ -21,7 +21,7 @@ export function PipelinesView(): JSX.Element {
               <th>Pipeline</th>
               <th>State</th>
               <th class="wide">How it is</th>
-              <th class="number">Events/s</th>
+              <th class="number">Succeeded/s</th>
               <th class="number">Unsettled</th>
               <th class="number">Behind</th>
             </tr>
@@ -53,8 +53,8 @@ function Row({ pipeline }: { readonly pipeline: PipelineAnswer }): JSX.Element {
       <td class="wide">
         <Badge tone={verdict.tone}>{verdict.text}</Badge>
       </td>
-      <td class="number" data-label="Events/s">
-        {rate(sample?.settled)}
+      <td class="number" data-label="Succeeded/s">
+        {rate(sample?.succeeded)}
       </td>
       <td class="number" data-label="Unsettled">
         {count(look.unsettled)}

@@ -1,5 +1,6 @@
 import type { Strand } from '@strandline/core';
 import { LinkedSet, type Linked } from '../support/linked-set.js';
+import { HUNG_AFTER } from '../telemetry/hung-calls.js';
 import { reportTimeoutEnd, timeOut } from './failures.js';
 import type { TurnContext } from './handler-context.js';
 import { NOT_CALLED } from './handlers.js';
@@ -7,6 +8,8 @@ import type { SessionContext } from './session-context.js';
 
 /** Sweeps per `handlerTimeout`, so a call times out after 1 to 1.25 times that. A timer for each call would cost more. */
 const SWEEPS = 4;
+/** Milliseconds between sweeps for hung calls when there is no `handlerTimeout`. */
+const HUNG_SWEEP_INTERVAL = 1_000;
 
 /** A handler that has not ended when it should have. */
 export interface StuckTurn {
@@ -42,7 +45,7 @@ class Slot implements Linked<Slot> {
   sweeps = 0;
   /** Unix milliseconds. */
   startedAt = 0;
-  /** On the monotonic clock; null until the call times out. */
+  /** On the monotonic clock; null until the call times out or is reported as hung. */
   stuckAt: number | null = null;
   readonly fulfilled: (result: unknown) => void;
   readonly rejected: (error: unknown) => void;
@@ -63,13 +66,17 @@ export class InFlight {
   readonly #ended: CallEnded;
   readonly #free: Slot[] = [];
   readonly #busy = new LinkedSet<Slot>();
-  readonly #sweeper: NodeJS.Timeout | undefined;
+  readonly #sweeper: NodeJS.Timeout;
+  /** Without a timeout, a hung call is only reported. */
+  readonly #hasTimeout: boolean;
 
   constructor(context: SessionContext, ended: CallEnded) {
     this.#context = context;
     this.#ended = ended;
     const { handlerTimeout } = context.config;
-    if (handlerTimeout < Infinity) this.#sweeper = setInterval(this.#sweep, handlerTimeout / SWEEPS).unref();
+    this.#hasTimeout = handlerTimeout < Infinity;
+    const interval = this.#hasTimeout ? handlerTimeout / SWEEPS : HUNG_SWEEP_INTERVAL;
+    this.#sweeper = setInterval(this.#sweep, interval).unref();
   }
 
   add(strand: Strand, ctx: TurnContext, result: PromiseLike<unknown>, startedAt: number): void {
@@ -94,7 +101,8 @@ export class InFlight {
   /** Longest-running first. */
   *turns(): Generator<RunningTurn> {
     for (const { strand, ctx, stuckAt, startedAt } of this.#busy)
-      if (strand !== null && ctx !== null) yield { strand, context: ctx, stuck: stuckAt !== null, startedAt };
+      if (strand !== null && ctx !== null)
+        yield { strand, context: ctx, stuck: this.#hasTimeout && stuckAt !== null, startedAt };
   }
 
   keys(): string[] {
@@ -103,6 +111,7 @@ export class InFlight {
 
   /** The timed-out calls, oldest first. */
   stuck(): StuckTurn[] {
+    if (!this.#hasTimeout) return [];
     const now = performance.now();
     return [...this.#busy].flatMap(({ strand, stuckAt }) => {
       if (strand === null || stuckAt === null) return [];
@@ -132,17 +141,18 @@ export class InFlight {
 
   readonly #sweep = (): void => {
     const { executor, history, signals } = this.#context;
+    const sweeps = this.#hasTimeout ? SWEEPS : HUNG_AFTER / HUNG_SWEEP_INTERVAL;
     for (const slot of this.#busy) {
       const { strand, ctx } = slot;
       slot.sweeps += 1;
-      if (slot.sweeps <= SWEEPS || slot.stuckAt !== null || strand === null || ctx === null) continue;
+      if (slot.sweeps <= sweeps || slot.stuckAt !== null || strand === null || ctx === null) continue;
       const { event } = strand.head;
-      executor.markStuck(strand);
+      if (this.#hasTimeout) executor.markStuck(strand);
       history.addHead(strand, 'stuck');
       slot.stuckAt = performance.now();
       timeOut(this.#context, event, ctx);
     }
     // Timed-out handlers no longer count against the concurrency.
-    signals.dispatch();
+    if (this.#hasTimeout) signals.dispatch();
   };
 }

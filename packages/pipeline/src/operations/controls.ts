@@ -1,6 +1,7 @@
 import type { Controls, HeldKey, Order } from '@strandline/core';
 import { changeControls, type Edit } from '../session/change-controls.js';
 import type { Intervention, InterventionOptions } from '../session/interventions.js';
+import { isSameKey } from '../support/short-key.js';
 import { requireSession, type OperationsContext } from './context.js';
 import { checkKey, orderOf, withHeld, withoutHeld, type OrderOptions } from './control-limits.js';
 
@@ -86,7 +87,7 @@ export class ControlOperations implements ControlDesk {
     const order = { key, ...orderOf(options) };
     let held: HeldKey = order;
     const { changed, here } = await this.#change((read) => {
-      const known = read.held.find((one) => one.key === key);
+      const known = read.held.find((one) => isSameKey(one.key, key));
       held = known ?? order;
       return known === undefined ? withHeld(read, order) : null;
     });
@@ -96,8 +97,8 @@ export class ControlOperations implements ControlDesk {
   async release(key: string): Promise<Ordered & { readonly was: HeldKey | null }> {
     let was: HeldKey | null = null;
     const { changed, here } = await this.#change((read) => {
-      was = read.held.find((one) => one.key === key) ?? null;
-      return was === null ? null : withoutHeld(read, key);
+      was = read.held.find((one) => isSameKey(one.key, key)) ?? null;
+      return was === null ? null : withoutHeld(read, was.key);
     });
     return { was, changed, here };
   }

@@ -6,11 +6,13 @@ import type {
   LetterCounts,
   LetterFilter,
   LetterLimits,
+  LetterOverview,
   MigrationReport,
 } from '@strandline/core';
 import { pipelineError } from '../support/errors.js';
 import { sum, sumFields } from '../support/sums.js';
 import type { OperationsContext } from './context.js';
+import { overviewOf } from './letter-overview.js';
 
 const PAGE = 100;
 /** Dead letters buffered per partition during a merge. */
@@ -38,6 +40,8 @@ export interface PipelineDesk {
   /** By its number in the table. */
   show(id: string): Promise<DeadLetter | null>;
   counts(): Promise<LetterCounts>;
+  /** The number of keys that wait for an operator or a scheduled retry. Keys that are released or overflowing do not count. */
+  parkedKeys(): Promise<number>;
   /**
    * Releases the keys of the letters that fit, all when there is no filter; those that were skipped wait again, behind
    * what their keys have. Tells the keys.
@@ -94,6 +98,15 @@ export class DeadLetterOperations implements PipelineDesk {
 
   async counts(): Promise<LetterCounts> {
     return sumFields(await this.#each((client, name) => client.counts(name)), ['keys', 'waiting', 'skipped']);
+  }
+
+  async parkedKeys(): Promise<number> {
+    return sum(await this.query((overview, name) => overview.parkedKeys(name)));
+  }
+
+  /** One answer for each partition. */
+  query<T>(ask: (overview: LetterOverview, name: string) => Promise<T>): Promise<T[]> {
+    return this.#each((client, name) => ask(overviewOf(client), name));
   }
 
   async retry(filter: LetterFilter = {}): Promise<readonly string[]> {

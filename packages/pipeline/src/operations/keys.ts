@@ -2,6 +2,7 @@ import { shortError } from '@strandline/core';
 import { unknownEvent } from '../session/interventions.js';
 import { eventOf, letterViewOf, liveViewOf, NAMED_LETTERS, type KeyView } from '../status/key-view.js';
 import { listStrands, type StrandList, type StrandQuery } from '../status/strand-list.js';
+import { isSameKey } from '../support/short-key.js';
 import { hasKey, notOwner, requireSession, sessionWith, type OperationsContext } from './context.js';
 import type { PipelineDesk } from './dead-letters.js';
 
@@ -50,7 +51,7 @@ export class KeyOperations {
       owned,
       ...live,
       ...letters,
-      held: controls.held.find((one) => one.key === key) ?? null,
+      held: controls.held.find((one) => isSameKey(one.key, key)) ?? null,
       paused: controls.paused,
       happenings: history.of(key),
     };

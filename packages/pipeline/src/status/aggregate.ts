@@ -13,6 +13,8 @@ import { NO_COUNTS, type PartitionStatus, type RunnerStatus } from './status.js'
 const PAUSE_ORDER: readonly PauseReason[] = ['operator', 'offsets', 'window', 'key', 'handlers'];
 const SOURCE_ORDER = ['reconnecting', 'snapshot', 'paused', 'streaming', 'closed'] as const;
 
+const BREAKER_ORDER = ['open', 'recovering'];
+
 const COUNTS = Object.keys(NO_COUNTS) as (keyof ExecutorCounts)[];
 
 /** The status of a process, from those of its partitions in order. */
@@ -35,6 +37,10 @@ export function aggregateStatus(
     savedWatermark: known(all, 'savedWatermark').join(' ') || null,
     epoch: epochs.length === 0 ? null : Math.max(...epochs),
     source: mergeSources(known(owned, 'source')),
+    ...sumFields(owned, ['succeeded', 'parkedEvents', 'skippedEvents']),
+    hungCalls: all.flatMap(({ hungCalls }) => hungCalls).sort((a, b) => b.age - a.age),
+    // The partitions of a process share one breaker.
+    breaker: known(owned, 'breaker')[0] ?? null,
     stuckTurns: owned.flatMap(({ stuckTurns }) => stuckTurns).sort((a, b) => b.age - a.age),
     releasing: owned.flatMap(({ releasing }) => releasing),
     fullKeys: owned.flatMap(({ fullKeys }) => fullKeys),
@@ -52,7 +58,10 @@ export function mergeDetails(all: readonly InstanceDetails[]): InstanceDetails {
   const partitions = known(all, 'partitions');
   return {
     ...common,
-    ...sumFields(all, ['full', 'releasing']),
+    ...sumFields(all, ['full', 'releasing', 'parkedEvents', 'skippedEvents', 'hung']),
+    succeeded: sumOrNull(all.map(({ succeeded }) => succeeded)),
+    hungFor: Math.max(...known(all, 'hungFor')),
+    breaker: mergeBreakers(known(all, 'breaker')),
     watermark: mergeWatermarks(known(all, 'watermark')),
     watermarkAge: common.settledBefore === null ? null : Math.max(0, ...known(all, 'watermarkAge')),
     source: mergeSources(known(all, 'source')),
@@ -110,6 +119,10 @@ function mergeSources<State>(all: readonly SourceFigures<State>[]): Required<Sou
     lagEvents: sumOrNull(all.map(({ lagEvents }) => lagEvents)),
     reconnects: sum(known(all, 'reconnects')),
   };
+}
+
+function mergeBreakers(all: readonly NonNullable<InstanceDetails['breaker']>[]): InstanceDetails['breaker'] {
+  return BREAKER_ORDER.flatMap((state) => all.filter((one) => one.state === state))[0] ?? all[0] ?? null;
 }
 
 function mergeRates(all: readonly Rates[]): Rates | null {

@@ -70,6 +70,23 @@ const detailsSchema = z.object({
   releasing: number,
   /** Events settled by this owner. */
   settled: number,
+  /** What became of them; see `Outcomes`. Null and 0 in the report of an older version. */
+  succeeded: number.nullable().default(null),
+  parkedEvents: number.default(0),
+  skippedEvents: number.default(0),
+  /** Hung handler calls, and the age of the oldest. */
+  hung: number.default(0),
+  hungFor: number.default(0),
+  /** See `BreakerStatus`. */
+  breaker: z
+    .object({
+      state: text,
+      since: text.nullable(),
+      nextProbeAt: text.nullable(),
+      throttledUntil: text.nullable(),
+    })
+    .nullable()
+    .default(null),
   /** Events per second over the last ten. */
   rates: z.object({ admitted: number, settled: number }).nullable(),
   /** The oldest event that is not settled; its age since its transaction committed. */

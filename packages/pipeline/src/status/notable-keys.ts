@@ -1,6 +1,6 @@
-import { cut, shortError, type Strand } from '@strandline/core';
+import { shortError, type Strand } from '@strandline/core';
 import type { InstanceDetails } from './instance-details.js';
-import { LONGEST_KEY } from './instance-details.js';
+import { canonicalKey } from '../support/short-key.js';
 import { Top } from '../support/top.js';
 
 /** How many of each kind a report names. */
@@ -33,7 +33,7 @@ export function notableKeys(strands: Iterable<Strand>, now: number): NotableKeys
   }
   return {
     failing: failing.items.map((strand) => ({
-      key: cut(strand.key, LONGEST_KEY),
+      key: canonicalKey(strand.key),
       state: strand.state,
       events: strand.length,
       attempt: strand.attempt,
@@ -41,7 +41,7 @@ export function notableKeys(strands: Iterable<Strand>, now: number): NotableKeys
       nextTryIn: strand.state === 'backoff' ? seconds(Math.max(0, strand.dueAt - now)) : null,
       error: shortError(strand.lastError),
     })),
-    hot: hot.items.map(({ key, length }) => ({ key: cut(key, LONGEST_KEY), events: length })),
+    hot: hot.items.map(({ key, length }) => ({ key: canonicalKey(key), events: length })),
     partial,
   };
 }

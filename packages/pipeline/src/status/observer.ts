@@ -1,6 +1,8 @@
 import { cut, shortError } from '@strandline/core';
 import type { PruneFigures } from '../prune/figures.js';
 import type { SessionView } from '../session/view.js';
+import { canonicalKey } from '../support/short-key.js';
+import { NO_OUTCOMES } from '../telemetry/counters.js';
 import {
   LONGEST_ID,
   LONGEST_KEY,
@@ -15,6 +17,10 @@ import { TurnAges } from './turn-ages.js';
 
 export const NO_DETAILS: InstanceDetails = {
   ...NO_COUNTS,
+  ...NO_OUTCOMES,
+  hung: 0,
+  hungFor: 0,
+  breaker: null,
   paused: null,
   watermark: null,
   settledBefore: null,
@@ -69,8 +75,13 @@ export class Observer {
     const now = performance.now();
     const { state, lagBytes, lagEvents = null, reconnects } = session.stream.status();
     const { fullKeys, releasing, lettersAvailable, suspecting } = deadLetters?.status() ?? NO_DEAD_LETTERS;
+    const hung = session.counters.hung.list();
     return {
       ...executor.counts(),
+      ...session.counters.sessionOutcomes(executor.progress.settled),
+      hung: hung.length,
+      hungFor: seconds(hung[0]?.age ?? 0),
+      breaker: breakerOf(session),
       ...notableKeys(executor.strands.values(), now),
       paused: session.backpressure.reason,
       watermark: cut(executor.progress.watermark, LONGEST_POSITION),
@@ -98,7 +109,7 @@ export class Observer {
       const { strand, stuck } = turn;
       const { head, attempt } = strand;
       turns.push({
-        key: cut(strand.key, LONGEST_KEY),
+        key: canonicalKey(strand.key),
         id: cut(head.event.id, LONGEST_ID),
         attempt,
         age: seconds(age(turn)),
@@ -110,11 +121,17 @@ export class Observer {
   }
 }
 
+/** Without the error: a report may be stored where error texts must not be. */
+function breakerOf({ dispatcher }: SessionView): InstanceDetails['breaker'] {
+  const { state, since, nextProbeAt, throttledUntil } = dispatcher.gate.status();
+  return { state, since, nextProbeAt, throttledUntil };
+}
+
 function oldestOf({ executor }: SessionView): InstanceDetails['oldest'] {
   const { oldest } = executor.progress;
   if (oldest === null) return null;
   return {
-    key: cut(oldest.key, LONGEST_KEY),
+    key: canonicalKey(oldest.key),
     id: cut(oldest.id, LONGEST_ID),
     position: cut(oldest.position, LONGEST_POSITION),
     age: ageOf(oldest.transaction.commitTime),
@@ -129,7 +146,7 @@ function ageOf(time: string): number {
 function someOf(keys: Iterable<string>): string[] {
   const some: string[] = [];
   for (const key of keys) {
-    some.push(cut(key, LONGEST_KEY));
+    some.push(canonicalKey(key));
     if (some.length === NAMED) break;
   }
   return some;

@@ -2,13 +2,16 @@ import type { ExecutorCounts, SourceStatus } from '@strandline/core';
 import type { PipelineConfig } from '../config/config.js';
 import type { ThreadsStatus } from '../config/threads.js';
 import type { DeadLetterStatus } from '../dead-letters/dead-letter-queue.js';
+import type { BreakerStatus } from '../engine/destination.js';
 import type { StuckTurn } from '../engine/in-flight.js';
 import type { PruneFigures } from '../prune/figures.js';
 import type { SessionView } from '../session/view.js';
+import { NO_OUTCOMES, type Outcomes } from '../telemetry/counters.js';
+import type { HungCall } from '../telemetry/hung-calls.js';
 import type { PauseReason, PipelineState } from '../telemetry/states.js';
 
 /** The status of a pipeline. */
-export interface PipelineStatus extends ExecutorCounts, DeadLetterStatus {
+export interface PipelineStatus extends ExecutorCounts, Outcomes, DeadLetterStatus {
   readonly name: string;
   readonly state: PipelineState;
   /** Whether this process works on the pipeline. Else what is told of the log is of its last term of ownership. */
@@ -31,6 +34,10 @@ export interface PipelineStatus extends ExecutorCounts, DeadLetterStatus {
   readonly source: SourceStatus | null;
   /** Handlers that have not ended within `handlerTimeout`, oldest first. */
   readonly stuckTurns: readonly StuckTurn[];
+  /** Calls still running after `handlerTimeout`, or after 30 seconds without one, dead letters included. Oldest first. */
+  readonly hungCalls: readonly HungCall[];
+  /** Null before the first ownership. */
+  readonly breaker: BreakerStatus | null;
   /** What the pruner does in this term of ownership; null without `prune`. */
   readonly prune: PruneFigures | null;
   /** The threads that handlers run in; null without `threads`. */
@@ -102,6 +109,9 @@ export function statusOf(
     offsetsAvailable: session?.committer.available ?? true,
     source: session?.stream.status() ?? null,
     stuckTurns: session?.dispatcher.inFlight.stuck() ?? [],
+    hungCalls: session?.counters.hung.list() ?? [],
+    breaker: session?.dispatcher.gate.status() ?? null,
+    ...(session?.counters.sessionOutcomes(session.executor.progress.settled) ?? NO_OUTCOMES),
     ...(session?.deadLetters?.status() ?? NO_DEAD_LETTERS),
     settledBefore: session?.admission.settledBefore ?? null,
     oldestCommit: session?.executor.progress.oldest?.transaction.commitTime ?? null,

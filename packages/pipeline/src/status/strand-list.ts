@@ -2,6 +2,7 @@ import type { Strand, StrandState } from '@strandline/core';
 import type { SessionView } from '../session/view.js';
 import { pipelineError } from '../support/errors.js';
 import { yieldToEventLoop } from '../support/promises.js';
+import { shortKey } from '../support/short-key.js';
 import { momentOf, viewOf, type StrandView } from './strand-view.js';
 
 /** Strands that are looked at without a turn of the event loop for others: less than a millisecond. */
@@ -118,7 +119,8 @@ class Page {
     if (Number.isNaN(weight)) return;
     const candidates = this.#candidates;
     const last = candidates.at(-1);
-    const { key } = strand;
+    // The key becomes part of a cursor, which must fit in a URL.
+    const key = shortKey(strand.key);
     if (candidates.length === this.#most && last !== undefined && isBefore(last, weight, key)) return;
     if (this.#from !== null && !isBefore(this.#from, weight, key)) return;
     let low = 0;

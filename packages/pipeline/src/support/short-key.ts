@@ -4,7 +4,7 @@ import { createHash } from 'node:crypto';
 const LONGEST_LISTED = 256;
 const DIGEST_LENGTH = 16;
 /** The length of an abbreviation at most, and of the longest key that is never abbreviated. */
-export const ABBREVIATION_LENGTH = 64;
+const ABBREVIATION_LENGTH = 64;
 const PREFIX_LENGTH = ABBREVIATION_LENGTH - DIGEST_LENGTH - 1;
 const ABBREVIATION = /^.{46,47}…[0-9a-f]{16}$/s;
 
@@ -22,4 +22,14 @@ export function shortKey(key: string, longest: number = LONGEST_LISTED): string 
 /** The beginning of the key that `text` abbreviates; null if `text` is not an abbreviation. */
 export function abbreviatedPrefix(text: string): string | null {
   return ABBREVIATION.test(text) ? text.slice(0, -DIGEST_LENGTH - 1) : null;
+}
+
+/** The one form that a long key and its abbreviation have in common. */
+export function canonicalKey(key: string): string {
+  return shortKey(key, ABBREVIATION_LENGTH);
+}
+
+/** Whether two keys are equal, or one abbreviates the other. */
+export function isSameKey(a: string, b: string): boolean {
+  return a === b || canonicalKey(a) === canonicalKey(b);
 }

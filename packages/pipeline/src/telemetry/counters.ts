@@ -1,4 +1,5 @@
 import type { CommitResult, Executor, LetterReason } from '@strandline/core';
+import { HungCalls } from './hung-calls.js';
 import type { PauseReason } from './states.js';
 
 /** Why an event was stored in the dead-letter table, and whether it holds its key there. */
@@ -13,6 +14,8 @@ export interface Totals {
   readonly admitted: number;
   /** Events that were settled: handled, or stored in the dead-letter table. */
   readonly settled: number;
+  /** Events whose handler succeeded, live or from the dead-letter table. */
+  readonly succeeded: number;
   /** Events that the log has brought again, and that were known to be settled. */
   readonly duplicates: number;
   /** Turns that failed and were going to be tried again. */
@@ -34,6 +37,17 @@ export interface Totals {
   readonly reconnects: number;
 }
 
+/** What became of the events of one session. */
+export interface Outcomes {
+  /** Events whose handler succeeded, live or from the dead-letter table. */
+  readonly succeeded: number;
+  /** Events stored because they, or an earlier event of their key, failed or were parked by an operator. */
+  readonly parkedEvents: number;
+  readonly skippedEvents: number;
+}
+
+export const NO_OUTCOMES: Outcomes = { succeeded: 0, parkedEvents: 0, skippedEvents: 0 };
+
 /** The counts that a session keeps anyway. */
 export interface SessionCounts {
   readonly executor: Pick<Executor, 'progress'>;
@@ -50,14 +64,17 @@ export class Counters {
   ownershipsLost = 0;
   readonly lettersStored = { failed: 0, behind: 0, overflow: 0, crash: 0, operator: 0, skipped: 0 };
   readonly commits = { saved: 0, stale: 0, fenced: 0, restored: 0, failed: 0 };
+  readonly hung = new HungCalls();
   readonly #paused = { window: 0, handlers: 0, key: 0, offsets: 0, operator: 0 };
   #pause: { readonly reason: PauseReason; readonly since: number } | null = null;
   #ownershipsGained = 0;
   #before = { admitted: 0, settled: 0, reconnects: 0 };
   #session: SessionCounts | null = null;
+  #atSessionStart = NO_OUTCOMES;
 
   begin(session: SessionCounts): void {
     this.#session = session;
+    this.#atSessionStart = this.#outcomes(0);
     this.#ownershipsGained += 1;
   }
 
@@ -74,12 +91,25 @@ export class Counters {
     this.#pause = reason === null ? null : { reason, since: now };
   }
 
+  /** Of the latest session, which has settled so many events. */
+  sessionOutcomes(settled: number): Outcomes {
+    const now = this.#outcomes(settled);
+    const start = this.#atSessionStart;
+    return {
+      succeeded: now.succeeded - start.succeeded,
+      parkedEvents: now.parkedEvents - start.parkedEvents,
+      skippedEvents: now.skippedEvents - start.skippedEvents,
+    };
+  }
+
   totals(): Totals {
     const { duplicates, retries, exhausted, timeouts, lettersHandled, ownershipsLost } = this;
     // What goes on is counted up to now.
     this.pause(this.#pause?.reason ?? null);
+    const counts = this.#counts();
     return {
-      ...this.#counts(),
+      ...counts,
+      succeeded: this.#outcomes(counts.settled).succeeded,
       duplicates,
       retries,
       exhausted,
@@ -91,6 +121,14 @@ export class Counters {
       paused: { ...this.#paused },
       ownershipsGained: this.#ownershipsGained,
     };
+  }
+
+  /** A settled event has either succeeded or been stored, so successes need no counter on the path of every event. */
+  #outcomes(settled: number): Outcomes {
+    const { failed, behind, crash, operator, overflow, skipped } = this.lettersStored;
+    const parkedEvents = failed + behind + crash + operator;
+    const succeeded = settled - parkedEvents - overflow - skipped + this.lettersHandled;
+    return { succeeded, parkedEvents, skippedEvents: skipped };
   }
 
   #counts(): { admitted: number; settled: number; reconnects: number } {

@@ -4,6 +4,8 @@ import { cut, withoutCredentials } from '@strandline/core';
 const COMPARED = 200;
 /** Characters that are searched for identifiers, which shrink when they are masked. */
 const SEARCHED = 2_000;
+/** A longer word is data, such as the part of a huge key that a stored message still has. */
+const LONGEST_WORD = 100;
 /** A key or id of this length is masked even inside a word. */
 const DISTINCTIVE = 8;
 
@@ -22,7 +24,7 @@ export function errorPattern(message: string, identifiers: readonly unknown[]): 
   const masked = identifiers.reduce<string>(maskIdentifier, message);
   const [line = ''] = withoutCredentials(masked.slice(0, SEARCHED)).split('\n', 1);
   const pattern = line.replaceAll(TOKENS, (word, status: string | undefined) =>
-    status === undefined && /[\d@]/.test(word) ? MASK : word,
+    status === undefined && (word.length > LONGEST_WORD || /[\d@]/.test(word)) ? MASK : word,
   );
   // "order-*" (a masked key) and "*" (a word with a digit) can stand for the same text.
   return cut(pattern.replaceAll(/[^\s"'/:=(),*]*\*[^\s"'/:=(),]*/g, MASK), COMPARED);

@@ -72,6 +72,10 @@ export class KeyHistory {
     return [...(this.#keys.get(key) ?? [])];
   }
 
+  keys(): Iterable<string> {
+    return this.#keys.keys();
+  }
+
   /** How many are kept, of all keys. */
   get size(): number {
     return this.#count;

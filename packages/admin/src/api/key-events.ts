@@ -1,0 +1,44 @@
+import type { Pipeline } from '@strandline/pipeline';
+import { adminError } from '../errors.js';
+import { keyText, look, z, type Api, type ApiParts } from './parts.js';
+
+export const keyEventsSchema = z
+  .object({
+    key: z.string(),
+    events: z.array(
+      z.object({
+        id: z.string(),
+        position: z.string(),
+        committedAt: z.string(),
+        transaction: z.string(),
+        state: z.enum(['delivered', 'pending', 'parked', 'skipped']),
+      }),
+    ),
+    more: z.boolean().openapi({ description: 'The history has older events of the key' }),
+  })
+  .openapi('KeyEvents');
+
+/** Null without `history`, and for an older copy of the packages, which a config may bring. */
+export function historyOf({ history = null }: Partial<Pipeline>): NonNullable<Pipeline['history']> | null {
+  return history;
+}
+
+export function addKeyEvents(api: Api, parts: ApiParts): void {
+  look(api, parts, {
+    path: '/key/events',
+    tag: 'keys',
+    summary: "A key's events in the history table, without payloads",
+    query: { key: keyText, limit: z.coerce.number().int().min(1).max(1_000).optional() },
+    answer: keyEventsSchema,
+    described: 'The newest events, oldest first',
+    run: (pipeline, { key, limit }) => {
+      const history = historyOf(pipeline);
+      if (history !== null) return history.ofKey(key, { limit });
+      throw adminError(
+        'ADMIN_NOT_FOUND',
+        'The pipeline records no history.',
+        'Add history: {} and deadLetters to definePipeline({ … }). Events are recorded from then on.',
+      );
+    },
+  });
+}

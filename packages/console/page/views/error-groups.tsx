@@ -1,0 +1,72 @@
+import type { JSX } from 'preact';
+import type { ErrorGroupsAnswer } from '@strandline/admin';
+import { retryAll } from '../actions/pipelines.ts';
+import { get, ofPipeline } from '../api/client.ts';
+import { ChangeButton } from '../parts/button.tsx';
+import { Panel } from '../parts/panel.tsx';
+import { Foreign, KeyText } from '../parts/text.tsx';
+import { href } from '../place/route.ts';
+import { usePolled } from '../state/polled.ts';
+import { count } from '../text/numbers.ts';
+
+/** Milliseconds between requests, each of which reads the errors of all parked keys. */
+const EVERY = 5_000;
+
+/** Failing and parked keys by error, with one button for all of them. */
+export function ErrorGroups({ pipeline }: { readonly pipeline: string }): JSX.Element | null {
+  const { answer } = usePolled(
+    `errors ${pipeline}`,
+    (signal) => get<ErrorGroupsAnswer>(ofPipeline(pipeline, '/errors'), {}, signal),
+    EVERY,
+  );
+  if (answer === null || answer.groups.length === 0) return null;
+  return (
+    <Panel
+      title="Errors"
+      tools={
+        <ChangeButton kind="main" onPress={() => retryAll(pipeline)}>
+          Retry all
+        </ChangeButton>
+      }
+    >
+      <div class="table-box">
+        <table>
+          <caption class="unseen">Keys by error</caption>
+          <thead>
+            <tr>
+              <th class="wide">Error</th>
+              <th class="number">Retrying</th>
+              <th class="number">Halted</th>
+              <th class="number">Parked</th>
+              <th>Example</th>
+            </tr>
+          </thead>
+          <tbody>
+            {answer.groups.map(({ error, retrying, halted, parked, keys: [key = ''] }) => (
+              <tr key={JSON.stringify(error)}>
+                <td class="wide">
+                  <Foreign text={`${error.code ?? error.name}: ${error.message}`} />
+                </td>
+                <td class="number" data-label="Retrying">
+                  {count(retrying)}
+                </td>
+                <td class="number" data-label="Halted">
+                  {count(halted)}
+                </td>
+                <td class="number" data-label="Parked">
+                  {count(parked)}
+                </td>
+                <td data-label="Example">
+                  <a href={href({ view: 'key', pipeline, key })} aria-label={`Example: ${key}`}>
+                    <KeyText text={key} />
+                  </a>
+                </td>
+              </tr>
+            ))}
+          </tbody>
+        </table>
+      </div>
+      {answer.partial && <p class="dim">Not all keys were counted.</p>}
+    </Panel>
+  );
+}

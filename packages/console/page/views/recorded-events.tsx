@@ -1,0 +1,78 @@
+import type { JSX } from 'preact';
+import type { KeyEventsAnswer } from '@strandline/admin';
+import { startReplay } from '../actions/replays.ts';
+import { get, ofPipeline } from '../api/client.ts';
+import { Badge } from '../parts/badge.tsx';
+import { ChangeButton } from '../parts/button.tsx';
+import { Nothing, Panel } from '../parts/panel.tsx';
+import { ProblemBox } from '../parts/problem.tsx';
+import { Foreign } from '../parts/text.tsx';
+import { usePolled } from '../state/polled.ts';
+import { count } from '../text/numbers.ts';
+import { clock } from '../text/times.ts';
+import { visible } from '../text/visible.ts';
+
+const TONES = { delivered: 'good', pending: 'calm', parked: 'warn', skipped: 'warn' } as const;
+
+/** A key's events from the history table, and a button that replays them. */
+export function RecordedEvents({
+  pipeline,
+  name,
+}: {
+  readonly pipeline: string;
+  readonly name: string;
+}): JSX.Element {
+  const { answer, problem } = usePolled(`events ${pipeline} ${name}`, (signal) =>
+    get<KeyEventsAnswer>(ofPipeline(pipeline, '/key/events'), { key: name }, signal),
+  );
+  const events = answer?.events ?? [];
+  return (
+    <Panel
+      title="Recorded events"
+      tools={
+        events.length > 0 && (
+          <ChangeButton onPress={() => startReplay(pipeline, { key: name, from: 'earliest' })}>
+            Replay these events
+          </ChangeButton>
+        )
+      }
+    >
+      <ProblemBox problem={problem} />
+      {answer !== null && events.length === 0 && <Nothing>The history has no events of this key.</Nothing>}
+      {answer?.more === true && (
+        <p class="dim">The newest {count(events.length)} are listed. A replay includes the older ones.</p>
+      )}
+      {events.length > 0 && (
+        <div class="table-box">
+          <table>
+            <caption class="unseen">Recorded events, in commit order</caption>
+            <thead>
+              <tr>
+                <th>Id</th>
+                <th>State</th>
+                <th>Committed</th>
+                <th class="wide">Position</th>
+              </tr>
+            </thead>
+            <tbody>
+              {events.map(({ id, state, committedAt, position }) => (
+                <tr key={position}>
+                  <td data-label="Id">
+                    <Foreign text={visible(id, 60)} />
+                  </td>
+                  <td data-label="State">
+                    <Badge tone={TONES[state]}>{state}</Badge>
+                  </td>
+                  <td data-label="Committed">{clock(committedAt)}</td>
+                  <td data-label="Position" class="wide position">
+                    <code>{position}</code>
+                  </td>
+                </tr>
+              ))}
+            </tbody>
+          </table>
+        </div>
+      )}
+    </Panel>
+  );
+}
