@@ -3,8 +3,10 @@ export { AdminServer, type AdminOptions } from './admin-server.js';
 export type {
   AuditAnswer,
   BookmarkAnswer,
+  ErrorGroupsAnswer,
   FindingAnswer,
   KeyAnswer,
+  KeyEventsAnswer,
   LetterAnswer,
   LetterCountsAnswer,
   OffsetAnswer,

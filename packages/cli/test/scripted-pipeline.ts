@@ -12,6 +12,10 @@ export class ScriptedPipeline implements Pipeline {
   readonly bookmarks!: Pipeline['bookmarks'];
   readonly control!: Pipeline['control'];
   readonly log!: Pipeline['log'];
+  readonly destroy!: Pipeline['destroy'];
+  readonly errors!: Pipeline['errors'];
+  readonly retryAll!: Pipeline['retryAll'];
+  readonly resolveKey!: Pipeline['resolveKey'];
   readonly handlerParts: Pipeline['handlerParts'] = [];
   readonly finished: Promise<void>;
   state: PipelineStatus['state'] = 'idle';

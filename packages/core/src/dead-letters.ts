@@ -3,6 +3,7 @@ import type { FailureHistory } from './failure-history.js';
 import type { Finding } from './finding.js';
 import type { HistoryStore } from './history.js';
 import type { IdListStore } from './id-lists.js';
+import type { LetterOverview } from './letter-overview.js';
 
 /** Why an event could not be handled: what is kept of the error, without any payload. */
 export interface LetterError {
@@ -256,6 +257,8 @@ export interface DeadLetterDesk {
   ): Promise<readonly DeadLetter[]>;
   show(pipeline: string, id: string): Promise<DeadLetter | null>;
   counts(pipeline: string): Promise<LetterCounts>;
+  /** Without it, the same is worked out from `list` and `counts`. */
+  readonly overview?: LetterOverview;
   /**
    * Releases the keys of the letters that fit; those that were skipped wait again, behind what their keys have. Tells
    * the keys.

@@ -1,7 +1,7 @@
 import { invariant } from './errors.js';
 import type { OutboxEvent } from './event.js';
 import { FailedHeads } from './failed-heads.js';
-import { Holds } from './holds.js';
+import { HeldKeys, Holds } from './holds.js';
 import { ParkedStrands } from './parked-strands.js';
 import type { Permits, PermitWaiter } from './permits.js';
 import type { Position } from './position.js';
@@ -21,6 +21,8 @@ export interface ExecutorOptions {
   /** The most consecutive events of one key in one handler call. */
   readonly batch: number;
   readonly retry: RetryPolicy;
+  /** The other name under which a key can be held. */
+  readonly abbreviate?: (key: string) => string;
   /** Returns a number in [0, 1). */
   readonly random: () => number;
 }
@@ -73,7 +75,7 @@ export class Executor {
     this.#shared = options.shared;
     this.#concurrency = options.concurrency;
     this.#batch = options.batch;
-    const heldKeys = new Set<string>();
+    const heldKeys = new HeldKeys(options.abbreviate);
     this.progress = new Progress(options.start);
     this.strands = new StrandTable(this.progress, heldKeys);
     this.holds = new Holds(this.strands, heldKeys);

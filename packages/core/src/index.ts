@@ -132,3 +132,4 @@ export {
 } from './undeliverable.js';
 export { isReloadable, registerReloadable, reloadable, reloadableOptions } from './reloadable.js';
 export type { PipelineResource, ResourcesRequest, SourceResources } from './resources.js';
+export type { LetterFailure, LetterOverview } from './letter-overview.js';

@@ -1,6 +1,7 @@
 export { MetricsError, type MetricsErrorCode } from './errors.js';
 export { HISTOGRAMS, type HistogramSpec } from './histograms.js';
-export { INSTRUMENTS, type Instrument, type Sample } from './instruments.js';
+export type { Instrument, Sample } from './instrument.js';
+export { INSTRUMENTS } from './instruments.js';
 export {
   openTelemetryMetrics,
   type OpenTelemetryMetrics,

@@ -76,3 +76,6 @@ export type { StoredReason, Totals } from './telemetry/counters.js';
 export type { ThreadsOptions, ThreadsStatus } from './config/threads.js';
 export { shortKey } from './support/short-key.js';
 export type { DestroyItem, DestroyOptions } from './operations/destroy/destroy.js';
+export type { ErrorGroup, ErrorGroups } from './operations/error-groups.js';
+export type { RetriedKeys } from './operations/retry-all.js';
+export type { HungCall } from './telemetry/hung-calls.js';

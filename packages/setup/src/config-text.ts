@@ -44,6 +44,8 @@ ${startLines(request)}
 
 ${offsetsLines(request.offsets)}
 ${letterLines(request, source)}
+  // Milliseconds after which a handler's ctx.signal aborts, and the call stops counting against the concurrency.
+  handlerTimeout: 60_000,
 ${handleLines(request.webhook)}
 });
 `;

@@ -1,6 +1,7 @@
 import type { Pipeline, Replay, ReplaySummary } from '@strandline/pipeline';
 import { confirm } from '../confirm.js';
 import { resolvePlace } from '../place.js';
+import { withWholeKey } from '../resolve-key.js';
 import { written, type Streams } from '../streams.js';
 import { json } from '../text.js';
 import { commandOf, replayOptionsOf, type ReplayCommandOptions } from './options.js';
@@ -18,6 +19,7 @@ export async function replay(
   stop: AbortSignal,
 ): Promise<'completed' | 'interrupted'> {
   const { from, to } = options;
+  const asked = replayOptionsOf(await withWholeKey(pipeline, options));
   const range = {
     from: await resolvePlace(from.place, pipeline, streams),
     to: await resolvePlace(to?.place ?? 'now', pipeline, streams),
@@ -38,7 +40,7 @@ export async function replay(
   if (stop.aborted) onStop();
   let running: Replay;
   try {
-    running = await pipeline.replay({ ...replayOptionsOf(options), ...range });
+    running = await pipeline.replay({ ...asked, ...range });
   } catch (error) {
     if (!stop.aborted) throw error;
     tellHowToGoOn(options, streams);

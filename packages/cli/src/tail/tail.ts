@@ -1,7 +1,8 @@
 import { recordOf, type OutboxEvent } from '@strandline/core';
-import type { LogPlace, Pipeline } from '@strandline/pipeline';
+import { shortKey, type LogPlace, type Pipeline } from '@strandline/pipeline';
 import type { PipelineOptions } from '../options.js';
 import { resolvePlace } from '../place.js';
+import { withWholeKey } from '../resolve-key.js';
 import { written, type Streams } from '../streams.js';
 import { json, printable } from '../text.js';
 
@@ -20,7 +21,7 @@ export async function tail(
   streams: Streams,
   stop: AbortSignal,
 ): Promise<void> {
-  const { key, type, limit = Infinity } = options;
+  const { key, type, limit = Infinity } = await withWholeKey(pipeline, options);
   const from = await resolvePlace(options.from, pipeline, streams);
   const events = pipeline.tail({
     ...(from === undefined ? {} : { from }),
@@ -48,7 +49,7 @@ function textLine(
   { transaction, key, type, id, position, payloadText }: OutboxEvent,
   withPayload: boolean,
 ): string {
-  const fields = [transaction.commitTime, key, type ?? '-', id, position];
+  const fields = [transaction.commitTime, shortKey(key), type ?? '-', id, position];
   if (withPayload) fields.push(payloadText ?? 'NULL');
   return `${fields.map(printable).join('  ')}\n`;
 }

@@ -17,9 +17,12 @@ import { DeadLetterOperations } from '../operations/dead-letters.js';
 import { destroy, type DestroyItem, type DestroyOptions } from '../operations/destroy/destroy.js';
 import { diagnosePipeline } from '../operations/diagnose.js';
 import { HistoryOperations, type HistoryClient } from '../operations/history.js';
+import { errorGroups, type ErrorGroups } from '../operations/error-groups.js';
 import { KeyOperations, type PayloadView } from '../operations/keys.js';
 import { OffsetOperations, type OffsetDesk } from '../operations/offsets.js';
 import { VerifyOperations } from '../operations/verify.js';
+import { resolveKey } from '../operations/resolve-key.js';
+import { RetryAll, type RetriedKeys } from '../operations/retry-all.js';
 import { pruneOnce, type PruneReport, type PruneRequest } from '../prune/prune-once.js';
 import { partitionedOpener } from '../replay/open-partitioned.js';
 import { openWork } from '../replay/open-work.js';
@@ -70,6 +73,7 @@ class PipelineFacade implements Pipeline {
   readonly #lifecycle: Lifecycle;
   readonly #runner: Runner;
   readonly #keys: KeyOperations;
+  readonly #retryAll: RetryAll;
   readonly #replays: Replays;
   readonly #verifying: VerifyOperations;
   readonly #reporter: InstanceReporter;
@@ -96,6 +100,7 @@ class PipelineFacade implements Pipeline {
     this.control = new ControlOperations(context);
     this.#keys = new KeyOperations(context, this.deadLetters);
     this.#verifying = new VerifyOperations(context, config);
+    this.#retryAll = new RetryAll(context, this.deadLetters);
     this.#replays = new Replays(
       config,
       log,
@@ -196,6 +201,18 @@ class PipelineFacade implements Pipeline {
     return this.#keys.list(query);
   }
 
+  errors(): Promise<ErrorGroups> {
+    return errorGroups(this.#context, this.deadLetters);
+  }
+
+  retryAll(): Promise<RetriedKeys> {
+    return this.#retryAll.run();
+  }
+
+  resolveKey(text: string): Promise<string> {
+    return resolveKey(this.#context, this.deadLetters, text);
+  }
+
   key(key: string): Promise<KeyView> {
     return this.#keys.key(key);
   }
@@ -221,6 +238,7 @@ class PipelineFacade implements Pipeline {
     if (reconnects > this.#reconnectsSeen)
       emit('strandline:source:reconnected', () => ({ pipeline: this.name, replay: null, reconnects }));
     this.#reconnectsSeen = reconnects;
+    this.#retryAll.serveRequests(details);
     return { state: this.#lifecycle.state, epoch: this.#runner.epoch, details };
   };
 

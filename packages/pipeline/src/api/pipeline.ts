@@ -12,8 +12,10 @@ import type { ControlDesk } from '../operations/controls.js';
 import type { PipelineDesk } from '../operations/dead-letters.js';
 import type { DestroyItem, DestroyOptions } from '../operations/destroy/destroy.js';
 import type { HistoryClient } from '../operations/history.js';
+import type { ErrorGroups } from '../operations/error-groups.js';
 import type { PayloadView } from '../operations/keys.js';
 import type { OffsetDesk } from '../operations/offsets.js';
+import type { RetriedKeys } from '../operations/retry-all.js';
 import type { PruneReport, PruneRequest } from '../prune/prune-once.js';
 import type { ReplayOptions } from '../replay/options.js';
 import type { Replay } from '../replay/replay.js';
@@ -112,6 +114,12 @@ export interface Pipeline extends AsyncDisposable {
    * query.
    */
   strands(query?: StrandQuery): Promise<StrandList>;
+  /** The failing keys of this process and all parked keys, grouped by error. */
+  errors(): Promise<ErrorGroups>;
+  /** Retries all parked, halted and backing-off keys now, whichever process has them. Held keys stay held. */
+  retryAll(): Promise<RetriedKeys>;
+  /** The huge key that a listing has abbreviated to `text`; any other text as it is. Throws `PIPELINE_KEY_UNKNOWN`. */
+  resolveKey(text: string): Promise<string>;
   /** All that is known of one key: live, held, parked, and what has happened to it lately. */
   key(key: string): Promise<KeyView>;
   /**

@@ -3,6 +3,7 @@ import { reportTimeoutEnd, timeOut } from '../engine/failures.js';
 import { TurnContext } from '../engine/handler-context.js';
 import { NOT_CALLED, type AnyHandler } from '../engine/handlers.js';
 import type { SessionContext } from '../engine/session-context.js';
+import { hungAfter } from '../telemetry/hung-calls.js';
 import { TurnWatch } from '../telemetry/turn-watch.js';
 import { CallPermits, type CallPermit } from './call-permits.js';
 import type { CrashDetector } from './crash-detector.js';
@@ -73,9 +74,9 @@ export class LetterCaller {
     const expire = (): void => {
       this.#timedOut.add(ctx);
       timeOut(this.#context, event, ctx);
-      permit.timedOut();
+      if (config.handlerTimeout < Infinity) permit.timedOut();
     };
-    const timer = config.handlerTimeout === Infinity ? undefined : setTimeout(expire, config.handlerTimeout);
+    const timer = setTimeout(expire, hungAfter(config));
     this.#inFlight.add(ctx);
     const watched = this.#watch.begin(event, ctx.attempt, batch, Date.now());
     ctx.watched = watched;

@@ -1,5 +1,6 @@
 import { Executor, Permits, type Logger, type SourceStream } from '@strandline/core';
 import type { PipelineConfig } from '../config/config.js';
+import { canonicalKey } from '../support/short-key.js';
 import type { OfPipeline } from '../telemetry/channels.js';
 import { Counters } from '../telemetry/counters.js';
 import { KeyHistory } from '../telemetry/key-history.js';
@@ -89,6 +90,7 @@ export class SessionContext {
       shared: shared && { permits: shared.permits, waiter: { wake: signals.dispatch } },
       batch: config.batch?.max ?? 1,
       retry: config.retry,
+      abbreviate: canonicalKey,
       random: Math.random,
     });
     const prove = stream.proveOwnership?.bind(stream) ?? null;

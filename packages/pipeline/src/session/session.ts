@@ -7,6 +7,7 @@ import { HaltedKeys } from '../engine/halted-keys.js';
 import { SessionContext, type ContextOptions } from '../engine/session-context.js';
 import type { OpenedHistory } from '../history/open-history.js';
 import { Recorder } from '../history/recorder.js';
+import type { Counters } from '../telemetry/counters.js';
 import { Admission } from './admission.js';
 import { Backpressure } from './backpressure.js';
 import { ControlSync } from './control-sync.js';
@@ -35,6 +36,7 @@ export interface SessionOptions extends ContextOptions {
 export class Session implements SessionView {
   readonly stream: SourceStream;
   readonly executor: Executor;
+  readonly counters: Counters;
   readonly backpressure: Backpressure;
   readonly admission: Admission;
   readonly dispatcher: Dispatcher;
@@ -58,6 +60,7 @@ export class Session implements SessionView {
     });
     this.stream = context.stream;
     this.executor = context.executor;
+    this.counters = context.counters;
     const recorder = recording ? new Recorder(context, recording) : null;
     this.committer = new Committer(context, () => this.admission.checkpoint(), this.#confirm, recorder);
     this.halted = new HaltedKeys(context);

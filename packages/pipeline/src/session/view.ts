@@ -3,6 +3,8 @@ import type { DeadLetterQueue } from '../dead-letters/dead-letter-queue.js';
 import type { CallGate } from '../engine/call-gate.js';
 import type { Committer } from '../engine/committer.js';
 import type { InFlight } from '../engine/in-flight.js';
+import type { Counters } from '../telemetry/counters.js';
+import type { HungCalls } from '../telemetry/hung-calls.js';
 import type { Admission } from './admission.js';
 import type { Backpressure } from './backpressure.js';
 
@@ -10,6 +12,7 @@ import type { Backpressure } from './backpressure.js';
 export interface SessionView {
   readonly stream: Pick<SourceStream, 'offset' | 'status'>;
   readonly executor: ExecutorView;
+  readonly counters: View<Counters, 'sessionOutcomes'> & { readonly hung: View<HungCalls, 'list'> };
   readonly admission: View<Admission, 'newest' | 'settledBefore'>;
   readonly backpressure: View<Backpressure, 'reason'>;
   readonly dispatcher: {
