@@ -1,5 +1,6 @@
 import type { Source } from '@strandline/core';
-import { sourceOnDemand } from '@strandline/source-kit';
+import { sourceOnDemand, tableKeyMapping } from '@strandline/source-kit';
+import { foldKey } from './catalog/key-collation.js';
 import { parseMysqlOptions, type MysqlOptions } from './config/config.js';
 
 /**
@@ -7,8 +8,10 @@ import { parseMysqlOptions, type MysqlOptions } from './config/config.js';
  */
 export function mysql(options: MysqlOptions): Source {
   const config = parseMysqlOptions(options);
-  return sourceOnDemand('mysql', async () => {
+  const source = sourceOnDemand('mysql', async () => {
     const { MysqlSource } = await import('./source.js');
     return new MysqlSource(config);
   });
+  const fold = config.outbox.foldKeys === true ? foldKey : undefined;
+  return { ...source, keyMapping: tableKeyMapping(config.outbox, fold) };
 }

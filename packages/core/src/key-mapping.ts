@@ -1,0 +1,19 @@
+import type { OutboxEvent } from './event.js';
+
+/** How a source derives `event.key`. Dead letters hold back only events with the same key, so they depend on it. */
+export interface KeyMapping {
+  /** Stored, compared and shown in errors: `column order_id of outbox`. */
+  readonly description: string;
+  /** A function computes the key, so the same description does not prove the same keys. */
+  readonly isComputed: boolean;
+  /** False if the event's table, or the form of its key, shows that it came from another mapping. */
+  couldProduce(event: Pick<OutboxEvent, 'table' | 'key'>): boolean;
+}
+
+/** Records the key mapping of each pipeline. Both calls throw `LETTERS_SCHEMA` if its table cannot be created or used. */
+export interface KeyMappingStore {
+  /** The recorded description; null if there is none. */
+  load(pipeline: string): Promise<string | null>;
+  /** Does nothing if a later epoch has saved one. */
+  save(fence: { readonly pipeline: string; readonly epoch: number }, description: string): Promise<void>;
+}

@@ -1,0 +1,43 @@
+import { expect, it } from 'vitest';
+import { tableKeyMapping } from '../src/key-mapping.js';
+import type { OutboxKey, OutboxRow } from '../src/outbox-options.js';
+
+const describeKey = (key: OutboxKey, table = 'outbox'): string => tableKeyMapping({ table, key }).description;
+const lower = (part: string): string => part.toLowerCase();
+
+it('describes every way of changing the key differently', () => {
+  const descriptions = [
+    describeKey('a'),
+    describeKey('b'),
+    describeKey(['a']),
+    describeKey(['a', 'b']),
+    describeKey(['b', 'a']),
+    describeKey('a', 'other'),
+    describeKey((row) => row['a'] ?? null),
+    describeKey((row) => row['b'] ?? null),
+    tableKeyMapping({ table: 'outbox', key: 'a' }, lower).description,
+  ];
+  expect(new Set(descriptions).size).toBe(descriptions.length);
+});
+
+it('ignores the formatting of a key function, and does not show its text', () => {
+  const printedAs = (text: string): OutboxKey =>
+    Object.assign((_: OutboxRow) => null, { toString: () => text });
+  const description = describeKey(printedAs("(row) => row['secret']"));
+  expect(describeKey(printedAs('row=>row["secret"];'))).toBe(description);
+  expect(description).not.toContain('secret');
+});
+
+it.each<[OutboxKey, string, string, boolean]>([
+  ['a', 'public.outbox', '42', true],
+  ['a', 'public.old_outbox', '42', false],
+  ['a', 'public.outbox', '["t","42"]', false],
+  ['a', 'public.outbox', '["unfinished', true],
+  ['a', 'public.outbox', 'A1', false],
+  [['a', 'b'], 'public.outbox', '["t","42"]', true],
+  [['a', 'b'], 'public.outbox', '["T","42"]', false],
+  [['a', 'b'], 'public.outbox', '42', false],
+  [['a', 'b', 'c'], 'public.outbox', '["t","42"]', false],
+])('a folded key %j could produce an event of %s with the key %s: %s', (key, table, text, could) => {
+  expect(tableKeyMapping({ table: 'outbox', key }, lower).couldProduce({ table, key: text })).toBe(could);
+});
