@@ -47,6 +47,26 @@ describe.each(sourceKinds)('%s: a key that has filled its share of the window', 
     await shop.untilHandled('a', [...hot, last]);
   });
 
+  test('overflows on default settings, with other slow keys, when another key waits behind them', async () => {
+    await using shop = await FailingShop.open(kind);
+    let letGo: () => void = () => undefined;
+    const gate = new Promise<void>((resolve) => (letGo = resolve));
+    shop.before = ({ key }) => (key === 'c' ? undefined : gate);
+    const pipeline = await shop.start({ window: { events: 100 } });
+    const slow = await shop.outbox.insert(
+      Array.from({ length: HOT }, (_, n) => ({ key: n % 2 ? 'b' : 'a' })),
+    );
+    await shop.untilHandled('c', await shop.insert('c'));
+    expect(shop.log.has('cannot search the log')).toBe(false);
+    letGo();
+    await waitUntil('they are live again', () => pipeline.status().parked === 0);
+    for (const [index, key] of ['a', 'b'].entries()) {
+      const ids = slow.filter((_, n) => n % 2 === index);
+      await shop.untilHandled(key, ids);
+      expect(shop.handled(key)).toEqual(ids);
+    }
+  });
+
   test('whose head fails is parked with it in front, and released in order', async () => {
     await using shop = await FailingShop.open(kind);
     let fail: () => void = () => undefined;

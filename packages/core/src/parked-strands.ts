@@ -18,6 +18,8 @@ export class ParkedStrand {
   queued = false;
   /** Nothing of it may be stored for now. */
   suspended = false;
+  /** Its events collect for a while, to be stored in one write. */
+  collecting = false;
   /** At most so many are stored at once. */
   most = Infinity;
 
@@ -157,6 +159,12 @@ export class ParkedStrands {
     this.#enqueue(strand);
   }
 
+  /** Lets a strand that was `collecting` be stored again. */
+  collected(strand: ParkedStrand): void {
+    strand.collecting = false;
+    this.#enqueue(strand);
+  }
+
   /** Begins a write of at most `max` events of the next key. Null when there is nothing to store. */
   take(max: number): ParkedStrand | null {
     const strand = this.#toStore.shift();
@@ -189,7 +197,7 @@ export class ParkedStrands {
   }
 
   #enqueue(strand: ParkedStrand): void {
-    if (strand.queued || strand.suspended || strand.length === 0) return;
+    if (strand.queued || strand.suspended || strand.collecting || strand.length === 0) return;
     strand.queued = true;
     this.#toStore.push(strand);
   }

@@ -9,4 +9,5 @@ export const DEAD_LETTER_TABLES = [
   'strandline_dead_letters',
   'strandline_parked_keys',
   'strandline_letter_owners',
+  'strandline_key_mappings',
 ] as const;

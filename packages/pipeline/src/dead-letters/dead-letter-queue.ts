@@ -96,6 +96,7 @@ export class DeadLetterQueue {
   stopTaking(): void {
     this.#stopping.abort();
     this.#isolation.stop();
+    this.followers.stopCollecting();
   }
 
   abort(reason: unknown): void {

@@ -6,6 +6,8 @@ import { WRITE_CHUNK, type DeadLetterTable } from './table.js';
 
 /** Keys that are written concurrently. */
 const CONCURRENCY = 4;
+/** The longest time, in milliseconds, for which a busy key's events collect. */
+const COLLECT = 100;
 
 /** Stores the events that arrive for parked keys, in order. An event is settled only once it is stored. */
 export class FollowerWriter {
@@ -15,6 +17,9 @@ export class FollowerWriter {
   /** Keys whose events pass through the table without having failed, and whether any has been stored. */
   readonly #overflowing = new Map<string, boolean>();
   readonly #full = new Set<string>();
+  readonly #collecting: ParkedStrand[] = [];
+  #timer: NodeJS.Timeout | undefined;
+  #stopped = false;
   #storing = 0;
 
   constructor(context: SessionContext, table: DeadLetterTable, writes: Tasks, claimed: readonly ParkedKey[]) {
@@ -36,12 +41,19 @@ export class FollowerWriter {
 
   /** Starts every write that may start now. */
   pump(): void {
+    if (this.#collecting.length > 0 && this.#isWindowTight()) this.#endCollecting();
     while (this.#storing < CONCURRENCY) {
       const strand = this.#context.executor.parked.take(WRITE_CHUNK);
       if (strand === null) return;
       this.#storing += 1;
       this.#writes.add(this.#store(strand));
     }
+  }
+
+  /** From now on, events are stored without delay. */
+  stopCollecting(): void {
+    this.#stopped = true;
+    this.#endCollecting();
   }
 
   /** Resumes the suspended writes of these keys. */
@@ -88,6 +100,33 @@ export class FollowerWriter {
     emit('strandline:key:parked', () => ({ ...labels, key }));
   }
 
+  /** A key whose events arrived during its write would otherwise keep the table busy with a few rows at a time. */
+  #collectIfBusy(strand: ParkedStrand): void {
+    const queued = strand.length - strand.storing;
+    if (queued === 0 || queued >= WRITE_CHUNK || this.#stopped) return;
+    strand.collecting = true;
+    this.#collecting.push(strand);
+    this.#timer ??= setTimeout(
+      () => {
+        this.#endCollecting();
+        this.pump();
+      },
+      Math.min(COLLECT, this.#context.config.commitInterval),
+    );
+  }
+
+  #endCollecting(): void {
+    clearTimeout(this.#timer);
+    this.#timer = undefined;
+    for (const strand of this.#collecting.splice(0)) this.#context.executor.parked.collected(strand);
+  }
+
+  #isWindowTight(): boolean {
+    const { window } = this.#context.config;
+    const { unsettled, bytes } = this.#context.executor.progress;
+    return 2 * unsettled >= window.events || 2 * bytes >= window.bytes;
+  }
+
   async #store(strand: ParkedStrand): Promise<void> {
     const { executor, log } = this.#context;
     const { key, storing } = strand;
@@ -99,6 +138,7 @@ export class FollowerWriter {
       this.#full.delete(key);
       if (this.#overflowing.has(key)) this.#overflowing.set(key, true);
       this.#table.reportStored(key, reason, storing);
+      this.#collectIfBusy(strand);
       executor.parked.stored(strand);
     } else if (result === 'full' && !executor.parked.retrySmaller(strand) && !this.#full.has(key)) {
       this.#full.add(key);
