@@ -14,7 +14,7 @@ const SHARE = 0.5;
 /** Pairs of readings per round: the difference is small beside what a busy machine adds to a single one. */
 const PAIRS = 2;
 
-interface Case {
+export interface Case {
   readonly name: string;
   readonly title: string;
   readonly trouble: Trouble;
@@ -24,7 +24,7 @@ interface Case {
   readonly goal: GoalName;
 }
 
-/** What is in trouble fits into the window: 10,000 events by default. A full window stops everybody, and says so. */
+/** What is in trouble fits into the window: 10,000 events by default. */
 const CASES: readonly Case[] = [
   {
     ...{ name: 'stuck', title: 'one key is stuck', trouble: 'stuck' },
@@ -49,7 +49,8 @@ interface Share {
 /** What keys in trouble cost the others. */
 export async function isolation(stage: Stage): Promise<Findings> {
   const figures: Figure[] = [];
-  for (const each of CASES) figures.push(...(await measureCase(stage, each)));
+  const rows = Math.round(SHARE * stage.rows);
+  for (const each of CASES) figures.push(...(await measureCase(stage, each, rows, PAIRS * stage.rounds)));
   return {
     benchmark: 'isolation',
     about: `${stage.database.label}, ${grouped(SHARE * stage.rows)} rows; the speed of the keys that are well, while others are in trouble until they are done; offsets: ${stage.offsets.kind}`,
@@ -57,13 +58,13 @@ export async function isolation(stage: Stage): Promise<Findings> {
   };
 }
 
-async function measureCase(stage: Stage, each: Case): Promise<Figure[]> {
+/** Interleaved readings of one backlog, with and without the trouble. */
+export async function measureCase(stage: Stage, each: Case, rows: number, pairs: number): Promise<Figure[]> {
   const { keys, title, name, trouble } = each;
-  const rows = Math.round(SHARE * stage.rows);
   await using backlog = await written(stage, { name, rows, perTransaction: 10, keys, payload: 'text' });
   const well: Share[] = [];
   const ill: Share[] = [];
-  for (let pair = 0; pair < PAIRS * stage.rounds; pair += 1) {
+  for (let pair = 0; pair < pairs; pair += 1) {
     // A, B, then B, A: whatever gets slower with time hits both alike.
     for (const isIll of pair % 2 === 0 ? [false, true] : [true, false]) {
       stage.progress(`${name}, pair ${String(pair + 1)}: ${isIll ? title : 'all are well'}`);

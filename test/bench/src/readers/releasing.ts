@@ -2,6 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { definePipeline, PermanentError } from 'strandline';
 import { DRIVERS } from '../databases/drivers.js';
 import { ordinalOf } from '../databases/payload.js';
+import { heapMib } from './heap.js';
 import { MemorySampler, type MemoryUse } from './memory-sampler.js';
 import { lettersAt, offsetsFor, SILENT, type OffsetsSettings } from './pipeline-parts.js';
 import { now, type Reading, type ReaderSettings } from './reading.js';
@@ -9,19 +10,23 @@ import { ReadingRecord } from './reading-record.js';
 
 /** Milliseconds between looks whether all is stored, or live again. */
 const LOOK_EVERY = 5;
+/** Heap measurements during a release. Their collections count towards its time. */
+const HEAP_SAMPLES = 4;
 
 export interface ReleasingSettings extends ReaderSettings {
   readonly offsets: OffsetsSettings;
 }
 
-/** One key is parked with all that follows, and then released: what was seen is what was released. */
+/** Every key is parked with all that follows, and then released: what was seen is what was released. */
 export interface ReleasingReading extends Reading {
   /** From the first row of the log until all were stored, in milliseconds. */
   readonly parking: number;
-  /** From the release until the key was live again, in milliseconds. */
+  /** From the release until every key was live again, in milliseconds. */
   readonly releasing: number;
   readonly whileParking: MemoryUse;
   readonly whileReleasing: MemoryUse;
+  /** The most that the live heap grew during the release, in MiB. Measured only with several keys. */
+  readonly heapGrowth: number;
 }
 
 export async function readAndRelease(
@@ -37,7 +42,7 @@ export async function readAndRelease(
     source: driver.source(settings, 'committed'),
     offsets: offsetsFor(settings.offsets),
     deadLetters: lettersAt(settings.url),
-    parking: { limits: { perKey: settings.rows, inAll: settings.rows } },
+    parking: settings.keys === 1 ? { limits: { perKey: settings.rows, inAll: settings.rows } } : {},
     log: SILENT,
     handle(event) {
       if (fails) throw new PermanentError('not yet');
@@ -56,8 +61,13 @@ export async function readAndRelease(
   parked.stop();
   fails = false;
   const released = new MemorySampler(() => record.seen);
+  const heap = settings.keys === 1 ? [0] : [heapMib()];
   await pipeline.deadLetters?.retry();
-  while (pipeline.status().parked > 0) await sleep(LOOK_EVERY);
+  while (pipeline.status().parked > 0) {
+    await sleep(LOOK_EVERY);
+    if (settings.keys > 1 && record.seen * HEAP_SAMPLES > (heap.length - 1) * settings.rows)
+      heap.push(heapMib());
+  }
   const live = now();
   released.stop();
   await pipeline.stop();
@@ -65,5 +75,6 @@ export async function readAndRelease(
     ...record.reading(),
     ...{ parking: stored - begun, releasing: live - stored },
     ...{ whileParking: parked.use(), whileReleasing: released.use() },
+    heapGrowth: Math.max(...heap) - (heap[0] ?? 0),
   };
 }

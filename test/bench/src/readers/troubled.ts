@@ -10,6 +10,12 @@ import { ReadingRecord } from './reading-record.js';
 const LOOK_EVERY = 20;
 /** Milliseconds until a head that has failed is tried again. */
 const BACKOFF = 2_000;
+const ENDLESS_BACKOFF = {
+  attempts: Infinity,
+  initialDelay: BACKOFF,
+  maxDelay: BACKOFF,
+  jitter: 'none',
+} as const;
 
 /**
  * What the `untimed` keys do until all others are done.
@@ -86,7 +92,7 @@ function pipelineFor(
     source: DRIVERS[settings.database].source(settings, 'committed'),
     offsets: offsetsFor(settings.offsets),
     deadLetters: lettersAt(settings.url),
-    retry: { attempts: Infinity, initialDelay: BACKOFF, maxDelay: BACKOFF, jitter: 'none' },
+    retry: settings.trouble === 'backoff' ? ENDLESS_BACKOFF : {},
     log: SILENT,
     handle: handlers[settings.trouble],
   });
