@@ -62,7 +62,7 @@ describe('the plan for MySQL and MariaDB', () => {
     const made = texts(server(), NOTHING, { start: 'snapshot', deadLetters: true });
     expect(made[5]).toBe("grant lock tables on `my\\_shop`.* to 'strandline'@'%';");
     expect(made.slice(6)).toEqual(
-      ['dead_letters', 'parked_keys', 'letter_owners'].map(
+      ['dead_letters', 'parked_keys', 'letter_owners', 'key_mappings'].map(
         (name) =>
           `grant create, select, insert, update, delete on \`my_shop\`.\`strandline_${name}\` to 'strandline'@'%';`,
       ),

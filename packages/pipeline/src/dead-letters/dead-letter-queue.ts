@@ -104,8 +104,9 @@ export class DeadLetterQueue {
     this.#caller.abort(reason);
   }
 
-  /** Resolves when no dead letter is being handled or stored. */
+  /** For a session that is ending: resolves when no dead letter is being handled or stored. */
   async idle(): Promise<void> {
+    await this.#isolation.close();
     await this.releaser.tasks.idle();
     await this.#writes.idle();
   }

@@ -79,7 +79,7 @@ export class HeadWriter {
    * Moves a held strand, or one in backoff, to the table with its head, to be released at once. The caller keeps it to
    * `WRITE_CHUNK` events, so that it is stored whole or not at all.
    */
-  overflow(strand: Strand): void {
+  overflow(strand: Strand, refused: () => void): void {
     const { failures, strands } = this.#context.executor;
     const failure = lastFailureOf(strand);
     this.#parts.rounds.adopt(strand, failure);
@@ -88,6 +88,7 @@ export class HeadWriter {
       this.#parts.rounds.forget(strand.key);
       this.restore(strand);
       strands.requeue(strand);
+      refused();
     });
   }
 

@@ -13,10 +13,17 @@ import { WRITE_CHUNK, type DeadLetterTable } from './table.js';
 const TOLERATED = 0.25;
 /** Heads being stored at once. Each takes a transaction. */
 const HEADS = 500;
+/** Milliseconds for which no head moves after the table has refused one, because that cuts its backoff short. */
+const AFTER_REFUSAL = 60_000;
 /** Other keys are clearly present when the pipeline handles this many times the events of its slow keys. */
 const OUTPACED = 10;
 /** Milliseconds of outage after which failing keys overflow, if the log cannot be searched for other keys. */
 const BLIND_OUTAGE = 600_000;
+
+interface Move {
+  readonly strands: readonly Strand[];
+  readonly withHeads: boolean;
+}
 
 interface IsolationParts {
   readonly table: DeadLetterTable;
@@ -38,6 +45,7 @@ export class Isolation {
   readonly #slowKeys: SlowKeys;
   readonly #lookAhead: LookAhead;
   #wasOutage = false;
+  #headsAt = 0;
   #timer: NodeJS.Timeout | undefined;
 
   constructor(context: SessionContext, parts: IsolationParts) {
@@ -57,6 +65,12 @@ export class Isolation {
     this.#lookAhead.cancel();
   }
 
+  /** Stops, and resolves once a search of the log has closed its reader. */
+  close(): Promise<void> {
+    this.stop();
+    return this.#lookAhead.tasks.idle();
+  }
+
   readonly #check = (): void => {
     const { executor, config } = this.#context;
     const { progress, strands } = executor;
@@ -74,9 +88,11 @@ export class Isolation {
       .filter(({ strand }) => !this.#parts.catchUp.isAhead(strand.key));
     const events = slow.reduce((sum, { strand }) => sum + strand.length, 0);
     const bytes = slow.reduce((sum, key) => sum + key.bytes, 0);
-    if (this.#shareOf(events, bytes) < TOLERATED || !this.#othersWait(slow, isOutage)) return;
+    if (this.#shareOf(events, bytes) < TOLERATED) return;
+    const move = this.#plan(slow.map(({ strand }) => strand));
+    if (move.strands.length === 0 || !this.#othersWait(slow, isOutage)) return;
     this.#lookAhead.cancel();
-    this.#overflow(slow.map(({ strand }) => strand));
+    this.#overflow(move);
   };
 
   /** The cause of the backlog is not in any key, or the table cannot help. */
@@ -99,23 +115,30 @@ export class Isolation {
     return !isOutage || this.#context.gate.openFor > BLIND_OUTAGE;
   }
 
-  #overflow(slow: readonly Strand[]): void {
-    const { executor, log } = this.#context;
-    const { followers, heads } = this.#parts;
+  /** Heads move only when a later check finds that moving the other events was not enough. */
+  #plan(slow: readonly Strand[]): Move {
+    const { parked, strands } = this.#context.executor;
     const queued = slow.filter(
-      (strand) => strand.length > Math.max(1, strand.inFlight) && !executor.parked.has(strand.key),
+      ({ key, length, inFlight }) => length > Math.max(1, inFlight) && !parked.has(key),
     );
-    for (const strand of queued) followers.overflowQueued(strand);
-    // Heads move only when a later check finds that moving the other events was not enough.
-    const capacity = queued.length > 0 ? 0 : HEADS - executor.strands.counts().exhausted;
-    const waiting = slow
-      .filter(({ state, length }) => (state === 'backoff' || state === 'held') && length <= WRITE_CHUNK)
-      .slice(0, Math.max(0, capacity));
-    for (const strand of waiting) heads.overflow(strand);
-    const moved = [...queued, ...waiting];
-    if (moved.length === 0) return;
-    log.warn(
-      { key: moved[0]?.key, count: moved.length },
+    if (queued.length > 0 || performance.now() < this.#headsAt) return { strands: queued, withHeads: false };
+    const waiting = slow.filter(
+      ({ state, length }) => (state === 'backoff' || state === 'held') && length <= WRITE_CHUNK,
+    );
+    return { strands: waiting.slice(0, Math.max(0, HEADS - strands.counts().exhausted)), withHeads: true };
+  }
+
+  #overflow({ strands, withHeads }: Move): void {
+    const { followers, heads } = this.#parts;
+    const refused = (): void => {
+      this.#headsAt = performance.now() + AFTER_REFUSAL;
+    };
+    for (const strand of strands) {
+      if (withHeads) heads.overflow(strand, refused);
+      else followers.overflowQueued(strand);
+    }
+    this.#context.log.warn(
+      { key: strands[0]?.key, count: strands.length },
       'slow, failing or held keys are filling the window: their events overflow to the dead-letter table, and are handled from there',
     );
     this.#context.advance();

@@ -1,5 +1,6 @@
-import { errorFields } from '../support/error-fields.js';
 import type { SessionContext } from '../engine/session-context.js';
+import { errorFields } from '../support/error-fields.js';
+import { Tasks } from '../support/promises.js';
 import type { CatchUp } from './catch-up.js';
 
 export type LookAheadAnswer = 'searching' | 'found' | 'unreadable';
@@ -12,6 +13,7 @@ interface Search {
 
 /** Searches the log beyond the window with a reader of its own, which keeps no events. */
 export class LookAhead {
+  readonly tasks = new Tasks();
   readonly #context: SessionContext;
   readonly #catchUp: CatchUp;
   #search: Search | null = null;
@@ -25,7 +27,7 @@ export class LookAhead {
   findOtherKey(keys: ReadonlySet<string>): LookAheadAnswer {
     if (this.#search === null) {
       this.#search = { abort: new AbortController(), keys, answer: 'searching' };
-      void this.#run(this.#search);
+      this.tasks.add(this.#run(this.#search));
     }
     this.#search.keys = keys;
     return this.#search.answer;
