@@ -4,6 +4,7 @@ import type { Finding } from './finding.js';
 import type { HistoryStore } from './history.js';
 import type { IdListStore } from './id-lists.js';
 import type { LetterOverview } from './letter-overview.js';
+import type { KeyMappingStore } from './key-mapping.js';
 
 /** Why an event could not be handled: what is kept of the error, without any payload. */
 export interface LetterError {
@@ -225,6 +226,8 @@ export interface DeadLetterStore {
   idLists?(): IdListStore;
   /** Replaces the log position of dead letters, given by their ids, when the pipeline moves to another log. */
   reposition?(pipeline: string, ids: readonly string[], position: string): Promise<void>;
+  /** The record of key mappings. The first call makes `migrate` and `diagnose` cover its table. */
+  keyMappings?(): KeyMappingStore;
   /** The operator's side of the same table, with connections of its own: whoever opens it closes it. */
   desk(): DeadLetterDesk;
   /**

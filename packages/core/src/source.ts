@@ -1,5 +1,6 @@
 import type { DiagnosisRequest } from './diagnosis.js';
 import type { Finding } from './finding.js';
+import type { KeyMapping } from './key-mapping.js';
 import type { Logger } from './logger.js';
 import type { LogReader, LogReaderRequest, LogState } from './log-reader.js';
 import type { LogRecovery } from './log-recovery.js';
@@ -95,6 +96,8 @@ export interface SourceStream {
 export interface Source {
   /** A short name for logs, such as `postgres`. */
   readonly name: string;
+  /** Left out by a source whose keys do not depend on its options. */
+  readonly keyMapping?: KeyMapping;
   /**
    * Checks the server, creates or checks what it needs, waits until this process owns the log, claims the
    * offset and positions the log. Throws a StrandlineError with cause and remedy for what can't come right by

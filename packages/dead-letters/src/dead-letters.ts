@@ -4,11 +4,12 @@ import { SqlDeadLetterDesk } from './desk.js';
 import type { FeatureGroup } from './group-access.js';
 import { HISTORY_GROUP } from './history/schema.js';
 import { ID_LIST_GROUP } from './id-lists/sql-id-lists.js';
+import { KEY_MAPPING_GROUP } from './key-mappings.js';
 import { validate, type DeadLettersOptions, type ValidOptions } from './options.js';
 import { SqlDeadLetters } from './store.js';
 
 /** Every group of tables beside the dead letters. */
-const GROUPS: readonly FeatureGroup[] = [HISTORY_GROUP, ID_LIST_GROUP];
+const GROUPS: readonly FeatureGroup[] = [HISTORY_GROUP, ID_LIST_GROUP, KEY_MAPPING_GROUP];
 
 /**
  * The table in which a pipeline keeps the events that can't be handled, in Postgres, MySQL or MariaDB: the outbox's

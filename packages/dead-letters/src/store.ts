@@ -7,6 +7,7 @@ import type {
   Finding,
   HistoryStore,
   IdListStore,
+  KeyMappingStore,
   LetterFence,
   LetterLimits,
   LetterResult,
@@ -18,6 +19,7 @@ import { claim, noteSuspect, release } from './claim.js';
 import type { Database } from './database.js';
 import { diagnose } from './diagnose/index.js';
 import type { Session } from './dialect.js';
+import { KEY_MAPPING_GROUP, SqlKeyMappings } from './key-mappings.js';
 import { migrate } from './migrate.js';
 import { DEAD_LETTER_GROUP } from './migrations.js';
 import { HISTORY_GROUP } from './history/schema.js';
@@ -152,6 +154,10 @@ export class SqlDeadLetters implements DeadLetterStore {
 
   reposition(pipeline: string, ids: readonly string[], position: string): Promise<void> {
     return this.#transactions.run((session) => reposition(session, this.#tables, pipeline, ids, position));
+  }
+
+  keyMappings(): KeyMappingStore {
+    return new SqlKeyMappings(this.#database.use(KEY_MAPPING_GROUP));
   }
 
   desk(): DeadLetterDesk {

@@ -2,6 +2,7 @@ export { Asking, QUESTION_LIMIT, unlessUnasked, type Explain } from './asking.js
 export { IdSet, type Ids } from './id-set.js';
 export { leastUlid, leastUuid } from './id-times.js';
 export { insertionOrder, type OrderCandidate } from './insertion-order.js';
+export { tableKeyMapping } from './key-mapping.js';
 export { sourceOnDemand } from './on-demand.js';
 export {
   outboxSchema,

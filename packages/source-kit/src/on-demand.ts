@@ -1,12 +1,14 @@
 import type { Source } from '@strandline/core';
 
+type LoadedSource = Required<Omit<Source, 'keyMapping'>>;
+
 /**
  * A source whose code, and with it the library that it stands on, is loaded when something is asked of it first. A
  * program that imports all sources (package `strandline`, and so every config and command) loads those that it uses.
  */
-export function sourceOnDemand(name: string, load: () => Promise<Required<Source>>): Source {
-  let loading: Promise<Required<Source>> | undefined;
-  const loaded = (): Promise<Required<Source>> => (loading ??= load());
+export function sourceOnDemand(name: string, load: () => Promise<LoadedSource>): Source {
+  let loading: Promise<LoadedSource> | undefined;
+  const loaded = (): Promise<LoadedSource> => (loading ??= load());
   return {
     name,
     open: async (request) => (await loaded()).open(request),

@@ -102,6 +102,13 @@ export const GOALS = {
     rule: '>=',
     bound: everywhere(0.95),
   },
+  overflowingKey: {
+    benchmark: 'overflow',
+    what: 'one stuck key with 1 % of the traffic, the others of their rate',
+    unit: 'ratio',
+    rule: '>=',
+    bound: everywhere(0.9),
+  },
   observedByMetrics: {
     benchmark: 'observed',
     what: '10 rows a transaction, metrics on, of the speed with no listener',
@@ -162,6 +169,20 @@ export const GOALS = {
   releasedMemory: {
     benchmark: 'release',
     what: 'memory of a released key with four times the followers, above that',
+    unit: 'MiB',
+    rule: '<',
+    bound: everywhere(50),
+  },
+  releasedKeys: {
+    benchmark: 'release-keys',
+    what: 'parked keys of one event are released, of the rate at which they were parked',
+    unit: 'ratio',
+    rule: '>=',
+    bound: everywhere(0.5),
+  },
+  releasedKeysMemory: {
+    benchmark: 'release-keys',
+    what: 'heap while they are released, above that before',
     unit: 'MiB',
     rule: '<',
     bound: everywhere(50),

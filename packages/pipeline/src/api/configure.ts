@@ -22,6 +22,7 @@ export function configure(options: AnyPipelineOptions): PipelineConfig {
   const store = parsed.history && deadLetters?.history?.('required');
   // Declares the table, so that `migrate` and `doctor` cover it.
   if (store !== undefined && 'outbox' in source) deadLetters?.idLists?.();
+  if ('keyMapping' in source) deadLetters?.keyMappings?.();
   return Object.freeze({
     ...parsed,
     source: isPartitioned(source) ? new AggregateLog(source) : source,

@@ -43,6 +43,8 @@ export interface ParkingOptions {
   readonly schedule: { readonly initialDelay: number; readonly maxDelay: number } | null;
   /** Released keys that are handled at once, beside `concurrency`. Default: 4, and more while `concurrency` is not used up. */
   readonly concurrency: number;
+  /** Starts with a changed key mapping although dead letters wait. The error `PIPELINE_KEY_MAPPING` gives the value. */
+  readonly acceptKeyMapping?: string | undefined;
 }
 
 /** What `onReplayStart` is told. */

@@ -60,6 +60,7 @@ const parkingSchema = z.strictObject({
     .nullable()
     .default(DEFAULT_PARKING.schedule),
   concurrency: count.max(1_000).default(DEFAULT_PARKING.concurrency),
+  acceptKeyMapping: z.string().optional(),
 });
 
 /** Of a pipeline, or of a replay: both name an offset. */

@@ -1,6 +1,7 @@
 import { OwnershipLostError, StrandlineError, type OffsetStore } from '@strandline/core';
 import { pause } from '@strandline/core/timing';
 import { storedAs } from '../config/config.js';
+import { checkKeyMapping } from '../dead-letters/key-mapping-guard.js';
 import { claimTable } from '../dead-letters/table.js';
 import { openHandlers } from '../engine/handlers.js';
 import type { SharedLimits } from '../engine/session-context.js';
@@ -129,6 +130,7 @@ export class LogRunner implements Runner {
     try {
       const claimed = await claimTable(config, stream.offset);
       if (claimed === 'fenced') return null;
+      if (claimed !== null) await checkKeyMapping(config, claimed, { log, signal: lifecycle.signal });
       const recording = await openHistory(config, stream);
       if (recording === 'fenced') return null;
       // Read before the first dispatch: a held key must not run just because a process has died.

@@ -29,6 +29,8 @@ export type PipelineErrorCode =
   | 'PIPELINE_NO_LETTERS'
   /** The dead-letter table has no room, or does not take the event. */
   | 'PIPELINE_LETTERS_FULL'
+  /** The key mapping has changed while dead letters wait under the old keys. */
+  | 'PIPELINE_KEY_MAPPING'
   /** A key, a name or a note is too long, or too many keys are held; or wrong options of a look. */
   | 'PIPELINE_CONTROL'
   /** Others have changed the controls again and again meanwhile. */

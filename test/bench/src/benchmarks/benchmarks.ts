@@ -8,10 +8,12 @@ import { lifecycle } from './lifecycle.js';
 import { memory } from './memory.js';
 import { observed } from './observed.js';
 import { outage } from './outage.js';
+import { overflow } from './overflow.js';
 import { peers } from './peers.js';
 import { promises } from './promises.js';
 import { recovery } from './recovery.js';
 import { relayKafka } from './relay-kafka.js';
+import { releaseKeys } from './release-keys.js';
 import { release } from './release.js';
 import { threads } from './threads.js';
 
@@ -41,6 +43,11 @@ export const BENCHMARKS = {
     about: 'what a stuck key, 1,000 keys in backoff and 10 parked keys cost the others',
     minutes: 2,
     run: isolation,
+  },
+  overflow: {
+    about: 'what a stuck key costs the others when its 50,000 events overflow to the dead-letter table',
+    minutes: 8,
+    run: overflow,
   },
   observed: {
     about: 'what metrics and traces of 1 % cost',
@@ -81,6 +88,11 @@ export const BENCHMARKS = {
     about: 'one key, parked with many followers and released',
     minutes: 1,
     run: release,
+  },
+  'release-keys': {
+    about: '100,000 keys of one event, parked and released',
+    minutes: 15,
+    run: releaseKeys,
   },
   'relay-kafka': {
     about: 'a backlog that is published to Kafka, beside a handler that does nothing (needs Kafka)',
