@@ -46,9 +46,13 @@ export class VerifyOperations {
   #with<T>(given: AbortSignal | undefined, work: (context: VerifyContext) => Promise<T>): Promise<T> {
     const { signal: closing, log } = this.#context;
     const signal = given === undefined ? closing : AbortSignal.any([closing, given]);
-    const result = openContext(this.#config, signal, log).then((context) =>
-      work(context).finally(() => context.outbox.close()),
-    );
+    const result = openContext(this.#config, signal, log).then(async (context) => {
+      try {
+        return await work(context);
+      } finally {
+        await context.outbox.close();
+      }
+    });
     this.#tasks.add(result.catch(() => undefined));
     return result;
   }

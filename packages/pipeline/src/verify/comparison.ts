@@ -90,13 +90,18 @@ export class Comparison {
 
   /** Resolves with the time of the latest scan. */
   async #addBaseline(): Promise<string> {
-    const { lists, pipeline } = this.#context;
+    const { lists, history, pipeline } = this.#context;
+    // The history knows that these were read and never settled.
+    const unsettled = new Set(await history.pendingIds(pipeline));
     const baseline = await loadBaseline(this.#context);
     for (const { list } of baseline) {
       for (let page = 0; ; page += 1) {
         const ids = await lists.page(pipeline, list, page);
         if (ids === null) break;
-        await this.#join.addKnown('preexisting', ids);
+        await this.#join.addKnown(
+          'preexisting',
+          ids.filter((id) => !unsettled.has(id)),
+        );
       }
     }
     const names = (all: readonly BaselineList[]): string =>
@@ -151,8 +156,7 @@ export async function* deadLetterPages({
 
 function missingRowOf(event: OutboxEvent): MissingRow {
   const { id, key, type } = event;
-  if (isUndeliverable(event))
-    return { id, key: null, type, undeliverable: String(event.undeliverable('').code) };
+  if (isUndeliverable(event)) return { id, key: null, type, undeliverable: event.undeliverable('').code };
   // An unordered row's key is made from its position, which it has only in a repair.
   return { id, key: key === `unordered:${event.position}` ? null : key, type, undeliverable: null };
 }
