@@ -1,4 +1,5 @@
 import type { PipelineConfig } from '../config/config.js';
+import { pipelineError } from '../support/errors.js';
 import { Tasks } from '../support/promises.js';
 import { Comparison } from '../verify/comparison.js';
 import { openContext, type VerifyContext } from '../verify/context.js';
@@ -32,9 +33,18 @@ export class VerifyOperations {
 
   repair(options: RepairOptions): Promise<RepairReport> {
     return this.#with(options.signal, async (context) => {
-      const { found, at } = await planRepair(context, options, () => mustNotRun(this.#context));
-      if (at === null) return { found, rows: 0, settled: 0, state: 'completed' };
-      return { found, ...(await deliverRepair(this.#config, context, at, options.onProgress)) };
+      const first = await this.#repairOnce(context, options);
+      const { found, state } = first.report;
+      if (!first.continued || state !== 'completed' || found.missing === found.undeliverable)
+        return first.report;
+      // These rows went missing after the unfinished repair was planned.
+      const { report } = await this.#repairOnce(context, { ...options, onMissing: undefined });
+      return {
+        ...report,
+        found,
+        rows: first.report.rows + report.rows,
+        settled: first.report.settled + report.settled,
+      };
     });
   }
 
@@ -43,7 +53,26 @@ export class VerifyOperations {
     return this.#tasks.idle();
   }
 
-  #with<T>(given: AbortSignal | undefined, work: (context: VerifyContext) => Promise<T>): Promise<T> {
+  async #repairOnce(
+    context: VerifyContext,
+    options: RepairOptions,
+  ): Promise<{ readonly report: RepairReport; readonly continued: boolean }> {
+    const { found, at, continued } = await planRepair(context, options, () => mustNotRun(this.#context));
+    if (at === null) return { report: { found, rows: 0, settled: 0, state: 'completed' }, continued };
+    return {
+      report: { found, ...(await deliverRepair(this.#config, context, at, options.onProgress)) },
+      continued,
+    };
+  }
+
+  async #with<T>(given: AbortSignal | undefined, work: (context: VerifyContext) => Promise<T>): Promise<T> {
+    const { state } = this.#context.lifecycle;
+    if (state === 'stopping' || state === 'stopped' || state === 'failed')
+      throw pipelineError(
+        'PIPELINE_STATE',
+        `The pipeline ${this.#context.name} is ${state}, and its connections are closed.`,
+        'Define it again to verify or repair it.',
+      );
     const { signal: closing, log } = this.#context;
     const signal = given === undefined ? closing : AbortSignal.any([closing, given]);
     const result = openContext(this.#config, signal, log).then(async (context) => {

@@ -10,6 +10,8 @@ export interface PlannedRepair {
   readonly found: VerifyReport;
   /** Where the saved offset is now; null if there is nothing to deliver. */
   readonly at: RepairPosition | null;
+  /** An unfinished repair was found, and nothing was planned. */
+  readonly continued: boolean;
 }
 
 /**
@@ -27,8 +29,9 @@ export async function planRepair(
   try {
     const { report: found, log } = await comparison.run(onMissing);
     const unfinished = log.gap === null ? parseRepairPosition(log.offset.watermark) : null;
-    if (unfinished !== null) return { found, at: unfinished };
-    if (log.gap === null && found.missing === found.undeliverable) return { found, at: null };
+    if (unfinished !== null) return { found, at: unfinished, continued: true };
+    if (log.gap === null && found.missing === found.undeliverable)
+      return { found, at: null, continued: false };
     await mustNotRun();
     await review(found);
     // The review may have taken long.
@@ -48,7 +51,7 @@ export async function planRepair(
     if (log.gap?.kind === 'unusable') await moveDeadLetters(context, at);
     await replaceOffset(context, log.offset, { ...resume, watermark: repairPosition(at) });
     await plan.removeOthers();
-    return { found, at };
+    return { found, at, continued: false };
   } finally {
     await comparison.close();
   }
