@@ -108,5 +108,6 @@ describe.each(databaseKinds)('the outbox reader on %s', (kind) => {
     if (kind === 'postgres') await outbox.sessionsOf(request.pipeline).end('query');
     expect(await reader.existing(['11999', '2'])).toEqual(['2']);
     await reader.close();
+    await expect(reader.existing(['2'])).rejects.toMatchObject({ name: 'AbortError' });
   });
 });

@@ -33,6 +33,9 @@ export class SqlOutboxReader implements OutboxReader {
   readonly table: string;
   readonly order: string;
   readonly #driver: OutboxDriver;
+  readonly #closing = new AbortController();
+  /** Aborts with the caller's signal, and on `close`. */
+  readonly #signal: AbortSignal;
   #session: OutboxSession | null;
 
   static async open(driver: OutboxDriver): Promise<OutboxReader> {
@@ -44,7 +47,8 @@ export class SqlOutboxReader implements OutboxReader {
     this.order = session.order;
     this.#driver = driver;
     this.#session = session;
-    driver.signal.addEventListener('abort', this.#abort);
+    this.#signal = AbortSignal.any([driver.signal, this.#closing.signal]);
+    this.#signal.addEventListener('abort', this.#abort, { once: true });
   }
 
   async read(rows: readonly RowReference[]): Promise<readonly (OutboxEvent | null)[]> {
@@ -75,7 +79,8 @@ export class SqlOutboxReader implements OutboxReader {
   }
 
   close(): Promise<void> {
-    this.#driver.signal.removeEventListener('abort', this.#abort);
+    this.#signal.removeEventListener('abort', this.#abort);
+    this.#closing.abort();
     return this.#disconnect();
   }
 
@@ -92,9 +97,9 @@ export class SqlOutboxReader implements OutboxReader {
   }
 
   async #connected(): Promise<OutboxSession> {
-    this.#driver.signal.throwIfAborted();
+    this.#signal.throwIfAborted();
     this.#session ??= await this.#driver.connect();
-    this.#driver.signal.throwIfAborted();
+    this.#signal.throwIfAborted();
     return this.#session;
   }
 
@@ -105,7 +110,7 @@ export class SqlOutboxReader implements OutboxReader {
   }
 
   #explain(error: unknown): unknown {
-    return this.#driver.signal.aborted ? this.#driver.signal.reason : this.#driver.explain(error);
+    return this.#signal.aborted ? this.#signal.reason : this.#driver.explain(error);
   }
 
   readonly #abort = (): void => {

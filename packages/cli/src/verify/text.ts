@@ -70,6 +70,6 @@ export function repairText({ found, rows, settled, state }: RepairReport): strin
       : '';
   return (
     `Repaired ${amount(rows, 'row')}${late}, in the order of ${printable(found.order)}. ` +
-    'Rows that failed, or whose key is parked, are dead letters.\nStart the pipeline to continue with live events.\n'
+    'Any that failed, or whose key is parked, are dead letters.\nStart the pipeline to continue with live events.\n'
   );
 }

@@ -7,7 +7,7 @@ import {
   type PositionRange,
   type UndeliverableEvent,
 } from '@strandline/core';
-import { inLog } from '../repair/open-stream.js';
+import { inLog } from '../support/repair-position.js';
 import { AlreadySettled } from '../session/already-settled.js';
 import { pipelineError } from '../support/errors.js';
 import type { OperationsContext } from './context.js';

@@ -3,6 +3,7 @@ import type { LogTarget } from '../replay/options.js';
 import { checkTarget, resolveTarget } from '../replay/targets.js';
 import { requireTime, TIME_EXAMPLES } from '../replay/time.js';
 import { pipelineError } from '../support/errors.js';
+import { parseRepairPosition } from '../support/repair-position.js';
 import type { OperationsContext } from './context.js';
 
 /** A position, and the log that it belongs to. */
@@ -106,7 +107,8 @@ export interface Reach {
 
 export const UNKNOWN: Reach = { bytes: null, reachable: null };
 
-export function reachOf(position: Position, state: LogState): Reach {
+export function reachOf(given: Position, state: LogState): Reach {
+  const position = parseRepairPosition(given)?.log ?? given;
   const { head, earliest } = state;
   const fromHead = order(state, position, head);
   if (fromHead === null) return UNKNOWN;

@@ -4,7 +4,7 @@ import { pause, within } from '@strandline/core/timing';
 import type { PipelineConfig } from '../config/config.js';
 import { errorFields } from '../support/error-fields.js';
 import { isRetryable } from '../support/errors.js';
-import { parseRepairPosition } from './position.js';
+import { parseRepairPosition } from '../support/repair-position.js';
 
 const PREFIX = 'baseline:';
 /** Milliseconds for which a start waits for the scan, and between two attempts. */

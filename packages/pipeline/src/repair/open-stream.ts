@@ -2,7 +2,7 @@ import type { Offset, OpenRequest, SourceStream } from '@strandline/core';
 import type { PipelineConfig } from '../config/config.js';
 import { pipelineError } from '../support/errors.js';
 import { planLost, RepairPlan } from './plan.js';
-import { parseRepairPosition } from './position.js';
+import { inLog, parseRepairPosition } from '../support/repair-position.js';
 import { RepairStream } from './repair-stream.js';
 
 /**
@@ -53,12 +53,3 @@ export async function openStream(
   }
 }
 
-/** The offset without its rows of a repair. A completed range can begin in the repair and end in the log. */
-export function inLog(offset: Offset): Offset {
-  const repair = parseRepairPosition(offset.watermark);
-  if (repair === null) return offset;
-  const completed = offset.completed
-    .filter(({ last }) => parseRepairPosition(last) === null && last !== repair.log)
-    .map((range) => (parseRepairPosition(range.first) === null ? range : { ...range, first: repair.log }));
-  return { ...offset, watermark: repair.log, completed };
-}

@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import type { IdListStore } from '@strandline/core';
 import { pipelineError } from '../support/errors.js';
-import type { RepairPosition } from './position.js';
+import type { RepairPosition } from '../support/repair-position.js';
 
 const PREFIX = 'repair:';
 /** Ids in each page but the last. Positions are mapped to pages by it, so it must not change. */

@@ -8,7 +8,7 @@ import type {
   SourceStatus,
   SourceStream,
 } from '@strandline/core';
-import { parseRepairPosition } from './position.js';
+import { parseRepairPosition } from '../support/repair-position.js';
 import { readRepairRows, type RepairRows } from './rows.js';
 
 export interface RepairStreamParts extends Omit<RepairRows, 'signal'> {

@@ -9,7 +9,7 @@ import { pause } from '@strandline/core/timing';
 import { errorFields } from '../support/error-fields.js';
 import { isRetryable } from '../support/errors.js';
 import type { RepairPlan } from './plan.js';
-import { repairPosition, type RepairPosition } from './position.js';
+import { repairPosition, type RepairPosition } from '../support/repair-position.js';
 
 /** Milliseconds. */
 const RETRY_DELAY = 1_000;
@@ -27,14 +27,15 @@ export interface RepairRows {
 /** The remaining events of a repair. It waits for an unreachable database, and ends silently when the signal aborts. */
 export async function* readRepairRows(rows: RepairRows): AsyncGenerator<readonly OutboxEvent[]> {
   const { plan, size, outbox, signal, log } = rows;
-  for (let at = rows.after; at.row < size && !signal.aborted;) {
+  const hasEnded = (): boolean => signal.aborted;
+  for (let at = rows.after; at.row < size && !hasEnded();) {
     try {
       const references = referencesOf(await plan.after(at), at);
       const found = await outbox.read(references);
       at = { ...at, row: at.row + references.length };
       yield references.flatMap(({ id }, index) => deliverable(found[index] ?? null, id, log));
     } catch (error) {
-      if (error === signal.reason) return;
+      if (hasEnded()) return;
       if (!isRetryable(error)) throw error;
       log.warn({ err: errorFields(error) }, 'cannot read the rows of the repair: trying again');
       await pause(RETRY_DELAY, signal);

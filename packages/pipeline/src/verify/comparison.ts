@@ -1,7 +1,7 @@
 import { isUndeliverable, type DeadLetter, type OffsetChange, type OutboxEvent } from '@strandline/core';
 import type { BaselineList } from '../repair/baseline.js';
 import { RepairPlan } from '../repair/plan.js';
-import { parseRepairPosition } from '../repair/position.js';
+import { parseRepairPosition } from '../support/repair-position.js';
 import { referencesOf } from '../repair/rows.js';
 import { loadBaseline, loadOffset, unavailable, type VerifyContext } from './context.js';
 import { IdJoin } from './id-join.js';

@@ -13,7 +13,7 @@ import {
 import type { PipelineConfig } from '../config/config.js';
 import { MARK_FIELD } from '../history/spans.js';
 import { baselineLists, type BaselineList } from '../repair/baseline.js';
-import { parseRepairPosition } from '../repair/position.js';
+import { parseRepairPosition } from '../support/repair-position.js';
 import { pipelineError } from '../support/errors.js';
 
 /** Everything that a comparison reads. It is also the request for the source's readers. */

@@ -1,7 +1,7 @@
 import { pause } from '@strandline/core/timing';
 import type { PipelineConfig } from '../config/config.js';
 import { RepairPlan } from '../repair/plan.js';
-import { parseRepairPosition, type RepairPosition } from '../repair/position.js';
+import { parseRepairPosition, type RepairPosition } from '../support/repair-position.js';
 import { Lifecycle } from '../runners/lifecycle.js';
 import { LogRunner } from '../runners/log-runner.js';
 import { KeyHistory } from '../telemetry/key-history.js';

@@ -1,6 +1,6 @@
 import type { Offset, OffsetChange, Position } from '@strandline/core';
 import { RepairPlan } from '../repair/plan.js';
-import { parseRepairPosition, repairPosition, type RepairPosition } from '../repair/position.js';
+import { parseRepairPosition, repairPosition, type RepairPosition } from '../support/repair-position.js';
 import { pipelineError } from '../support/errors.js';
 import { Comparison, deadLetterPages } from './comparison.js';
 import type { VerifyContext } from './context.js';

@@ -7,7 +7,7 @@ import {
   type OffsetChange,
   type Position,
 } from '@strandline/core';
-import { inLog } from '../repair/open-stream.js';
+import { inLog } from '../support/repair-position.js';
 import { loadOffset, type VerifyContext } from './context.js';
 import type { LogGap } from './report.js';
 

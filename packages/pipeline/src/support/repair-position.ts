@@ -1,4 +1,4 @@
-import { SNAPSHOT_PREFIX, type Position } from '@strandline/core';
+import { SNAPSHOT_PREFIX, type Offset, type Position } from '@strandline/core';
 
 /**
  * A row of a repair, as `snapshot:["repair","<plan>","<row>","<log position>"]`. Sources and stores already know that a
@@ -24,4 +24,14 @@ export function parseRepairPosition(position: Position): RepairPosition | null {
   const [, plan, row, log] = PATTERN.exec(position) ?? [];
   if (plan === undefined || log === undefined) return null;
   return { plan, row: Number(row), log: JSON.parse(log) as Position };
+}
+
+/** The offset without its rows of a repair. A completed range can begin in the repair and end in the log. */
+export function inLog(offset: Offset): Offset {
+  const repair = parseRepairPosition(offset.watermark);
+  if (repair === null) return offset;
+  const completed = offset.completed
+    .filter(({ last }) => parseRepairPosition(last) === null && last !== repair.log)
+    .map((range) => (parseRepairPosition(range.first) === null ? range : { ...range, first: repair.log }));
+  return { ...offset, watermark: repair.log, completed };
 }
