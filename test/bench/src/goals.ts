@@ -187,6 +187,20 @@ export const GOALS = {
     rule: '<',
     bound: everywhere(50),
   },
+  verifyTime: {
+    benchmark: 'verify',
+    what: 'time of verify for each row, with ten times the events',
+    unit: 'ratio',
+    rule: '<=',
+    bound: { postgres: 1.25 },
+  },
+  verifyMemory: {
+    benchmark: 'verify',
+    what: 'memory of verify with ten times the events, above that',
+    unit: 'MiB',
+    rule: '<',
+    bound: { postgres: 50 },
+  },
   recovery: {
     benchmark: 'recovery',
     what: 'SIGKILL to the first new event handled',

@@ -6,6 +6,7 @@ import {
   type SourceStream,
 } from '@strandline/core';
 import { storedAs, type PipelineConfig } from '../config/config.js';
+import { inLog } from '../support/repair-position.js';
 import { LogWriter } from './log-writer.js';
 import { OwnedHistory } from './owned-history.js';
 import { isFromTable, isSameLog, logSpans, MARK_FIELD, markedSpan, withMark, type Compare } from './spans.js';
@@ -54,7 +55,7 @@ async function position(
   const { watermark } = offset;
   const compare: Compare = (a, b) => stream.compare(a, b);
   const changed = continuesLog(owned.spans, stream, compare)
-    ? withMark(owned.spans, offset, compare).filter((span) => !owned.spans.includes(span))
+    ? withMark(owned.spans, inLog(offset), compare).filter((span) => !owned.spans.includes(span))
     : owned.spans.filter(({ obsolete }) => !obsolete).map((span) => ({ ...span, obsolete: true }));
   if (changed.length > 0) await owned.save(changed);
 

@@ -16,6 +16,7 @@ import { relayKafka } from './relay-kafka.js';
 import { releaseKeys } from './release-keys.js';
 import { release } from './release.js';
 import { threads } from './threads.js';
+import { verify } from './verify.js';
 
 /** All that a run does, in this order. */
 export const BENCHMARKS = {
@@ -93,6 +94,11 @@ export const BENCHMARKS = {
     about: '100,000 keys of one event, parked and released',
     minutes: 15,
     run: releaseKeys,
+  },
+  verify: {
+    about: 'the time and memory of verify with 1,000,000 and 10,000,000 events (Postgres, fsync on)',
+    minutes: 8,
+    run: verify,
   },
   'relay-kafka': {
     about: 'a backlog that is published to Kafka, beside a handler that does nothing (needs Kafka)',

@@ -9,6 +9,7 @@ import { readAndRelease } from '../readers/releasing.js';
 import { readWithStrandline } from '../readers/strandline.js';
 import { readThreaded } from '../readers/threaded.js';
 import { readWithTrouble } from '../readers/troubled.js';
+import { runVerify } from '../readers/verifying.js';
 import { writePaced } from '../writer/paced-writer.js';
 import type { Order, Report } from './jobs.js';
 
@@ -46,6 +47,8 @@ function carryOut(order: Order): Promise<unknown> {
       return flood(order.settings, ready);
     case 'bare':
       return DRIVERS[order.settings.database].readBare(order.settings, ready);
+    case 'verifying':
+      return runVerify(order.settings);
     case 'writer':
       return writePaced(order.settings);
   }

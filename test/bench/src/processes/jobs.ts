@@ -8,6 +8,7 @@ import type { ReleasingReading, ReleasingSettings } from '../readers/releasing.j
 import type { StrandlineReading, StrandlineSettings } from '../readers/strandline.js';
 import type { ThreadedSettings } from '../readers/threaded.js';
 import type { TroubledSettings } from '../readers/troubled.js';
+import type { Verification, VerifyingSettings } from '../readers/verifying.js';
 import type { WriterSettings, Writing } from '../writer/paced-writer.js';
 
 /** What a process can be started for, with what it is told and what it answers. */
@@ -22,6 +23,7 @@ export interface Jobs {
   readonly bare: { readonly settings: ReaderSettings; readonly result: Reading };
   readonly bareWaits: { readonly settings: BareWaitsSettings; readonly result: Reading };
   readonly flooding: { readonly settings: FloodingSettings; readonly result: Reading };
+  readonly verifying: { readonly settings: VerifyingSettings; readonly result: Verification };
   readonly writer: { readonly settings: WriterSettings; readonly result: Writing };
 }
 
