@@ -29,6 +29,8 @@ export type RowKey = readonly string[];
 export interface RowsLook {
   /** The rows that are old enough. */
   readonly old: readonly RowKey[];
+  /** The event id of each of them, if it was asked for. */
+  readonly ids?: readonly string[];
   /** How many rows were looked at. */
   readonly looked: number;
   /** The last one of them, to go on after it; null when there are no more. */
@@ -79,8 +81,15 @@ export interface OutboxPruner extends AsyncDisposable {
   readonly outbox: string;
   /** Tells by what an offset says of its source whether the pipeline reads this outbox. */
   relationOf(identity: SourceIdentity): Relation;
-  /** Rows in the order of their keys, or of their age where an index has that. */
-  look(after: RowKey | null, limit: number): Promise<RowsLook>;
+  /**
+   * Rows in the order of their keys, or of their age where an index has that.
+   *
+   * @param withIds the caller may keep some old rows, so it needs their event ids and a way past them. An empty `after`
+   * then starts a scan in key order.
+   */
+  look(after: RowKey | null, limit: number, withIds?: boolean): Promise<RowsLook>;
+  /** The event ids of a partition's rows, in pages. */
+  idsIn?(partition: OldPartition): AsyncIterable<readonly string[]>;
   /** Everything that was visible to this session before the call had committed before this position. */
   end(): Promise<Position>;
   /**

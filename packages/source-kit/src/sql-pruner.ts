@@ -5,6 +5,8 @@ const SCAN_LIMIT = 10_000;
 
 export interface ScannedRow {
   readonly key: RowKey;
+  /** As `event.id` has it. */
+  readonly id: string;
   readonly old: boolean;
 }
 
@@ -15,8 +17,8 @@ export interface PrunableRows extends Pick<OutboxPruner, 'oldest'> {
   now(): Promise<number>;
   /** Old rows, oldest first. */
   byAge(cutoff: number, limit: number): Promise<readonly ScannedRow[]>;
-  /** Rows of any age, in key order. */
-  byKey(cutoff: number, after: RowKey | null, limit: number): Promise<readonly ScannedRow[]>;
+  /** Rows of any age, in key order, of the table or of one partition. */
+  byKey(cutoff: number, after: RowKey | null, limit: number, partition?: OldPartition): Promise<readonly ScannedRow[]>;
   /** Must check the age again, because a new row may have reused the key of a deleted one. */
   remove(cutoff: number, keys: readonly RowKey[]): Promise<number | 'locked'>;
   survey(cutoff: number): ReturnType<OutboxPruner['survey']>;
@@ -40,18 +42,32 @@ export abstract class SqlPruner {
     this.#parts = parts;
   }
 
-  async look(after: RowKey | null, limit: number): Promise<RowsLook> {
+  async look(after: RowKey | null, limit: number, withIds = false): Promise<RowsLook> {
     const { rows } = this.#parts;
     if (after === null) await this.#renewCutoff();
-    const page = Math.min(limit, SCAN_LIMIT);
-    const found = await (rows.hasAgeIndex
-      ? rows.byAge(this.#cutoff, limit)
-      : rows.byKey(this.#cutoff, after, page));
+    const byAge = rows.hasAgeIndex && after === null;
+    const page = byAge ? limit : Math.min(limit, SCAN_LIMIT);
+    const found = await (byAge
+      ? rows.byAge(this.#cutoff, page)
+      : rows.byKey(this.#cutoff, after?.length === 0 ? null : after, page));
+    const old = found.filter((row) => row.old);
+    // The age index always yields the same oldest rows. If those are kept, only a scan by key gets past them.
+    const next = byAge ? (withIds ? [] : null) : (found.at(-1)?.key ?? null);
     return {
-      old: found.filter(({ old }) => old).map(({ key }) => key),
+      old: old.map(({ key }) => key),
+      ...(withIds && { ids: old.map(({ id }) => id) }),
       looked: found.length,
-      last: rows.hasAgeIndex || found.length < page ? null : (found.at(-1)?.key ?? null),
+      last: found.length < page ? null : next,
     };
+  }
+
+  async *idsIn(partition: OldPartition): AsyncGenerator<readonly string[]> {
+    for (let after: RowKey | null = null; ;) {
+      const found = await this.#parts.rows.byKey(this.#cutoff, after, SCAN_LIMIT, partition);
+      after = found.at(-1)?.key ?? null;
+      if (after === null) return;
+      yield found.map(({ id }) => id);
+    }
   }
 
   remove(keys: readonly RowKey[]): Promise<number | 'locked'> {

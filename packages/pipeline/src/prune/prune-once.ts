@@ -33,7 +33,7 @@ export async function pruneOnce(
   stopping: AbortSignal,
   log: Logger,
 ): Promise<PruneReport> {
-  const { name, source, offsets } = config;
+  const { name, source, offsets, deadLetters, history } = config;
   if (config.partitioned !== undefined) {
     const problem = `The source ${source.name} can't delete rows of its outbox.`;
     throw pipelineError('PIPELINE_CONFIG', problem, 'Its own retention does that.');
@@ -42,6 +42,8 @@ export async function pruneOnce(
     pipeline: name,
     source,
     offsets,
+    deadLetters,
+    history,
     log,
     thorough: true,
     config: merged(config.prune, options),

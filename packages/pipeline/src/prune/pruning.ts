@@ -7,11 +7,13 @@ import {
   type Source,
 } from '@strandline/core';
 import { pause, within } from '@strandline/core/timing';
+import type { PipelineConfig } from '../config/config.js';
 import type { PruneConfig } from '../config/prune.js';
 import { errorFields } from '../support/error-fields.js';
 import { pipelineError } from '../support/errors.js';
 import { Candidates } from './candidates.js';
 import { Figures, type PruneFigures } from './figures.js';
+import { HistoryGuard } from './history-guard.js';
 import { PartitionTries } from './throttle.js';
 import { Register } from './register.js';
 import { Round } from './round.js';
@@ -20,7 +22,7 @@ import { Settled } from './settled.js';
 /** Milliseconds that the pipeline waits for it at its end: what it is at is cut off, and nothing is lost with it. */
 const GRACE = 2_000;
 
-export interface PruningParts {
+export interface PruningParts extends Partial<Pick<PipelineConfig, 'deadLetters' | 'history'>> {
   readonly pipeline: string;
   readonly source: Source;
   readonly offsets: OffsetStore;
@@ -91,11 +93,16 @@ export class Pruning {
     if (pruner === null) return { rows: 0, partitions: [] };
     try {
       const { old, oldest } = await pruner.survey();
-      const partitions = (await pruner.partitions()).map(({ name }) => name);
       this.#figures.become('looking', { outbox: pruner.outbox, oldest, candidates: old });
       await this.#settled(pruner, patience, signal).until(await pruner.end());
-      this.#figures.become('idle');
-      return { rows: old, partitions };
+      const history = this.#guard(pruner);
+      await history.refresh();
+      const partitions: string[] = [];
+      for (const partition of await pruner.partitions())
+        if (await history.frees(partition)) partitions.push(partition.name);
+      const rows = history.isActive ? await history.count() : old;
+      this.#figures.become('idle', { heldBack: [...this.figures.heldBack, ...history.heldBack()] });
+      return { rows, partitions };
     } finally {
       await pruner[Symbol.asyncDispose]();
     }
@@ -144,6 +151,7 @@ export class Pruning {
         signal,
         log,
         candidates: this.#candidates,
+        history: this.#guard(pruner),
         tries: this.#tries,
       }).run();
     } finally {
@@ -162,8 +170,18 @@ export class Pruning {
         'Leave prune out.',
       );
     }
-    const { keep, createdAt, ignoreSlots, replicas } = config;
+    const { createdAt, ignoreSlots, replicas } = config;
+    const { history } = this.#parts;
+    // Younger rows are needed anyway, and leaving them out saves looking them up.
+    const knowsAge = config.keep > 0 || createdAt !== null;
+    const keep = history?.payloads === false && knowsAge ? Math.max(config.keep, history.retention) : config.keep;
     return source.pruner({ pipeline, signal, log, keep, createdAt, ignoreSlots, replicas, dryRun });
+  }
+
+  #guard(pruner: OutboxPruner): HistoryGuard {
+    const { pipeline, deadLetters, history } = this.#parts;
+    const store = history?.store ?? deadLetters?.history?.('if-present');
+    return new HistoryGuard({ pruner, register: this.#register, store, recording: history && pipeline });
   }
 
   #settled(pruner: OutboxPruner, patience: number, signal: AbortSignal): Settled {

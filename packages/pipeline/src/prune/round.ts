@@ -3,6 +3,7 @@ import { pause } from '@strandline/core/timing';
 import type { PruneConfig } from '../config/prune.js';
 import type { Candidates } from './candidates.js';
 import type { Figures } from './figures.js';
+import type { HistoryGuard } from './history-guard.js';
 import { nextChunk, restAfter } from './throttle.js';
 import type { PartitionTries } from './throttle.js';
 import { pauseFor } from './throttle.js';
@@ -15,6 +16,7 @@ export interface RoundParts {
   readonly pruner: OutboxPruner;
   readonly settled: Settled;
   readonly candidates: Candidates;
+  readonly history: HistoryGuard;
   readonly tries: PartitionTries;
   readonly config: PruneConfig;
   readonly figures: Figures;
@@ -35,6 +37,7 @@ export class Round {
   #spared = false;
   /** A partition could not go since it was in use. */
   #partitionInUse = false;
+  #hasWaited = false;
 
   constructor(parts: RoundParts) {
     this.#parts = parts;
@@ -43,32 +46,48 @@ export class Round {
 
   /** `done` when nothing old is left; `heldBack` when somebody has not settled it within the patience, or is using it. */
   async run(): Promise<'done' | 'heldBack'> {
-    const { pruner, settled, candidates, tries, figures, signal } = this.#parts;
+    const { pruner, settled, history, tries, figures, signal } = this.#parts;
     this.#spared = !tries.begin();
     let inUse = 0;
     while (!signal.aborted) {
       figures.become('looking', { heldBack: [], candidates: 0 });
+      await history.refresh();
       if (!(await this.#dropPartitions())) return 'heldBack';
       if (!this.#spared) tries.succeeded();
-      const keys = await candidates.find(pruner);
+      const keys = await this.#find();
+      if (keys === null) return 'heldBack';
       if (keys.length === 0) break;
       const end = await pruner.end();
       figures.set({ candidates: keys.length });
       if (!(await settled.until(end))) return 'heldBack';
-      const gone = await this.#remove(keys, end);
+      // The wait can have been long, and a new pipeline can have recorded these rows meanwhile.
+      await history.refresh();
+      const gone = await this.#remove(await history.free(keys), end);
       if (!gone.toTheEnd) return 'heldBack';
       // Rows that are in use for longer than a round: the next round comes back to them.
       inUse = gone.inUse;
       if (gone.removed === 0) break;
     }
-    const heldBack = usedBy(inUse, this.#partitionInUse);
+    const heldBack = [...usedBy(inUse, this.#partitionInUse), ...history.heldBack()];
     figures.set({ oldest: await pruner.oldest(), candidates: inUse, heldBack });
     return heldBack.length > 0 ? 'heldBack' : 'done';
   }
 
+  /** Old rows that no history keeps. Null when somebody has not settled in time. */
+  async #find(): Promise<readonly RowKey[] | null> {
+    const { pruner, settled, candidates, history } = this.#parts;
+    const keys = await candidates.find(history.isActive ? history : pruner);
+    if (keys.length > 0 || history.unrecorded === 0 || this.#hasWaited) return keys;
+    // Rows that have only just committed are recorded once they are settled.
+    this.#hasWaited = true;
+    if (!(await settled.until(await pruner.end()))) return null;
+    await history.refresh();
+    return this.#find();
+  }
+
   /** False when somebody holds them back. */
   async #dropPartitions(): Promise<boolean> {
-    const { pruner, settled, figures, log } = this.#parts;
+    const { pruner, settled, history, figures, log } = this.#parts;
     if (this.#spared) return true;
     const old = await pruner.partitions();
     if (old.length === 0) return true;
@@ -78,6 +97,7 @@ export class Round {
       const end = await pruner.end();
       if (!(await settled.until(end))) return false;
       for (const partition of whole) {
+        if (!(await history.frees(partition))) continue;
         if (!(await this.#ready(end, true))) return false;
         if ((await pruner.setAside(partition)) === 'locked') return this.#spare();
       }
@@ -87,6 +107,10 @@ export class Round {
     const end = await pruner.end();
     if (!(await settled.until(end))) return false;
     for (const partition of aside) {
+      if (!(await history.frees(partition))) {
+        log.warn({ partition: partition.name }, 'a detached partition is kept: the history lacks or needs some of its rows');
+        continue;
+      }
       if (!(await this.#ready(end, true))) return false;
       if ((await pruner.drop(partition)) === 'locked') return this.#spare();
       figures.dropped();

@@ -154,7 +154,8 @@ export class LogRunner implements Runner {
     this.#working('running');
     emit('strandline:ownership:gained', () => ({ pipeline, replay: null, epoch, position: watermark }));
     log.info({ position: watermark, epoch }, 'running');
-    this.#pruning = prune ? new Pruning({ pipeline, source, offsets, config: prune, log }) : null;
+    const stores = { offsets, deadLetters: config.deadLetters, history: config.history };
+    this.#pruning = prune ? new Pruning({ ...stores, pipeline, source, config: prune, log }) : null;
     this.#pruning?.start();
     lifecycle.signal.addEventListener('abort', this.#stopSession);
     if (lifecycle.signal.aborted) this.#stopSession();

@@ -17,6 +17,7 @@ import { derivedServerId, queryRows, randomServerId, type Connector } from '../c
 import { mysqlError, MysqlSourceError } from '../config/errors.js';
 import { checkContinuity } from '../continuity/continuity.js';
 import { readBegun } from '../protocol/file-begun.js';
+import { RowMapper } from '../protocol/row-mapper.js';
 import { lockName } from '../connection/lock.js';
 import type { LogPlace } from '../position/log-place.js';
 import { parseLogPosition, placePosition } from '../position/position.js';
@@ -63,6 +64,7 @@ export async function openPruner(
     const key = keyOf(indexes, table);
     const age = ageTest(asked, table, key);
     const byAge = age.column !== null && indexes.some(({ columns }) => columns[0] === age.column);
+    const { id } = new RowMapper(config.outbox, table.label, table.columns, config.nullKey, table.charsets);
     return new MysqlPruner({
       sql,
       connector,
@@ -70,7 +72,7 @@ export async function openPruner(
       asked,
       facts,
       table,
-      rows: new Rows({ sql, table, key, age, byAge }),
+      rows: new Rows({ sql, table, key, id, age, byAge }),
       partitions: new Partitions(sql, table, age, asked.log),
       load: new Load(sql, asked.replicas, config, asked.signal),
     });

@@ -1,10 +1,11 @@
-import type { RowKey } from '@strandline/core';
+import type { OldPartition, RowKey } from '@strandline/core';
 import type { PrunableRows, ScannedRow } from '@strandline/source-kit';
 import { quoteName } from '@strandline/sql-kit';
 import { errnoOf } from '../connection/connect-errors.js';
 import { queryBytes, queryRows } from '../connection/connection.js';
 import type { Session } from '../connection/session.js';
 import type { TableFacts } from '../catalog/table.js';
+import type { MappedColumn } from '../protocol/row-mapper.js';
 import { literalOf, textOf, type KeyColumn } from './row-key.js';
 import type { AgeTest } from './row-time.js';
 
@@ -15,6 +16,8 @@ export interface RowsOf {
   readonly sql: Session;
   readonly table: TableFacts;
   readonly key: readonly KeyColumn[];
+  /** The column of the event id. */
+  readonly id: MappedColumn;
   readonly age: AgeTest;
   /** An index has the rows by their age. */
   readonly byAge: boolean;
@@ -79,27 +82,35 @@ export class Rows implements PrunableRows {
     const { age } = this.#of;
     return this.#select(
       cutoff,
-      `where ${this.#old(cutoff)} order by o.${quoteName(age.column ?? '')} limit ${String(limit)}`,
+      `${this.#table} o where ${this.#old(cutoff)} order by o.${quoteName(age.column ?? '')} limit ${String(limit)}`,
     );
   }
 
-  byKey(cutoff: number, after: RowKey | null, limit: number): Promise<ScannedRow[]> {
+  byKey(cutoff: number, after: RowKey | null, limit: number, partition?: OldPartition): Promise<ScannedRow[]> {
     const order = this.#of.key.map(({ name }) => `o.${quoteName(name)}`).join(', ');
     return this.#select(
       cutoff,
-      `${after === null ? '' : `where ${this.#behind(after)}`} order by ${order} limit ${String(limit)}`,
+      `${this.#rowsOf(partition)} o ${after === null ? '' : `where ${this.#behind(after)}`} order by ${order} limit ${String(limit)}`,
     );
   }
 
+  /** A partition that was set aside is a table of its own. */
+  #rowsOf(partition: OldPartition | undefined): string {
+    if (partition === undefined) return this.#table;
+    return partition.setAside ? partition.name : `${this.#table} partition (${quoteName(partition.name)})`;
+  }
+
   async #select(cutoff: number, rest: string): Promise<ScannedRow[]> {
-    const { sql, key } = this.#of;
+    const { sql, key, id } = this.#of;
     const columns = key.map(({ name }) => `o.${quoteName(name)}`).join(', ');
     const rows = await queryBytes(
       sql,
-      `select ${columns}, ${this.#old(cutoff)} from ${this.#table} o ${rest}`,
+      `select ${columns}, ${this.#old(cutoff)}, ${id.codec.select(`o.${quoteName(id.name)}`)} from ${rest}`,
     );
+    const idOf = (bytes: Buffer | null): string => (bytes === null ? '' : id.codec.fromQuery(bytes));
     return rows.map((row) => ({
       key: key.map(({ type }, index) => textOf(row[index] ?? null, type)),
+      id: idOf(row.at(-1) ?? null),
       old: row[key.length]?.toString() === '1',
     }));
   }

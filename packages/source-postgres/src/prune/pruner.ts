@@ -62,7 +62,7 @@ export async function openPruner(
     const byAge = age.column !== null && (await isIndexed(sql, table, age.column));
     if (!asked.dryRun) for (const limit of LIMITS) await sql.query(limit);
     const tables = await findFamily(sql, table);
-    const rows = new Rows({ sql, table, key, age, byAge });
+    const rows = new Rows({ sql, table, key, id: config.outbox.id, age, byAge });
     return new PostgresPruner(sql, {
       identity: { system: systemIdentifier, database, tables },
       table: table.name,

@@ -1,6 +1,6 @@
-import type { RowKey } from '@strandline/core';
+import type { OldPartition, RowKey } from '@strandline/core';
 import type { PrunableRows, ScannedRow } from '@strandline/source-kit';
-import { quoteName } from '@strandline/sql-kit';
+import { postgresLiteral, quoteName } from '@strandline/sql-kit';
 import type pg from 'pg';
 import { errorCodeOf } from '../connection/connect-errors.js';
 import { unhurried } from '../connection/connection.js';
@@ -19,6 +19,8 @@ export interface RowsOf {
   readonly sql: pg.Client;
   readonly table: TableFacts;
   readonly key: readonly KeyColumn[];
+  /** The column of the event id. */
+  readonly id: string;
   readonly age: AgeTest;
   /** An index has the rows by their age. */
   readonly byAge: boolean;
@@ -80,27 +82,37 @@ export class Rows implements PrunableRows {
     const { age } = this.#of;
     return this.#select(
       cutoff,
-      `where ${age.before(cutoff)} order by o.${quoteName(age.column ?? '')} limit $1`,
+      `${this.#of.table.sqlName} o where ${age.before(cutoff)} order by o.${quoteName(age.column ?? '')} limit $1`,
       [limit],
     );
   }
 
-  byKey(cutoff: number, after: RowKey | null, limit: number): Promise<ScannedRow[]> {
+  async byKey(cutoff: number, after: RowKey | null, limit: number, partition?: OldPartition): Promise<ScannedRow[]> {
     const { key } = this.#of;
     const columns = key.map(({ name }) => `o.${quoteName(name)}`).join(', ');
     const values = key.map(({ type }, index) => `$${String(index + 1)}::${type}`).join(', ');
     const where = after === null ? '' : `where (${columns}) > (${values})`;
-    return this.#select(cutoff, `${where} order by ${columns} limit ${String(limit)}`, [...(after ?? [])]);
+    const from = partition === undefined ? this.#of.table.sqlName : await this.#rowsOf(partition);
+    return this.#select(cutoff, `${from} o ${where} order by ${columns} limit ${String(limit)}`, [...(after ?? [])]);
+  }
+
+  /** A grant on the table does not cover its partitions. Reading through the table is slower. */
+  async #rowsOf({ name }: OldPartition): Promise<string> {
+    const { sql, table } = this.#of;
+    const { rows } = await sql.query<{ may: boolean }>("select has_table_privilege($1, 'select') as may", [name]);
+    if (rows[0]?.may === true) return name;
+    return `(select * from ${table.sqlName} where tableoid = ${postgresLiteral(name)}::regclass)`;
   }
 
   /** Rejects with `PG_PRUNE_SLOW` when the statement times out. */
   async #select(cutoff: number, rest: string, values: unknown[]): Promise<ScannedRow[]> {
-    const { sql, table, key, age } = this.#of;
+    const { sql, key, id, age } = this.#of;
     const columns = key.map(({ name }) => `o.${quoteName(name)}::text`).join(', ');
-    const text = `select ${columns}, (${age.before(cutoff)}) from ${table.sqlName} o ${rest}`;
+    // concat prints a value as the log does. A cast to text would drop the padding of char(n).
+    const text = `select ${columns}, concat(o.${quoteName(id)}), (${age.before(cutoff)}) from ${rest}`;
     try {
       const { rows } = await sql.query<unknown[]>({ text, values, rowMode: 'array' });
-      return rows.map((row) => ({ key: row.slice(0, -1) as string[], old: row.at(-1) === true }));
+      return rows.map((row) => ({ key: row.slice(0, -2) as string[], id: String(row.at(-2)), old: row.at(-1) === true }));
     } catch (error) {
       throw errorCodeOf(error) === TIMED_OUT ? this.#tooSlow(error) : error;
     }
