@@ -57,6 +57,8 @@ export interface LogState {
    * out, where nothing limits that, or where it is not kept for a pipeline anyway.
    */
   readonly safeBytes?: number | null;
+  /** Milliseconds for which the log stays readable behind the pipeline. Left out where no age decides that, or it is unknown. */
+  readonly retention?: number;
   /** Bytes of log from a position of it to its head; null where that can't be told. */
   bytesBehind(position: Position): number | null;
   /** Records of log from a position of it to its head, where the log counts records; null or left out where that can't be told. */

@@ -18,7 +18,12 @@ export interface PrunableRows extends Pick<OutboxPruner, 'oldest'> {
   /** Old rows, oldest first. */
   byAge(cutoff: number, limit: number): Promise<readonly ScannedRow[]>;
   /** Rows of any age, in key order, of the table or of one partition. */
-  byKey(cutoff: number, after: RowKey | null, limit: number, partition?: OldPartition): Promise<readonly ScannedRow[]>;
+  byKey(
+    cutoff: number,
+    after: RowKey | null,
+    limit: number,
+    partition?: OldPartition,
+  ): Promise<readonly ScannedRow[]>;
   /** Must check the age again, because a new row may have reused the key of a deleted one. */
   remove(cutoff: number, keys: readonly RowKey[]): Promise<number | 'locked'>;
   survey(cutoff: number): ReturnType<OutboxPruner['survey']>;

@@ -5,7 +5,7 @@ import type { PipelineOptions } from '../options.js';
 import type { parsePlace } from '../place.js';
 import { written, type Streams } from '../streams.js';
 import { amount, json, printable, table } from '../text.js';
-import { bytesText } from '../units.js';
+import { bytesText, secondsText } from '../units.js';
 
 /** What a command works with: the bookmarks of one pipeline, and where its answer goes. */
 export interface AtBookmarks {
@@ -22,19 +22,22 @@ export interface DeleteOptions extends PipelineOptions {
   readonly yes?: true;
 }
 
-const HEAD = ['NAME', 'CREATED AT', 'LOG BEHIND', 'POSITION'];
+const HEAD = ['NAME', 'CREATED AT', 'LOG BEHIND', 'USABLE UNTIL', 'POSITION'];
 
 export async function create(
   { pipeline, desk, streams }: AtBookmarks,
   name: string,
   options: CreateOptions,
 ): Promise<void> {
-  const bookmark = await desk.create(name, options.at);
+  const created = await desk.create(name, options.at);
+  const view = await desk.show(name);
+  const { keptBy = null, usableUntil = null } = view ?? {};
+  const bookmark = { ...created, keptBy, usableUntil };
   await written(
     streams.stdout,
     options.json === true
       ? json({ pipeline, bookmark })
-      : `${bookmark.name} is ${printable(bookmark.position)} of ${pipeline}\n`,
+      : `${bookmark.name} is ${printable(bookmark.position)} of ${pipeline}\n${lifetimeText(view)}\n`,
   );
 }
 
@@ -68,6 +71,7 @@ export async function show(
     ...(committedAt === null ? [] : [['committed at', committedAt]]),
     ['created at', createdAt],
     ['log behind', reachText(bookmark)],
+    ...(typeof bookmark.usableUntil === 'string' ? [['usable until', bookmark.usableUntil]] : []),
     ...Object.entries(identity),
   ];
   await written(
@@ -94,7 +98,17 @@ export async function remove(
 
 function row(bookmark: BookmarkView): string[] {
   const { name, createdAt, position } = bookmark;
-  return [name, createdAt, reachText(bookmark), position].map(printable);
+  return [name, createdAt, reachText(bookmark), bookmark.usableUntil ?? '-', position].map(printable);
+}
+
+function lifetimeText(view: BookmarkView | null): string {
+  const { keptBy = null, usableUntil = null } = view ?? {};
+  if (keptBy === null)
+    return 'Nothing keeps the events after it once the pipeline has handled them. Set history in the config, and start the pipeline before you create a bookmark.';
+  if (usableUntil === null) return 'It stays usable as long as the server keeps its log.';
+  const left = secondsText(Math.max(0, Math.ceil((Date.parse(usableUntil) - Date.now()) / 60_000) * 60));
+  const by = keptBy === 'history' ? 'history.retention' : "the log's retention";
+  return `It stays usable until ${usableUntil} (${left}), by ${by}.`;
 }
 
 /** The bytes of log that it takes to have the bookmark reachable, or that it is not any more. */

@@ -56,6 +56,7 @@ export async function examine(pipeline: Pipeline): Promise<Examination> {
   const log = createLog('silent');
   const looks: readonly (readonly [Component, Look])[] = [
     ['pipeline', () => Promise.resolve((pipeline as Older<Pipeline>).diagnose?.() ?? [])],
+    ['pipeline', async () => (await (pipeline as Older<Pipeline>).bookmarks?.diagnose?.()) ?? []],
     [
       'source',
       async (signal) => (await source.diagnose?.({ pipeline: name, signal, log, offset, lag })) ?? [],

@@ -130,7 +130,16 @@ interface Planned {
 function reportOf({ options, place, survey, decision, steps }: Planned): InitReport {
   const { choice, offsets, webhook, key, textPayload, candidate } = decision;
   const { flavour, version, user, tableCount } = survey;
-  const text = configText({ flavour, choice, offsets, webhook: webhook !== null, key, textPayload });
+  const deletesRows = (candidate?.table.writes?.deleted ?? 0) > 0;
+  const text = configText({
+    flavour,
+    choice,
+    offsets,
+    webhook: webhook !== null,
+    key,
+    textPayload,
+    deletesRows,
+  });
   return {
     server: { flavour, version, target: place.target, user, tables: tableCount },
     notes: survey.notes,
@@ -139,6 +148,7 @@ function reportOf({ options, place, survey, decision, steps }: Planned): InitRep
     others: outboxesAmong(survey.tables)
       .filter(({ table }) => table !== candidate?.table)
       .map(({ table, score }) => ({ table: `${table.schema}.${table.name}`, score })),
+    history: choice.deadLetters ? { payloads: deletesRows } : null,
     config: { file: options.out, result: 'dry run', text },
     steps,
     envFile: null,

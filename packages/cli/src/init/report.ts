@@ -38,6 +38,8 @@ export interface InitReport {
     readonly unneeded: readonly string[];
   };
   readonly others: readonly { readonly table: string; readonly score: number }[];
+  /** Null when the config has no SQL store to record in. */
+  readonly history: { readonly payloads: boolean } | null;
   readonly config: { readonly file: string; readonly result: Written | 'dry run'; readonly text: string };
   readonly steps: readonly ReportedStep[];
   readonly envFile: { readonly file: string; readonly result: Written } | null;

@@ -7,7 +7,7 @@ const NAMES = { postgres: 'Postgres', mysql: 'MySQL', mariadb: 'MariaDB' } as co
 const WIDTH = 100;
 
 /** What was found: the server, the outbox, and what each column was taken for. */
-export function foundText({ server, outbox, others, notes }: InitReport, ink: Ansis): string {
+export function foundText({ server, outbox, others, notes, history }: InitReport, ink: Ansis): string {
   const score = outbox.score === null ? 'to be made' : `${String(outbox.score)} of 100`;
   const rows = outbox.rows === null || outbox.rows === 0 ? '' : `, about ${amount(outbox.rows, 'row')}`;
   const inserted = outbox.writes?.inserted ?? 0;
@@ -32,14 +32,23 @@ export function foundText({ server, outbox, others, notes }: InitReport, ink: An
     ...(outbox.unneeded.length === 0
       ? []
       : [
-          `  Not needed: ${printable(outbox.unneeded.join(', '))}. Strandline reads the log: it marks no row, and rows may be deleted at any time.\n`,
+          `  Not needed: ${printable(outbox.unneeded.join(', '))}. Strandline reads the log: it marks no row.\n`,
         ]),
     ...(others.length === 0
       ? []
       : [
           `  Also like one: ${printable(others.map(({ table: name, score: of }) => `${name} (${String(of)})`).join(', '))}; --table chooses.\n`,
         ]),
+    ...(history === null ? [] : [historyText(history, ink)]),
   ].join('');
+}
+
+function historyText({ payloads }: { readonly payloads: boolean }, ink: Ansis): string {
+  return `
+${ink.bold('History')}  on, for replay and verify. It keeps each event for 7 days in this database.
+  It costs at most 200 bytes an event (1.4 GB at a million events a day) and up to ten bulk inserts a second.
+  ${payloads ? 'Payloads are kept too, and add their size, because rows of this table get deleted.' : 'Replays read the outbox rows: if those are deleted sooner, set history.payloads in the config.'}
+`;
 }
 
 /** What is missing, who does it, and why. */

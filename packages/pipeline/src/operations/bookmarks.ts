@@ -1,15 +1,23 @@
-import type { Bookmark } from '@strandline/core';
+import type { Bookmark, Finding, LogState } from '@strandline/core';
+import type { PipelineConfig } from '../config/config.js';
+import { isSameLog } from '../history/spans.js';
 import type { LogTarget } from '../replay/options.js';
+import { RecordedLog } from '../replay/recorded-log.js';
+import { resolveTarget, startOf } from '../replay/targets.js';
+import { normalTime } from '../replay/time.js';
 import { pipelineError } from '../support/errors.js';
+import { diagnoseBookmarks, lifetimeInHistory, lifetimeInLog, type Lifetime } from './bookmark-lifetime.js';
 import type { OperationsContext } from './context.js';
-import { inspect, locate, reachOf, UNKNOWN, type Reach } from './locate.js';
+import { inspect, locate, order, reachOf, UNKNOWN, type LocatedPosition, type Reach } from './locate.js';
 
 const NAME = /^[A-Za-z0-9._-]{1,100}$/;
 /** Names that would be taken for something else where a place of the log is asked for. */
 const TAKEN = /^(now|earliest|\d{4}-\d{2}-\d{2}T.*)$/;
 
-/** A bookmark, and the log behind it: what it takes to have it reachable. */
-export type BookmarkView = Bookmark & Reach;
+/** A bookmark and the log behind it. It is `reachable` if the history or the log has everything that follows it. */
+export type BookmarkView = Bookmark & Reach & Lifetime;
+
+type BookmarkConfig = Pick<PipelineConfig, 'history' | 'partitioned'>;
 
 /**
  * The bookmarks of a pipeline, for an operator: from any process that has the pipeline's definition, whether it runs or
@@ -27,12 +35,16 @@ export interface BookmarkDesk {
   show(name: string): Promise<BookmarkView | null>;
   /** Whether there was one. */
   delete(name: string): Promise<boolean>;
+  /** How long bookmarks stay usable, for `strandline doctor`. */
+  diagnose?(): Promise<readonly Finding[]>;
 }
 
 export class BookmarkOperations implements BookmarkDesk {
   readonly #context: OperationsContext;
+  readonly #config: BookmarkConfig;
 
-  constructor(context: OperationsContext) {
+  constructor(context: OperationsContext, config: BookmarkConfig) {
+    this.#config = config;
     this.#context = context;
   }
 
@@ -40,7 +52,7 @@ export class BookmarkOperations implements BookmarkDesk {
     if (!NAME.test(name) || TAKEN.test(name)) throw badName(name);
     const { name: pipeline, offsets } = this.#context;
     const state = await inspect(this.#context);
-    const { position, identity } = await locate(at, state, this.#context);
+    const { position, identity } = await this.#locate(at, state);
     const createdAt = new Date().toISOString();
     const bookmark = { name, position, identity, committedAt: null, createdAt };
     if ((await offsets.bookmarks.create(pipeline, bookmark)) === 'created') return bookmark;
@@ -65,10 +77,68 @@ export class BookmarkOperations implements BookmarkDesk {
   /** A log that can't be looked at now keeps nobody from seeing the bookmarks. */
   async #viewsOf(bookmarks: readonly Bookmark[]): Promise<BookmarkView[]> {
     const state = bookmarks.length === 0 ? null : await inspect(this.#context).catch(() => null);
-    return bookmarks.map((bookmark) => ({
-      ...bookmark,
-      ...(state === null ? UNKNOWN : reachOf(bookmark.position, state)),
-    }));
+    if (state === null) return bookmarks.map((bookmark) => ({ ...bookmark, ...UNKNOWN }));
+    const recorded = await this.#recorded(state).catch(() => null);
+    const views: BookmarkView[] = [];
+    for (const bookmark of bookmarks) views.push(await this.#viewOf(bookmark, state, recorded));
+    return views;
+  }
+
+  async #viewOf(bookmark: Bookmark, state: LogState, recorded: RecordedLog | null): Promise<BookmarkView> {
+    const { position, identity } = bookmark;
+    const { history } = this.#config;
+    const reach = reachOf(position, state);
+    if (recorded !== null && history !== undefined && isSameLog(identity, state.identity, 'any')) {
+      const lifetime = await lifetimeInHistory(position, state, recorded.coverage, history);
+      if (lifetime !== null) return { ...bookmark, ...reach, ...lifetime, reachable: true };
+    }
+    if (reach.reachable !== true) return { ...bookmark, ...reach };
+    const isAtHead = order(state, position, state.head) === 0;
+    return { ...bookmark, ...reach, ...lifetimeInLog(isAtHead, state) };
+  }
+
+  /** The history reaches further back than the log. Anything that it cannot judge is left to the log. */
+  async #locate(at: LogTarget | 'earliest' | 'now', state: LogState): Promise<LocatedPosition> {
+    const recorded = at === 'now' ? null : await this.#recorded(state);
+    if (recorded === null) return locate(at, state, this.#context);
+    const found = typeof at === 'string' ? at : await resolveTarget(at, this.#context);
+    let start = startOf(found, state);
+    if (typeof start === 'object' && 'time' in start) {
+      const time = normalTime(start.time);
+      if (time === null) return locate(at, state, this.#context);
+      start = { time };
+    }
+    const position = await recorded.locate(start);
+    return state.compare(position, state.head) > 0
+      ? locate(at, state, this.#context)
+      : { position, identity: state.identity };
+  }
+
+  /** The history of a partitioned source is kept for each partition, and a bookmark spans them all. */
+  #recorded(state: LogState): Promise<RecordedLog | null> {
+    const { name, source, offsets, signal, log } = this.#context;
+    const history = this.#config.partitioned === undefined ? this.#config.history : undefined;
+    return RecordedLog.of({ name, source, offsets, history }, { pipeline: name, signal, log }, state);
+  }
+
+  async diagnose(): Promise<readonly Finding[]> {
+    const { name, source, signal, log } = this.#context;
+    const { history, partitioned } = this.#config;
+    // The checks of the source and the offset store report why these cannot be read.
+    const [state, bookmarks] = await Promise.all([
+      inspect(this.#context).catch(() => null),
+      this.list().catch(() => []),
+    ]);
+    const outbox =
+      history && (await source.outbox?.({ pipeline: name, signal, log }).catch(() => 'unknown' as const));
+    if (typeof outbox === 'object') await outbox?.close();
+    return diagnoseBookmarks({
+      history,
+      bookmarks,
+      logRetention: state?.retention,
+      hasTable: outbox !== null && outbox !== undefined,
+      isPartitioned: partitioned !== undefined,
+    });
   }
 
   async delete(name: string): Promise<boolean> {

@@ -38,12 +38,12 @@ export interface HistoryCoverage {
 
 /** The recorded events of a pipeline, from any process that has its definition. Errors are those of the SQL store. */
 export interface HistoryClient {
-  /** Looks a key up by an index. `limit` is 1 to 100,000, by default 100. Throws `PIPELINE_CONTROL` for a wrong one. */
+  /** Looks a key up by an index. `limit` is 1 to 1,000,000, by default 100. Throws `PIPELINE_CONTROL` for a wrong one. */
   ofKey(key: string, options?: { readonly limit?: number | undefined }): Promise<KeyEvents>;
   coverage(): Promise<HistoryCoverage>;
 }
 
-const querySchema = z.strictObject({ key: z.string(), limit: z.int().min(1).max(100_000).default(100) });
+const querySchema = z.strictObject({ key: z.string(), limit: z.int().min(1).max(1_000_000).default(100) });
 
 const STATES: Readonly<Record<LetterState, RecordedEvent['state']>> = {
   waiting: 'parked',

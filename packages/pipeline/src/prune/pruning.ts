@@ -174,7 +174,8 @@ export class Pruning {
     const { history } = this.#parts;
     // Younger rows are needed anyway, and leaving them out saves looking them up.
     const knowsAge = config.keep > 0 || createdAt !== null;
-    const keep = history?.payloads === false && knowsAge ? Math.max(config.keep, history.retention) : config.keep;
+    const keep =
+      history?.payloads === false && knowsAge ? Math.max(config.keep, history.retention) : config.keep;
     return source.pruner({ pipeline, signal, log, keep, createdAt, ignoreSlots, replicas, dryRun });
   }
 

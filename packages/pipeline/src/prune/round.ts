@@ -108,7 +108,10 @@ export class Round {
     if (!(await settled.until(end))) return false;
     for (const partition of aside) {
       if (!(await history.frees(partition))) {
-        log.warn({ partition: partition.name }, 'a detached partition is kept: the history lacks or needs some of its rows');
+        log.warn(
+          { partition: partition.name },
+          'a detached partition is kept: the history lacks or needs some of its rows',
+        );
         continue;
       }
       if (!(await this.#ready(end, true))) return false;

@@ -13,7 +13,7 @@ import { Coverage } from '../history/coverage.js';
 import { Hold } from '../history/hold.js';
 import { isSameLog } from '../history/spans.js';
 import { HistoryReader, type HistoryReaderOptions } from './history-reader.js';
-import { tooEarlyError } from './incomplete.js';
+import { gapError, tooEarlyError } from './incomplete.js';
 
 type Opening = Omit<LogReaderRequest, 'from'>;
 type Config = Pick<PipelineConfig, 'name' | 'partition' | 'source' | 'offsets' | 'history'>;
@@ -74,6 +74,15 @@ export class RecordedLog {
     }
   }
 
+  /** The position of a start from which a replay could read up to the end of the log. Throws `REPLAY_INCOMPLETE`. */
+  async locate(from: LogStart): Promise<Position> {
+    const position = await this.#startOf(from, Date.now() - this.#config.history.retention);
+    if (typeof from === 'object' && 'after' in from) await this.checkIdentity(position, from.identity);
+    const gap = this.coverage.gapBetween(position, this.#state.head);
+    if (gap !== null) throw gapError(gap, this.coverage);
+    return position;
+  }
+
   /** Throws what the source says of a position of another log, but not that its own log no longer reaches it. */
   async checkIdentity(position: Position, identity: SourceIdentity): Promise<void> {
     if (isSameLog(identity, this.#state.identity, 'same')) return;
@@ -82,7 +91,7 @@ export class RecordedLog {
   }
 
   /** The position before the first event that committed at a time or later. Throws `REPLAY_INCOMPLETE`. */
-  async positionAt(time: string): Promise<Position> {
+  async #positionAt(time: string): Promise<Position> {
     const isEarlier = earlierThan(time);
     const { after, beforeEntry } = await this.coverage.find(time, isEarlier);
     if (after !== null && beforeEntry !== null && this.coverage.compare(after, beforeEntry) === 0)
@@ -100,7 +109,7 @@ export class RecordedLog {
 
   async #startOf(from: LogStart, cutoff: number): Promise<Position> {
     if (from === 'now') return this.#state.head;
-    if (from !== 'earliest') return 'time' in from ? this.positionAt(from.time) : from.after;
+    if (from !== 'earliest') return 'time' in from ? this.#positionAt(from.time) : from.after;
     const oldest = (await this.coverage.oldest(cutoff)) ?? this.#state.head;
     return this.#logPrecedes(oldest) ? (this.#state.earliest ?? oldest) : oldest;
   }

@@ -4,6 +4,7 @@ import { LogFiles } from '../catalog/log-files.js';
 import { PositionOrder } from '../position/position-order.js';
 import { parseLogPosition, placePosition } from '../position/position.js';
 import { readLogEnd, readLogStart, type ServerFacts } from '../catalog/server.js';
+import { queryRows } from '../connection/connection.js';
 import type { Session } from '../connection/session.js';
 
 /**
@@ -21,7 +22,10 @@ export async function readLogState(
   const order = new PositionOrder(facts.flavour);
   const compare = (a: Position, b: Position): number => order.compare(a, b);
   const end = parseLogPosition(head);
+  // Zero means that no age applies. A managed service then has a setting of its own.
+  const [{ Value: seconds } = {}] = await queryRows(sql, "show variables like 'binlog_expire_logs_seconds'");
   return {
+    ...(Number(seconds) > 0 && { retention: Number(seconds) * 1_000 }),
     identity,
     head,
     earliest,

@@ -86,7 +86,12 @@ export class Rows implements PrunableRows {
     );
   }
 
-  byKey(cutoff: number, after: RowKey | null, limit: number, partition?: OldPartition): Promise<ScannedRow[]> {
+  byKey(
+    cutoff: number,
+    after: RowKey | null,
+    limit: number,
+    partition?: OldPartition,
+  ): Promise<ScannedRow[]> {
     const order = this.#of.key.map(({ name }) => `o.${quoteName(name)}`).join(', ');
     return this.#select(
       cutoff,

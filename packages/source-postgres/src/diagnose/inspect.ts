@@ -11,11 +11,13 @@ export async function inspectLog(request: SessionRequest): Promise<LogState> {
   const { identity, slot, sql } = await openSession(request, null);
   try {
     const head = logPosition(await flushedEnd(sql), 0);
+    const { age } = request.config.retention ?? { age: 0 };
     return {
       identity,
       head,
       earliest: slot === null ? null : logPosition(slot.confirmed, 0),
       ...(await slotBytes(sql, request.slot)),
+      ...(age !== null && { retention: age }),
       bytesBehind: (position: Position) => bytesBetween(position, head),
       compare: (a, b) => comparePositions(a, b),
     };

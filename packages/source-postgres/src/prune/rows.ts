@@ -87,19 +87,28 @@ export class Rows implements PrunableRows {
     );
   }
 
-  async byKey(cutoff: number, after: RowKey | null, limit: number, partition?: OldPartition): Promise<ScannedRow[]> {
+  async byKey(
+    cutoff: number,
+    after: RowKey | null,
+    limit: number,
+    partition?: OldPartition,
+  ): Promise<ScannedRow[]> {
     const { key } = this.#of;
     const columns = key.map(({ name }) => `o.${quoteName(name)}`).join(', ');
     const values = key.map(({ type }, index) => `$${String(index + 1)}::${type}`).join(', ');
     const where = after === null ? '' : `where (${columns}) > (${values})`;
     const from = partition === undefined ? this.#of.table.sqlName : await this.#rowsOf(partition);
-    return this.#select(cutoff, `${from} o ${where} order by ${columns} limit ${String(limit)}`, [...(after ?? [])]);
+    return this.#select(cutoff, `${from} o ${where} order by ${columns} limit ${String(limit)}`, [
+      ...(after ?? []),
+    ]);
   }
 
   /** A grant on the table does not cover its partitions. Reading through the table is slower. */
   async #rowsOf({ name }: OldPartition): Promise<string> {
     const { sql, table } = this.#of;
-    const { rows } = await sql.query<{ may: boolean }>("select has_table_privilege($1, 'select') as may", [name]);
+    const { rows } = await sql.query<{ may: boolean }>("select has_table_privilege($1, 'select') as may", [
+      name,
+    ]);
     if (rows[0]?.may === true) return name;
     return `(select * from ${table.sqlName} where tableoid = ${postgresLiteral(name)}::regclass)`;
   }
@@ -112,7 +121,11 @@ export class Rows implements PrunableRows {
     const text = `select ${columns}, concat(o.${quoteName(id)}), (${age.before(cutoff)}) from ${rest}`;
     try {
       const { rows } = await sql.query<unknown[]>({ text, values, rowMode: 'array' });
-      return rows.map((row) => ({ key: row.slice(0, -2) as string[], id: String(row.at(-2)), old: row.at(-1) === true }));
+      return rows.map((row) => ({
+        key: row.slice(0, -2) as string[],
+        id: String(row.at(-2)),
+        old: row.at(-1) === true,
+      }));
     } catch (error) {
       throw errorCodeOf(error) === TIMED_OUT ? this.#tooSlow(error) : error;
     }

@@ -1,0 +1,121 @@
+import {
+  findingsOf,
+  pass,
+  warn,
+  type Check,
+  type Finding,
+  type LogState,
+  type Position,
+} from '@strandline/core';
+import type { HistoryConfig } from '../config/history.js';
+import type { Coverage } from '../history/coverage.js';
+
+/** How long a replay can start at a bookmark. */
+export interface Lifetime {
+  /** What keeps the events after it. Null if nothing does, or it cannot be told. */
+  readonly keptBy?: 'history' | 'log' | null;
+  /** It stays usable at least until then, ISO 8601 UTC. Null if nothing keeps it, or it cannot be told. */
+  readonly usableUntil?: string | null;
+}
+
+const UNKEPT: Lifetime = { keptBy: null, usableUntil: null };
+
+export async function lifetimeInHistory(
+  position: Position,
+  state: LogState,
+  coverage: Coverage,
+  { retention }: HistoryConfig,
+): Promise<Lifetime | null> {
+  const { compare, spans } = coverage;
+  const hasBegun = spans.some(({ after }) => compare(after, position) <= 0);
+  if (!hasBegun || coverage.gapBetween(position, state.head) !== null) return null;
+  // The next event is the first to expire, and it was recorded no earlier than it committed.
+  let from = Date.now();
+  const span = coverage.spanAfter(position);
+  if (span !== undefined) {
+    const range = { span: span.id, after: position, through: span.through, content: false };
+    for await (const [next] of coverage.entries(range)) {
+      from = Date.parse(next?.transaction.commitTime ?? '') || from;
+      break;
+    }
+  }
+  return { keptBy: 'history', usableUntil: new Date(from + retention).toISOString() };
+}
+
+/** Only a bookmark at the end of the log has a known age. */
+export function lifetimeInLog(isAtHead: boolean, { retention }: LogState): Lifetime {
+  if (retention === 0) return UNKEPT;
+  const isKnown = isAtHead && retention !== undefined;
+  return { keptBy: 'log', usableUntil: isKnown ? new Date(Date.now() + retention).toISOString() : null };
+}
+
+export interface BookmarkFacts {
+  readonly history: HistoryConfig | undefined;
+  /** Milliseconds for which the log is kept; undefined if unknown. */
+  readonly logRetention: number | undefined;
+  readonly bookmarks: readonly (Lifetime & { readonly name: string; readonly reachable: boolean | null })[];
+  /** Whether events can be read again from an outbox table. */
+  readonly hasTable: boolean;
+  readonly isPartitioned: boolean;
+}
+
+const TURN_ON = 'Add history: {} to definePipeline({ … }). It needs deadLetters.';
+
+const CHECKS: readonly Check<BookmarkFacts>[] = [
+  {
+    check: 'pipeline-bookmarks',
+    why: 'A replay needs the events after its bookmark, from the history or from the log.',
+    judge: (facts) => {
+      const found = `a new bookmark stays usable ${durationOf(facts)}`;
+      const gone = facts.bookmarks.filter(({ reachable }) => reachable === false).map(({ name }) => name);
+      if (gone.length > 0) {
+        const longer =
+          facts.history === undefined ? TURN_ON : 'Raise history.retention to keep new ones longer.';
+        return warn(
+          `${found}; no longer usable: ${gone.slice(0, 10).join(', ')}`,
+          `Remove each with strandline bookmark delete <name>. ${longer}`,
+        );
+      }
+      const [first] = facts.bookmarks
+        .flatMap(({ name, usableUntil }) => (typeof usableUntil === 'string' ? [{ name, usableUntil }] : []))
+        .sort((a, b) => a.usableUntil.localeCompare(b.usableUntil));
+      return pass(
+        first === undefined
+          ? found
+          : `${found}; the first to expire is ${first.name}, after ${first.usableUntil}`,
+      );
+    },
+  },
+  {
+    check: 'pipeline-history-payloads',
+    why: 'Without payloads in the history, a replay reads them from the outbox rows.',
+    judge: ({ history, hasTable, isPartitioned }) => {
+      if (history === undefined) return null;
+      if (history.payloads) return pass('the history keeps payloads');
+      if (hasTable) return pass(`outbox rows must stay unchanged for ${durationText(history.retention)}`);
+      const found = `there is no outbox table, so only the ${isPartitioned ? 'topic' : 'log'} can serve a replay`;
+      return warn(found, 'Set history: { payloads: true }.');
+    },
+  },
+];
+
+export function diagnoseBookmarks(facts: BookmarkFacts): readonly Finding[] {
+  return findingsOf(CHECKS, facts);
+}
+
+function durationOf({ history, logRetention }: BookmarkFacts): string {
+  if (history !== undefined) return `for ${durationText(history.retention)} (history.retention)`;
+  if (logRetention === 0) return 'only until the pipeline has passed it: history is off';
+  if (logRetention === undefined) return 'as long as the log is kept: history is off';
+  return `for ${durationText(logRetention)}, as long as the log is kept: history is off`;
+}
+
+function durationText(milliseconds: number): string {
+  const units = [
+    ['d', 86_400_000],
+    ['h', 3_600_000],
+    ['min', 60_000],
+  ] as const;
+  const [unit, size] = units.find(([, length]) => milliseconds >= length) ?? ['s', 1_000];
+  return `${String(Number((milliseconds / size).toFixed(1)))} ${unit}`;
+}
