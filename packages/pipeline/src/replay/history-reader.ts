@@ -173,7 +173,10 @@ export class HistoryReader implements LogReader {
 
   /** A hold does not protect entries that were past the retention when the replay began. */
   async #checkNotExpired(span: HistorySpan): Promise<void> {
-    if ((await this.#spanAfterRefresh())?.id !== span.id) throw gapError(this.#position, this.#coverage);
+    this.#coverage = await this.#coverage.refreshed();
+    const { spans, snapshot } = this.#coverage;
+    const isKept = ({ id, after }: HistorySpan): boolean => id === span.id && this.compare(after, this.#position) <= 0;
+    if (snapshot?.id !== span.id && !spans.some(isKept)) throw gapError(this.#position, this.#coverage);
   }
 
   async #spanAfterRefresh(): Promise<HistorySpan | undefined> {
