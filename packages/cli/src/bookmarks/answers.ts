@@ -31,7 +31,7 @@ export async function create(
 ): Promise<void> {
   const created = await desk.create(name, options.at);
   const view = await desk.show(name);
-  const { keptBy = null, usableUntil = null } = view ?? {};
+  const { keptBy, usableUntil } = view ?? {};
   const bookmark = { ...created, keptBy, usableUntil };
   await written(
     streams.stdout,
@@ -102,7 +102,8 @@ function row(bookmark: BookmarkView): string[] {
 }
 
 function lifetimeText(view: BookmarkView | null): string {
-  const { keptBy = null, usableUntil = null } = view ?? {};
+  const { keptBy, usableUntil = null } = view ?? {};
+  if (keptBy === undefined) return 'How long it stays usable cannot be determined now.';
   if (keptBy === null)
     return 'Nothing keeps the events after it once the pipeline has handled them. Set history in the config, and start the pipeline before you create a bookmark.';
   if (usableUntil === null) return 'It stays usable as long as the server keeps its log.';

@@ -46,7 +46,7 @@ export function foundText({ server, outbox, others, notes, history }: InitReport
 function historyText({ payloads }: { readonly payloads: boolean }, ink: Ansis): string {
   return `
 ${ink.bold('History')}  on, for replay and verify. It keeps each event for 7 days in this database.
-  It costs at most 200 bytes an event (1.4 GB at a million events a day) and up to ten bulk inserts a second.
+  It costs at most 200 bytes an event (1.4 GB at a million events a day) and one bulk insert before each offset commit.
   ${payloads ? 'Payloads are kept too, and add their size, because rows of this table get deleted.' : 'Replays read the outbox rows: if those are deleted sooner, set history.payloads in the config.'}
 `;
 }

@@ -166,8 +166,9 @@ describe('bookmark', () => {
       ['create', 'v2', { time: '2026-01-01T00:00:00Z' }],
       ['create', 'v3', undefined],
     ]);
-    const [text = '', answer = ''] = wrote.stdout.split('\n');
+    const [text = '', lifetime = '', answer = ''] = wrote.stdout.split('\n');
     expect(text).toBe('v2 is 0/20:0 of orders');
+    expect(lifetime).toContain('cannot be determined');
     expect(JSON.parse(answer)).toEqual({ pipeline: 'orders', bookmark: { ...bookmark, name: 'v3' } });
   });
 
@@ -175,7 +176,7 @@ describe('bookmark', () => {
     const { at: here, wrote } = bookmarksAt();
     await list(here, {});
     expect(wrote.stdout).toMatch(
-      /^NAME +CREATED AT +LOG BEHIND +POSITION\ndeploy +2026\S+ +3.0 KiB +0\/20:0\norders: 1 bookmark\n$/,
+      /^NAME +CREATED AT +LOG BEHIND +USABLE UNTIL +POSITION\ndeploy +2026\S+ +3.0 KiB +- +0\/20:0\norders: 1 bookmark\n$/,
     );
     for (const [reach, text] of [
       [{ reachable: false }, 'gone'],

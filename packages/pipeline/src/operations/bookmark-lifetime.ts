@@ -12,13 +12,13 @@ import type { Coverage } from '../history/coverage.js';
 
 /** How long a replay can start at a bookmark. */
 export interface Lifetime {
-  /** What keeps the events after it. Null if nothing does, or it cannot be told. */
+  /** What keeps the events after it. Null if nothing does; absent if the log cannot be inspected. */
   readonly keptBy?: 'history' | 'log' | null;
   /** It stays usable at least until then, ISO 8601 UTC. Null if nothing keeps it, or it cannot be told. */
   readonly usableUntil?: string | null;
 }
 
-const UNKEPT: Lifetime = { keptBy: null, usableUntil: null };
+export const UNKEPT: Lifetime = { keptBy: null, usableUntil: null };
 
 export async function lifetimeInHistory(
   position: Position,

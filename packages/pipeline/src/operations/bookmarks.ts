@@ -6,7 +6,7 @@ import { RecordedLog } from '../replay/recorded-log.js';
 import { resolveTarget, startOf } from '../replay/targets.js';
 import { normalTime } from '../replay/time.js';
 import { pipelineError } from '../support/errors.js';
-import { diagnoseBookmarks, lifetimeInHistory, lifetimeInLog, type Lifetime } from './bookmark-lifetime.js';
+import { diagnoseBookmarks, lifetimeInHistory, lifetimeInLog, UNKEPT, type Lifetime } from './bookmark-lifetime.js';
 import type { OperationsContext } from './context.js';
 import { inspect, locate, order, reachOf, UNKNOWN, type LocatedPosition, type Reach } from './locate.js';
 
@@ -92,7 +92,8 @@ export class BookmarkOperations implements BookmarkDesk {
       const lifetime = await lifetimeInHistory(position, state, recorded.coverage, history);
       if (lifetime !== null) return { ...bookmark, ...reach, ...lifetime, reachable: true };
     }
-    if (reach.reachable !== true) return { ...bookmark, ...reach };
+    if (reach.reachable === null) return { ...bookmark, ...reach };
+    if (!reach.reachable) return { ...bookmark, ...reach, ...UNKEPT };
     const isAtHead = order(state, position, state.head) === 0;
     return { ...bookmark, ...reach, ...lifetimeInLog(isAtHead, state) };
   }

@@ -175,7 +175,8 @@ export class HistoryReader implements LogReader {
   async #checkNotExpired(span: HistorySpan): Promise<void> {
     this.#coverage = await this.#coverage.refreshed();
     const { spans, snapshot } = this.#coverage;
-    const isKept = ({ id, after }: HistorySpan): boolean => id === span.id && this.compare(after, this.#position) <= 0;
+    const isKept = ({ id, after }: HistorySpan): boolean =>
+      id === span.id && this.compare(after, this.#position) <= 0;
     if (snapshot?.id !== span.id && !spans.some(isKept)) throw gapError(this.#position, this.#coverage);
   }
 

@@ -5,6 +5,7 @@ import { Candidates } from '../../src/prune/candidates.js';
 import { Figures } from '../../src/prune/figures.js';
 import { PartitionTries } from '../../src/prune/throttle.js';
 import { pruneSchema } from '../../src/config/prune.js';
+import { HistoryGuard } from '../../src/prune/history-guard.js';
 import { Register } from '../../src/prune/register.js';
 import { Round } from '../../src/prune/round.js';
 import { Settled } from '../../src/prune/settled.js';
@@ -50,6 +51,7 @@ function roundOf(
     signal,
     log: keptLog().log,
     candidates: new Candidates(),
+    history: new HistoryGuard({ pruner: outbox, register, store: undefined, recording: undefined }),
     tries,
   });
   return { round, figures, stop };
