@@ -1,0 +1,165 @@
+import { recordOf, StrandlineError, type EventRecord, type Offset, type OutboxEvent } from '@strandline/core';
+import {
+  rowsOf,
+  TestLog,
+  testOutbox,
+  waitUntil,
+  type DatabaseKind,
+  type TestOutbox,
+} from '@strandline/test-kit';
+import {
+  deadLetters,
+  definePipeline,
+  memoryOffsets,
+  mysql,
+  postgres,
+  type Pipeline,
+  type PipelineOptions,
+  type ReplayOptions,
+  type Source,
+} from 'strandline';
+import { expect } from 'vitest';
+
+type Options = { readonly [Name in keyof PipelineOptions]?: PipelineOptions[Name] | undefined };
+
+/** An outbox whose pipelines record a history in its database, and the events that they have handled. */
+export class HistoryStage implements AsyncDisposable {
+  readonly log = new TestLog();
+  readonly storage = new Map<string, Offset>();
+  /** Of all pipelines, in the order of handling. */
+  readonly handled: OutboxEvent[] = [];
+  replaysStarted = 0;
+  readonly #pipelines: Pipeline[] = [];
+
+  private constructor(
+    readonly kind: DatabaseKind,
+    readonly outbox: TestOutbox,
+  ) {}
+
+  static async create(kind: DatabaseKind): Promise<HistoryStage> {
+    return new HistoryStage(kind, await testOutbox(kind));
+  }
+
+  /** Slots and locks are named after the pipeline, and the server is shared. */
+  get name(): string {
+    return new URL(this.outbox.url).pathname.slice(1);
+  }
+
+  /** As the owner of the table, who may also prune it. Each pipeline gets a slot of its own. */
+  source(start: 'now' | 'snapshot' = 'now'): Source {
+    const options = {
+      url: this.outbox.url,
+      outbox: { table: 'outbox', id: 'id', key: 'key', payload: 'payload' },
+      start,
+    };
+    return this.kind === 'postgres' ? postgres(options) : mysql(options);
+  }
+
+  store(url = this.outbox.url): ReturnType<typeof deadLetters> {
+    return deadLetters(this.kind === 'postgres' ? { postgres: { url } } : { mysql: { url } });
+  }
+
+  define(options: Options = {}): Pipeline {
+    const pipeline = definePipeline({
+      name: this.name,
+      source: this.source(),
+      offsets: memoryOffsets({ storage: this.storage }),
+      deadLetters: this.store(),
+      history: {},
+      commitInterval: 10,
+      log: this.log,
+      handle: (event: OutboxEvent) => void this.handled.push(event),
+      onReplayStart: () => (this.replaysStarted += 1),
+      ...options,
+    } as PipelineOptions);
+    pipeline.finished.catch(() => undefined);
+    this.#pipelines.push(pipeline);
+    return pipeline;
+  }
+
+  async start(options?: Options): Promise<Pipeline> {
+    const pipeline = this.define(options);
+    await pipeline.start();
+    return pipeline;
+  }
+
+  /** Inserts a row for each key, and returns their ids. */
+  insert(...keys: string[]): Promise<string[]> {
+    return this.outbox.insert(rowsOf(...keys));
+  }
+
+  /** Runs a pipeline until it has handled new rows. */
+  async deliver(keys: readonly string[], options?: Options): Promise<string[]> {
+    const pipeline = await this.start(options);
+    const before = this.handled.length;
+    const ids = await this.insert(...keys);
+    await this.untilHandled(ids, before);
+    await pipeline.stop();
+    return ids;
+  }
+
+  async untilHandled(ids: readonly string[], from = 0): Promise<void> {
+    await waitUntil(`${ids.join()} are handled`, () => {
+      const seen = new Set(this.handled.slice(from).map(({ id }) => id));
+      return ids.every((id) => seen.has(id));
+    });
+  }
+
+  async sql(statement: string): Promise<void> {
+    await using session = await this.outbox.session();
+    await session.run(statement);
+  }
+
+  /** Replays into a separate handler, one event at a time, as if the log ended with the last event that was handled. */
+  async replay(request: ReplayOptions, options: Options = {}): Promise<OutboxEvent[]> {
+    const events: OutboxEvent[] = [];
+    const source = releasedUpTo(this.source(), this.storage.get(this.name)?.watermark ?? '');
+    await using pipeline = this.define({ source, concurrency: 1, ...options });
+    const replay = await pipeline.replay({
+      handler: (event: OutboxEvent) => void events.push(event),
+      ...request,
+    });
+    expect((await replay.finished).state).toBe('completed');
+    return events;
+  }
+
+  async replayedIds(request: ReplayOptions, options?: Options): Promise<string[]> {
+    return (await this.replay(request, options)).map(({ id }) => id).sort((a, b) => Number(a) - Number(b));
+  }
+
+  async expectRefusal(request: ReplayOptions, message: RegExp, options?: Options): Promise<void> {
+    const started = this.replaysStarted;
+    await expect(this.replay(request, options)).rejects.toMatchObject({
+      code: 'REPLAY_INCOMPLETE',
+      message: expect.stringMatching(message) as string,
+    });
+    expect(this.replaysStarted).toBe(started);
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await Promise.all(this.#pipelines.map((pipeline) => pipeline.stop()));
+    await this.outbox[Symbol.asyncDispose]();
+  }
+}
+
+/** Each key's events, in order and in full. */
+export function byKey(events: readonly OutboxEvent[]): Record<string, EventRecord[]> {
+  const keys: Record<string, EventRecord[]> = {};
+  for (const event of events) (keys[event.key] ??= []).push({ ...recordOf(event), bytes: 0 });
+  return keys;
+}
+
+/** A shared server's binlog cannot be purged, so this hides it. history-replay.test.ts purges a real one. */
+function releasedUpTo(source: Source, earliest: string): Source {
+  if (source.name === 'postgres') return source;
+  return {
+    ...source,
+    inspect: async (request) => ({ ...(await source.inspect(request)), earliest }),
+    reader: async (request) => {
+      const [reader, state] = [await source.reader(request), await source.inspect(request)];
+      if (state.compare(reader.start, earliest) >= 0) return reader;
+      await reader.close();
+      throw new StrandlineError('MYSQL_HISTORY_GONE', 'The binlog was purged.', 'None.');
+    },
+  };
+}
