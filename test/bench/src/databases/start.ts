@@ -4,13 +4,20 @@ import { MysqlBench } from './mysql/mysql-bench.js';
 import type { DatabaseName } from './names.js';
 import { PostgresBench } from './postgres/postgres-bench.js';
 
-export async function startDatabase(name: DatabaseName): Promise<BenchDatabase> {
+const DURABLE_MYSQL = { 'sync-binlog': '1', 'innodb-flush-log-at-trx-commit': '1' };
+
+/** @param commits `durable` turns fsync on, which the test servers have off */
+export async function startDatabase(
+  name: DatabaseName,
+  commits: 'fast' | 'durable' = 'fast',
+): Promise<BenchDatabase> {
+  const mysql = { exclusive: true, settings: commits === 'durable' ? DURABLE_MYSQL : {} };
   switch (name) {
     case 'postgres':
-      return PostgresBench.start();
+      return PostgresBench.start(commits === 'durable' ? { fsync: 'on' } : {});
     case 'mysql':
-      return new MysqlBench(await startMysql({ exclusive: true }));
+      return new MysqlBench(await startMysql(mysql));
     case 'mariadb':
-      return new MysqlBench(await startMariadb({ exclusive: true }));
+      return new MysqlBench(await startMariadb(mysql));
   }
 }

@@ -12,8 +12,8 @@ export class PostgresBench implements BenchDatabase {
   readonly versions: Readonly<Record<string, string>>;
   readonly #server: PostgresServer;
 
-  static async start(): Promise<PostgresBench> {
-    const server = await startPostgres({ settings: SETTINGS });
+  static async start(settings: Readonly<Record<string, string>> = {}): Promise<PostgresBench> {
+    const server = await startPostgres({ settings: { ...SETTINGS, ...settings } });
     return new PostgresBench(server, await versionOf(server.url));
   }
 
