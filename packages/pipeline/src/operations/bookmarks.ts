@@ -6,7 +6,13 @@ import { RecordedLog } from '../replay/recorded-log.js';
 import { resolveTarget, startOf } from '../replay/targets.js';
 import { normalTime } from '../replay/time.js';
 import { pipelineError } from '../support/errors.js';
-import { diagnoseBookmarks, lifetimeInHistory, lifetimeInLog, UNKEPT, type Lifetime } from './bookmark-lifetime.js';
+import {
+  diagnoseBookmarks,
+  lifetimeInHistory,
+  lifetimeInLog,
+  UNKEPT,
+  type Lifetime,
+} from './bookmark-lifetime.js';
 import type { OperationsContext } from './context.js';
 import { inspect, locate, order, reachOf, UNKNOWN, type LocatedPosition, type Reach } from './locate.js';
 
