@@ -8,6 +8,7 @@ import { addDoctor } from './doctor/command.js';
 import { readDotenv } from './dotenv.js';
 import { exitCodes, exitCodesHelp } from './exit-codes.js';
 import { addHealth } from './health/command.js';
+import { addHistory } from './history/command.js';
 import { addInit } from './init/command.js';
 import { addMigrate } from './migrate/command.js';
 import { addOffsets } from './offsets/command.js';
@@ -67,6 +68,7 @@ function createProgram(streams: Streams, ended: (exitCode: number) => void): Com
   addOffsets(program, streams, ended);
   addBookmark(program, streams, ended);
   addReplay(program, streams, ended);
+  addHistory(program, streams, ended);
   addTail(program, streams, ended);
   addVerify(program, streams, ended);
   addPrune(program, streams, ended);

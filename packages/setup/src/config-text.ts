@@ -13,6 +13,8 @@ export interface ConfigRequest {
   readonly key: Pick<KeyChoice, 'why'> & { readonly alternatives: readonly KeyChoice[] };
   /** The payload's text may be JSON, and its column does not say so. */
   readonly textPayload: boolean;
+  /** The application deletes outbox rows, so the history has to keep their payloads. */
+  readonly deletesRows?: boolean;
 }
 
 /** The text of `strandline.config.ts`. It holds no secret: those are read from the environment. */
@@ -111,12 +113,15 @@ function offsetsLines(offsets: OffsetsChoice): string {
   offsets: fileOffsets({ directory: ${text(offsets.directory)} }),`;
 }
 
-function letterLines({ choice }: ConfigRequest, source: 'postgres' | 'mysql'): string {
+function letterLines({ choice, deletesRows = false }: ConfigRequest, source: 'postgres' | 'mysql'): string {
   if (!choice.deadLetters)
     return '  // Without deadLetters an event that fails for good halts its key, and holds the log.';
   const schema = source === 'postgres' ? `, schema: ${text(DEAD_LETTER_SCHEMA)}` : '';
   return `  // Where an event that fails for good waits, with all that follows of its key, while other keys go on.
-  deadLetters: deadLetters({ ${source}: { url }${schema} }),`;
+  deadLetters: deadLetters({ ${source}: { url }${schema} }),
+  // Records each event in that database for 7 days, for replay and verify: at most 200 bytes an event, plus any payloads.
+  // Without payloads a replay reads the outbox rows, so set payloads: true if rows are deleted or updated sooner.
+  history: { retention: 7 * 24 * 3_600_000, payloads: ${String(deletesRows)} },`;
 }
 
 function handleLines(webhook: boolean): string {

@@ -10,4 +10,11 @@ export const DEAD_LETTER_TABLES = [
   'strandline_parked_keys',
   'strandline_letter_owners',
   'strandline_key_mappings',
+  'strandline_history',
+  'strandline_history_segments',
+  'strandline_history_spans',
+  'strandline_history_ids',
+  'strandline_history_holds',
+  'strandline_history_owners',
+  'strandline_id_lists',
 ] as const;

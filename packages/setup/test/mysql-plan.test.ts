@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest';
+import { DEAD_LETTER_TABLES } from '../src/dead-letter-schema.js';
 import type { Choice } from '../src/choice.js';
 import { lacking, parseGrants } from '../src/mysql/grants.js';
 import type { Needs } from '../src/mysql/needs.js';
@@ -62,9 +63,9 @@ describe('the plan for MySQL and MariaDB', () => {
     const made = texts(server(), NOTHING, { start: 'snapshot', deadLetters: true });
     expect(made[5]).toBe("grant lock tables on `my\\_shop`.* to 'strandline'@'%';");
     expect(made.slice(6)).toEqual(
-      ['dead_letters', 'parked_keys', 'letter_owners', 'key_mappings'].map(
+      DEAD_LETTER_TABLES.map(
         (name) =>
-          `grant create, select, insert, update, delete on \`my_shop\`.\`strandline_${name}\` to 'strandline'@'%';`,
+          `grant create, select, insert, update, delete on \`my_shop\`.\`${name}\` to 'strandline'@'%';`,
       ),
     );
   });

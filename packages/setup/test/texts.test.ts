@@ -72,6 +72,9 @@ export default definePipeline({
   offsets: fileOffsets({ directory: './offsets' }),
   // Where an event that fails for good waits, with all that follows of its key, while other keys go on.
   deadLetters: deadLetters({ postgres: { url }, schema: 'strandline' }),
+  // Records each event in that database for 7 days, for replay and verify: at most 200 bytes an event, plus any payloads.
+  // Without payloads a replay reads the outbox rows, so set payloads: true if rows are deleted or updated sooner.
+  history: { retention: 7 * 24 * 3_600_000, payloads: false },
   // Milliseconds after which a handler's ctx.signal aborts, and the call stops counting against the concurrency.
   handlerTimeout: 60_000,
   // Your code. What it throws is tried again, and the key waits. event.payload is the row's; ctx.log knows the key.

@@ -252,6 +252,34 @@ export const GOALS = {
   liveDuringReplay: timeLimit('commit to live handler during a replay, p50', 500),
   keyList: timeLimit('a list of 100,000 live keys', 5_000, 'key-lists'),
   keyListDelay: timeLimit('event loop delay during a list of 100,000 live keys', 250, 'key-lists'),
+  historyWebhook: {
+    benchmark: 'history',
+    what: 'a webhook with history, of its rate without',
+    unit: 'ratio',
+    rule: '>=',
+    bound: everywhere(0.9),
+  },
+  historyDrain: {
+    benchmark: 'history',
+    what: 'a drain with history, of a bare bulk insert of its rows',
+    unit: 'ratio',
+    rule: '>=',
+    bound: everywhere(0.7),
+  },
+  historySize: {
+    benchmark: 'history',
+    what: 'size of an event with UUID id and key, indexes included',
+    unit: 'bytes',
+    rule: '<=',
+    bound: everywhere(200),
+  },
+  historyKey: {
+    benchmark: 'history-key',
+    what: 'replaying one key among 10 million events, of the time among 1 million',
+    unit: 'ratio',
+    rule: '<=',
+    bound: { postgres: 2 },
+  },
 } as const satisfies Record<string, GoalEntry>;
 
 export type GoalName = keyof typeof GOALS;

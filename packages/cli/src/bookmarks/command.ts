@@ -19,7 +19,8 @@ import {
 } from './answers.js';
 
 const HELP = `
-A bookmark names a position of the log, to replay from or up to, or to set the offset to. It keeps nothing of the log.
+A bookmark names a position of the log, to replay from or up to, or to set the offset to. It keeps nothing itself:
+it stays usable while the history or the log has the events after it.
 ${PLACES}
 Exit codes:
   0    done

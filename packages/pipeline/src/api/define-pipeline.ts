@@ -96,7 +96,7 @@ class PipelineFacade implements Pipeline {
     this.deadLetters = deadLetters ? new DeadLetterOperations(context, deadLetters, parking.limits) : null;
     this.history = config.history ? new HistoryOperations(context, config.history, this.deadLetters) : null;
     this.offset = new OffsetOperations(context, config);
-    this.bookmarks = new BookmarkOperations(context);
+    this.bookmarks = new BookmarkOperations(context, config);
     this.control = new ControlOperations(context);
     this.#keys = new KeyOperations(context, this.deadLetters);
     this.#verifying = new VerifyOperations(context, config);

@@ -53,8 +53,6 @@ export type PipelineErrorCode =
   | 'THREAD_UNHEEDING'
   /** A write to the history was committed after it had timed out. Transient. */
   | 'HISTORY_CHANGED'
-  /** The pipeline has no `history`. */
-  | 'HISTORY_OFF'
   /** Neither the log nor the history has all events of the range. */
   | 'REPLAY_INCOMPLETE'
   /** The pipeline lacks what `verify` compares: history, an outbox table, or an offset in the log. */

@@ -1,6 +1,8 @@
 import { DRAINS, HANDLERS, KEYS } from '../workloads/workloads.js';
 import type { Benchmark } from './benchmark.js';
 import { draining } from './drain.js';
+import { historyKey } from './history-key.js';
+import { history } from './history.js';
 import { isolation } from './isolation.js';
 import { keyLists } from './key-lists.js';
 import { latency } from './latency.js';
@@ -99,6 +101,16 @@ export const BENCHMARKS = {
     about: 'the time and memory of verify with 1,000,000 and 10,000,000 events (Postgres, fsync on)',
     minutes: 8,
     run: verify,
+  },
+  history: {
+    about: 'what the event history costs a drain and a webhook, and its size, with fsync on',
+    minutes: 3,
+    run: history,
+  },
+  'history-key': {
+    about: 'the time to replay one key among 1,000,000 and 10,000,000 recorded events (Postgres)',
+    minutes: 2,
+    run: historyKey,
   },
   'relay-kafka': {
     about: 'a backlog that is published to Kafka, beside a handler that does nothing (needs Kafka)',

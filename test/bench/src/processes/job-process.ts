@@ -5,6 +5,7 @@ import { flood } from '../readers/flooding.js';
 import { readWithLiveKeys } from '../readers/live-keys.js';
 import { readNoting } from '../readers/noting.js';
 import { readAndPost } from '../readers/posting.js';
+import { readAndRecord } from '../readers/recording.js';
 import { readAndRelease } from '../readers/releasing.js';
 import { readWithStrandline } from '../readers/strandline.js';
 import { readThreaded } from '../readers/threaded.js';
@@ -41,6 +42,8 @@ function carryOut(order: Order): Promise<unknown> {
       return readNoting(order.settings, ready);
     case 'posting':
       return readAndPost(order.settings, ready);
+    case 'recording':
+      return readAndRecord(order.settings, ready);
     case 'bareWaits':
       return waitOnly(order.settings, ready);
     case 'flooding':

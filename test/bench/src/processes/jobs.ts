@@ -4,6 +4,7 @@ import type { LiveKeysReading, LiveKeysSettings } from '../readers/live-keys.js'
 import type { NotingSettings } from '../readers/noting.js';
 import type { PostingSettings } from '../readers/posting.js';
 import type { Reading, ReaderSettings } from '../readers/reading.js';
+import type { RecordingSettings } from '../readers/recording.js';
 import type { ReleasingReading, ReleasingSettings } from '../readers/releasing.js';
 import type { StrandlineReading, StrandlineSettings } from '../readers/strandline.js';
 import type { ThreadedSettings } from '../readers/threaded.js';
@@ -14,6 +15,7 @@ import type { WriterSettings, Writing } from '../writer/paced-writer.js';
 /** What a process can be started for, with what it is told and what it answers. */
 export interface Jobs {
   readonly strandline: { readonly settings: StrandlineSettings; readonly result: StrandlineReading };
+  readonly recording: { readonly settings: RecordingSettings; readonly result: Reading };
   readonly threaded: { readonly settings: ThreadedSettings; readonly result: Reading };
   readonly troubled: { readonly settings: TroubledSettings; readonly result: Reading };
   readonly releasing: { readonly settings: ReleasingSettings; readonly result: ReleasingReading };
