@@ -1,3 +1,4 @@
+import type { Offset } from '@strandline/core';
 import { sourceKinds, TestLog, testOutbox, waitUntil, type DatabaseKind } from '@strandline/test-kit';
 import {
   deadLetters,
@@ -7,7 +8,6 @@ import {
   PermanentError,
   postgres,
   type MysqlOptions,
-  type Offset,
   type Pipeline,
   type PipelineOptions,
   type StrandlineError,

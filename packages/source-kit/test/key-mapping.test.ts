@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { tableKeyMapping } from '../src/key-mapping.js';
-import type { OutboxKey, OutboxRow } from '../src/outbox-options.js';
+import type { OutboxKey } from '../src/outbox-options.js';
 
 const describeKey = (key: OutboxKey, table = 'outbox'): string => tableKeyMapping({ table, key }).description;
 const lower = (part: string): string => part.toLowerCase();
@@ -21,8 +21,7 @@ it('describes every way of changing the key differently', () => {
 });
 
 it('ignores the formatting of a key function, and does not show its text', () => {
-  const printedAs = (text: string): OutboxKey =>
-    Object.assign((_: OutboxRow) => null, { toString: () => text });
+  const printedAs = (text: string): OutboxKey => Object.assign(() => null, { toString: () => text });
   const description = describeKey(printedAs("(row) => row['secret']"));
   expect(describeKey(printedAs('row=>row["secret"];'))).toBe(description);
   expect(description).not.toContain('secret');

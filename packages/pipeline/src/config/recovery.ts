@@ -19,7 +19,7 @@ export interface RecoveryConfig {
   readonly borrows: boolean;
 }
 
-const DEFAULT_DELAYS = { initialDelay: 60_000, maxDelay: 900_000 };
+const DEFAULT_DELAYS = { initialDelay: 30_000, maxDelay: 900_000 };
 
 /** @param options valid options as the user wrote them, without defaults */
 export function recoveryOf(options: AnyPipelineOptions): RecoveryConfig {

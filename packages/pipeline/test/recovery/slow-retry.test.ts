@@ -20,7 +20,7 @@ describe.each<[string, Options]>([
   ['halted', { deadLetters: undefined } as unknown as Options],
   ['halted at a full table', { parking: { limits: { perKey: 1, inAll: 1 } } }],
 ])('a key that is %s', (name, options) => {
-  it('by a retryable error is tried again after 1, 2 and 4 minutes, and goes on in order', async () => {
+  it('by a retryable error is tried again after 30, 60 and 120 seconds, and goes on in order', async () => {
     const world = await new World().start({ ...options, retry: QUICK });
     if (name.includes('full')) {
       world.behave = () => Promise.reject(new PermanentError('takes the only row'));
@@ -30,11 +30,11 @@ describe.each<[string, Options]>([
     world.behave = () => Promise.reject(new Error('503'));
     const start = Date.now();
     world.put(['a'], 3);
-    await pass(4 * MINUTE);
+    await pass(2 * MINUTE);
     world.behave = () => undefined;
-    await pass(4 * MINUTE);
+    await pass(2 * MINUTE);
     const rounds = world.calls.filter(({ event, attempt }) => event.key === 'a' && attempt === 1);
-    expect(rounds.map(({ at }) => Math.round((at - start) / MINUTE))).toEqual([0, 1, 3, 7, 7, 7]);
+    expect(rounds.map(({ at }) => Math.round((at - start) / 30_000))).toEqual([0, 1, 3, 7, 7, 7]);
     expect(world.handled).toMatchObject(world.log.events.slice(-3).map(({ id }) => ({ id })));
   });
 });
@@ -62,7 +62,7 @@ it('keeps the schedule of a parked key over a restart', async () => {
   await world.stop();
   world.behave = () => undefined;
   await world.start();
-  await pass(MINUTE / 2);
+  await pass(MINUTE / 4);
   expect(world.handled).toEqual([]);
   await pass(MINUTE);
   expect(world.isComplete).toBe(true);

@@ -61,7 +61,7 @@ export class World {
       log,
       handle: this.#handle,
       ...options,
-    } as PipelineOptions);
+    } as unknown as PipelineOptions);
     const claimed = await claimTable(config, offset);
     if (claimed === 'fenced') throw new Error('fenced');
     this.#stream = new ScriptedStream(offset);
