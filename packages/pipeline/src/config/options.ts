@@ -37,7 +37,7 @@ export interface ParkingOptions {
   readonly poll: number;
   /**
    * Keys that are out of retries are tried again after `initialDelay`, doubling up to `maxDelay`; null for never. Default:
-   * 1 to 15 minutes for retryable errors only, unless `onFailure`, `retry.attempts` or `retry.maxElapsed` is set. A
+   * 30 s to 15 min for retryable errors only, unless `onFailure`, `retry.attempts` or `retry.maxElapsed` is set. A
    * schedule that is set here also releases keys parked by permanent errors.
    */
   readonly schedule: { readonly initialDelay: number; readonly maxDelay: number } | null;
