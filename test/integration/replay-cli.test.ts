@@ -8,7 +8,7 @@ const KEYS = 3;
 const PATIENCE = 120_000;
 
 /**
- * A pipeline in processes of its own. Its live handler never ends with the first event, which keeps Postgres' log, and a
+ * A pipeline in processes of its own. Its live handler halts at the first event, which keeps Postgres' log, and a
  * replay waits with the key k1 while there is a file `held`.
  */
 class Shop implements AsyncDisposable {
@@ -22,15 +22,15 @@ class Shop implements AsyncDisposable {
         : `postgres(${JSON.stringify(choice.postgres)})`;
     writeFileSync(
       this.folder.file(CONFIG),
-      `import { definePipeline, fileOffsets, mysql, postgres } from 'strandline';
+      `import { definePipeline, fileOffsets, mysql, PermanentError, postgres } from 'strandline';
       import { appendFileSync, existsSync } from 'node:fs';
       import { setTimeout as sleep } from 'node:timers/promises';
       export default definePipeline({
         name: 'orders',
         source: ${source},
         offsets: fileOffsets({ directory: 'offsets' }),
-        async handle({ id, key }, { replay, signal }) {
-          if (!replay && key === 'anchor') await sleep(1e9, undefined, { signal });
+        async handle({ id, key }, { replay }) {
+          if (!replay && key === 'anchor') throw new PermanentError('anchor');
           while (replay && key === 'k1' && existsSync('held')) await sleep(10);
           appendFileSync(replay ? 'replayed' : 'handled', key + ' ' + id + '\\n');
         },
@@ -78,7 +78,7 @@ class Shop implements AsyncDisposable {
 
 describe.each(['postgres', 'mysql'] as const)('on %s', (kind) => {
   test(
-    'strandline replay runs beside the pipeline, and goes on after it was interrupted',
+    'strandline replay holds the live events back, and goes on after it was interrupted',
     { timeout: PATIENCE },
     async () => {
       await using outbox = await testOutbox(kind);

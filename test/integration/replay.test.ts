@@ -65,7 +65,10 @@ class Live implements AsyncDisposable {
 
   /** As another process has it. */
   another(): Pipeline {
-    return this.pipelines.define(this.handle, { drainTimeout: 500 });
+    return this.pipelines.define(this.handle, {
+      drainTimeout: 500,
+      handlers: { separate: (event, ctx) => this.handle(event, ctx) },
+    });
   }
 
   /** Seven a transaction, so that ends lie inside of some. */
@@ -125,7 +128,11 @@ describe.each(databaseKinds)('%s: a replay', (kind) => {
       });
     }
     const inserted = live.insert(70);
-    const replay = await pipeline.replay({ from: { bookmark: 'first' }, to: { bookmark: 'last' } });
+    const replay = await pipeline.replay({
+      handler: 'separate',
+      from: { bookmark: 'first' },
+      to: { bookmark: 'last' },
+    });
     const summary = await replay.finished;
     await inserted;
     await live.hasHandledAll();
@@ -154,7 +161,11 @@ describe.each(databaseKinds)('%s: a replay', (kind) => {
       const replayed = [...live.ids];
       await live.hasHandledAll();
 
-      const replay = await pipeline.replay({ from: { bookmark: 'first' }, to: { bookmark: 'last' } });
+      const replay = await pipeline.replay({
+        handler: 'separate',
+        from: { bookmark: 'first' },
+        to: { bookmark: 'last' },
+      });
       let isOver = false;
       const finished = replay.finished.finally(() => (isOver = true));
       while (!isOver) {
@@ -171,7 +182,7 @@ describe.each(databaseKinds)('%s: a replay', (kind) => {
     await using outbox = await testOutbox(kind);
     await using live = await Live.start(outbox, 40);
     const { pipeline } = live;
-    const replay = await pipeline.replay({ from: 'earliest', key: 'k1' });
+    const replay = await pipeline.replay({ handler: 'separate', from: 'earliest', key: 'k1' });
     expect(await replay.finished).toMatchObject({ state: 'completed', events: 10, skipped: 31 });
     expect(live.replayed.ids()).toEqual(live.seen.ofKey('k1'));
     const counted = await (await pipeline.replay({ from: 'earliest', dryRun: true })).finished;
@@ -192,13 +203,13 @@ describe.each(databaseKinds)('%s: a replay', (kind) => {
     });
     const { commitTime } = live.seen.events.at(-1)?.transaction ?? expect.fail('nothing was seen');
     await (
-      await pipeline.replay({ from: { time: commitTime } })
+      await pipeline.replay({ handler: 'separate', from: { time: commitTime } })
     ).finished;
     const later = live.seen.events.filter(({ transaction }) => transaction.commitTime >= commitTime);
     live.expectReplayed(later.map(({ id }) => id));
     live.replayed.events.length = 0;
     await (
-      await pipeline.replay({ from: 'earliest', to: { time: commitTime } })
+      await pipeline.replay({ handler: 'separate', from: 'earliest', to: { time: commitTime } })
     ).finished;
     const earlier = live.seen.events.filter(({ transaction }) => transaction.commitTime < commitTime);
     live.expectReplayed(earlier.map(({ id }) => id));
@@ -212,15 +223,19 @@ describe.each(databaseKinds)('%s: a replay', (kind) => {
     live.replays = () => {
       if (live.replayed.events.length >= 60) void replay.stop();
     };
-    const replay = await pipeline.replay({ from });
+    const replay = await pipeline.replay({ handler: 'separate', from });
     expect((await replay.finished).state).toBe('interrupted');
     const sofar = live.replayed.events.length;
     expect(sofar).toBeLessThan(199);
     live.replays = () => undefined;
     await using another = live.another();
-    await expect(another.replay({ from: 'earliest' })).rejects.toMatchObject({ code: 'REPLAY_UNFINISHED' });
+    await expect(another.replay({ handler: 'separate', from: 'earliest' })).rejects.toMatchObject({
+      code: 'REPLAY_UNFINISHED',
+    });
     await live.insert(7);
-    expect(await (await another.replay({ from })).finished).toMatchObject({ events: 199 - sofar });
+    expect(await (await another.replay({ handler: 'separate', from })).finished).toMatchObject({
+      events: 199 - sofar,
+    });
     live.expectReplayed(live.ids.slice(11, 210));
   });
 
@@ -232,7 +247,7 @@ describe.each(databaseKinds)('%s: a replay', (kind) => {
     live.replays = ({ id }) => {
       if (id === broken) throw new PermanentError('broken');
     };
-    const replay = await pipeline.replay({ from: 'earliest' });
+    const replay = await pipeline.replay({ handler: 'separate', from: 'earliest' });
     const { key } = live.seen.events.find(({ id }) => id === broken) ?? expect.fail('it was not seen');
     await expect(replay.finished).rejects.toMatchObject({
       ...{ code: 'REPLAY_FAILED', key, position: live.seen.position(broken) },
@@ -241,7 +256,7 @@ describe.each(databaseKinds)('%s: a replay', (kind) => {
     await live.hasHandledAll();
     live.replays = () => undefined;
     await (
-      await pipeline.replay({ from: 'earliest' })
+      await pipeline.replay({ handler: 'separate', from: 'earliest' })
     ).finished;
     live.expectReplayed(live.ids.slice(0, 40));
   });

@@ -5,6 +5,7 @@ import type { HistoryStore } from './history.js';
 import type { IdListStore } from './id-lists.js';
 import type { LetterOverview } from './letter-overview.js';
 import type { KeyMappingStore } from './key-mapping.js';
+import type { StateStore } from './state-store.js';
 
 /** Why an event could not be handled: what is kept of the error, without any payload. */
 export interface LetterError {
@@ -228,6 +229,8 @@ export interface DeadLetterStore {
   reposition?(pipeline: string, ids: readonly string[], position: string): Promise<void>;
   /** The record of key mappings. The first call makes `migrate` and `diagnose` cover its table. */
   keyMappings?(): KeyMappingStore;
+  /** Where the pipeline keeps its pause, holds and instance reports. Closed with this store. */
+  state?(): StateStore;
   /** The operator's side of the same table, with connections of its own: whoever opens it closes it. */
   desk(): DeadLetterDesk;
   /**

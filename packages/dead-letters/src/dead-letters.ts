@@ -6,10 +6,11 @@ import { HISTORY_GROUP } from './history/schema.js';
 import { ID_LIST_GROUP } from './id-lists/sql-id-lists.js';
 import { KEY_MAPPING_GROUP } from './key-mappings.js';
 import { validate, type DeadLettersOptions, type ValidOptions } from './options.js';
+import { STATE_GROUP } from './state/tables.js';
 import { SqlDeadLetters } from './store.js';
 
 /** Every group of tables beside the dead letters. */
-const GROUPS: readonly FeatureGroup[] = [HISTORY_GROUP, ID_LIST_GROUP, KEY_MAPPING_GROUP];
+const GROUPS: readonly FeatureGroup[] = [STATE_GROUP, HISTORY_GROUP, ID_LIST_GROUP, KEY_MAPPING_GROUP];
 
 /**
  * The table in which a pipeline keeps the events that can't be handled, in Postgres, MySQL or MariaDB: the outbox's

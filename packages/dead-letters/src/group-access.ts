@@ -55,7 +55,7 @@ export class GroupAccess {
   async #verdict(): Promise<Verdict> {
     const { from, to, sql } = await this.migrate({ apply: false });
     if (sql === '') {
-      await this.#checkPrivileges();
+      await this.checkPrivileges();
       return pass('they exist, and this user may use them');
     }
     if (from !== null)
@@ -70,7 +70,7 @@ export class GroupAccess {
   }
 
   /** EXPLAIN needs the privileges of its statement, and runs nothing. */
-  async #checkPrivileges(): Promise<void> {
+  async checkPrivileges(): Promise<void> {
     for (const { name } of this.group.tables) {
       await this.rows(`explain ${this.namespace.dialect.copyNothing(this.table(name))}`, []);
       await this.rows(`explain delete from ${this.table(name)} where 1 = 0`, []);

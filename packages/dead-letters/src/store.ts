@@ -14,6 +14,7 @@ import type {
   MigrationReport,
   NewLetter,
   ParkedKey,
+  StateStore,
 } from '@strandline/core';
 import { claim, noteSuspect, release } from './claim.js';
 import type { Database } from './database.js';
@@ -32,6 +33,8 @@ import { releaseCalls, type ReleaseCalls } from './release-calls.js';
 import { failed, skipFailed } from './release.js';
 import { reposition } from './reposition.js';
 import { textOf } from './row.js';
+import { SqlState } from './state/state-store.js';
+import { STATE_GROUP } from './state/tables.js';
 import type { Tables } from './tables.js';
 import { hashOf } from './text.js';
 import type { Transactions } from './transactions.js';
@@ -44,6 +47,7 @@ export class SqlDeadLetters implements DeadLetterStore {
   readonly #releases: ReleaseCalls;
   readonly #openDesk: () => DeadLetterDesk;
   #history: HistoryStore | undefined;
+  #state: StateStore | undefined;
 
   /** @param openDesk makes the operator's side, with a connection of its own */
   constructor(database: Database, openDesk: () => DeadLetterDesk) {
@@ -158,6 +162,11 @@ export class SqlDeadLetters implements DeadLetterStore {
 
   keyMappings(): KeyMappingStore {
     return new SqlKeyMappings(this.#database.use(KEY_MAPPING_GROUP));
+  }
+
+  /** With a connection of its own, so that a pause does not queue behind dead letters. */
+  state(): StateStore {
+    return (this.#state ??= new SqlState(this.#database.use(STATE_GROUP, 'dedicated')));
   }
 
   desk(): DeadLetterDesk {

@@ -10,6 +10,12 @@ export interface Pruning {
   readonly limit: number;
 }
 
+/** Records of another inbox, to be inserted in the same transaction unless they exist. */
+export interface Records {
+  readonly inbox: string;
+  readonly digests: readonly Buffer[];
+}
+
 /**
  * One connection, for one turn:
  *
@@ -23,7 +29,7 @@ export interface Session<Tx> {
    * Begins the transaction and records the events in it, by their digests: true for those that weren't recorded before.
    * Waits for other transactions that have recorded one of them and are not decided.
    */
-  record(inbox: string, digests: readonly Buffer[]): Promise<readonly boolean[]>;
+  record(inbox: string, digests: readonly Buffer[], also?: Records): Promise<readonly boolean[]>;
   /**
    * @throws `INBOX_ENDED` and `INBOX_ROLLED_BACK` when the transaction is no longer the one that was begun;
    *   `INBOX_COMMIT` when it isn't known whether it has committed.

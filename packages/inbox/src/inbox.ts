@@ -18,6 +18,8 @@ export class Inbox<Tx> {
   /** Not at the start: what was in flight when the last process ended comes again first. */
   #pruneAt: number;
   #pruning = false;
+  /** The last replay run that skipped a recorded event. */
+  #warnedOf: string | null = null;
 
   constructor(database: Database<Tx>, options: ValidOptions) {
     this.#database = database;
@@ -67,9 +69,7 @@ export class Inbox<Tx> {
   ): Promise<OutboxEvent[]> {
     const { signal } = ctx;
     try {
-      const isNew = await unlessAborted(signal, () =>
-        session.record(this.#nameFor(ctx), events.map(digestOf)),
-      );
+      const isNew = await unlessAborted(signal, () => this.#insertRecords(session, events, ctx));
       signal.throwIfAborted();
       const known = events.filter((_, index) => isNew[index] !== true);
       if (known.length > 0)
@@ -82,6 +82,32 @@ export class Inbox<Tx> {
       else await this.#giveUp(session);
       throw error;
     }
+  }
+
+  /** An inbox with a `name` shares its records between live events and replays. One without keeps them for each run. */
+  async #insertRecords(
+    session: Session<Tx>,
+    events: readonly OutboxEvent[],
+    ctx: HandlerContext,
+  ): Promise<readonly boolean[]> {
+    const { name } = this.#options;
+    const run = ctx.replayRun ?? null;
+    const digests = (id?: string): Buffer[] => events.map((event) => digestOf(event, id));
+    if (run === null) return session.record(this.#nameFor(ctx), digests());
+    if (name !== null) {
+      const isNew = await session.record(name, digests());
+      if (isNew.includes(false) && this.#warnedOf !== run.id) {
+        this.#warnedOf = run.id;
+        ctx.log.warn(
+          { inbox: name },
+          'This inbox has a name, so the replay skips events that it has recorded. To rebuild, delete its records in onReplayStart.',
+        );
+      }
+      return isNew;
+    }
+    // Live events that were waiting during the rebuild must not be applied on top of it.
+    const live = run.rebuilds === null ? undefined : { inbox: run.rebuilds, digests: digests() };
+    return session.record(ctx.pipeline, digests(run.id), live);
   }
 
   async #giveUp(session: Session<Tx>): Promise<void> {

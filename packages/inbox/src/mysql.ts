@@ -1,6 +1,6 @@
 import { backquoteTable } from '@strandline/sql-kit';
 import type { Pool, PoolConnection, ResultSetHeader, RowDataPacket } from 'mysql2/promise';
-import { errorField, type Database, type Pruning, type Session } from './database.js';
+import { errorField, type Database, type Pruning, type Records, type Session } from './database.js';
 import type { InboxFacts } from './diagnose.js';
 import { commitError, InboxEndedError, rolledBackError } from './errors.js';
 import { lookMysql, mysqlDdl, prepareMysql } from './mysql-table.js';
@@ -54,10 +54,12 @@ class MysqlSession implements Session<PoolConnection> {
     this.#table = table;
   }
 
-  async record(inbox: string, digests: readonly Buffer[]): Promise<readonly boolean[]> {
+  async record(inbox: string, digests: readonly Buffer[], also?: Records): Promise<readonly boolean[]> {
     // Not START TRANSACTION: a deadlock ends that one, and when the effect catches the error and goes on, each further
     // statement of it would commit by itself, without the record.
     await this.tx.query('SET @strandline_autocommit = @@autocommit, autocommit = 0');
+    for (let from = 0; also !== undefined && from < also.digests.length; from += ROWS)
+      await this.#insertAll(also.inbox, also.digests.slice(from, from + ROWS));
     const isNew: boolean[] = [];
     for (let from = 0; from < digests.length; from += ROWS)
       isNew.push(...(await this.#insertAll(inbox, digests.slice(from, from + ROWS))));

@@ -1,6 +1,6 @@
 import { quoteTable } from '@strandline/sql-kit';
 import type { Pool, PoolClient } from 'pg';
-import { errorField, type Database, type Pruning, type Session } from './database.js';
+import { errorField, type Database, type Pruning, type Records, type Session } from './database.js';
 import type { InboxFacts } from './diagnose.js';
 import { commitError, InboxEndedError, rolledBackError } from './errors.js';
 import type { ValidOptions } from './options.js';
@@ -56,9 +56,14 @@ class PostgresSession implements Session<PoolClient> {
     tx.on('error', ignore);
   }
 
-  async record(inbox: string, digests: readonly Buffer[]): Promise<readonly boolean[]> {
+  async record(inbox: string, digests: readonly Buffer[], also?: Records): Promise<readonly boolean[]> {
     // The savepoint tells at the end whether the transaction is still this one.
     await this.tx.query('BEGIN; SAVEPOINT strandline_inbox');
+    if (also !== undefined) await this.#insert(also.inbox, also.digests);
+    return this.#insert(inbox, digests);
+  }
+
+  async #insert(inbox: string, digests: readonly Buffer[]): Promise<readonly boolean[]> {
     const { rows } = await this.tx.query<{ event: string }>(
       `INSERT INTO ${this.#table} (inbox, event, recorded_at)
         SELECT $1::text, event, statement_timestamp() FROM unnest($2::bytea[]) WITH ORDINALITY AS given (event, place)

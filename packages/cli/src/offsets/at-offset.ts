@@ -12,6 +12,7 @@ export interface AtOffset {
 
 export interface ChangeOptions extends PipelineOptions {
   readonly yes?: true;
+  readonly force?: true;
 }
 
 /** Throws `CLI_PIPELINE` for a pipeline of an older copy of the packages, which a config may bring. */

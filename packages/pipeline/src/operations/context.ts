@@ -3,6 +3,7 @@ import type { Lifecycle } from '../runners/lifecycle.js';
 import type { Runner } from '../runners/runner.js';
 import type { Session } from '../session/session.js';
 import type { SessionView } from '../session/view.js';
+import type { SqlControls } from '../state/sql-controls.js';
 import { pipelineError, type PipelineError } from '../support/errors.js';
 import type { KeyHistory } from '../telemetry/key-history.js';
 
@@ -13,9 +14,20 @@ export interface OperationsContext {
   readonly offsets: OffsetStore;
   readonly signal: AbortSignal;
   readonly log: Logger;
+  /** Throws `PIPELINE_IDENTITY` if the offset belongs to another source. Every command that changes something calls it. */
+  readonly identity: IdentityCheck;
+  /** Null without a SQL store. */
+  readonly sqlControls: Pick<SqlControls, 'sync' | 'pauseInOffsetStore'> | null;
   readonly history: KeyHistory;
   readonly lifecycle: Pick<Lifecycle, 'state'>;
   readonly runner: Pick<Runner, 'storedNames'> & { sessions(): readonly OperatedSession[] };
+}
+
+export interface IdentityCheck {
+  /** @param effect `stop` for a pause or hold, which loses nothing and is needed most when the source is down */
+  check(effect?: 'stop' | 'change'): Promise<void>;
+  /** For replacing the offset, which is also how a pipeline follows a source that has moved. */
+  checkReplacement(force: boolean): Promise<void>;
 }
 
 /** A session can be changed only through its controls and interventions. */

@@ -1,9 +1,11 @@
 import { OwnershipLostError, StrandlineError, type Position, type Strand } from '@strandline/core';
+import { pause } from '@strandline/core/timing';
 import { eventsIn, NOT_CALLED, type AnyHandler } from '../engine/handlers.js';
 import { Session } from '../session/session.js';
 import { errorFields } from '../support/error-fields.js';
 import { pipelineError } from '../support/errors.js';
 import { offsetNameOf, type OpenReplayRequest } from './open-replay.js';
+import { savedRange } from './range.js';
 import type { ReplayStream } from './replay-stream.js';
 import type { ReplayWork } from './replay.js';
 import type { Tally } from './tally.js';
@@ -25,11 +27,14 @@ export class Handling implements ReplayWork {
   constructor(options: HandlingOptions) {
     this.#options = options;
     const { config, request, stream, log, shared } = options;
+    const { run } = savedRange(stream.offset, request.name);
+    const rebuilds = request.isLive && config.onReplayStart !== undefined ? config.name : null;
     this.#session = new Session({
       config: {
         ...config,
         name: request.name,
         handle: this.#counted(),
+        replayRun: run === undefined ? null : { id: run, rebuilds },
         deadLetters: undefined,
         onFailure: 'halt',
         overflow: 'pause',
@@ -45,6 +50,7 @@ export class Handling implements ReplayWork {
 
   async run(): Promise<void> {
     try {
+      await this.#markStarted();
       await this.#session.run();
     } catch (error) {
       throw error instanceof OwnershipLostError ? this.#taken(error) : error;
@@ -89,6 +95,18 @@ export class Handling implements ReplayWork {
 
   get insideHandler(): boolean {
     return this.#session.dispatcher.calling;
+  }
+
+  /**
+   * Saves the offset before the first event. After a crash `onReplayStart` then does not run again, which would empty
+   * a projection whose events the inbox has recorded for this run.
+   */
+  async #markStarted(): Promise<void> {
+    const { committer, backpressure } = this.#session;
+    while (committer.savedRevision === 0 && !backpressure.isStopped()) {
+      await committer.rewrite();
+      if (!committer.available) await pause(this.#options.config.commitInterval);
+    }
   }
 
   /** The handler, with what it handles counted. */

@@ -73,6 +73,8 @@ export interface RunningReplayOptions {
   /** Where it starts here: further on than the range when it goes on. */
   readonly start: Position;
   readonly work: ReplayWork;
+  /** Runs the work. For the live handler it also looks after the hold on the live events. */
+  readonly run: (stopping: AbortSignal) => Promise<void>;
   readonly tally: Tally;
   readonly log: Logger;
 }
@@ -81,6 +83,7 @@ export class RunningReplay implements Replay {
   readonly finished: Promise<ReplaySummary>;
   readonly #options: RunningReplayOptions;
   readonly #startedAt = performance.now();
+  readonly #stopping = new AbortController();
   #state: ReplayState = 'running';
   #endedAt: number | null = null;
 
@@ -101,6 +104,7 @@ export class RunningReplay implements Replay {
   async stop(): Promise<void> {
     const { work } = this.#options;
     work.stop();
+    this.#stopping.abort();
     if (work.insideHandler) return;
     // How it ended is for `finished` to tell.
     await this.finished.catch(() => undefined);
@@ -138,9 +142,9 @@ export class RunningReplay implements Replay {
   }
 
   async #run(): Promise<ReplaySummary> {
-    const { work, log } = this.#options;
+    const { work, run, log } = this.#options;
     try {
-      await work.run();
+      await run(this.#stopping.signal);
       if (work.isDone) await work.forget();
       this.#end(work.isDone ? 'completed' : 'interrupted');
       log.info({ state: this.#state, position: work.position }, 'the replay has ended');

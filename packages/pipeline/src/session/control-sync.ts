@@ -1,9 +1,11 @@
 import { NO_CONTROLS, type Controls, type ControlStore, type HeldKey } from '@strandline/core';
 import type { SessionContext } from '../engine/session-context.js';
+import { changeControls, type Edit } from '../state/change-controls.js';
+import { withEntries } from '../state/control-merge.js';
+import { heldBack, replayHoldOf, replayHolds } from '../state/replay-holds.js';
 import { errorFields } from '../support/error-fields.js';
 import { isRetryable } from '../support/errors.js';
 import type { Backpressure } from './backpressure.js';
-import { changeControls, type Edit } from './change-controls.js';
 
 /** Milliseconds between polls for commands given in other processes. */
 const POLL = 1_000;
@@ -19,6 +21,10 @@ export class ControlSync {
   readonly #backpressure: Backpressure;
   /** Keys held for the duration of an intervention, with a count of those. They are not stored. */
   readonly #temporary = new Map<string, number>();
+  /** The keys that `current` holds back. */
+  #keys: ReadonlySet<string> = new Set();
+  /** When `current` was applied, ISO 8601 UTC. Whatever is older and not part of it has been lifted. */
+  #appliedAt = '';
   #timer: NodeJS.Timeout | undefined;
   #last: Promise<unknown> = Promise.resolve();
   #unreachable = false;
@@ -44,8 +50,10 @@ export class ControlSync {
   /** Stores a change and applies it at once. Throws as `changeControls` does. */
   change(edit: Edit): Promise<void> {
     return this.#serially(async () => {
-      const changed = await changeControls(this.#store, this.#context.config.name, edit);
-      if (changed.revision !== this.current.revision) this.#update(changed);
+      const { name } = this.#context.config;
+      const stored = await this.#store.load(name);
+      if (stored.revision < this.current.revision) await this.#restore(stored);
+      this.#update(await changeControls(this.#store, name, edit));
     });
   }
 
@@ -58,7 +66,7 @@ export class ControlSync {
       const left = (this.#temporary.get(key) ?? 1) - 1;
       if (left > 0) this.#temporary.set(key, left);
       else this.#temporary.delete(key);
-      if (left > 0 || this.current.held.some((held) => held.key === key)) return;
+      if (left > 0 || this.#keys.has(key)) return;
       holds.release([key]);
       this.#context.advance();
     };
@@ -77,7 +85,7 @@ export class ControlSync {
       if (this.#unreachable) log.info({}, 'what operators order can be looked at again');
       this.#unreachable = false;
       if (found === null || this.#closed) return;
-      if (found.revision > revision) this.#update(found);
+      if (found.revision >= revision) this.#update(found);
       else await this.#restore(found);
     } catch (error) {
       if (!isRetryable(error)) signals.failed(error);
@@ -95,7 +103,7 @@ export class ControlSync {
   async #restore(found: Controls): Promise<void> {
     const { config, log } = this.#context;
     const { paused, held } = this.current;
-    const merged = { paused: paused ?? found.paused, held: [...held, ...without(found.held, held)] };
+    const merged = withEntries(this.current, found, ({ at }) => at >= this.#appliedAt);
     const restored = await this.#store.change(config.name, found, merged);
     if (restored === null) return;
     this.#update(restored);
@@ -109,12 +117,21 @@ export class ControlSync {
   #update(controls: Controls): void {
     const { history, log } = this.#context;
     const wasPaused = this.current.paused !== null;
-    const { held, released } = this.#apply(controls);
-    for (const { key, by, note } of held) {
+    const held = without(controls.held, this.current.held);
+    const released = without(this.current.held, controls.held);
+    this.#apply(controls);
+    for (const { replay, key } of replayHolds({ held }))
+      log.info(
+        { replay, ...(key === undefined ? {} : { key }) },
+        'Live events wait until a replay has finished.',
+      );
+    for (const { replay } of replayHolds({ held: released }))
+      log.info({ replay }, 'Live events no longer wait for a replay.');
+    for (const { key, by, note } of held.filter(isOperators)) {
       history.add(key, { what: 'held', by, note });
       log.info({ key, by, note }, 'an operator holds this key: its events wait, other keys go on');
     }
-    for (const { key } of released) {
+    for (const { key } of released.filter(isOperators)) {
       history.add(key, { what: 'released' });
       log.info({ key }, 'an operator has released this key: it goes on');
     }
@@ -126,16 +143,17 @@ export class ControlSync {
     this.#context.advance();
   }
 
-  #apply(controls: Controls): { readonly held: HeldKey[]; readonly released: HeldKey[] } {
+  #apply(controls: Controls): void {
     const { holds } = this.#context.executor;
-    const held = without(controls.held, this.current.held);
-    const released = without(this.current.held, controls.held);
+    const before = this.#keys;
+    const { all, keys } = heldBack(controls);
     this.current = controls;
-    holds.paused = controls.paused !== null;
-    holds.add(held.map(({ key }) => key));
-    holds.release(released.map(({ key }) => key).filter((key) => !this.#temporary.has(key)));
+    this.#keys = keys;
+    this.#appliedAt = new Date(Date.now()).toISOString();
+    holds.paused = all;
+    holds.add([...keys].filter((key) => !before.has(key)));
+    holds.release([...before].filter((key) => !keys.has(key) && !this.#temporary.has(key)));
     this.#backpressure.publish();
-    return { held, released };
   }
 
   /** Polls and changes take turns: the answer to a poll that a change had overtaken would undo that change. */
@@ -144,6 +162,10 @@ export class ControlSync {
     this.#last = done.catch(() => undefined);
     return done;
   }
+}
+
+function isOperators(entry: HeldKey): boolean {
+  return replayHoldOf(entry) === null;
 }
 
 function without(all: readonly HeldKey[], others: readonly HeldKey[]): HeldKey[] {

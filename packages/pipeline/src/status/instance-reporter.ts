@@ -24,12 +24,12 @@ export interface InstanceReporterOptions {
 }
 
 /**
- * Tells the offset store about once a second that this process is there, and how it is. One report at a time; one that
+ * Reports about once a second that this process is there, and how it is. One report at a time; one that
  * fails is missing, and nothing else follows from it.
  */
 export class InstanceReporter {
+  readonly id: string = randomUUID();
   readonly #options: InstanceReporterOptions;
-  readonly #id = randomUUID();
   readonly #startedAt = new Date().toISOString();
   #timer: NodeJS.Timeout | undefined;
   #pending: Promise<void> | null = null;
@@ -54,6 +54,11 @@ export class InstanceReporter {
   /** Whether the offset store takes what this process reports, as far as is known: a standby has no other word from it. */
   get reachesStore(): boolean {
     return !this.#isMissing;
+  }
+
+  /** Resolves when the report in progress has arrived or failed. */
+  async idle(): Promise<void> {
+    await this.#pending;
   }
 
   /** Does not wait for the next report. */
@@ -82,7 +87,7 @@ export class InstanceReporter {
       await this.#send(FAILURE_FORGOTTEN_AFTER);
       return;
     }
-    await register.leave(pipeline, this.#id).catch((error: unknown) => {
+    await register.leave(pipeline, this.id).catch((error: unknown) => {
       log.debug(
         { err: errorFields(error) },
         'that this process has left can not be told: it is forgotten soon',
@@ -104,7 +109,7 @@ export class InstanceReporter {
       await register.report(
         pipeline,
         {
-          id: this.#id,
+          id: this.id,
           host: hostname(),
           pid: process.pid,
           startedAt: this.#startedAt,

@@ -143,8 +143,10 @@ describe('a replay over partitions', () => {
     world.hold();
     const { pipeline } = await world.started([0, 1, 2], { concurrency: 2 });
     await until('it runs', () => world.calls.length === 2);
-    const replay = await pipeline.replay({ from: 'earliest' });
-    await until('both run', () => world.calls.length === 4);
+    let replayed = 0;
+    const handler = (): Promise<void> | undefined => world.calls[replayed++]?.end.promise;
+    const replay = await pipeline.replay({ from: 'earliest', handler });
+    await until('both run', () => replayed === 2);
     expect(pipeline.totals().admitted).toBe(6);
     for (const call of world.calls) call.end.open();
     world.handle = () => undefined;

@@ -1,4 +1,4 @@
-import type { OutboxEvent } from '@strandline/core';
+import type { OutboxEvent, ReplayRun } from '@strandline/core';
 import type { TraceFields } from '../trace.js';
 import { ByteReader, ByteWriter } from './bytes.js';
 import { readEvent, writeEvent } from './events.js';
@@ -7,6 +7,7 @@ import { readEvent, writeEvent } from './events.js';
 export interface CrossingTerm {
   readonly pipeline: string;
   readonly eventsOf: string;
+  readonly replayRun?: ReplayRun | null;
   readonly settledBefore: string | null;
 }
 
@@ -33,6 +34,7 @@ export class CallWriter {
   readonly #to: ByteWriter;
   #pipeline = '';
   #eventsOf = '';
+  #replayRun: ReplayRun | null = null;
   #settledBefore: string | null = null;
 
   constructor(size?: number) {
@@ -66,17 +68,23 @@ export class CallWriter {
     return this.#to.take();
   }
 
-  #isOther({ pipeline, eventsOf, settledBefore }: CrossingTerm): boolean {
+  #isOther({ pipeline, eventsOf, replayRun = null, settledBefore }: CrossingTerm): boolean {
     return (
-      pipeline !== this.#pipeline || eventsOf !== this.#eventsOf || settledBefore !== this.#settledBefore
+      pipeline !== this.#pipeline ||
+      eventsOf !== this.#eventsOf ||
+      replayRun !== this.#replayRun ||
+      settledBefore !== this.#settledBefore
     );
   }
 
-  #writeTerm({ pipeline, eventsOf, settledBefore }: CrossingTerm): void {
+  #writeTerm({ pipeline, eventsOf, replayRun = null, settledBefore }: CrossingTerm): void {
     this.#to.byte(TERM);
     this.#to.text(pipeline);
     this.#to.text(eventsOf);
     this.#to.text(settledBefore);
+    this.#to.text(replayRun?.id ?? null);
+    if (replayRun !== null) this.#to.text(replayRun.rebuilds);
+    this.#replayRun = replayRun;
     this.#pipeline = pipeline;
     this.#eventsOf = eventsOf;
     this.#settledBefore = settledBefore;
@@ -104,6 +112,8 @@ export class CallReader {
     const from = this.#from;
     if (from.byte() === TERM) {
       this.#term = { pipeline: from.words(), eventsOf: from.words(), settledBefore: from.text() };
+      const id = from.text();
+      if (id !== null) this.#term = { ...this.#term, replayRun: { id, rebuilds: from.text() } };
       from.byte();
     }
     const id = from.word();

@@ -22,10 +22,33 @@ export async function changeControls(store: ControlStore, pipeline: string, edit
     const changed = await store.change(pipeline, read, by);
     if (changed !== null) return changed;
   }
-  throw pipelineError(
+  throw controlsMoved(pipeline);
+}
+
+export function controlsMoved(pipeline: string): Error {
+  return pipelineError(
     'PIPELINE_CONTROLS_MOVED',
     `Others have changed the controls of the pipeline ${pipeline} again and again meanwhile.`,
     'Ask again.',
     { transient: true },
   );
+}
+
+/** A session, as far as changing the controls needs it. */
+interface ControlledSession {
+  readonly controls: { change(edit: Edit): Promise<void> } | null;
+}
+
+/** Like `changeControls`, and the sessions of this process obey when it resolves. */
+export async function editControls(
+  store: ControlStore,
+  pipeline: string,
+  sessions: readonly ControlledSession[],
+  edit: Edit,
+): Promise<void> {
+  const [first = null, ...others] = sessions.map((session) => session.controls);
+  if (first === null) await changeControls(store, pipeline, edit);
+  else await first.change(edit);
+  // An empty change makes the other partitions reload the controls at once.
+  await Promise.all(others.map(async (other) => other?.change(() => null)));
 }

@@ -1,0 +1,89 @@
+import type { ControlRecord, InstanceRegister, StateStore } from '@strandline/core';
+import { z } from 'zod';
+import { LettersError } from '../errors.js';
+import type { GroupAccess } from '../group-access.js';
+import { integerOf } from '../row.js';
+import { hashOf, toStored } from '../text.js';
+import { SqlInstances } from './instances.js';
+
+const command = { by: z.string(), at: z.string(), note: z.string() };
+const digests = z.array(z.string());
+const recordSchema = z.object({
+  paused: z.object(command).nullable(),
+  held: z.array(z.object({ key: z.string(), ...command })),
+  merged: z.object({ revision: z.int(), mergedAt: z.string(), known: digests, kept: digests }).nullable(),
+});
+
+/** One row of controls for each pipeline, as JSON with the revision beside it, so that a poll has a short answer. */
+export class SqlState implements StateStore {
+  readonly instances: InstanceRegister;
+  readonly #access: GroupAccess;
+  readonly #table: string;
+
+  constructor(access: GroupAccess) {
+    this.#access = access;
+    this.#table = access.table('controls');
+    this.instances = new SqlInstances(access);
+  }
+
+  async open({ create }: { readonly create: boolean }): Promise<Error | null> {
+    try {
+      await this.#access.migrate({ apply: create });
+      await this.#access.checkPrivileges();
+      return null;
+    } catch (error) {
+      // Only a refusal by the server has a cause. Tables of a newer release must stop the caller.
+      if (error instanceof LettersError && error.code === 'LETTERS_SCHEMA' && error.cause !== undefined)
+        return error;
+      throw error;
+    }
+  }
+
+  async loadControls(pipeline: string, known: ControlRecord | null): Promise<ControlRecord | null> {
+    const [row] = await this.#access.rows(
+      `select revision, case when revision <> ? then controls end as controls from ${this.#table} where pipeline_hash = ?`,
+      [known?.revision ?? -1, hashOf(pipeline)],
+    );
+    if (row === undefined) return null;
+    const text = row['controls'];
+    return typeof text === 'string'
+      ? { revision: integerOf(row, 'revision'), ...this.#decode(pipeline, text) }
+      : known;
+  }
+
+  async createControls(pipeline: string, record: ControlRecord): Promise<void> {
+    const columns = ['pipeline_hash', 'pipeline_name', 'revision', 'controls'];
+    const sql = this.#access.namespace.dialect.insertNew(this.#table, columns, 1);
+    await this.#access.run((session) =>
+      session.run(sql, [hashOf(pipeline), toStored(pipeline), record.revision, encode(record)]),
+    );
+  }
+
+  async replaceControls(pipeline: string, record: ControlRecord): Promise<boolean> {
+    const { changed } = await this.#access.run((session) =>
+      session.run(
+        `update ${this.#table} set revision = ?, controls = ? where pipeline_hash = ? and revision = ?`,
+        [record.revision, encode(record), hashOf(pipeline), record.revision - 1],
+      ),
+    );
+    return changed === 1;
+  }
+
+  #decode(pipeline: string, text: string): Omit<ControlRecord, 'revision'> {
+    try {
+      return recordSchema.parse(JSON.parse(text));
+    } catch {
+      // No cause: a parser's message quotes the text, which has business keys.
+      throw new LettersError(
+        'LETTERS_SCHEMA',
+        `The pause and holds of the pipeline ${pipeline} in ${this.#table} cannot be read.`,
+        'Restore the row from a backup. Deleting it ends the pause and releases every held key.',
+      );
+    }
+  }
+}
+
+/** JSON escapes what a text column cannot hold. */
+function encode({ paused, held, merged }: ControlRecord): string {
+  return JSON.stringify({ paused, held, merged });
+}

@@ -1,0 +1,71 @@
+import { differingFields, type IdentityMismatch, type OffsetSeed } from '@strandline/core';
+import { readFacts, type ServerFacts } from '../catalog/server.js';
+import { findTable } from '../catalog/table.js';
+import type { MysqlConfig } from '../config/config.js';
+import { queryRows } from '../connection/connection.js';
+import type { Session } from '../connection/session.js';
+import { queryVariables } from '../connection/variables.js';
+import { parseDomains } from '../position/gtids.js';
+import { parseLogPosition } from '../position/position.js';
+
+/** @param sql null to compare the configured names only */
+export async function compareIdentity(
+  sql: Session | null,
+  config: MysqlConfig,
+  saved: OffsetSeed,
+): Promise<IdentityMismatch | null> {
+  const here = sql === null ? configured(config, saved) : await observed(sql, config, saved);
+  const fields = differingFields(saved.identity, { source: 'mysql', ...here });
+  if (fields.size === 0) return null;
+  const [before, now] = [saved.identity['table'], here['table']].map((label) => label?.split('.')[0]);
+  return { differences: [...fields.values()], mayHaveMoved: before === now || !fields.has('table') };
+}
+
+function configured({ outbox, connection }: MysqlConfig, saved: OffsetSeed): Record<string, string> {
+  const { database = '' } = connection.settings.options;
+  const table = outbox.table.includes('.') ? outbox.table : `${database}.${outbox.table}`;
+  // The server may fold the case of names.
+  return table.toLowerCase() === saved.identity['table']?.toLowerCase() ? {} : { table };
+}
+
+async function observed(
+  sql: Session,
+  config: MysqlConfig,
+  saved: OffsetSeed,
+): Promise<Record<string, string>> {
+  const facts = await readFacts(sql);
+  const { label: table } = await findTable(sql, config.outbox);
+  const server = (await sharesHistory(sql, facts, saved)) ? {} : { server: facts.server };
+  return { flavour: facts.flavour, table, ...server };
+}
+
+/** Whether this is the offset's server, or one that has replicated from it, as a promoted replica has. */
+async function sharesHistory(
+  sql: Session,
+  facts: ServerFacts,
+  { identity, watermark }: OffsetSeed,
+): Promise<boolean> {
+  if (identity['source'] !== 'mysql') return false;
+  const position = parseLogPosition(watermark);
+  if (facts.server === identity['server'] || facts.server === position?.server) return true;
+  const gtids = [position?.gtid ?? '', position?.executed ?? ''].filter((text) => text !== '').join(',');
+  const variables = await queryVariables(sql, 'global', ['server_id', 'gtid_binlog_state']);
+  if (facts.flavour !== identity['flavour']) return false;
+  if (facts.flavour === 'mysql') {
+    // SHOW VARIABLES cuts long values.
+    const [row] = await queryRows(sql, 'select @@global.gtid_executed as executed');
+    const origins = new Set(uuidsIn(String(row?.['executed'])));
+    return uuidsIn(`${identity['server'] ?? ''},${gtids}`).some((uuid) => origins.has(uuid));
+  }
+  // Unrelated servers have the same default id, so only the transactions of another id are evidence.
+  const replicated = parseDomains(variables.get('gtid_binlog_state') ?? '').filter(
+    ({ origin }) => origin !== variables.get('server_id'),
+  );
+  return parseDomains(gtids).some(({ domain, origin }) =>
+    replicated.some((gtid) => gtid.domain === domain && gtid.origin === origin),
+  );
+}
+
+function uuidsIn(text: string): readonly string[] {
+  return text.toLowerCase().match(/[0-9a-f-]{36}/g) ?? [];
+}

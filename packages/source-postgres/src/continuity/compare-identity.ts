@@ -1,0 +1,27 @@
+import { differingFields, type IdentityMismatch, type IdentityRequest } from '@strandline/core';
+import { inspectServer } from '../catalog/server.js';
+import { endClient } from '../connection/connection.js';
+import type { SessionRequest } from './session.js';
+
+/** Needs neither table nor publication, which the wrong database may lack. */
+export async function compareIdentity(
+  request: SessionRequest,
+  { saved, connect }: IdentityRequest,
+): Promise<IdentityMismatch | null> {
+  const server = connect
+    ? await askServer(request)
+    : { database: request.config.connection.options.database };
+  const fields = differingFields(saved.identity, { source: 'postgres', ...server, slot: request.slot });
+  if (fields.size === 0) return null;
+  return { differences: [...fields.values()], mayHaveMoved: !(fields.has('database') && fields.has('slot')) };
+}
+
+async function askServer({ connector }: SessionRequest): Promise<{ system: string; database: string }> {
+  const sql = await connector.sql();
+  try {
+    const { systemIdentifier: system, database } = await inspectServer(connector, sql);
+    return { system, database };
+  } finally {
+    await endClient(sql);
+  }
+}
