@@ -13,12 +13,12 @@ import { importsOf, root, sourceFiles } from './imports.js';
 const LAYERS: Readonly<Record<string, string>> = {
   admin: '* api guard audit health live page errors.ts',
   cli: 'main.ts run admin tail history doctor replay status bookmarks offsets migrate verify destroy prune dead-letters control init health *',
-  'dead-letters': 'dead-letters.ts store.ts id-lists history diagnose *',
+  'dead-letters': 'dead-letters.ts store.ts state id-lists history diagnose *',
   demo: '* kafka view.ts view-text.ts progress.ts live-counts.ts id-cursor.ts shop-handler.ts worker-messages.ts database via.ts unavailable.ts background.ts checker.ts failure.ts kill.ts shop.ts troubles.ts until.ts',
   'offsets-redis': 'redis-offsets.ts diagnose *',
   outbox: 'executors *',
   pipeline:
-    '* api operations verify replay runners repair status prune partitions session history dead-letters threads engine telemetry config support',
+    '* api operations verify replay runners repair status prune partitions session history dead-letters threads engine state telemetry config support',
   'relay-kafka': '* producer wire errors.ts',
   setup: 'open-database.ts mysql postgres config-text.ts guess *',
   'source-kafka':

@@ -1,12 +1,25 @@
 import type { OutboxEvent } from './event.js';
 import type { Logger } from './logger.js';
 
+/** One run of a replay, from its start through any interruptions to its end. */
+export interface ReplayRun {
+  /** The same when the replay resumes, and another one when it is started again. */
+  readonly id: string;
+  /**
+   * The pipeline whose effects this run rebuilds, by calling its handler after `onReplayStart`; otherwise null. That
+   * pipeline may still deliver events that the run has applied.
+   */
+  readonly rebuilds: string | null;
+}
+
 /** What a handler gets beside its event. */
 export interface HandlerContext {
   /** The pipeline's name; in a replay the replay's, so that an inbox keeps records of its own for it. */
   readonly pipeline: string;
   /** True in a replay: the event was handled before, or is by the live pipeline. False otherwise. */
   readonly replay: boolean;
+  /** Null outside a replay, and in one that an older release began. */
+  readonly replayRun?: ReplayRun | null;
   /**
    * Aborts when the handler should give up: the pipeline no longer owns the log, or it stops and the time to
    * drain is over. The event counts as not handled unless the handler succeeds all the same.

@@ -50,7 +50,7 @@ export {
 export { timedBy, withAttempt, type FailedAttempts, type FailureHistory } from './failure-history.js';
 export type { KeyMapping, KeyMappingStore } from './key-mapping.js';
 export { EVENT_OVERHEAD, LazyEvent, NO_COLUMNS, type EventTexts } from './lazy-event.js';
-export type { HandlerContext, RetryAfterOptions } from './handler-context.js';
+export type { HandlerContext, ReplayRun, RetryAfterOptions } from './handler-context.js';
 export type { HandlerDiagnosisRequest, HandlerParts } from './handler-parts.js';
 export type {
   EventContent,
@@ -70,6 +70,8 @@ export { isPermanent, withoutEventText } from './invalid-json.js';
 export type { IdListStore } from './id-lists.js';
 export type { GapKind, LogRecovery } from './log-recovery.js';
 export type { Logger } from './logger.js';
+export { differingFields, type IdentityMismatch, type IdentityRequest } from './identity-check.js';
+export type { ControlRecord, MergePoint, StateStore } from './state-store.js';
 export type { InstanceRegister, InstanceReport } from './instances.js';
 export type { LogReader, LogReaderRequest, LogStart, LogState } from './log-reader.js';
 export type {

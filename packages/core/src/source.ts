@@ -1,6 +1,7 @@
 import type { DiagnosisRequest } from './diagnosis.js';
 import type { Finding } from './finding.js';
 import type { KeyMapping } from './key-mapping.js';
+import type { IdentityMismatch, IdentityRequest } from './identity-check.js';
 import type { Logger } from './logger.js';
 import type { LogReader, LogReaderRequest, LogState } from './log-reader.js';
 import type { LogRecovery } from './log-recovery.js';
@@ -110,6 +111,8 @@ export interface Source {
   inspect(request: Pick<LogReaderRequest, 'pipeline' | 'signal' | 'log'>): Promise<LogState>;
   /** What the server keeps for the pipeline, for `destroy`. */
   resources?(request: ResourcesRequest): Promise<SourceResources>;
+  /** Null if the saved offset is one of this source. Changes nothing. Without it, commands do not check that. */
+  compareIdentity?(request: IdentityRequest): Promise<IdentityMismatch | null>;
   /** How its server is set up: what could lose the log before it was read. Touches nothing. */
   diagnose?(request: DiagnosisRequest): Promise<readonly Finding[]>;
   /**

@@ -17,4 +17,6 @@ export const DEAD_LETTER_TABLES = [
   'strandline_history_holds',
   'strandline_history_owners',
   'strandline_id_lists',
+  'strandline_instances',
+  'strandline_controls',
 ] as const;

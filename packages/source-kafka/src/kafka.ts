@@ -1,4 +1,5 @@
 import type { PartitionedSource } from '@strandline/core';
+import { compareIdentity } from './compare-identity.js';
 import { parseKafkaOptions, type KafkaOptions } from './config.js';
 import type { KafkaSource } from './kafka-source.js';
 import { GroupOffsets, type PartitionCommits } from './offsets/group-offsets.js';
@@ -31,6 +32,8 @@ export function kafka(options: KafkaOptions): PartitionedSource {
       open: async (request) => (await loaded()).partition(partition).open(request),
       reader: async (request) => (await loaded()).partition(partition).reader(request),
       inspect: async (request) => (await loaded()).partition(partition).inspect(request),
+      compareIdentity: async (request) =>
+        compareIdentity((await loaded()).partition(partition), config.topic, request),
     }),
     offsets: (store) => new GroupOffsets(store, commits, config.metadataBytes),
     join: async (request) => (await loaded()).join(request),

@@ -15,6 +15,7 @@ export function sourceOnDemand(name: string, load: () => Promise<LoadedSource>):
     reader: async (request) => (await loaded()).reader(request),
     inspect: async (request) => (await loaded()).inspect(request),
     resources: async (request) => (await loaded()).resources(request),
+    compareIdentity: async (request) => (await loaded()).compareIdentity(request),
     diagnose: async (request) => (await loaded()).diagnose(request),
     pruner: async (request) => (await loaded()).pruner(request),
     outbox: async (request) => (await loaded()).outbox(request),

@@ -3,6 +3,8 @@ import {
   StrandlineError,
   type DiagnosisRequest,
   type Finding,
+  type IdentityMismatch,
+  type IdentityRequest,
   type LogReader,
   type LogReaderRequest,
   type LogRecovery,
@@ -27,6 +29,7 @@ import {
   type Connector,
 } from './connection/connection.js';
 import { diagnose } from './diagnose/index.js';
+import { compareIdentity } from './continuity/compare-identity.js';
 import { identityOf } from './continuity/identity.js';
 import type { LiveLogOptions } from './protocol/live-log-options.js';
 import { Ownership } from './connection/lock.js';
@@ -102,6 +105,16 @@ export class MysqlSource implements Source {
       return await findResources(connector, this.#config.outbox, request);
     } catch (error) {
       throw request.signal.aborted ? error : explain(error, connector);
+    }
+  }
+
+  async compareIdentity({ saved, connect, signal }: IdentityRequest): Promise<IdentityMismatch | null> {
+    if (!connect) return compareIdentity(null, this.#config, saved);
+    const connector = createConnector(this.#config.connection, this.#config, signal);
+    try {
+      return await withSession(connector, (sql) => compareIdentity(sql, this.#config, saved));
+    } catch (error) {
+      throw signal.aborted ? error : explain(error, connector);
     }
   }
 

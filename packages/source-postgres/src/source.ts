@@ -4,6 +4,8 @@ import {
   StrandlineError,
   type DiagnosisRequest,
   type Finding,
+  type IdentityMismatch,
+  type IdentityRequest,
   type LogReader,
   type LogReaderRequest,
   type LogRecovery,
@@ -39,6 +41,7 @@ import { PostgresStream } from './stream/stream.js';
 import { streamError } from './stream/stream-errors.js';
 import { slotAdvanced } from './catalog/slot.js';
 import { StartOverError } from './config/errors.js';
+import { compareIdentity } from './continuity/compare-identity.js';
 import { checkContinuity } from './continuity/continuity.js';
 import { PostgresOutboxSession, queryError } from './table/outbox-session.js';
 import { gapOf, restartLog } from './table/recovery.js';
@@ -79,6 +82,10 @@ export class PostgresSource implements Source {
 
   async resources(asked: ResourcesRequest): Promise<SourceResources> {
     return this.#look(asked, (request) => findResources(request, asked));
+  }
+
+  async compareIdentity(asked: IdentityRequest): Promise<IdentityMismatch | null> {
+    return this.#look(asked, (request) => compareIdentity(request, asked));
   }
 
   async diagnose(asked: DiagnosisRequest): Promise<readonly Finding[]> {

@@ -9,7 +9,7 @@ import { hold, list, pause, release, resume, type AtControl, type OrderingOption
 import { addRetryAll } from './retry-all.js';
 
 const HELP = `
-It is kept in the offset store, works from any machine that reaches it, and holds until it is taken back, whatever
+It is kept in the SQL store (without one, in the offset store), and holds until it is taken back, whatever
 restarts or takes over. The owner hears of it within two seconds; a handler that runs is let end.
 
 Exit codes:

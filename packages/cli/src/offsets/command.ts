@@ -52,13 +52,13 @@ export function addOffsets(program: Command, streams: Streams, ended: (exitCode:
     .description('show the offset, how far the log reaches, and what undo would put back')
     .action((options: PipelineOptions) => run(options, (at) => show(at, options)));
 
-  withYes(withJson(withPipeline(group.command('set'))))
+  withForce(withYes(withJson(withPipeline(group.command('set')))))
     .description('everything up to there counts as handled, and what follows is delivered')
     .argument('<place>', 'a bookmark, a position, a time, earliest or now', parsePlace)
     .action((place: ReturnType<typeof parsePlace>, options: ChangeOptions) =>
       confirmed('To set an offset', options, (at, pipeline) =>
         change(at, options, async (review) =>
-          at.desk.set(await resolvePlace(place, pipeline, streams), review),
+          at.desk.set(await resolvePlace(place, pipeline, streams), review, options),
         ),
       ),
     );
@@ -71,18 +71,18 @@ export function addOffsets(program: Command, streams: Streams, ended: (exitCode:
       confirmed('To skip an event', options, (at) => skip(at, position, options)),
     );
 
-  withYes(withJson(withPipeline(group.command('reset'))))
+  withForce(withYes(withJson(withPipeline(group.command('reset')))))
     .description('forget the offset: the pipeline begins like one that never ran')
     .action((options: ChangeOptions) =>
       confirmed('To reset an offset', options, (at) =>
-        change(at, options, (review) => at.desk.reset(review)),
+        change(at, options, (review) => at.desk.reset(review, options)),
       ),
     );
 
-  withYes(withJson(withPipeline(group.command('undo'))))
+  withForce(withYes(withJson(withPipeline(group.command('undo')))))
     .description('put back what the last set, skip, reset, undo or import has replaced')
     .action((options: ChangeOptions) =>
-      confirmed('To undo', options, (at) => change(at, options, (review) => at.desk.undo(review))),
+      confirmed('To undo', options, (at) => change(at, options, (review) => at.desk.undo(review, options))),
     );
 
   withPipeline(group.command('export'))
@@ -92,15 +92,19 @@ export function addOffsets(program: Command, streams: Streams, ended: (exitCode:
       run(options, async ({ desk }) => written(streams.stdout, await desk.export())),
     );
 
-  withYes(withJson(withPipeline(group.command('import'))))
+  withForce(withYes(withJson(withPipeline(group.command('import')))))
     .description('put an exported offset in place')
     .argument('<file>', 'what export has written')
     .action((file: string, options: ChangeOptions) =>
       confirmed('To import an offset', options, async (at) => {
         const text = await textOf(file);
-        await change(at, options, (review) => at.desk.import(text, review));
+        await change(at, options, (review) => at.desk.import(text, review, options));
       }),
     );
+}
+
+function withForce(command: Command): Command {
+  return command.option('--force', 'also if the saved offset belongs to an unrelated source');
 }
 
 async function textOf(file: string): Promise<string> {

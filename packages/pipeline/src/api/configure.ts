@@ -31,6 +31,7 @@ export function configure(options: AnyPipelineOptions): PipelineConfig {
     rateLimiter: parsed.rateLimit === undefined ? undefined : new RateLimiter(parsed.rateLimit),
     // Bound, so that `this` works in them. A bound function has no properties, so the parts come from the originals.
     handle: handle.bind(options),
+    liveHandler: handle,
     onReplayStart: options.onReplayStart?.bind(options),
     handlers,
     handlerParts: [...new Set([handle, ...Object.values(handlers)])].filter(hasParts),

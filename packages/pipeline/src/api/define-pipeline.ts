@@ -18,12 +18,14 @@ import { destroy, type DestroyItem, type DestroyOptions } from '../operations/de
 import { diagnosePipeline } from '../operations/diagnose.js';
 import { HistoryOperations, type HistoryClient } from '../operations/history.js';
 import { errorGroups, type ErrorGroups } from '../operations/error-groups.js';
+import { IdentityGuard } from '../operations/identity.js';
 import { KeyOperations, type PayloadView } from '../operations/keys.js';
 import { OffsetOperations, type OffsetDesk } from '../operations/offsets.js';
 import { VerifyOperations } from '../operations/verify.js';
 import { resolveKey } from '../operations/resolve-key.js';
 import { RetryAll, type RetriedKeys } from '../operations/retry-all.js';
 import { pruneOnce, type PruneReport, type PruneRequest } from '../prune/prune-once.js';
+import { receiptsOf } from '../replay/hold-receipts.js';
 import { partitionedOpener } from '../replay/open-partitioned.js';
 import { openWork } from '../replay/open-work.js';
 import type { ReplayOptions } from '../replay/options.js';
@@ -34,6 +36,7 @@ import { Lifecycle } from '../runners/lifecycle.js';
 import { LogRunner } from '../runners/log-runner.js';
 import { PartitionedRunner } from '../runners/partitioned-runner.js';
 import type { Runner } from '../runners/runner.js';
+import { StateRouter } from '../state/state-router.js';
 import type { InstanceDetails } from '../status/instance-details.js';
 import { InstanceReporter, type InstanceView } from '../status/instance-reporter.js';
 import type { KeyView } from '../status/key-view.js';
@@ -72,6 +75,8 @@ class PipelineFacade implements Pipeline {
   readonly #log: GroupingLog;
   readonly #lifecycle: Lifecycle;
   readonly #runner: Runner;
+  readonly #state: StateRouter;
+  readonly #identity: IdentityGuard;
   readonly #keys: KeyOperations;
   readonly #retryAll: RetryAll;
   readonly #replays: Replays;
@@ -79,15 +84,21 @@ class PipelineFacade implements Pipeline {
   readonly #reporter: InstanceReporter;
   #reconnectsSeen = 0;
 
-  constructor(config: PipelineConfig) {
-    const { name, source, partitioned, deadLetters, parking } = config;
-    const log = logOf(config.log ?? defaultLogger(), config.logKeys, name);
+  constructor(configured: PipelineConfig) {
+    const { name, source, partitioned, deadLetters, parking } = configured;
+    const log = logOf(configured.log ?? defaultLogger(), configured.logKeys, name);
+    const state = new StateRouter(configured, log);
+    const config = { ...configured, offsets: state.offsets };
     const lifecycle = new Lifecycle({ name, log, changed: this.#stateChanged, close: () => this.#close() });
     const history = new KeyHistory();
     const options = { config, log, lifecycle, history };
     const runner = partitioned ? new PartitionedRunner(options, partitioned) : new LogRunner(options);
     const { offsets } = runner;
-    const context = { name, source, offsets, log, history, runner, lifecycle, signal: lifecycle.signal };
+    const parts = { name, source, offsets, log, history, runner, lifecycle, signal: lifecycle.signal };
+    const identity = new IdentityGuard(parts, config);
+    const context = { ...parts, identity, sqlControls: state.sqlControls };
+    this.#state = state;
+    this.#identity = identity;
     this.#config = config;
     this.#context = context;
     this.#log = log;
@@ -101,17 +112,25 @@ class PipelineFacade implements Pipeline {
     this.#keys = new KeyOperations(context, this.deadLetters);
     this.#verifying = new VerifyOperations(context, config);
     this.#retryAll = new RetryAll(context, this.deadLetters);
-    this.#replays = new Replays(
-      config,
-      log,
-      partitioned ? partitionedOpener(partitioned, offsets) : openWork,
-    );
     this.#reporter = new InstanceReporter({
       register: offsets.instances,
       pipeline: name,
       log,
       snapshot: this.#report,
     });
+    this.#replays = new Replays(
+      config,
+      log,
+      partitioned ? partitionedOpener(partitioned, offsets) : openWork,
+      {
+        name,
+        offsets: state.offsets,
+        instance: this.#reporter.id,
+        sessions: () => runner.sessions(),
+        mayStoreKeys: () => state.mayStoreKeys(),
+        checkIdentity: () => identity.check(),
+      },
+    );
   }
 
   // Getters, so that logging a pipeline does not print its source and stores.
@@ -141,7 +160,9 @@ class PipelineFacade implements Pipeline {
 
   start(): Promise<void> {
     return this.#lifecycle.start(() => {
+      this.#state.start();
       this.#reporter.start();
+      this.#replays.recover();
       return this.#runner.run();
     });
   }
@@ -181,12 +202,13 @@ class PipelineFacade implements Pipeline {
     return tail(options, { ...this.#config, offsets: this.offsets }, this.#lifecycle.signal, this.#log);
   }
 
-  prune(request: PruneRequest = {}): Promise<PruneReport> {
+  async prune(request: PruneRequest = {}): Promise<PruneReport> {
+    if (request.dryRun !== true) await this.#identity.check();
     return pruneOnce(request, this.#config, this.#lifecycle.signal, this.#log);
   }
 
   destroy(options: DestroyOptions = {}): Promise<readonly DestroyItem[]> {
-    return destroy(this.#context, this.#config, options);
+    return destroy(this.#context, { ...this.#config, offsets: this.#state.offsetStore }, options);
   }
 
   verify(options: VerifyOptions = {}): Promise<VerifyReport> {
@@ -239,7 +261,9 @@ class PipelineFacade implements Pipeline {
       emit('strandline:source:reconnected', () => ({ pipeline: this.name, replay: null, reconnects }));
     this.#reconnectsSeen = reconnects;
     this.#retryAll.serveRequests(details);
-    return { state: this.#lifecycle.state, epoch: this.#runner.epoch, details };
+    const replayHolds = receiptsOf(this.#runner.sessions());
+    const confirmed = replayHolds.length === 0 ? details : { ...details, replayHolds };
+    return { state: this.#lifecycle.state, epoch: this.#runner.epoch, details: confirmed };
   };
 
   async #close(): Promise<void> {

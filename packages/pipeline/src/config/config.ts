@@ -6,6 +6,7 @@ import {
   type OffsetStore,
   type PartitionedSource,
   type RateLimiter,
+  type ReplayRun,
   type RetryPolicy,
   type Source,
 } from '@strandline/core';
@@ -53,6 +54,10 @@ export interface PipelineConfig extends BreakerConfig {
   /** What runs the handlers; undefined where they are functions of this thread. */
   readonly threads: { status(): ThreadsStatus } | undefined;
   readonly handle: Handler | BatchHandler;
+  /** The function that `handle` is bound from, by which a replay recognizes the live handler. */
+  readonly liveHandler?: unknown;
+  /** Set in the copy of the config that runs a replay. */
+  readonly replayRun?: ReplayRun | null;
   readonly handlers: Readonly<Record<string, Handler | BatchHandler>>;
   /** What the handlers bring along, each handler once. */
   readonly handlerParts: readonly HandlerParts[];

@@ -41,6 +41,8 @@ export class Committer {
   watermark: Position;
   /** How many of this session's settled events are saved. */
   savedSettled = 0;
+  /** The last revision that the store has acknowledged. */
+  savedRevision: number;
   readonly #context: SessionContext;
   readonly #checkpoint: () => Checkpoint;
   readonly #saved: (watermark: Position) => void;
@@ -49,6 +51,7 @@ export class Committer {
   #timer: NodeJS.Timeout | undefined;
   #pending: Promise<void> | null = null;
   #stopped = false;
+  #mustRewrite = false;
   #revision: number;
 
   /** @param saved called once the store has acknowledged a watermark */
@@ -63,6 +66,7 @@ export class Committer {
     this.#checkpoint = checkpoint;
     this.#saved = saved;
     this.#revision = context.stream.offset.revision;
+    this.savedRevision = this.#revision;
     this.watermark = context.stream.offset.watermark;
     this.#hurryAt = Math.ceil(context.config.window.events / 2);
   }
@@ -84,6 +88,12 @@ export class Committer {
       void this.commit();
   }
 
+  /** Commits even if nothing has moved. Never rejects; a commit that fails is retried as usual. */
+  rewrite(): Promise<void> {
+    this.#mustRewrite = true;
+    return this.#stopped ? Promise.resolve() : this.commit();
+  }
+
   /** Stops the timer and makes a last commit. Never rejects. */
   async finish(): Promise<void> {
     this.#stopped = true;
@@ -97,8 +107,8 @@ export class Committer {
     // A loop, because several callers may wait for one commit. With none pending, `#pending` must be set synchronously.
     while (this.#pending !== null) await this.#pending;
     const { watermark, settled } = this.#context.executor.progress;
-    if (watermark === this.watermark && settled === this.savedSettled && this.#prerequisite?.isFull !== true)
-      return;
+    const hasMoved = watermark !== this.watermark || settled !== this.savedSettled;
+    if (!hasMoved && !this.#mustRewrite && this.#prerequisite?.isFull !== true) return;
     this.#pending = this.#save(watermark, settled).finally(() => {
       this.#pending = null;
     });
@@ -141,6 +151,8 @@ export class Committer {
       if (result === 'fenced' || result === 'stale') return;
       this.watermark = watermark;
       this.savedSettled = settled;
+      this.savedRevision = this.#revision;
+      this.#mustRewrite = false;
       scope.settledBefore = checkpoint.settledBefore;
       this.#saved(watermark);
     } catch (error) {

@@ -1,4 +1,4 @@
-import type { HandlerContext, Logger, OutboxEvent, RetryAfterOptions } from '@strandline/core';
+import type { HandlerContext, Logger, OutboxEvent, ReplayRun, RetryAfterOptions } from '@strandline/core';
 import type { PipelineConfig } from '../config/config.js';
 import { LONGEST_TIMEOUT } from '../config/validation.js';
 import { pipelineError } from '../support/errors.js';
@@ -15,6 +15,7 @@ export interface HandlerScope {
   readonly pipeline: string;
   /** The pipeline whose events these are. It differs from `pipeline` in a replay. */
   readonly eventsOf: string;
+  readonly replayRun?: ReplayRun | null | undefined;
   readonly isBatched: boolean;
   readonly log: Logger;
   /** Everything that committed before this time is settled and saved. Null when unknown. */
@@ -22,11 +23,11 @@ export interface HandlerScope {
 }
 
 export function handlerScope(
-  { name, batch }: Pick<PipelineConfig, 'name' | 'batch'>,
+  { name, batch, replayRun }: Pick<PipelineConfig, 'name' | 'batch' | 'replayRun'>,
   log: Logger,
   eventsOf: string = name,
 ): HandlerScope {
-  return { pipeline: name, eventsOf, isBatched: batch !== undefined, log, settledBefore: null };
+  return { pipeline: name, eventsOf, replayRun, isBatched: batch !== undefined, log, settledBefore: null };
 }
 
 /**
@@ -70,6 +71,10 @@ export class TurnContext implements HandlerContext {
 
   get replay(): boolean {
     return this.#scope.eventsOf !== this.#scope.pipeline;
+  }
+
+  get replayRun(): ReplayRun | null {
+    return this.#scope.replayRun ?? null;
   }
 
   get settledBefore(): string | null {

@@ -57,6 +57,7 @@ export class BookmarkOperations implements BookmarkDesk {
   async create(name: string, at: LogTarget | 'earliest' | 'now' = 'now'): Promise<Bookmark> {
     if (!NAME.test(name) || TAKEN.test(name)) throw badName(name);
     const { name: pipeline, offsets } = this.#context;
+    await this.#context.identity.check();
     const state = await inspect(this.#context);
     const { position, identity } = await this.#locate(at, state);
     const createdAt = new Date().toISOString();
@@ -149,6 +150,7 @@ export class BookmarkOperations implements BookmarkDesk {
   }
 
   async delete(name: string): Promise<boolean> {
+    await this.#context.identity.check();
     return NAME.test(name) && this.#context.offsets.bookmarks.delete(this.#context.name, name);
   }
 }

@@ -1,6 +1,7 @@
-import type { Controls, HeldKey, Order } from '@strandline/core';
-import { changeControls, type Edit } from '../session/change-controls.js';
+import { StrandlineError, type Controls, type HeldKey, type Order } from '@strandline/core';
 import type { Intervention, InterventionOptions } from '../session/interventions.js';
+import { editControls, type Edit } from '../state/change-controls.js';
+import { errorFields } from '../support/error-fields.js';
 import { isSameKey } from '../support/short-key.js';
 import { requireSession, type OperationsContext } from './context.js';
 import { checkKey, orderOf, withHeld, withoutHeld, type OrderOptions } from './control-limits.js';
@@ -14,15 +15,15 @@ export interface Ordered {
 }
 
 /**
- * What an operator can do to a pipeline while it runs. Holds and the pause are kept in the offset store: they can be
+ * What an operator can do to a pipeline while it runs. Holds and the pause are kept in the SQL store, or without one in the offset store: they can be
  * ordered from any process that has the pipeline's definition, and outlast restarts and take-overs. Whoever takes the
  * pipeline knows them before it calls a handler. `retry`, `park` and `skip` are about live events, and work in the
  * process that has them. A handler that runs is never interrupted.
  *
- * Errors: those of the offset store, `PIPELINE_CONTROL` for what is too long or too much, `PIPELINE_CONTROLS_MOVED`.
+ * Errors: those of the stores, `PIPELINE_IDENTITY`, `PIPELINE_CONTROL` for what is too long or too much, `PIPELINE_CONTROLS_MOVED`.
  */
 export interface ControlDesk {
-  /** What is ordered, as the offset store has it. */
+  /** What is ordered, as it is stored. */
   controls(): Promise<Controls>;
   /** No handler starts any more, live or of letters; the log is read only as far as the window takes. */
   pause(options?: OrderOptions): Promise<Ordered & { readonly paused: Order }>;
@@ -65,6 +66,23 @@ export class ControlOperations implements ControlDesk {
 
   async pause(options: OrderOptions = {}): Promise<Ordered & { readonly paused: Order }> {
     const order = orderOf(options);
+    const { name, identity, sqlControls, log } = this.#context;
+    await identity.check('stop');
+    try {
+      return await this.#pause(order);
+    } catch (error) {
+      if (sqlControls === null || !(error instanceof StrandlineError) || error.code !== 'LETTERS_UNAVAILABLE')
+        throw error;
+      const before = await sqlControls.pauseInOffsetStore(name, order);
+      log.warn(
+        { err: errorFields(error) },
+        'Cannot reach the SQL store; the pause is in the offset store, without name and note.',
+      );
+      return { paused: before ?? order, changed: before === null, here: false };
+    }
+  }
+
+  async #pause(order: Order): Promise<Ordered & { readonly paused: Order }> {
     let paused = order;
     const { changed, here } = await this.#change((read) => {
       paused = read.paused ?? order;
@@ -74,6 +92,7 @@ export class ControlOperations implements ControlDesk {
   }
 
   async resume(): Promise<Ordered & { readonly was: Order | null }> {
+    await this.#context.identity.check();
     let was: Order | null = null;
     const { changed, here } = await this.#change(({ paused, held }) => {
       was = paused;
@@ -85,6 +104,7 @@ export class ControlOperations implements ControlDesk {
   async hold(key: string, options: OrderOptions = {}): Promise<Ordered & { readonly held: HeldKey }> {
     checkKey(key);
     const order = { key, ...orderOf(options) };
+    await this.#context.identity.check('stop');
     let held: HeldKey = order;
     const { changed, here } = await this.#change((read) => {
       const known = read.held.find((one) => isSameKey(one.key, key));
@@ -95,6 +115,7 @@ export class ControlOperations implements ControlDesk {
   }
 
   async release(key: string): Promise<Ordered & { readonly was: HeldKey | null }> {
+    await this.#context.identity.check();
     let was: HeldKey | null = null;
     const { changed, here } = await this.#change((read) => {
       was = read.held.find((one) => isSameKey(one.key, key)) ?? null;
@@ -116,18 +137,16 @@ export class ControlOperations implements ControlDesk {
   }
 
   async #change(edit: Edit): Promise<Ordered> {
-    const { name, offsets } = this.#context;
-    const [first = null, ...others] = this.#context.runner.sessions().map((session) => session.controls);
-    let changed = false;
-    const noted: Edit = (read) => {
+    const { name, offsets, runner, sqlControls } = this.#context;
+    const sessions = runner.sessions();
+    const outcome = { changed: false, here: sessions.length > 0 };
+    await editControls(offsets.controls, name, sessions, (read) => {
       const by = edit(read);
-      changed = by !== null;
+      outcome.changed = by !== null;
       return by;
-    };
-    if (first === null) await changeControls(offsets.controls, name, noted);
-    else await first.change(noted);
-    // An empty change makes the other partitions reload the controls at once.
-    await Promise.all(others.map(async (other) => other?.change(() => null)));
-    return { changed, here: first !== null };
+    });
+    // An earlier attempt may have reached the SQL store, but not the copy that older processes read.
+    if (!outcome.changed) await sqlControls?.sync(name);
+    return outcome;
   }
 }

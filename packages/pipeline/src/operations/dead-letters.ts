@@ -110,15 +110,15 @@ export class DeadLetterOperations implements PipelineDesk {
   }
 
   async retry(filter: LetterFilter = {}): Promise<readonly string[]> {
-    return (await this.#each((client, name) => client.retry(name, filter))).flat();
+    return (await this.#change((client, name) => client.retry(name, filter))).flat();
   }
 
   async skip(key: string, letter?: string): Promise<DeadLetter | null> {
-    return (await this.#each((client, name) => client.skipHead(name, key, letter))).find(Boolean) ?? null;
+    return (await this.#change((client, name) => client.skipHead(name, key, letter))).find(Boolean) ?? null;
   }
 
   async discard(key: string): Promise<number> {
-    return sum(await this.#each((client, name) => client.discard(name, key)));
+    return sum(await this.#change((client, name) => client.discard(name, key)));
   }
 
   async *export(filter: LetterFilter = {}): AsyncGenerator<DeadLetter> {
@@ -142,6 +142,11 @@ export class DeadLetterOperations implements PipelineDesk {
   async close(): Promise<void> {
     this.#closed = true;
     await this.#client?.close();
+  }
+
+  async #change<T>(change: (client: DeadLetterDesk, name: string) => Promise<T>): Promise<T[]> {
+    if (!this.#closed) await this.#context.identity.check();
+    return this.#each(change);
   }
 
   /** Sequential, because the client has one connection. */

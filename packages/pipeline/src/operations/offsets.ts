@@ -39,10 +39,15 @@ export interface OffsetLogView {
 /** Is told what a change would do, before it is done. To leave everything as it is, it throws. */
 export type Review = (move: OffsetMove) => unknown;
 
+interface ReplaceOptions {
+  /** Replaces the offset even if it belongs to an unrelated source, or the source cannot be asked. */
+  readonly force?: boolean | undefined;
+}
+
 /**
  * The offset of a pipeline, for an operator: from any process that has the pipeline's definition.
  *
- * What changes it throws `PIPELINE_RUNNING` while the pipeline runs or stands by anywhere, `PIPELINE_POSITION` for what
+ * What changes it throws `PIPELINE_RUNNING` while the pipeline runs or stands by anywhere, `PIPELINE_IDENTITY`, `PIPELINE_POSITION` for what
  * the log does not reach, `PIPELINE_OFFSET_MOVED` when somebody else was faster, and what offset store and source throw.
  * A process that runs unseen all the same is fenced. Each change keeps what was there, for `undo`.
  */
@@ -52,23 +57,23 @@ export interface OffsetDesk {
    * Everything up to the place counts as settled, and what follows is delivered, again if need be. Back, all of it;
    * forward, without what was handled already.
    */
-  set(place: LogTarget | 'earliest' | 'now', review?: Review): Promise<OffsetMove>;
+  set(place: LogTarget | 'earliest' | 'now', review?: Review, options?: ReplaceOptions): Promise<OffsetMove>;
   /**
    * The pipeline becomes one that never ran: it begins as its source says. What the server keeps for it, such as a
    * replication slot, stays as it is. Throws `PIPELINE_NO_OFFSET`.
    */
-  reset(review?: Review): Promise<OffsetMove>;
+  reset(review?: Review, options?: ReplaceOptions): Promise<OffsetMove>;
   /**
    * Settles exactly one undeliverable event, at the position that its error gives. All other events are still delivered,
    * including earlier unsettled ones. Throws `PIPELINE_POSITION` if no such event is there.
    */
   skip(position: Position, options?: SkipOptions): Promise<SkippedEvent>;
   /** Puts back what the last change has replaced; the next `undo` undoes that. Throws `PIPELINE_NO_OFFSET`. */
-  undo(review?: Review): Promise<OffsetMove>;
+  undo(review?: Review, options?: ReplaceOptions): Promise<OffsetMove>;
   /** The offset as JSON, to keep it outside of the store. Throws `PIPELINE_NO_OFFSET`. */
   export(): Promise<string>;
   /** Puts an exported offset in place. Throws `PIPELINE_IMPORT`. */
-  import(text: string, review?: Review): Promise<OffsetMove>;
+  import(text: string, review?: Review, options?: ReplaceOptions): Promise<OffsetMove>;
 }
 
 export class OffsetOperations implements OffsetDesk {
@@ -88,8 +93,12 @@ export class OffsetOperations implements OffsetDesk {
     return { offset, replaced, log: state && viewOf(offset, state), trouble };
   }
 
-  async set(place: LogTarget | 'earliest' | 'now', review?: Review): Promise<OffsetMove> {
-    await mustNotRun(this.#context);
+  async set(
+    place: LogTarget | 'earliest' | 'now',
+    review?: Review,
+    options?: ReplaceOptions,
+  ): Promise<OffsetMove> {
+    await this.#mayReplace(options);
     const read = await this.#load();
     const state = await inspect(this.#context);
     const { position, identity } = await locate(place, state, this.#context);
@@ -97,8 +106,8 @@ export class OffsetOperations implements OffsetDesk {
     return this.#replace(read, { identity, watermark: position, completed }, state, review);
   }
 
-  async reset(review?: Review): Promise<OffsetMove> {
-    await mustNotRun(this.#context);
+  async reset(review?: Review, options?: ReplaceOptions): Promise<OffsetMove> {
+    await this.#mayReplace(options);
     const read = await this.#load();
     if (read === null) throw this.#nothing('there is nothing to reset');
     return this.#replace(read, null, null, review);
@@ -106,6 +115,7 @@ export class OffsetOperations implements OffsetDesk {
 
   async skip(position: Position, { deadLetter = false, review }: SkipOptions = {}): Promise<SkippedEvent> {
     await mustNotRun(this.#context);
+    await this.#context.identity.check();
     const plan = await planSkip(this.#context, this.#config, position, deadLetter);
     await review?.(plan.event);
     await mustNotRun(this.#context);
@@ -114,8 +124,8 @@ export class OffsetOperations implements OffsetDesk {
     return plan.event;
   }
 
-  async undo(review?: Review): Promise<OffsetMove> {
-    await mustNotRun(this.#context);
+  async undo(review?: Review, options?: ReplaceOptions): Promise<OffsetMove> {
+    await this.#mayReplace(options);
     const read = await this.#load();
     const replaced = await this.#context.offsets.replaced(this.#context.name);
     if (replaced === null) throw this.#nothing('no change of it is remembered that could be undone');
@@ -129,10 +139,15 @@ export class OffsetOperations implements OffsetDesk {
     return exportText(this.#context.name, offset);
   }
 
-  async import(text: string, review?: Review): Promise<OffsetMove> {
+  async import(text: string, review?: Review, options?: ReplaceOptions): Promise<OffsetMove> {
     const change = importText(this.#context.name, text);
-    await mustNotRun(this.#context);
+    await this.#mayReplace(options);
     return this.#restore(await this.#load(), change, review);
+  }
+
+  async #mayReplace({ force = false }: ReplaceOptions = {}): Promise<void> {
+    await mustNotRun(this.#context);
+    await this.#context.identity.checkReplacement(force);
   }
 
   async #restore(read: Offset | null, change: OffsetChange, review?: Review): Promise<OffsetMove> {

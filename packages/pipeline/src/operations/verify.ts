@@ -33,6 +33,8 @@ export class VerifyOperations {
 
   repair(options: RepairOptions): Promise<RepairReport> {
     return this.#with(options.signal, async (context) => {
+      // A repair follows a source that has moved, whatever its names: the history shows whose offset it is.
+      await this.#context.identity.checkReplacement(true);
       const first = await this.#repairOnce(context, options);
       const { found, state } = first.report;
       if (!first.continued || state !== 'completed' || found.missing === found.undeliverable)

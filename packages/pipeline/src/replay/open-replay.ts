@@ -1,8 +1,10 @@
+import { randomUUID } from 'node:crypto';
 import type { Logger, LogReader, LogReaderRequest, LogState, Offset, Position } from '@strandline/core';
 import { storedAs, type PipelineConfig } from '../config/config.js';
 import type { SharedLimits } from '../engine/session-context.js';
 import { isFromTable } from '../history/spans.js';
 import { pipelineError, type PipelineError } from '../support/errors.js';
+import { askedAs, storedAsked } from './asked.js';
 import type { LogEnd } from './log-part.js';
 import type { ReplayRequest } from './options.js';
 import { rangeOf, savedRange, withoutRange, withRange, type ReplayRange } from './range.js';
@@ -50,7 +52,7 @@ export async function openReplay(replay: OpenReplayRequest): Promise<OpenedRepla
   const opening: Omit<LogReaderRequest, 'from'> = { pipeline: config.name, signal, log };
   const { key } = request.filter;
   if (goesOn) {
-    const range = rangeOf(saved, request, asked.text);
+    const range = rangeOf(saved, request, askedAs(unfinished.asked, asked.text, config));
     const from = { after: saved.watermark, identity: withoutRange(saved.identity) };
     const recorded =
       config.history && (await RecordedLog.of(config, opening, await config.source.inspect(opening)));
@@ -68,7 +70,13 @@ export async function openReplay(replay: OpenReplayRequest): Promise<OpenedRepla
   return owned(reader, async () => {
     if (asked.to !== 'now' && reader.compare(reader.start, end.until) > 0)
       throw wrongRange(`It would begin at ${reader.start}, after its end at ${end.until}.`);
-    const range = { until, before: end.before, asked: asked.text, after: reader.start };
+    const range = {
+      until,
+      before: end.before,
+      asked: storedAsked(asked.text, config),
+      after: reader.start,
+      run: randomUUID(),
+    };
     if (request.dryRun) return { reader, range, offset: null, isNew: true };
     return claimed(replay, reader, range, saved);
   });
@@ -136,7 +144,7 @@ async function claimed(
   const goesOn = saved !== null && !restart;
   const seed = { identity: withRange(reader.identity, range), watermark: range.after };
   const offset = await offsets.claim(offsetName, seed);
-  const isNew = offset.completed.length === 0 && offset.watermark === range.after;
+  const isNew = offset.revision === 0 && offset.completed.length === 0 && offset.watermark === range.after;
   if (!goesOn && !isNew) throw taken(name);
   // Positions in a recorded snapshot have no order, so what was settled there above the watermark is handled again.
   const completed = offset.completed.filter(({ first }) => !isFromTable(first));

@@ -53,6 +53,8 @@ export interface ReplayRequest {
   readonly handle: Handler | BatchHandler;
   /** By which the handler was chosen; empty for the pipeline's own, and for a function. */
   readonly handlerName: string;
+  /** Whether the handler is the pipeline's own, however it was chosen. */
+  readonly isLive: boolean;
   readonly restart: boolean;
   readonly dryRun: boolean;
 }
@@ -107,6 +109,9 @@ export function parseReplayOptions(options: ReplayOptions, config: PipelineConfi
     name: replayName(config.name, as),
     handle: handlerFor(config, handler),
     handlerName: typeof handler === 'string' ? handler : '',
+    isLive:
+      handler === undefined ||
+      (typeof handler === 'string' ? config.handlers[handler] : handler) === config.liveHandler,
   };
 }
 

@@ -19,6 +19,8 @@ export interface ReplayRange {
   readonly until: Position;
   /** … before the first transaction that committed at this time or later; null when no time was asked for. */
   readonly before: string | null;
+  /** Tells this run from others of the same name. Absent if an older release began it. */
+  readonly run?: string | undefined;
 }
 
 /** The one further field of a replay's identity in the offset store. */
@@ -29,6 +31,7 @@ const schema = z.strictObject({
   after: z.string(),
   until: z.string(),
   before: z.string().nullable(),
+  run: z.string().optional(),
 });
 
 /** The first format has no version field; any later one must have it. */

@@ -12,6 +12,7 @@ import { Admission } from './admission.js';
 import { Backpressure } from './backpressure.js';
 import { ControlSync } from './control-sync.js';
 import { Interventions } from './interventions.js';
+import { OffsetKeeper } from './offset-keeper.js';
 import { Shutdown } from './shutdown.js';
 import type { SessionView } from './view.js';
 
@@ -44,6 +45,7 @@ export class Session implements SessionView {
   readonly halted: HaltedKeys;
   readonly deadLetters: DeadLetterQueue | null;
   readonly controls: ControlSync | null;
+  readonly keeper: OffsetKeeper | null;
   readonly interventions: Interventions;
   readonly shutdown: Shutdown;
 
@@ -77,6 +79,7 @@ export class Session implements SessionView {
       else this.deadLetters.heads.exhausted(strand, error);
     });
     this.controls = controls === undefined ? null : new ControlSync(context, controls, this.backpressure);
+    this.keeper = options.replayOf === undefined ? new OffsetKeeper(context, this.committer) : null;
     this.interventions = new Interventions(context, this.deadLetters, this.controls);
     this.shutdown = new Shutdown(context, this);
   }
@@ -87,6 +90,7 @@ export class Session implements SessionView {
       this.committer.start();
       this.deadLetters?.start();
       this.controls?.start();
+      this.keeper?.start();
       return this.admission.read();
     });
   }

@@ -9,6 +9,7 @@ import { withResolvers } from '../support/promises.js';
 import type { Backpressure } from './backpressure.js';
 import type { ControlSync } from './control-sync.js';
 import type { Interventions } from './interventions.js';
+import type { OffsetKeeper } from './offset-keeper.js';
 
 /** Milliseconds that handlers get after their signal is aborted. */
 const ABORT_GRACE = 5_000;
@@ -21,6 +22,7 @@ interface Components {
   readonly halted: HaltedKeys;
   readonly deadLetters: DeadLetterQueue | null;
   readonly controls: ControlSync | null;
+  readonly keeper: OffsetKeeper | null;
   readonly interventions: Interventions;
 }
 
@@ -100,6 +102,7 @@ export class Shutdown {
       if (!(await within(ABORT_GRACE, this.idle()))) this.#warn(NOT_ENDED);
     }
     this.#stopTaking();
+    await this.#components.keeper?.finish();
     await this.#components.committer.finish();
     await this.#close(true);
     await stream.close();
@@ -109,6 +112,7 @@ export class Shutdown {
   async #abandon(error: OwnershipLostError): Promise<void> {
     const { config, stream } = this.#context;
     this.#abort(error);
+    this.#components.keeper?.close();
     await stream.close();
     // This saves the settled work if nobody has claimed the offset yet, and is fenced otherwise.
     await this.#components.committer.finish();

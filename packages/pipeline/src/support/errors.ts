@@ -35,6 +35,8 @@ export type PipelineErrorCode =
   | 'PIPELINE_CONTROL'
   /** Others have changed the controls again and again meanwhile. */
   | 'PIPELINE_CONTROLS_MOVED'
+  /** The pipeline's offset belongs to another source than the config's. */
+  | 'PIPELINE_IDENTITY'
   /** A bookmark's name can't be, or is in use. */
   | 'PIPELINE_BOOKMARK'
   /** Asked of a batch what only an event has. */
@@ -74,6 +76,8 @@ export type PipelineErrorCode =
   | 'REPLAY_NAME'
   /** A replay of that name runs already, or another process has gone on with it. */
   | 'REPLAY_TAKEN'
+  /** Live handlers of the replayed keys did not end in time. */
+  | 'REPLAY_BUSY'
   /** `onReplayStart` has failed: nothing was replayed. */
   | 'REPLAY_HOOK'
   /** A handler failed for good: the replay has stopped there. */

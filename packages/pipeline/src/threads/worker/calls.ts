@@ -125,13 +125,19 @@ export class Calls {
 class TermHere implements HandlerScope {
   readonly pipeline: string;
   readonly eventsOf: string;
+  readonly replayRun: CrossingTerm['replayRun'];
   readonly settledBefore: string | null;
   readonly isBatched: boolean;
   readonly #lines: Lines;
 
-  constructor({ pipeline, eventsOf, settledBefore }: CrossingTerm, isBatched: boolean, lines: Lines) {
+  constructor(
+    { pipeline, eventsOf, replayRun, settledBefore }: CrossingTerm,
+    isBatched: boolean,
+    lines: Lines,
+  ) {
     this.pipeline = pipeline;
     this.eventsOf = eventsOf;
+    this.replayRun = replayRun;
     this.settledBefore = settledBefore;
     this.isBatched = isBatched;
     this.#lines = lines;
