@@ -24,6 +24,13 @@ describe('an outage', () => {
     expect([shop.handled.length, shop.parked, shop.isInOrder]).toEqual([2 * keys, 0, true]);
   });
 
+  it('over a few busy keys stays in the log', async () => {
+    const shop = await downWith(20, { window: { events: 200 } });
+    for (let round = 0; round < 20; round += 1) shop.append(keysOf('k', 20));
+    await pass(60_000);
+    expect(shop.pipeline.status()).toMatchObject({ parked: 0, settled: 0 });
+  });
+
   it('leaves each event all its attempts', async () => {
     const shop = await downWith(10);
     await pass(60_000);
@@ -154,6 +161,14 @@ describe('poison keys', () => {
     shop.append([...keysOf('poison', 1_500), ...keysOf('k', 400), ...keysOf('poison-last', 100)]);
     await pass(60_000);
     expect(shop.handled).toHaveLength(400);
+  });
+
+  it('that fill the whole window overflow, so that a healthy key behind them is reached', async () => {
+    const shop = await OutageShop.start({ window: { events: 200 } });
+    for (let round = 0; round < 20; round += 1) shop.append(keysOf('poison', 20));
+    shop.append(['k']);
+    await pass(30_000);
+    expect(shop.handled).toHaveLength(1);
   });
 
   it('among healthy keys that are slow do not open the breaker', async () => {
