@@ -68,7 +68,7 @@ describe.each<ReceiverKind>(['python', 'go'])('a receiver in %s', (kind) => {
     await using db = await testDatabase();
     await using receiver = await start(SECRET);
     // The receiver does not know the new secret yet.
-    const hook = webhook({ url: receiver.url, secret: [NEXT, SECRET] });
+    const hook = webhook({ url: receiver.url, maxRetryAfter: 20, secret: [NEXT, SECRET] });
     const seen: [OutboxEvent, HandlerContext][] = [];
     const handle = Object.assign((event: OutboxEvent, ctx: HandlerContext) => {
       if (ctx.attempt === 1) seen.push([event, ctx]);
@@ -115,7 +115,7 @@ describe.each<ReceiverKind>(['python', 'go'])('a receiver in %s', (kind) => {
       log: new TestLog(),
       ...settings,
       batch: { max: 8 },
-      handle: webhookBatch({ url: receiver.url, secret: SECRET, max: 5 }),
+      handle: webhookBatch({ url: receiver.url, maxRetryAfter: 20, secret: SECRET, max: 5 }),
     });
     await pipeline.start();
     await insertRows(db.pool, versioned(120, 6));

@@ -52,7 +52,7 @@ export class Sender {
 
   /** With one URL the whole pipeline waits. With a rule, only the keys that go to this origin do. */
   #slowDown({ origin }: URL, asked: number, ctx: HandlerContext): void {
-    const delay = Math.max(asked, SHORTEST_PAUSE);
+    const delay = Math.max(asked, Math.min(SHORTEST_PAUSE, this.#options.maxRetryAfter));
     const hasOneUrl = this.#options.url !== null;
     if (!hasOneUrl) this.#pauses.pause(origin, delay);
     ctx.retryAfter(delay, { rateLimited: hasOneUrl ? 'pipeline' : 'key' });
