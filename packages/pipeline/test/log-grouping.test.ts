@@ -4,6 +4,7 @@ import { errorFields } from '../src/support/error-fields.js';
 import { abbreviatedPrefix, shortKey } from '../src/support/short-key.js';
 import { errorPattern } from '../src/telemetry/error-pattern.js';
 import { hashedKey, logOf } from '../src/telemetry/logger.js';
+import { writeLine } from '../src/threads/lines.js';
 import { keptLog } from './fixtures.js';
 
 beforeEach(() => {
@@ -94,9 +95,16 @@ describe('the log of an outage', () => {
     const { log, lines } = logger();
     for (let n = 0; n < 50; n += 1) {
       log.child({ key: 'k' }).warn({ err: new Error('mine') }, 'from the handler');
+      writeLine(log, {
+        what: 'line',
+        level: 'info',
+        fields: { key: 'k' },
+        errors: {},
+        message: 'from a thread',
+      });
       log.info({ key: 'k', by: 'ann' }, 'held');
     }
-    expect(lines).toHaveLength(100);
+    expect(lines).toHaveLength(150);
   });
 });
 

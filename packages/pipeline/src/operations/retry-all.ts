@@ -51,8 +51,8 @@ export class RetryAll {
   async run(): Promise<RetriedKeys> {
     // Retrying dead letters checks the identity itself.
     if (this.#deadLetters === null) await this.#context.identity.check();
-    const released = (await this.#deadLetters?.retry({ state: 'waiting' })) ?? [];
     const here = await this.#retryHere();
+    const released = (await this.#deadLetters?.retry({ state: 'waiting' })) ?? [];
     const { live, complete } = await this.#askOthers();
     return { parked: released.length, live: here + live, complete };
   }

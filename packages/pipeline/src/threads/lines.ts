@@ -12,5 +12,10 @@ export function wantedLevels(log: Logger): number {
 /** Writes a thread's line to the log of the main thread. */
 export function writeLine(log: Logger, { level, fields, errors, message }: LineMessage): void {
   const restored = Object.entries(errors).map(([name, text]) => [name, restoreThrown(text)] as const);
-  log[level]({ ...fields, ...Object.fromEntries(restored) }, message);
+  // A key's own logger, as `ctx.log` is in the main thread: its lines are not grouped.
+  const { key, ...rest } = fields;
+  (key === undefined ? log : log.child({ key }))[level](
+    { ...rest, ...Object.fromEntries(restored) },
+    message,
+  );
 }

@@ -33,7 +33,6 @@ export async function planRemoval(
   });
   const replays = replaysOf(name, registered.filter(isReplay), others, found);
   const removedReplays = replays.filter(({ shared }) => shared === undefined);
-  for (const replay of removedReplays) await mustNotRun({ ...context, name: replay.name });
   // A deleted topic has no partitions to ask for; those that were ever read are among the offsets.
   const parts = await context.runner.storedNames().catch(() => []);
   const names = [...new Set([name, ...own.map(({ pipeline }) => pipeline), ...parts])];
