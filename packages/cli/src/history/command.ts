@@ -5,6 +5,7 @@ import { parseLimit } from '../dead-letters/options.js';
 import { cliError } from '../errors.js';
 import { logFrom } from '../log.js';
 import { withJson, withPipeline, type PipelineOptions } from '../options.js';
+import { withWholeKey } from '../resolve-key.js';
 import { written, type Streams } from '../streams.js';
 import { json } from '../text.js';
 import { coverageText, eventsText } from './text.js';
@@ -35,7 +36,7 @@ export function addHistory(program: Command, streams: Streams, ended: (exitCode:
       logFrom('warn');
       ended(
         await atPipeline(options, streams, historyOf, async (history, pipeline) =>
-          written(streams.stdout, await answer(history, pipeline, options)),
+          written(streams.stdout, await answer(history, pipeline, await withWholeKey(pipeline, options))),
         ),
       );
     });
