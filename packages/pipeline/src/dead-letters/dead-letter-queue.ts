@@ -106,6 +106,7 @@ export class DeadLetterQueue {
 
   /** For a session that is ending: resolves when no dead letter is being handled or stored. */
   async idle(): Promise<void> {
+    this.followers.stopCollecting();
     await this.#isolation.close();
     await this.releaser.tasks.idle();
     await this.#writes.idle();

@@ -53,7 +53,9 @@ export class FollowerWriter {
   /** From now on, events are stored without delay. */
   stopCollecting(): void {
     this.#stopped = true;
+    if (this.#collecting.length === 0) return;
     this.#endCollecting();
+    this.pump();
   }
 
   /** Resumes the suspended writes of these keys. */

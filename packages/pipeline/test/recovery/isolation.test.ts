@@ -143,6 +143,22 @@ describe('events that have overflowed', () => {
     expect(await world.desk.counts('shop')).toEqual({ keys: 0, waiting: 0, skipped: 1 });
   });
 
+  it('are stored in few transactions while they keep arriving, and all before a stop', async () => {
+    const { world } = await troubled('held', ['bad']);
+    world.put(['bad'], 100);
+    await pass(3_000);
+    const table = world.session.deadLetters?.table ?? expect.fail();
+    const store = table.park.bind(table);
+    const park = vi.spyOn(table, 'park').mockImplementation((...args) => take(2).then(() => store(...args)));
+    for (let n = 0; n < 50; n += 1) {
+      world.put(['bad']);
+      await pass(1);
+    }
+    await world.stop();
+    expect(park).toHaveBeenCalledTimes(2);
+    expect(await world.waiting()).toBe(149);
+  });
+
   it('come back after a restart', async () => {
     const { world, end } = await troubled('held', ['bad']);
     world.put(['bad'], 300);
