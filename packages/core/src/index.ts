@@ -90,7 +90,7 @@ export {
   type Membership,
   type PartitionedSource,
 } from './partitioned-source.js';
-export type { ParkedStrand } from './parked-strands.js';
+export type { ParkedStrand } from './parked-strand.js';
 export { Permits, type PermitWaiter } from './permits.js';
 export type { Position, PositionRange } from './position.js';
 export type {
