@@ -40,7 +40,7 @@ export class Register {
   }
 }
 
-/** A replay reads the log: what it has to read is there whether the rows are or not. */
+/** A replay from the log needs no rows, and one from the history protects its rows with a hold. */
 function withoutReplays(found: readonly RegisteredPipeline[]): readonly RegisteredPipeline[] {
   return found.filter(({ offset }) => offset.identity['replay'] === undefined);
 }

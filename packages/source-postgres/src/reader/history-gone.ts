@@ -2,7 +2,7 @@ import { postgresError } from '../config/errors.js';
 import { formatLsn, type Lsn } from '../position/lsn.js';
 
 const REMEDY =
-  'What was released to the server is gone for good. For the next time set postgres({ retention: { age, bytes } }): the slot is then held back so far behind the saved offset. ' +
+  'What was released to the server is gone for good. To replay such a range in future, add history: {} to definePipeline({ … }), or hold the slot back with postgres({ retention: { age, bytes } }). ' +
   "Rows that are still in the table can be had with a new pipeline and start: 'snapshot'.";
 
 /** @param from a position or a time */
