@@ -95,7 +95,10 @@ export class IdJoin {
       for (const line of lines) partitionOf(parts, line.slice(line.indexOf(' ') + 1), depth).push(line);
       await spill(parts);
     }
-    for (const part of parts) await this.#join(part, depth + 1, signal);
+    for (const part of parts) {
+      await this.#join(part, depth + 1, signal);
+      await part.discard();
+    }
   }
 
   async #joinInMemory(partition: Spool): Promise<void> {

@@ -61,6 +61,12 @@ export class Spool {
     }
   }
 
+  async discard(): Promise<void> {
+    this.#lines = [];
+    if (this.#file !== null) await rm(this.#file);
+    this.#file = null;
+  }
+
   /** The lines in their order, in pages. */
   async *read(): AsyncGenerator<readonly string[]> {
     let rest = '';

@@ -1,0 +1,247 @@
+import type { Offset } from '@strandline/core';
+import { withConnection, type MysqlServer } from '@strandline/servers';
+import {
+  readerOf,
+  testDatabase,
+  uniqueName,
+  waitUntil,
+  type DatabaseKind,
+  type TestDatabase,
+} from '@strandline/test-kit';
+import mysql from 'mysql2/promise';
+import { readFileSync, writeFileSync } from 'node:fs';
+import { parseEnv } from 'node:util';
+import { fileOffsets, type Pipeline, type VerifyReport } from 'strandline';
+import { expect } from 'vitest';
+import { loadConfig } from '../../packages/cli/src/load-config.js';
+import type { OwnMysqlServers } from './own-mysql-servers.js';
+import { connect } from './postgres-deployment.js';
+import { CommandFolder, CONFIG, type Answered } from './strandline-command.js';
+
+export interface SqlSession extends AsyncDisposable {
+  query(sql: string): Promise<Record<string, unknown>[]>;
+}
+
+export const SERIAL_IDS = 'id bigint primary key, k varchar(20), payload text, processed_at timestamp null';
+
+/** It records each event in a file. An id in the file `fail` fails, and the one in KILL_AT ends the process. */
+const HANDLER = `
+    if (event.id === process.env.KILL_AT) { await new Promise((resolve) => setTimeout(resolve, 300)); process.kill(process.pid, 'SIGKILL'); }
+    if (readFileSync(FOLDER + 'fail', 'utf8').split(',').includes(event.id)) throw new PermanentError('fails');
+    appendFileSync(FOLDER + 'handled', event.key + ' ' + event.id + '\\n');`;
+
+/** An outbox with the config and the role that `strandline init --apply` makes for it, on any database. */
+export class VerifyProject implements AsyncDisposable {
+  readonly folder = new CommandFolder();
+  readonly name: string;
+  #postgres: TestDatabase | null = null;
+  #admin = '';
+  #url = '';
+  #running: Pipeline | null = null;
+  #configs = 0;
+
+  private constructor(name: string) {
+    this.name = name;
+  }
+
+  /** With the table, and before `init`. */
+  static async create(
+    kind: DatabaseKind,
+    servers: OwnMysqlServers,
+    columns = SERIAL_IDS,
+  ): Promise<VerifyProject> {
+    const postgres = kind === 'postgres' ? await testDatabase() : null;
+    const project = new VerifyProject(postgres?.name ?? uniqueName());
+    project.#postgres = postgres;
+    project.#admin = postgres?.url ?? '';
+    if (kind !== 'postgres') {
+      const server: MysqlServer = await servers.fresh(kind);
+      await server.createDatabase(project.name);
+      project.#admin = `${server.url}/${project.name}`;
+    }
+    await project.sql(`create table outbox (${columns})`);
+    return project;
+  }
+
+  async init(...flags: string[]): Promise<void> {
+    const { folder, name } = this;
+    for (const file of [CONFIG, 'fail', 'handled']) writeFileSync(folder.file(file), '');
+    const role = this.#postgres === null ? name.slice(0, 32) : readerOf(name);
+    const args = [
+      '--url',
+      this.#admin,
+      '--role',
+      role,
+      '--name',
+      name,
+      '--out',
+      CONFIG,
+      '--force',
+      '--apply',
+    ];
+    const { code, stderr } = await folder.ask(['init', '--table', 'outbox', '--key', 'k', ...args, ...flags]);
+    expect(code, stderr).toBe(0);
+    this.#url = parseEnv(readFileSync(folder.file('.env.strandline'), 'utf8'))['DATABASE_URL'] ?? '';
+    this.edit("env('DATABASE_URL')", JSON.stringify(this.#url));
+    this.edit(/directory: '.*'/, `directory: ${JSON.stringify(folder.file('offsets'))}`);
+    this.edit(
+      'import {',
+      `import { appendFileSync, readFileSync } from 'node:fs';\nconst FOLDER = ${JSON.stringify(folder.file(''))} + '/';\nimport { PermanentError,`,
+    );
+    this.edit('  handle(event', '  async handle(event');
+    this.edit(/ctx\.log\.info\(.*\);/, HANDLER);
+  }
+
+  edit(pattern: string | RegExp, replacement: string): void {
+    const text = readFileSync(this.folder.file(CONFIG), 'utf8');
+    expect(text).toMatch(pattern);
+    writeFileSync(this.folder.file(CONFIG), text.replace(pattern, replacement));
+  }
+
+  fail(...ids: number[]): void {
+    writeFileSync(this.folder.file('fail'), ids.join());
+  }
+
+  /** As the administrator. */
+  async session(): Promise<SqlSession> {
+    if (this.#postgres !== null) {
+      const client = await connect(this.#admin);
+      return {
+        query: async (sql) => (await client.query<Record<string, unknown>>(sql)).rows,
+        [Symbol.asyncDispose]: () => client.end(),
+      };
+    }
+    const connection = await mysql.createConnection(this.#admin);
+    return {
+      query: async (sql) => (await connection.query<mysql.RowDataPacket[]>(sql))[0],
+      [Symbol.asyncDispose]: () => connection.end(),
+    };
+  }
+
+  async sql(statement: string): Promise<Record<string, unknown>[]> {
+    await using session = await this.session();
+    return await session.query(statement);
+  }
+
+  async insert(ids: readonly number[], key?: string): Promise<void> {
+    await this.sql(insertOf(ids, key));
+  }
+
+  /** The ids in the order of handling, over all processes. */
+  handled(key?: string): string[] {
+    const lines = readFileSync(this.folder.file('handled'), 'utf8').split('\n').slice(0, -1);
+    return lines
+      .map((line) => line.split(' '))
+      .flatMap(([own, id = '']) => (key === undefined || own === key ? [id] : []));
+  }
+
+  async untilHandled(...ids: readonly (number | string)[]): Promise<void> {
+    await waitUntil(`${String(ids.length)} rows are handled`, () => {
+      const handled = new Set(this.handled());
+      return ids.every((id) => handled.has(String(id)));
+    });
+  }
+
+  /** A module is loaded only once, so each pipeline gets its own copy of the config. */
+  async define(): Promise<Pipeline> {
+    this.#configs += 1;
+    const file = this.folder.file(`started-${String(this.#configs)}.mjs`);
+    writeFileSync(file, readFileSync(this.folder.file(CONFIG)));
+    const [pipeline = expect.fail('The config has no pipeline.')] = await loadConfig(file);
+    this.#running = pipeline;
+    return pipeline;
+  }
+
+  async start(): Promise<Pipeline> {
+    const pipeline = await this.define();
+    pipeline.finished.catch(() => undefined);
+    await pipeline.start();
+    return pipeline;
+  }
+
+  async stop(): Promise<void> {
+    await this.#running?.stop();
+    this.#running = null;
+  }
+
+  /** Starts the pipeline, has it handle new rows, and stops it. */
+  async deliver(ids: readonly number[]): Promise<void> {
+    await this.start();
+    await this.insert(ids);
+    await this.untilHandled(...ids);
+    await this.stop();
+  }
+
+  /** In this process, which must not keep the command's listeners. */
+  async command(line: string): Promise<Answered> {
+    const signals = ['SIGTERM', 'SIGINT'] as const;
+    const before = new Set<unknown>([
+      ...signals.flatMap((name) => process.listeners(name)),
+      ...process.listeners('uncaughtException'),
+    ]);
+    const answer = await this.folder.ask(line.split(' '));
+    for (const name of signals)
+      for (const listener of process.listeners(name)) if (!before.has(listener)) process.off(name, listener);
+    for (const listener of process.listeners('uncaughtException'))
+      if (!before.has(listener)) process.off('uncaughtException', listener);
+    return answer;
+  }
+
+  /** `strandline verify --json`, with the ids of the missing rows. */
+  async verify(): Promise<VerifyReport & { readonly ids: string[]; readonly code: number }> {
+    const { code, stdout, stderr } = await this.command('verify --json');
+    expect([0, 4], stderr).toContain(code);
+    const report = JSON.parse(stdout) as VerifyReport;
+    return { ...report, code, ids: report.missingRows.map(({ id }) => id) };
+  }
+
+  /** Saves a changed offset as its last owner would. */
+  async editOffset(change: (offset: Offset) => Offset): Promise<void> {
+    const offsets = fileOffsets({ directory: this.folder.file('offsets') });
+    const offset = (await offsets.load(this.name)) ?? expect.fail('There is no offset.');
+    expect(await offsets.commit(this.name, { ...change(offset), revision: offset.revision + 1 })).toBe(
+      'saved',
+    );
+    await offsets.close();
+  }
+
+  /** Drops the slot, or purges the binlog up to now. The pipeline must be stopped. */
+  async loseLog(): Promise<void> {
+    if (this.#postgres !== null) {
+      const slot = `strandline_${this.name}`;
+      await this.#postgres.waitForSlot(slot, 'inactive');
+      await this.sql(`select pg_drop_replication_slot('${slot}')`);
+      return;
+    }
+    await withConnection(this.#admin, async (connection) => {
+      const query = async (sql: string): Promise<mysql.RowDataPacket[]> =>
+        (await connection.query<mysql.RowDataPacket[]>(sql))[0];
+      await query('flush binary logs');
+      const newest = String((await query('show binary logs')).at(-1)?.['Log_name']);
+      await waitUntil('the old files are purged', async () => {
+        for (const { id } of await query(
+          "select id as id from information_schema.processlist where command like 'Binlog Dump%'",
+        ))
+          await query(`kill ${String(id)}`).catch(() => undefined);
+        await query(`purge binary logs to '${newest}'`);
+        return (await query('show binary logs')).length === 1;
+      });
+    });
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.stop();
+    await this.folder[Symbol.asyncDispose]();
+    await this.#postgres?.[Symbol.asyncDispose]();
+  }
+}
+
+/** By default the rows take turns on three keys. */
+export function insertOf(ids: readonly number[], key?: string): string {
+  const rows = ids.map((id) => `(${String(id)}, '${key ?? `k${String(id % 3)}`}', 'p')`);
+  return `insert into outbox (id, k, payload) values ${rows.join()}`;
+}
+
+export function range(first: number, last: number): number[] {
+  return Array.from({ length: last - first + 1 }, (_, index) => first + index);
+}
