@@ -1,0 +1,235 @@
+import { PermanentError, type Offset, type OffsetStore, type Source } from '@strandline/core';
+import { memoryOffsets } from '@strandline/offsets-local';
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import { definePipeline } from '../src/api/define-pipeline.js';
+import type { Pipeline } from '../src/api/pipeline.js';
+import type { Handler, PipelineOptions } from '../src/config/options.js';
+import type { ReplayOptions } from '../src/replay/options.js';
+import type { Replay } from '../src/replay/replay.js';
+import { event, gate, keptLog, position, STEADY, type Gate } from './fixtures.js';
+import { ScriptedLog } from './scripted-log.js';
+import { ScriptedStream } from './scripted-source.js';
+
+/** Processes of one pipeline, whose log has the events a1, b2 and a3. */
+class Cluster {
+  readonly log = new ScriptedLog([event('a', 1), event('b', 2), event('a', 3)]);
+  readonly storage = new Map<string, Offset>();
+  /** Calls that have ended, such as `a4` or `replay a1`. */
+  readonly effects: string[] = [];
+  readonly failing = new Set<string>();
+  readonly pipelines: Pipeline[] = [];
+  readonly gates = new Map<string, Gate>();
+  #stream: ScriptedStream | undefined;
+
+  define(options: Partial<PipelineOptions> = {}): Pipeline {
+    const source: Source = {
+      name: 'scripted',
+      reader: (request) => this.log.reader(request),
+      inspect: () => this.log.inspect(),
+      open: async (request) =>
+        (this.#stream = new ScriptedStream(await request.claim({ identity: {}, watermark: position(3) }))),
+    };
+    const pipeline = definePipeline({
+      name: 'shop',
+      source,
+      offsets: this.store(),
+      retry: STEADY,
+      log: keptLog().log,
+      handle: this.handle,
+      ...options,
+    });
+    this.pipelines.push(pipeline);
+    return pipeline;
+  }
+
+  store(): OffsetStore {
+    return memoryOffsets({ storage: this.storage });
+  }
+
+  async start(options: Partial<PipelineOptions> = {}): Promise<Pipeline> {
+    const pipeline = this.define(options);
+    await pipeline.start();
+    return pipeline;
+  }
+
+  async insert(key: string): Promise<void> {
+    const next = event(key, this.log.head + 1);
+    this.log.append(next);
+    this.#stream?.give([next]);
+    await pass(1);
+  }
+
+  block(call: string): Gate {
+    const made = gate();
+    this.gates.set(call, made);
+    return made;
+  }
+
+  of(key: string): string[] {
+    return this.effects.filter((effect) => effect.replace('replay ', '').startsWith(key));
+  }
+
+  readonly handle: Handler = async ({ key, id }, { replay }) => {
+    const call = `${replay ? 'replay ' : ''}${key}${id}`;
+    await this.gates.get(call)?.promise;
+    if (this.failing.has(call)) throw new PermanentError('broken');
+    this.effects.push(call);
+  };
+}
+
+async function pass(seconds: number): Promise<void> {
+  await vi.advanceTimersByTimeAsync(seconds * 1_000);
+}
+
+async function replayOn(pipeline: Pipeline, options: Partial<ReplayOptions> = {}): Promise<Replay> {
+  const opening = pipeline.replay({ from: 'earliest', ...options });
+  opening.then(({ finished }) => finished).catch(() => undefined);
+  await pass(4);
+  return opening;
+}
+
+let cluster: Cluster;
+
+beforeEach(() => {
+  vi.useFakeTimers();
+  cluster = new Cluster();
+});
+
+afterEach(async () => {
+  for (const blocked of cluster.gates.values()) blocked.open();
+  const stopped = Promise.all(cluster.pipelines.map((pipeline) => pipeline.stop()));
+  await pass(2);
+  await stopped;
+  vi.useRealTimers();
+});
+
+describe.each(['the owner', 'another process'])('a replay through the live handler in %s', (where) => {
+  async function processes(options: Partial<PipelineOptions> = {}): Promise<[Pipeline, Pipeline]> {
+    const owner = await cluster.start(options);
+    return [owner, where === 'the owner' ? owner : cluster.define(options)];
+  }
+
+  it('holds the live events of its key, and no others', async () => {
+    const [owner, replayer] = await processes();
+    const slow = cluster.block('replay a3');
+    await replayOn(replayer, { key: 'a' });
+    await cluster.insert('a');
+    await cluster.insert('b');
+    expect(cluster.effects).toEqual(['replay a1', 'b5']);
+    slow.open();
+    await pass(3);
+    expect(cluster.of('a')).toEqual(['replay a1', 'replay a3', 'a4']);
+    expect((await owner.control.controls()).held).toEqual([]);
+  });
+
+  it('of all keys waits for a running live handler, and ends with its event', async () => {
+    const [, replayer] = await processes();
+    const slow = cluster.block('a4');
+    await cluster.insert('a');
+    await replayOn(replayer);
+    await cluster.insert('b');
+    expect(cluster.effects).toEqual(['replay b2']);
+    slow.open();
+    await pass(4);
+    expect(cluster.of('a')).toEqual(['a4', 'replay a1', 'replay a3', 'replay a4']);
+    expect(cluster.of('b')).toEqual(['replay b2', 'b5']);
+  });
+
+  it('runs onReplayStart only when no live handler runs, and gives up on one that hangs', async () => {
+    const [owner, replayer] = await processes({ onReplayStart: () => cluster.effects.push('truncate') });
+    cluster.block('a4');
+    await cluster.insert('a');
+    const refused = replayer.replay({ from: 'earliest' }).catch((error: unknown) => error);
+    await pass(70);
+    expect(await refused).toMatchObject({ code: 'REPLAY_BUSY' });
+    expect([cluster.effects, owner.status().paused]).toEqual([[], null]);
+  });
+
+  it("neither ends an operator's hold nor is ended by its release", async () => {
+    const [owner, replayer] = await processes();
+    await owner.control.hold('a');
+    const slow = cluster.block('replay a3');
+    await replayOn(replayer, { key: 'a' });
+    await owner.control.release('a');
+    await cluster.insert('a');
+    await owner.control.hold('a');
+    slow.open();
+    await pass(3);
+    expect(cluster.of('a')).toEqual(['replay a1', 'replay a3']);
+  });
+
+  it('keeps its key after a failure, until it is resumed', async () => {
+    const [, replayer] = await processes();
+    cluster.failing.add('replay a3');
+    await expect((await replayOn(replayer, { key: 'a' })).finished).rejects.toMatchObject({
+      code: 'REPLAY_FAILED',
+    });
+    cluster.failing.clear();
+    await cluster.insert('a');
+    await pass(60);
+    expect(cluster.effects).toEqual(['replay a1']);
+    await replayOn(replayer, { key: 'a' });
+    expect(cluster.effects).toEqual(['replay a1', 'replay a3', 'a4']);
+  });
+
+  it('cannot be resumed once it was abandoned', async () => {
+    const [owner, replayer] = await processes();
+    cluster.failing.add('replay a3');
+    await replayOn(replayer, { key: 'a' });
+    await owner.control.release('replay:shop-replay:a');
+    await cluster.insert('a');
+    await expect(replayOn(replayer, { key: 'a' })).rejects.toMatchObject({ code: 'REPLAY_UNFINISHED' });
+    await cluster.insert('a');
+    expect(cluster.effects).toEqual(['replay a1', 'a4', 'a5']);
+  });
+});
+
+describe('a replay', () => {
+  it('whose process has died is finished by the owner, without onReplayStart', async () => {
+    const onReplayStart = (): number => cluster.effects.push('truncate');
+    await cluster.start({ onReplayStart });
+    const offsets = cluster.store();
+    const dead = cluster.block('replay a1');
+    const handle: Handler = () => dead.promise;
+    await replayOn(cluster.define({ offsets, onReplayStart, handle }), { key: 'a' });
+    await offsets.close();
+    cluster.gates.clear();
+    cluster.gates.set('the dead process', dead);
+    await cluster.insert('a');
+    await pass(30);
+    expect(cluster.effects).toEqual(['truncate', 'replay a1', 'replay a3', 'a4']);
+  });
+
+  it('waits for an earlier one of the same key', async () => {
+    const slow = cluster.block('replay a3');
+    await replayOn(cluster.define(), { key: 'a' });
+    await replayOn(cluster.define(), { as: 'second' });
+    slow.open();
+    await pass(3);
+    expect(cluster.of('a')).toEqual(['replay a1', 'replay a3', 'replay a1', 'replay a3']);
+  });
+
+  it('into a separate handler runs beside live events of its key', async () => {
+    const slow = cluster.block('the separate handler');
+    await replayOn(await cluster.start(), { key: 'a', handler: () => slow.promise });
+    await cluster.insert('a');
+    expect(cluster.effects).toEqual(['a4']);
+  });
+
+  it('recognizes the live handler under another name', async () => {
+    const owner = await cluster.start({ handlers: { again: cluster.handle } });
+    cluster.block('replay a1');
+    await replayOn(owner, { handler: 'again', key: 'a' });
+    await cluster.insert('a');
+    expect(cluster.effects).toEqual([]);
+  });
+
+  it('stores no key that logKeys hides', async () => {
+    const owner = await cluster.start({ logKeys: 'none' });
+    await cluster.insert('secret');
+    cluster.block('replay secret4');
+    await replayOn(owner, { key: 'secret' });
+    expect(JSON.stringify([[...cluster.storage], await owner.control.controls()])).not.toContain('secret');
+    expect(owner.status().paused).toBe('operator');
+  });
+});
