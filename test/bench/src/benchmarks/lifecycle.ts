@@ -118,7 +118,7 @@ function onPair(action: (pair: Pair) => Promise<unknown>): Scenario[2] {
   };
 }
 
-/** The median time from an insert to its live handler, while 20,000 events are replayed. */
+/** The median time from an insert to its live handler, while 20,000 events are replayed into another handler. */
 async function liveDuringReplay(outbox: TestOutbox): Promise<number> {
   const replayed = 20_000;
   const choice = outbox.sourceChoice();
@@ -131,8 +131,8 @@ async function liveDuringReplay(outbox: TestOutbox): Promise<number> {
         : outbox.source(),
     offsets: memoryOffsets(),
     log: QUIET,
-    handle: (_event, ctx) => {
-      if (!ctx.replay) live += 1;
+    handle: () => {
+      live += 1;
     },
   });
   await pipeline.start();
@@ -140,7 +140,11 @@ async function liveDuringReplay(outbox: TestOutbox): Promise<number> {
   await outbox.insertInOneTransaction(rowsInTurn(replayed, 100));
   await pipeline.bookmark('last');
   await waitUntil('the backlog is handled', () => live === replayed);
-  const replay = await pipeline.replay({ from: { bookmark: 'first' }, to: { bookmark: 'last' } });
+  const replay = await pipeline.replay({
+    from: { bookmark: 'first' },
+    to: { bookmark: 'last' },
+    handler: () => undefined,
+  });
   const state = { isOver: false };
   const finished = replay.finished.finally(() => (state.isOver = true));
   const waits: number[] = [];
