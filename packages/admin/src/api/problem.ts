@@ -32,7 +32,7 @@ const WRONG = new Set([
 ]);
 /** How things stand speaks against it; a store is closed when its pipeline has stopped here. */
 const CONFLICT =
-  /^(?:[A-Z]+_(?:HISTORY_GONE|PURGED|CLOSED)|PIPELINE_(?:KEY_STATE|KEY_BUSY|NOT_OWNER|NO_LETTERS|LETTERS_FULL|CONTROLS_MOVED|OFFSET_MOVED|RUNNING|STATE)|REPLAY_(?:UNFINISHED|NAME|TAKEN|HOOK))$/;
+  /^(?:[A-Z]+_(?:HISTORY_GONE|PURGED|CLOSED)|PIPELINE_(?:KEY_STATE|KEY_BUSY|NOT_OWNER|NO_LETTERS|LETTERS_FULL|CONTROLS_MOVED|OFFSET_MOVED|RUNNING|STATE|IDENTITY)|REPLAY_(?:UNFINISHED|NAME|TAKEN|BUSY|HOOK))$/;
 
 /**
  * An error as it is answered. Told by its shape, since a config may bring its own copy of the packages; of anybody else's
