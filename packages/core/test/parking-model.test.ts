@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { PermanentError } from '../src/errors.js';
 import { Executor } from '../src/executor.js';
-import type { ParkedStrand } from '../src/parked-strands.js';
+import type { ParkedStrand } from '../src/parked-strand.js';
 import type { Strand } from '../src/strand.js';
 import { event, executorOptions } from './fixtures.js';
 import { naiveWatermark } from './naive-watermark.js';
