@@ -209,6 +209,13 @@ describe('a replay', () => {
     expect(cluster.of('a')).toEqual(['replay a1', 'replay a3', 'replay a1', 'replay a3']);
   });
 
+  it('takes turns with others that start at the same moment', async () => {
+    const replayer = await cluster.start();
+    for (const as of ['one', 'two']) void replayer.replay({ from: 'earliest', key: 'a', as });
+    await pass(10);
+    expect(cluster.effects).toEqual(['replay a1', 'replay a3', 'replay a1', 'replay a3']);
+  });
+
   it('into a separate handler runs beside live events of its key', async () => {
     const slow = cluster.block('the separate handler');
     await replayOn(await cluster.start(), { key: 'a', handler: () => slow.promise });

@@ -22,6 +22,8 @@ const noteSchema = z.object({
   handler: z.string().optional(),
   /** Whether the pipeline's owner finishes the replay if its process disappears. */
   automatic: z.boolean(),
+  /** The replay has taken its turn among those of the same keys. Later ones wait for it. */
+  queued: z.boolean().optional(),
 });
 
 /** The note of a replay hold, as JSON: with the entry's name and key, all that is needed to resume the replay. */

@@ -14,7 +14,14 @@ import {
 import { InstanceReporter } from '../status/instance-reporter.js';
 import { errorFields } from '../support/error-fields.js';
 import { pipelineError } from '../support/errors.js';
-import { editHolds, heartbeatName, heartbeats, withAutomatic, type LivePipeline } from './hold-store.js';
+import {
+  editHolds,
+  heartbeatName,
+  heartbeats,
+  noteOf,
+  withAutomatic,
+  type LivePipeline,
+} from './hold-store.js';
 import { LiveHandlers } from './live-handlers.js';
 import type { ReplayRequest } from './options.js';
 
@@ -124,14 +131,19 @@ export class LiveHold {
   /** Takes the hold from any earlier attempt, which then stops. Throws `REPLAY_TAKEN`. */
   async own(): Promise<void> {
     const { live, request } = this.#options;
+    const note = JSON.stringify({ ...noteOf(this.#entry), queued: true });
     const isSameReplay = (entry: HeldKey): boolean => replayHoldOf(entry)?.replay === request.name;
     await editHolds(live, (held) => {
       if (!held.some((entry) => receiptOf(entry) === receiptOf(this.#entry))) throw this.#lost();
       const overlaps = ({ key, entry }: ReplayHold): boolean =>
         isSameReplay(entry) || (key ?? this.#key) === (this.#key ?? key);
-      const earlier = replayHolds({ held }).filter(overlaps);
+      // Holds that are only placed come later. Waiting for those too, replays that start together would wait for each other.
+      const queue = replayHolds({ held }).filter(({ entry }) => noteOf(entry)?.queued === true);
+      // An earlier run of this edit was stored.
+      if (queue.some(({ entry }) => entry.by === this.#entry.by)) return null;
+      const earlier = queue.filter(overlaps);
       this.#earlier = earlier.map(({ entry }) => entry.by).filter((by) => by !== this.#entry.by);
-      return [...held.filter((entry) => !isSameReplay(entry)), this.#entry];
+      return [...held.filter((entry) => !isSameReplay(entry)), { ...this.#entry, note }];
     });
   }
 
