@@ -1,4 +1,4 @@
-import { StrandlineError, type HistoryStore } from '@strandline/core';
+import { StrandlineError } from '@strandline/core';
 import { rowsInTurn, scriptedEvent, ScriptedPartitions, testRandom, waitUntil } from '@strandline/test-kit';
 import { expect, test, vi } from 'vitest';
 import { byKey, HistoryStage } from './history-stage.js';
@@ -9,7 +9,7 @@ test('writes that fail before or after their commit record each event once', asy
   await using stage = await HistoryStage.create('postgres');
   const existing = await stage.outbox.insert(rowsInTurn(30, 3));
   const deadLetters = stage.store();
-  const store = deadLetters.history?.('required') as HistoryStore;
+  const store = deadLetters.history?.('required') ?? expect.unreachable();
   const write = store.write.bind(store);
   const lost = new StrandlineError('LETTERS_UNAVAILABLE', 'No answer.', 'None.', { transient: true });
   let release = (): void => undefined;
@@ -40,7 +40,7 @@ test('a former owner cannot write, and neither can a write that is based on an o
   await using stage = await HistoryStage.create('mysql');
   const deadLetters = stage.store();
   await using _store = { [Symbol.asyncDispose]: () => deadLetters.close() };
-  const store = deadLetters.history?.('required') as HistoryStore;
+  const store = deadLetters.history?.('required') ?? expect.unreachable();
   const settings = { retention: 60_000, payloads: false };
   const [former, current] = [
     { pipeline: 'p', epoch: 1 },
