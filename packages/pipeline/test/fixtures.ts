@@ -120,7 +120,7 @@ export class FakeInstances implements InstanceRegister {
   }
 
   list(): Promise<readonly InstanceReport[]> {
-    return Promise.resolve(this.reports);
+    return Promise.resolve(this.reports.filter(({ id }) => !this.left.includes(id)));
   }
 
   get states(): string[] {
