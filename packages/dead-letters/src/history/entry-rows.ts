@@ -36,7 +36,10 @@ export class EntryRows {
 
   add(entry: HistoryEntry): void {
     if (entry.content !== null) this.#addContent(Buffer.from(JSON.stringify(entry.content)));
+    const before = this.#data.length;
     writeEntry(this.#data, entry, this.#segment.base);
+    // Long keys can fill a statement as payloads do.
+    this.contentBytes += this.#data.length - before;
     this.#bounds.push(this.#data.length);
     this.#keyHashes.push(this.#scope.hash(entry.key));
     this.#idHashes.push(this.#scope.hash(entry.id));
