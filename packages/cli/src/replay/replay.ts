@@ -25,8 +25,11 @@ export async function replay(
     to: await resolvePlace(to?.place ?? 'now', pipeline, streams),
   };
   if (options.dryRun !== true) {
+    const held = asked.key === undefined ? 'all keys' : 'this key';
+    const warning =
+      asked.handler === undefined ? `Live events of ${held} will wait until the replay has finished. ` : '';
     await confirm(
-      `Call the handlers of ${pipeline.name} again for what lies after ${from.text}, up to ${to?.text ?? 'now'}?`,
+      `${warning}Call the handlers of ${pipeline.name} again for what lies after ${from.text}, up to ${to?.text ?? 'now'}?`,
       options.yes,
       streams,
     );

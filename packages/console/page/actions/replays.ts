@@ -49,7 +49,10 @@ export async function startReplay(pipeline: string, wish: ReplayWish): Promise<b
     const note = await askFirst({
       title: `Replay a part of ${pipeline}`,
       text: [
-        'The handler is called again for events that were handled before, beside the live pipeline and with ctx.replay set.',
+        'The handler is called again for events that were handled before, with ctx.replay set.',
+        wish.handler === undefined
+          ? `Live events of ${wish.key === undefined ? 'all keys' : 'this key'} wait until the replay has finished.`
+          : 'A separate handler runs beside live traffic.',
         'The live offset is not moved. What the handler does to the world outside it does again, unless it heeds ctx.replay.',
       ],
       confirm: 'Replay',
