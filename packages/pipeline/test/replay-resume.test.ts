@@ -238,6 +238,26 @@ describe('onReplayStart', () => {
     expect([calls, shop.seen.length]).toEqual([2, 9]);
   });
 
+  it('that has failed leaves no end behind, so the next attempt includes what was handled since', async () => {
+    const shop = new Shop();
+    await using failing = shop.define({ onReplayStart: () => Promise.reject(new Error('locked')) });
+    await expect(failing.replay({ from: 'earliest' })).rejects.toMatchObject({ code: 'REPLAY_HOOK' });
+    shop.log.append(...events(10, 11));
+    await using pipeline = shop.define({ onReplayStart: () => undefined });
+    const summary = await (await pipeline.replay({ from: 'earliest' })).finished;
+    expect(summary).toMatchObject({ state: 'completed', to: position(11), events: 11 });
+  });
+
+  it('is told the key and type that the replay is limited to', async () => {
+    const told: unknown[] = [];
+    await using pipeline = new Shop().define({ onReplayStart: ({ key, type }) => told.push({ key, type }) });
+    for (const filter of [{}, { key: 'a', type: 'odd' }])
+      await (
+        await pipeline.replay({ from: 'earliest', ...filter })
+      ).finished;
+    expect(told).toEqual([{}, { key: 'a', type: 'odd' }]);
+  });
+
   it('that does not end does not hold up the stop of the pipeline', async () => {
     const shop = new Shop();
     const pipeline = shop.define({ onReplayStart: () => new Promise(() => undefined) });

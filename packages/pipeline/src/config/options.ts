@@ -55,6 +55,10 @@ export interface ReplayStart {
   readonly from: Position;
   /** … up to this one, inclusive. */
   readonly to: Position;
+  /** Set if only the events of this key are replayed. The other keys' part of a projection must then be kept. */
+  readonly key?: string | undefined;
+  /** Set if only the events of this type are replayed. */
+  readonly type?: string | undefined;
   /** Aborts when the replay is stopped meanwhile. */
   readonly signal: AbortSignal;
   readonly log: Logger;

@@ -4,7 +4,7 @@ import { isSameLog } from '../history/spans.js';
 import type { LogTarget } from '../replay/options.js';
 import { RecordedLog } from '../replay/recorded-log.js';
 import { resolveTarget, startOf } from '../replay/targets.js';
-import { normalTime } from '../replay/time.js';
+import { requireTime } from '../replay/time.js';
 import { pipelineError } from '../support/errors.js';
 import {
   diagnoseBookmarks,
@@ -112,9 +112,9 @@ export class BookmarkOperations implements BookmarkDesk {
     const found = typeof at === 'string' ? at : await resolveTarget(at, this.#context);
     let start = startOf(found, state);
     if (typeof start === 'object' && 'time' in start) {
-      const time = normalTime(start.time);
-      if (time === null) return locate(at, state, this.#context);
-      start = { time };
+      const time = requireTime(start.time);
+      if ('problem' in time) return locate(at, state, this.#context);
+      start = { time: time.instant };
     }
     const position = await recorded.locate(start);
     return state.compare(position, state.head) > 0

@@ -31,6 +31,14 @@ export function tooEarlyError(time: string, coverage: Coverage): PipelineError {
   );
 }
 
+export function inSnapshotError(): PipelineError {
+  return pipelineError(
+    'REPLAY_INCOMPLETE',
+    'The pipeline has not finished reading rows from the table, for its start snapshot or a repair.',
+    'Let it finish, and replay then.',
+  );
+}
+
 const REASONS: Readonly<Record<Unrestorable['why'], string>> = {
   'no table': 'it has no outbox row',
   deleted: 'its outbox row was deleted',

@@ -5,6 +5,7 @@ import type { SharedLimits } from '../engine/session-context.js';
 import { isFromTable } from '../history/spans.js';
 import { pipelineError, type PipelineError } from '../support/errors.js';
 import { askedAs, storedAsked } from './asked.js';
+import { inSnapshotError } from './incomplete.js';
 import type { LogEnd } from './log-part.js';
 import type { ReplayRequest } from './options.js';
 import { rangeOf, savedRange, withoutRange, withRange, type ReplayRange } from './range.js';
@@ -48,21 +49,27 @@ export async function openReplay(replay: OpenReplayRequest): Promise<OpenedRepla
   const saved = request.dryRun ? null : await config.offsets.load(offsetNameOf(replay));
   // Looked at before anything is given up: it may be a pipeline's.
   const unfinished = saved === null ? null : savedRange(saved, request.name);
-  const goesOn = saved !== null && unfinished !== null && !request.restart;
+  const resumed =
+    saved === null || unfinished === null || request.restart
+      ? null
+      : rangeOf(saved, request, askedAs(unfinished.asked, asked.text, config));
   const opening: Omit<LogReaderRequest, 'from'> = { pipeline: config.name, signal, log };
   const { key } = request.filter;
-  if (goesOn) {
-    const range = rangeOf(saved, request, askedAs(unfinished.asked, asked.text, config));
+  // An attempt that never began has held no keys since, so its end may lie before events that were handled live.
+  if (saved !== null && resumed !== null && !isUntouched(saved, resumed)) {
     const from = { after: saved.watermark, identity: withoutRange(saved.identity) };
     const recorded =
       config.history && (await RecordedLog.of(config, opening, await config.source.inspect(opening)));
-    const reader = await (recorded?.open(from, range.until, key) ??
+    const reader = await (recorded?.open(from, resumed.until, key) ??
       config.source.reader({ ...opening, from }));
-    return owned(reader, () => claimed(replay, reader, range, saved));
+    return owned(reader, () => claimed(replay, reader, resumed, true));
   }
   const state = await config.source.inspect(opening);
   const recorded = await RecordedLog.of(config, opening, state);
-  if (recorded === null) await checkTarget(asked.to, state, config, opening);
+  if (recorded === null) {
+    await checkTarget(asked.to, state, config, opening);
+    if (asked.from === 'earliest' || 'time' in asked.from) await refuseDuringSnapshot(config);
+  }
   const end = endOf(asked, state);
   const until = recorded === null ? end.until : await recordedEnd(asked, end, recorded);
   const from = startOf(asked.from, state);
@@ -78,7 +85,9 @@ export async function openReplay(replay: OpenReplayRequest): Promise<OpenedRepla
       run: randomUUID(),
     };
     if (request.dryRun) return { reader, range, offset: null, isNew: true };
-    return claimed(replay, reader, range, saved);
+    if (saved !== null && (await config.offsets.replace(offsetNameOf(replay), saved, null)) === 'changed')
+      throw taken(request.name);
+    return claimed(replay, reader, range, false);
   });
 }
 
@@ -120,6 +129,13 @@ async function recordedEnd({ to }: Asked, { until }: LogEnd, recorded: RecordedL
   return until;
 }
 
+/** The history has no span of the log yet, and the log alone would leave out the rows that were delivered so far. */
+async function refuseDuringSnapshot({ history, partition, offsets, name }: PipelineConfig): Promise<void> {
+  if (history === undefined || partition !== undefined) return;
+  const offset = await offsets.load(name);
+  if (offset !== null && isFromTable(offset.watermark)) throw inSnapshotError();
+}
+
 /** Closes the reader when what needs it fails. */
 async function owned<T>(reader: LogReader, work: () => Promise<T>): Promise<T> {
   try {
@@ -134,21 +150,19 @@ async function claimed(
   replay: OpenReplayRequest,
   reader: LogReader,
   range: ReplayRange,
-  saved: Offset | null,
+  goesOn: boolean,
 ): Promise<OpenedReplay> {
-  const { offsets } = replay.config;
-  const { name, restart } = replay.request;
-  const offsetName = offsetNameOf(replay);
-  if (restart && saved !== null && (await offsets.replace(offsetName, saved, null)) === 'changed')
-    throw taken(name);
-  const goesOn = saved !== null && !restart;
   const seed = { identity: withRange(reader.identity, range), watermark: range.after };
-  const offset = await offsets.claim(offsetName, seed);
-  const isNew = offset.revision === 0 && offset.completed.length === 0 && offset.watermark === range.after;
-  if (!goesOn && !isNew) throw taken(name);
+  const offset = await replay.config.offsets.claim(offsetNameOf(replay), seed);
+  const isNew = isUntouched(offset, range);
+  if (!goesOn && !isNew) throw taken(replay.request.name);
   // Positions in a recorded snapshot have no order, so what was settled there above the watermark is handled again.
   const completed = offset.completed.filter(({ first }) => !isFromTable(first));
   return { reader, range, offset: { ...offset, completed }, isNew };
+}
+
+function isUntouched({ revision, completed, watermark }: Offset, { after }: ReplayRange): boolean {
+  return revision === 0 && completed.length === 0 && watermark === after;
 }
 
 function wrongRange(problem: string): PipelineError {

@@ -154,7 +154,7 @@ export class Replays {
 
   /** Whoever replays into something may want to empty it first. */
   async #tellStart(
-    { name, dryRun }: ReplayRequest,
+    { name, dryRun, filter }: ReplayRequest,
     { range, isNew }: OpenedWork,
     hold: LiveHold | null,
     log: Logger,
@@ -164,7 +164,7 @@ export class Replays {
     if (onReplayStart === undefined || dryRun || !isNew) return;
     await hold?.quiet();
     const told = new Promise((resolve) => {
-      resolve(onReplayStart({ replay: name, from: range.after, to: range.until, signal, log }));
+      resolve(onReplayStart({ replay: name, from: range.after, to: range.until, ...filter, signal, log }));
     });
     try {
       await Promise.race([told, aborted(signal)]);

@@ -1,0 +1,45 @@
+import { StrandlineError, type HistorySpan, type HistoryStore } from '@strandline/core';
+import { expect, test, vi } from 'vitest';
+import type { PipelineConfig } from '../src/config/config.js';
+import type { HistoryConfig } from '../src/config/history.js';
+import { BookmarkOperations } from '../src/operations/bookmarks.js';
+import type { OperationsContext } from '../src/operations/context.js';
+import { openReplay } from '../src/replay/open-replay.js';
+import { parseReplayOptions, type ReplayOptions } from '../src/replay/options.js';
+import { position } from './fixtures.js';
+import { Shop } from './replay-shop.js';
+
+const identity = { system: '7301' };
+
+/** The config of a shop whose history has one span, without entries. */
+function configOf(shop: Shop, span: Pick<HistorySpan, 'after' | 'through'>): PipelineConfig {
+  const spans = [{ id: 1, identity, since: null, obsolete: false, ...span }];
+  const store = { state: () => Promise.resolve({ spans }), read: () => [] } as unknown as HistoryStore;
+  const history: HistoryConfig = { store, retention: 60_000, payloads: false };
+  const config = { name: 'shop', source: shop.log, offsets: shop.offsets, handle: shop.handle, history };
+  return config as unknown as PipelineConfig;
+}
+
+test.each<ReplayOptions['from']>(['earliest', { time: '7d' }])(
+  'a replay from %j is refused while the start snapshot is being read',
+  async (from) => {
+    const shop = new Shop();
+    const watermark = 'snapshot:["5"]';
+    await shop.offsets.claim('shop', { identity, watermark });
+    const config = configOf(shop, { after: 'snapshot:start', through: watermark });
+    const request = parseReplayOptions({ from }, config);
+    const opening = openReplay({ config, request, signal: new AbortController().signal, log: shop.kept.log });
+    await expect(opening).rejects.toMatchObject({ code: 'REPLAY_INCOMPLETE' });
+    expect([...shop.offsets.offsets.keys()]).toEqual(['shop']);
+  },
+);
+
+test('a bookmark at a relative time is found in the history when the log is gone', async () => {
+  const shop = new Shop();
+  vi.spyOn(shop.log, 'reader').mockRejectedValue(new StrandlineError('PG_HISTORY_GONE', 'Gone.', 'None.'));
+  vi.spyOn(shop.offsets.bookmarks, 'create').mockResolvedValue('created');
+  const config = configOf(shop, { after: position(2), through: position(9) });
+  const context = { ...config, log: shop.kept.log, identity: { check: () => Promise.resolve() } };
+  const bookmarks = new BookmarkOperations(context as unknown as OperationsContext, config);
+  expect(await bookmarks.create('b', { time: '7d' })).toMatchObject({ position: position(2) });
+});
