@@ -103,6 +103,7 @@ export const mutations: readonly Mutation[] = [
     file: 'pipeline/engine/call-queue.js',
     line: 'this.#serveAfter(delay);',
     becomes: '',
+    seed: 5947,
   },
   {
     name: 'a success does not close the breaker',
@@ -121,6 +122,7 @@ export const mutations: readonly Mutation[] = [
     file: 'core/circuit-breaker.js',
     line: 'if (call > this.#lastBeforeOpening)',
     becomes: 'if (false)',
+    seed: 1067,
   },
   {
     name: 'a parked key waits for an operator after a retryable error',
@@ -277,7 +279,7 @@ export const mutations: readonly Mutation[] = [
     becomes: 'if (true)',
   },
   {
-    name: 'an order is obeyed before it is stored, and not after',
+    line: 'holds.add([...keys].filter((key) => !before.has(key)));',
     file: 'pipeline/session/control-sync.js',
     line: 'holds.add(held.map(({ key }) => key));',
     becomes: 'holds.add(this.#temporary.keys());',
