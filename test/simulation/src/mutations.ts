@@ -279,9 +279,9 @@ export const mutations: readonly Mutation[] = [
     becomes: 'if (true)',
   },
   {
-    line: 'holds.add([...keys].filter((key) => !before.has(key)));',
+    name: 'an order is obeyed before it is stored, and not after',
     file: 'pipeline/session/control-sync.js',
-    line: 'holds.add(held.map(({ key }) => key));',
+    line: 'holds.add([...keys].filter((key) => !before.has(key)));',
     becomes: 'holds.add(this.#temporary.keys());',
   },
   {
