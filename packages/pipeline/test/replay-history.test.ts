@@ -34,6 +34,24 @@ test.each<ReplayOptions['from']>(['earliest', { time: '7d' }])(
   },
 );
 
+test('a replay that repeats rows of the snapshot also repeats the later events of the log', async () => {
+  const shop = new Shop();
+  const config = configOf(shop, { after: 'snapshot:start', through: position(0) });
+  const request = parseReplayOptions({ from: 'earliest' }, config);
+  const replay = { config, request, signal: new AbortController().signal, log: shop.kept.log };
+  const first = await openReplay(replay);
+  await shop.offsets.commit(request.name, {
+    ...(first.offset ?? expect.fail('It has no offset.')),
+    revision: 1,
+    watermark: 'snapshot:["1"]',
+    completed: [
+      { first: 'snapshot:["3"]', last: 'snapshot:["4"]' },
+      { first: position(2), last: position(3) },
+    ],
+  });
+  expect((await openReplay(replay)).offset).toMatchObject({ watermark: 'snapshot:["1"]', completed: [] });
+});
+
 test('a bookmark at a relative time is found in the history when the log is gone', async () => {
   const shop = new Shop();
   vi.spyOn(shop.log, 'reader').mockRejectedValue(new StrandlineError('PG_HISTORY_GONE', 'Gone.', 'None.'));

@@ -157,7 +157,8 @@ async function claimed(
   const isNew = isUntouched(offset, range);
   if (!goesOn && !isNew) throw taken(replay.request.name);
   // Positions in a recorded snapshot have no order, so what was settled there above the watermark is handled again.
-  const completed = offset.completed.filter(({ first }) => !isFromTable(first));
+  // So is everything after it: a key must not end with a row of the snapshot when it has later events.
+  const completed = offset.completed.some(({ first }) => isFromTable(first)) ? [] : offset.completed;
   return { reader, range, offset: { ...offset, completed }, isNew };
 }
 
