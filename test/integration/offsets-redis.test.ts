@@ -51,6 +51,10 @@ describe('a Redis that refuses', () => {
       await store.instances.leave('shop', 'a');
       expect(await store.list()).toHaveLength(1);
       expect(await store.replace('shop', await store.load('shop'), null)).toBe('replaced');
+      await store.bookmarks.create('shop', { name: 'b', ...place });
+      await store.instances.report('shop', report, 60_000);
+      await store.remove?.('shop');
+      expect(await redis.keys()).toEqual([]);
     } finally {
       await store.close();
       await redis.client.acl('DELUSER', user);

@@ -113,8 +113,10 @@ redis.call('HSET', key, 'format', '${format}', 'vacant', ARGV[5], 'identity', AR
 return {'replaced'}
 `);
 
+/** Redis deletes a hash with its last field. DEL is not among the commands that the documented ACL grants. */
 export const removeScript = script(`
-redis.call('DEL', KEYS[1])
+local entries = redis.call('HGETALL', KEYS[1])
+for i = 1, #entries, 2 do redis.call('HDEL', KEYS[1], entries[i]) end
 return {'removed'}
 `);
 
