@@ -171,6 +171,13 @@ describe('poison keys', () => {
     expect(shop.handled).toHaveLength(1);
   });
 
+  it('that fill the whole window with one event each overflow too', async () => {
+    const shop = await OutageShop.start({ window: { events: 40 } });
+    shop.append([...keysOf('poison', 40), 'k']);
+    await pass(20_000);
+    expect(shop.handled).toHaveLength(1);
+  });
+
   it('among healthy keys that are slow do not open the breaker', async () => {
     const shop = await OutageShop.start({ concurrency: 200 });
     shop.behave = ({ key }, ctx) => {

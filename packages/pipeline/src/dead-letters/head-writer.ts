@@ -76,13 +76,13 @@ export class HeadWriter {
   }
 
   /**
-   * Moves a held strand, or one in backoff, to the table with its head, to be released at once. The caller keeps it to
+   * Moves a held or failing strand to the table with its head, to be released at once. The caller keeps it to
    * `WRITE_CHUNK` events, so that it is stored whole or not at all.
    */
   overflow(strand: Strand, refused: () => void): void {
     const { failures, strands } = this.#context.executor;
     const failure = lastFailureOf(strand);
-    this.#parts.rounds.adopt(strand, failure);
+    this.#parts.rounds.adopt(strand, failure, this.#context.gate.spentBy(strand));
     failures.giveUp(strand);
     void this.#store(strand, { event: strand.head.event, reason: 'overflow', failure }, 'park', () => {
       this.#parts.rounds.forget(strand.key);

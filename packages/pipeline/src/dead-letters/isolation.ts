@@ -89,7 +89,10 @@ export class Isolation {
     const events = slow.reduce((sum, { strand }) => sum + strand.length, 0);
     const bytes = slow.reduce((sum, key) => sum + key.bytes, 0);
     if (this.#shareOf(events, bytes) < TOLERATED) return;
-    const move = this.#plan(slow.map(({ strand }) => strand));
+    const move = this.#plan(
+      slow.map(({ strand }) => strand),
+      isOutage,
+    );
     if (move.strands.length === 0 || !this.#othersWait(slow, isOutage)) return;
     this.#lookAhead.cancel();
     this.#overflow(move);
@@ -116,14 +119,16 @@ export class Isolation {
   }
 
   /** Heads move only when a later check finds that moving the other events was not enough. */
-  #plan(slow: readonly Strand[]): Move {
+  #plan(slow: readonly Strand[], isOutage: boolean): Move {
     const { parked, strands } = this.#context.executor;
     const queued = slow.filter(
       ({ key, length, inFlight }) => length > Math.max(1, inFlight) && !parked.has(key),
     );
     if (queued.length > 0 || performance.now() < this.#headsAt) return { strands: queued, withHeads: false };
+    // Behind an open breaker, a failing key is ready and waits for a probe.
     const waiting = slow.filter(
-      ({ state, length }) => (state === 'backoff' || state === 'held') && length <= WRITE_CHUNK,
+      ({ state, length }) =>
+        (state === 'backoff' || state === 'held' || (isOutage && state === 'ready')) && length <= WRITE_CHUNK,
     );
     return { strands: waiting.slice(0, Math.max(0, HEADS - strands.counts().exhausted)), withHeads: true };
   }

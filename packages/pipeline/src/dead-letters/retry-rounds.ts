@@ -31,11 +31,11 @@ export class RetryRounds {
   }
 
   /** Carries over the attempts of a live head that overflows. */
-  adopt(strand: Strand, failure: Failure | null): void {
+  adopt(strand: Strand, failure: Failure | null, spent: number): void {
     const { key, attempt: calls, firstFailedAt: failingSince } = strand;
     const { position } = strand.head.event;
     const dueAt = Number.isNaN(strand.dueAt) ? 0 : strand.dueAt;
-    this.suspend(key, { position, size: 1, calls, spent: calls, failingSince, dueAt, failure });
+    this.suspend(key, { position, size: 1, calls, spent, failingSince, dueAt, failure });
   }
 
   /** Null if the key has no round, or an operator has removed its dead letter meanwhile. */

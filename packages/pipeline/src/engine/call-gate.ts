@@ -5,6 +5,7 @@ import {
   type OutboxEvent,
   type PermitWaiter,
   type Probe,
+  type Strand,
 } from '@strandline/core';
 import type { PipelineConfig } from '../config/config.js';
 import type { CallQueue } from './call-queue.js';
@@ -145,6 +146,12 @@ export class CallGate {
     if (countsEveryCall) return { retryable, attempts: ctx.attempt, excused: false };
     if (!blameless) head.attempts += 1;
     return { retryable, attempts: head.attempts, excused: blameless };
+  }
+
+  /** How many of the head's calls have spent an attempt. */
+  spentBy({ head, attempt }: Strand): number {
+    if (this.#config.countsEveryCall) return attempt;
+    return Math.min(attempt, this.#heads.get(head.event)?.attempts ?? 0);
   }
 
   #headOf(event: OutboxEvent): FailingHead {

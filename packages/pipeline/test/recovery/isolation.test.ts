@@ -69,6 +69,20 @@ it('moves heads too when they alone fill the window, and keeps their attempts', 
   ]);
 });
 
+it('does not charge a head that overflows for calls that a rate limit refused', async () => {
+  const bad = keysOf('bad', 20);
+  const world = await new World().start({ window: { events: 20 } });
+  world.behave = (event, ctx) => {
+    if (!isBad(event)) return;
+    ctx.retryAfter(110, { rateLimited: 'key' });
+    throw new Error('429');
+  };
+  world.put([...bad, 'good']);
+  await pass(10_000);
+  expect(world.countOf('good')).toBe(1);
+  expect(world.session.counters.exhausted).toBe(0);
+});
+
 it('finds a stuck key among others that keep every handler busy', async () => {
   const { world } = await troubled('stuck', [], { concurrency: 4 });
   const { behave } = world;
