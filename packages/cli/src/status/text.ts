@@ -25,6 +25,13 @@ const PRUNING: Readonly<Record<string, string>> = {
   failed: 'tried again at the next round',
 };
 
+/** The next attempt of a failing key that is not in backoff, by its state. */
+const UNTIMED_RETRY: Readonly<Record<string, string>> = {
+  ready: 'queued',
+  running: 'in progress',
+  halted: 'awaits a slow retry or an operator',
+};
+
 /** A pipeline in some lines. */
 export function statusText(report: StatusReport, ink: Ansis): string {
   const { pipeline, owners, standbys, others, offset, bookmarks, problems } = report;
@@ -194,7 +201,7 @@ function keysOf({ turns, failing, hot, parkedKeys, fullKeys, partial }: Instance
     ...section('failing', failing, ({ key, state, events, attempt, age, nextTryIn, error }) => [
       key,
       `${state}, ${amount(attempt, 'attempt')} in ${secondsText(age)}`,
-      nextTryIn === null ? 'no next try' : `next in ${secondsText(nextTryIn)}`,
+      nextTryIn === null ? (UNTIMED_RETRY[state] ?? 'no next try') : `next in ${secondsText(nextTryIn)}`,
       amount(events, 'event'),
       errorText(error),
     ]),

@@ -150,7 +150,7 @@ function ofOthers({ look }: PipelineAnswer, strands: readonly StrandAnswer[] | n
 
 const STRAND_WORDS: Readonly<Record<string, (failing: string) => string>> = {
   backoff: (failing) => failing,
-  halted: (failing) => `halted: ${failing}; it stands until somebody retries, parks or skips it`,
+  halted: (failing) => `halted: ${failing}; it waits for a slow retry, if one applies, or for an operator`,
   exhausted: (failing) => `${failing}; it waits to be stored as a dead letter`,
   held: () => 'held by an operator',
 };

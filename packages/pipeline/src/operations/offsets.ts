@@ -227,7 +227,7 @@ function describe({ host, pid, state }: InstanceReport): string {
 function running(name: string, how: string): Error {
   return pipelineError(
     'PIPELINE_RUNNING',
-    `The pipeline ${name} ${how}, so its offset can't be changed.`,
+    `The pipeline ${name} ${how}, so its offset can't be changed or removed.`,
     'Stop all of its processes first. One that was killed is forgotten after some seconds.',
   );
 }
