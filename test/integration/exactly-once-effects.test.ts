@@ -45,17 +45,18 @@ describe.each(databaseKinds)('%s: what a handler does by an inbox takes effect o
       const { history } = runs;
       await (await runs.start()).kill();
 
-      await using writers = outbox.writers(LOAD);
       for (let kill = 0; kill < kills; kill += 1) {
-        const life = runs.launch();
+        const life = await runs.start();
+        // Only while a process runs: otherwise the backlog grows with the time that a busy machine needs to start one.
+        await using writers = outbox.writers(LOAD);
+        await waitUntil('the writers have written', () => writers.committed > 50);
         const hasStarted = (): boolean => history.ids('started', life.run).length > 0;
         await history.until(`run ${String(life.run)} handles events`, hasStarted);
         // An instant that nothing chose: before, in and after the commit of effects, and of the offset.
         await sleep(testRandom() * 300);
         await life.kill();
+        await writers.stop();
       }
-      await waitUntil('the writers have written', () => writers.committed > 200);
-      await writers.stop();
       const last = await runs.start();
       const committed = await witness.events();
       await counters.until(committed.length);
