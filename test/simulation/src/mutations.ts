@@ -100,10 +100,9 @@ export const mutations: readonly Mutation[] = [
   },
   {
     name: 'an open breaker never probes',
-    file: 'pipeline/engine/call-queue.js',
-    line: 'this.#serveAfter(delay);',
-    becomes: '',
-    seed: 5947,
+    file: 'pipeline/engine/destination.js',
+    line: 'const probeAt = urgent ? now : (breaker?.nextProbeAt ?? now);',
+    becomes: 'const probeAt = Infinity;',
   },
   {
     name: 'a success does not close the breaker',

@@ -59,7 +59,7 @@ function mixedFaults(base: Scenario, random: Random): Scenario {
   const rateLimit = random.chance(0.3) ? { rateLimit: 100 } : {};
   return {
     ...base,
-    faults: [...base.faults, ...outages].sort((a, b) => a.at - b.at),
+    faults: [...base.faults.map(withSmallSkew), ...outages].sort((a, b) => a.at - b.at),
     unattended: {
       kind: 'mixed',
       poisonKeys: [],
@@ -68,6 +68,11 @@ function mixedFaults(base: Scenario, random: Random): Scenario {
       ...rateLimit,
     },
   };
+}
+
+/** A clock that is ahead of the database's delays a slow retry by the difference, and an hour would take long to play. */
+function withSmallSkew(fault: PlannedFault): PlannedFault {
+  return fault.kind === 'skew' ? { ...fault, by: Math.min(fault.by, 10_000) } : fault;
 }
 
 function calm(base: Scenario): Scenario {
