@@ -147,11 +147,13 @@ export interface HistoryStore {
    * Deletes a segment and moves the start of its span behind it.
    *
    * @param remember ids whose rows still exist. Without them, such a row would look as if it had never been read.
+   * @param open the span that the owner extends. It stays even when it is empty.
    */
   expire(
     fence: HistoryFence,
     segment: HistorySegment,
     remember: readonly string[],
+    open?: number,
   ): Promise<'stored' | 'fenced'>;
   /** Creates, renews or releases a hold, from any process. */
   hold(pipeline: string, hold: HistoryHold): Promise<void>;

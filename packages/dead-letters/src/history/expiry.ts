@@ -19,6 +19,7 @@ export async function expire(
   scope: Scope,
   segment: HistorySegment,
   remember: readonly string[],
+  open: number | undefined,
 ): Promise<void> {
   const { session, pipeline } = scope;
   const [current] = await findSegments(scope, 'id = ?', [segment.id]);
@@ -32,5 +33,5 @@ export async function expire(
     pipeline,
     segment.span,
   ]);
-  await deleteExpiredSpans(scope);
+  await deleteExpiredSpans(scope, open);
 }

@@ -31,18 +31,18 @@ export async function saveSpan(scope: Scope, span: HistorySpan): Promise<void> {
   );
 }
 
-/** Deletes the empty spans that were last written before the retention, except the newest, so that no id is used twice. */
-export async function deleteExpiredSpans({
-  session,
-  spans,
-  segments,
-  pipeline,
-  retention,
-}: Scope): Promise<void> {
+/**
+ * Deletes the empty spans that were last written before the retention. The newest stays, so that no id is used twice. So does
+ * the open one, which its owner would create again with the start that it had before its entries expired.
+ */
+export async function deleteExpiredSpans(
+  { session, spans, segments, pipeline, retention }: Scope,
+  open = 0,
+): Promise<void> {
   const { rows } = await session.run(`select max(id) as id from ${spans} where pipeline = ?`, [pipeline]);
   await session.run(
-    `delete from ${spans} where pipeline = ? and id < ? and written_at < ?
+    `delete from ${spans} where pipeline = ? and id < ? and id <> ? and written_at < ?
       and id not in (select span from ${segments} where pipeline = ?)`,
-    [pipeline, Number(rows[0]?.['id'] ?? 0), Date.now() - retention, pipeline],
+    [pipeline, Number(rows[0]?.['id'] ?? 0), open, Date.now() - retention, pipeline],
   );
 }

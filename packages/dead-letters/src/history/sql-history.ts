@@ -132,8 +132,9 @@ export class SqlHistory implements HistoryStore {
     fence: HistoryFence,
     segment: HistorySegment,
     remember: readonly string[],
+    open?: number,
   ): Promise<'stored' | 'fenced'> {
-    return this.#change(fence, (scope) => expire(scope, segment, remember));
+    return this.#change(fence, (scope) => expire(scope, segment, remember, open));
   }
 
   async hold(pipeline: string, hold: HistoryHold): Promise<void> {

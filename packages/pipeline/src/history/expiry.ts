@@ -3,6 +3,7 @@ import { pause, within } from '@strandline/core/timing';
 import type { SessionContext } from '../engine/session-context.js';
 import { errorFields } from '../support/error-fields.js';
 import type { OwnedHistory } from './owned-history.js';
+import { logSpans } from './spans.js';
 
 /** Milliseconds between rounds, unless the retention is short. */
 const INTERVAL = 60_000;
@@ -68,7 +69,9 @@ export class Expiry {
       const segment = await store.expired(fence.pipeline);
       if (segment === null) break;
       const existing = await this.#existing(segment.ids);
-      if ((await store.expire(fence, segment, existing)) === 'fenced') break;
+      // After a repair, or an offset that was moved back, the span that ends the log is not the newest.
+      const open = logSpans(this.#owned.spans, (a, b) => this.#context.stream.compare(a, b)).at(-1);
+      if ((await store.expire(fence, segment, existing, open?.id)) === 'fenced') break;
       remembered += existing.length;
     }
     return remembered;
