@@ -615,7 +615,7 @@ describe('while the pipeline runs', () => {
     ]);
     const error = await app.failure(pipeline);
     expect(error).toMatchObject({ code: 'PG_ROW' });
-    expect(error.message).toMatch(/key function threw for a row of public\.outbox \(id 2\)/);
+    expect(error.message).toMatch(/key function threw a SyntaxError for a row of public\.outbox \(id 2\)/);
     expect(app.handled.map(({ key }) => key)).toEqual(['a']);
     const corrected = await app.start({ outbox: outbox(({ payload }) => payload ?? '') });
     await app.untilHandled(3);

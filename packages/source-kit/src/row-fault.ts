@@ -1,3 +1,4 @@
+import { readThrown } from '@strandline/core';
 import type { OutboxRow } from './outbox-options.js';
 
 /** Why one outbox row cannot be delivered. */
@@ -37,6 +38,8 @@ export function computeKey(key: (row: OutboxRow) => unknown, row: OutboxRow): st
     if (value === null || typeof value === 'string') return value;
     return keyFunctionFault(`returned ${typeof value}`);
   } catch (cause) {
+    // A parser's error quotes the text that it was given.
+    if (readThrown(cause).name === 'SyntaxError') return keyFunctionFault('threw a SyntaxError');
     return keyFunctionFault('threw', cause);
   }
 }
