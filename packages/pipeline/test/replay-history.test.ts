@@ -55,7 +55,7 @@ test('a replay that repeats rows of the snapshot also repeats the later events o
 test('a bookmark at a relative time is found in the history when the log is gone', async () => {
   const shop = new Shop();
   vi.spyOn(shop.log, 'reader').mockRejectedValue(new StrandlineError('PG_HISTORY_GONE', 'Gone.', 'None.'));
-  vi.spyOn(shop.offsets.bookmarks, 'create').mockResolvedValue('created');
+  Object.assign(shop.offsets.bookmarks, { create: () => Promise.resolve('created') });
   const config = configOf(shop, { after: position(2), through: position(9) });
   const context = { ...config, log: shop.kept.log, identity: { check: () => Promise.resolve() } };
   const bookmarks = new BookmarkOperations(context as unknown as OperationsContext, config);
