@@ -1,3 +1,4 @@
+import { createHash } from 'node:crypto';
 import type {
   HeldBack,
   HistoryState,
@@ -35,6 +36,8 @@ export class HistoryGuard {
   unrecorded = 0;
   readonly #parts: GuardParts;
   readonly #ids = new WeakMap<RowKey, string>();
+  /** Digests of the ids of the partitions that were found free since `refresh`. */
+  readonly #freed = new Set<string>();
   #recordings: readonly Recording[] = [];
   /** Pipelines that record a history that cannot be consulted from here. They keep every row. */
   #unreadable: readonly string[] = [];
@@ -64,6 +67,7 @@ export class HistoryGuard {
     this.#recordings = recordings;
     this.#unreadable = unreadable;
     this.unrecorded = 0;
+    this.#freed.clear();
   }
 
   /** The pruner's `look`, without the rows that must stay. */
@@ -83,14 +87,24 @@ export class HistoryGuard {
     return keys.filter((_, index) => verdicts[index] === 'free');
   }
 
-  /** Whether every row of a partition may be deleted. */
+  /**
+   * Whether every row of a partition may be deleted. The history forgets expired ids once their rows have left the table, so a
+   * detached partition is also free if it has the same rows as when it was found free.
+   */
   async frees(partition: OldPartition): Promise<boolean> {
     const { pruner } = this.#parts;
     if (!this.isActive) return true;
     if (this.#unreadable.length > 0 || pruner.idsIn === undefined) return false;
-    for await (const ids of pruner.idsIn(partition))
-      if ((await this.#judge(ids)).some((verdict) => verdict !== 'free')) return false;
-    return true;
+    const hash = createHash('sha256');
+    let isFree = true;
+    for await (const ids of pruner.idsIn(partition)) {
+      hash.update(JSON.stringify(ids));
+      isFree &&= (await this.#judge(ids)).every((verdict) => verdict === 'free');
+      if (!isFree && !partition.setAside) return false;
+    }
+    const digest = hash.digest('hex');
+    if (isFree) this.#freed.add(digest);
+    return this.#freed.has(digest);
   }
 
   /** How many old rows of the whole table may be deleted. */
