@@ -398,11 +398,18 @@ export class World {
 
   async #finish(): Promise<void> {
     for (const entry of this.hung) this.clock.answer(entry.member, 0, entry.end);
-    const isOver = (): boolean => this.promises.isDoneBut(NOBODY) && this.#isSaved();
+    const isOver = (): boolean => this.promises.isDoneBut(NOBODY) && this.#isSaved() && !this.#hasParkedKey();
     await this.#until(isOver, this.scenario.unattended === undefined ? QUIET : UNATTENDED);
     this.promises.finished(this.#storage.get(PIPELINE) ?? null);
+    if (this.#hasParkedKey()) this.promises.broken ??= 'a key stays parked though all its events are handled';
     this.#raise();
     for (const member of this.#crew) if (member !== null) member.isDead = true;
+  }
+
+  #hasParkedKey(): boolean {
+    return this.#crew.some(
+      (member) => member !== null && this.#works(member) && member.pipeline.status().parked > 0,
+    );
   }
 
   #isSaved(): boolean {
