@@ -175,11 +175,14 @@ export class Executor {
     return true;
   }
 
-  /** Sets aside one permit for a call outside the strands, until `reclaim`. False when none is idle. */
-  lend(): boolean {
-    const { strands } = this;
-    if (strands.hasReady || strands.running + this.#lent >= this.#concurrency) return false;
-    if (this.#shared?.permits.acquire(this.#shared.waiter) === false) return false;
+  /**
+   * Sets aside one permit for a call outside the strands, until `reclaim`. False when none is free.
+   *
+   * @param waiter woken when a shared permit is free
+   */
+  lend(waiter: PermitWaiter): boolean {
+    if (this.strands.running + this.#lent >= this.#concurrency) return false;
+    if (this.#shared?.permits.acquire(waiter) === false) return false;
     this.#lent += 1;
     return true;
   }

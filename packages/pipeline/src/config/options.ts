@@ -41,7 +41,10 @@ export interface ParkingOptions {
    * schedule that is set here also releases keys parked by permanent errors.
    */
   readonly schedule: { readonly initialDelay: number; readonly maxDelay: number } | null;
-  /** Released keys that are handled at once, beside `concurrency`. Default: 4, and more while `concurrency` is not used up. */
+  /**
+   * Released keys that are handled at once, beside `concurrency`. Default: 4, and more while `concurrency` is not used up.
+   * If only `concurrency` is set, they run within that.
+   */
   readonly concurrency: number;
   /** Starts with a changed key mapping although dead letters wait. The error `PIPELINE_KEY_MAPPING` gives the value. */
   readonly acceptKeyMapping?: string | undefined;

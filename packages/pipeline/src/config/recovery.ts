@@ -17,18 +17,21 @@ export interface RecoveryConfig {
   readonly isolates: boolean;
   /** Redelivery may use idle `concurrency` as well as `parking.concurrency`. */
   readonly borrows: boolean;
+  /** All redelivery counts against `concurrency`, so that overflow and slow retries do not exceed a limit that is set. */
+  readonly withinConcurrency: boolean;
 }
 
 const DEFAULT_DELAYS = { initialDelay: 30_000, maxDelay: 900_000 };
 
 /** @param options valid options as the user wrote them, without defaults */
 export function recoveryOf(options: AnyPipelineOptions): RecoveryConfig {
-  const { deadLetters, maxPerKey, overflow, onFailure, parking } = options;
+  const { concurrency, deadLetters, maxPerKey, overflow, onFailure, parking } = options;
   const keepsPolicy = onFailure !== 'skip' || deadLetters?.skipFailed !== undefined;
   return {
     slowRetry: slowRetryOf(options, parking?.schedule),
     isolates: deadLetters !== undefined && maxPerKey === undefined && overflow !== 'pause' && keepsPolicy,
     borrows: parking?.concurrency === undefined,
+    withinConcurrency: concurrency !== undefined && parking?.concurrency === undefined,
   };
 }
 

@@ -11,11 +11,12 @@ export interface CallPermit {
 /**
  * Limits the handler calls for dead letters. They have `parking.concurrency` permits of their own. Unless the user has set
  * that, they also borrow idle ones from the live keys, so that keys do not run slower because they have overflowed.
+ * Where the user has set only `concurrency`, all their permits are borrowed, the first few even while live keys wait.
  */
 export class CallPermits {
   readonly #context: SessionContext;
   readonly #own: Permits;
-  /** Leaves the live keys as many permits as redelivery has of its own. */
+  /** Leaves the live keys some permits. */
   readonly #maxBorrowed: number;
   readonly #waiting: ((permit: CallPermit | null) => void)[] = [];
   readonly #waiter: PermitWaiter = {
@@ -33,7 +34,8 @@ export class CallPermits {
     this.#context = context;
     this.#stopping = stopping;
     this.#own = context.shared?.releases ?? new Permits(parking.concurrency);
-    this.#maxBorrowed = recovery.borrows ? concurrency - parking.concurrency : 0;
+    const spare = recovery.borrows ? concurrency - parking.concurrency : 0;
+    this.#maxBorrowed = recovery.withinConcurrency ? Math.max(spare, Math.ceil(concurrency / 2)) : spare;
     stopping.addEventListener('abort', () => {
       for (const grant of this.#waiting.splice(0)) grant(null);
     });
@@ -59,7 +61,7 @@ export class CallPermits {
   }
 
   #takeOwn(): CallPermit | null {
-    if (!this.#own.acquire(this.#waiter)) return null;
+    if (this.#context.config.recovery.withinConcurrency || !this.#own.acquire(this.#waiter)) return null;
     const release = (): void => {
       this.taken -= 1;
       this.#own.release();
@@ -69,8 +71,10 @@ export class CallPermits {
   }
 
   #borrow(): CallPermit | null {
-    const { executor, signals } = this.#context;
-    if (this.#borrowed >= this.#maxBorrowed || !executor.lend()) return null;
+    const { config, executor, signals } = this.#context;
+    const goesFirst = config.recovery.withinConcurrency && this.#borrowed < config.parking.concurrency;
+    if (executor.strands.hasReady && !goesFirst) return null;
+    if (this.#borrowed >= this.#maxBorrowed || !executor.lend(this.#waiter)) return null;
     this.#borrowed += 1;
     let isLent = true;
     const giveBack = (): void => {

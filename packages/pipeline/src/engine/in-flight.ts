@@ -140,7 +140,7 @@ export class InFlight {
   };
 
   readonly #sweep = (): void => {
-    const { executor, history, signals } = this.#context;
+    const { executor, history } = this.#context;
     const sweeps = this.#hasTimeout ? SWEEPS : HUNG_AFTER / HUNG_SWEEP_INTERVAL;
     for (const slot of this.#busy) {
       const { strand, ctx } = slot;
@@ -153,6 +153,6 @@ export class InFlight {
       timeOut(this.#context, event, ctx);
     }
     // Timed-out handlers no longer count against the concurrency.
-    if (this.#hasTimeout) signals.dispatch();
+    if (this.#hasTimeout) this.#context.advance();
   };
 }

@@ -209,3 +209,29 @@ describe('events that have overflowed', () => {
     expect(world.countOf('bad')).toBe(300);
   });
 });
+
+it.each([1, 3, 8])('overflowed keys share a concurrency of %i with the live keys', async (concurrency) => {
+  const world = await new World().start({ ...SMALL, concurrency });
+  const { holds } = world.session.executor;
+  const bad = keysOf('bad', 6);
+  let running = 0;
+  let most = 0;
+  world.behave = async () => {
+    most = Math.max(most, (running += 1));
+    await take(10);
+    running -= 1;
+  };
+  holds.add(bad);
+  world.put(bad, 50);
+  await pass(8_000);
+  expect(world.session.executor.parked.size).toBeGreaterThan(0);
+
+  holds.release(bad);
+  world.put(GOOD, 100 * concurrency);
+  await pass(5_000);
+  expect(world.countOf('good'), 'neither side starves').toBeGreaterThan(100);
+  expect(world.countOf('bad'), 'neither side starves').toBeGreaterThan(100);
+  await pass(30_000);
+  expect(world.isComplete).toBe(true);
+  expect(most).toBe(concurrency);
+});
