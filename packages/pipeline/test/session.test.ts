@@ -337,7 +337,9 @@ describe('an offset store that is away', () => {
     setup.store.answer = () =>
       Promise.reject(new StrandlineError('OFFSETS_UNAVAILABLE', 'Away.', 'Start it.', { transient: true }));
     setup.stream.give(events('abcdefgh'), 9);
-    await until('it is paused', () => setup.run.backpressure.reason === 'offsets');
+    // The dispatcher yields after 10 ms, so on a busy machine the log is paused before the handlers have run.
+    await until('it is paused', () => setup.run.backpressure.reason === 'offsets' && setup.seen.length >= 5);
+    await turn();
     expect(setup.seen).toHaveLength(5);
     expect(setup.stream.confirmed).toEqual([]);
     expect(setup.run.committer.unsaved).toBe(5);
