@@ -43,7 +43,7 @@ export interface ParkingOptions {
   readonly schedule: { readonly initialDelay: number; readonly maxDelay: number } | null;
   /**
    * Released keys that are handled at once, beside `concurrency`. Default: 4, and more while `concurrency` is not used up.
-   * If only `concurrency` is set, they run within that.
+   * If only `concurrency` is set, events that overflow by default run within that.
    */
   readonly concurrency: number;
   /** Starts with a changed key mapping although dead letters wait. The error `PIPELINE_KEY_MAPPING` gives the value. */

@@ -17,8 +17,8 @@ export interface RecoveryConfig {
   readonly isolates: boolean;
   /** Redelivery may use idle `concurrency` as well as `parking.concurrency`. */
   readonly borrows: boolean;
-  /** All redelivery counts against `concurrency`, so that overflow and slow retries do not exceed a limit that is set. */
-  readonly withinConcurrency: boolean;
+  /** Events that overflowed by default count against `concurrency`, as they would have had they stayed live. */
+  readonly overflowSharesConcurrency: boolean;
 }
 
 const DEFAULT_DELAYS = { initialDelay: 30_000, maxDelay: 900_000 };
@@ -31,7 +31,8 @@ export function recoveryOf(options: AnyPipelineOptions): RecoveryConfig {
     slowRetry: slowRetryOf(options, parking?.schedule),
     isolates: deadLetters !== undefined && maxPerKey === undefined && overflow !== 'pause' && keepsPolicy,
     borrows: parking?.concurrency === undefined,
-    withinConcurrency: concurrency !== undefined && parking?.concurrency === undefined,
+    overflowSharesConcurrency:
+      concurrency !== undefined && parking?.concurrency === undefined && overflow === undefined,
   };
 }
 

@@ -8,17 +8,20 @@ export interface CallPermit {
   readonly release: () => void;
 }
 
+/** Whether a call may run beside `concurrency`. */
+type CallLimit = 'beside' | 'within';
+
 /**
  * Limits the handler calls for dead letters. They have `parking.concurrency` permits of their own. Unless the user has set
  * that, they also borrow idle ones from the live keys, so that keys do not run slower because they have overflowed.
- * Where the user has set only `concurrency`, all their permits are borrowed, the first few even while live keys wait.
+ * A call that must stay within `concurrency` only borrows, and the first few such calls do so even while live keys wait.
  */
 export class CallPermits {
   readonly #context: SessionContext;
   readonly #own: Permits;
   /** Leaves the live keys some permits. */
-  readonly #maxBorrowed: number;
-  readonly #waiting: ((permit: CallPermit | null) => void)[] = [];
+  readonly #maxBorrowed: Readonly<Record<CallLimit, number>>;
+  readonly #waiting: Record<CallLimit, ((permit: CallPermit | null) => void)[]> = { beside: [], within: [] };
   readonly #waiter: PermitWaiter = {
     wake: () => {
       this.serve();
@@ -35,33 +38,39 @@ export class CallPermits {
     this.#stopping = stopping;
     this.#own = context.shared?.releases ?? new Permits(parking.concurrency);
     const spare = recovery.borrows ? concurrency - parking.concurrency : 0;
-    this.#maxBorrowed = recovery.withinConcurrency ? Math.max(spare, Math.ceil(concurrency / 2)) : spare;
+    this.#maxBorrowed = { beside: spare, within: Math.max(spare, Math.ceil(concurrency / 2)) };
     stopping.addEventListener('abort', () => {
-      for (const grant of this.#waiting.splice(0)) grant(null);
+      for (const grant of Object.values(this.#waiting).flatMap((queue) => queue.splice(0))) grant(null);
     });
   }
 
   /** Resolves in order of arrival, and with null when the session stops. */
-  acquire(): Promise<CallPermit | null> {
+  acquire(limit: CallLimit): Promise<CallPermit | null> {
     if (this.#stopping.aborted) return Promise.resolve(null);
     return new Promise((grant) => {
-      this.#waiting.push(grant);
+      this.#waiting[limit].push(grant);
       this.serve();
     });
   }
 
   /** Grants the permits that are free now. */
   serve(): void {
-    while (this.#waiting.length > 0) {
-      const permit = this.#takeOwn() ?? this.#borrow();
+    this.#grant('beside');
+    this.#grant('within');
+  }
+
+  #grant(limit: CallLimit): void {
+    const queue = this.#waiting[limit];
+    while (queue.length > 0) {
+      const permit = (limit === 'beside' ? this.#takeOwn() : null) ?? this.#borrow(limit);
       if (permit === null) return;
       this.taken += 1;
-      this.#waiting.shift()?.(permit);
+      queue.shift()?.(permit);
     }
   }
 
   #takeOwn(): CallPermit | null {
-    if (this.#context.config.recovery.withinConcurrency || !this.#own.acquire(this.#waiter)) return null;
+    if (!this.#own.acquire(this.#waiter)) return null;
     const release = (): void => {
       this.taken -= 1;
       this.#own.release();
@@ -70,11 +79,11 @@ export class CallPermits {
     return { timedOut: () => undefined, release };
   }
 
-  #borrow(): CallPermit | null {
+  #borrow(limit: CallLimit): CallPermit | null {
     const { config, executor, signals } = this.#context;
-    const goesFirst = config.recovery.withinConcurrency && this.#borrowed < config.parking.concurrency;
+    const goesFirst = limit === 'within' && this.#borrowed < config.parking.concurrency;
     if (executor.strands.hasReady && !goesFirst) return null;
-    if (this.#borrowed >= this.#maxBorrowed || !executor.lend(this.#waiter)) return null;
+    if (this.#borrowed >= this.#maxBorrowed[limit] || !executor.lend(this.#waiter)) return null;
     this.#borrowed += 1;
     let isLent = true;
     const giveBack = (): void => {

@@ -37,7 +37,9 @@ export class LetterCaller {
   }
 
   async call(letters: Letters, attempt: number): Promise<CallOutcome> {
-    const permit = await this.permits.acquire();
+    const shares =
+      this.#context.config.recovery.overflowSharesConcurrency && letters[0].reason === 'overflow';
+    const permit = await this.permits.acquire(shares ? 'within' : 'beside');
     if (permit === null) return 'stopped';
     try {
       return await this.#callPermitted(letters, attempt, permit);

@@ -25,8 +25,7 @@ it('releases more keys than one poll lists without waiting for the next poll', a
 
 it.each<[Options, number]>([
   [{}, 32],
-  [{ concurrency: 4 }, 2],
-  [{ concurrency: 10 }, 6],
+  [{ concurrency: 2 }, 4],
   [{ parking: { concurrency: 3 } }, 3],
 ])('with %j makes %i calls at once', async (options, most) => {
   const world = await parked(keysOf('k', 100), options);
