@@ -110,6 +110,11 @@ export class GroupingLog implements Logger {
     this.#groups = groups;
   }
 
+  /** For a handler's own lines. */
+  get ungrouped(): Logger {
+    return this.#log;
+  }
+
   debug(fields: object, message: string): void {
     this.#log.debug(fields, message);
   }

@@ -1,4 +1,5 @@
 import type { Logger } from '@strandline/core';
+import { GroupingLog } from '../telemetry/grouping-log.js';
 import { restoreThrown } from './crossing/thrown.js';
 import { LEVELS, type LineMessage } from './messages.js';
 
@@ -12,10 +13,6 @@ export function wantedLevels(log: Logger): number {
 /** Writes a thread's line to the log of the main thread. */
 export function writeLine(log: Logger, { level, fields, errors, message }: LineMessage): void {
   const restored = Object.entries(errors).map(([name, text]) => [name, restoreThrown(text)] as const);
-  // A key's own logger, as `ctx.log` is in the main thread: its lines are not grouped.
-  const { key, ...rest } = fields;
-  (key === undefined ? log : log.child({ key }))[level](
-    { ...rest, ...Object.fromEntries(restored) },
-    message,
-  );
+  const target = log instanceof GroupingLog ? log.ungrouped : log;
+  target[level]({ ...fields, ...Object.fromEntries(restored) }, message);
 }
