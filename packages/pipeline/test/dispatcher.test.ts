@@ -26,19 +26,24 @@ interface Batched {
   readonly handle: BatchHandler;
 }
 
+interface SetupOptions {
+  concurrency?: number;
+  retry?: RetryPolicy;
+  handlerTimeout?: number;
+  /** Otherwise the dispatcher never yields, so that a pause of the process cannot change the result. */
+  yields?: boolean;
+}
+
 class Setup {
   readonly kept = keptLog();
   readonly executor: Executor;
   readonly dispatcher: Dispatcher;
   settledCalls = 0;
 
-  constructor(
-    handle: Handler,
-    options: { concurrency?: number; retry?: RetryPolicy; handlerTimeout?: number } = {},
-    batch?: Batched,
-  ) {
+  constructor(handle: Handler, { yields = false, ...options }: SetupOptions = {}, batch?: Batched) {
     const common = { name: 'shop', source: noSource, offsets: new FakeStore(), retry: STEADY, ...options };
-    const config = configure(batch === undefined ? { ...common, handle } : { ...common, ...batch });
+    const parsed = configure(batch === undefined ? { ...common, handle } : { ...common, ...batch });
+    const config = yields ? parsed : { ...parsed, dispatchSlice: Infinity };
     const context = new SessionContext(
       { config, stream: new ScriptedStream(offsetAt(0)), log: this.kept.log },
       {
@@ -324,7 +329,7 @@ describe('the event loop', () => {
         done += 1;
         return result();
       },
-      { concurrency: 8 },
+      { concurrency: 8, yields: true },
     );
     for (let n = 1; n <= 200; n += 1) setup.executor.admit(event(`k${String(n % 50)}`, n));
     const seenAt: number[] = [];
@@ -339,9 +344,12 @@ describe('the event loop', () => {
   });
 
   it('a slice that has ended goes on by itself', async () => {
-    const setup = new Setup(() => {
-      burn(1);
-    });
+    const setup = new Setup(
+      () => {
+        burn(1);
+      },
+      { yields: true },
+    );
     for (let n = 1; n <= 100; n += 1) setup.executor.admit(event('a', n));
     setup.dispatcher.pump();
     expect(setup.executor.progress.watermark).not.toBe(position(100));

@@ -235,8 +235,9 @@ export const noSource: Source = {
   inspect: () => Promise.reject(new Error('this test inspects no source')),
 };
 
+/** The dispatcher never yields, so that a pause of the process cannot change the order of a test's steps. */
 export function pipelineConfig(overrides: Partial<PipelineOptions> = {}): PipelineConfig {
-  return configure({
+  const config = configure({
     name: 'shop',
     source: noSource,
     offsets: new FakeStore(),
@@ -245,6 +246,7 @@ export function pipelineConfig(overrides: Partial<PipelineOptions> = {}): Pipeli
     handle: () => undefined,
     ...overrides,
   });
+  return { ...config, dispatchSlice: Infinity };
 }
 
 export function executorFor(config: PipelineConfig, start = 0): Executor {

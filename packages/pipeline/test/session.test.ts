@@ -6,7 +6,7 @@ import {
   type Offset,
   type OutboxEvent,
 } from '@strandline/core';
-import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import type { Handler, PipelineOptions } from '../src/config/options.js';
 import { Session } from '../src/session/session.js';
 import {
@@ -153,11 +153,6 @@ describe('reading', () => {
   });
 
   it.each([1, 3])('waits for what can be handled at once, however few keys: of %i', async (keys) => {
-    // Handlers give way after ten milliseconds, which on a busy machine pass at any place: here they never do.
-    const clock = vi.spyOn(Date, 'now').mockReturnValue(Date.now());
-    onTestFinished(() => {
-      clock.mockRestore();
-    });
     let most = 0;
     const setup: Setup = new Setup(() => {
       most = Math.max(most, setup.run.executor.progress.unsettled);
@@ -337,9 +332,7 @@ describe('an offset store that is away', () => {
     setup.store.answer = () =>
       Promise.reject(new StrandlineError('OFFSETS_UNAVAILABLE', 'Away.', 'Start it.', { transient: true }));
     setup.stream.give(events('abcdefgh'), 9);
-    // The dispatcher yields after 10 ms, so on a busy machine the log is paused before the handlers have run.
-    await until('it is paused', () => setup.run.backpressure.reason === 'offsets' && setup.seen.length >= 5);
-    await turn();
+    await until('it is paused', () => setup.run.backpressure.reason === 'offsets');
     expect(setup.seen).toHaveLength(5);
     expect(setup.stream.confirmed).toEqual([]);
     expect(setup.run.committer.unsaved).toBe(5);

@@ -28,6 +28,7 @@ export function configure(options: AnyPipelineOptions): PipelineConfig {
     source: isPartitioned(source) ? new AggregateLog(source) : source,
     partitioned: isPartitioned(source) ? source : undefined,
     threads: pool,
+    dispatchSlice: 10,
     rateLimiter: parsed.rateLimit === undefined ? undefined : new RateLimiter(parsed.rateLimit),
     // Bound, so that `this` works in them. A bound function has no properties, so the parts come from the originals.
     handle: handle.bind(options),

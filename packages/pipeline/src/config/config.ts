@@ -41,6 +41,8 @@ export interface PipelineConfig extends BreakerConfig {
   readonly deadLetters: DeadLetterStore | undefined;
   readonly parking: ParkingOptions;
   readonly recovery: RecoveryConfig;
+  /** Milliseconds for which handlers may be started without yielding to sockets and timers. Not an option. */
+  readonly dispatchSlice: number;
   /** Infinity for none. */
   readonly handlerTimeout: number;
   readonly maxPerKey: number;

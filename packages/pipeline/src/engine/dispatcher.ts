@@ -9,9 +9,6 @@ import { NOT_CALLED, type AnyHandler } from './handlers.js';
 import { InFlight } from './in-flight.js';
 import type { SessionContext } from './session-context.js';
 
-/** Milliseconds for which handlers may be started without yielding to sockets and timers. */
-const SLICE = 10;
-
 /** Applies the failure policy to a strand that is out of retries. */
 export type OnExhausted = (strand: Strand, error: unknown) => void;
 
@@ -66,14 +63,14 @@ export class Dispatcher {
   }
 
   #startCalls(): void {
-    const { executor, guard } = this.#context;
+    const { config, executor, guard } = this.#context;
     if (this.#sliceStart === 0) this.#openSlice();
     while (this.#taking) {
       // The only clock read of a call: the guard, the slice and telemetry share it.
       const wall = Date.now();
       if (guard.unconfirmedAt(wall)) break;
       // A clock that was set back ends the slice too.
-      if (Math.abs(wall - this.#sliceStart) > SLICE) {
+      if (Math.abs(wall - this.#sliceStart) > config.dispatchSlice) {
         this.#yielded = true;
         break;
       }

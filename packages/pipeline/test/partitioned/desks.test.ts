@@ -124,7 +124,7 @@ describe('the strands of a pipeline over partitions', () => {
     world.group.append(0, 'a', 'a', 'a', 'a', 'd');
     world.group.append(1, 'b', 'b', 'b', 'e');
     world.group.append(2, 'c', 'c', 'f');
-    await until('all are here', () => pipeline.status().unsettled === 12);
+    await until('all are here', () => pipeline.status().unsettled === 12 && pipeline.status().running === 6);
     const { strands, live, next } = await pipeline.strands({ sort: 'depth', limit: 2 });
     expect([strands.map(({ key }) => key), live]).toEqual([['a', 'b'], 6]);
     const rest = await pipeline.strands({ sort: 'depth', limit: 9, after: next ?? '' });

@@ -60,7 +60,7 @@ describe('what partitions of one process share', () => {
     world.hold();
     const { pipeline } = await world.started([0, 1], { concurrency: 100, window: { events: 16 } });
     world.group.append(0, ...keys(0, 100));
-    await until('it is full', () => pipeline.status().paused === 'window');
+    await until('it is full', () => pipeline.status().paused === 'window' && pipeline.status().running >= 12);
     expect(pipeline.status()).toMatchObject({ unsettled: 12, window: { events: 16 } });
     world.handle = () => undefined;
     world.group.append(1, ...keys(1, 100));
