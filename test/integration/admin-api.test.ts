@@ -297,10 +297,12 @@ test('a standby and an idle owner are not ready while the offset store is away, 
     return found.every((status) => status === 503);
   });
   for (const shop of [owner, standby]) {
-    const { status, body } = await shop.post('/pipelines/orders/keys/hold', { key: 'a' });
+    const { status, body } = await shop.post('/pipelines/orders/bookmarks', { name: 'b' });
     expect([status, body.code]).toEqual([503, 'OFFSETS_UNAVAILABLE']);
     expect((await shop.get('/audit')).body.entries).toMatchObject([{ outcome: 'OFFSETS_UNAVAILABLE' }]);
   }
+  // Holds are in the SQL store.
+  expect((await standby.post('/pipelines/orders/keys/hold', { key: 'a' })).status).toBe(200);
   // What the owner knows by itself is told all the same.
   expect((await owner.get('/pipelines/orders/strands')).status).toBe(200);
   expect((await owner.get('/pipelines/orders/key?key=a')).status).toBe(200);

@@ -242,14 +242,14 @@ describe('a pipeline on a topic of Kafka', () => {
     expect(status).toMatch(/^shop {2}running in 1 process\n/);
     expect(status).toMatch(/ saved +0:1 1:2, .* epoch 1\n/);
     expect(status).toMatch(/ lag +0 events, 0 s\n/);
-    expect(status).not.toContain('!');
-    await says('status');
+    expect(status).toMatch(/^[^!]*! 1 key parked[^!]*$/);
+    expect((await folder.ask(['status'])).code).toBe(1);
     const shown = await says('offsets', 'show');
     expect(shown).toMatch(/^watermark +0:1 1:2$/m);
     expect(shown).toMatch(/^log begins after +0:-1 1:-1$/m);
     expect(shown).toMatch(/^can be read on +yes$/m);
 
-    expect(await says('bookmark', 'create', 'here')).toBe('here is 0:1 1:2 of shop\n');
+    expect(await says('bookmark', 'create', 'here')).toMatch(/^here is 0:1 1:2 of shop\n/);
     await shop.produce([0, 'a'], [1, 'c'], [1, 'd']);
     expect(await says('bookmark', 'list')).toMatch(/^here .* 0:1 1:2$/m);
     const counted = await says('replay', '--from', 'here', '--dry-run');
