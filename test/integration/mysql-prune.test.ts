@@ -210,7 +210,9 @@ describe.each(['mysql', 'mariadb'] as const)('settled rows are deleted on %s, an
     const old = { keep: 3_600_000 };
     const remake = async (columns: string, ...rows: string[]): Promise<void> => {
       await db.pool.query('DROP TABLE IF EXISTS outbox');
-      await db.pool.query(`CREATE TABLE outbox (\`key\` varchar(9), payload text, ${columns})`);
+      // The mapped id column must exist, whatever the primary key is.
+      const id = columns.startsWith('id ') ? '' : 'id int invisible, ';
+      await db.pool.query(`CREATE TABLE outbox (\`key\` varchar(9), payload text, ${id}${columns})`);
       for (const row of rows) await db.pool.query(`INSERT INTO outbox VALUES ('k', '{}', ${row})`);
     };
     const ago = (minutes: number): string => `utc_timestamp() - interval ${String(minutes)} minute`;

@@ -57,7 +57,7 @@ export function ErrorGroups({ pipeline }: { readonly pipeline: string }): JSX.El
                   {count(parked)}
                 </td>
                 <td data-label="Example">
-                  <a href={href({ view: 'key', pipeline, key })} aria-label={`Example: ${key}`}>
+                  <a href={href({ view: 'key', pipeline, key })}>
                     <KeyText text={key} />
                   </a>
                 </td>
