@@ -154,14 +154,17 @@ describe.each(['postgres', 'mysql'] as const)('the console on %s', (kind) => {
       kind === 'mysql' ? 'nul\\u0000end' : 'long-xxx',
     ];
     for (const text of seen) {
-      await page.getByRole('link', { name: text }).click();
+      await page.getByRole('link', { name: text }).first().click();
       await page.getByRole('heading', { level: 1 }).getByText(text).waitFor();
       await button(page.getByRole('main'), 'Payload', false).click();
       await page.locator('pre').getByText(HOSTILE.replaceAll('"', '\\"')).waitFor();
       expect(await fitsOnPhone(page)).toBe(true);
       await page.goBack();
     }
-    await page.getByRole('link', { name: seen[2] ?? '' }).click();
+    await page
+      .getByRole('link', { name: seen[2] ?? '' })
+      .first()
+      .click();
     stage.broken.delete(odd);
     await page.getByRole('button', { name: /^Retry now: / }).click();
     await waitUntil('it is handled', () => stage.timesHandled(odd) === 1);

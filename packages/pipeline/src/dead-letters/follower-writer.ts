@@ -31,7 +31,7 @@ export class FollowerWriter {
 
   /** Parked keys for which the table has no capacity. */
   get fullKeys(): readonly string[] {
-    return [...this.#full];
+    return [...this.#full].sort();
   }
 
   /** Overflowing keys of which the table has taken nothing. It does not list them as released, but they may be live again. */
