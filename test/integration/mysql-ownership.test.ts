@@ -156,6 +156,20 @@ test.each(['mysql', 'mariadb'] as const)(
   },
 );
 
+test('a former owner whose dump breaks before it hears of its lock does not evict the new owner', async () => {
+  await using outbox = await testOutbox('mysql');
+  await using proxy = await TcpProxy.start(outbox.url);
+  await using pipelines = new Pipelines(outbox, 'evicting');
+  const source = { url: proxy.url, silenceTimeout: 2_000, reconnect: { initialDelay: 10, maxDelay: 10 } };
+  const former = await pipelines.start(() => undefined, { source });
+  const newer = await pipelines.start(() => undefined);
+  proxy.freeze('sql');
+  await outbox.sessionsOf('evicting').end('owner', 'log');
+  await waitUntil('the former one stands by', () => former.status().state === 'standby');
+  await waitUntil('the other one has taken over', () => newer.status().state === 'running');
+  expect(newer.status().source?.reconnects).toBe(0);
+});
+
 /** The server has its answer for nobody: the lock is given to a connection behind which there is no process any more. */
 test.each(['mysql', 'mariadb'] as const)(
   '%s: a standby that was cut off while it waited is given the lock, and does not keep it from the others',

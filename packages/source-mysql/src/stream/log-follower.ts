@@ -24,6 +24,8 @@ export interface FollowRequest {
   readonly connected: ConnectedLog | null;
   /** Asked before each batch and each connect. Throws when nothing more may be read. */
   readonly check: () => void;
+  /** Awaited before each reconnect. Rejects when nothing more may be read. */
+  readonly confirm?: () => Promise<void>;
   /** What to throw for a failure that no retry heals. */
   readonly explain: (error: unknown) => Promise<unknown>;
 }
@@ -204,6 +206,7 @@ export class LogFollower {
       live.log.warn({ reason, delay: Math.round(delay) }, 'lost the dump of the binlog: connecting again');
       try {
         await sleep(delay, undefined, { signal: this.#closing.signal });
+        await this.#request.confirm?.();
         await this.#connect();
         break;
       } catch (next) {

@@ -60,6 +60,8 @@ export class MysqlStream implements SourceStream {
       check: () => {
         this.lost.throwIfAborted();
       },
+      // A former owner's dump would evict the new owner's, which has the same server id.
+      confirm: () => ownership.confirm(),
       explain: async (error) => {
         // A process that stood still can hear first that the next owner's reader has taken the place of its own.
         await ownership.confirm();
