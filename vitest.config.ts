@@ -93,7 +93,7 @@ class LongOnesFirst extends BaseSequencer {
   }
 }
 
-/** The test of each promise in docs/promises.md. */
+/** The test of each promise in docs/reference/promises.md. */
 const promises = [
   'completeness',
   'late-commits',

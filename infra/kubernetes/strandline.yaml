@@ -1,5 +1,5 @@
 # Two processes of the same pipelines: one works, the other stands by and takes over within two seconds of the first one's
-# end. See docs/deploying.md. Before:
+# end. See docs/guides/deploying.md. Before:
 #
 #   kubectl create secret generic strandline --from-literal=DATABASE_URL=… --from-literal=REDIS_URL=…
 #   kubectl create configmap strandline --from-file=strandline.config.ts

@@ -1,4 +1,4 @@
-# Alerts about pipelines. What to do for each: docs/observing.md. Durations and limits are a start: set them to what your
+# Alerts about pipelines. What to do for each: docs/reference/observing.md. Durations and limits are a start: set them to what your
 # events may wait.
 groups:
   - name: strandline

@@ -19,11 +19,11 @@ function checksInCode(): string[] {
 
 /** Every check in the tables of the page: rows that begin with its name. */
 function checksInDocs(): string[] {
-  const page = readFileSync(path.join(root, 'docs/doctor.md'), 'utf8');
+  const page = readFileSync(path.join(root, 'docs/reference/doctor.md'), 'utf8');
   return [...page.matchAll(/^\| `([a-z0-9]+(?:-[a-z0-9]+)+)` +\|/gm)].map(([, name = '']) => name);
 }
 
-test('docs/doctor.md lists the checks of strandline doctor, each once, and no others', () => {
+test('docs/reference/doctor.md lists the checks of strandline doctor, each once, and no others', () => {
   const documented = checksInDocs();
   expect(documented.toSorted()).toEqual([...new Set(documented)].toSorted());
   expect(documented.toSorted()).toEqual([...new Set(checksInCode())].toSorted());

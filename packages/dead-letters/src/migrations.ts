@@ -18,7 +18,7 @@ function ofOwner(namespace: Namespace): string {
   return `pipeline = (select id from ${tableName(namespace, 'letter_owners')} where pipeline_hash = ?)`;
 }
 
-/** The history of the tables. The last number is `VERSION`; docs/upgrading.md says how to add one. */
+/** The history of the tables. The last number is `VERSION`; docs/reference/upgrading.md says how to add one. */
 function migrationsOf(tables: Tables): readonly Migration[] {
   const { dialect, prefix, letters } = tables;
   return [

@@ -344,8 +344,8 @@ describe('what is written about the metrics', () => {
     expect(used.filter((name) => !series.has(name))).toEqual([]);
   });
 
-  it('the table of docs/observing.md has each of them, with its kind and its labels', () => {
-    const rows = readFileSync(path.join(root, 'docs/observing.md'), 'utf8')
+  it('the table of docs/reference/observing.md has each of them, with its kind and its labels', () => {
+    const rows = readFileSync(path.join(root, 'docs/reference/observing.md'), 'utf8')
       .split('\n')
       .map((line) => /^\| `(strandline_\w+)` +\| (\w+) +\| (.*?) +\|/.exec(line))
       .flatMap((match) => (match === null ? [] : [match.slice(1)]));

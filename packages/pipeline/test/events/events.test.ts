@@ -310,9 +310,12 @@ describe('what is told beside turns', () => {
     expect(pipeline.totals()).toMatchObject({ admitted: 0, settled: 0 });
   });
 
-  it('by the channels that docs/observing.md has, and by no other', () => {
+  it('by the channels that docs/reference/observing.md has, and by no other', () => {
     heard = hearAll('told');
-    const text = readFileSync(path.resolve(import.meta.dirname, '../../../../docs/observing.md'), 'utf8');
+    const text = readFileSync(
+      path.resolve(import.meta.dirname, '../../../../docs/reference/observing.md'),
+      'utf8',
+    );
     const written = [...text.matchAll(/^\| `(strandline:[a-z:]+)`/gm)].map(([, name]) => name);
     expect(written).toEqual(Object.keys(CHANNELS));
   });

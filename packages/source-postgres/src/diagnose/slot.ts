@@ -204,7 +204,7 @@ function failoverVerdict({
   if (ours.failover === null) {
     return warn(
       `there is ${seen}, and PostgreSQL ${server.versionText} does not bring slots along`,
-      'Upgrade to PostgreSQL 17; until then stop writers before a planned failover, and see docs/postgres.md for an unplanned one.',
+      'Upgrade to PostgreSQL 17; until then stop writers before a planned failover, and see docs/guides/postgres.md for an unplanned one.',
     );
   }
   if (ours.failover) return pass(`there is ${seen}, and ${name} is a failover slot`);

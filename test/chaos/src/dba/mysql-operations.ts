@@ -58,7 +58,7 @@ export const MYSQL_OPERATIONS: Catalog<MysqlCluster> = {
       ...statements(asStatement(`insert into outbox ${MANUAL_ROW}`)),
       stops: ['MYSQL_STATEMENT'],
     },
-    // A limit (docs/mysql.md): nothing is missing, but this role cannot rule out a trigger that writes the outbox.
+    // A limit (docs/guides/mysql.md): nothing is missing, but this role cannot rule out a trigger that writes the outbox.
     'statement-beside-outbox': {
       ...statements(asStatement('replace into orders values (1)')),
       stops: ['MYSQL_STATEMENT'],
