@@ -164,7 +164,7 @@ describe.each(['mysql', 'mariadb'] as const)('%s: a connection that is dead with
     await run.history.untilSucceeded(1);
     proxy.freeze('replication');
     await insertMysqlRows(db.pool, rowsOf('k', 'k'));
-    await run.history.untilSucceeded(3, 10_000);
+    await run.history.untilSucceeded(3);
     expect(run.history.ids('started').length).toBe(3);
     expect(reconnects(run.pipeline)).toBe(1);
     expect(run.pipeline.status().epoch, 'it was the owner all along').toBe(1);
@@ -197,6 +197,21 @@ describe.each(['mysql', 'mariadb'] as const)('%s: a connection that is dead with
     expect(judge(await witness.events(), run.history.entries, { placeOf: mysqlPlaceOf })).toEqual(onceEach);
   });
 
+  test('does not block the next owner when the server is stuck writing to it', async () => {
+    await using db = await testMysqlDatabase(kind);
+    await createMysqlOutbox(db);
+    await using proxy = await TcpProxy.start(db.url);
+    await using run = await running(mysqlOutboxSource(proxy.url), { source: deadline });
+    proxy.freeze('all');
+    // More than the socket buffers hold.
+    await db.pool.query('CREATE TABLE filler (bytes longblob)');
+    for (let row = 0; row < 16; row += 1)
+      await db.pool.query(`INSERT INTO filler VALUES (repeat('x', 1000000))`);
+    await insertMysqlRows(db.pool, rowsOf('k'));
+    await run.history.untilSucceeded(1);
+    expect(run.pipeline.status().epoch).toBeGreaterThan(1);
+  });
+
   test.each(['sql', 'all'] as const)(
     'loses the ownership when it is the one that holds the lock, and has it again once the server lets go: %s sessions',
     async (which) => {
@@ -211,7 +226,7 @@ describe.each(['mysql', 'mariadb'] as const)('%s: a connection that is dead with
       await waitUntil('it is lost', () => run.log.has('lost the ownership'));
       expect(run.pipeline.status().epoch).toBe(1);
       await insertMysqlRows(db.pool, rowsOf('k', 'k'));
-      await run.history.untilSucceeded(3, 15_000);
+      await run.history.untilSucceeded(3);
       expect(run.history.ids('started').length).toBe(3);
       expect(run.pipeline.status().epoch).toBe(2);
     },

@@ -2,6 +2,7 @@ import type { Socket } from 'node:net';
 import ZongJi from '@vlasky/zongji';
 import type { Connection, ConnectionOptions } from 'mysql2';
 import type { BinlogEvent } from './binlog-events.js';
+import { killBlockedDumps } from './blocked-dumps.js';
 import { CHECKSUM_LENGTH } from './checksum.js';
 import { DumpReader, type PacketLibrary } from './dump-reader.js';
 import { layoutMismatch } from './log-errors.js';
@@ -31,10 +32,9 @@ export interface BinlogStart {
 }
 
 /** What mysql2's connection has beyond its public types, and zongji relies on too. */
-interface RawConnection extends Omit<Connection, 'sequenceId' | 'threadId'> {
+interface RawConnection extends Omit<Connection, 'sequenceId'> {
   readonly stream: Socket;
   sequenceId: number;
-  threadId: number | null;
   _paused?: boolean;
   handlePacket(packet?: RawPacket): void;
   pause(): void;
@@ -45,6 +45,8 @@ interface RawConnection extends Omit<Connection, 'sequenceId' | 'threadId'> {
 interface RawZongji {
   readonly useChecksum: boolean;
   readonly isMariaDb: boolean;
+  /** Its second connection, for queries. */
+  readonly ctrlConnection: Connection;
   /** Its table filter. The public option takes fixed names, which cannot follow a rename. */
   _skipSchema: (schema: string, table: string) => boolean;
   readonly tableMap: Record<number, unknown>;
@@ -57,6 +59,9 @@ interface RawZongji {
 
 /** zongji's error, which has no code, for a table map with more columns than the catalog. */
 const COLUMN_DROPPED = 'schema changed between binlog event and metadata fetch';
+
+/** Milliseconds. */
+const LONGEST_CHECK_INTERVAL = 1_000;
 
 const EOF_MARKER = 0xfe;
 const EOF_LENGTH = 9;
@@ -116,9 +121,13 @@ export class BinlogConnection {
     this.#zongji.once('ready', () => {
       this.#prepare(start);
     });
-    this.#timer = setInterval(() => {
-      this.#checkSilence(start.silenceTimeout);
-    }, start.silenceTimeout / 4);
+    this.#timer = setInterval(
+      () => {
+        this.#checkSilence(start.silenceTimeout);
+        this.#unblockStart();
+      },
+      Math.min(start.silenceTimeout / 4, LONGEST_CHECK_INTERVAL),
+    );
     this.#raw._skipSchema = (schema, table) => !start.wants(schema, table);
     this.#zongji.start({
       serverId: start.serverId,
@@ -129,11 +138,6 @@ export class BinlogConnection {
       excludeEvents: ['updaterows', 'deleterows', 'partialupdaterows'],
     });
     await begun;
-  }
-
-  /** The server's id of the session, to end it from elsewhere. */
-  get threadId(): number | null {
-    return this.#connection?.threadId ?? null;
   }
 
   get paused(): boolean {
@@ -182,6 +186,13 @@ export class BinlogConnection {
     const silence = now - this.#heardAt;
     if (silence < silenceTimeout) return;
     this.fail(new Error(`Connection lost: no word from the server for ${String(Math.round(silence))} ms`));
+  }
+
+  /** A dump that was requested and has not begun may be waiting for its predecessor. */
+  #unblockStart(): void {
+    if (this.#ended || this.#hasBegun || this.#connection === null || !this.#raw.isMariaDb) return;
+    // After a failure the next check tries again, until the silence ends this connection.
+    killBlockedDumps(this.#raw.ctrlConnection).catch(() => undefined);
   }
 
   /** The server has accepted the dump. What it sends next may have to wait. */
