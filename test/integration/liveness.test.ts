@@ -127,7 +127,7 @@ describe('a connection that is dead without a word is given up, and the stream g
     await run.history.untilSucceeded(1);
     proxy.freeze(kind);
     await insertRows(db.pool, rowsOf('k', 'k'));
-    await run.history.untilSucceeded(3, 10_000);
+    await run.history.untilSucceeded(3);
     expect(run.history.ids('started').length).toBe(3);
     expect(reconnects(run.pipeline)).toBe(1);
   });
@@ -205,7 +205,7 @@ describe('a connection that is dead without a word is given up, and the stream g
       [db.slot()],
     );
     await insertRows(db.pool, rowsOf('k'));
-    await run.history.untilSucceeded(1, 10_000);
+    await run.history.untilSucceeded(1);
     expect(run.history.ids('started').length).toBe(1);
     expect(run.log.count('connecting again'), 'in vain once').toBeGreaterThanOrEqual(2);
   });

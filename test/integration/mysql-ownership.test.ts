@@ -40,7 +40,7 @@ test.each(['mysql', 'mariadb'] as const)(
     await history.until('A runs', () => history.isRunning('k1', 1));
 
     await outbox.sessionsOf('owner').end('owner');
-    await waitUntil('the handler is told', () => aborted.includes('k1'), { deadlineMs: 2_000 });
+    await waitUntil('the handler is told', () => aborted.includes('k1'));
     // It does not listen. Nothing of its key may start before it has ended, however long that takes.
     await watchFor(1_000, 'only the first handler of k1 has started', () => history.ofKey('k1').length === 1);
     expect(pipeline.status().epoch).toBe(1);
@@ -91,7 +91,7 @@ test.each(['mysql', 'mariadb'] as const)(
     await waitUntil('the window is full', () => owner.status().paused === 'window');
     expect(seen).toHaveLength(2);
     await outbox.sessionsOf('full').end('owner');
-    await waitUntil('those that run are told', () => told.length === 2, { deadlineMs: 2_000 });
+    await waitUntil('those that run are told', () => told.length === 2);
     await waitUntil('the other process has taken over', () => seenNext.length === 2);
     end.abort();
     await waitUntil('it stands by', () => owner.status().state === 'standby');
@@ -115,7 +115,7 @@ test.each(['mysql', 'mariadb'] as const)(
     });
     try {
       await outbox.sessionsOf('losing').end('owner');
-      await waitUntil('it is told', () => stream.lost.aborted, { deadlineMs: 2_000 });
+      await waitUntil('it is told', () => stream.lost.aborted);
       expect(stream.lost.reason).toBeInstanceOf(OwnershipLostError);
       await expect(stream.read()[Symbol.asyncIterator]().next()).rejects.toBe(stream.lost.reason);
     } finally {

@@ -114,26 +114,27 @@ describe('the rows that are there, and then the stream', () => {
 
   test('are read, and a large transaction behind them, whatever limits the database sets for a transaction', async () => {
     await using app = await App.create();
+    // The test's own two sessions are older than the limits.
+    const open = await app.db.pool.connect();
+    await insertRows(app.db.pool, rowsInTurn(1_500, 20));
     // transaction_timeout came with version 17.
     await app.sql(`DO $$ BEGIN IF current_setting('server_version_num')::int >= 170000 THEN
-      EXECUTE format('ALTER DATABASE %I SET transaction_timeout = ''200ms''', current_database()); END IF; END $$`);
-    await app.sql(`ALTER DATABASE ${app.db.name} SET idle_in_transaction_session_timeout = '200ms'`);
-    await insertRows(app.db.pool, rowsInTurn(1_500, 20));
+      EXECUTE format('ALTER DATABASE %I SET transaction_timeout = ''1s''', current_database()); END IF; END $$`);
+    await app.sql(`ALTER DATABASE ${app.db.name} SET idle_in_transaction_session_timeout = '1s'`);
     await app.sql(`ALTER DATABASE ${app.db.name} SET lock_timeout = '50ms'`);
-    const open = await app.db.pool.connect();
     await open.query('BEGIN');
     await insertRows(open, rowsOf('k0'));
-    // Snapshot and transaction take a second each at this pace, and the latter is more than buffers hold.
+    // Snapshot and transaction take more than a second each at this pace, and the latter is more than buffers hold.
     const pipeline = app.pipeline(
       { start: 'snapshot' },
       { window: { events: 50 }, handle: () => new Promise((resolve) => setTimeout(resolve, 20)) },
     );
     const started = pipeline.start();
     await app.db.waitFor('slot creation waits', SLOT_CREATION_WAITS);
-    await watchFor(200, 'it goes on waiting', async () => {
-      const { rows } = await app.db.pool.query<{ exists: boolean }>(SLOT_CREATION_WAITS);
-      return rows[0]?.exists === true;
-    });
+    await app.db.waitFor(
+      'slot creation has outlasted the limits',
+      `${SLOT_CREATION_WAITS.slice(0, -1)} AND now() - query_start > '1.1s')`,
+    );
     await open.query('COMMIT');
     open.release();
     await started;
@@ -141,7 +142,7 @@ describe('the rows that are there, and then the stream', () => {
       app.db.pool,
       rowsInTurn(6_000, 2_000).map(({ key }) => ({ key, payload: 'x'.repeat(5_000) })),
     );
-    await app.untilHandled(2_500);
+    await app.untilHandled(3_500);
     expect(pipeline.status()).toMatchObject({ state: 'running', source: { reconnects: 0 } });
     await app.stop(pipeline);
   });
