@@ -72,19 +72,19 @@ if (runs !== undefined) process.env.STRANDLINE_TEST_RUNS = runs;
 const { prepareMysql } = await import('../infra/servers/dist/index.js');
 if (args.length === 0) prepareMysql().catch(() => undefined);
 
-let failedSteps = 0;
+const failedSteps = [];
 for (const [name, command] of Object.entries(steps)) {
   const startedAt = Date.now();
   say(`── ${name}`);
   const { code, isInterrupted } = await run(command);
   say(`── ${name}: ${code === 0 ? 'ok' : 'FAILED'} in ${Math.round((Date.now() - startedAt) / 1000)} s`);
-  if (code !== 0 || isInterrupted) failedSteps += 1;
+  if (code !== 0 || isInterrupted) failedSteps.push(name);
   if (isInterrupted) break;
 }
-if (args.length === 0) process.stdout.write(`${closingLine()}\n`);
+if (args.length === 0) process.stdout.write(`${summary()}\n`);
 rmSync(countsFile);
 if (runs !== undefined) rmSync(runs, { recursive: true, force: true, maxRetries: 5 });
-process.exitCode = failedSteps === 0 ? 0 : 1;
+process.exitCode = failedSteps.length === 0 ? 0 : 1;
 
 /** A temporary folder in memory for the servers' data, where there is room: the suites write several gigabytes. */
 function runsInMemory() {
@@ -113,12 +113,18 @@ function run(command) {
   });
 }
 
-function closingLine() {
+function summary() {
   const runs = readFileSync(countsFile, 'utf8')
     .split('\n')
     .filter(Boolean)
     .map((line) => JSON.parse(line));
   const total = (state) => runs.reduce((sum, counts) => sum + counts[state], 0);
   // A static check or a setup hook can fail without a failed test.
-  return `tests: ${total('passed')} passed, ${Math.max(total('failed'), failedSteps)} failed, ${total('skipped')} skipped`;
+  const failed = Math.max(total('failed'), failedSteps.length);
+  // Repeated here because CI may keep only the end of the output.
+  return [
+    ...failedSteps.map((name) => `failed step: ${name}`),
+    ...runs.flatMap(({ failures }) => failures).map((failure) => `failed: ${failure}`),
+    `tests: ${total('passed')} passed, ${failed} failed, ${total('skipped')} skipped`,
+  ].join('\n');
 }

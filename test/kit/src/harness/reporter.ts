@@ -2,17 +2,27 @@ import { appendFileSync } from 'node:fs';
 import type { Reporter, TestCase, TestModule } from 'vitest/node';
 import { requireVariable } from './required.js';
 
-/** Names the tests that were left out, and records the counts that scripts/test.mjs adds up over several runs. */
+/** Names the tests that were left out, and records the counts and failures that scripts/test.mjs adds up over several runs. */
 export default class SummaryReporter implements Reporter {
   onTestRunEnd(modules: readonly TestModule[]): void {
     printLeftOut(modules);
     const file = process.env['STRANDLINE_TEST_COUNTS'];
     if (file === undefined) return;
-    const count = (state: 'passed' | 'failed' | 'skipped'): number =>
-      modules.flatMap(({ children }) => [...children.allTests(state)]).filter(isSelected).length;
-    const counts = { passed: count('passed'), failed: count('failed'), skipped: count('skipped') };
-    appendFileSync(file, `${JSON.stringify(counts)}\n`);
+    const tests = (state: 'passed' | 'failed' | 'skipped'): TestCase[] =>
+      modules.flatMap(({ children }) => [...children.allTests(state)]).filter(isSelected);
+    const failures = tests('failed').map(describeFailure);
+    const counts = {
+      passed: tests('passed').length,
+      failed: failures.length,
+      skipped: tests('skipped').length,
+    };
+    appendFileSync(file, `${JSON.stringify({ ...counts, failures })}\n`);
   }
+}
+
+function describeFailure(test: TestCase): string {
+  const [cause = ''] = test.result().errors?.[0]?.message.split('\n') ?? [];
+  return `${test.module.relativeModuleId} > ${test.fullName}: ${cause}`;
 }
 
 /** vitest reports the tests that `-t` excludes as skipped. */
