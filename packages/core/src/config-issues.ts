@@ -5,6 +5,8 @@ export interface ConfigIssue {
 }
 
 const SECRET = /url|password|connection|secret|token|cert/i;
+const CREDENTIAL = /password|secret|token|cert/i;
+const SCHEME = /^(?:jdbc:)?[a-z][a-z0-9+]{0,23}:\/\//i;
 const LONGEST_VALUE = 80;
 
 /**
@@ -22,8 +24,12 @@ function describe(root: string, config: unknown, issue: ConfigIssue): string {
     issue.path.some((part) => SECRET.test(String(part))) ||
     // A connection string in the wrong place.
     (typeof value === 'string' && value.includes('://'));
-  const shown = secret && value !== undefined ? 'a value that is not shown' : printed(value);
-  return `${field} is ${shown}: ${issue.message.replace(/\.?$/, '.')}`;
+  const rule = issue.message.replace(/\.$/, '');
+  if (!secret || value === undefined) return `${field} is ${printed(value)}: ${rule}.`;
+  if (!rule.startsWith('must ')) return `${field} is invalid: ${rule}.`;
+  // A URL's scheme is safe to print, and is often the mistake. Any part of a password is not.
+  const scheme = typeof value === 'string' && !CREDENTIAL.test(field) ? SCHEME.exec(value)?.[0] : undefined;
+  return `${field} ${rule}${scheme === undefined ? '' : ` (got "${scheme}…")`}.`;
 }
 
 function valueAt(config: unknown, path: readonly PropertyKey[]): unknown {
@@ -39,7 +45,8 @@ function printed(value: unknown): string {
   if (value === undefined) return 'missing';
   if (typeof value === 'function') return 'a function';
   if (typeof value === 'object' && value !== null) return Array.isArray(value) ? 'a list' : 'an object';
-  // Numbers such as NaN and Infinity have no JSON.
-  const text = typeof value === 'number' ? String(value) : JSON.stringify(value);
+  // NaN, Infinity, bigints and symbols have no JSON.
+  const hasNoJson = typeof value === 'number' || typeof value === 'bigint' || typeof value === 'symbol';
+  const text = hasNoJson ? String(value) : JSON.stringify(value);
   return text.length > LONGEST_VALUE ? `${text.slice(0, LONGEST_VALUE)}…` : text;
 }
