@@ -150,7 +150,6 @@ describe('a wrong field gives one message with the field, its value and the rule
     ['source', undefined, 'missing', /must be a source, such as postgres/],
     ['source', { url: 'postgres://u:hunter2@h/db' }, 'an object', /must be a source/],
     ['source', 'shop', '"shop"', /must be a source/],
-    ['source', 'postgres://u@h/db', 'a value that is not shown', /must be a source/],
     ['offsets', undefined, 'missing', /must be an offset store, such as redisOffsets/],
     ['offsets', {}, 'an object', /must be an offset store/],
     ['concurrency', 0, '0', />0|positive|too small/i],

@@ -97,7 +97,7 @@ describe('a connection string', () => {
 
 describe('a wrong field gives one message with the field, its value and the rule', () => {
   it.each<[field: string, value: unknown, shown: string, rule: RegExp]>([
-    ['connection', 'h', 'a value that is not shown', /./],
+    ['connection', 'h', 'invalid', /./],
     ['outbox', 7, '7', /object/],
     ['outbox.table', undefined, 'missing', /must name the outbox table/],
     ['outbox.table', '', '""', /must be a table name, or database\.table/],
@@ -147,7 +147,7 @@ describe('a wrong field gives one message with the field, its value and the rule
     ['a field that does not exist', { ...good, slot: 'x' }, /slot/],
     ['a field of the outbox that does not exist', { ...good, outbox: { ...OUTBOX, keys: 'x' } }, /keys/],
     ['no url and no connection', { outbox: OUTBOX }, /mysql\.url is missing: give either url or connection/],
-    ['both', { ...good, connection: {} }, /mysql\.url is a value that is not shown: give either/],
+    ['both', { ...good, connection: {} }, /mysql\.url is invalid: give either/],
     ['a preset that does not exist', { url: URL_TEXT, outbox: { preset: 'camel' } }, /preset is "camel"/],
     [
       'the name of an object’s method as preset',

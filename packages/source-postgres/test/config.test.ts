@@ -119,7 +119,7 @@ describe('defaults', () => {
 
 describe('a wrong field gives one message with the field, its value and the rule', () => {
   it.each<[field: string, value: unknown, shown: string, rule: RegExp]>([
-    ['connection', 'h', 'a value that is not shown', /./],
+    ['connection', 'h', 'invalid', /./],
     ['outbox', 7, '7', /object/],
     ['outbox.table', undefined, 'missing', /must name the outbox table/],
     ['outbox.table', '', '""', /must be a table name, or schema\.table/],
@@ -185,7 +185,7 @@ describe('a wrong field gives one message with the field, its value and the rule
       { outbox: OUTBOX },
       /postgres\.url is missing: give either url or connection/,
     ],
-    ['both', { ...good, connection: {} }, /postgres\.url is a value that is not shown: give either/],
+    ['both', { ...good, connection: {} }, /postgres\.url is invalid: give either/],
     [
       'neither table nor messages',
       { url: URL_TEXT },

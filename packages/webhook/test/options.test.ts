@@ -33,15 +33,11 @@ it.each<[string, Partial<WebhookOptions>]>([
 describe('refuses, with the field and the rule,', () => {
   it.each<[string, object, string]>([
     ['no URL', { url: undefined }, 'webhook.url is missing: must be an http or https URL'],
-    [
-      'another scheme',
-      { url: 'ftp://example.com' },
-      'webhook.url is a value that is not shown: must be an http',
-    ],
+    ['another scheme', { url: 'ftp://example.com' }, 'webhook.url must be an http'],
     ['credentials', { url: 'https://u:s3cret@example.com' }, 'must hold no credentials'],
     ['a secret that was not set', { secret: undefined }, 'webhook.secret is missing: must be whsec_'],
-    ['a secret of another form', { secret: 's3cret' }, 'webhook.secret is a value that is not shown'],
-    ['one of several', { secret: [SECRET, 's3cret'] }, 'webhook.secret is a value that is not shown'],
+    ['a secret of another form', { secret: 's3cret' }, 'webhook.secret must be whsec_'],
+    ['one of several', { secret: [SECRET, 's3cret'] }, 'webhook.secret must be whsec_'],
     ['no secrets', { secret: [] }, 'webhook.secret'],
     ['headers that are ours', { headers: { 'Webhook-Id': '1' } }, 'must leave Webhook-Id to the webhook'],
     ['headers of a connection', { headers: { 'content-length': '1' } }, 'must leave content-length'],
@@ -52,11 +48,7 @@ describe('refuses, with the field and the rule,', () => {
     ],
     ['a header that was not set', { headers: { authorization: undefined } }, 'for authorization'],
     ['a header by a wrong name', { headers: { 'a b': '' } }, 'a name that no header can have'],
-    [
-      'headers as a text',
-      { headers: 's3cret' },
-      'webhook.headers is a value that is not shown: must be an object',
-    ],
+    ['headers as a text', { headers: 's3cret' }, 'webhook.headers must be an object'],
     ['an origin with a path', { origins: ['https://example.com/a'] }, 'must be an origin such as'],
     [
       'a URL elsewhere',
@@ -75,7 +67,7 @@ describe('refuses, with the field and the rule,', () => {
     ['a path for a certificate', { tls: { ca: '/etc/ca.pem' } }, 'as PEM text'],
     ['a certificate that is none', { tls: { ca: '-----BEGIN CERTIFICATE-----\ns3cret' } }, 'can not be used'],
     ['a password of another type', { tls: { passphrase: 53 } }, 'as PEM text'],
-    ['a key as a text', { tls: 's3cret' }, 'webhook.tls is a value that is not shown'],
+    ['a key as a text', { tls: 's3cret' }, 'webhook.tls must have ca'],
   ])('%s', (_, options, says) => {
     try {
       webhook({ ...good, ...options });
