@@ -1,17 +1,23 @@
+import { millisecondsOf, type Duration } from './units.js';
+
 /** The longest delay of a timer, in milliseconds. */
 const LONGEST_DELAY = 2_147_483_647;
 
 /**
- * Thrown by a handler to be called again with the same event after `delay` milliseconds. The key's later events wait.
+ * Thrown by a handler to be called again with the same event after `delay`. The key's later events wait.
  * A deferral is not a failure: it spends no attempt and does not affect the circuit breaker.
  */
 export class DeferError extends Error {
   override readonly name = 'DeferError';
+  /** In milliseconds. */
+  readonly delay: number;
 
-  /** @throws RangeError unless `delay` is between 0 and 2,147,483,647 */
-  constructor(readonly delay: number) {
-    super(`The event is deferred for ${String(delay)} ms.`);
-    if (!(typeof delay === 'number' && delay >= 0 && delay <= LONGEST_DELAY))
+  /** @throws RangeError unless `delay` is between 0 and 2,147,483,647 milliseconds */
+  constructor(delay: Duration) {
+    const milliseconds = millisecondsOf(delay);
+    super(`The event is deferred for ${String(milliseconds)} ms.`);
+    this.delay = milliseconds;
+    if (!(typeof milliseconds === 'number' && milliseconds >= 0 && milliseconds <= LONGEST_DELAY))
       throw new RangeError(
         `new DeferError(${String(delay)}): the delay must be 0 to ${String(LONGEST_DELAY)} milliseconds.`,
       );

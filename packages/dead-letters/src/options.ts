@@ -1,4 +1,5 @@
-import { describeConfigIssues } from '@strandline/core';
+import { describeConfigIssues, type Duration } from '@strandline/core';
+import { duration } from '@strandline/core/schemas';
 import { ConnectionError, MysqlEndpoint, PostgresEndpoint } from '@strandline/sql-kit';
 import type { ConnectionOptions } from 'mysql2';
 import type { ClientConfig } from 'pg';
@@ -7,26 +8,26 @@ import { configError, LettersError } from './errors.js';
 
 export interface DeadLettersOptions {
   readonly postgres?: {
-    /** `postgres://user:password@host:port/database`. A pooler will do. */
+    /** `postgres://user:password@host:port/database`. It may point to a connection pooler. */
     readonly url?: string;
-    /** Instead of `url`: what the `pg` client takes. */
+    /** Instead of `url`: options of the `pg` client. */
     readonly connection?: ClientConfig;
   };
   /** MySQL or MariaDB. */
   readonly mysql?: {
     /** `mysql://user:password@host:port/database`. */
     readonly url?: string;
-    /** Instead of `url`: what mysql2 takes. */
+    /** Instead of `url`: options of mysql2. */
     readonly connection?: ConnectionOptions;
   };
-  /** Where the tables are: a schema of Postgres, a database of MySQL. Default: that of the connection. */
+  /** The Postgres schema or MySQL database that holds the tables. Default: the connection's. */
   readonly schema?: string;
-  /** What the names of the tables begin with. Default `strandline_`. */
+  /** The prefix of the table names. Default `strandline_`. */
   readonly prefix?: string;
-  /** Milliseconds until a connection must stand. Default 5,000. */
-  readonly connectTimeout?: number;
-  /** Milliseconds until a statement must be answered. Default 10,000. */
-  readonly statementTimeout?: number;
+  /** Time allowed for connecting. Default 5 s. */
+  readonly connectTimeout?: Duration;
+  /** Time allowed for each statement. Default 10 s. */
+  readonly statementTimeout?: Duration;
 }
 
 export interface Timeouts {
@@ -77,8 +78,8 @@ const schema = z
         error: 'must be 1 to 31 of a-z, 0-9 and _, and begin with no digit',
       })
       .default('strandline_'),
-    connectTimeout: milliseconds.default(5_000),
-    statementTimeout: milliseconds.default(10_000),
+    connectTimeout: duration(milliseconds).default(5_000),
+    statementTimeout: duration(milliseconds).default(10_000),
   })
   .refine(({ postgres, mysql }) => (postgres === undefined) !== (mysql === undefined), {
     error: 'say where the table is: either postgres or mysql',

@@ -1,7 +1,9 @@
 import type { ConnectionOptions as TlsOptions } from 'node:tls';
+import type { Duration } from '@strandline/core';
+import { duration } from '@strandline/core/schemas';
 import { z } from 'zod';
 
-/** How a client proves who it is. A function is asked anew for each connection, so that secrets may rotate. */
+/** A credential. A function is called for each new connection, so that the secret can rotate. */
 export type Secret = string | (() => string | Promise<string>);
 
 export type SaslOptions =
@@ -12,19 +14,19 @@ export type SaslOptions =
     }
   | { readonly mechanism: 'OAUTHBEARER'; readonly token: Secret };
 
-/** Where a cluster is, and how to get in. */
+/** How to connect and authenticate to a Kafka cluster. */
 export interface ClusterOptions {
-  /** `host:port` of some brokers, also as one text with commas; the others are found through them. */
+  /** Bootstrap brokers as `host:port`, in an array or separated by commas. */
   readonly brokers: string | readonly string[];
   /** Named in the brokers' logs and quotas. Default `strandline`. */
   readonly clientId?: string;
-  /** Default: none. `true` for TLS by the system's authorities, or what Node's `tls.connect` takes. */
+  /** Default: none. `true` for TLS with the system's CAs, or options of Node's `tls.connect`. */
   readonly tls?: boolean | TlsOptions;
   readonly sasl?: SaslOptions;
-  /** Milliseconds until a connection must stand. Default 5,000. */
-  readonly connectTimeout?: number;
-  /** Milliseconds until a request must be answered; its connection is given up then. Default 15,000. */
-  readonly requestTimeout?: number;
+  /** Time allowed for connecting. Default 5 s. */
+  readonly connectTimeout?: Duration;
+  /** Time allowed for each request, after which its connection is closed. Default 15 s. */
+  readonly requestTimeout?: Duration;
 }
 
 export interface BrokerAddress {
@@ -76,8 +78,8 @@ export const clusterFields = {
     .transform((given): TlsOptions | null => (typeof given === 'boolean' ? (given ? {} : null) : given))
     .default(null),
   sasl: sasl.nullable().default(null),
-  connectTimeout: milliseconds.default(5_000),
-  requestTimeout: milliseconds.default(15_000),
+  connectTimeout: duration(milliseconds).default(5_000),
+  requestTimeout: duration(milliseconds).default(15_000),
 } as const;
 
 function addressOf(text: string): BrokerAddress | null {

@@ -1,3 +1,4 @@
+import type { Duration } from '@strandline/core';
 import type { ClusterNode, ClusterOptions, RedisOptions } from 'ioredis';
 
 /**
@@ -24,10 +25,10 @@ export const reservedClusterOptions = [
   ...(['himportFieldsets'] as const),
 ] as const;
 
-/** What ioredis takes for a server (`host`, `port`, `path`, `tls`, …) or for sentinels (`sentinels`, `name`, …). */
+/** ioredis options for a server (`host`, `port`, `path`, `tls`, …) or for sentinels (`sentinels`, `name`, …). */
 export type RedisConnection = Omit<RedisOptions, (typeof reservedConnectionOptions)[number]>;
 
-/** A Redis Cluster: where to ask first, and what ioredis takes for the cluster as a whole. */
+/** A Redis Cluster: its seed nodes and ioredis cluster options. */
 export interface RedisCluster {
   readonly nodes: readonly ClusterNode[];
   readonly options?: Omit<ClusterOptions, (typeof reservedClusterOptions)[number]>;
@@ -36,17 +37,17 @@ export interface RedisCluster {
 export interface RedisOffsetsOptions {
   /** `redis://[user:password@]host[:port][/db]`, or `rediss://…` for TLS. */
   readonly url?: string;
-  /** Used for what `url` does not say, for sentinels, and for each node of a cluster. */
+  /** Settings that `url` lacks. They also apply to sentinels and to each node of a cluster. */
   readonly connection?: RedisConnection;
   readonly cluster?: RedisCluster;
   /** The first part of each key. Default `strandline`: `strandline:{<pipeline>}:offset`, `…:bookmarks`, `…:instances`. */
   readonly keyPrefix?: string;
-  /** How long `load` and `claim` wait for a connection, in milliseconds. Default 5,000. */
-  readonly connectTimeout?: number;
-  /** How long an answer may take, and how long `commit` waits for a connection, in ms. Default 2,000. */
-  readonly commandTimeout?: number;
-  /** Save only when this many replicas have it too (Redis `WAIT`), each time within `timeout` ms. */
-  readonly replicas?: { readonly count: number; readonly timeout: number };
+  /** How long `load` and `claim` wait for a connection. Default 5 s. */
+  readonly connectTimeout?: Duration;
+  /** Time allowed for each command, and how long `commit` waits for a connection. Default 2 s. */
+  readonly commandTimeout?: Duration;
+  /** An offset counts as saved only when `count` replicas acknowledge it within `timeout` (Redis `WAIT`). */
+  readonly replicas?: { readonly count: number; readonly timeout: Duration };
 }
 
 export interface ValidOptions {

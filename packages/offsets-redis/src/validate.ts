@@ -1,4 +1,5 @@
 import { describeConfigIssues } from '@strandline/core';
+import { duration } from '@strandline/core/schemas';
 import { z } from 'zod';
 import { configError } from './errors.js';
 import {
@@ -49,12 +50,12 @@ const schema = z
       // Braces would end the hash tag early, or let two pipelines meet in one key.
       .regex(/^[^{}\s]+$/, { error: 'must not be empty, and must hold no braces and no white space' })
       .default('strandline'),
-    connectTimeout: milliseconds.default(5_000),
-    commandTimeout: milliseconds.default(2_000),
+    connectTimeout: duration(milliseconds).default(5_000),
+    commandTimeout: duration(milliseconds).default(2_000),
     replicas: z
       .strictObject({
         count: z.int({ error: 'must be a whole number' }).min(1, { error: 'must be at least 1' }),
-        timeout: milliseconds, // 0 would wait for ever
+        timeout: duration(milliseconds), // 0 would wait for ever
       })
       .optional(),
   })

@@ -1,3 +1,4 @@
+import bytes from 'bytes';
 import { z } from 'zod';
 import { tableName, type TableName } from './dialect.js';
 import { configError } from './errors.js';
@@ -14,12 +15,15 @@ export interface OutboxColumns {
   readonly headers?: string;
 }
 
-/** The most that an event may have. */
+/** Bytes, or a number with a unit such as `'64KB'`. Every unit is a power of 1,024. */
+type Size = number | `${number}${'' | ' '}${'B' | 'kB' | `${'K' | 'M' | 'G'}${'B' | 'iB'}`}`;
+
+/** Limits on the size of an event. */
 export interface EventLimits {
   /** Bytes, default 1 MiB. */
-  readonly payload?: number;
+  readonly payload?: Size;
   /** Bytes of their JSON, default 64 KiB. */
-  readonly headers?: number;
+  readonly headers?: Size;
   /** Characters, default 255: what the column takes on MySQL. */
   readonly key?: number;
   /** Characters, default 255. */
@@ -57,7 +61,7 @@ export interface ValidOptions {
     readonly headers: string | null;
   };
   readonly payloadFormat: PayloadFormat;
-  readonly limits: Required<EventLimits>;
+  readonly limits: Readonly<Record<keyof EventLimits, number>>;
   readonly trace: GivenTrace | false | 'active';
 }
 
@@ -73,13 +77,18 @@ const name = z
   .string()
   .regex(/^[^\0?]{1,64}$/, 'must be a name of up to 64 characters without a question mark');
 const part = '[^.\\0?]{1,64}';
-const bytes = z.number().int().min(0).max(MOST_BYTES);
+/** This package is installed alone, so it cannot share the core's parser. `bytes` ignores a unit that it does not know. */
+const SIZE = /^\d+(\.\d+)? *([kmg]i?b|b)?$/i;
+const size = z.preprocess(
+  (given) => (typeof given === 'string' && SIZE.test(given) ? bytes.parse(given.replace(/i/i, '')) : given),
+  z.number("must be a number or a size such as '64KB'").int().min(0).max(MOST_BYTES),
+);
 const characters = z.number().int().min(1).max(65_535);
 
 export const limitsSchema = z
   .strictObject({
-    payload: bytes.default(MIB),
-    headers: bytes.default(64 * 1024),
+    payload: size.default(MIB),
+    headers: size.default(64 * 1024),
     key: characters.default(255),
     type: characters.default(255),
   })

@@ -2,11 +2,11 @@ import { eventError, eventOf, OutboxError } from './errors.js';
 import type { NewEvent, Payload } from './event.js';
 import { exactJson, NotJson } from './exact-json.js';
 import type { Param } from './executor.js';
-import type { EventLimits, PayloadFormat } from './options.js';
+import type { PayloadFormat, ValidOptions } from './options.js';
 import { isLongerThan, isStorable, STORABLE } from './text.js';
 import type { TraceContext } from './trace-context.js';
 
-type Limits = Required<EventLimits>;
+type Limits = ValidOptions['limits'];
 
 /** @throws OutboxError `OUTBOX_EVENT` */
 export function typeText(type: string, limits: Limits, key: string): string {

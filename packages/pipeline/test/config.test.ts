@@ -169,7 +169,7 @@ describe('a wrong field gives one message with the field, its value and the rule
     ['window.bytes', 0, '0', />0|positive|too small/i],
     ['commitInterval', -1, '-1', />=0|too small/i],
     ['commitInterval', 2 ** 31, '2147483648', /2147483647/],
-    ['drainTimeout', '30s', '"30s"', /number/],
+    ['drainTimeout', 'soon', '"soon"', /number/],
     ['log', () => undefined, 'a function', /must be a logger such as pino/],
     ['log', { info: () => undefined }, 'an object', /must be a logger/],
     ['batch', 5, '5', /object/],

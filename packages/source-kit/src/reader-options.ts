@@ -1,26 +1,30 @@
+import type { Duration } from '@strandline/core';
+import { duration } from '@strandline/core/schemas';
 import { z } from 'zod';
 
 /** Options that every source has. */
 export interface ReaderOptions {
   /**
-   * `committed` (default): an event is handed out once other sessions can see its transaction. `logged`: at
-   * once; a handler that reads the database may not find yet what it was told about.
+   * `committed` (default): an event is delivered once other sessions can see its transaction. `logged`: it is
+   * delivered immediately, so a handler that queries the database may not find the transaction's rows yet.
    */
   readonly visibility?: 'committed' | 'logged';
   /** A row without a key: stop with an error (`reject`, default), or give it a strand of its own (`unordered`). */
   readonly nullKey?: 'reject' | 'unordered';
   /** When another process of this pipeline owns the log: wait as a standby (default), or fail. */
   readonly standby?: 'wait' | 'fail';
-  /** Milliseconds to connect, default 10,000. */
-  readonly connectTimeout?: number;
-  /** Milliseconds without a word from the server after which a connection is given up, default 30,000. */
-  readonly silenceTimeout?: number;
-  /** Milliseconds; defaults 100 and 10,000. */
-  readonly reconnect?: { readonly initialDelay?: number; readonly maxDelay?: number };
+  /** Time allowed for connecting. Default 10 s. */
+  readonly connectTimeout?: Duration;
+  /** A connection that receives nothing for this long is closed and reopened. Default 30 s. */
+  readonly silenceTimeout?: Duration;
+  /** Backoff between reconnection attempts. Default: from 100 ms up to 10 s. */
+  readonly reconnect?: { readonly initialDelay?: Duration; readonly maxDelay?: Duration };
 }
 
 /** The same, validated, with every default filled in. */
-export type ReaderConfig = Required<Omit<ReaderOptions, 'reconnect'>> & {
+export type ReaderConfig = Required<Pick<ReaderOptions, 'visibility' | 'nullKey' | 'standby'>> & {
+  readonly connectTimeout: number;
+  readonly silenceTimeout: number;
   readonly reconnect: { readonly initialDelay: number; readonly maxDelay: number };
 };
 
@@ -32,9 +36,12 @@ export const readerFields = {
   visibility: z.enum(['committed', 'logged']).default('committed'),
   nullKey: z.enum(['reject', 'unordered']).default('reject'),
   standby: z.enum(['wait', 'fail']).default('wait'),
-  connectTimeout: milliseconds.default(10_000),
-  silenceTimeout: milliseconds.min(1_000).default(30_000),
+  connectTimeout: duration(milliseconds).default(10_000),
+  silenceTimeout: duration(milliseconds.min(1_000)).default(30_000),
   reconnect: z
-    .strictObject({ initialDelay: milliseconds.default(100), maxDelay: milliseconds.default(10_000) })
+    .strictObject({
+      initialDelay: duration(milliseconds).default(100),
+      maxDelay: duration(milliseconds).default(10_000),
+    })
     .default({ initialDelay: 100, maxDelay: 10_000 }),
 };

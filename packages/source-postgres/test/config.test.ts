@@ -166,7 +166,7 @@ describe('a wrong field gives one message with the field, its value and the rule
     ['silenceTimeout', 999, '999', /1000/],
     ['reconnect', 5, '5', /object/],
     ['reconnect.initialDelay', -1, '-1', />0|positive|too small/i],
-    ['reconnect.maxDelay', '1s', '"1s"', /number/],
+    ['reconnect.maxDelay', 'soon', '"soon"', /number/],
   ])('%s = %j', (field, value, shown, rule) => {
     const error = refusal(changed(field, value));
     expect(error.code).toBe('PG_CONFIG');

@@ -1,6 +1,6 @@
 import { AdminServer, parseAddress, type Address } from '@strandline/admin';
 import { consolePage } from '@strandline/console';
-import type { Logger } from '@strandline/core';
+import { requireDuration, type Duration, type Logger } from '@strandline/core';
 import { prometheusMetrics } from '@strandline/metrics';
 import { env, type Pipeline } from '@strandline/pipeline';
 import { examine } from '../doctor/examine.js';
@@ -19,8 +19,8 @@ export interface AdminSettings {
   readonly token?: string;
   /** Nothing can be changed. */
   readonly readOnly?: boolean;
-  /** Milliseconds with work and without progress from which on `/healthz` fails. Default 60,000. */
-  readonly stalledAfter?: number;
+  /** `/healthz` fails after this long with pending work and no progress. Default 1 minute. */
+  readonly stalledAfter?: Duration;
 }
 
 export interface Admin extends AsyncDisposable {
@@ -35,11 +35,12 @@ export interface Admin extends AsyncDisposable {
  * Serves console, API, metrics and health of pipelines of this process. To be called before they start: times are recorded
  * from then on. Throws `ADMIN_ADDRESS`, `ADMIN_LISTEN`.
  */
-export async function startAdmin({ address, ...settings }: AdminSettings): Promise<Admin> {
+export async function startAdmin({ address, stalledAfter, ...settings }: AdminSettings): Promise<Admin> {
   const { pipelines } = settings;
   const token = settings.token ?? env('STRANDLINE_ADMIN_TOKEN', '');
   const server = new AdminServer({
     ...settings,
+    ...(stalledAfter === undefined ? {} : { stalledAfter: requireDuration(stalledAfter, 'stalledAfter') }),
     log: settings.log ?? createLog(parseLevel(process.env['LOG_LEVEL'] ?? '')),
     address: typeof address === 'string' ? parseAddress(address) : address,
     token: token === '' ? undefined : token,

@@ -1,17 +1,18 @@
-import { delayCeiling, type BreakerPolicy, type RetryPolicy } from '@strandline/core';
+import { delayCeiling, type BreakerPolicy, type Duration, type RetryPolicy } from '@strandline/core';
+import { duration } from '@strandline/core/schemas';
 import { z } from 'zod';
 import { LONGEST_TIMEOUT } from './validation.js';
 
 export interface BreakerOptions {
   /** The breaker opens when this many keys have failed with no success in between. Default 10. */
   readonly keys?: number;
-  /** The longest time between probes, in milliseconds. Default 1,000, or `retry.maxDelay` if that is less. */
-  readonly maxProbeDelay?: number;
+  /** The longest time between probes. Default 1 s, or `retry.maxDelay` if that is less. */
+  readonly maxProbeDelay?: Duration;
   /**
-   * Milliseconds after which an open breaker gives up, and the retry policy applies until a call succeeds. Default 12 hours.
+   * The time after which an open breaker gives up, and the retry policy applies until a call succeeds. Default 12 hours.
    * An explicit `retry.attempts` or `retry.maxElapsed` shortens it to the time that those retries would take.
    */
-  readonly maxOpen?: number;
+  readonly maxOpen?: Duration;
 }
 
 export interface BreakerConfig {
@@ -37,8 +38,8 @@ export const breakerSchema = z.union(
     z.boolean(),
     z.strictObject({
       keys: z.number().int().min(2).max(10_000).optional(),
-      maxProbeDelay: z.number().min(SHORTEST_PROBE_DELAY).max(LONGEST_TIMEOUT).optional(),
-      maxOpen: z.union([z.number().min(SHORTEST_OPEN), z.literal(Infinity)]).optional(),
+      maxProbeDelay: duration(z.number().min(SHORTEST_PROBE_DELAY).max(LONGEST_TIMEOUT)).optional(),
+      maxOpen: duration(z.union([z.number().min(SHORTEST_OPEN), z.literal(Infinity)])).optional(),
     }),
   ],
   'must be true, false or { keys, maxProbeDelay, maxOpen }',
@@ -51,7 +52,7 @@ export const rateLimitSchema = z.number('must be a number of handler calls per s
 export function breakerConfig(
   given: z.output<typeof breakerSchema>,
   retry: RetryPolicy,
-  explicit: Partial<RetryPolicy> | undefined,
+  explicit: Partial<Pick<RetryPolicy, 'attempts'>> | undefined,
 ): BreakerConfig {
   const countsEveryCall = explicit?.attempts !== undefined && retry.attempts < Infinity;
   const options = typeof given === 'boolean' ? {} : given;

@@ -1,10 +1,11 @@
-import type { HistorySettings, HistoryStore } from '@strandline/core';
+import type { Duration, HistorySettings, HistoryStore } from '@strandline/core';
+import { duration } from '@strandline/core/schemas';
 import { z } from 'zod';
 
 /** Records every event in the `deadLetters` database, so that it can be replayed after the log is gone. */
 export interface HistoryOptions {
-  /** Milliseconds for which an event stays replayable, from when it was recorded. Default: 7 days. */
-  readonly retention?: number;
+  /** How long an event stays replayable, from when it was recorded. Default: 7 days. */
+  readonly retention?: Duration;
   /**
    * Also keeps payloads, types, headers and mapped columns. Needed when outbox rows are deleted or updated within the
    * retention, and when there is no outbox table. Default false: a replay reads them from the row.
@@ -19,10 +20,11 @@ export interface HistoryConfig extends HistorySettings {
 const DAY = 86_400_000;
 
 export const historySchema = z.strictObject({
-  retention: z
-    .int()
-    .min(1_000, 'must be at least 1000 (milliseconds)')
-    .max(36_500 * DAY, 'must be at most 100 years, in milliseconds')
-    .default(7 * DAY),
+  retention: duration(
+    z
+      .int()
+      .min(1_000, 'must be at least 1000 (milliseconds)')
+      .max(36_500 * DAY, 'must be at most 100 years, in milliseconds'),
+  ).default(7 * DAY),
   payloads: z.boolean().default(false),
 });

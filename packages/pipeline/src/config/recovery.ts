@@ -1,9 +1,13 @@
-import type { AnyPipelineOptions, ParkingOptions } from './options.js';
+import type { AnyPipelineOptions } from './options.js';
 
-/** When keys that are out of retries are tried again without an operator. Times are in milliseconds. */
-export interface SlowRetry {
+/** `parking.schedule` in milliseconds. */
+export interface ParkingSchedule {
   readonly initialDelay: number;
   readonly maxDelay: number;
+}
+
+/** When keys that are out of retries are tried again without an operator. */
+export interface SlowRetry extends ParkingSchedule {
   /** Whether keys parked by a permanent error are included. */
   readonly permanent: boolean;
   /** Whether keys halted by a retryable error are included. */
@@ -24,11 +28,11 @@ export interface RecoveryConfig {
 const DEFAULT_DELAYS = { initialDelay: 30_000, maxDelay: 900_000 };
 
 /** @param options valid options as the user wrote them, without defaults */
-export function recoveryOf(options: AnyPipelineOptions): RecoveryConfig {
+export function recoveryOf(options: AnyPipelineOptions, schedule: ParkingSchedule | null): RecoveryConfig {
   const { concurrency, deadLetters, maxPerKey, overflow, onFailure, parking } = options;
   const keepsPolicy = onFailure !== 'skip' || deadLetters?.skipFailed !== undefined;
   return {
-    slowRetry: slowRetryOf(options, parking?.schedule),
+    slowRetry: slowRetryOf(options, parking?.schedule === undefined ? undefined : schedule),
     isolates: deadLetters !== undefined && maxPerKey === undefined && overflow !== 'pause' && keepsPolicy,
     borrows: parking?.concurrency === undefined,
     overflowSharesConcurrency:
@@ -38,7 +42,7 @@ export function recoveryOf(options: AnyPipelineOptions): RecoveryConfig {
 
 function slowRetryOf(
   { onFailure, retry }: AnyPipelineOptions,
-  schedule: ParkingOptions['schedule'] | undefined,
+  schedule: ParkingSchedule | null | undefined,
 ): SlowRetry | null {
   if (schedule === null) return null;
   if (schedule !== undefined) return { ...schedule, permanent: true, halted: onFailure !== 'halt' };

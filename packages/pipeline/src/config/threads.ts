@@ -1,26 +1,28 @@
+import type { Duration, Size } from '@strandline/core';
+import { duration, size } from '@strandline/core/schemas';
 import { z } from 'zod';
 import { LONGEST_TIMEOUT } from './validation.js';
 
 /** The threads that handlers run in. */
 export interface ThreadsOptions {
-  /** How many. Each has a heap of its own; more than there are cores make nothing faster. */
+  /** The number of threads. Each has its own heap; more threads than cores do not help. */
   readonly count: number;
   /**
-   * Milliseconds after which a thread is ended and replaced whose event loop stands still while it has calls, 100 at
-   * least. Default: `handlerTimeout` and a second, and never without one.
+   * A thread whose event loop is blocked for this long during a call is terminated and replaced. At least 100 ms.
+   * Default: `handlerTimeout` plus one second, or no limit without `handlerTimeout`.
    */
-  readonly hangTimeout?: number;
+  readonly hangTimeout?: Duration;
   /**
-   * Milliseconds that a handler may go on once its `ctx.signal` has aborted; then its thread is ended and replaced, and what else
-   * ran there is handled again. Default: for ever, as without threads.
+   * How long a handler may keep running after `ctx.signal` aborts. Its thread is then replaced, and the thread's other
+   * calls are repeated. Default: no limit.
    */
-  readonly abortTimeout?: number;
-  /** Limits of each thread's heap, as `new Worker` takes them. A thread that reaches one is replaced. */
+  readonly abortTimeout?: Duration;
+  /** Heap limits of each thread, as in `new Worker`; plain numbers are mebibytes. A thread that reaches one is replaced. */
   readonly resourceLimits?: {
-    readonly maxOldGenerationSizeMb?: number;
-    readonly maxYoungGenerationSizeMb?: number;
-    readonly codeRangeSizeMb?: number;
-    readonly stackSizeMb?: number;
+    readonly maxOldGenerationSizeMb?: Size;
+    readonly maxYoungGenerationSizeMb?: Size;
+    readonly codeRangeSizeMb?: Size;
+    readonly stackSizeMb?: Size;
   };
 }
 
@@ -31,8 +33,8 @@ export type ThreadsConfig = z.output<typeof threadsSchema>;
 const MOST = 256;
 
 const count = z.number().int().min(1).max(MOST);
-const timeout = z.union([z.number().min(100).max(LONGEST_TIMEOUT), z.literal(Infinity)]);
-const mebibytes = z.number().positive().optional();
+const timeout = duration(z.union([z.number().min(100).max(LONGEST_TIMEOUT), z.literal(Infinity)]));
+const mebibytes = size(z.number().positive(), 2 ** 20).optional();
 
 export const threadsSchema = z.union([
   count.transform((each) => ({
@@ -68,7 +70,7 @@ export function hangTimeoutOf({ hangTimeout }: ThreadsConfig, handlerTimeout: nu
 /** The status of the threads of a pipeline. */
 export interface ThreadsStatus {
   readonly count: number;
-  /** Those that take calls right now. */
+  /** Threads that currently accept calls. */
   readonly alive: number;
   /** Threads that have died or hung and were replaced, since the start. */
   readonly replaced: number;

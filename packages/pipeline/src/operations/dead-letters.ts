@@ -1,18 +1,25 @@
-import type {
-  DeadLetter,
-  DeadLetterDesk,
-  DeadLetterStore,
-  Finding,
-  LetterCounts,
-  LetterFilter,
-  LetterLimits,
-  LetterOverview,
-  MigrationReport,
+import {
+  requireDuration,
+  type DeadLetter,
+  type DeadLetterDesk,
+  type DeadLetterStore,
+  type Duration,
+  type Finding,
+  type LetterCounts,
+  type LetterFilter,
+  type LetterLimits,
+  type LetterOverview,
+  type MigrationReport,
 } from '@strandline/core';
 import { pipelineError } from '../support/errors.js';
 import { sum, sumFields } from '../support/sums.js';
 import type { OperationsContext } from './context.js';
 import { overviewOf } from './letter-overview.js';
+
+/** A `LetterFilter` whose `olderThan` may have a unit. */
+export interface LetterQuery extends Omit<LetterFilter, 'olderThan'> {
+  readonly olderThan?: Duration;
+}
 
 const PAGE = 100;
 /** Dead letters buffered per partition during a merge. */
@@ -36,7 +43,7 @@ export interface LetterPage {
  */
 export interface PipelineDesk {
   /** Letters in the order in which they were stored. */
-  list(filter?: LetterFilter, page?: LetterPage): Promise<readonly DeadLetter[]>;
+  list(filter?: LetterQuery, page?: LetterPage): Promise<readonly DeadLetter[]>;
   /** By its number in the table. */
   show(id: string): Promise<DeadLetter | null>;
   counts(): Promise<LetterCounts>;
@@ -46,7 +53,7 @@ export interface PipelineDesk {
    * Releases the keys of the letters that fit, all when there is no filter; those that were skipped wait again, behind
    * what their keys have. Tells the keys.
    */
-  retry(filter?: LetterFilter): Promise<readonly string[]>;
+  retry(filter?: LetterQuery): Promise<readonly string[]>;
   /**
    * Leaves the head of a key out, and releases the key. Tells the letter; null when none waits, or another one than
    * `letter` is the head by now.
@@ -58,7 +65,7 @@ export interface PipelineDesk {
    * Letters key by key, each key's in its order. What is kept in memory meanwhile is their numbers, not the letters,
    * which are read twice.
    */
-  export(filter?: LetterFilter): AsyncIterable<DeadLetter>;
+  export(filter?: LetterQuery): AsyncIterable<DeadLetter>;
   /** Whether the table can take letters, and has any that somebody should look at. Touches nothing. */
   diagnose(): Promise<readonly Finding[]>;
   /** Reports pending SQL migrations and, with `apply`, runs them, as a start does. Null if the store has no schema. */
@@ -80,13 +87,13 @@ export class DeadLetterOperations implements PipelineDesk {
   }
 
   async list(
-    filter: LetterFilter = {},
+    filter: LetterQuery = {},
     { after = null, limit = PAGE }: LetterPage = {},
   ): Promise<readonly DeadLetter[]> {
     const readers = await this.#each(
       (client, name): ReadPage =>
         (page) =>
-          client.list(name, filter, page),
+          client.list(name, filterOf(filter), page),
     );
     const [first] = readers;
     return first && readers.length === 1 ? first({ after, limit }) : mergePages(readers, after, limit);
@@ -109,8 +116,8 @@ export class DeadLetterOperations implements PipelineDesk {
     return this.#each((client, name) => ask(overviewOf(client), name));
   }
 
-  async retry(filter: LetterFilter = {}): Promise<readonly string[]> {
-    return (await this.#change((client, name) => client.retry(name, filter))).flat();
+  async retry(filter: LetterQuery = {}): Promise<readonly string[]> {
+    return (await this.#change((client, name) => client.retry(name, filterOf(filter)))).flat();
   }
 
   async skip(key: string, letter?: string): Promise<DeadLetter | null> {
@@ -121,7 +128,7 @@ export class DeadLetterOperations implements PipelineDesk {
     return sum(await this.#change((client, name) => client.discard(name, key)));
   }
 
-  async *export(filter: LetterFilter = {}): AsyncGenerator<DeadLetter> {
+  async *export(filter: LetterQuery = {}): AsyncGenerator<DeadLetter> {
     for (const letters of (await numbersByKey(this, filter)).values()) {
       // A head can be stored after its followers, so ids are not in key order.
       for (const { id } of letters.sort((a, b) => a.place - b.place)) {
@@ -190,7 +197,7 @@ async function mergePages(readers: ReadPage[], after: string | null, limit: numb
 
 async function numbersByKey(
   desk: PipelineDesk,
-  filter: LetterFilter,
+  filter: LetterQuery,
 ): Promise<Map<string, { id: string; place: number }[]>> {
   const keys = new Map<string, { id: string; place: number }[]>();
   for (let after: string | null = null; ;) {
@@ -203,4 +210,8 @@ async function numbersByKey(
     }
     if (page.length === 0) return keys;
   }
+}
+
+function filterOf({ olderThan, ...rest }: LetterQuery): LetterFilter {
+  return olderThan === undefined ? rest : { ...rest, olderThan: requireDuration(olderThan, 'olderThan') };
 }

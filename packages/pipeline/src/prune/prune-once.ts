@@ -1,4 +1,4 @@
-import type { Logger } from '@strandline/core';
+import { requireDuration, type Duration, type Logger } from '@strandline/core';
 import type { PipelineConfig } from '../config/config.js';
 import { pruneSchema, type PruneConfig, type PruneOptions } from '../config/prune.js';
 import { validated } from '../config/validation.js';
@@ -11,7 +11,7 @@ export interface PruneRequest extends Partial<PruneOptions> {
   /** Deletes nothing, and counts what it would. */
   readonly dryRun?: boolean;
   /** Milliseconds to wait for who has not settled what is to go, default 10,000. */
-  readonly patience?: number;
+  readonly patience?: Duration;
   readonly signal?: AbortSignal;
 }
 
@@ -49,11 +49,12 @@ export async function pruneOnce(
     config: merged(config.prune, options),
   });
   const ended = AbortSignal.any([stopping, ...(signal === undefined ? [] : [signal])]);
+  const timeout = requireDuration(patience, 'patience');
   if (!dryRun) {
-    const outcome = await pruning.round(patience, ended);
+    const outcome = await pruning.round(timeout, ended);
     return { outcome, figures: pruning.figures, survey: null };
   }
-  const survey = await pruning.survey(patience, ended);
+  const survey = await pruning.survey(timeout, ended);
   const { figures } = pruning;
   return { outcome: figures.heldBack.length > 0 ? 'heldBack' : 'done', figures, survey };
 }

@@ -1,4 +1,10 @@
-import type { LetterResult, Strand, StrandState } from '@strandline/core';
+import {
+  requireDuration,
+  type Duration,
+  type LetterResult,
+  type Strand,
+  type StrandState,
+} from '@strandline/core';
 import { within } from '@strandline/core/timing';
 import type { DeadLetterQueue } from '../dead-letters/dead-letter-queue.js';
 import type { HeadWriter } from '../dead-letters/head-writer.js';
@@ -15,7 +21,7 @@ export interface InterventionOptions {
    * Milliseconds to wait for the key's handler to end, when it runs, and for the dead-letter table; meanwhile the key
    * starts no further turn. Default 5,000.
    */
-  readonly wait?: number;
+  readonly wait?: Duration;
   /** The position of the head that is meant: when it is another one by now, nothing is done. */
   readonly position?: string;
 }
@@ -75,7 +81,7 @@ export class Interventions {
   /** Stores the head in the dead-letter table, alone (`skip`) or with the key's later events (`park`). */
   async giveUp(key: string, how: 'park' | 'skip', options: InterventionOptions): Promise<Intervention> {
     if (this.#heads === undefined) throw noLetters(key, how);
-    const deadline = performance.now() + (options.wait ?? DEFAULT_WAIT);
+    const deadline = performance.now() + requireDuration(options.wait ?? DEFAULT_WAIT, 'wait');
     const asked = this.#strandOf(key, options.position);
     // The operator means the event in flight now, not the one that may be the head after the wait.
     const meant = how === 'skip' ? asked.head.event.position : options.position;
