@@ -12,6 +12,7 @@ const alias = {
   '@strandline/cli/admin': file('packages/cli/src/admin/start-admin.ts'),
   '@strandline/cli': source('packages/cli'),
   '@strandline/console': source('packages/console'),
+  '@strandline/core/schemas': file('packages/core/src/schemas.ts'),
   '@strandline/core/timing': file('packages/core/src/timing.ts'),
   '@strandline/core': source('packages/core'),
   '@strandline/dead-letters': source('packages/dead-letters'),

@@ -81,7 +81,7 @@ describe.each(packages)('%s', (name) => {
     const ours = files
       .flatMap(importsOf)
       .filter((name) => /^(@strandline\/|strandline$)/.test(name))
-      .map((name) => (name === '@strandline/core/timing' ? '@strandline/core' : name));
+      .map((name) => (name.startsWith('@strandline/core/') ? '@strandline/core' : name));
     expect(new Set(ARROWS[name])).toEqual(new Set([...ours, ...(ARROWS[name] ?? [])]));
   });
 
@@ -151,10 +151,12 @@ describe('the page of the console', () => {
 
 test('the core does no I/O and reads neither clock nor chance', () => {
   for (const file of sourceFiles(path.join(root, 'packages/core/src'))) {
-    // The timing helpers are a separate entry, which the rest of the core must not import.
-    if (path.basename(file) === 'timing.ts') continue;
+    // These are separate entries, which the rest of the core must not import.
+    const entries = ['./schemas.js', './timing.js'];
+    if (entries.includes(`./${path.basename(file, '.ts')}.js`)) continue;
+    const imports = importsOf(file).filter((name) => !['bytes', 'ms'].includes(name));
     expect(
-      importsOf(file).filter((name) => !name.startsWith('./') || name === './timing.js'),
+      imports.filter((name) => !name.startsWith('./') || entries.includes(name)),
       file,
     ).toEqual([]);
     // Comments may name what the code must not use.

@@ -1,5 +1,6 @@
 import type { OutboxEvent } from './event.js';
 import type { Logger } from './logger.js';
+import type { Duration } from './units.js';
 
 /** One run of a replay, from its start through any interruptions to its end. */
 export interface ReplayRun {
@@ -46,7 +47,7 @@ export interface HandlerContext {
    * Should this attempt fail, the next one comes no sooner than that, in milliseconds from the failure: what an
    * outside service asked for (`Retry-After`). The attempt counts, unless `rateLimited` is given.
    */
-  retryAfter(milliseconds: number, options?: RetryAfterOptions): void;
+  retryAfter(delay: Duration, options?: RetryAfterOptions): void;
 }
 
 export interface RetryAfterOptions {

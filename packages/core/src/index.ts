@@ -123,6 +123,7 @@ export type { SourceIdentity } from './source-identity.js';
 export type { OpenRequest, RetentionStatus, Source, SourceStatus, SourceStream } from './source.js';
 export { Strand, type StrandState } from './strand.js';
 export { readThrown, type Thrown } from './thrown.js';
+export { bytesOf, millisecondsOf, requireDuration, type Duration, type Size } from './units.js';
 export { Mark, Watermark } from './watermark.js';
 export { withoutCredentials } from './without-credentials.js';
 export { NEWER_FORMAT_REMEDY, newerFormatProblem } from './newer-format.js';

@@ -1,4 +1,5 @@
-import { describeConfigIssues } from '@strandline/core';
+import { describeConfigIssues, type Duration, type Size } from '@strandline/core';
+import { duration, size } from '@strandline/core/schemas';
 import { clusterFields, type ClusterConfig, type ClusterOptions } from '@strandline/kafka-kit';
 import { z } from 'zod';
 import { kafkaSourceError } from './errors.js';
@@ -43,18 +44,18 @@ export interface KafkaOptions extends ClusterOptions {
    * broker's `group.consumer.session.timeout.ms` or less. In the classic protocol the broker takes this one as its own, within
    * `group.min.session.timeout.ms` and `group.max.session.timeout.ms`. Default 45,000, as that of Kafka.
    */
-  readonly sessionTimeout?: number;
+  readonly sessionTimeout?: Duration;
   /**
    * In the classic protocol: milliseconds that each member has to join again when another one comes or goes. Default 60,000. It is
    * no limit for draining: in both protocols a partition stays until its handlers have ended.
    */
-  readonly rebalanceTimeout?: number;
+  readonly rebalanceTimeout?: Duration;
   /** Most bytes of one partition in one answer. Default 1 MiB; a larger record comes alone. */
-  readonly fetchBytes?: number;
+  readonly fetchBytes?: Size;
   /** Bytes that are held of each partition, read and not handed over. Default 4 MiB; above it is not read on. */
-  readonly bufferBytes?: number;
+  readonly bufferBytes?: Size;
   /** Bytes of the completed set that are kept in the commit's metadata; default 4,096, as the broker's `offset.metadata.max.bytes`. */
-  readonly metadataBytes?: number;
+  readonly metadataBytes?: Size;
 }
 
 /** Validated, with every default filled in. */
@@ -98,11 +99,11 @@ const schema = z.strictObject({
   start: z.enum(['earliest', 'now']).default('earliest'),
   isolation: z.enum(['committed', 'uncommitted']).default('committed'),
   nullKey: z.enum(['reject', 'unordered']).default('reject'),
-  sessionTimeout: milliseconds.default(45_000),
-  rebalanceTimeout: milliseconds.default(60_000),
-  fetchBytes: z.number().int().min(1_024).max(1_073_741_824).default(1_048_576),
-  bufferBytes: z.number().int().min(1_024).max(1_073_741_824).default(4_194_304),
-  metadataBytes: z.number().int().min(0).max(1_048_576).default(4_096),
+  sessionTimeout: duration(milliseconds).default(45_000),
+  rebalanceTimeout: duration(milliseconds).default(60_000),
+  fetchBytes: size(z.number().int().min(1_024).max(1_073_741_824)).default(1_048_576),
+  bufferBytes: size(z.number().int().min(1_024).max(1_073_741_824)).default(4_194_304),
+  metadataBytes: size(z.number().int().min(0).max(1_048_576)).default(4_096),
 });
 
 /** Validates the options and fills in the defaults; throws `KAFKA_CONFIG` with field, value and rule. */

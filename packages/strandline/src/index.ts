@@ -8,6 +8,7 @@ export {
   type DeadLetter,
   type DeadLetterDesk,
   type DeadLetterStore,
+  type Duration,
   type HeldKey,
   type LetterCounts,
   type LetterFilter,
@@ -19,6 +20,7 @@ export {
   type Position,
   type RetryPolicy,
   type RowTime,
+  type Size,
   type Source,
   type Transaction,
 } from '@strandline/core';

@@ -21,8 +21,13 @@ import type {
   ReplayStart,
 } from './options.js';
 import type { PruneConfig } from './prune.js';
-import type { RecoveryConfig } from './recovery.js';
+import type { ParkingSchedule, RecoveryConfig } from './recovery.js';
 import type { ThreadsStatus } from './threads.js';
+
+export interface ParkingConfig extends ParkingOptions {
+  readonly poll: number;
+  readonly schedule: ParkingSchedule | null;
+}
 
 /** Validated options with every default filled in, and every handler a function. */
 export interface PipelineConfig extends BreakerConfig {
@@ -39,7 +44,7 @@ export interface PipelineConfig extends BreakerConfig {
   readonly rateLimiter: RateLimiter | undefined;
   readonly onFailure: FailurePolicy;
   readonly deadLetters: DeadLetterStore | undefined;
-  readonly parking: ParkingOptions;
+  readonly parking: ParkingConfig;
   readonly recovery: RecoveryConfig;
   /** Milliseconds for which handlers may be started without yielding to sockets and timers. Not an option. */
   readonly dispatchSlice: number;

@@ -1,5 +1,6 @@
 import type {
   DeadLetterStore,
+  Duration,
   HandlerContext,
   LetterLimits,
   Logger,
@@ -8,6 +9,7 @@ import type {
   PartitionedSource,
   Position,
   RetryPolicy,
+  Size,
   Source,
 } from '@strandline/core';
 import type { BreakerOptions } from './breaker.js';
@@ -30,17 +32,27 @@ export type LogKeys = 'plain' | 'hashed' | 'none' | { readonly secret: string };
 
 export type FailurePolicy = 'park' | 'halt' | 'skip';
 
+/** How a failed event is retried. */
+export interface RetryOptions extends Partial<Omit<RetryPolicy, 'maxElapsed' | 'initialDelay' | 'maxDelay'>> {
+  /** Gives up this long after the first failure, whatever `attempts` allows. Default: no limit. */
+  readonly maxElapsed?: Duration;
+  /** The backoff after the first failure. Default 100 ms. */
+  readonly initialDelay?: Duration;
+  /** The longest backoff. Default 30 s. */
+  readonly maxDelay?: Duration;
+}
+
 export interface ParkingOptions {
   /** Letters of one key (default 100,000), and of all (default 1,000,000); at the limit the key halts. */
   readonly limits: LetterLimits;
   /** Milliseconds between looks for keys that somebody released. Default 1,000. */
-  readonly poll: number;
+  readonly poll: Duration;
   /**
    * Keys that are out of retries are tried again after `initialDelay`, doubling up to `maxDelay`; null for never. Default:
    * 30 s to 15 min for retryable errors only, unless `onFailure`, `retry.attempts` or `retry.maxElapsed` is set. A
    * schedule that is set here also releases keys parked by permanent errors.
    */
-  readonly schedule: { readonly initialDelay: number; readonly maxDelay: number } | null;
+  readonly schedule: { readonly initialDelay: Duration; readonly maxDelay: Duration } | null;
   /**
    * Released keys that are handled at once, beside `concurrency`. Default: 4, and more while `concurrency` is not used up.
    * If only `concurrency` is set, events that overflow by default run within that.
@@ -81,7 +93,7 @@ interface CommonOptions {
   /**
    * Default: 10 attempts, from 100 ms up to 30 s, doubling, full jitter, for every error but a `PermanentError`.
    */
-  readonly retry?: Partial<RetryPolicy>;
+  readonly retry?: RetryOptions;
   /**
    * The circuit breaker pauses dispatch while many keys fail and none succeeds, so that an outage spends no attempts.
    * Default: on.
@@ -104,7 +116,7 @@ interface CommonOptions {
    * Milliseconds after which `ctx.signal` of a handler aborts. Its key waits until the handler has really ended, and
    * is in `status().stuckKeys` meanwhile; other keys go on. Default: none.
    */
-  readonly handlerTimeout?: number;
+  readonly handlerTimeout?: Duration;
   /** How many events of one key the window may hold. Default: as many as it holds in all. */
   readonly maxPerKey?: number;
   /**
@@ -117,11 +129,11 @@ interface CommonOptions {
    * How much may be admitted and not settled: events (default 10,000) and their bytes (default 64 MiB). When it
    * is full the log is paused; `status().paused` says so.
    */
-  readonly window?: { readonly events?: number; readonly bytes?: number };
+  readonly window?: { readonly events?: number; readonly bytes?: Size };
   /** Milliseconds between commits of the offset, default 100: what a crash may deliver again. */
-  readonly commitInterval?: number;
+  readonly commitInterval?: Duration;
   /** Milliseconds that handlers in flight get to end when the pipeline stops, default 30,000; then `ctx.signal` aborts. */
-  readonly drainTimeout?: number;
+  readonly drainTimeout?: Duration;
   /**
    * Awaited before the first event of a new replay is handled, so that a projection can empty itself; not when a replay
    * that was interrupted goes on. Called again when the process ends before anything of the replay was saved. When it

@@ -6,11 +6,12 @@ import type {
   RetryPolicy,
   Source,
 } from '@strandline/core';
+import { duration, size } from '@strandline/core/schemas';
 import { z } from 'zod';
 import { breakerConfig, breakerSchema, rateLimitSchema, type BreakerConfig } from './breaker.js';
-import type { PipelineConfig } from './config.js';
+import type { ParkingConfig, PipelineConfig } from './config.js';
 import { historySchema } from './history.js';
-import type { AnyPipelineOptions, Handler, ParkingOptions } from './options.js';
+import type { AnyPipelineOptions, Handler } from './options.js';
 import { pruneSchema } from './prune.js';
 import { recoveryOf } from './recovery.js';
 import { threadsSchema } from './threads.js';
@@ -31,9 +32,9 @@ const DEFAULT_RETRY: RetryPolicy = Object.freeze({
 const retrySchema = z.strictObject({
   // z.number() refuses Infinity, which is the way to say "for ever" here.
   attempts: z.union([count, z.literal(Infinity)]).default(DEFAULT_RETRY.attempts),
-  maxElapsed: z.union([milliseconds, z.literal(Infinity)]).default(DEFAULT_RETRY.maxElapsed),
-  initialDelay: milliseconds.default(DEFAULT_RETRY.initialDelay),
-  maxDelay: milliseconds.default(DEFAULT_RETRY.maxDelay),
+  maxElapsed: duration(z.union([milliseconds, z.literal(Infinity)])).default(DEFAULT_RETRY.maxElapsed),
+  initialDelay: duration(milliseconds).default(DEFAULT_RETRY.initialDelay),
+  maxDelay: duration(milliseconds).default(DEFAULT_RETRY.maxDelay),
   factor: z.number().min(1).max(100).default(DEFAULT_RETRY.factor),
   jitter: z.enum(['full', 'none']).default(DEFAULT_RETRY.jitter),
   retryable: z
@@ -41,7 +42,7 @@ const retrySchema = z.strictObject({
     .optional(),
 });
 
-const DEFAULT_PARKING: ParkingOptions = Object.freeze({
+const DEFAULT_PARKING: ParkingConfig = Object.freeze({
   limits: { perKey: 100_000, inAll: 1_000_000 },
   poll: 1_000,
   schedule: null,
@@ -54,9 +55,9 @@ const MOST_AT_ONCE = 100_000;
 
 const parkingSchema = z.strictObject({
   limits: z.strictObject({ perKey: count, inAll: count }).default(DEFAULT_PARKING.limits),
-  poll: milliseconds.min(10).default(DEFAULT_PARKING.poll),
+  poll: duration(milliseconds.min(10)).default(DEFAULT_PARKING.poll),
   schedule: z
-    .strictObject({ initialDelay: milliseconds.min(1), maxDelay: milliseconds.min(1) })
+    .strictObject({ initialDelay: duration(milliseconds.min(1)), maxDelay: duration(milliseconds.min(1)) })
     .nullable()
     .default(DEFAULT_PARKING.schedule),
   concurrency: count.max(1_000).default(DEFAULT_PARKING.concurrency),
@@ -100,17 +101,17 @@ const schema = z
       )
       .optional(),
     parking: parkingSchema.default(DEFAULT_PARKING),
-    handlerTimeout: z.union([milliseconds.min(1), z.literal(Infinity)]).default(Infinity),
+    handlerTimeout: duration(z.union([milliseconds.min(1), z.literal(Infinity)])).default(Infinity),
     maxPerKey: z.union([count, z.literal(Infinity)]).default(Infinity),
     overflow: z.enum(['pause', 'park']).default('pause'),
     window: z
       .strictObject({
         events: count.max(10_000_000).default(DEFAULT_WINDOW.events),
-        bytes: count.default(DEFAULT_WINDOW.bytes),
+        bytes: size(count).default(DEFAULT_WINDOW.bytes),
       })
       .default(DEFAULT_WINDOW),
-    commitInterval: milliseconds.default(100),
-    drainTimeout: milliseconds.default(30_000),
+    commitInterval: duration(milliseconds).default(100),
+    drainTimeout: duration(milliseconds).default(30_000),
     log: z
       .custom<Logger>(
         (value) => hasMethods(value, ['debug', 'info', 'warn', 'error', 'child']),
@@ -178,7 +179,7 @@ export function parseOptions(options: AnyPipelineOptions): ParsedOptions {
   return {
     ...parsed,
     ...breakerConfig(parsed.breaker, parsed.retry, options.retry),
-    recovery: recoveryOf(options),
+    recovery: recoveryOf(options, parsed.parking.schedule),
     concurrency: parsed.concurrency ?? ownConcurrency(parsed.handle) ?? byDefault,
     onFailure: parsed.onFailure ?? (parsed.deadLetters === undefined ? 'halt' : 'park'),
   };

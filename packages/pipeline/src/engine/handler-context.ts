@@ -1,4 +1,12 @@
-import type { HandlerContext, Logger, OutboxEvent, ReplayRun, RetryAfterOptions } from '@strandline/core';
+import {
+  millisecondsOf,
+  type Duration,
+  type HandlerContext,
+  type Logger,
+  type OutboxEvent,
+  type ReplayRun,
+  type RetryAfterOptions,
+} from '@strandline/core';
 import type { PipelineConfig } from '../config/config.js';
 import { LONGEST_TIMEOUT } from '../config/validation.js';
 import { pipelineError } from '../support/errors.js';
@@ -99,10 +107,11 @@ export class TurnContext implements HandlerContext {
     return this.#scope.log.child({ key, position, attempt: this.attempt });
   }
 
-  retryAfter(milliseconds: number, options?: RetryAfterOptions): void {
+  retryAfter(delay: Duration, options?: RetryAfterOptions): void {
+    const milliseconds = millisecondsOf(delay);
     if (!(milliseconds >= 0 && milliseconds <= LONGEST_TIMEOUT)) {
       throw new RangeError(
-        `ctx.retryAfter(${String(milliseconds)}): it takes 0 to ${String(LONGEST_TIMEOUT)} milliseconds.`,
+        `ctx.retryAfter(${String(delay)}): it takes 0 to ${String(LONGEST_TIMEOUT)} milliseconds.`,
       );
     }
     const rateLimited = options?.rateLimited ?? null;

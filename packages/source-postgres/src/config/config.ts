@@ -1,4 +1,5 @@
-import { describeConfigIssues } from '@strandline/core';
+import { describeConfigIssues, type Duration, type Size } from '@strandline/core';
+import { duration, size } from '@strandline/core/schemas';
 import {
   outboxSchema,
   readerFields,
@@ -42,9 +43,9 @@ export interface RetentionOptions {
    * At most so many bytes of log between what is released and its end, whatever the age; counted every two seconds. Without
    * an age, so many are kept.
    */
-  readonly bytes?: number;
+  readonly bytes?: Size;
   /** Milliseconds for which a saved offset is held back; a restart counts anew. */
-  readonly age?: number;
+  readonly age?: Duration;
 }
 
 export interface PostgresOptions extends ReaderOptions {
@@ -110,8 +111,8 @@ const messagesSchema = z.strictObject({
 
 const retentionSchema = z
   .strictObject({
-    bytes: z.number().int().positive().max(Number.MAX_SAFE_INTEGER).nullable().default(null),
-    age: z.number().int().positive().max(Number.MAX_SAFE_INTEGER).nullable().default(null),
+    bytes: size(z.number().int().positive().max(Number.MAX_SAFE_INTEGER)).nullable().default(null),
+    age: duration(z.number().int().positive().max(Number.MAX_SAFE_INTEGER)).nullable().default(null),
   })
   .refine(
     ({ bytes, age }) => bytes !== null || age !== null,
