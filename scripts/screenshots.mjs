@@ -101,7 +101,7 @@ async function showPayload(page) {
 
 async function openLetter(page) {
   await page
-    .getByRole('button', { name: /^Open the letter/ })
+    .getByRole('button', { name: /^Open the dead letter/ })
     .first()
     .click();
   await page

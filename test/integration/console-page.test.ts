@@ -31,7 +31,7 @@ test('by keyboard alone: from opening to retrying a stuck key', async () => {
   await page.getByText('TypeError').first().waitFor(SOON);
   await tabTo(page, 'Retry now: by-tabs');
   await keyboard.press('Enter');
-  await page.getByText('by-tabs is tried now.').waitFor();
+  await page.getByText('Retrying by-tabs now.').waitFor();
   await expect.poll(() => stage.timesHandled('by-tabs'), SOON).toBe(1);
 
   await keyboard.press('g');
@@ -52,10 +52,10 @@ test('by keyboard alone: from opening to retrying a stuck key', async () => {
   await page.getByRole('row').filter({ hasText: 'by-keys' }).waitFor();
   await keyboard.press('j');
   await keyboard.press('r');
-  await page.getByText('by-keys is tried now.').waitFor();
+  await page.getByText('Retrying by-keys now.').waitFor();
   await expect.poll(() => stage.timesHandled('by-keys'), SOON).toBe(1);
   await keyboard.press('?');
-  await dialog(page).getByText('Keyboard and name').waitFor();
+  await dialog(page).getByText('Shortcuts and your name').waitFor();
   expect(await opened.faults.all()).toEqual([]);
 });
 
@@ -98,13 +98,15 @@ test('letters that are typed within one frame are all searched for', async () =>
 test('Escape leaves nothing of a dialog that the next key could press', async () => {
   await using opened = await openConsole(browser, url, '#/orders/keys');
   const { page } = opened;
-  await button(page, 'Keyboard and name').click(SOON);
+  await button(page, 'Shortcuts and your name').click(SOON);
   await dialog(page).waitFor();
   // The browser tells of it later, and a key can come first.
   await page.evaluate("addEventListener('close', (event) => event.stopPropagation(), true)");
   await page.keyboard.press('Escape');
   expect(await page.locator('dialog').count()).toBe(0);
-  await expect.poll(() => page.evaluate('document.activeElement.ariaLabel'), SOON).toBe('Keyboard and name');
+  await expect
+    .poll(() => page.evaluate('document.activeElement.ariaLabel'), SOON)
+    .toBe('Shortcuts and your name');
 });
 
 test('asks for the token, which stays in the tab alone', async () => {
@@ -115,7 +117,7 @@ test('asks for the token, which stays in the tab alone', async () => {
   page.on('request', (request) => asked.push(request.url()));
   await page.getByLabel('Token').fill('guessed');
   await page.getByLabel('Token').press('Enter');
-  await page.getByText('The one that was given is not it.').waitFor(SOON);
+  await page.getByText('The token was not accepted.').waitFor(SOON);
   faults.clear();
   await page.getByLabel('Token').fill('open-sesame');
   await page.getByLabel('Token').press('Enter');
@@ -135,7 +137,7 @@ test('where nothing may be changed nothing can be pressed, and what is forced is
   await using opened = await openConsole(browser, shown.url, '#/orders/key?key=only-seen');
   const { page, faults } = opened;
   const main = page.getByRole('main');
-  const unchanging = /^(Payload|Show the payload|Open|Show more|Look again|Only count)/;
+  const unchanging = /^(Payload|Show the payload|Open|Show more|Check again)/;
   await page.getByText('read-only').waitFor();
   await main.getByRole('button', { name: 'Retry now: only-seen' }).waitFor();
   for (const at of ['key?key=only-seen', 'overview', 'keys', 'letters', 'replays', 'health']) {
@@ -143,12 +145,12 @@ test('where nothing may be changed nothing can be pressed, and what is forced is
     await main.getByRole('heading', { level: 1 }).waitFor();
     if (at === 'letters')
       await page
-        .getByLabel(/^Choose the key/)
+        .getByLabel(/^Select key/)
         .first()
         .check();
     for (const one of await main.getByRole('button').all()) {
       const name = (await one.getAttribute('aria-label')) ?? (await one.textContent()) ?? '';
-      if (!unchanging.test(name) && name !== 'None')
+      if (!unchanging.test(name) && name !== 'Clear selection')
         expect([name, await one.isDisabled()]).toEqual([name, true]);
     }
   }
@@ -169,7 +171,7 @@ test('says that what it shows is old when the process is out of reach, and goes 
   const { page, faults } = opened;
   await page.getByText('live', { exact: true }).waitFor(SOON);
   await first.stop();
-  await page.getByText('out of reach: what is shown is old').waitFor(SOON);
+  await page.getByText('disconnected: data is stale').waitFor(SOON);
   await heading(page, 'Keys').waitFor();
   faults.clear();
   await stage.serve({ address: new URL(first.url).port });
@@ -184,7 +186,7 @@ test('a standby says who has the pipeline', async () => {
   const { url: other } = await stage.serve({ pipelines: [standby] });
   await using opened = await openConsole(browser, other);
   const { page } = opened;
-  await page.getByText('It stands by: another process has the pipeline').waitFor(SOON);
+  await page.getByText('Standby: another process owns the pipeline').waitFor(SOON);
   await page.getByText(`pid ${String(process.pid)}`).waitFor(SOON);
   await page.getByRole('link', { name: 'Health and owners' }).click();
   const rows = panel(page, 'Processes').getByRole('row');
@@ -201,7 +203,7 @@ test('two pipelines are told apart, and switched between', async () => {
   await page
     .getByRole('row')
     .filter({ hasText: 'orders' })
-    .getByText(/in trouble|stuck/)
+    .getByText(/needs? attention/)
     .waitFor();
   await page.getByRole('link', { name: 'orders', exact: true }).click();
   await page.getByRole('link', { name: 'Keys', exact: true }).click();
@@ -258,12 +260,12 @@ const VIEWS: Readonly<Record<string, (page: Page) => Promise<unknown>>> = {
   '#/orders/overview': async (page) => {
     await page.getByText('TypeError').first().waitFor();
     await button(page, 'Pause the pipeline').click();
-    await button(dialog(page), 'Leave it').click();
+    await button(dialog(page), 'Cancel').click();
     await page
       .getByRole('button', { name: /^Retry now: customer/ })
       .first()
       .click();
-    await page.getByRole('status').getByText('is tried now').waitFor();
+    await page.getByRole('status').getByText('Retrying customer').waitFor();
   },
   '#/orders/keys?list=failing': async (page) => {
     await page.getByRole('row').nth(1).waitFor();
@@ -278,16 +280,16 @@ const VIEWS: Readonly<Record<string, (page: Page) => Promise<unknown>>> = {
   },
   '#/orders/letters': async (page) => {
     await page
-      .getByRole('button', { name: /^Open the letter/ })
+      .getByRole('button', { name: /^Open the dead letter/ })
       .first()
       .click();
-    await page.getByText('The error in full').first().click();
+    await page.getByText('Full error').first().click();
     await page
       .getByRole('button', { name: /^Show the payload/ })
       .first()
       .click();
     await page
-      .getByLabel(/^Choose the key/)
+      .getByLabel(/^Select key/)
       .first()
       .check();
   },
@@ -298,7 +300,7 @@ const VIEWS: Readonly<Record<string, (page: Page) => Promise<unknown>>> = {
   },
   '#/orders/replays': async (page) => {
     await button(page, 'Replay from a-bookmark').click();
-    await button(panel(page, 'Replay a part of the log'), 'Replay').click();
+    await button(panel(page, 'Start a replay'), 'Replay').click();
     await dialog(page).waitFor();
   },
   '#/orders/health': async (page) => {

@@ -29,30 +29,30 @@ describe.each(['postgres', 'mysql'] as const)('the console on %s', (kind) => {
     await concern.getByText('TypeError: the carrier answered 503 after 3 s').waitFor(SOON);
     await concern.getByText(/failing for .+, 3 attempts/).waitFor();
     await concern
-      .getByText(/Holds up 2 events of the key behind it, and the last .+ of the log.+ Next try in/)
+      .getByText(/Blocks 2 later events of this key and the last .+ of the log.+ Next retry in/)
       .waitFor();
     expect(await concern.getByRole('button').allTextContents()).toEqual(['Retry now', 'Park']);
 
     await concern.getByRole('link', { name: 'order-42', exact: true }).click();
     await heading(page, 'Key order-42').waitFor();
-    const befell = panel(page, 'What befell it');
-    await befell.getByText('attempt 3').waitFor();
-    expect((await befell.locator('ins').allTextContents()).join(' ')).toContain('503');
-    expect((await befell.locator('del').allTextContents()).join(' ')).toContain('502');
-    await panel(page, 'Events that wait here (3)').waitFor();
+    const history = panel(page, 'History');
+    await history.getByText('attempt 3').waitFor();
+    expect((await history.locator('ins').allTextContents()).join(' ')).toContain('503');
+    expect((await history.locator('del').allTextContents()).join(' ')).toContain('502');
+    await panel(page, 'Queued events (3)').waitFor();
 
     stage.broken.delete('order-42');
     await button(page, 'Retry now: order-42').click();
-    await page.getByText('order-42 is tried now.').waitFor();
-    await panel(page, 'Events that wait here (0)').waitFor();
+    await page.getByText('Retrying order-42 now.').waitFor();
+    await panel(page, 'Queued events (0)').waitFor();
     expect(stage.timesHandled('order-42')).toBe(3);
-    await befell.getByText('retried').waitFor();
+    await history.getByText('retried').waitFor();
 
     await stage.breakDown('order-43', 'order-44');
     stage.broken.clear();
     await page.goto('/#/orders/keys?list=failing');
-    await button(page, 'Retry the 2 keys that are shown').click();
-    await page.getByText('2 keys are tried now.').waitFor();
+    await button(page, 'Retry 2 listed keys').click();
+    await page.getByText('2 keys are being retried.').waitFor();
     await waitUntil(
       'both drain',
       () => stage.timesHandled('order-43') + stage.timesHandled('order-44') === 2,
@@ -77,15 +77,15 @@ describe.each(['postgres', 'mysql'] as const)('the console on %s', (kind) => {
   test('sets a bookmark, replays from it and shows how far it is', async () => {
     await using opened = await openConsole(browser, url, '#/orders/replays');
     const { page } = opened;
-    await page.getByLabel('A name for the end of the log as it is now').fill('before');
-    await button(page, 'Set a bookmark').click();
-    await page.getByText('The bookmark before is set.').waitFor();
+    await page.getByLabel('Bookmark name').fill('before');
+    await button(page, 'Create bookmark').click();
+    await page.getByText('Created bookmark before.').waitFor();
     await stage.outbox.insert([{ key: 'again-1' }, { key: 'again-2' }, { key: 'again-1' }]);
     await waitUntil('they are handled', () => stage.timesHandled('again-1') === 2);
 
     await button(page, 'Replay from before').click();
-    expect(await page.getByLabel('Which one it begins after').inputValue()).toBe('before');
-    await button(panel(page, 'Replay a part of the log'), 'Replay').click();
+    expect(await page.getByLabel('Start after').inputValue()).toBe('before');
+    await button(panel(page, 'Start a replay'), 'Replay').click();
     await button(dialog(page), 'Replay').click();
     const replay = panel(page, 'Replays').getByRole('listitem');
     await replay.getByText('completed').waitFor(SOON);
@@ -109,23 +109,23 @@ describe.each(['postgres', 'mysql'] as const)('the console on %s', (kind) => {
     await using opened = await openConsole(browser, url, '#/orders/key?key=kept');
     const { page } = opened;
     await button(page, 'Hold kept').click();
-    await dialog(page).getByLabel('Why (others will read it)').fill('asked the customer');
+    await dialog(page).getByLabel('Reason (visible to other operators)').fill('asked the customer');
     await dialog(page).getByLabel('Your name').fill('ada');
-    await button(dialog(page), 'Hold it').click();
+    await button(dialog(page), 'Hold').click();
     await page.getByText('kept is held.').waitFor();
     await stage.outbox.insert([{ key: 'kept' }, { key: 'other' }]);
     await waitUntil('the other one is handled', () => stage.timesHandled('other') === 1);
     await page.getByText(/^ada, .*: asked the customer$/).waitFor();
-    await panel(page, 'Events that wait here (1)').waitFor();
+    await panel(page, 'Queued events (1)').waitFor();
     expect(stage.timesHandled('kept')).toBe(0);
     await button(page, 'Undo').click();
     await waitUntil('it goes on', () => stage.timesHandled('kept') === 1);
-    await panel(page, 'Now').getByText('nobody').waitFor();
+    await panel(page, 'Current state').getByText('nobody').waitFor();
 
     await page.getByRole('link', { name: 'Overview', exact: true }).click();
     await button(page, 'Pause the pipeline').click();
     await button(dialog(page), 'Pause').click();
-    await page.getByText('Paused by somebody').waitFor();
+    await page.getByText('Paused by an operator').waitFor();
     await stage.outbox.insert([{ key: 'paused' }]);
     await waitUntil('it has come', async () => (await stage.pipeline.key('paused')).strand !== null);
     expect(stage.timesHandled('paused')).toBe(0);
@@ -170,8 +170,8 @@ describe.each(['postgres', 'mysql'] as const)('the console on %s', (kind) => {
     await waitUntil('it is handled', () => stage.timesHandled(odd) === 1);
 
     await page.getByRole('link', { name: 'Dead letters', exact: true }).click();
-    await page.getByRole('button', { name: /^Open the letter/ }).click();
-    await page.getByText('The error in full').click();
+    await page.getByRole('button', { name: /^Open the dead letter/ }).click();
+    await page.getByText('Full error').click();
     await page.locator('pre').getByText(`the carrier refuses ${parked}`).waitFor();
     await page.getByRole('button', { name: /^Show the payload/ }).click();
     await page.locator('.payload pre').getByText(HOSTILE.replaceAll('"', '\\"')).waitFor();
@@ -186,16 +186,14 @@ describe.each(['postgres', 'mysql'] as const)('the console on %s', (kind) => {
     await using opened = await openConsole(browser, url, '#/orders/letters', { clock: true });
     const { page } = opened;
     const changes = changesOf(page);
-    const rows = page
-      .getByRole('row')
-      .filter({ has: page.getByRole('checkbox', { name: /^Choose the key/ }) });
-    await page.getByLabel('A part of the error').fill('refuses dead-');
+    const rows = page.getByRole('row').filter({ has: page.getByRole('checkbox', { name: /^Select key/ }) });
+    await page.getByLabel('Error contains').fill('refuses dead-');
     await rows.nth(3).waitFor();
     await expect.poll(() => rows.count(), SOON).toBe(4);
 
     for (const key of ['dead-1', 'dead-2']) {
       stage.refused.delete(key);
-      await page.getByLabel(`Choose the key ${key}`).check();
+      await page.getByLabel(`Select key ${key}`).check();
     }
     await button(page.getByRole('group'), 'Retry').click();
     await page.getByText('2 keys will run again, in order.').waitFor();
@@ -205,10 +203,10 @@ describe.each(['postgres', 'mysql'] as const)('the console on %s', (kind) => {
     await expect.poll(() => rows.count(), SOON).toBe(2);
 
     const discard = async (key: string): Promise<void> => {
-      await page.getByLabel(`Choose the key ${key}`).check();
-      await button(page.getByRole('group'), 'Discard all letters').click();
+      await page.getByLabel(`Select key ${key}`).check();
+      await button(page.getByRole('group'), 'Discard all dead letters').click();
       await button(dialog(page), 'Discard').click();
-      await page.getByText(`All letters of ${key} are going to be discarded.`).waitFor();
+      await page.getByText(`Discarding all dead letters of ${key}.`).waitFor();
     };
     changes.length = 0;
     await discard('dead-3');
@@ -218,10 +216,10 @@ describe.each(['postgres', 'mysql'] as const)('the console on %s', (kind) => {
     await page.getByText('live', { exact: true }).waitFor();
     expect(changes).toEqual([]);
     expect(await stage.letters('dead-3')).toBe(1);
-    await page.getByLabel('Choose the key dead-3').uncheck();
+    await page.getByLabel('Select key dead-3').uncheck();
     await discard('dead-3');
     await page.clock.fastForward(10_000);
-    await page.getByText('1 key went on without their letters.').waitFor();
+    await page.getByText('1 key resumed after the discard.').waitFor();
     expect(changes).toEqual(['letters/discard']);
     expect(await stage.letters('dead-3')).toBe(0);
 

@@ -78,8 +78,8 @@ function View({
       <>
         <PageTitle title="No such pipeline" />
         <p>
-          This process has none named <Foreign text={route.pipeline} />.{' '}
-          <a href="#/">See those that it has.</a>
+          This process has no pipeline named <Foreign text={route.pipeline} />.{' '}
+          <a href="#/">List its pipelines.</a>
         </p>
       </>
     );
@@ -113,11 +113,7 @@ function Waiting(): JSX.Element {
   return (
     <>
       <PageTitle title="Strandline" />
-      {trouble.value === null ? (
-        <p class="dim">Asking the process …</p>
-      ) : (
-        <ProblemBox problem={trouble.value} />
-      )}
+      {trouble.value === null ? <p class="dim">Loading …</p> : <ProblemBox problem={trouble.value} />}
     </>
   );
 }

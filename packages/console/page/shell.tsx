@@ -49,7 +49,7 @@ export function Header({
   return (
     <header class="top">
       <a class="skip" href={location.hash} onClick={skipToMain}>
-        To the content
+        Skip to content
       </a>
       <div class="bar">
         <a class="brand" href="#/">
@@ -69,10 +69,10 @@ export function Header({
         {readOnly.value && <Badge tone="calm">read-only</Badge>}
         <span class="spring" />
         <Choice<Theme>
-          label="Colours"
+          label="Theme"
           value={theme.value}
           options={[
-            ['auto', 'as the system'],
+            ['auto', 'system'],
             ['light', 'light'],
             ['dark', 'dark'],
           ]}
@@ -80,7 +80,7 @@ export function Header({
             theme.value = chosen;
           }}
         />
-        <Button onPress={onHelp} label="Keyboard and name">
+        <Button onPress={onHelp} label="Shortcuts and your name">
           ?
         </Button>
       </div>
@@ -113,6 +113,6 @@ function ConnectionBadge(): JSX.Element {
     case 'connecting':
       return <Badge tone="calm">connecting</Badge>;
     case 'lost':
-      return <Badge tone="bad">out of reach: what is shown is old</Badge>;
+      return <Badge tone="bad">disconnected: data is stale</Badge>;
   }
 }

@@ -84,7 +84,7 @@ function strand(change: Partial<StrandAnswer>): StrandAnswer {
 describe('what somebody should know first', () => {
   test('nothing, while all is well', () => {
     expect(concernsOf(pipeline(), [], NOW)).toEqual([]);
-    expect(verdictOf(pipeline(), [])).toEqual({ tone: 'good', text: 'Everything that was read is settled' });
+    expect(verdictOf(pipeline(), [])).toEqual({ tone: 'good', text: 'All events read so far are settled' });
   });
 
   test('which key is stuck, why, since when, and what it holds up', () => {
@@ -95,7 +95,7 @@ describe('what somebody should know first', () => {
     );
     expect(concern).toMatchObject({
       ...{ severity: 'stands', key: '42', what: 'failing for 1 min, 4 attempts', why: 'TypeError: not yet' },
-      holdsUp: '2 events of the key behind it, and the last 1 min of the log, with 5 unsettled events',
+      holdsUp: '2 later events of this key and the last 1 min of the log (5 unsettled events)',
       leadsTo: 'key',
     });
   });
@@ -105,7 +105,7 @@ describe('what somebody should know first', () => {
     const none = { firstFailedAt: null, lastFailedAt: null, lastError: null, nextTryAt: null };
     const [concern] = concernsOf(pipeline(), [strand({ state: 'stuck', turn, ...none })], NOW);
     expect(concern).toMatchObject({
-      what: 'handler runs for 1 min 30 s, longer than handlerTimeout',
+      what: 'handler has been running for 1 min 30 s, longer than handlerTimeout',
       why: null,
     });
   });
@@ -132,7 +132,7 @@ describe('what somebody should know first', () => {
     const concerns = concernsOf(many, strands, NOW);
     expect(concerns).toHaveLength(NAMED + 1);
     expect(concerns.at(-1)).toMatchObject({ keys: 307 - NAMED, leadsTo: 'failing', severity: 'stands' });
-    expect(verdictOf(many, concerns).text).toBe('307 things are stuck and need a look');
+    expect(verdictOf(many, concerns).text).toBe('307 problems need attention');
     // A key may have come between two answers.
     expect(concernsOf(many, strands.slice(0, 2), NOW)).toHaveLength(2);
   });

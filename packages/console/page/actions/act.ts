@@ -26,7 +26,7 @@ export async function act<T>(
   } catch (error) {
     const problem = problemFrom(error);
     if (problem.status === 401) tokenAsked.value = true;
-    tellProblem(`${what}: it was not done.`, problem);
+    tellProblem(`${what} failed.`, problem);
     return false;
   }
 }
@@ -44,7 +44,7 @@ export async function actOnEach(
       await change(key);
       done += 1;
     } catch (error) {
-      tellProblem(`${what} ${visible(key, 80)}: it was not done.`, problemFrom(error));
+      tellProblem(`${what} ${visible(key, 80)} failed.`, problemFrom(error));
     }
   }
   askAgain();

@@ -19,7 +19,7 @@ export async function retryHead(head: Head): Promise<void> {
   await act(
     `Retry ${named(head)}`,
     () => change('retry', head),
-    () => `${named(head)} is tried now.`,
+    () => `Retrying ${named(head)} now.`,
   );
 }
 
@@ -30,18 +30,18 @@ export async function retryHeads(pipeline: string, heads: readonly Head[]): Prom
     'Retry',
     [...positions.keys()],
     (key) => change('retry', { pipeline, key, position: positions.get(key) }),
-    heads.length === 1 ? 'is tried now' : 'are tried now',
+    heads.length === 1 ? 'is being retried' : 'are being retried',
   );
 }
 
 export async function holdKey({ pipeline, key }: Head): Promise<void> {
   const note = await askFirst({
-    title: `Hold the key ${visible(key, 80)}`,
+    title: `Hold key ${visible(key, 80)}`,
     text: [
-      'No handler of this key starts any more until somebody lets it go on; other keys are not concerned.',
-      'Its events wait in the window, and the log is held from the first of them on: park the key instead if that may take long.',
+      'No handler starts for this key until you release it. Other keys continue.',
+      'Its events stay in memory and keep the offset from advancing. For a long wait, park the key instead.',
     ],
-    confirm: 'Hold it',
+    confirm: 'Hold',
     danger: false,
     note: true,
   });
@@ -58,7 +58,7 @@ export async function releaseKey({ pipeline, key }: Head): Promise<void> {
   await act(
     `Release ${visible(key, 80)}`,
     () => post(ofPipeline(pipeline, '/keys/release'), { key, ...signature() }),
-    () => `${visible(key, 80)} goes on.`,
+    () => `${visible(key, 80)} is released.`,
   );
 }
 
@@ -66,8 +66,8 @@ export async function parkHead(head: Head): Promise<void> {
   const note = await askFirst({
     title: `Park ${named(head)}`,
     text: [
-      'The first event and all that follow of this key go to the dead letters, in order, and wait there for somebody.',
-      'The log is no longer held by them. Retrying the letters later runs them in order, before what comes then.',
+      'The current event and all later events of this key move to the dead-letter table, in order.',
+      'The offset can then advance. When you retry the key, its dead letters run in order, before newer events.',
     ],
     confirm: 'Park',
     danger: false,
@@ -78,7 +78,9 @@ export async function parkHead(head: Head): Promise<void> {
     `Park ${named(head)}`,
     () => change('park', head),
     ({ outcome }) =>
-      outcome === 'done' ? `${named(head)} is parked.` : `${named(head)} is parked once its handler ends.`,
+      outcome === 'done'
+        ? `${named(head)} is parked.`
+        : `${named(head)} will be parked when its handler returns.`,
     () => () => void retryLetters(head.pipeline, { key: head.key }, 1),
   );
 }
@@ -87,10 +89,10 @@ export async function skipHead(head: Head): Promise<void> {
   const note = await askFirst({
     title: `Skip the first event of ${visible(head.key, 80)}`,
     text: [
-      'This one event goes to the dead letters without having been handled, and the key goes on with the next one.',
-      'What depends on it will miss it. It can be retried from the dead letters, but then it comes after the others.',
+      'This event moves to the dead-letter table unhandled, and the key continues with the next event.',
+      'You can retry the skipped event later, but it will then run out of order.',
     ],
-    confirm: 'Skip it',
+    confirm: 'Skip',
     danger: true,
     note: false,
   });
@@ -98,7 +100,7 @@ export async function skipHead(head: Head): Promise<void> {
   await act(
     `Skip the first event of ${named(head)}`,
     () => change('skip', head),
-    () => `${named(head)} goes on without it.`,
+    () => `Skipped the first event of ${named(head)}.`,
   );
 }
 

@@ -18,11 +18,11 @@ export interface Meant {
 /** Releases the keys of the letters: they run in order, before what comes then. */
 export async function retryLetters(pipeline: string, meant: Meant, keys: number | null): Promise<void> {
   await act(
-    keys === null ? 'Retry all that fit' : `Retry ${amount(keys, 'key')}`,
+    keys === null ? 'Retry matching' : `Retry ${amount(keys, 'key')}`,
     () => post<{ keys: string[] }>(ofPipeline(pipeline, '/letters/retry'), { ...meant, ...signature() }),
     ({ keys: released }) =>
       released.length === 0
-        ? 'Nothing waits any more.'
+        ? 'No dead letters to retry.'
         : `${amount(released.length, 'key')} will run again, in order.`,
   );
 }
@@ -44,22 +44,22 @@ export type Heads = ReadonlyMap<string, string>;
 export async function skipLetters(pipeline: string, heads: Heads, done: () => void): Promise<void> {
   const keys = [...heads.keys()];
   const note = await askFirst({
-    title: `Skip the first letter of ${keysText(keys)}`,
+    title: `Skip the first dead letter of ${keysText(keys)}`,
     text: [
-      'It counts as done without having been handled, and what waits behind it runs.',
-      'For ten seconds it can be taken back.',
+      'The event is marked as skipped without being handled, and the later events of its key run.',
+      'You can undo this for ten seconds.',
     ],
     confirm: 'Skip',
     danger: true,
     note: false,
   });
   if (note === null) return;
-  putOff(`The first letter of ${keysText(keys)} is going to be skipped.`, () => {
+  putOff(`Skipping the first dead letter of ${keysText(keys)}.`, () => {
     void actOnEach(
       'Skip',
       keys,
       (key) => post(ofPipeline(pipeline, '/letters/skip'), { key, letter: heads.get(key), ...signature() }),
-      'went on without the first letter',
+      'resumed without the first dead letter',
     ).then(done);
   });
 }
@@ -71,22 +71,22 @@ export async function discardLetters(
   done: () => void,
 ): Promise<void> {
   const note = await askFirst({
-    title: `Discard all letters of ${keysText(keys)}`,
+    title: `Discard all dead letters of ${keysText(keys)}`,
     text: [
-      'None of them will ever be handled, and the keys go on with what comes then.',
-      'For ten seconds it can be taken back; afterwards they stay in the table as discarded, to be looked at.',
+      'These events will not be handled. Each key continues with its next new event.',
+      'You can undo this for ten seconds. After that, the events stay in the table, marked as discarded.',
     ],
     confirm: 'Discard',
     danger: true,
     note: false,
   });
   if (note === null) return;
-  putOff(`All letters of ${keysText(keys)} are going to be discarded.`, () => {
+  putOff(`Discarding all dead letters of ${keysText(keys)}.`, () => {
     void actOnEach(
       'Discard',
       keys,
       (key) => post(ofPipeline(pipeline, '/letters/discard'), { key, ...signature() }),
-      'went on without their letters',
+      'resumed after the discard',
     ).then(done);
   });
 }

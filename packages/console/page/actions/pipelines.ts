@@ -7,9 +7,9 @@ export async function pausePipeline(pipeline: string): Promise<void> {
   const note = await askFirst({
     title: `Pause ${pipeline}`,
     text: [
-      'No handler starts any more, of no key, until somebody resumes it; those that run may end.',
-      'The log is read only as far as the window takes, and the server keeps what was not read.',
-      'The order stays when this process ends, and holds for whoever takes over.',
+      'No handler starts until you resume the pipeline. Running handlers finish.',
+      'Reading stops when the window is full. The server retains the unread log.',
+      'The pause survives restarts and takeovers.',
     ],
     confirm: 'Pause',
     danger: true,
@@ -28,7 +28,7 @@ export async function resumePipeline(pipeline: string): Promise<void> {
   await act(
     `Resume ${pipeline}`,
     () => post(ofPipeline(pipeline, '/resume'), signature()),
-    () => `${pipeline} goes on.`,
+    () => `${pipeline} is resumed.`,
   );
 }
 

@@ -30,16 +30,16 @@ export function createBookmark(pipeline: string, name: string, position: string 
         ...(position === null ? {} : { position }),
         ...signature(),
       }),
-    () => `The bookmark ${name} is set.`,
+    () => `Created bookmark ${name}.`,
     () => () => void forget(pipeline, name),
   );
 }
 
 export function deleteBookmark(pipeline: string, { name, position }: BookmarkAnswer): Promise<boolean> {
   return act(
-    `Delete the bookmark ${name}`,
+    `Delete bookmark ${name}`,
     () => post(ofPipeline(pipeline, '/bookmarks/delete'), { name, ...signature() }),
-    () => `The bookmark ${name} is gone.`,
+    () => `Deleted bookmark ${name}.`,
     () => () => void createBookmark(pipeline, name, position),
   );
 }
@@ -47,13 +47,13 @@ export function deleteBookmark(pipeline: string, { name, position }: BookmarkAns
 export async function startReplay(pipeline: string, wish: ReplayWish): Promise<boolean> {
   if (wish.dryRun !== true) {
     const note = await askFirst({
-      title: `Replay a part of ${pipeline}`,
+      title: `Replay events of ${pipeline}`,
       text: [
-        'The handler is called again for events that were handled before, with ctx.replay set.',
+        'The handler is called again for past events, with ctx.replay set.',
         wish.handler === undefined
           ? `Live events of ${wish.key === undefined ? 'all keys' : 'this key'} wait until the replay has finished.`
           : 'A separate handler runs beside live traffic.',
-        'The live offset is not moved. What the handler does to the world outside it does again, unless it heeds ctx.replay.',
+        'The live offset does not move. Side effects are repeated unless the handler checks ctx.replay.',
       ],
       confirm: 'Replay',
       danger: true,
@@ -64,22 +64,22 @@ export async function startReplay(pipeline: string, wish: ReplayWish): Promise<b
   return act(
     'Replay',
     () => post<ReplayAnswer>(ofPipeline(pipeline, '/replays'), { ...wish, ...signature() }),
-    ({ name, dryRun }) => (dryRun ? `The dry run ${name} counts.` : `The replay ${name} runs.`),
+    ({ name, dryRun }) => (dryRun ? `Started dry run ${name}.` : `Started replay ${name}.`),
   );
 }
 
 export async function stopReplay(pipeline: string, name: string): Promise<void> {
   await act(
-    `Stop the replay ${name}`,
+    `Stop replay ${name}`,
     () => post<ReplayAnswer>(ofPipeline(pipeline, '/replays/stop'), { name, ...signature() }),
-    () => `The replay ${name} has stopped; started again by that name, it goes on where it was.`,
+    () => `Stopped replay ${name}. Start it again with the same name to resume it.`,
   );
 }
 
 async function forget(pipeline: string, name: string): Promise<void> {
   await act(
-    `Delete the bookmark ${name}`,
+    `Delete bookmark ${name}`,
     () => post(ofPipeline(pipeline, '/bookmarks/delete'), { name, ...signature() }),
-    () => `The bookmark ${name} is gone.`,
+    () => `Deleted bookmark ${name}.`,
   );
 }

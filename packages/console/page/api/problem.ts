@@ -21,8 +21,8 @@ export function problemFrom(error: unknown): Problem {
   return new Problem(
     {
       code: 'CONSOLE_OUT_OF_REACH',
-      problem: 'The process does not answer.',
-      remedy: 'See whether it runs, and whether this machine reaches it.',
+      problem: 'Cannot reach the Strandline process.',
+      remedy: 'Check that it is running and that this machine can connect to its admin port.',
     },
     0,
   );
@@ -36,8 +36,8 @@ export function problemOf(status: number, body: unknown): Problem {
   return new Problem(
     {
       code: 'CONSOLE_ANSWER',
-      problem: `The answer is ${String(status)}, and not one of Strandline's.`,
-      remedy: 'See what lies between this browser and the process, such as a proxy.',
+      problem: `Received HTTP ${String(status)} with a body that is not from Strandline.`,
+      remedy: 'Check any proxy between this browser and the process.',
     },
     status,
   );

@@ -53,7 +53,7 @@ function ofPipeline({ look, health, state }: PipelineAnswer): Concern[] {
     concerns.push({
       ...NONE,
       severity: 'down',
-      what: sentence(health.reasons) || `It is ${state}.`,
+      what: sentence(health.reasons) || `The pipeline is ${state}.`,
       leadsTo: 'health',
     });
   }
@@ -61,7 +61,7 @@ function ofPipeline({ look, health, state }: PipelineAnswer): Concern[] {
     concerns.push({
       ...NONE,
       severity: 'stands',
-      what: 'The dead-letter table does not answer: keys that failed for good hold the log.',
+      what: 'The dead-letter table is unreachable. Keys that need it keep the offset from advancing.',
       leadsTo: 'health',
     });
   const paused = PAUSES[look.paused ?? ''];
@@ -70,7 +70,7 @@ function ofPipeline({ look, health, state }: PipelineAnswer): Concern[] {
     concerns.push({
       ...NONE,
       severity: 'notice',
-      what: 'Events run one at a time, to find the one whose handler ends the process.',
+      what: 'The process crashed repeatedly. Events run one at a time to find the cause.',
       leadsTo: 'none',
     });
   return concerns;
@@ -80,27 +80,27 @@ function ofPipeline({ look, health, state }: PipelineAnswer): Concern[] {
 const PAUSES: Readonly<Record<string, Pick<Concern, 'severity' | 'what' | 'leadsTo'>>> = {
   operator: {
     severity: 'notice',
-    what: 'Somebody has paused the pipeline: no handler starts.',
+    what: 'An operator paused the pipeline. No handlers start until it is resumed.',
     leadsTo: 'health',
   },
   window: {
     severity: 'stands',
-    what: 'The window is full: the log is read on when its oldest events are settled.',
+    what: 'The window is full. Reading resumes when the oldest events settle.',
     leadsTo: 'oldest',
   },
   handlers: {
     severity: 'notice',
-    what: 'Handlers are slower than the log: it is read on as keys get their turns.',
+    what: 'Handlers are slower than the log. Reading resumes as they catch up.',
     leadsTo: 'oldest',
   },
   key: {
     severity: 'stands',
-    what: 'One key has as many events as it may have here, and the log waits for it.',
+    what: 'One key has reached its limit of queued events. Reading resumes when it advances.',
     leadsTo: 'oldest',
   },
   offsets: {
     severity: 'down',
-    what: 'Settled events can not be saved: the log is read on when the offset store answers.',
+    what: 'Cannot save the offset. Reading resumes when the offset store is reachable.',
     leadsTo: 'health',
   },
 };
@@ -114,7 +114,7 @@ function ofStrand(strand: StrandAnswer, now: number): Concern {
       : `failing for ${span(now - Date.parse(firstFailedAt))}, ${amount(attempts, 'attempt')}`;
   const what =
     turn?.stuck === true
-      ? `handler runs for ${span(turn.runningFor)}, longer than handlerTimeout`
+      ? `handler has been running for ${span(turn.runningFor)}, longer than handlerTimeout`
       : (STRAND_WORDS[state]?.(failing) ?? failing);
   const fresh = state === 'backoff' && firstFailedAt !== null && now - Date.parse(firstFailedAt) < FRESH;
   const severity = held || state === 'held' || fresh ? 'notice' : 'stands';
@@ -136,36 +136,34 @@ function ofOthers({ look }: PipelineAnswer, strands: readonly StrandAnswer[] | n
       leadsTo: 'failing',
       keys: others,
       severity: fresh ? 'notice' : 'stands',
-      what: `${amount(others, named.length === 0 ? 'key' : 'more key')} in trouble: failing, or with a handler that takes too long.`,
+      what: `${amount(others, named.length === 0 ? 'key' : 'more key')} failing or past handlerTimeout.`,
     });
   if (held > 0 && !named.some((strand) => strand.held))
     concerns.push({
       ...NONE,
       severity: 'notice',
       leadsTo: 'held',
-      what: `${amount(held, 'key')} held by operators: the events wait here, and hold the log.`,
+      what: `${amount(held, 'key')} held by an operator. Held events keep the offset from advancing.`,
     });
   return concerns;
 }
 
 const STRAND_WORDS: Readonly<Record<string, (failing: string) => string>> = {
   backoff: (failing) => failing,
-  halted: (failing) => `halted: ${failing}; it waits for a slow retry, if one applies, or for an operator`,
-  exhausted: (failing) => `${failing}; it waits to be stored as a dead letter`,
+  halted: (failing) => `halted: ${failing}; waiting for a slow retry, if configured, or an operator`,
+  exhausted: (failing) => `${failing}; waiting to be stored as a dead letter`,
   held: () => 'held by an operator',
 };
 
 /** What waits for the head of a strand. */
 export function holdsUpText({ holdsUp: { behind, watermark } }: StrandAnswer): string | null {
   const texts = [
-    ...(behind > 0 ? [`${amount(behind, 'event')} of the key behind it`] : []),
+    ...(behind > 0 ? [`${amount(behind, 'later event')} of this key`] : []),
     ...(watermark === null
       ? []
-      : [
-          `the last ${span(watermark.spans)} of the log, with ${amount(watermark.unsettled, 'unsettled event')}`,
-        ]),
+      : [`the last ${span(watermark.spans)} of the log (${amount(watermark.unsettled, 'unsettled event')})`]),
   ];
-  return texts.length === 0 ? null : texts.join(', and ');
+  return texts.length === 0 ? null : texts.join(' and ');
 }
 
 function ofLetters({ look }: PipelineAnswer): Concern[] {
@@ -174,14 +172,14 @@ function ofLetters({ look }: PipelineAnswer): Concern[] {
     severity: 'stands',
     key,
     leadsTo: 'letters',
-    what: 'parked, and the dead-letter table has no room for more of it: the log waits',
+    what: 'parked, and at the dead-letter limit: reading is paused',
   }));
   if (look.parked === 0) return full;
   const some = look.parkedKeys.length === 1 ? look.parkedKeys[0] : undefined;
   const what =
     look.parked === 1
-      ? 'parked: its events wait in the dead letters'
-      : `${amount(look.parked, 'key')} parked: their events wait in the dead letters.`;
+      ? 'parked: its events are in the dead-letter table'
+      : `${amount(look.parked, 'key')} parked: their events are in the dead-letter table.`;
   // Keys that are being released are delivering.
   const keys = look.parked - look.releasing;
   const severity = keys > 0 ? 'stands' : 'notice';
@@ -194,7 +192,7 @@ export function verdictOf(
   concerns: readonly Concern[],
 ): { readonly tone: 'good' | 'warn' | 'bad' | 'calm'; readonly text: string } {
   if (concerns.some(({ severity }) => severity === 'down'))
-    return { tone: 'bad', text: 'It does not work: it needs somebody now' };
+    return { tone: 'bad', text: 'The pipeline is not working and needs attention now' };
   if (concerns.some(({ severity }) => severity === 'outage'))
     return { tone: 'bad', text: 'The destination is failing: delivery resumes when it recovers' };
   const standing = concerns
@@ -203,19 +201,16 @@ export function verdictOf(
   if (standing > 0)
     return {
       tone: 'warn',
-      text:
-        standing === 1
-          ? 'One thing is stuck and needs a look'
-          : `${amount(standing, 'thing')} are stuck and need a look`,
+      text: standing === 1 ? '1 problem needs attention' : `${amount(standing, 'problem')} need attention`,
     };
   if (pipeline.state === 'standby')
-    return { tone: 'calm', text: 'It stands by: another process has the pipeline' };
-  if (pipeline.look.paused === 'operator') return { tone: 'warn', text: 'Paused by somebody' };
+    return { tone: 'calm', text: 'Standby: another process owns the pipeline' };
+  if (pipeline.look.paused === 'operator') return { tone: 'warn', text: 'Paused by an operator' };
   const { unsettled, oldest } = pipeline.look;
-  if (unsettled === 0) return { tone: 'good', text: 'Everything that was read is settled' };
+  if (unsettled === 0) return { tone: 'good', text: 'All events read so far are settled' };
   return {
     tone: 'good',
-    text: `It gets on: the oldest of ${amount(unsettled, 'event')} is ${seconds(oldest?.age)} old`,
+    text: `Running: the oldest of ${amount(unsettled, 'unsettled event')} is ${seconds(oldest?.age)} old`,
   };
 }
 

@@ -5,13 +5,16 @@ import { shortcuts } from '../browser/session.ts';
 
 /** What single keys do, as the page of help lists them. */
 export const SHORTCUTS: readonly (readonly [string, string])[] = [
-  ['?', 'This list'],
+  ['?', 'Show this help'],
   ['/', 'Search'],
-  ['g then o, k, l, b, h or a', 'Overview, keys, letters, bookmarks and replays, health, audit log'],
-  ['j, k or arrows', 'Down and up in the list of keys'],
-  ['Enter', 'Open the chosen key'],
-  ['r, p, h', 'Retry, park, hold or release the chosen key'],
-  ['Esc', 'Close what is open, or leave the search for the list'],
+  [
+    'g then o, k, l, b, h or a',
+    'Go to overview, keys, dead letters, bookmarks and replays, health or audit log',
+  ],
+  ['j, k or arrows', 'Move down or up in the key list'],
+  ['Enter', 'Open the selected key'],
+  ['r, p, h', 'Retry, park, or hold or release the selected key'],
+  ['Esc', 'Close the dialog, or leave the search field'],
 ];
 
 /** Milliseconds between `g` and what comes after it. */

@@ -16,7 +16,7 @@ export function Attempts({ history }: { readonly history: History }): JSX.Elemen
         return (
           <li key={first}>
             {gap > 0 && (
-              <p class="dim">{gap === 1 ? '1 attempt is' : `${String(gap)} attempts are`} not kept</p>
+              <p class="dim">{gap === 1 ? '1 attempt is' : `${String(gap)} attempts are`} omitted</p>
             )}
             <span class="dim">
               {first === last

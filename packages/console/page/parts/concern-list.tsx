@@ -9,10 +9,10 @@ import { Panel } from './panel.tsx';
 import { Foreign, KeyText } from './text.tsx';
 
 const WORDS = {
-  down: ['bad', 'now'],
+  down: ['bad', 'critical'],
   outage: ['bad', 'outage'],
   stands: ['warn', 'stuck'],
-  notice: ['calm', 'to know'],
+  notice: ['calm', 'info'],
 } as const;
 
 /** What wants somebody to look, with what to press. */
@@ -25,7 +25,7 @@ export function ConcernList({
 }): JSX.Element | null {
   if (concerns.length === 0) return null;
   return (
-    <Panel title="Needs a look">
+    <Panel title="Needs attention">
       <ul class="concerns">
         {concerns.map((concern, at) => (
           <One key={`${concern.key ?? ''} ${String(at)}`} pipeline={pipeline} concern={concern} />
@@ -60,16 +60,18 @@ function One({ pipeline, concern }: { readonly pipeline: string; readonly concer
         )}
         {(holdsUp !== null || (strand?.nextTryAt ?? null) !== null) && (
           <p class="dim">
-            {holdsUp !== null && `Holds up ${holdsUp}. `}
-            {strand !== null && strand.nextTryAt !== null && `Next try ${due(strand.nextTryAt, now.value)}.`}
+            {holdsUp !== null && `Blocks ${holdsUp}. `}
+            {strand !== null &&
+              strand.nextTryAt !== null &&
+              `Next retry ${due(strand.nextTryAt, now.value)}.`}
           </p>
         )}
       </div>
       <span class="tools">
         {strand !== null && <KeyActions pipeline={pipeline} strand={strand} held={strand.held} brief />}
         {route !== null && (
-          <a class="button plain" href={href(route)} aria-label={`Look at it: ${key ?? what}`}>
-            Look
+          <a class="button plain" href={href(route)} aria-label={`View: ${key ?? what}`}>
+            View
           </a>
         )}
       </span>

@@ -10,7 +10,7 @@ export function ErrorChange({
   readonly before: string | null;
   readonly error: string;
 }): JSX.Element {
-  if (before === error) return <p class="dim">The same error as before</p>;
+  if (before === error) return <p class="dim">Same error as before</p>;
   const changes = before === null ? [{ text: error, kind: 'same' as const }] : changesBetween(before, error);
   return (
     <p class="why">

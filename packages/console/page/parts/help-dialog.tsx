@@ -8,7 +8,7 @@ import { NameField } from './name-field.tsx';
 /** What keys do, and who somebody is. */
 export function HelpDialog({ onClose }: { readonly onClose: () => void }): JSX.Element {
   return (
-    <Dialog title="Keyboard and name" onClose={onClose}>
+    <Dialog title="Shortcuts and your name" onClose={onClose}>
       <dl class="shortcuts">
         {SHORTCUTS.map(([keys, does]) => (
           <div key={keys}>
@@ -27,7 +27,7 @@ export function HelpDialog({ onClose }: { readonly onClose: () => void }): JSX.E
             shortcuts.value = event.currentTarget.checked;
           }}
         />{' '}
-        Single keys do this
+        Enable single-key shortcuts
       </label>
       <NameField />
       <div class="tools">

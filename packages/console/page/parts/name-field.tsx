@@ -12,7 +12,7 @@ export function NameField(): JSX.Element {
       label="Your name"
       value={by.value}
       maxLength={LONGEST}
-      hint="It is written into the audit log beside what you do."
+      hint="Recorded in the audit log with each action."
       onInput={(name) => {
         by.value = name;
       }}

@@ -53,13 +53,13 @@ export function Payload({
               setExact(!exact);
             }}
           >
-            {exact ? 'Lay out' : 'As it is'}
+            {exact ? 'Formatted' : 'Raw'}
           </Button>
         )}
-        {shown.cut && <span class="dim">The beginning of {amount(shown.length, 'character')}</span>}
+        {shown.cut && <span class="dim">Truncated from {amount(shown.length, 'character')}</span>}
       </div>
       {shown.text === null ? (
-        <p class="nothing">It has none.</p>
+        <p class="nothing">This event has no payload.</p>
       ) : (
         <pre tabIndex={0} aria-label={`Payload of ${what}`}>
           <Foreign text={exact || !looksLikeJson(shown.text) ? shown.text : layOut(shown.text)} />

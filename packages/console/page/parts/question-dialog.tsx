@@ -39,7 +39,12 @@ function Asked(): JSX.Element | null {
         }}
       >
         {asked.note && (
-          <Field label="Why (others will read it)" value={note} onInput={setNote} maxLength={LONGEST_NOTE} />
+          <Field
+            label="Reason (visible to other operators)"
+            value={note}
+            onInput={setNote}
+            maxLength={LONGEST_NOTE}
+          />
         )}
         <NameField />
         <div class="tools">
@@ -51,7 +56,7 @@ function Asked(): JSX.Element | null {
               asked.answered(null);
             }}
           >
-            Leave it
+            Cancel
           </Button>
         </div>
       </form>

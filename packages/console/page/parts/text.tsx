@@ -7,7 +7,7 @@ export function Foreign({ text }: { readonly text: string }): JSX.Element {
     <bdi dir="ltr" class="foreign">
       {visibleParts(text).map((part, at) =>
         part.hidden ? (
-          <span key={at} class="hidden-char" title="A character that can't be seen">
+          <span key={at} class="hidden-char" title="Invisible character">
             {part.text}
           </span>
         ) : (

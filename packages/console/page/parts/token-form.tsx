@@ -9,11 +9,8 @@ export function TokenForm(): JSX.Element {
   return (
     <main class="token">
       <h1>Strandline</h1>
-      <p>
-        This process asks for its token: it is what STRANDLINE_ADMIN_TOKEN holds. It is kept until this tab is
-        closed.
-      </p>
-      {token.value !== '' && <p class="why">The one that was given is not it.</p>}
+      <p>Enter the admin token, the value of STRANDLINE_ADMIN_TOKEN. It is kept until you close this tab.</p>
+      {token.value !== '' && <p class="why">The token was not accepted.</p>}
       <form
         onSubmit={(event) => {
           event.preventDefault();
@@ -24,7 +21,7 @@ export function TokenForm(): JSX.Element {
         <Field label="Token" type="password" value={text} onInput={setText} required />
         <div class="tools">
           <button type="submit" class="button main">
-            Go on
+            Sign in
           </button>
         </div>
       </form>

@@ -21,18 +21,18 @@ export function AuditView({ pipeline }: { readonly pipeline: PipelineAnswer }): 
       <PageTitle title="Audit log" />
       <ProblemBox problem={problem} />
       {answer !== null && entries.length === 0 && (
-        <Nothing>Nothing was changed through this process since it began.</Nothing>
+        <Nothing>No changes have been made through this process since it started.</Nothing>
       )}
       {entries.length > 0 && (
         <div class="table-box">
           <table>
-            <caption class="unseen">What was changed, newest first</caption>
+            <caption class="unseen">Changes, newest first</caption>
             <thead>
               <tr>
-                <th>When</th>
-                <th>Who</th>
-                <th>What</th>
-                <th class="wide">About</th>
+                <th>Time</th>
+                <th>Operator</th>
+                <th>Action</th>
+                <th class="wide">Details</th>
                 <th>Outcome</th>
               </tr>
             </thead>

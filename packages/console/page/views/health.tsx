@@ -74,10 +74,10 @@ function Doctor({ pipeline }: { readonly pipeline: string }): JSX.Element {
   const passed = of('pass');
   const wrong = [...of('fail'), ...of('warn')];
   return (
-    <Panel title="Source, log and servers" tools={<Button onPress={again}>Look again</Button>}>
+    <Panel title="Doctor checks" tools={<Button onPress={again}>Check again</Button>}>
       <ProblemBox problem={problem} />
-      {answer === null && problem === null && <Nothing>The servers are being asked …</Nothing>}
-      {answer !== null && wrong.length === 0 && <p>{count(passed.length)} checks, and nothing is wrong.</p>}
+      {answer === null && problem === null && <Nothing>Running checks …</Nothing>}
+      {answer !== null && wrong.length === 0 && <p>{count(passed.length)} checks found no problems.</p>}
       <ul class="findings">
         {wrong.map((finding) => (
           <Finding key={finding.check} finding={finding} />
@@ -113,7 +113,7 @@ function Finding({
         </p>
       )}
       {remedy !== null && result !== 'pass' && (
-        <pre class="remedy" tabIndex={0} aria-label={`Remedy of ${check}`}>
+        <pre class="remedy" tabIndex={0} aria-label={`Remedy for ${check}`}>
           <Foreign text={remedy} />
         </pre>
       )}
@@ -122,7 +122,7 @@ function Finding({
 }
 
 function OffsetFacts({ offset }: { readonly offset: OffsetAnswer | null }): JSX.Element {
-  if (offset === null) return <Nothing>None was saved yet.</Nothing>;
+  if (offset === null) return <Nothing>No offset has been saved yet.</Nothing>;
   const { log } = offset;
   return (
     <Facts
@@ -130,17 +130,17 @@ function OffsetFacts({ offset }: { readonly offset: OffsetAnswer | null }): JSX.
         ['Saved', `${ago(offset.savedAt, now.value)}, revision ${count(offset.revision)}`],
         ['Epoch', count(offset.epoch)],
         ['Watermark', <code>{offset.watermark}</code>],
-        ['Settled above it', amount(offset.completed, 'run')],
-        ['Log ends at', log === null ? 'it can not be asked' : <code>{log.head}</code>],
-        ['Log begins at', log === null ? '–' : <code>{log.earliest ?? '–'}</code>],
+        ['Settled above watermark', amount(offset.completed, 'range')],
+        ['End of log', log === null ? 'unavailable' : <code>{log.head}</code>],
+        ['Start of log', log === null ? '–' : <code>{log.earliest ?? '–'}</code>],
         ['Behind', bytes(log?.bytesBehind)],
         [
-          'Can be read on',
+          'Offset still in log',
           log === null || log.reachable === null
             ? '–'
             : log.reachable
               ? 'yes'
-              : 'no: a part of the log is gone',
+              : 'no: the server has removed part of the log',
         ],
       ]}
     />
@@ -148,7 +148,7 @@ function OffsetFacts({ offset }: { readonly offset: OffsetAnswer | null }): JSX.
 }
 
 function Instances({ answer: { instances } }: { readonly answer: PipelineDetailsAnswer }): JSX.Element {
-  if (instances.length === 0) return <Nothing>None has reported.</Nothing>;
+  if (instances.length === 0) return <Nothing>No process has reported its status.</Nothing>;
   return (
     <div class="table-box">
       <table>
@@ -158,8 +158,8 @@ function Instances({ answer: { instances } }: { readonly answer: PipelineDetails
             <th>Process</th>
             <th>State</th>
             <th class="number">Epoch</th>
-            <th>Since</th>
-            <th>Reported</th>
+            <th>Started</th>
+            <th>Last report</th>
           </tr>
         </thead>
         <tbody>
@@ -192,12 +192,12 @@ function Instances({ answer: { instances } }: { readonly answer: PipelineDetails
 function Orders({ answer: { name, controls } }: { readonly answer: PipelineDetailsAnswer }): JSX.Element {
   const { paused, held } = controls;
   return (
-    <Panel title="Orders of operators">
+    <Panel title="Pause and holds">
       {paused === null && held.length === 0 && <Nothing>Nothing is paused or held.</Nothing>}
       {paused !== null && (
         <p>
           <Foreign
-            text={`The pipeline is paused by ${paused.by}, ${ago(paused.at, now.value)}${paused.note === '' ? '' : `: ${paused.note}`}`}
+            text={`The pipeline was paused by ${paused.by}, ${ago(paused.at, now.value)}${paused.note === '' ? '' : `: ${paused.note}`}`}
           />
         </p>
       )}

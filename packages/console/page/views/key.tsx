@@ -59,7 +59,7 @@ function Tools({ pipeline, answer, letters }: Seen): JSX.Element {
     <>
       {letters > 0 && (
         <ChangeButton kind="main" onPress={() => retryLetters(pipeline, { key }, 1)}>
-          Retry its letters
+          Retry dead letters
         </ChangeButton>
       )}
       {strand === null ? (
@@ -78,19 +78,19 @@ function Life({ pipeline, answer, letters }: Seen): JSX.Element {
     <>
       {!owned && (
         <p class="notice-line">
-          Another process has the pipeline, or the partition of this key: what is live of it is known there.
+          Another process owns the pipeline, or this key’s partition. Open its console for the live state.
         </p>
       )}
       {paused !== null && (
         <p class="notice-line">
-          The whole pipeline is paused by{' '}
+          The whole pipeline was paused by{' '}
           <Foreign text={`${paused.by}${paused.note === '' ? '' : `: ${paused.note}`}`} />
         </p>
       )}
       {lettersError !== null && (
-        <p class="notice-line">The dead-letter table does not answer: {lettersError.message}</p>
+        <p class="notice-line">The dead-letter table is unreachable: {lettersError.message}</p>
       )}
-      <Panel title="Now">
+      <Panel title="Current state">
         <Facts
           facts={[
             [
@@ -111,30 +111,30 @@ function Life({ pipeline, answer, letters }: Seen): JSX.Element {
                 />
               ),
             ],
-            ['Events here', strand === null ? '0' : count(strand.depth)],
-            ['Letters that wait', letters >= 50 ? '50 or more' : count(letters)],
+            ['Queued events', strand === null ? '0' : count(strand.depth)],
+            ['Waiting dead letters', letters >= 50 ? '50 or more' : count(letters)],
             ...(parked === null
               ? []
               : [
                   [
-                    'To be stored as letters',
-                    `${count(parked.notStored)}${parked.full ? ': there is no room' : ''}`,
+                    'Dead letters not yet stored',
+                    `${count(parked.notStored)}${parked.full ? ' (limit reached)' : ''}`,
                   ] as const,
                 ]),
             ...(strand === null
               ? []
               : ([
                   ['First event committed', ago(strand.head.committedAt, now.value)],
-                  ['Attempts at it', count(strand.attempts)],
+                  ['Attempts', count(strand.attempts)],
                   ['Failing since', clock(strand.firstFailedAt)],
-                  ['Next try', due(strand.nextTryAt, now.value)],
+                  ['Next retry', due(strand.nextTryAt, now.value)],
                   [
-                    'Handler runs for',
+                    'Handler running for',
                     strand.turn === null
                       ? '–'
                       : `${span(strand.turn.runningFor)}, ${amount(strand.turn.events, 'event')}`,
                   ],
-                  ['Holds up', holdsUp ?? 'nothing'],
+                  ['Blocks', holdsUp ?? 'nothing'],
                 ] as const)),
           ]}
         />
@@ -149,11 +149,11 @@ function Life({ pipeline, answer, letters }: Seen): JSX.Element {
       {letters > 0 && (
         <p>
           <a href={href({ view: 'letters', pipeline, filter: { ...ALL_LETTERS, key } })}>
-            Its dead letters, with their payloads
+            View dead letters and payloads
           </a>
         </p>
       )}
-      <Panel title="What befell it">
+      <Panel title="History">
         <Timeline answer={answer} />
       </Panel>
       <WaitingEvents pipeline={pipeline} answer={answer} />

@@ -23,12 +23,12 @@ import { due, span } from '../text/times.ts';
 const LISTS: Readonly<
   Record<KeyList, { readonly title: string; readonly query: Query; readonly none: string }>
 > = {
-  oldest: { title: 'Oldest', query: { sort: 'age' }, none: 'No key has anything to do.' },
-  failing: { title: 'Failing', query: { sort: 'failing' }, none: 'No key fails.' },
-  slowest: { title: 'Slowest', query: { sort: 'slowest' }, none: 'No handler runs.' },
-  busiest: { title: 'Busiest', query: { sort: 'depth' }, none: 'No key has anything to do.' },
-  stuck: { title: 'Stuck', query: { state: 'stuck' }, none: 'No handler takes longer than handlerTimeout.' },
-  held: { title: 'Held', query: { state: 'held' }, none: 'No key that is held has events here.' },
+  oldest: { title: 'Oldest', query: { sort: 'age' }, none: 'No keys have pending events.' },
+  failing: { title: 'Failing', query: { sort: 'failing' }, none: 'No keys are failing.' },
+  slowest: { title: 'Slowest', query: { sort: 'slowest' }, none: 'No handlers are running.' },
+  busiest: { title: 'Busiest', query: { sort: 'depth' }, none: 'No keys have pending events.' },
+  stuck: { title: 'Stuck', query: { state: 'stuck' }, none: 'No handlers have exceeded handlerTimeout.' },
+  held: { title: 'Held', query: { state: 'held' }, none: 'No held keys have pending events.' },
 };
 
 /** Rows of a page, and the most that the API gives at once: whoever looks for others searches. */
@@ -80,12 +80,12 @@ export function KeysView({
           list === 'failing' &&
           retriable.length > 0 && (
             <ChangeButton onPress={() => retryHeads(name, retriable.map(headOf))}>
-              Retry the {amount(retriable.length, 'key')} that {retriable.length === 1 ? 'is' : 'are'} shown
+              Retry {amount(retriable.length, 'listed key')}
             </ChangeButton>
           )
         }
       />
-      <nav class="tabs" aria-label="Which keys">
+      <nav class="tabs" aria-label="Key lists">
         {KEY_LISTS.map((one) => (
           <a key={one} href={href({ ...route, list: one })} aria-current={one === list ? 'page' : undefined}>
             {LISTS[one].title}
@@ -102,7 +102,7 @@ export function KeysView({
         }}
       >
         <Field
-          label="A part of the key; Enter opens the key of just that name"
+          label="Search keys (Enter opens an exact match)"
           type="search"
           isSearch
           value={search}
@@ -115,14 +115,14 @@ export function KeysView({
       {answer !== null && (
         <p class="dim" aria-live="polite">
           {amount(answer.live, 'live key')}; {count(strands.length)} shown
-          {answer.next !== null && strands.length >= MOST && ': search for others'}
+          {answer.next !== null && strands.length >= MOST && '. Search to find the rest.'}
         </p>
       )}
       {answer !== null && strands.length === 0 && (
         <Nothing>
           {search === ''
             ? LISTS[list].none
-            : 'No live key has that in it. Enter looks for its letters and holds, too.'}
+            : 'No live key matches. Press Enter to look up this exact key’s dead letters and holds.'}
         </Nothing>
       )}
       {strands.length > 0 && (
@@ -163,8 +163,8 @@ function Table({
               <th>Key</th>
               <th>State</th>
               <th class="number">Events</th>
-              <th class="number">Age of first</th>
-              <th>What is the matter</th>
+              <th class="number">Oldest event</th>
+              <th>Details</th>
             </tr>
           </thead>
           <tbody>
@@ -221,15 +221,15 @@ function Matter({ strand }: { readonly strand: StrandAnswer }): JSX.Element | nu
   const holdsUp = strand.holdsUp.watermark === null ? null : holdsUpText(strand);
   return (
     <>
-      {turn !== null && <span>runs for {span(turn.runningFor)} </span>}
+      {turn !== null && <span>running for {span(turn.runningFor)} </span>}
       {lastError !== null && (
         <span class="why">
           {amount(attempts, 'attempt')},{' '}
           <Foreign text={`${lastError.code ?? lastError.name}: ${lastError.message.slice(0, 160)}`} />
         </span>
       )}
-      {nextTryAt !== null && <span class="dim"> next try {due(nextTryAt, now.peek())}</span>}
-      {holdsUp !== null && <span class="dim"> holds up {holdsUp}</span>}
+      {nextTryAt !== null && <span class="dim"> next retry {due(nextTryAt, now.peek())}</span>}
+      {holdsUp !== null && <span class="dim"> blocks {holdsUp}</span>}
     </>
   );
 }

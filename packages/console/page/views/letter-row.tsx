@@ -34,7 +34,7 @@ export function LetterRow({
         <td>
           <input
             type="checkbox"
-            aria-label={`Choose the key ${visible(event.key, 60)}`}
+            aria-label={`Select key ${visible(event.key, 60)}`}
             checked={chosen}
             onChange={() => {
               onChoose(event.key);
@@ -64,7 +64,7 @@ export function LetterRow({
             </span>
           )}{' '}
           <Button
-            label={`${opened ? 'Close' : 'Open'} the letter of event ${visible(event.id, 40)}`}
+            label={`${opened ? 'Close' : 'Open'} the dead letter of event ${visible(event.id, 40)}`}
             onPress={() => {
               open(!opened);
             }}
@@ -96,7 +96,7 @@ function Opened({
     <div class="letter">
       <Facts
         facts={[
-          ['Letter', `${id}, place ${count(place)} of its key`],
+          ['Dead letter', `${id}, number ${count(place)} of its key`],
           ['State', <StateBadge state={state} />],
           ['Event', <Foreign text={event.id} />],
           ['Table', <Foreign text={event.table} />],
@@ -115,8 +115,8 @@ function Opened({
       {failure !== null && failure.history.length > 1 && <Attempts history={failure.history} />}
       {failure !== null && (
         <details>
-          <summary>The error in full</summary>
-          <pre tabIndex={0} aria-label="The error with its stack">
+          <summary>Full error</summary>
+          <pre tabIndex={0} aria-label="Error and stack trace">
             <Foreign text={failure.error.stack === '' ? failure.error.message : failure.error.stack} />
           </pre>
         </details>

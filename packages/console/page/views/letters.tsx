@@ -75,15 +75,15 @@ export function LettersView({
               disabled={letters.length === 0}
               onPress={() => retryLetters(name, isAll(filter) ? { all: true } : meant, null).then(done)}
             >
-              {isAll(filter) ? 'Retry all' : 'Retry all that fit'}
+              {isAll(filter) ? 'Retry all' : 'Retry matching'}
             </ChangeButton>
           )
         }
       />
       {answer !== null && (
         <p class="dim" aria-live="polite">
-          {amount(answer.counts.waiting, 'letter waits', 'letters wait')} in{' '}
-          {amount(answer.counts.keys, 'key')}, {amount(answer.counts.skipped, 'skipped one')} to look at.
+          {amount(answer.counts.waiting, 'dead letter waiting', 'dead letters waiting')} in{' '}
+          {amount(answer.counts.keys, 'key')}, {amount(answer.counts.skipped, 'skipped event')} to review.
         </p>
       )}
       <form
@@ -94,21 +94,21 @@ export function LettersView({
         }}
       >
         <Field
-          label="Key, exactly"
+          label="Key (exact)"
           value={filter.key}
           onInput={(key) => {
             set({ key });
           }}
         />
         <Field
-          label="Type, exactly"
+          label="Type (exact)"
           value={filter.type}
           onInput={(type) => {
             set({ type });
           }}
         />
         <Field
-          label="A part of the error"
+          label="Error contains"
           type="search"
           isSearch
           value={filter.error}
@@ -117,7 +117,7 @@ export function LettersView({
           }}
         />
         <Field
-          label="Minutes old, at least"
+          label="Minimum age (minutes)"
           value={filter.age}
           onInput={(age) => {
             set({ age: age.replace(/\D/g, '') });
@@ -134,41 +134,39 @@ export function LettersView({
       </form>
       <ProblemBox problem={problem} />
       {chosenKeys.length > 0 && (
-        <div class="bulk" role="group" aria-label="What to do with the chosen keys">
-          <strong>{amount(chosenKeys.length, 'key')} chosen</strong>
+        <div class="bulk" role="group" aria-label="Actions for the selected keys">
+          <strong>{amount(chosenKeys.length, 'key')} selected</strong>
           <ChangeButton kind="main" onPress={() => retryKeys(name, chosenKeys).then(done)}>
             Retry
           </ChangeButton>
           <ChangeButton onPress={() => skipLetters(name, headsOf(chosenKeys, letters), done)}>
-            Skip the first letter
+            Skip first dead letter
           </ChangeButton>
           <ChangeButton kind="danger" onPress={() => discardLetters(name, chosenKeys, done)}>
-            Discard all letters
+            Discard all dead letters
           </ChangeButton>
           <Button
             onPress={() => {
               choose(new Set());
             }}
           >
-            None
+            Clear selection
           </Button>
         </div>
       )}
       {answer !== null && letters.length === 0 && (
-        <Nothing>{isAll(filter) ? 'No letter waits.' : 'No letter is like that.'}</Nothing>
+        <Nothing>{isAll(filter) ? 'No dead letters.' : 'No dead letters match the filter.'}</Nothing>
       )}
       {letters.length > 0 && (
         <div class="table-box">
           <table class="rows letters">
-            <caption class="unseen">
-              Dead letters, in the order of storing; letters of one key are chosen together
-            </caption>
+            <caption class="unseen">Dead letters, oldest first. Selecting one selects its whole key.</caption>
             <thead>
               <tr>
                 <th>
                   <input
                     type="checkbox"
-                    aria-label="Choose all keys that are listed"
+                    aria-label="Select all listed keys"
                     checked={chosenKeys.length === keys.length}
                     onChange={() => {
                       choose(chosenKeys.length === keys.length ? new Set() : new Set(keys));
@@ -177,7 +175,7 @@ export function LettersView({
                 </th>
                 <th class="wide">Key</th>
                 <th>Event</th>
-                <th>Why it is here</th>
+                <th>Reason</th>
                 <th>Stored</th>
                 <th class="wide">Error</th>
               </tr>
@@ -206,7 +204,7 @@ export function LettersView({
         </Button>
       )}
       {letters.length >= MOST && (
-        <p class="dim">The first {count(MOST)} are listed: narrow the filter for others.</p>
+        <p class="dim">The first {count(MOST)} are listed. Narrow the filter to see the rest.</p>
       )}
     </>
   );

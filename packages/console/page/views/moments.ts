@@ -48,7 +48,7 @@ export function momentsOf({ happenings, letters, held }: KeyAnswer): Moment[] {
   const stored = (letters ?? []).map(({ parkedAt, reason, state, event, error }): Moment => ({
     at: parkedAt,
     what: state,
-    text: `letter of event ${event.id}, stored because ${REASONS[reason] ?? reason}`,
+    text: `dead letter for event ${event.id}, stored because ${REASONS[reason] ?? reason}`,
     error: error === null ? null : errorText(error),
   }));
   const holds =
@@ -59,10 +59,10 @@ export function momentsOf({ happenings, letters, held }: KeyAnswer): Moment[] {
 }
 
 const REASONS: Readonly<Record<string, string>> = {
-  failed: 'its handler failed for good',
-  behind: 'it comes after one that is parked',
-  overflow: 'its key had filled its share of the window',
-  crash: 'its handler ended the process',
+  failed: 'its handler failed permanently',
+  behind: 'an earlier event of the key is parked',
+  overflow: 'its key exceeded its share of the window',
+  crash: 'its handler crashed the process',
   operator: 'an operator parked or skipped it',
 };
 

@@ -19,7 +19,7 @@ export function OverviewCharts({ pipeline }: { readonly pipeline: string }): JSX
   const values = (of: (sample: Sample) => number | null | undefined): (number | null)[] =>
     all.map((sample) => of(sample) ?? null);
   return (
-    <section class="charts" aria-label="The last quarter of an hour">
+    <section class="charts" aria-label="Last 15 minutes">
       <Chart
         title="Events per second"
         times={times}
@@ -44,7 +44,7 @@ export function OverviewCharts({ pipeline }: { readonly pipeline: string }): JSX
             now: rate(newest?.parked),
           },
           {
-            name: 'failed, tried again',
+            name: 'retried',
             colour: 'series-3',
             values: values(({ retries }) => retries),
             now: rate(newest?.retries),
@@ -71,7 +71,7 @@ export function OverviewCharts({ pipeline }: { readonly pipeline: string }): JSX
         ]}
       />
       <Chart
-        title="Handler"
+        title="Handler duration"
         times={times}
         format={seconds}
         series={[
@@ -103,7 +103,7 @@ export function OverviewCharts({ pipeline }: { readonly pipeline: string }): JSX
         ]}
       />
       <Chart
-        title="Lag: age of the oldest, log not read"
+        title="Lag: oldest unsettled event"
         times={times}
         format={seconds}
         series={[
@@ -111,7 +111,7 @@ export function OverviewCharts({ pipeline }: { readonly pipeline: string }): JSX
             name: 'age',
             colour: 'series-3',
             values: values(({ oldestAge }) => oldestAge),
-            now: `${seconds(newest?.oldestAge)}, ${bytes(newest?.lagBytes)} not read`,
+            now: `${seconds(newest?.oldestAge)}, ${bytes(newest?.lagBytes)} of log unread`,
           },
         ]}
       />

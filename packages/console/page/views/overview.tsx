@@ -56,34 +56,31 @@ export function OverviewView({ pipeline }: { readonly pipeline: PipelineAnswer }
       <ConcernList pipeline={name} concerns={concerns} />
       <ErrorGroups pipeline={name} />
       <OverviewCharts pipeline={name} />
-      <Panel title="Now">
+      <Panel title="Current state">
         <Facts
           facts={[
             ['State', <StateBadge state={state} />],
             ['Epoch', pipeline.epoch === null ? '–' : String(pipeline.epoch)],
             ['Source', `${pipeline.source}${look.source === null ? '' : `, ${look.source.state}`}`],
-            ['Log not read yet', bytes(look.source?.lagBytes)],
+            ['Unread log', bytes(look.source?.lagBytes)],
             ['Circuit breaker', look.breaker?.state ?? '–'],
             ['Events succeeded', count(look.succeeded)],
             ['Events parked or skipped', count(look.parkedEvents + look.skippedEvents)],
             ['Live keys', count(look.strands)],
             ['Handlers running', count(look.running)],
             ['Unsettled events', `${count(look.unsettled)} of ${count(pipeline.window.events)}`],
-            ['Their bytes', `${bytes(look.bytes)} of ${bytes(pipeline.window.bytes)}`],
+            ['Unsettled size', `${bytes(look.bytes)} of ${bytes(pipeline.window.bytes)}`],
             [
               'Window used',
               percent(Math.max(look.unsettled / pipeline.window.events, look.bytes / pipeline.window.bytes)),
             ],
             ['Settled, not saved', count(look.unsaved)],
-            [
-              'Everything is settled up to',
-              look.watermarkAge === null ? '–' : `${seconds(look.watermarkAge)} ago`,
-            ],
+            ['Watermark age', look.watermarkAge === null ? '–' : seconds(look.watermarkAge)],
             ['Keys in backoff', count(look.backoff)],
             ['Keys held', count(look.held)],
             ['Keys parked', count(look.parked)],
             ['Reconnects', count(look.source?.reconnects)],
-            ['Offsets in', pipeline.offsets],
+            ['Offset store', pipeline.offsets],
             [
               'Oldest unsettled',
               look.oldest === null ? (

@@ -14,10 +14,10 @@ export function OwnerLine({ pipeline }: { readonly pipeline: string }): JSX.Elem
   return (
     <p class="notice-line">
       {owner === undefined ? (
-        'No process has reported that it has the pipeline.'
+        'No process reports owning the pipeline.'
       ) : (
         <Foreign
-          text={`The process on ${owner.host}, pid ${String(owner.pid)}, has it: look at live keys in its console.`}
+          text={`The owner is process ${String(owner.pid)} on ${owner.host}. Open its console to see live keys.`}
         />
       )}
     </p>

@@ -20,7 +20,7 @@ export function PipelinesView(): JSX.Element {
             <tr>
               <th>Pipeline</th>
               <th>State</th>
-              <th class="wide">How it is</th>
+              <th class="wide">Status</th>
               <th class="number">Succeeded/s</th>
               <th class="number">Unsettled</th>
               <th class="number">Behind</th>

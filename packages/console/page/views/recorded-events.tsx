@@ -38,7 +38,7 @@ export function RecordedEvents({
       }
     >
       <ProblemBox problem={problem} />
-      {answer !== null && events.length === 0 && <Nothing>The history has no events of this key.</Nothing>}
+      {answer !== null && events.length === 0 && <Nothing>No events are recorded for this key.</Nothing>}
       {answer?.more === true && (
         <p class="dim">The newest {count(events.length)} are listed. A replay includes the older ones.</p>
       )}

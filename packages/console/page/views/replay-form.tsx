@@ -42,7 +42,7 @@ export function ReplayForm({
   };
   return (
     <div id="replay-form">
-      <Panel title="Replay a part of the log">
+      <Panel title="Start a replay">
         <form
           class="filters"
           onSubmit={(event) => {
@@ -56,12 +56,12 @@ export function ReplayForm({
               ['bookmark', 'a bookmark'],
               ['time', 'a time'],
               ['position', 'a position'],
-              ['earliest', 'the oldest that the log has'],
+              ['earliest', 'the earliest available event'],
             ]}
             onChange={setFrom}
           />
           <PlaceField
-            label="Which one it begins after"
+            label="Start after"
             kind={from}
             value={fromText}
             bookmarks={bookmarks}
@@ -71,30 +71,19 @@ export function ReplayForm({
             label="Up to"
             value={to}
             options={[
-              ['now', 'the end as it is now'],
+              ['now', 'the current end of the log'],
               ['bookmark', 'a bookmark'],
               ['time', 'a time'],
               ['position', 'a position'],
             ]}
             onChange={setTo}
           />
-          <PlaceField
-            label="Which one it ends with"
-            kind={to}
-            value={toText}
-            bookmarks={bookmarks}
-            onInput={setToText}
-          />
+          <PlaceField label="End at" kind={to} value={toText} bookmarks={bookmarks} onInput={setToText} />
           <Field label="Only this key" value={key} onInput={setKey} />
           <Field label="Only this type" value={type} onInput={setType} />
+          <Field label="Handler" value={handler} onInput={setHandler} placeholder="default handler" />
           <Field
-            label="By this handler"
-            value={handler}
-            onInput={setHandler}
-            placeholder="the pipeline's own"
-          />
-          <Field
-            label="Under this name"
+            label="Replay name"
             value={name}
             onInput={setName}
             placeholder={`${pipeline}-replay`}
@@ -105,7 +94,7 @@ export function ReplayForm({
           <ChangeButton kind="main" onPress={() => start(false)}>
             Replay
           </ChangeButton>
-          <ChangeButton onPress={() => start(true)}>Only count (dry run)</ChangeButton>
+          <ChangeButton onPress={() => start(true)}>Dry run (count only)</ChangeButton>
         </div>
       </Panel>
     </div>
@@ -128,7 +117,7 @@ function PlaceField({
   if (kind === 'earliest' || kind === 'now') return null;
   if (kind === 'bookmark') {
     const names = bookmarks.map(({ name }) => name);
-    const options = ['', ...names].map((name) => [name, name === '' ? 'choose one' : name] as const);
+    const options = ['', ...names].map((name) => [name, name === '' ? 'select a bookmark' : name] as const);
     return (
       <Choice label={label} value={names.includes(value) ? value : ''} options={options} onChange={onInput} />
     );
@@ -140,7 +129,7 @@ function PlaceField({
       onInput={onInput}
       placeholder={kind === 'time' ? '2h ago' : ''}
       {...(kind === 'time'
-        ? { hint: "7d, 2026-12-18 10:00 in the server's zone, or with a zone such as Z or +02:00" }
+        ? { hint: "For example 7d or 2026-12-18 10:00. Add Z or +02:00 to override the server's time zone." }
         : {})}
     />
   );

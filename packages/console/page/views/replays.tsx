@@ -37,7 +37,7 @@ export function ReplaysView({ pipeline }: { readonly pipeline: PipelineAnswer })
       <Panel title="Replays">
         <ProblemBox problem={replays.problem} />
         {replays.answer?.replays.length === 0 && (
-          <Nothing>None was started from here since this process began.</Nothing>
+          <Nothing>No replays have been started through this process.</Nothing>
         )}
         <ul class="replays">
           {(replays.answer?.replays ?? []).map((replay) => (
@@ -49,9 +49,7 @@ export function ReplaysView({ pipeline }: { readonly pipeline: PipelineAnswer })
         <ProblemBox problem={bookmarks.problem} />
         <NewBookmark pipeline={name} onMade={bookmarks.again} />
         {bookmarks.answer !== null && known.length === 0 && (
-          <Nothing>
-            There is none: set one before you change something, to be able to replay from there.
-          </Nothing>
+          <Nothing>No bookmarks. Create one before a risky change, so that you can replay from it.</Nothing>
         )}
         {known.length > 0 && (
           <div class="table-box">
@@ -60,12 +58,12 @@ export function ReplaysView({ pipeline }: { readonly pipeline: PipelineAnswer })
               <thead>
                 <tr>
                   <th>Name</th>
-                  <th>Set</th>
+                  <th>Created</th>
                   <th class="number">Log since</th>
-                  <th>Can be read</th>
+                  <th>Still in log</th>
                   <th class="wide">Position</th>
                   <th>
-                    <span class="unseen">What to do with it</span>
+                    <span class="unseen">Actions</span>
                   </th>
                 </tr>
               </thead>
@@ -75,14 +73,14 @@ export function ReplaysView({ pipeline }: { readonly pipeline: PipelineAnswer })
                     <td>
                       <Foreign text={bookmark.name} />
                     </td>
-                    <td data-label="Set" title={clock(bookmark.createdAt)}>
+                    <td data-label="Created" title={clock(bookmark.createdAt)}>
                       {ago(bookmark.createdAt, now.value)}
                     </td>
                     <td class="number" data-label="Log since">
                       {bytes(bookmark.bytes)}
                     </td>
-                    <td data-label="Can be read">
-                      {bookmark.reachable === null ? '–' : bookmark.reachable ? 'yes' : 'no more'}
+                    <td data-label="Still in log">
+                      {bookmark.reachable === null ? '–' : bookmark.reachable ? 'yes' : 'no'}
                     </td>
                     <td data-label="Position" class="wide position">
                       <code>{bookmark.position}</code>
@@ -158,9 +156,9 @@ function ReplayRow({
         value={state === 'completed' ? 1 : (progress ?? 0)}
       />
       <p class="dim">
-        {percent(state === 'completed' ? 1 : progress)}, {count(events)} events, {count(skipped)} left out,{' '}
-        {count(retries)} tried again, {rate(speed)}/s
-        {remaining !== null && state === 'running' && `, ${span(remaining)} to go`}, {span(duration)}
+        {percent(state === 'completed' ? 1 : progress)}, {count(events)} events, {count(skipped)} skipped,{' '}
+        {count(retries)} retried, {rate(speed)}/s
+        {remaining !== null && state === 'running' && `, ${span(remaining)} remaining`}, {span(duration)}
         {state === 'running' && ' so far'}
       </p>
       {error !== null && (
@@ -199,13 +197,13 @@ function NewBookmark({
       }}
     >
       <Field
-        label="A name for the end of the log as it is now"
+        label="Bookmark name (marks the current end of the log)"
         value={name}
         onInput={setName}
         maxLength={100}
       />
       <Button kind="main" disabled={name.trim() === '' || readOnly.value} onPress={make}>
-        Set a bookmark
+        Create bookmark
       </Button>
     </form>
   );

@@ -10,7 +10,7 @@ import { folded, momentsOf } from './moments.ts';
 /** Failures, letters and what operators did, the newest first. What simply succeeded is not kept. */
 export function Timeline({ answer }: { readonly answer: KeyAnswer }): JSX.Element {
   const moments = folded(momentsOf(answer));
-  if (moments.length === 0) return <Nothing>Nothing failed lately, and nobody did anything to it.</Nothing>;
+  if (moments.length === 0) return <Nothing>No recent failures or operator actions.</Nothing>;
   return (
     <ol class="timeline">
       {moments.map((moment, at) => (

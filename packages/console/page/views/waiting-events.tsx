@@ -28,12 +28,12 @@ export function WaitingEvents({
   const depth = strand?.depth ?? 0;
   const shown = all ? waiting : waiting.slice(0, FIRST);
   return (
-    <Panel title={`Events that wait here (${count(depth)})`}>
+    <Panel title={`Queued events (${count(depth)})`}>
       {waiting.length === 0 && <Nothing>None.</Nothing>}
       {waiting.length > 0 && (
         <div class="table-box">
           <table>
-            <caption class="unseen">Events that wait, in their order</caption>
+            <caption class="unseen">Queued events, in order</caption>
             <thead>
               <tr>
                 <th>Id</th>
