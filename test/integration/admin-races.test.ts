@@ -99,5 +99,5 @@ test("operators who get in each other's way over two processes lose nothing and 
   }
   // Whatever was asked, nothing went wrong that nobody foresaw.
   expect([...answers.keys()].filter((status) => ![200, 404, 409, 503].includes(status))).toEqual([]);
-  expect(log.count('a request has failed')).toBe(0);
+  expect(log.count('admin request failed')).toBe(0);
 });

@@ -92,7 +92,8 @@ describe('strandline run as a service', () => {
       const answer = await fetch(`http://127.0.0.1:${admin}/healthz`);
       const { pipelines } = (await answer.json()) as { pipelines: { reasons: string[] }[] };
       return (
-        answer.status === 503 && pipelines.every(({ reasons }) => reasons.join().includes('1 handler runs'))
+        answer.status === 503 &&
+        pipelines.every(({ reasons }) => reasons.join().includes('1 handler is running'))
       );
     });
     expect((await health(['--admin', admin, '--probe', 'readyz']))[0]).toBe(0);

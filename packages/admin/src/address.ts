@@ -20,8 +20,8 @@ export function parseAddress(text: string): Address {
   if (groups === undefined || port > 65_535) {
     throw adminError(
       'ADMIN_CONFIG',
-      `${JSON.stringify(text)} is no address to listen on.`,
-      'Write a port for this machine only, such as 9464, or an address and a port: 127.0.0.1:9464, [::1]:9464, 0.0.0.0:9464.',
+      `${JSON.stringify(text)} is not a valid admin address.`,
+      'Use a port such as 9464 (loopback only), or a host and port: 127.0.0.1:9464, [::1]:9464, 0.0.0.0:9464.',
     );
   }
   const host = groups['six'] ?? groups['host'];

@@ -95,7 +95,7 @@ export class AdminServer implements AsyncDisposable {
     }
     // Such as EMFILE for one caller. Unheard, it would end the process, and with it the pipelines.
     this.#server.on('error', (error) => {
-      this.#log.error({ err: error }, 'the admin server failed, and goes on');
+      this.#log.error({ err: error }, 'admin server error; still listening');
     });
     this.#watch.start();
     if (this.hasApi) this.#history.start();
@@ -155,24 +155,24 @@ export class AdminServer implements AsyncDisposable {
 function tooLarge(): AdminError {
   return adminError(
     'ADMIN_TOO_LARGE',
-    `The body has more than ${String(LARGEST_BODY)} bytes.`,
-    'Nothing that the API takes has so many: see /api/v1/openapi.json.',
+    `The request body exceeds ${String(LARGEST_BODY)} bytes.`,
+    'Send a smaller body. /api/v1/openapi.json lists the limit of each field.',
   );
 }
 
 const REMEDIES: Readonly<Record<string, string>> = {
-  EADDRINUSE: 'Take another port, or end the process that has it.',
-  EADDRNOTAVAIL: 'Name an address of this machine, or 0.0.0.0 for all of them.',
-  EACCES: 'Take a port from 1024 on.',
-  ENOTFOUND: 'Write the address in numbers, such as 127.0.0.1.',
+  EADDRINUSE: 'Choose another port, or stop the process that is using this one.',
+  EADDRNOTAVAIL: 'Use an address of this machine, or 0.0.0.0 for all interfaces.',
+  EACCES: 'Use port 1024 or higher.',
+  ENOTFOUND: 'Use an IP address, such as 127.0.0.1.',
 };
 
 function cannotListen(address: Address, cause: unknown): AdminError {
   const { code } = cause as NodeJS.ErrnoException;
   return adminError(
     'ADMIN_LISTEN',
-    `${urlOf(address)} can not be listened on${code === undefined ? '' : `: ${code}`}.`,
-    REMEDIES[code ?? ''] ?? 'Name another address.',
+    `Cannot listen on ${urlOf(address)}${code === undefined ? '' : `: ${code}`}.`,
+    REMEDIES[code ?? ''] ?? 'Choose another address.',
     { cause },
   );
 }

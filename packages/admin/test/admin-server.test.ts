@@ -37,7 +37,10 @@ test('says that it lives while nothing is ready, and when all is', async () => {
   let status = looked({ state: 'starting' });
   const url = await serving(() => status);
   expect(await ask(`${url}/livez`)).toEqual([200, { status: 'ok' }]);
-  expect(await ask(`${url}/readyz`)).toMatchObject([503, { pipelines: [{ reasons: ['it is starting'] }] }]);
+  expect(await ask(`${url}/readyz`)).toMatchObject([
+    503,
+    { pipelines: [{ reasons: ['the pipeline is starting'] }] },
+  ]);
   status = looked();
   expect(await ask(`${url}/readyz`)).toMatchObject([
     200,

@@ -76,7 +76,7 @@ describe('health', () => {
     expect(healthOf(looked({ state: 'standby', source: null }), 0, STALLED_AFTER).ready).toBe(true);
     for (const state of ['idle', 'starting', 'stopping', 'stopped', 'failed'] as const) {
       const health = healthOf(looked({ state }), 0, STALLED_AFTER);
-      expect([health.ready, health.reasons]).toEqual([false, [`it is ${state}`]]);
+      expect([health.ready, health.reasons]).toEqual([false, [`the pipeline is ${state}`]]);
     }
   });
 
@@ -84,7 +84,7 @@ describe('health', () => {
     const source = { state: 'reconnecting', lagBytes: 0, reconnects: 1 } as const;
     expect(healthOf(looked({ source, offsetsAvailable: false }), 0, STALLED_AFTER)).toMatchObject({
       ready: false,
-      reasons: ['the source is out of reach, and tried again', 'the offset can not be saved'],
+      reasons: ['the source is unreachable; reconnecting', 'the offset cannot be saved'],
     });
   });
 
@@ -93,24 +93,24 @@ describe('health', () => {
     const healthOfStandby = (parts: Partial<PipelineStatus>) =>
       healthOf(looked({ ...standby, ...parts }), 0, STALLED_AFTER);
     expect(healthOfStandby({ offsetsReached: false })).toMatchObject({
-      ...{ ready: false, reasons: ['the offset store is out of reach'] },
+      ...{ ready: false, reasons: ['the offset store is unreachable'] },
     });
     for (const state of ['standby', 'running'] as const)
       expect(healthOfStandby({ state, owned: false, notOpened: 'PG_CONNECT' })).toMatchObject({
-        ...{ ready: false, reasons: ['it can not be opened (PG_CONNECT), and is tried again'] },
+        ...{ ready: false, reasons: ['the pipeline failed to open (PG_CONNECT); retrying'] },
       });
     expect(healthOfStandby({ state: 'running', owned: false })).toMatchObject({
-      ...{ ready: false, reasons: ['it has lost the pipeline to another process, and is opened again'] },
+      ...{ ready: false, reasons: ['another process took over the pipeline; reopening'] },
     });
   });
 
   test('an owner that has nothing to save is not ready either while the store is away', () => {
     expect(healthOf(looked({ offsetsReached: false }), 0, STALLED_AFTER)).toMatchObject({
-      ...{ ready: false, reasons: ['the offset store is out of reach'] },
+      ...{ ready: false, reasons: ['the offset store is unreachable'] },
     });
     // Once is enough.
     const status = looked({ offsetsReached: false, offsetsAvailable: false });
-    expect(healthOf(status, 0, STALLED_AFTER).reasons).toEqual(['the offset can not be saved']);
+    expect(healthOf(status, 0, STALLED_AFTER).reasons).toEqual(['the offset cannot be saved']);
   });
 
   test('what operators have ordered is a reason, and no health', () => {
@@ -119,8 +119,7 @@ describe('health', () => {
     ).toMatchObject({
       advancing: false,
       reasons: [
-        'nothing was settled for 90 s though there is work: 2 keys are held by an operator, ' +
-          'an operator has paused the pipeline',
+        'no pending event has settled for 90 s: 2 keys are held by an operator, an operator has paused the pipeline',
       ],
     });
   });
@@ -132,8 +131,8 @@ describe('health', () => {
       ready: true,
       advancing: false,
       reasons: [
-        'nothing was settled for 61 s though there is work: 2 handlers run, 1 key is tried again after failures, ' +
-          '3 keys are halted until retried, the log is paused (window)',
+        'no pending event has settled for 61 s: 2 handlers are running, 1 key is waiting to retry, 3 keys are halted ' +
+          'until retried, reading is paused because the window is full',
       ],
     });
   });

@@ -270,7 +270,7 @@ describe('the stream of looks', () => {
     await reader?.read();
     fails = true;
     await vi.waitFor(() => {
-      expect(lines.some(({ msg }) => msg === 'a look at the pipelines has failed')).toBe(true);
+      expect(lines.some(({ msg }) => msg === 'cannot read pipeline status for the live stream')).toBe(true);
     }, 10_000);
     fails = false;
     expect((await reader?.read())?.done).toBe(false);

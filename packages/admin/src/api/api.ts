@@ -39,7 +39,7 @@ export function createApi(parts: ApiParts, readOnly: boolean): Api {
     info: {
       title: 'Strandline',
       version: VERSION,
-      description: 'What a running Strandline process tells, and what an operator can have it do.',
+      description: 'Inspect and control the pipelines of a running Strandline process.',
     },
     servers: [{ url: '/api/v1' }],
     security: [{ token: [] }, {}],
@@ -51,18 +51,14 @@ export function createApi(parts: ApiParts, readOnly: boolean): Api {
 export function problemsTo(log: Logger): ErrorHandler {
   return (error, context) => {
     const { status, problem } = problemOf(error);
-    if (isUnexpected(problem)) log.error({ err: error }, 'a request has failed');
+    if (isUnexpected(problem)) log.error({ err: error }, 'admin request failed');
     return context.json(problem, status);
   };
 }
 
 /** What is answered where no route is. */
 export function nowhere(): Problem {
-  const nothing = adminError(
-    'ADMIN_NOT_FOUND',
-    'There is nothing at this address.',
-    'See /api/v1/openapi.json.',
-  );
+  const nothing = adminError('ADMIN_NOT_FOUND', 'No such route.', 'See /api/v1/openapi.json.');
   return problemOf(nothing).problem;
 }
 
@@ -73,9 +69,5 @@ function wrongRequest(
   const told = issues
     .slice(0, 5)
     .map(({ path, message }) => `${path.map(String).join('.') || 'the body'}: ${message}`);
-  return adminError(
-    'ADMIN_REQUEST',
-    `The request is wrong: ${told.join('; ')}.`,
-    'See /api/v1/openapi.json.',
-  );
+  return adminError('ADMIN_REQUEST', `Invalid request: ${told.join('; ')}.`, 'See /api/v1/openapi.json.');
 }

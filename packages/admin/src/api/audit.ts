@@ -5,7 +5,7 @@ const list = createRoute({
   method: 'get',
   path: '/audit',
   tags: ['audit'],
-  summary: 'What was changed through this process',
+  summary: 'List the changes made through this process',
   request: { query: z.object({ limit: z.coerce.number().int().min(1).max(1_000).optional() }) },
   responses: answers(z.object({ entries: z.array(auditSchema) }), 'Newest first'),
 });

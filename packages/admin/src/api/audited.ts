@@ -24,7 +24,7 @@ export async function audited<T>(
   run: (by: string) => Promise<T>,
 ): Promise<T> {
   const from = addressOf(context);
-  const who = by ?? `somebody at ${from}`.slice(0, LONGEST_BY);
+  const who = by ?? `anonymous at ${from}`.slice(0, LONGEST_BY);
   const entry = { at: new Date().toISOString(), action, pipeline: pipeline.name, by: who, from, about };
   const lines = loggerOf(pipeline) ?? log;
   try {

@@ -10,9 +10,9 @@ export function addBookmarks(api: Api, parts: ApiParts): void {
   look(api, parts, {
     path: '/bookmarks',
     tag,
-    summary: 'Named places of the log',
+    summary: 'List bookmarks',
     answer: z.object({ bookmarks: z.array(bookmarkSchema) }),
-    described: 'By name',
+    described: 'Bookmarks, sorted by name',
     run: async ({ bookmarks }) => ({
       bookmarks: (await bookmarks.list()).map((one) => ({
         ...viewOf(one),
@@ -24,7 +24,7 @@ export function addBookmarks(api: Api, parts: ApiParts): void {
   change(api, parts, {
     path: '/bookmarks',
     tag,
-    summary: 'Name the end of the log, or a position',
+    summary: 'Create a bookmark at a position or at the end of the log',
     action: 'bookmark.create',
     body: { name, position: positionText.optional() },
     answer: bookmarkSchema.omit({ bytes: true, reachable: true }),
@@ -40,14 +40,18 @@ export function addBookmarks(api: Api, parts: ApiParts): void {
   change(api, parts, {
     path: '/bookmarks/delete',
     tag,
-    summary: 'Forget a bookmark',
+    summary: 'Delete a bookmark',
     action: 'bookmark.delete',
     body: { name },
     answer: z.object({ deleted: z.boolean() }),
-    described: 'Done',
+    described: 'The bookmark was deleted',
     run: async ({ bookmarks }, asked) => {
       if (await bookmarks.delete(asked.name)) return { deleted: true };
-      throw adminError('ADMIN_NOT_FOUND', 'There is no bookmark by that name.', 'List them again.');
+      throw adminError(
+        'ADMIN_NOT_FOUND',
+        'No bookmark has that name.',
+        'List the bookmarks with: strandline bookmark list',
+      );
     },
   });
 }

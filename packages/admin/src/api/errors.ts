@@ -19,7 +19,7 @@ export function addErrors(api: Api, parts: ApiParts): void {
     action: 'pipeline.retry-all',
     body: {},
     answer: z.object({ parked: z.number(), live: z.number(), complete: z.boolean() }),
-    described: 'The numbers of keys',
+    described: 'The number of keys retried',
     run: (pipeline) => pipeline.retryAll(),
   });
 }

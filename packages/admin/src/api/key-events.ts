@@ -37,7 +37,7 @@ export function addKeyEvents(api: Api, parts: ApiParts): void {
       throw adminError(
         'ADMIN_NOT_FOUND',
         'The pipeline records no history.',
-        'Add history: {} and deadLetters to definePipeline({ … }). Events are recorded from then on.',
+        'Add history: {} and deadLetters to definePipeline({ … }). Only later events will be recorded.',
       );
     },
   });

@@ -8,9 +8,9 @@ const tag = 'keys';
 
 /** What is done to the head of a live key, by the process that has it. */
 const INTERVENTIONS = {
-  retry: 'The head is tried now',
-  park: 'The head and all that follows go to the dead letters, and wait there',
-  skip: 'The head alone goes to the dead letters, and the key goes on',
+  retry: 'Retry the first event of a key now',
+  park: 'Park a key: move its events to the dead-letter table',
+  skip: 'Skip the first event of a key: move it to the dead-letter table and continue',
 } as const;
 
 export function addKeys(api: Api, parts: ApiParts): void {
@@ -18,12 +18,12 @@ export function addKeys(api: Api, parts: ApiParts): void {
   change(api, parts, {
     path: '/keys/hold',
     tag,
-    summary: 'The key takes no turn until released',
+    summary: 'Hold a key: start no handler for it until it is released',
     action: 'key.hold',
     takesAbbreviation: true,
     body: { key: keyText, note },
     answer: z.object({ changed: z.boolean(), held: heldKeySchema }),
-    described: 'Who holds it',
+    described: 'The hold',
     run: async ({ control }, { key, note: why = '' }, by) => {
       const { changed, held } = await control.hold(key, { by, note: why });
       return { changed, held };
@@ -32,12 +32,12 @@ export function addKeys(api: Api, parts: ApiParts): void {
   change(api, parts, {
     path: '/keys/release',
     tag,
-    summary: 'A held key goes on',
+    summary: 'Release a held key',
     action: 'key.release',
     takesAbbreviation: true,
     body: { key: keyText },
     answer: z.object({ changed: z.boolean(), was: heldKeySchema.or(orderSchema).nullable() }),
-    described: 'Who had held it',
+    described: 'The hold that was removed',
     run: async ({ control }, { key }) => {
       const { changed, was } = await control.release(key);
       return { changed, was };
@@ -55,7 +55,7 @@ export function addKeys(api: Api, parts: ApiParts): void {
         position: positionText.optional(),
       },
       answer: z.object({ key: z.string(), position: z.string(), outcome: z.enum(['done', 'under way']) }),
-      described: 'What was done',
+      described: 'The outcome',
       run: ({ control }, { key, ...which }) => control[name](key, which),
     });
   }
@@ -65,7 +65,7 @@ function addLooks(api: Api, parts: ApiParts): void {
   look(api, parts, {
     path: '/strands',
     tag,
-    summary: 'Live keys, what needs somebody first',
+    summary: 'List live keys',
     query: {
       state: z.enum(STATES).optional(),
       sort: z.enum(SORTS).optional(),
@@ -74,29 +74,29 @@ function addLooks(api: Api, parts: ApiParts): void {
       after: z.string().max(400_000).optional(),
     },
     answer: strandListSchema,
-    described: 'A page of them',
+    described: 'One page of keys',
     run: (pipeline, asked) => pipeline.strands(asked),
   });
   look(api, parts, {
     path: '/key',
     tag,
-    summary: "One key's life, without payloads",
+    summary: 'Get the state and history of a key, without payloads',
     query: { key: keyText },
     answer: keySchema,
-    described: 'All that is known of it',
+    described: 'The key',
     run: (pipeline, { key }) => pipeline.key(key),
   });
   look(api, parts, {
     path: '/payload',
     tag,
-    summary: 'The payload of an event that waits',
+    summary: 'Get the payload of a queued event',
     query: {
       key: keyText,
       position: positionText,
       limit: z.coerce.number().int().min(0).max(1_048_576).optional(),
     },
     answer: payloadSchema,
-    described: 'Its text, or the beginning of it',
+    described: 'The payload text, truncated if long',
     run: (pipeline, { key, position, limit }) => pipeline.payload(key, position, limit),
   });
 }

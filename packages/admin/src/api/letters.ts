@@ -32,7 +32,7 @@ export function addLetters(api: Api, parts: ApiParts): void {
   change(api, parts, {
     path: '/letters/retry',
     tag,
-    summary: 'Release the keys of the letters that fit',
+    summary: 'Retry the keys of the matching dead letters',
     action: 'letters.retry',
     body: {
       ...filter,
@@ -40,7 +40,7 @@ export function addLetters(api: Api, parts: ApiParts): void {
       all: z.literal(true).optional(),
     },
     answer: z.object({ keys: z.array(z.string()) }),
-    described: 'The keys that go on',
+    described: 'The keys that will be retried',
     run: async (pipeline, { all, ...fit }) => {
       if (all !== true && Object.keys(fit).length === 0) throw nothingMeant();
       return { keys: await deskOf(pipeline).retry(fit) };
@@ -49,18 +49,16 @@ export function addLetters(api: Api, parts: ApiParts): void {
   change(api, parts, {
     path: '/letters/skip',
     tag,
-    summary: 'Leave the head of a parked key out, and release the key',
+    summary: 'Skip the first dead letter of a key, and release the key',
     action: 'letters.skip',
     body: {
       key: keyText,
-      letter: z
-        .string()
-        .regex(NUMBER)
-        .optional()
-        .openapi({ description: 'The head that is meant: when it is another one by now, nothing is done' }),
+      letter: z.string().regex(NUMBER).optional().openapi({
+        description: 'The expected first dead letter. If another is first by now, nothing is skipped',
+      }),
     },
     answer: z.object({ skipped: letterSchema.nullable() }),
-    described: 'What was left out; null when nothing waits',
+    described: 'The skipped dead letter, or null if none was waiting',
     run: async (pipeline, { key, letter: meant }) => {
       const skipped = await deskOf(pipeline).skip(key, meant);
       if (skipped === null && meant !== undefined) throw otherHead();
@@ -70,11 +68,11 @@ export function addLetters(api: Api, parts: ApiParts): void {
   change(api, parts, {
     path: '/letters/discard',
     tag,
-    summary: 'Give up all letters of a key, and release it',
+    summary: 'Discard all dead letters of a key, and release the key',
     action: 'letters.discard',
     body: { key: keyText },
     answer: z.object({ discarded: z.number() }),
-    described: 'How many',
+    described: 'The number discarded',
     run: async (pipeline, { key }) => ({ discarded: await deskOf(pipeline).discard(key) }),
   });
 }
@@ -83,7 +81,7 @@ function addLooks(api: Api, parts: ApiParts): void {
   look(api, parts, {
     path: '/letters',
     tag,
-    summary: 'Dead letters, in the order of storing',
+    summary: 'List dead letters, oldest first',
     query: {
       ...filter,
       olderThan: z.coerce
@@ -91,16 +89,12 @@ function addLooks(api: Api, parts: ApiParts): void {
         .min(0)
         .max(OLDEST)
         .optional()
-        .openapi({ description: 'Milliseconds since it was parked' }),
-      after: z
-        .string()
-        .regex(NUMBER)
-        .optional()
-        .openapi({ description: 'The id of the last one of the page before' }),
+        .openapi({ description: 'Minimum time since it was stored, in milliseconds' }),
+      after: z.string().regex(NUMBER).optional().openapi({ description: 'The last id of the previous page' }),
       limit: z.coerce.number().int().min(1).max(1_000).optional(),
     },
     answer: z.object({ letters: z.array(letterSchema), counts: letterCountsSchema }),
-    described: 'A page of them',
+    described: 'One page of dead letters',
     run: async (pipeline, { after = null, limit = 100, ...fit }) => {
       const desk = deskOf(pipeline);
       const [letters, counts] = await Promise.all([desk.list(fit, { after, limit }), desk.counts()]);
@@ -110,19 +104,19 @@ function addLooks(api: Api, parts: ApiParts): void {
   look(api, parts, {
     path: '/letters/{letter}',
     tag,
-    summary: 'One letter',
+    summary: 'Get a dead letter',
     place: letter,
     answer: letterSchema,
-    described: 'The letter, without its payload',
+    described: 'The dead letter, without its payload',
     run: async (pipeline, { letter: id }) => viewOf(await letterOf(pipeline, id)),
   });
   look(api, parts, {
     path: '/letters/{letter}/payload',
     tag,
-    summary: 'Its payload',
+    summary: 'Get the payload of a dead letter',
     place: letter,
     answer: payloadSchema,
-    described: 'Its text, or the beginning of it',
+    described: 'The payload text, truncated if long',
     run: async (pipeline, { letter: id }) => {
       const { payloadText } = (await letterOf(pipeline, id)).event;
       const text = payloadText?.slice(0, SHOWN) ?? null;
@@ -137,16 +131,16 @@ async function letterOf(pipeline: Pipeline, id: string): Promise<DeadLetter> {
   if (found !== null) return found;
   throw adminError(
     'ADMIN_NOT_FOUND',
-    'There is no letter by that number.',
-    'List them again: handled ones go.',
+    'No dead letter has that id.',
+    'It may have been handled and deleted. List the dead letters again.',
   );
 }
 
 function otherHead(): Error {
   return adminError(
     'ADMIN_NOT_FOUND',
-    'Another letter than the one that is meant is the first of its key by now, or none waits.',
-    'Look at the letters of the key again, without a filter: nothing was left out.',
+    'That dead letter is no longer the first one waiting for its key. Nothing was skipped.',
+    'List the dead letters of the key again, without other filters.',
   );
 }
 
@@ -154,16 +148,16 @@ function deskOf({ deadLetters }: Pick<Pipeline, 'deadLetters'>): PipelineDesk {
   if (deadLetters !== null) return deadLetters;
   throw adminError(
     'ADMIN_NOT_FOUND',
-    'The pipeline has no place for dead letters.',
-    'Give it one: deadLetters in definePipeline({ … }).',
+    'The pipeline has no dead-letter store.',
+    'Add deadLetters to definePipeline({ … }).',
   );
 }
 
 function nothingMeant(): Error {
   return adminError(
     'ADMIN_REQUEST',
-    'Nothing says which letters are meant.',
-    'Name a key, a type, an error, a state or an age, or send {"all": true}.',
+    'The request does not select any dead letters.',
+    'Send key, type, error, state or olderThan, or {"all": true}.',
   );
 }
 

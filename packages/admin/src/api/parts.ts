@@ -134,7 +134,7 @@ export function answers<T extends z.ZodType>(
 } {
   return {
     200: { description, content: { 'application/json': { schema } } },
-    default: { description: 'A problem', content: { 'application/json': { schema: problemSchema } } },
+    default: { description: 'An error', content: { 'application/json': { schema: problemSchema } } },
   };
 }
 
@@ -171,8 +171,8 @@ function pipelineNamed({ pipelines }: Pick<ApiParts, 'pipelines'>, name: string)
   if (found !== undefined) return found;
   throw adminError(
     'ADMIN_NOT_FOUND',
-    'This process has no pipeline by that name.',
-    `It has ${pipelines.map((pipeline) => pipeline.name).join(', ')}.`,
+    'This process has no pipeline with that name.',
+    `Use one of: ${pipelines.map((pipeline) => pipeline.name).join(', ')}.`,
   );
 }
 

@@ -17,8 +17,8 @@ export function answeredWithin<T>(patience: number, answer: Promise<T>): Promise
 function tooLate(patience: number): Error {
   return adminError(
     'ADMIN_LATE',
-    `There was no answer within ${String(patience / 1_000)} s. A change that was asked for may still be made.`,
-    'See /healthz for what is away, and /api/v1/audit for how a change has ended, before you ask again.',
+    `The request timed out after ${String(patience / 1_000)} s. A requested change may still take effect.`,
+    'Check /healthz for unreachable servers. Before repeating a change, check its outcome in /api/v1/audit.',
     { transient: true },
   );
 }

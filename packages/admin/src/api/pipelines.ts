@@ -38,7 +38,7 @@ export function pipelineView(
       state,
       ready: false,
       advancing: true,
-      reasons: ['it was not looked at yet'],
+      reasons: ['the first health check has not run yet'],
     },
   };
 }
@@ -53,7 +53,9 @@ export const pipelineDetailsSchema = pipelineSchema.extend({
   instances: z.array(instanceSchema),
   controls: z.object({ paused: orderSchema.nullable(), held: z.array(heldKeySchema) }),
   letters: letterCountsSchema.nullable(),
-  lettersError: problemSchema.nullable().openapi({ description: 'Why the dead-letter table is not told of' }),
+  lettersError: problemSchema
+    .nullable()
+    .openapi({ description: 'Why the dead-letter counts are unavailable' }),
 });
 
 const tag = 'pipelines';
@@ -63,8 +65,11 @@ const list = createRoute({
   method: 'get',
   path: '/pipelines',
   tags: [tag],
-  summary: 'The pipelines of this process',
-  responses: answers(z.object({ pipelines: z.array(pipelineSchema), readOnly: z.boolean() }), 'All of them'),
+  summary: 'List the pipelines of this process',
+  responses: answers(
+    z.object({ pipelines: z.array(pipelineSchema), readOnly: z.boolean() }),
+    'The pipelines',
+  ),
 });
 
 export function addPipelines(api: Api, parts: ApiParts, readOnly: boolean): void {
@@ -75,7 +80,7 @@ export function addPipelines(api: Api, parts: ApiParts, readOnly: boolean): void
   look(api, parts, {
     path: '',
     tag,
-    summary: 'One, with its processes, holds and letters',
+    summary: 'Get a pipeline with its processes, holds and dead-letter counts',
     answer: pipelineDetailsSchema,
     described: 'The pipeline',
     run: (pipeline) => detailsOf(pipeline, parts),
@@ -83,9 +88,9 @@ export function addPipelines(api: Api, parts: ApiParts, readOnly: boolean): void
   look(api, parts, {
     path: '/offset',
     tag,
-    summary: 'What is saved, and how far the log reaches',
+    summary: 'Get the saved offset and the range of the log',
     answer: z.object({ offset: offsetSchema.nullable() }),
-    described: 'The offset; null before the first',
+    described: 'The offset, or null if none is saved',
     run: async (pipeline) => {
       const { offset, log } = await pipeline.offset.show();
       if (offset === null) return { offset };
@@ -96,7 +101,7 @@ export function addPipelines(api: Api, parts: ApiParts, readOnly: boolean): void
   look(api, parts, {
     path: '/history',
     tag,
-    summary: 'The last quarter of an hour, a second each',
+    summary: 'Get one sample per second for the last 15 minutes',
     answer: z.object({ samples: z.array(sampleSchema) }),
     described: 'Oldest first',
     run: ({ name }) => Promise.resolve({ samples: [...parts.history.of(name)] }),
@@ -104,20 +109,20 @@ export function addPipelines(api: Api, parts: ApiParts, readOnly: boolean): void
   look(api, parts, {
     path: '/doctor',
     tag,
-    summary: 'How its servers are set up, as strandline doctor tells',
+    summary: 'Run the checks of strandline doctor',
     answer: z.object({ findings: z.array(findingSchema) }),
-    described: 'What was found',
+    described: 'The findings',
     patience: DOCTOR_PATIENCE,
     run: async (pipeline) => ({ findings: (await parts.examine?.(pipeline)) ?? [] }),
   });
   change(api, parts, {
     path: '/pause',
     tag,
-    summary: 'Start no handler any more, until resumed',
+    summary: 'Pause the pipeline: start no handler until it is resumed',
     action: 'pipeline.pause',
     body: { note },
     answer: z.object({ changed: z.boolean(), paused: orderSchema }),
-    described: 'Who has paused it',
+    described: 'The pause',
     run: async ({ control }, { note: why = '' }, by) => {
       const { changed, paused } = await control.pause({ by, note: why });
       return { changed, paused };
@@ -126,11 +131,11 @@ export function addPipelines(api: Api, parts: ApiParts, readOnly: boolean): void
   change(api, parts, {
     path: '/resume',
     tag,
-    summary: 'Go on',
+    summary: 'Resume the pipeline',
     action: 'pipeline.resume',
     body: {},
     answer: z.object({ changed: z.boolean(), was: orderSchema.nullable() }),
-    described: 'Who had paused it',
+    described: 'The pause that was removed',
     run: async ({ control }) => {
       const { changed, was } = await control.resume();
       return { changed, was };

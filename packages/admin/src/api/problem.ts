@@ -5,7 +5,7 @@ import { HTTPException } from 'hono/http-exception';
 /** How every error is answered. */
 export const problemSchema = z
   .object({
-    code: z.string().openapi({ description: 'Stable: one of the closed sets of codes.' }),
+    code: z.string().openapi({ description: 'A stable error code' }),
     problem: z.string(),
     remedy: z.string(),
   })
@@ -58,14 +58,14 @@ function statusOf(code: string, transient: boolean): ProblemStatus {
 /** What is no JSON is noticed before anybody looks at what it says. */
 const NO_JSON: Problem = {
   code: 'ADMIN_REQUEST',
-  problem: 'The body is no JSON.',
-  remedy: 'Send what /api/v1/openapi.json describes, and {} when there is nothing to say.',
+  problem: 'The request body is not valid JSON.',
+  remedy: 'Send the body that /api/v1/openapi.json describes, or {} if the route has no fields.',
 };
 
 const UNEXPECTED: Problem = {
   code: 'ADMIN_UNEXPECTED',
-  problem: 'Something went wrong that nobody foresaw.',
-  remedy: 'The log of this process has the error.',
+  problem: 'The request failed with an unexpected error.',
+  remedy: 'See the log of this process for details.',
 };
 
 /** Whether it is one that nobody foresaw. */

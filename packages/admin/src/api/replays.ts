@@ -18,7 +18,7 @@ export function addReplays(api: Api, parts: ApiParts): void {
   look(api, parts, {
     path: '/replays',
     tag,
-    summary: 'Replays that were started here',
+    summary: 'List the replays started through this process',
     answer: z.object({ replays: z.array(replaySchema) }),
     described: 'Newest first',
     run: ({ name }) => ({ replays: replays.of(name).map(viewOf) }),
@@ -26,7 +26,7 @@ export function addReplays(api: Api, parts: ApiParts): void {
   change(api, parts, {
     path: '/replays',
     tag,
-    summary: 'Handle a part of the log again',
+    summary: 'Start a replay',
     action: 'replay.start',
     body: {
       from: place.or(z.literal('earliest')),
@@ -39,7 +39,7 @@ export function addReplays(api: Api, parts: ApiParts): void {
       dryRun: z.boolean().optional(),
     },
     answer: replaySchema.extend({ times: timesSchema }),
-    described: 'It runs',
+    described: 'The running replay',
     run: async (pipeline, asked) => {
       const times: z.infer<typeof timesSchema> = [];
       const range = {
@@ -52,15 +52,19 @@ export function addReplays(api: Api, parts: ApiParts): void {
   change(api, parts, {
     path: '/replays/stop',
     tag,
-    summary: 'Interrupt a replay: asked for again, it goes on',
+    summary: 'Stop a replay; starting it again resumes it',
     action: 'replay.stop',
     body: { name: z.string().min(1).max(50) },
     answer: replaySchema,
-    described: 'Where it stands',
+    described: 'The stopped replay',
     run: async (pipeline, { name }) => {
       const started = replays.of(pipeline.name).find(({ replay }) => replay.name === name);
       if (started === undefined)
-        throw adminError('ADMIN_NOT_FOUND', 'No replay of that name was started here.', 'List them again.');
+        throw adminError(
+          'ADMIN_NOT_FOUND',
+          'No replay with that name was started through this process.',
+          'List the replays with GET /api/v1/pipelines/{pipeline}/replays.',
+        );
       await started.replay.stop();
       return viewOf(started);
     },

@@ -81,7 +81,7 @@ export const pipelineSchema = z
     savedWatermark: text.nullable(),
     window: z.object({ events: number, bytes: number }),
     look: lookSchema,
-    sample: sampleSchema.nullable().openapi({ description: 'The newest of its history' }),
+    sample: sampleSchema.nullable().openapi({ description: 'The latest sample' }),
     health: healthSchema,
   })
   .openapi('Pipeline');

@@ -3,7 +3,7 @@ import { z } from './parts.js';
 
 export const timesSchema = z
   .array(z.object({ typed: z.string(), instant: z.string(), zone: z.string() }))
-  .describe("What each time in the request was taken for. Without a zone, the server process's applies.");
+  .describe('How each time in the request was interpreted. The default zone is that of the server process.');
 
 /** Fixes the instant of a typed time, and adds it to `times`. Anything else is left for the pipeline to judge. */
 export function pinTime<Other extends string>(

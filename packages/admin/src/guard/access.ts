@@ -39,8 +39,8 @@ export function checkToken(token: string): void {
   if (TOKEN.test(token)) return;
   throw adminError(
     'ADMIN_CONFIG',
-    'The token has a character that no request can carry, or none at all.',
-    'Make it of letters, digits and the signs of ASCII, without spaces: openssl rand -hex 32.',
+    'The admin token is empty or contains a character that is not allowed.',
+    'Use printable ASCII without spaces. To generate a token: openssl rand -hex 32',
   );
 }
 
@@ -91,30 +91,30 @@ function isOwn(origin: string, host: string | null): boolean {
 const WRONG_HOST: Refusal = {
   status: 400,
   code: 'ADMIN_HOST',
-  problem: 'This server answers to localhost, 127.0.0.1 and [::1] alone.',
-  remedy: 'Ask it by one of these names.',
+  problem: 'This server accepts only the host names localhost, 127.0.0.1 and [::1].',
+  remedy: 'Use one of these names in the URL.',
 };
 const NO_TOKEN: Refusal = {
   status: 401,
   code: 'ADMIN_TOKEN',
   problem: 'The token is missing or wrong.',
-  remedy: 'Send it as Authorization: Bearer <token>; it is what STRANDLINE_ADMIN_TOKEN holds.',
+  remedy: 'Send the value of STRANDLINE_ADMIN_TOKEN as Authorization: Bearer <token>.',
 };
 const OTHER_ORIGIN: Refusal = {
   status: 403,
   code: 'ADMIN_ORIGIN',
-  problem: 'A page of another site asks.',
-  remedy: 'Ask from the console of this server, or without a browser.',
+  problem: 'Cross-origin requests are not allowed.',
+  remedy: 'Use the console of this server, or a client other than a browser.',
 };
 const READ_ONLY: Refusal = {
   status: 403,
   code: 'ADMIN_READ_ONLY',
-  problem: 'This server changes nothing: it was started with --admin-read-only.',
-  remedy: 'Start the process without it.',
+  problem: 'This server is read-only: it was started with --admin-read-only.',
+  remedy: 'Use the strandline command, or restart the process without that flag.',
 };
 const NOT_JSON: Refusal = {
   status: 415,
   code: 'ADMIN_CONTENT_TYPE',
-  problem: 'What changes something is asked for in JSON.',
-  remedy: 'Send the header content-type: application/json, and {} when there is nothing to say.',
+  problem: 'A request that changes state must have a JSON body.',
+  remedy: 'Send the header content-type: application/json, and {} if the route has no fields.',
 };

@@ -33,46 +33,46 @@ export function healthOf(status: PipelineStatus, standing: number, stalledAfter:
 
 function reasonsNotReady(status: PipelineStatus): string[] {
   const { state, owned, source, offsetsAvailable, offsetsReached, notOpened } = status;
-  if (state !== 'running' && state !== 'standby') return [`it is ${state}`];
-  const offsets = offsetsReached ? [] : ['the offset store is out of reach'];
+  if (state !== 'running' && state !== 'standby') return [`the pipeline is ${state}`];
+  const offsets = offsetsReached ? [] : ['the offset store is unreachable'];
   // Who owns nothing has no source: whether it could have one is what the last try to open it has told.
-  if (notOpened !== null) return [`it can not be opened (${notOpened}), and is tried again`, ...offsets];
+  if (notOpened !== null) return [`the pipeline failed to open (${notOpened}); retrying`, ...offsets];
   if (state === 'standby') return offsets;
-  if (!owned) return ['it has lost the pipeline to another process, and is opened again', ...offsets];
+  if (!owned) return ['another process took over the pipeline; reopening', ...offsets];
   return [
-    ...(source?.state === 'reconnecting' ? ['the source is out of reach, and tried again'] : []),
-    ...(offsetsAvailable ? offsets : ['the offset can not be saved']),
+    ...(source?.state === 'reconnecting' ? ['the source is unreachable; reconnecting'] : []),
+    ...(offsetsAvailable ? offsets : ['the offset cannot be saved']),
   ];
 }
 
 function reasonsStalled(status: PipelineStatus, standing: number): string[] {
   const causes = [
-    ...counted(status.stuckTurns.length, 'handler takes', 'handlers take', 'longer than handlerTimeout'),
-    ...counted(status.running - status.stuckTurns.length, 'handler runs', 'handlers run'),
-    ...counted(status.backoff, 'key is', 'keys are', 'tried again after failures'),
+    ...counted(
+      status.stuckTurns.length,
+      'handler has run',
+      'handlers have run',
+      'longer than handlerTimeout',
+    ),
+    ...counted(status.running - status.stuckTurns.length, 'handler is running', 'handlers are running'),
+    ...counted(status.backoff, 'key is', 'keys are', 'waiting to retry'),
     ...counted(status.halted, 'key is', 'keys are', 'halted until retried'),
     ...counted(status.held, 'key is', 'keys are', 'held by an operator'),
-    ...counted(status.exhausted, 'key waits', 'keys wait', 'to be stored as dead letters'),
-    ...counted(
-      status.fullKeys.length,
-      'parked key has',
-      'parked keys have',
-      'no room in the dead-letter table',
-    ),
-    ...(status.lettersAvailable ? [] : ['the dead-letter table does not answer']),
+    ...counted(status.exhausted, 'key is waiting', 'keys are waiting', 'to be stored as dead letters'),
+    ...counted(status.fullKeys.length, 'parked key has', 'parked keys have', 'reached the dead-letter limit'),
+    ...(status.lettersAvailable ? [] : ['the dead-letter table is unreachable']),
     ...(status.paused === null ? [] : [PAUSED[status.paused]]),
   ];
-  const span = `nothing was settled for ${String(Math.round(standing / 1_000))} s though there is work`;
+  const span = `no pending event has settled for ${String(Math.round(standing / 1_000))} s`;
   return [causes.length === 0 ? span : `${span}: ${causes.join(', ')}`];
 }
 
 /** That an operator wants it so is a reason, and no health: who pauses at three must not be forgotten at nine. */
 const PAUSED: Readonly<Record<NonNullable<PipelineStatus['paused']>, string>> = {
   operator: 'an operator has paused the pipeline',
-  window: 'the log is paused (window)',
-  handlers: 'the log is paused (handlers)',
-  key: 'the log is paused (key)',
-  offsets: 'the log is paused (offsets)',
+  window: 'reading is paused because the window is full',
+  handlers: 'reading is paused until handlers catch up',
+  key: 'reading is paused because one key has too many queued events',
+  offsets: 'reading is paused until the offset can be saved',
 };
 
 function counted(count: number, one: string, many: string, rest = ''): string[] {

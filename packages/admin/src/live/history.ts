@@ -135,7 +135,7 @@ export class History {
       try {
         history.take();
       } catch (error) {
-        this.#log.error({ err: error, pipeline }, 'a sample of the history has failed');
+        this.#log.error({ err: error, pipeline }, 'cannot sample the pipeline for the console charts');
       }
     }
   }

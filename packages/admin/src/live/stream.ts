@@ -76,7 +76,7 @@ export class LiveStream {
       const text = JSON.stringify(this.#look());
       for (const one of this.#readers) one.offer(text);
     } catch (error) {
-      this.#log.error({ err: error }, 'a look at the pipelines has failed');
+      this.#log.error({ err: error }, 'cannot read pipeline status for the live stream');
     }
   }
 }
@@ -130,6 +130,6 @@ class Reader {
 
 const FULL = {
   code: 'ADMIN_BUSY',
-  problem: `${String(READERS)} readers follow this process already.`,
-  remedy: 'Close a console, or ask /api/v1/pipelines now and then.',
+  problem: `The live stream already has its maximum of ${String(READERS)} clients.`,
+  remedy: 'Close a console tab, or poll /api/v1/pipelines instead.',
 };
