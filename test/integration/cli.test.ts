@@ -210,7 +210,7 @@ describe('strandline run', () => {
     command.child.kill('SIGTERM');
 
     await command.exitCode(); // the shell's, and the end of the outputs that the command holds
-    expect(command.stderr).toContain('"reason":"the npm that started it is gone"');
+    expect(command.stderr).toContain('"reason":"the parent npm process exited"');
     expect(command.stderr).toContain('"msg":"stopped"');
     await db.waitForSlot(slotOf(db), 'inactive');
   });

@@ -129,7 +129,7 @@ describe.each(['postgres', 'mysql'] as const)('strandline dead-letters on %s', (
       expect(listed.code, listed.stderr).toBe(0);
       expect(listed.stdout).toContain('PermanentError: no stock of a at postgres://***@db/shop');
       expect(listed.stdout).toContain(
-        '3 letters shown\norders: 3 keys with 7 letters that wait, 0 letters skipped\n',
+        '3 dead letters shown\norders: 7 dead letters waiting in 3 keys, 0 skipped events\n',
       );
       expect(listed.stdout).not.toContain(PAYLOAD);
       const { letters } = await shop.tells('list', '--key', 'a');
@@ -163,7 +163,7 @@ describe.each(['postgres', 'mysql'] as const)('strandline dead-letters on %s', (
       expect(lines[0]?.failure?.history).toMatchObject([
         { first: 1, last: 1, error: { name: 'PermanentError' } },
       ]);
-      expect(exported.stderr).toContain('7 letters exported\n');
+      expect(exported.stderr).toContain('Exported 7 dead letters.\n');
 
       // As `export | head` does it.
       const cutOff = shop.folder.start(['dead-letters', 'export']);

@@ -312,7 +312,7 @@ test('strandline doctor tells what to change of store and source, leaves nothing
   await server.kill();
   const away = await asks('--only-problems');
   expect(away.code).toBe(1);
-  expect(away.stdout).toMatch(/ {4}fail {2}offsets +the offset store can't be asked: OFFSETS_UNAVAILABLE\n/);
+  expect(away.stdout).toMatch(/ {4}fail {2}offsets +cannot query the offset store: OFFSETS_UNAVAILABLE\n/);
   expect(away.stdout).not.toContain('  pass  ');
 
   const { rows } = await outbox.db.pool.query<{ left: string }>(

@@ -138,7 +138,7 @@ describe.each(CASES)('strandline init on %s, with a table as of %s', (kind, layo
     vi.stubEnv('DATABASE_URL', urlIn(env).href);
     const doctor = await strandline('doctor', '--json');
     expect(doctor.stderr).toBe('');
-    expect(doctor.stdout).not.toContain("can't be asked");
+    expect(doctor.stdout).not.toContain('cannot query');
     // On the others newcomer.test.ts runs each config, by the command.
     if (kind !== 'mariadb') return;
 

@@ -238,7 +238,7 @@ describe('a pipeline on a topic of Kafka', () => {
       return /streaming, 0 records to read\n.* parked:\n +bad\n/s.test(stdout) && stdout;
     });
     expect(status).toMatch(/ running +partitions 0-1: /);
-    expect(status).toMatch(/ parked +1 key with 2 letters that wait, 0 letters skipped\n/);
+    expect(status).toMatch(/ parked +2 dead letters waiting in 1 key, 0 skipped events\n/);
     expect(status).toMatch(/^shop {2}running in 1 process\n/);
     expect(status).toMatch(/ saved +0:1 1:2, .* epoch 1\n/);
     expect(status).toMatch(/ lag +0 events, 0 s\n/);
@@ -247,7 +247,7 @@ describe('a pipeline on a topic of Kafka', () => {
     const shown = await says('offsets', 'show');
     expect(shown).toMatch(/^watermark +0:1 1:2$/m);
     expect(shown).toMatch(/^log begins after +0:-1 1:-1$/m);
-    expect(shown).toMatch(/^can be read on +yes$/m);
+    expect(shown).toMatch(/^offset still in log +yes$/m);
 
     expect(await says('bookmark', 'create', 'here')).toMatch(/^here is 0:1 1:2 of shop\n/);
     await shop.produce([0, 'a'], [1, 'c'], [1, 'd']);
@@ -263,7 +263,7 @@ describe('a pipeline on a topic of Kafka', () => {
 
     const letterLines = await says('dead-letters', 'list');
     expect(letterLines).toMatch(/^1 +bad .* failed +1 .*PermanentError: no stock$/m);
-    expect(letterLines).toContain('shop: 1 key with 2 letters that wait, 0 letters skipped\n');
+    expect(letterLines).toContain('shop: 2 dead letters waiting in 1 key, 0 skipped events\n');
     const found = await says('doctor');
     expect(found).toMatch(/pass {2}kafka-topic +\S+ with 2 partitions\n/);
     expect(found).toMatch(/pass {2}kafka-history /);

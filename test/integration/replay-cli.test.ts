@@ -102,7 +102,7 @@ describe.each(['postgres', 'mysql'] as const)('on %s', (kind) => {
       const first = shop.folder.start(['replay', '--from', 'earliest', '--yes']);
       await waitUntil('the other keys are replayed', () => shop.lines('replayed').length === 20);
       first.child.kill('SIGINT');
-      await first.says('interrupting');
+      await first.says('Interrupting');
       shop.release();
       expect(await first.exitCode(), first.stderr).toBe(3);
       expect(first.stdout).toContain('orders-replay: interrupted: ');

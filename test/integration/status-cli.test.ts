@@ -101,7 +101,9 @@ describe.each(['postgres', 'mysql'] as const)('strandline status on %s', (kind) 
       // On Postgres there is no slot to be asked about yet.
       const before = await tells();
       expect(before).toMatchObject({ code: 1, owner: null, standbys: [], offset: null, bookmarks: 0 });
-      expect(before.problems).toContain('no process runs it, and none ever has');
+      expect(before.problems).toContain(
+        'no process is running the pipeline, and none ever has. Start it with strandline run',
+      );
 
       const first = folder.start(['run']);
       await first.says('"msg":"ready: running orders"');
@@ -196,7 +198,7 @@ describe.each(['postgres', 'mysql'] as const)('strandline status on %s', (kind) 
         expect(report).toMatchObject({ code: 1, owner: null, standbys: [] });
         return report.others.length === 0 ? report : null;
       });
-      expect(after.problems).toEqual(['no process runs it']);
+      expect(after.problems).toEqual(['no process is running the pipeline. Start it with strandline run']);
       expect(after.offset?.watermark).toEqual(expect.any(String));
     },
   );

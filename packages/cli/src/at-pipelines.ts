@@ -33,7 +33,7 @@ function mustBeOpen(pipeline: Pipeline): void {
   if (source !== undefined && offsets !== undefined) return;
   throw cliError(
     'CLI_CONFIG_INVALID',
-    `The pipeline ${pipeline.name} was made by a version of strandline that can't be looked at from outside.`,
-    'Install the version of this command beside the config.',
+    `Pipeline ${pipeline.name} was defined with an older release of strandline, which this command cannot inspect.`,
+    'Update the strandline package that the config imports.',
   );
 }

@@ -7,13 +7,13 @@ export function choosePipeline({ file, pipelines }: ReadConfig, name: string | u
   const names = pipelines.map((pipeline) => pipeline.name).join(', ');
   const [first, ...others] = pipelines;
   if (name === undefined && others.length > 0)
-    throw cliError('CLI_PIPELINE', `${file} has several pipelines.`, `Name one with --pipeline: ${names}.`);
-  const pipeline = name === undefined ? first : pipelines.find((one) => one.name === name);
-  if (pipeline === undefined)
     throw cliError(
       'CLI_PIPELINE',
-      `${file} has no pipeline by the name ${String(name)}.`,
-      `It has ${names}.`,
+      `${file} defines several pipelines.`,
+      `Select one with --pipeline: ${names}.`,
     );
+  const pipeline = name === undefined ? first : pipelines.find((one) => one.name === name);
+  if (pipeline === undefined)
+    throw cliError('CLI_PIPELINE', `${file} has no pipeline named ${String(name)}.`, `Use one of: ${names}.`);
   return pipeline;
 }

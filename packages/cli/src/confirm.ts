@@ -9,8 +9,8 @@ export function mustBeConfirmable(what: string, yes: true | undefined, { stdin }
   if (yes === true || stdin.isTTY === true) return;
   throw cliError(
     'CLI_CONFIRMATION',
-    `${what} needs a confirmation, and there is no terminal to ask on.`,
-    'Add --yes when it is what you want.',
+    `${what} requires confirmation, but stdin is not a terminal.`,
+    'Add --yes to confirm.',
   );
 }
 
@@ -27,9 +27,13 @@ export function isConfirmable(what: string, yes: true | undefined, streams: Stre
 
 /** Throws `CLI_CANCELLED` unless the answer is yes. */
 export async function confirm(question: string, yes: true | undefined, streams: Streams): Promise<void> {
-  if (yes === true || /^y(es)?$/i.test((await ask(`${question} Type yes to go on: `, streams)).trim()))
+  if (yes === true || /^y(es)?$/i.test((await ask(`${question} Type yes to continue: `, streams)).trim()))
     return;
-  throw cliError('CLI_CANCELLED', 'Nothing was changed: the answer was not yes.', 'Ask again to do it.');
+  throw cliError(
+    'CLI_CANCELLED',
+    'Cancelled. Nothing was changed.',
+    'To proceed, run the command again and type yes.',
+  );
 }
 
 /** The line that was typed; nothing when the input ends, or by Ctrl-C. */

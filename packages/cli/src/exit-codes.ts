@@ -16,7 +16,7 @@ export const exitCodes = Object.freeze({
 export const exitCodesHelp = `
 Exit codes:
   0    every pipeline stopped cleanly
-  1    a pipeline could not start, or had to stop: see the message
-  2    wrong arguments, or a wrong config: a restart does not help
-  130  ended at once by a second Ctrl-C while draining; 143 by a second SIGTERM
+  1    a pipeline failed to start, or stopped with an error
+  2    invalid arguments or config; restarting will not help
+  130  forced exit by a second Ctrl-C during shutdown (143 for SIGTERM)
 `;

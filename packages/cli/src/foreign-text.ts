@@ -6,7 +6,7 @@ import { withoutCredentials } from '@strandline/core';
  */
 export function firstLineOf(error: unknown): string {
   if (typeof error === 'string') return withoutCredentials(firstLine(error));
-  if (!(error instanceof Error)) return `a value that is no error was thrown (${typeof error})`;
+  if (!(error instanceof Error)) return `a non-Error value was thrown (${typeof error})`;
   const text = firstLine(error.message);
   return withoutCredentials(text === '' ? error.name : `${error.name}: ${text}`);
 }

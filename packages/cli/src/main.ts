@@ -38,21 +38,18 @@ export async function main(args: readonly string[], streams: Streams = process):
 function createProgram(streams: Streams, ended: (exitCode: number) => void): Command {
   const { stdout, stderr } = streams;
   const program = new Command('strandline')
-    .description("Runs an application's outbox in order: one event at a time per key, keys in parallel.")
+    .description('Delivers outbox events in commit order: one at a time per key, with keys in parallel.')
     .version(version(), '-V, --version', 'print the version')
-    .helpOption('-h, --help', 'print this')
-    .helpCommand('help [command]', 'print the help of a command')
+    .helpOption('-h, --help', 'show help')
+    .helpCommand('help [command]', 'show help for a command')
     // These hold for the commands below, too.
     .exitOverride()
     .configureOutput({
       writeOut: (text) => stdout.write(text),
       writeErr: (text) => stderr.write(text),
     })
-    .showHelpAfterError('(strandline --help prints the usage)')
-    .option(
-      '--dotenv <file>',
-      'set what the environment does not set to what a file of NAME=value lines says',
-    )
+    .showHelpAfterError('(run with --help for usage)')
+    .option('--dotenv <file>', 'load environment variables from a file; existing variables take precedence')
     .hook('preAction', (_, action) => {
       readDotenv(action.optsWithGlobals<{ dotenv?: string }>().dotenv, streams);
     })

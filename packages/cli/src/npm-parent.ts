@@ -13,7 +13,7 @@ export function npmGone(env: NodeJS.ProcessEnv = process.env): AbortSignal | und
   const looking = setInterval(() => {
     if (process.ppid === parent) return;
     clearInterval(looking);
-    gone.abort('the npm that started it is gone');
+    gone.abort('the parent npm process exited');
   }, LOOK_EVERY);
   looking.unref();
   return gone.signal;

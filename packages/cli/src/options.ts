@@ -10,15 +10,15 @@ export interface PipelineOptions {
 
 export function withPipeline(command: Command): Command {
   return command
-    .option('-c, --config <file>', 'the config, as of strandline run')
-    .option('-p, --pipeline <name>', 'which pipeline, when the config has several')
-    .option('--verbose', 'errors come with their stacks');
+    .option('-c, --config <file>', 'the config file (default: as for strandline run)')
+    .option('-p, --pipeline <name>', 'the pipeline to use, if the config defines several')
+    .option('--verbose', 'print stack traces with errors');
 }
 
 export function withJson(command: Command): Command {
-  return command.option('--json', 'answer in JSON');
+  return command.option('--json', 'print JSON');
 }
 
 export function withYes(command: Command): Command {
-  return command.option('-y, --yes', 'do not ask: for scripts');
+  return command.option('-y, --yes', 'do not ask for confirmation');
 }

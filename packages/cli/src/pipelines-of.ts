@@ -11,13 +11,13 @@ export function pipelinesOf(exported: unknown, file: string): readonly Pipeline[
   const place = `The default export of ${file}`;
   if (!Array.isArray(exported)) return [pipelineOf(exported, place)];
   const pipelines = exported.map((item, index) => pipelineOf(item, `${place}, [${String(index)}],`));
-  if (pipelines.length === 0) throw invalid(`${place} is an empty list: there is nothing to run.`);
+  if (pipelines.length === 0) throw invalid(`${place} is an empty list.`);
   const names = pipelines.map(({ name }) => name);
   const twice = names.find((name, index) => names.indexOf(name) !== index);
   if (twice !== undefined) {
     throw invalid(
-      `${place} has two pipelines by the name ${twice}: they would share an offset, and one would stand by for ever.`,
-      'Give each pipeline a name of its own.',
+      `${place} has two pipelines named ${twice}. They would share an offset, and only one would run.`,
+      'Give each pipeline a unique name.',
     );
   }
   return pipelines;
@@ -28,10 +28,7 @@ function pipelineOf(value: unknown, place: string): Pipeline {
   if (typeof value !== 'object' || value === null)
     throw invalid(`${place} is ${value === null ? 'null' : `a ${typeof value}`}, not a pipeline.`);
   if (typeof (value as PromiseLike<unknown>).then === 'function') {
-    throw invalid(
-      `${place} is a promise, not a pipeline.`,
-      'Await it: a config may use await at its top level.',
-    );
+    throw invalid(`${place} is a promise, not a pipeline.`, 'Await it. A config can use top-level await.');
   }
   const parts = value as Partial<Pipeline>;
   const missing = [

@@ -5,14 +5,14 @@ import type { Streams } from './streams.js';
 
 /** What the help says of places. */
 export const PLACES = `
-Places in the log are told apart by how they look:
-  earliest, now           the oldest that the log has, and its end
+A <point> in the log is one of:
+  earliest, now           the start or the end of the available log
   7d, "2h ago"            a time before now, in s, m, h, d or w
   2026-12-18              a date or time in the local zone (TZ), such as "2026-12-18 10:00"
-  2026-01-31T12:00:00Z    a time with its zone
-  16/B374D848:3           a position, as logs and events have it: it has a slash, a colon or a semicolon in it
-  anything else           the name of a bookmark. An existing bookmark wins over a time such as 7d
-A time stands before the first transaction that committed then or later. The instant and zone used are printed on stderr.
+  2026-01-31T12:00:00Z    a time with a zone
+  16/B374D848:3           a position, as shown in logs and events; it contains a slash, colon or semicolon
+  anything else           a bookmark name; an existing bookmark takes precedence over a time such as 7d
+A time means the point before the first transaction committed at or after it. The resolved time is printed on stderr.
 `;
 
 /** A text that could be a bookmark's name is returned as one; `resolvePlace` decides whether it is a time. */
@@ -21,7 +21,7 @@ export function parsePlace(text: string): LogPlace | 'earliest' | 'now' {
   const isDate = /^\d{4}-\d\d?-\d\d?[T ]/.test(text);
   if (!isDate && /^[\w.-]{1,100}$/.test(text)) return { bookmark: text };
   const time = parseTime(text);
-  if (time !== null && 'problem' in time) throw new InvalidArgumentError(`It ${time.problem}.`);
+  if (time !== null && 'problem' in time) throw new InvalidArgumentError(`The time ${time.problem}.`);
   if (time !== null) return { time: text };
   if (isDate) throw new InvalidArgumentError(`Use a time such as ${TIME_EXAMPLES}.`);
   if (/[/:;]/.test(text)) return { position: text };

@@ -6,7 +6,7 @@ export function replayable(pipeline: Pipeline): Pipeline {
   if (typeof (pipeline as Partial<Pipeline>).replay === 'function') return pipeline;
   throw cliError(
     'CLI_PIPELINE',
-    `The pipeline ${pipeline.name} is of an older release, which can't read the log again.`,
-    'Update the package strandline that the config imports.',
+    `Pipeline ${pipeline.name} was defined with an older release, which does not support replay or tail.`,
+    'Update the strandline package that the config imports.',
   );
 }

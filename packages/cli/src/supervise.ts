@@ -29,7 +29,7 @@ export async function supervise({ pipelines, stop, log }: Supervision): Promise<
     stopped = Promise.all(pipelines.map((pipeline) => pipeline.stop()));
   };
   stop.addEventListener('abort', () => {
-    log.info({ reason: String(stop.reason) }, 'stopping: what is in flight may end');
+    log.info({ reason: String(stop.reason) }, 'stopping: waiting for running handlers');
     stopAll();
   });
 
@@ -46,8 +46,7 @@ export async function supervise({ pipelines, stop, log }: Supervision): Promise<
       await Promise.all([started, pipeline.finished]);
     } catch (error) {
       failures.push({ pipeline: pipeline.name, error });
-      if (pipelines.length > 1)
-        log.warn({ failed: pipeline.name }, 'a pipeline has failed: the others drain');
+      if (pipelines.length > 1) log.warn({ failed: pipeline.name }, 'a pipeline failed; stopping the others');
       stopAll();
     }
   };
@@ -62,11 +61,7 @@ function readyLine(pipelines: readonly Pipeline[]): string {
   const names = (some: readonly Pipeline[]): string => some.map(({ name }) => name).join(', ');
   const parts = [
     ...(running.length === 0 ? [] : [`running ${names(running)}`]),
-    ...(standby.length === 0
-      ? []
-      : [
-          `standing by for ${names(standby)}, which another process runs: it takes over when that one is gone`,
-        ]),
+    ...(standby.length === 0 ? [] : [`standing by for ${names(standby)} until the current owner stops`]),
   ];
   return `ready: ${parts.join('; ')}`;
 }

@@ -77,7 +77,7 @@ describe('doctor', () => {
       {
         check: 'source',
         result: 'fail',
-        found: "the source can't be asked: PG_UNREACHABLE",
+        found: 'cannot query the source: PG_UNREACHABLE',
         remedy: away.message,
       },
       good,
@@ -142,7 +142,7 @@ describe('doctor', () => {
     expect(text).not.toContain('redis-role');
     const { pipeline: name, findings } = examination;
     expect(examinationText({ pipeline: name, findings: findings.slice(0, 1) }, new Ansis(0), true)).toBe(
-      'orders\n  nothing to do\n',
+      'orders\n  no problems found\n',
     );
   });
 
@@ -173,7 +173,7 @@ describe('doctor', () => {
         place: 'handler',
         check: 'handler',
         result: 'fail',
-        found: "the handler can't be asked: PG_UNREACHABLE",
+        found: 'cannot query the handler: PG_UNREACHABLE',
       },
     ]);
     expect(asked).toMatchObject([{ pipeline: 'orders' }]);

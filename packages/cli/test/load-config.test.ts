@@ -106,7 +106,7 @@ describe('CLI_CONFIG_INVALID says what the default export is', () => {
     ['is an object without stop()', `export default { ...${PIPELINE}, stop: 1 };`],
     ['is an empty list', `export default [];`],
     ['[1], is a number', `export default [${PIPELINE}, 1];`],
-    ['has two pipelines by the name orders', `const p = ${PIPELINE}; export default [p, { ...p }];`],
+    ['has two pipelines named orders', `const p = ${PIPELINE}; export default [p, { ...p }];`],
   ])('it %s', async (says, text) => {
     using temp = tempFolder({ 'c.ts': text });
     await expect(loadConfig(temp.file('c.ts'))).rejects.toMatchObject({
@@ -143,7 +143,7 @@ describe('CLI_CONFIG_FAILED says why', () => {
     [
       'it throws something else',
       `throw { password: 'hunter2' }`,
-      'no error was thrown (object)',
+      'non-Error value was thrown (object)',
       'Correct the config',
     ],
   ])('%s', async (_, text, says, remedy) => {

@@ -36,7 +36,7 @@ describe('the command', () => {
     expect(exitCode).toBe(0);
     expect(stderr).toBe('');
     expect(stdout).toMatch(/^Usage: strandline /);
-    expect(stdout).toContain('wrong arguments, or a wrong config');
+    expect(stdout).toContain('invalid arguments or config');
   });
 
   test('the help of run names every config that is looked for, and every option', async () => {
@@ -68,7 +68,7 @@ describe('the command', () => {
     expect(exitCode).toBe(2);
     expect(stdout).toBe('');
     expect(stderr).toContain(says);
-    expect(stderr).toContain('(strandline --help prints the usage)');
+    expect(stderr).toContain('(run with --help for usage)');
   });
 
   test('an unknown level in LOG_LEVEL is a usage error that names the variable', async () => {

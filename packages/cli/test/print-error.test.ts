@@ -69,7 +69,7 @@ describe('an error of somebody else', () => {
 
   test('that is no error at all does not show what it is', () => {
     expect(describeError({ card: '4711' }, { verbose: true })).toBe(
-      'strandline: unexpected error\n  a value that is no error was thrown (object)\n',
+      'strandline: unexpected error\n  a non-Error value was thrown (object)\n',
     );
   });
 

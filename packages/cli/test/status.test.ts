@@ -136,7 +136,7 @@ describe('a log in partitions', () => {
   test('needs somebody when no process has one of its partitions', async () => {
     const report = await reported({ ...world, instances: [member('a', [0, 1], 0)] });
     expect(report.problems).toEqual([
-      'no process says that it has partitions 2-3: it is on its way to one, or none may take it',
+      'no process owns partitions 2-3. If this outlasts a rebalance, check the logs of the processes',
     ]);
   });
 
@@ -156,8 +156,9 @@ describe('what operators have ordered', () => {
       controls: { revision: 7, paused: order, held },
     });
     expect(report.problems).toEqual([
-      'it is paused by ann@shop-1 at 2026-01-01T00:00:00.000Z: the bank has called. strandline resume ends that',
-      '12 keys held: what comes of them holds the log. strandline keys release',
+      'the pipeline was paused by ann@shop-1 at 2026-01-01T00:00:00.000Z: the bank has called. To resume it, run ' +
+        'strandline resume',
+      '12 keys held: held events keep the offset from advancing. See strandline keys list, then strandline keys release',
     ]);
     expect(report).toMatchObject({ pausedBy: order, heldKeys: { count: 12 } });
     expect(text(report)).toContain('key 9  by ann@shop-1 at 2026-01-01T00:00:00.000Z: the bank has called\n');
@@ -196,8 +197,8 @@ describe('what the owner prunes', () => {
   test('is told with what holds rows back, and is no problem', async () => {
     const said = await shown({});
     expect(said).toContain(
-      'public.outbox: waiting for who has not settled what is old, 12000 rows deleted, 1 partition dropped, ' +
-        '7 old rows held back, oldest from 2026-01-01T00:00:00.000Z\n',
+      'public.outbox: waiting for pipelines to settle old rows, 12000 rows deleted, 1 partition dropped, 7 old rows ' +
+        'held back, oldest from 2026-01-01T00:00:00.000Z\n',
     );
     expect(said).toMatch(/held back by:\n +pipeline mails +it has not settled/);
     expect(said).not.toMatch(/\u001b|\n {2}! /);
@@ -238,7 +239,7 @@ describe('who runs a pipeline', () => {
   test('is nobody when a newer epoch has been claimed than the one that runs has', async () => {
     const { owner, problems } = await reported({ instances: [instance('b', 'running', { epoch: 2 })] });
     expect(owner).toBeNull();
-    expect(problems).toEqual(['no process runs it']);
+    expect(problems).toEqual(['no process is running the pipeline. Start it with strandline run']);
   });
 
   test('is still the one that drains', async () => {
@@ -252,7 +253,7 @@ describe('who runs a pipeline', () => {
       instances: [instance('a', 'failed', { epoch: 3, details: { ...details, error } })],
     });
     expect(problems[0]).toBe(
-      'it has failed on host-a (pid 7): PostgresSourceError PG_SLOT_LOST: The slot is gone.',
+      'the pipeline failed on host-a (pid 7): PostgresSourceError PG_SLOT_LOST: The slot is gone.',
     );
   });
 
@@ -282,9 +283,9 @@ describe('how far it is', () => {
     const report = await reported({ instances: [instance('a', 'running', { epoch: 3, details: busy })] });
     expect(report.lag).toEqual({ events: 10_000, moreEvents: true, bytes: 400, seconds: 75 });
     expect(text(report)).toContain(
-      '10000 events or more, 400 B of log, 1 min 15 s, 8.0 KiB kept by the server\n',
+      '10000 events or more, 400 B of log, 1 min 15 s, 8.0 KiB retained by the server\n',
     );
-    expect(text(report)).toContain('the window is full of events that are not settled');
+    expect(text(report)).toContain('the window is full of unsettled events');
   });
 
   test('where the log tells no bytes to its owner, an offset at its end means that all was read', async () => {
@@ -325,10 +326,10 @@ describe('what is away', () => {
       { place: 'offsets', code: 'OFFSETS_UNAVAILABLE', message: 'Redis is away. Start it.' },
     ]);
     expect(report.problems).toEqual([
-      "the offset store can't be asked: OFFSETS_UNAVAILABLE: Redis is away. Start it.",
+      'cannot query the offset store: OFFSETS_UNAVAILABLE: Redis is away. Start it.',
     ]);
     expect(text(report)).toMatch(/saved +unknown\n/);
-    expect(text(report)).toContain('8.0 KiB kept by the server');
+    expect(text(report)).toContain('8.0 KiB retained by the server');
   });
 
   test('the source is named, and the owner is shown', async () => {
@@ -336,7 +337,7 @@ describe('what is away', () => {
       log: () => Promise.reject(new Error('connect postgres://a:hunter2@db/shop\nrefused')),
       instances: [instance('a', 'running', { epoch: 3, details })],
     });
-    expect(report.problems).toEqual(["the source can't be asked: Error: connect postgres://***@db/shop"]);
+    expect(report.problems).toEqual(['cannot query the source: Error: connect postgres://***@db/shop']);
     expect(text(report)).toContain('shop  running on host-a');
     expect(text(report)).toContain('0 events, bytes unknown, 0 s\n');
   });
@@ -373,8 +374,8 @@ describe('what holds it up', () => {
     expect(shown).toMatch(/hot +512 events\n/);
     expect(shown).not.toContain('\u001b');
     expect(report.problems).toEqual([
-      '1 key halted: they hold the log. Correct the cause, and retry or restart',
-      'the dead-letter table has no room for 1 key: they hold the log until it has',
+      '1 key halted: the offset cannot advance. Fix the cause, then run strandline retry-all',
+      '1 key reached the dead-letter limit: the offset cannot advance. Retry or discard dead letters',
     ]);
   });
 
@@ -412,7 +413,7 @@ describe('the dead-letter table', () => {
       offset: { age: 60 },
     });
     expect(text(report)).toMatch(
-      /parked +2 keys with 10 letters that wait, 1 letter skipped, 1 key being worked off\n/,
+      /parked +10 dead letters waiting in 2 keys, 1 skipped event, 1 key being retried\n/,
     );
   });
 
@@ -435,9 +436,7 @@ describe('the dead-letter table', () => {
       ...seen,
       letters: { away: { code: 'LETTERS_UNAVAILABLE', message: 'It is away.' } },
     });
-    expect(report.problems).toEqual([
-      "the dead-letter table can't be asked: LETTERS_UNAVAILABLE: It is away.",
-    ]);
+    expect(report.problems).toEqual(['cannot query the dead-letter table: LETTERS_UNAVAILABLE: It is away.']);
     expect(text(report)).toMatch(/parked +2 keys\n/);
   });
 });

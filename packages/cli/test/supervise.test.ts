@@ -30,9 +30,7 @@ describe('supervision', () => {
     second.isUp('standby');
 
     await vi.waitFor(() => {
-      expect(lines).toEqual([
-        'ready: running orders; standing by for mails, which another process runs: it takes over when that one is gone',
-      ]);
+      expect(lines).toEqual(['ready: running orders; standing by for mails until the current owner stops']);
     });
     stop.abort('SIGTERM');
     first.ends();
@@ -51,7 +49,7 @@ describe('supervision', () => {
     first.ends();
     await new Promise(setImmediate);
 
-    expect(lines.at(-1)).toBe('stopping: what is in flight may end (SIGTERM)');
+    expect(lines.at(-1)).toBe('stopping: waiting for running handlers (SIGTERM)');
     expect([first.calls, second.calls]).toEqual([
       ['start', 'stop'],
       ['start', 'stop'],
@@ -66,7 +64,7 @@ describe('supervision', () => {
     stop.abort('SIGINT');
     first.ends();
     expect(await failures).toEqual([]);
-    expect(lines).toEqual(['stopping: what is in flight may end (SIGINT)']);
+    expect(lines).toEqual(['stopping: waiting for running handlers (SIGINT)']);
   });
 
   test('a signal before the start starts nothing', async () => {
@@ -101,7 +99,7 @@ describe('supervision', () => {
     second.ends();
 
     expect(await failures).toEqual([{ pipeline: 'orders', error }]);
-    expect(lines.at(-1)).toBe('a pipeline has failed: the others drain');
+    expect(lines.at(-1)).toBe('a pipeline failed; stopping the others');
   });
 
   test('a pipeline that fails alone is stopped, too: it may be running, started by its config', async () => {

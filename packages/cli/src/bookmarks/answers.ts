@@ -37,7 +37,8 @@ export async function create(
     streams.stdout,
     options.json === true
       ? json({ pipeline, bookmark })
-      : `${bookmark.name} is ${printable(bookmark.position)} of ${pipeline}\n${lifetimeText(view)}\n`,
+      : `Created bookmark "${bookmark.name}" at ${printable(bookmark.position)} for pipeline "${pipeline}".\n` +
+          `${lifetimeText(view)}\n`,
   );
 }
 
@@ -88,11 +89,13 @@ export async function remove(
   name: string,
   { yes, json: asJson }: DeleteOptions,
 ): Promise<void> {
-  await confirm(`Delete the bookmark ${printable(name)} of ${pipeline}?`, yes, streams);
+  await confirm(`Delete bookmark "${printable(name)}" of pipeline "${pipeline}"?`, yes, streams);
   if (!(await desk.delete(name))) throw noBookmark(pipeline, name);
   await written(
     streams.stdout,
-    asJson === true ? json({ pipeline, deleted: name }) : `${name} of ${pipeline} deleted\n`,
+    asJson === true
+      ? json({ pipeline, deleted: name })
+      : `Deleted bookmark "${name}" of pipeline "${pipeline}".\n`,
   );
 }
 
@@ -103,13 +106,16 @@ function row(bookmark: BookmarkView): string[] {
 
 function lifetimeText(view: BookmarkView | null): string {
   const { keptBy, usableUntil = null } = view ?? {};
-  if (keptBy === undefined) return 'How long it stays usable cannot be determined now.';
+  if (keptBy === undefined) return 'Cannot determine how long the bookmark will stay usable.';
   if (keptBy === null)
-    return 'Nothing keeps the events after it once the pipeline has handled them. Set history in the config, and start the pipeline before you create a bookmark.';
+    return (
+      'Later events are not retained once they are handled, so a replay from this bookmark may fail. Set history in ' +
+      'the config, and start the pipeline before you create a bookmark.'
+    );
   if (usableUntil === null) return 'It stays usable as long as the server keeps its log.';
   const left = secondsText(Math.max(0, Math.ceil((Date.parse(usableUntil) - Date.now()) / 60_000) * 60));
   const by = keptBy === 'history' ? 'history.retention' : "the log's retention";
-  return `It stays usable until ${usableUntil} (${left}), by ${by}.`;
+  return `It stays usable until ${usableUntil} (${left}), according to ${by}.`;
 }
 
 /** The bytes of log that it takes to have the bookmark reachable, or that it is not any more. */
@@ -121,7 +127,7 @@ function reachText({ bytes, reachable }: BookmarkView): string {
 function noBookmark(pipeline: string, name: string): CliError {
   return cliError(
     'CLI_NOTHING_FOUND',
-    `The pipeline ${pipeline} has no bookmark by the name ${printable(name)}.`,
-    'strandline bookmark list tells the names.',
+    `Pipeline ${pipeline} has no bookmark named ${printable(name)}.`,
+    'List the bookmarks with: strandline bookmark list',
   );
 }

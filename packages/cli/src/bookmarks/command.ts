@@ -19,20 +19,20 @@ import {
 } from './answers.js';
 
 const HELP = `
-A bookmark names a position of the log, to replay from or up to, or to set the offset to. It keeps nothing itself:
-it stays usable while the history or the log has the events after it.
+A bookmark is a named position in the log. You can replay from it or up to it, or set the offset to it.
+It does not retain events: it is usable only while the history or the log still has the events after it.
 ${PLACES}
 Exit codes:
-  0    done
-  1    failed, not found, or not confirmed: see the message
-  2    wrong arguments, or a wrong config
+  0    success
+  1    failed, not found or not confirmed
+  2    invalid arguments or config
 `;
 
 /** Adds `bookmark` and the commands below it. */
 export function addBookmark(program: Command, streams: Streams, ended: (exitCode: number) => void): void {
   const group = program
     .command('bookmark')
-    .description('name positions of the log')
+    .description('manage named positions in the log')
     .addHelpText('after', HELP);
   const run = async (
     options: PipelineOptions,
@@ -47,9 +47,11 @@ export function addBookmark(program: Command, streams: Streams, ended: (exitCode
   };
 
   withJson(withPipeline(group.command('create')))
-    .description('name a position; one that has the name already stays as it is')
-    .argument('<name>', '1 to 100 of letters, digits, dot, dash and underscore')
-    .addOption(new Option('--at <place>', 'which (default: now)').argParser(parsePlace))
+    .description('create a bookmark; an existing bookmark is never overwritten')
+    .argument('<name>', '1 to 100 letters, digits, dots, dashes or underscores')
+    .addOption(
+      new Option('--at <point>', 'the point in the log to mark (default: now)').argParser(parsePlace),
+    )
     .action((name: string, options: CreateOptions) =>
       run(options, async (at, pipeline) =>
         create(at, name, { ...options, at: await resolvePlace(options.at ?? 'now', pipeline, streams) }),
@@ -57,19 +59,19 @@ export function addBookmark(program: Command, streams: Streams, ended: (exitCode
     );
 
   withJson(withPipeline(group.command('list')))
-    .description('list the bookmarks by name')
+    .description('list bookmarks')
     .action((options: PipelineOptions) => run(options, (at) => list(at, options)));
 
   withJson(withPipeline(group.command('show')))
-    .description('show one, with the log that it belongs to')
-    .argument('<name>', 'its name')
+    .description('show a bookmark and the source it belongs to')
+    .argument('<name>', 'the bookmark name')
     .action((name: string, options: PipelineOptions) => run(options, (at) => show(at, name, options)));
 
   withYes(withJson(withPipeline(group.command('delete'))))
-    .description('forget one')
-    .argument('<name>', 'its name')
+    .description('delete a bookmark')
+    .argument('<name>', 'the bookmark name')
     .action(async (name: string, options: DeleteOptions) => {
-      if (isConfirmable('To delete a bookmark', options.yes, streams))
+      if (isConfirmable('Deleting a bookmark', options.yes, streams))
         await run(options, (at) => remove(at, name, options));
       else ended(exitCodes.usage);
     });
@@ -81,7 +83,7 @@ function bookmarksOf(pipeline: Pipeline): BookmarkDesk {
   if (bookmarks !== undefined) return bookmarks;
   throw cliError(
     'CLI_PIPELINE',
-    `The pipeline ${pipeline.name} is of an older release, which has no bookmarks.`,
-    'Update the package strandline that the config imports.',
+    `Pipeline ${pipeline.name} was defined with an older release, which does not support bookmarks.`,
+    'Update the strandline package that the config imports.',
   );
 }

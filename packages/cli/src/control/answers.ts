@@ -23,8 +23,8 @@ const HEAD = ['KEY', 'BY', 'SINCE', 'NOTE'];
 export async function pause({ pipeline, desk, streams }: AtControl, options: OrderingOptions): Promise<void> {
   const { paused, changed } = await desk.pause(orderBy(options));
   const text = changed
-    ? `${pipeline} is paused${SOON}`
-    : `${pipeline} is paused already, ${orderText(paused)}`;
+    ? `Paused pipeline ${pipeline}.${SOON}`
+    : `Pipeline ${pipeline} was already paused ${orderText(paused)}`;
   await answer(streams, options, { pipeline, paused, changed }, text);
 }
 
@@ -34,7 +34,9 @@ export async function resume(
 ): Promise<void> {
   const { was, changed } = await desk.resume();
   const text =
-    was === null ? `${pipeline} was not paused` : `${pipeline} goes on: it was paused ${orderText(was)}`;
+    was === null
+      ? `Pipeline ${pipeline} was not paused.`
+      : `Resumed pipeline ${pipeline}. It had been paused ${orderText(was)}`;
   await answer(streams, options, { pipeline, was, changed }, text);
 }
 
@@ -44,8 +46,8 @@ export async function hold(
   options: OrderingOptions,
 ): Promise<void> {
   const { held, changed } = await desk.hold(key, orderBy(options));
-  const name = `${printable(key)} of ${pipeline}`;
-  const text = changed ? `${name} is held${SOON}` : `${name} is held already, ${orderText(held)}`;
+  const name = `Key ${printable(key)} of pipeline ${pipeline}`;
+  const text = changed ? `${name} is now held.${SOON}` : `${name} was already held ${orderText(held)}`;
   await answer(streams, options, { pipeline, held, changed }, text);
 }
 
@@ -59,10 +61,10 @@ export async function release(
   if (was === null)
     throw cliError(
       'CLI_NOTHING_FOUND',
-      `The key ${JSON.stringify(key)} of ${pipeline} is not held.`,
-      'See strandline keys list. Parked keys are released by strandline dead-letters retry.',
+      `Key ${JSON.stringify(key)} of pipeline ${pipeline} is not held.`,
+      'List held keys with strandline keys list. To release a parked key, use strandline dead-letters retry.',
     );
-  const text = `${printable(key)} of ${pipeline} goes on: it was held ${orderText(was)}`;
+  const text = `Released key ${printable(key)} of pipeline ${pipeline}. It had been held ${orderText(was)}`;
   await answer(streams, options, { pipeline, was, changed }, text);
 }
 
@@ -71,7 +73,7 @@ export async function list({ pipeline, desk, streams }: AtControl, options: Pipe
   const held = whole.map((one) => ({ ...one, key: shortKey(one.key) }));
   const rows = held.length === 0 ? '' : table([HEAD, ...held.map(row)]);
   const text = [
-    ...(paused === null ? [] : [`${pipeline} is paused, ${orderText(paused)}\n`]),
+    ...(paused === null ? [] : [`Pipeline ${pipeline} was paused ${orderText(paused)}\n`]),
     `${rows}${pipeline}: ${amount(held.length, 'held key')}`,
   ].join('');
   await answer(streams, options, { pipeline, paused, held }, text);
@@ -82,7 +84,7 @@ export function orderText({ by, at, note }: Order): string {
   return printable(`by ${by} at ${at}${note === '' ? '' : `: ${note}`}`);
 }
 
-const SOON = ': its owner obeys within two seconds, and what runs may end';
+const SOON = ' This takes effect within two seconds. Running handlers finish.';
 
 function orderBy({ by = whoAmI(), note = '' }: OrderingOptions): OrderOptions {
   return { by, note };
@@ -97,7 +99,7 @@ function userName(): string {
   try {
     return userInfo().username;
   } catch {
-    return 'somebody';
+    return 'unknown';
   }
 }
 

@@ -9,13 +9,13 @@ import { hold, list, pause, release, resume, type AtControl, type OrderingOption
 import { addRetryAll } from './retry-all.js';
 
 const HELP = `
-It is kept in the SQL store (without one, in the offset store), and holds until it is taken back, whatever
-restarts or takes over. The owner hears of it within two seconds; a handler that runs is let end.
+Pauses and holds survive restarts and takeovers. They are saved in the SQL store, or in the offset store if there is none.
+The owner applies a change within two seconds. Running handlers finish.
 
 Exit codes:
-  0    done, or so already
-  1    failed, or not held: see the message
-  2    wrong arguments, or a wrong config
+  0    success, or already in that state
+  1    failed, or the key is not held
+  2    invalid arguments or config
 `;
 
 /** Adds `pause`, `resume`, `retry-all`, and `keys` with the commands below it. */
@@ -30,12 +30,12 @@ export function addControl(program: Command, streams: Streams, ended: (exitCode:
   };
 
   withOrder(withJson(withPipeline(program.command('pause'))))
-    .description('let no handler of a pipeline start')
+    .description('pause a pipeline: start no more handlers')
     .addHelpText('after', HELP)
     .action((options: OrderingOptions) => run(options, (at) => pause(at, options)));
 
   withJson(withPipeline(program.command('resume')))
-    .description('end the pause of a pipeline')
+    .description('resume a paused pipeline')
     .addHelpText('after', HELP)
     .action((options: PipelineOptions) => run(options, (at) => resume(at, options)));
 
@@ -43,28 +43,28 @@ export function addControl(program: Command, streams: Streams, ended: (exitCode:
 
   const keys = program
     .command('keys')
-    .description('hold single keys, while others go on')
+    .description('hold and release individual keys')
     .addHelpText('after', HELP);
 
   withOrder(withJson(withPipeline(keys.command('hold'))))
-    .description('let no handler of a key start: its events wait in order')
-    .argument('<key>', 'as events have it')
+    .description('start no handler for a key; its events wait in order')
+    .argument('<key>', 'the event key')
     .action((key: string, options: OrderingOptions) => run(options, (at) => hold(at, key, options)));
 
   withJson(withPipeline(keys.command('release')))
-    .description('let a held key go on where it stands')
-    .argument('<key>', 'as events have it')
+    .description('release a held key')
+    .argument('<key>', 'the event key')
     .action((key: string, options: PipelineOptions) => run(options, (at) => release(at, key, options)));
 
   withJson(withPipeline(keys.command('list')))
-    .description('list the held keys: by whom, since when, and why')
+    .description('list held keys, with who held them, when and why')
     .action((options: PipelineOptions) => run(options, (at) => list(at, options)));
 }
 
 function withOrder(command: Command): Command {
   return command
-    .option('--note <text>', 'why, for whoever sees it')
-    .option('--by <name>', 'who you are (default: user@machine)');
+    .option('--note <text>', 'the reason, shown to other operators')
+    .option('--by <name>', 'your name (default: user@host)');
 }
 
 /** Throws `CLI_PIPELINE` for a pipeline of an older copy of the packages, which a config may bring. */
@@ -73,7 +73,7 @@ function controlOf(pipeline: Pipeline): ControlDesk {
   if (control !== undefined) return control;
   throw cliError(
     'CLI_PIPELINE',
-    `The pipeline ${pipeline.name} is of an older release, whose keys can't be held.`,
-    'Update the package strandline that the config imports.',
+    `Pipeline ${pipeline.name} was defined with an older release, which does not support pausing or holding keys.`,
+    'Update the strandline package that the config imports.',
   );
 }

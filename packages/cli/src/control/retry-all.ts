@@ -9,12 +9,12 @@ import { amount, json } from '../text.js';
 
 const HELP = `
 Parked keys are released, halted keys get a full set of attempts, keys in backoff run at once, and an open circuit breaker
-probes at once. Held keys, deferred keys and skipped events stay as they are. It works from any machine that has the config.
+probes at once. Held keys, deferred keys and skipped events are not affected. Run it on any machine that has the config.
 
 Exit codes:
-  0    done
+  0    success
   1    failed, or a process with failing keys did not reply
-  2    wrong arguments, or a wrong config
+  2    invalid arguments or config
 `;
 
 /** Adds `retry-all`. */

@@ -30,7 +30,7 @@ function lettersOf(pipeline: Pipeline): PipelineDesk {
   if (deadLetters !== undefined && deadLetters !== null) return deadLetters;
   throw cliError(
     'CLI_NO_DEAD_LETTERS',
-    `The pipeline ${pipeline.name} keeps no dead letters.`,
-    'Give it a place for them: deadLetters: deadLetters({ postgres: { url } }), or { mysql: { url } }.',
+    `Pipeline ${pipeline.name} has no dead-letter store.`,
+    'Add deadLetters: deadLetters({ postgres: { url } }), or { mysql: { url } }, to the config.',
   );
 }

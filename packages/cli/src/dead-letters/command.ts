@@ -13,22 +13,20 @@ import { show } from './show.js';
 import { skip, type KeyOptions } from './skip.js';
 
 const HELP = `
-They work from anywhere that reaches the table, whether the pipeline runs or not, and do not start it. A pipeline that
-runs works off what is released within parking.poll (1 s by default), without a restart.
-
-Payloads are in the answers of show and export, and in no other.
+These commands need only access to the dead-letter table; the pipeline may be running or stopped. A running pipeline
+picks up released keys within parking.poll (default 1 s). Only show and export print payloads.
 
 Exit codes:
-  0    done
-  1    failed, not found, or not confirmed: see the message
-  2    wrong arguments, or a wrong config
+  0    success
+  1    failed, not found or not confirmed
+  2    invalid arguments or config
 `;
 
 /** Adds `dead-letters` and the commands below it. */
 export function addDeadLetters(program: Command, streams: Streams, ended: (exitCode: number) => void): void {
   const group = program
     .command('dead-letters')
-    .description('look at what could not be handled, and decide what becomes of it')
+    .description('inspect, retry, skip or discard dead letters')
     .addHelpText('after', HELP);
   const run = async <Options extends PipelineOptions>(
     options: Options,
@@ -46,38 +44,40 @@ export function addDeadLetters(program: Command, streams: Streams, ended: (exitC
   };
 
   withState(withFilter(withJson(withPipeline(group.command('list')))))
-    .description('list letters, without their payloads')
-    .addOption(new Option('--limit <count>', 'so many at most').argParser(parseLimit).default(50))
-    .option('--after <number>', 'the ones after this letter')
+    .description('list dead letters, without payloads')
+    .addOption(
+      new Option('--limit <count>', 'maximum number of dead letters').argParser(parseLimit).default(50),
+    )
+    .option('--after <number>', 'start after this dead letter')
     .action((options: ListOptions) => run(options, list));
 
   withJson(withPipeline(group.command('show')))
-    .description('show one letter in full, with payload and stack')
-    .argument('<number>', 'its number, as list tells it')
+    .description('show a dead letter with its payload and stack trace')
+    .argument('<number>', 'the number shown by dead-letters list')
     .action((id: string, options: PipelineOptions) => run(options, (desk) => show(desk, id, options)));
 
   withYes(withFilter(withJson(withPipeline(group.command('retry')))))
-    .description('release the keys of the letters that fit: their letters run in order, then live events')
+    .description('retry the matching keys: their dead letters run in order, before newer events')
     .addOption(
-      new Option('--state <state>', 'only what waits, or was skipped').choices(['waiting', 'skipped']),
+      new Option('--state <state>', 'only dead letters in this state').choices(['waiting', 'skipped']),
     )
     .action((options: RetryOptions) =>
-      confirmed(isEverything(options) ? 'To retry everything' : null, options, retry),
+      confirmed(isEverything(options) ? 'Retrying all dead letters' : null, options, retry),
     );
 
   withYes(withJson(withPipeline(group.command('skip'))))
-    .description('leave out the head of a key, and release the key')
-    .requiredOption('-k, --key <key>', 'the key')
-    .action((options: KeyOptions) => confirmed('To skip', options, skip));
+    .description('skip the first dead letter of a key, and release the key')
+    .requiredOption('-k, --key <key>', 'the event key')
+    .action((options: KeyOptions) => confirmed('Skipping a dead letter', options, skip));
 
   withYes(withJson(withPipeline(group.command('discard'))))
-    .description('give up all letters of a key that wait or were skipped')
-    .requiredOption('-k, --key <key>', 'the key')
-    .action((options: KeyOptions) => confirmed('To discard', options, discard));
+    .description('discard all waiting and skipped dead letters of a key')
+    .requiredOption('-k, --key <key>', 'the event key')
+    .action((options: KeyOptions) => confirmed('Discarding dead letters', options, discard));
 
   withState(withFilter(withPipeline(group.command('export'))))
-    .description('write letters in full as JSON lines, key by key, each in its order')
-    .addOption(new Option('--limit <count>', 'so many at most').argParser(parseLimit))
-    .option('--json', 'accepted: it is always JSON')
+    .description('print full dead letters as JSON lines, in order within each key')
+    .addOption(new Option('--limit <count>', 'maximum number of dead letters').argParser(parseLimit))
+    .option('--json', 'no effect: the output is always JSON')
     .action((options: ExportOptions) => run(options, exportLetters));
 }

@@ -10,7 +10,7 @@ import { amount, json, printable } from '../text.js';
 export async function discard({ pipeline, letters, streams }: Desk, options: KeyOptions): Promise<void> {
   const { key, yes } = options;
   await confirm(
-    `Give up all letters of the key ${printable(shortKey(key))} that wait or were skipped? Nothing brings them back.`,
+    `Discard all waiting and skipped dead letters of key ${printable(shortKey(key))}? This cannot be undone.`,
     yes,
     streams,
   );
@@ -21,6 +21,6 @@ export async function discard({ pipeline, letters, streams }: Desk, options: Key
     streams.stdout,
     options.json === true
       ? json({ pipeline, counts, discarded })
-      : `${amount(discarded, 'letter')} of the key ${printable(shortKey(key))} discarded\n${countsLine(pipeline, counts)}`,
+      : `Discarded ${amount(discarded, 'dead letter')} of key ${printable(shortKey(key))}.\n${countsLine(pipeline, counts)}`,
   );
 }

@@ -27,6 +27,6 @@ export async function exportLetters(
     count += 1;
   }
   streams.stderr.write(
-    `${amount(count, 'letter')} exported\n${countsLine(pipeline, await letters.counts())}`,
+    `Exported ${amount(count, 'dead letter')}.\n${countsLine(pipeline, await letters.counts())}`,
   );
 }

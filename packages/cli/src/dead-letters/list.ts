@@ -30,8 +30,8 @@ export async function list({ pipeline, letters: desk, streams }: Desk, options: 
     return;
   }
   const rows = letters.length === 0 ? '' : table([HEAD, ...letters.map(row)]);
-  const more = next === null ? '' : `; the next ones: --after ${next}`;
-  const shown = `${amount(letters.length, 'letter')} shown${more}\n`;
+  const more = next === null ? '' : `; next page: --after ${next}`;
+  const shown = `${amount(letters.length, 'dead letter')} shown${more}\n`;
   await written(streams.stdout, rows + shown + countsLine(pipeline, counts));
 }
 

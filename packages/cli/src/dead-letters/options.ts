@@ -17,19 +17,20 @@ export const HELD: readonly LetterState[] = ['waiting', 'skipped'];
 
 export function withFilter(command: Command): Command {
   return command
-    .option('-k, --key <key>', 'of this key')
-    .option('--type <type>', 'of this event type')
-    .option('--error <text>', "that have this in the error's name, code or message")
+    .option('-k, --key <key>', 'only this key')
+    .option('--type <type>', 'only this event type')
+    .option('--error <text>', 'only errors whose name, code or message contains this text')
     .addOption(
-      new Option('--older-than <time>', 'in the table for so long: 30s, 10m, 2h, 7d').argParser(
-        parseDuration,
-      ),
+      new Option(
+        '--older-than <time>',
+        'only dead letters stored at least this long ago: 30s, 10m, 2h, 7d',
+      ).argParser(parseDuration),
     );
 }
 
 export function withState(command: Command): Command {
   return command.addOption(
-    new Option('--state <state>', 'in this state; held: waiting or skipped')
+    new Option('--state <state>', 'only this state; held means waiting or skipped')
       .choices(['held', ...HELD, 'handled', 'discarded', 'all'])
       .default('held'),
   );

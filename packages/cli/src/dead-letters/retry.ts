@@ -25,7 +25,7 @@ export function isEverything(options: RetryOptions): boolean {
 export async function retry({ pipeline, letters, streams }: Desk, options: RetryOptions): Promise<void> {
   const { state, yes } = options;
   if (isEverything(options)) {
-    const question = `Release everything? ${countsLine(pipeline, await letters.counts()).trimEnd()}.`;
+    const question = `Retry all dead letters? ${countsLine(pipeline, await letters.counts()).trimEnd()}.`;
     await confirm(question, yes, streams);
   }
   const released = await letters.retry({ ...filterOf(options), ...(state === undefined ? {} : { state }) });

@@ -18,8 +18,8 @@ export async function show(
   if (found === null) {
     throw cliError(
       'CLI_NOTHING_FOUND',
-      `There is no letter with the number ${id}.`,
-      'strandline dead-letters list tells the numbers. What is handled or discarded is forgotten after a while.',
+      `No dead letter has the number ${id}.`,
+      'List the numbers with strandline dead-letters list. Handled and discarded ones are deleted after a while.',
     );
   }
   const letter = letterRecord(found);
@@ -38,7 +38,7 @@ function describe({ event, failure, ...letter }: LetterRecord): string {
     ['state', letter.state],
     ['reason', letter.reason],
     ['parked at', letter.parkedAt],
-    ['place', String(letter.place)],
+    ['number in key', String(letter.place)],
     ['key', shortKey(event.key)],
     ['event', event.id],
     ['type', event.type],
@@ -70,7 +70,7 @@ function attempts(history: FailureHistory): string {
     const before = history[n - 1]?.last ?? 0;
     const when = first === last ? firstFailedAt : `${firstFailedAt} to ${lastFailedAt}`;
     const told = [span(first, last), when, errorText(error)];
-    return first === before + 1 ? [told] : [[span(before + 1, first - 1), 'not kept', ''], told];
+    return first === before + 1 ? [told] : [[span(before + 1, first - 1), 'omitted', ''], told];
   });
   return `failures:\n${table(rows.map((row) => ['', ...row.map(printable)]))}`;
 }

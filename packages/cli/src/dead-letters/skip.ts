@@ -17,7 +17,7 @@ export interface KeyOptions extends PipelineOptions {
 export async function skip({ pipeline, letters, streams }: Desk, options: KeyOptions): Promise<void> {
   const { key, yes } = options;
   await confirm(
-    `Leave out the first letter that waits of the key ${printable(shortKey(key))}, and release the key?`,
+    `Skip the first waiting dead letter of key ${printable(shortKey(key))}, and release the key?`,
     yes,
     streams,
   );
@@ -28,14 +28,15 @@ export async function skip({ pipeline, letters, streams }: Desk, options: KeyOpt
     streams.stdout,
     options.json === true
       ? json({ pipeline, counts, skipped: letterSummary(skipped) })
-      : `letter ${skipped.id} (event ${printable(skipped.event.id)}) skipped, key ${printable(shortKey(key))} released\n${countsLine(pipeline, counts)}`,
+      : `Skipped dead letter ${skipped.id} (event ${printable(skipped.event.id)}) and released key ` +
+          `${printable(shortKey(key))}.\n${countsLine(pipeline, counts)}`,
   );
 }
 
 export function nothingOf(key: string): CliError {
   return cliError(
     'CLI_NOTHING_FOUND',
-    `The key ${printable(shortKey(key))} has no such letter: nothing was changed.`,
-    'strandline dead-letters list tells the keys.',
+    `Key ${printable(shortKey(key))} has no matching dead letter. Nothing was changed.`,
+    'List the keys with strandline dead-letters list.',
   );
 }

@@ -20,9 +20,9 @@ dead-letter, history and inbox tables. Undelivered events and dead letters canno
 tables themselves and anything that another pipeline uses are kept. It is safe to run again.
 
 Exit codes:
-  0    done, or nothing was left
-  1    refused or failed, or a statement is left for a privileged user
-  2    wrong arguments, or a wrong config
+  0    success, or nothing to remove
+  1    refused or failed, or a privileged user must run a statement
+  2    invalid arguments or config
 `;
 
 const OUTCOMES: Readonly<Record<DestroyItem['outcome'], string>> = {
@@ -35,8 +35,8 @@ const OUTCOMES: Readonly<Record<DestroyItem['outcome'], string>> = {
 /** Adds `destroy`. */
 export function addDestroy(program: Command, streams: Streams, ended: (exitCode: number) => void): void {
   withJson(withPipeline(program.command('destroy')))
-    .description('remove what a retired pipeline has left on its servers')
-    .option('--dry-run', 'only list it')
+    .description('remove the slot, offset and stored state of a retired pipeline')
+    .option('--dry-run', 'list what would be removed, and change nothing')
     .option('-y, --yes', 'do not ask for confirmation')
     .addHelpText('after', HELP)
     .action(async (options: DestroyOptions) => {

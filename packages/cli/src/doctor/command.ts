@@ -9,13 +9,13 @@ import { examine } from './examine.js';
 import { examinationText, summaryText } from './text.js';
 
 const HELP = `
-It asks the servers behind the source, the offset store, the dead letters and the handler how they are set up, and
-touches nothing. The pipelines need not run. What may not be asked is a warning that names the missing grant.
+Checks the configuration of the servers used by the source, offset store, dead-letter store and handler. It changes
+nothing, and the pipelines need not be running. A check that lacks a privilege warns and names the missing grant.
 
 Exit codes:
-  0    nothing failed; warnings may have been given
-  1    something failed: see the lines with fail
-  2    wrong arguments, or a wrong config
+  0    no check failed; there may be warnings
+  1    at least one check failed
+  2    invalid arguments or config
 `;
 
 interface DoctorOptions extends PipelineOptions {
@@ -25,8 +25,8 @@ interface DoctorOptions extends PipelineOptions {
 /** Adds `doctor`. */
 export function addDoctor(program: Command, streams: Streams, ended: (exitCode: number) => void): void {
   withJson(withPipeline(program.command('doctor')))
-    .option('--only-problems', 'leave out what passed')
-    .description('check whether the servers keep what a pipeline needs, and tell what to change')
+    .option('--only-problems', 'show only warnings and failures')
+    .description('check server settings and privileges, and suggest fixes')
     .addHelpText('after', HELP)
     .action(async (options: DoctorOptions) => {
       ended(

@@ -88,8 +88,8 @@ function placed(place: Component, looked: Looked<readonly Finding[]>): readonly 
       place,
       check: CHECKS[place],
       result: 'fail',
-      found: `${LABELS[place]} can't be asked${code === null ? '' : `: ${code}`}`,
-      why: 'The pipeline needs it, and from here nothing can be told of it.',
+      found: `cannot query ${LABELS[place]}${code === null ? '' : `: ${code}`}`,
+      why: 'The pipeline depends on it, and its checks could not run.',
       remedy: message,
     },
   ];

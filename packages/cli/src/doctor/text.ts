@@ -32,7 +32,7 @@ export function examinationText(
     const lines = RESULTS.flatMap((result) => here.filter((finding) => finding.result === result));
     return [`  ${HEADINGS[place]}\n`, ...lines.map((finding) => findingText(finding, widest, ink))];
   });
-  const nothing = findings.length === 0 ? '  nothing to check\n' : '  nothing to do\n';
+  const nothing = findings.length === 0 ? '  nothing to check\n' : '  no problems found\n';
   return [`${ink.bold(printable(pipeline))}\n`, ...(parts.length === 0 ? [nothing] : parts)].join('');
 }
 

@@ -16,8 +16,8 @@ export async function askHealth(
   } catch (cause) {
     throw cliError(
       'CLI_NO_ANSWER',
-      `Nobody answers at ${url}.`,
-      'Start the process with --admin at this address, and look at its log.',
+      `No response from ${url}.`,
+      'Check that the process is running with --admin at this address, and read its log.',
       { cause },
     );
   }

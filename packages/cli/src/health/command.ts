@@ -4,13 +4,13 @@ import { describeError, isStrandlineError } from '../print-error.js';
 import { written, type Streams } from '../streams.js';
 
 const HELP = `
-It asks the process that runs with --admin (or STRANDLINE_ADMIN) at the same address: made for the health check of a
-container. It loads no config.
+Queries a process that was started with --admin (or STRANDLINE_ADMIN). It loads no config, which makes it suitable as a
+container health check.
 
 Exit codes:
-  0    the process is well
-  1    it is not, or does not answer: the answer has the reasons
-  2    wrong arguments
+  0    healthy
+  1    unhealthy (the output gives the reasons), or no response
+  2    invalid arguments
 `;
 
 const PROBES = ['livez', 'readyz', 'healthz'] as const;
@@ -24,11 +24,13 @@ interface HealthOptions {
 export function addHealth(program: Command, streams: Streams, ended: (exitCode: number) => void): void {
   program
     .command('health')
-    .description('ask a running process how it is')
+    .description('check the health of a running process')
     .addOption(
-      new Option('--admin <address>', 'as it was given to run').env('STRANDLINE_ADMIN').default('9464'),
+      new Option('--admin <address>', 'the address given to run --admin')
+        .env('STRANDLINE_ADMIN')
+        .default('9464'),
     )
-    .addOption(new Option('--probe <name>', 'what to ask').choices(PROBES).default('healthz'))
+    .addOption(new Option('--probe <name>', 'the endpoint to query').choices(PROBES).default('healthz'))
     .addHelpText('after', HELP)
     .action(async ({ admin, probe }: HealthOptions) => {
       // What serves HTTP is loaded with it.

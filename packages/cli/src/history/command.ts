@@ -16,21 +16,26 @@ interface HistoryOptions extends PipelineOptions {
 }
 
 const HELP = `
-With --key: the key's recorded events, oldest first. Without: the ranges of the log that the history has.
-It changes nothing, and the pipeline need not run.
+With --key, lists the recorded events of that key, oldest first. Without it, lists the ranges of the log that are recorded.
+It changes nothing, and the pipeline need not be running.
 
 Exit codes:
-  0    done, also when the key has no events
-  1    failed: see the message
-  2    wrong arguments, or the config has no history
+  0    success, even if the key has no events
+  1    failed
+  2    invalid arguments, or the config has no history
 `;
 
 /** Adds `history`. */
 export function addHistory(program: Command, streams: Streams, ended: (exitCode: number) => void): void {
   withJson(withPipeline(program.command('history')))
     .description('show the recorded events of a key')
-    .option('-k, --key <key>', 'the key')
-    .addOption(new Option('--limit <count>', 'only the newest (default: 100)').argParser(parseLimit))
+    .option('-k, --key <key>', 'the event key')
+    .addOption(
+      new Option(
+        '--limit <count>',
+        'maximum number of events, counted from the newest (default: 100)',
+      ).argParser(parseLimit),
+    )
     .addHelpText('after', HELP)
     .action(async (options: HistoryOptions) => {
       logFrom('warn');
@@ -56,7 +61,7 @@ function historyOf({ name, history }: Pipeline): HistoryClient {
   if (history !== undefined && history !== null) return history;
   throw cliError(
     'CLI_PIPELINE',
-    `The pipeline ${name} has no history.`,
-    'Add history: {} to definePipeline({ … }). It needs deadLetters, and records from the next start on.',
+    `Pipeline ${name} has no history.`,
+    'Add history: {} to definePipeline({ … }). It requires deadLetters. Recording begins at the next start.',
   );
 }

@@ -15,8 +15,8 @@ this command into psql or mysql as a privileged user. Without --apply nothing is
 
 Exit codes:
   0    printed, applied, or already up to date
-  1    failed, or the tables belong to a newer release: see the message
-  2    wrong arguments, or a wrong config
+  1    failed, or the tables belong to a newer release
+  2    invalid arguments or config
 `;
 
 export function addMigrate(program: Command, streams: Streams, ended: (exitCode: number) => void): void {

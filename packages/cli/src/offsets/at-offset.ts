@@ -21,7 +21,7 @@ export function offsetOf(pipeline: Pipeline): OffsetDesk {
   if (offset !== undefined) return offset;
   throw cliError(
     'CLI_PIPELINE',
-    `The pipeline ${pipeline.name} is of an older release, whose offset can't be changed from outside.`,
-    'Update the package strandline that the config imports.',
+    `Pipeline ${pipeline.name} was defined with an older release, which does not support the offsets commands.`,
+    'Update the strandline package that the config imports.',
   );
 }

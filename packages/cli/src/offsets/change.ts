@@ -29,11 +29,11 @@ function place(position: string | null): string {
 }
 
 function effect({ from, to, direction, bytes }: OffsetMove): string {
-  const log = bytes === null ? 'the log' : `${bytesText(bytes)} of log`;
-  if (direction === 'back') return `What lies between is delivered again, ${log}.`;
-  if (direction === 'forward') return `What lies between and was not handled is skipped, ${log}.`;
-  if (direction === 'none') return 'Nothing is delivered again or skipped.';
-  if (to === null) return 'It begins like a pipeline that never ran.';
-  if (from === null) return 'What lies after it is delivered.';
-  return "What is delivered again or skipped can't be told: the two can't be compared.";
+  const log = bytes === null ? '' : ` (${bytesText(bytes)} of log)`;
+  if (direction === 'back') return `Events between the two positions will be delivered again${log}.`;
+  if (direction === 'forward') return `Unhandled events between the two positions will be skipped${log}.`;
+  if (direction === 'none') return 'No events will be redelivered or skipped.';
+  if (to === null) return 'The pipeline will start as if it had never run.';
+  if (from === null) return 'Events after the new position will be delivered.';
+  return 'The two positions cannot be compared, so events may be redelivered or skipped.';
 }

@@ -15,16 +15,16 @@ import { show } from './show.js';
 import { skip, type SkipCommandOptions } from './skip.js';
 
 const HELP = `
-What changes the offset tells what will be delivered again or skipped, asks for a confirmation, and is refused while the
-pipeline runs or stands by anywhere. What was there is kept, for undo.
+Commands that change the offset show what will be redelivered or skipped, and ask for confirmation. They are refused while
+any process runs the pipeline or stands by. The previous offset is kept for undo.
 
-reset makes the pipeline one that never ran: it begins as its source says. What the server keeps for it stays: with a
-replication slot in place it goes on from there.
+After reset, the pipeline starts as its source options specify for a first start. Server-side state is kept: if the
+replication slot still exists, the pipeline continues from it.
 ${PLACES}
 Exit codes:
-  0    done
-  1    failed, refused, or not confirmed: see the message
-  2    wrong arguments, or a wrong config
+  0    success
+  1    failed, refused or not confirmed
+  2    invalid arguments or config
 `;
 
 type OffsetCommand = (at: AtOffset, pipeline: Pipeline) => Promise<void>;
@@ -33,7 +33,7 @@ type OffsetCommand = (at: AtOffset, pipeline: Pipeline) => Promise<void>;
 export function addOffsets(program: Command, streams: Streams, ended: (exitCode: number) => void): void {
   const group = program
     .command('offsets')
-    .description('look at where a pipeline stands, and move it')
+    .description('show or change the saved offset')
     .addHelpText('after', HELP);
   const run = async (options: PipelineOptions, command: OffsetCommand): Promise<void> => {
     logFrom('warn');
@@ -49,14 +49,14 @@ export function addOffsets(program: Command, streams: Streams, ended: (exitCode:
   };
 
   withJson(withPipeline(group.command('show')))
-    .description('show the offset, how far the log reaches, and what undo would put back')
+    .description('show the offset, the range of the log, and the offset that undo would restore')
     .action((options: PipelineOptions) => run(options, (at) => show(at, options)));
 
   withForce(withYes(withJson(withPipeline(group.command('set')))))
-    .description('everything up to there counts as handled, and what follows is delivered')
-    .argument('<place>', 'a bookmark, a position, a time, earliest or now', parsePlace)
+    .description('move the offset: only events after this point will be delivered')
+    .argument('<point>', 'a bookmark, a position, a time, earliest or now', parsePlace)
     .action((place: ReturnType<typeof parsePlace>, options: ChangeOptions) =>
-      confirmed('To set an offset', options, (at, pipeline) =>
+      confirmed('Setting the offset', options, (at, pipeline) =>
         change(at, options, async (review) =>
           at.desk.set(await resolvePlace(place, pipeline, streams), review, options),
         ),
@@ -65,38 +65,40 @@ export function addOffsets(program: Command, streams: Streams, ended: (exitCode:
 
   withYes(withJson(withPipeline(group.command('skip'))))
     .description('skip one undeliverable event, and keep all others')
-    .argument('<position>', 'its position, as the error gives it')
+    .argument('<position>', 'the position given in the error')
     .option('--dead-letter', 'keep the event in the dead-letter table')
     .action((position: string, options: SkipCommandOptions) =>
-      confirmed('To skip an event', options, (at) => skip(at, position, options)),
+      confirmed('Skipping an event', options, (at) => skip(at, position, options)),
     );
 
   withForce(withYes(withJson(withPipeline(group.command('reset')))))
-    .description('forget the offset: the pipeline begins like one that never ran')
+    .description('delete the offset, so that the pipeline starts as if it had never run')
     .action((options: ChangeOptions) =>
-      confirmed('To reset an offset', options, (at) =>
+      confirmed('Resetting the offset', options, (at) =>
         change(at, options, (review) => at.desk.reset(review, options)),
       ),
     );
 
   withForce(withYes(withJson(withPipeline(group.command('undo')))))
-    .description('put back what the last set, skip, reset, undo or import has replaced')
+    .description('restore the offset from before the last set, skip, reset, undo or import')
     .action((options: ChangeOptions) =>
-      confirmed('To undo', options, (at) => change(at, options, (review) => at.desk.undo(review, options))),
+      confirmed('Undoing an offset change', options, (at) =>
+        change(at, options, (review) => at.desk.undo(review, options)),
+      ),
     );
 
   withPipeline(group.command('export'))
-    .description('write the offset as JSON, to keep it outside of its store')
-    .option('--json', 'accepted: it is always JSON')
+    .description('print the offset as JSON, for a backup')
+    .option('--json', 'no effect: the output is always JSON')
     .action((options: PipelineOptions) =>
       run(options, async ({ desk }) => written(streams.stdout, await desk.export())),
     );
 
   withForce(withYes(withJson(withPipeline(group.command('import')))))
-    .description('put an exported offset in place')
-    .argument('<file>', 'what export has written')
+    .description('restore an exported offset')
+    .argument('<file>', 'a file written by offsets export')
     .action((file: string, options: ChangeOptions) =>
-      confirmed('To import an offset', options, async (at) => {
+      confirmed('Importing an offset', options, async (at) => {
         const text = await textOf(file);
         await change(at, options, (review) => at.desk.import(text, review, options));
       }),
@@ -104,7 +106,7 @@ export function addOffsets(program: Command, streams: Streams, ended: (exitCode:
 }
 
 function withForce(command: Command): Command {
-  return command.option('--force', 'also if the saved offset belongs to an unrelated source');
+  return command.option('--force', 'proceed even if the saved offset belongs to a different source');
 }
 
 async function textOf(file: string): Promise<string> {
@@ -112,6 +114,8 @@ async function textOf(file: string): Promise<string> {
     return await readFile(file, 'utf8');
   } catch (cause) {
     const { code = 'unknown' } = cause as NodeJS.ErrnoException;
-    throw cliError('CLI_FILE', `${file} can't be read (${code}).`, 'Correct the path.', { cause });
+    throw cliError('CLI_FILE', `Cannot read ${file} (${code}).`, 'Check the path and the file permissions.', {
+      cause,
+    });
   }
 }

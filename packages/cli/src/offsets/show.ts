@@ -21,17 +21,17 @@ function describe(pipeline: string, { offset, replaced, log, trouble }: OffsetVi
   const { bytesBehind: behind = null, reachable = null } = log ?? {};
   const fields: readonly (readonly [string, string | null | undefined])[] = [
     ['pipeline', pipeline],
-    ['watermark', offset === null ? 'none: it never ran, or was reset' : offset.watermark],
-    ['settled above', offset && amount(offset.completed.length, 'run')],
+    ['watermark', offset === null ? 'none (never started, or reset)' : offset.watermark],
+    ['settled above', offset && amount(offset.completed.length, 'range')],
     ['epoch', offset && String(offset.epoch)],
     ['saved at', offset?.savedAt],
     ...Object.entries(offset?.identity ?? {}).map(([name, text]) => [name, text] as const),
     ['log ends at', log?.head],
-    ['log begins after', log === null ? null : (log.earliest ?? 'nothing of it can be read')],
+    ['log begins after', log === null ? null : (log.earliest ?? 'no log is available')],
     ['behind', behind === null ? null : bytesText(behind)],
-    ['can be read on', reachable === null ? null : reachable ? 'yes' : 'no'],
-    ['log', trouble && `can't be looked at: ${trouble.message}`],
-    ['before the last change', replaced && (replaced.offset?.watermark ?? 'none')],
+    ['offset still in log', reachable === null ? null : reachable ? 'yes' : 'no'],
+    ['log', trouble && `cannot be queried: ${trouble.message}`],
+    ['previous offset', replaced && (replaced.offset?.watermark ?? 'none')],
     ['changed at', replaced?.replacedAt],
   ];
   return table(

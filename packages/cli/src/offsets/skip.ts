@@ -23,7 +23,8 @@ export async function skip(
     streams.stdout,
     options.json === true
       ? json({ pipeline, ...skipped })
-      : `${deadLetter ? 'Dead-lettered' : 'Skipped'} ${describe(skipped)}.\nStart the pipeline ${pipeline} again to deliver the other events.\n`,
+      : `${deadLetter ? 'Dead-lettered' : 'Skipped'} ${describe(skipped)}.\nStart pipeline ${pipeline} again to ` +
+          'deliver the remaining events.\n',
   );
 }
 

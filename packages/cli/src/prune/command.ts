@@ -10,28 +10,30 @@ import type { PruneCommandOptions } from './options.js';
 import { prune } from './prune.js';
 
 const HELP = `
-Deletes rows of the outbox that are older than --keep and that every pipeline on it has settled, in short transactions,
-and drops partitions as a whole. Which pipelines there are, the offset store knows; they need not run here. It goes on, a
-round a minute, until SIGTERM or Ctrl-C; with --once it works off what is there and ends.
+Deletes outbox rows that are older than --keep and settled by every pipeline that reads the table. It uses short
+transactions, and drops whole partitions where it can. The pipelines are found through the offset store, and may run
+elsewhere. It prunes once a minute until SIGTERM or Ctrl-C, unless you pass --once.
 
-The rest is as in the pipeline's prune: { … }, of which --keep takes the place of keep. Where a running pipeline prunes
-the outbox already, there is nothing to do here.
+Other settings come from the pipeline's prune option. You do not need this command if a running pipeline already prunes.
 
 Exit codes:
-  0    nothing that is old is left, or it was told to stop
-  1    failed, or something holds rows back, or another pruner is at work: see the lines
-  2    wrong arguments, or a wrong config
+  0    no old rows remain, or stopped by a signal
+  1    failed, rows are held back, or another process is pruning
+  2    invalid arguments or config
 `;
 
 /** Adds `prune`. */
 export function addPrune(program: Command, streams: Streams, ended: (exitCode: number) => void): void {
   withJson(withPipeline(program.command('prune')))
-    .description('delete rows that every pipeline has settled')
+    .description('delete old outbox rows that every pipeline has settled')
     .addOption(
-      new Option('--keep <duration>', 'rows younger than this stay: 12h, 7d').argParser(parseDuration),
+      new Option(
+        '--keep <duration>',
+        'keep rows newer than this, such as 12h or 7d; overrides prune.keep',
+      ).argParser(parseDuration),
     )
-    .option('--dry-run', 'delete nothing, and tell how much would go')
-    .option('--once', 'one round, instead of one a minute')
+    .option('--dry-run', 'count the rows that would be deleted, and change nothing')
+    .option('--once', 'prune once and exit')
     .addHelpText('after', HELP)
     .action(async (options: PruneCommandOptions) => {
       logFrom('warn');

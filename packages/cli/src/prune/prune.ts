@@ -44,8 +44,8 @@ async function round(
   if (typeof (pipeline as Partial<Pipeline>).prune !== 'function') {
     throw cliError(
       'CLI_PIPELINE',
-      `The pipeline ${pipeline.name} is of an older release, which can't prune its outbox.`,
-      'Update the package strandline that the config imports.',
+      `Pipeline ${pipeline.name} was defined with an older release, which does not support pruning.`,
+      'Update the strandline package that the config imports.',
     );
   }
   try {

@@ -14,36 +14,36 @@ import { parseFrom, parseTo, type ReplayCommandOptions } from './options.js';
 import { replay } from './replay.js';
 
 const HELP = `
-Runs beside the pipeline, which may run elsewhere or not at all: in order per key, keys in parallel, under a name and an
-offset of its own (<pipeline>-replay, or --as). The pipeline's own offset and dead letters stay as they are. Handlers see
-ctx.replay. The first event that fails for good stops it.
+Delivers past events again, in order per key. The live pipeline may be running or stopped. A replay has its own name
+(<pipeline>-replay, or --as) and offset, and does not change the pipeline's offset or dead letters. Handlers see
+ctx.replay. The replay stops at the first event that fails permanently.
 
-Ctrl-C or SIGTERM interrupts it: what is in flight may end, and how far it came is saved. The same command goes on from
-there, up to the same end; --restart begins anew.
+Ctrl-C or SIGTERM lets running handlers finish and saves the progress. Run the same command to resume, or add --restart
+to start over.
 ${PLACES}
-Progress is on stderr, the summary on stdout; logs are JSON lines on stderr, from LOG_LEVEL on (default warn).
+Progress and JSON logs (LOG_LEVEL, default warn) go to stderr. The summary goes to stdout.
 
 Exit codes:
-  0    done
-  1    failed: see the message
-  2    wrong arguments, a wrong config, or not confirmed
-  3    interrupted: the same command goes on
+  0    completed
+  1    failed
+  2    invalid arguments or config, or not confirmed
+  3    interrupted; run the same command to resume
 `;
 
 /** Adds `replay`. */
 export function addReplay(program: Command, streams: Streams, ended: (exitCode: number) => void): void {
   withYes(withJson(withPipeline(program.command('replay'))))
-    .description('handle a part of the log again, beside the running pipeline')
+    .description('deliver past events again')
     .addOption(
-      new Option('--from <place>', 'what lies after this').argParser(parseFrom).makeOptionMandatory(),
+      new Option('--from <point>', 'start after this point').argParser(parseFrom).makeOptionMandatory(),
     )
-    .addOption(new Option('--to <place>', 'up to this, inclusive (default: now)').argParser(parseTo))
-    .option('-k, --key <key>', 'of this key')
-    .option('--type <type>', 'of this event type')
-    .option('--handler <name>', "by this one of the pipeline's handlers")
-    .option('--as <name>', 'under this name (default: <pipeline>-replay)')
-    .option('--restart', 'give up an interrupted replay of this name, and begin anew')
-    .option('--dry-run', 'only count what would be handled')
+    .addOption(new Option('--to <point>', 'end at this point, inclusive (default: now)').argParser(parseTo))
+    .option('-k, --key <key>', 'only this key')
+    .option('--type <type>', 'only this event type')
+    .option('--handler <name>', "use this entry of the pipeline's handlers option")
+    .option('--as <name>', 'the name of the replay (default: <pipeline>-replay)')
+    .option('--restart', 'discard an interrupted replay of the same name, and start over')
+    .option('--dry-run', 'count the events without calling a handler')
     .addHelpText('after', HELP)
     .action(async (options: ReplayCommandOptions) => {
       ended(await run(options, streams));
@@ -52,7 +52,7 @@ export function addReplay(program: Command, streams: Streams, ended: (exitCode: 
 
 async function run(options: ReplayCommandOptions, streams: Streams): Promise<number> {
   try {
-    if (options.dryRun !== true) mustBeConfirmable('To replay', options.yes, streams);
+    if (options.dryRun !== true) mustBeConfirmable('A replay', options.yes, streams);
   } catch (error) {
     streams.stderr.write(describeError(error, { verbose: false }));
     return exitCodes.usage;

@@ -23,13 +23,13 @@ export interface ReplayCommandOptions extends PipelineOptions {
 
 export function parseFrom(text: string): Typed<LogPlace | 'earliest'> {
   const place = parsePlace(text);
-  if (place === 'now') throw new InvalidArgumentError('Nothing is there to replay from now on.');
+  if (place === 'now') throw new InvalidArgumentError('A replay must start before now.');
   return { text, place };
 }
 
 export function parseTo(text: string): Typed<LogPlace | 'now'> {
   const place = parsePlace(text);
-  if (place === 'earliest') throw new InvalidArgumentError('Nothing is there to replay up to the earliest.');
+  if (place === 'earliest') throw new InvalidArgumentError('A replay must end after earliest.');
   return { text, place };
 }
 

@@ -29,13 +29,13 @@ export async function replay(
     const warning =
       asked.handler === undefined ? `Live events of ${held} will wait until the replay has finished. ` : '';
     await confirm(
-      `${warning}Call the handlers of ${pipeline.name} again for what lies after ${from.text}, up to ${to?.text ?? 'now'}?`,
+      `${warning}Call the handlers of ${pipeline.name} again for the events after ${from.text}, up to ${to?.text ?? 'now'}?`,
       options.yes,
       streams,
     );
   }
   const onStop = (): void => {
-    tellBeside(`interrupting ${pipeline.name}: what is in flight may end`, streams.stderr);
+    tellBeside(`Interrupting the replay of ${pipeline.name}; waiting for running handlers.`, streams.stderr);
     // How the replay ended is for the replay to tell.
     void pipeline.stop().catch(() => undefined);
   };
@@ -81,5 +81,5 @@ function tell(summary: ReplaySummary, options: ReplayCommandOptions, { stdout }:
 function tellHowToGoOn(options: ReplayCommandOptions, { stderr }: Streams): void {
   // A dry run keeps nothing to go on from.
   if (options.dryRun === true) return;
-  stderr.write(`It is not done. To go on with it:\n  ${commandOf(options)}\n`);
+  stderr.write(`The replay is not finished. To resume it, run:\n  ${commandOf(options)}\n`);
 }

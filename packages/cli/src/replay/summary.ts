@@ -7,14 +7,14 @@ export function summaryText(summary: ReplaySummary): string {
   const { name, state, dryRun, events, keys, skipped, retries, duration, rate } = summary;
   const counts = [
     `${amount(events, 'event')} of ${amount(keys, 'key')} ${dryRun ? 'would be ' : ''}handled`,
-    ...(skipped === 0 ? [] : [`${String(skipped)} not, since they don't fit`]),
+    ...(skipped === 0 ? [] : [`${String(skipped)} filtered out`]),
     ...(dryRun ? [] : [amount(retries, 'retry', 'retries')]),
     `${timeText(duration)}, ${rateText(rate)}`,
   ];
   const places = table([
     ['after', summary.from],
     ['up to', summary.to],
-    ...(state === 'completed' ? [] : [['done up to', summary.position]]),
+    ...(state === 'completed' ? [] : [['completed up to', summary.position]]),
   ]);
   const lists = dryRun ? list('KEY', summary.topKeys) + list('TYPE', summary.topTypes) : '';
   return `${name}: ${state}: ${counts.join('; ')}\n${places}${lists}`;

@@ -5,12 +5,12 @@ import { configNames } from '../find-config.js';
 import { defaultLevel, parseLevel, type LogLevel } from '../log.js';
 
 const HELP = `
-The config is looked for in this order:
+Without --config or STRANDLINE_CONFIG, the first of these files is used:
   ${configNames.join('\n  ')}
-Its default export is what definePipeline({ … }) returns, or a list of such pipelines.
+A config module must default-export the result of definePipeline({ … }), or a list of pipelines.
 
-Ctrl-C or SIGTERM stops reading, lets what is in flight end, saves the offsets and exits; a second one exits at
-once. Logs are JSON lines on stderr; nothing is written to stdout.
+Ctrl-C or SIGTERM stops reading, waits for running handlers, saves the offsets and exits. A second signal exits
+immediately. Logs are JSON lines on stderr; nothing is written to stdout.
 ${exitCodesHelp}`;
 
 interface RunCommandOptions {
@@ -30,18 +30,22 @@ export function addRun(program: Command, ended: (exitCode: number) => void): voi
     .description('run the pipelines of a config until SIGTERM or Ctrl-C')
     .option(
       '-c, --config <file>',
-      `the config (default: that of STRANDLINE_CONFIG, or ${configNames[0]}, see below)`,
+      `the config file (default: STRANDLINE_CONFIG, or ${configNames[0]}; see below)`,
     )
-    .option('-p, --pipeline <name>', 'only this pipeline of the config; may be given several times', also)
+    .option('-p, --pipeline <name>', 'run only this pipeline; can be repeated', also)
     .addOption(
       new Option(
         '--admin <address>',
-        'health, metrics and API over HTTP: 9464 for this machine only, 0.0.0.0:9464 for others (the API then with STRANDLINE_ADMIN_TOKEN)',
+        'serve health, metrics, the console and the API: 9464 for loopback, 0.0.0.0:9464 for all interfaces (console ' +
+          'and API then require STRANDLINE_ADMIN_TOKEN)',
       ).env('STRANDLINE_ADMIN'),
     )
-    .option('--admin-read-only', 'nothing can be changed over HTTP')
+    .option('--admin-read-only', 'reject HTTP requests that change state')
     .addOption(
-      new Option('--stalled-after <duration>', '/healthz fails after so long with work and without progress')
+      new Option(
+        '--stalled-after <duration>',
+        'fail /healthz after this long without progress on pending events',
+      )
         .argParser(parseStalledAfter)
         .default(60_000, '1m'),
     )
@@ -51,7 +55,7 @@ export function addRun(program: Command, ended: (exitCode: number) => void): voi
         .argParser(parseLevel)
         .default(defaultLevel),
     )
-    .option('--verbose', 'the same as --log-level debug; errors come with their stacks')
+    .option('--verbose', 'same as --log-level debug; prints stack traces with errors')
     .addHelpText('after', HELP)
     .action(
       async ({
@@ -79,6 +83,6 @@ function also(name: string, names: readonly string[] = []): readonly string[] {
 function parseStalledAfter(text: string): number {
   const milliseconds = parseDuration(text);
   if (milliseconds < 1_000)
-    throw new InvalidArgumentError('It is a second at least: looks are a second apart.');
+    throw new InvalidArgumentError('Use at least 1s: health is checked once a second.');
   return milliseconds;
 }

@@ -77,8 +77,8 @@ async function serve(
   log.info(
     { url: admin.url, console: admin.hasConsole },
     admin.hasConsole
-      ? 'console, API, metrics and health are served here'
-      : 'metrics and health are served here',
+      ? 'serving the console, API, metrics and health checks'
+      : 'serving metrics and health checks; set STRANDLINE_ADMIN_TOKEN to enable the console and API',
   );
   return await supervise({ pipelines, stop, log });
 }

@@ -16,20 +16,21 @@ interface StatusOptions extends PipelineOptions {
 }
 
 const HELP = `
-It works from anywhere that reaches the offset store and the source, whether the pipelines run or not, and touches
-nothing. What can't be asked is named, and the rest is shown. The owner tells about once a second how it is.
+Needs only access to the offset store and the source. It changes nothing, and the pipelines need not be running.
+Unreachable servers are reported, and the rest is still shown. The owner updates its status about once a second.
 
 Exit codes:
   0    every pipeline has an owner, and is delivering or idle
-  1    one has no owner, an unreachable server, parked, halted or held keys, hung handlers or an open circuit breaker: see the lines with !
-  2    wrong arguments, or a wrong config
+  1    a line marked ! needs attention: no owner, an unreachable server, parked, halted or held keys,
+       hung handlers or an open circuit breaker
+  2    invalid arguments or config
 `;
 
 /** Adds `status`. */
 export function addStatus(program: Command, streams: Streams, ended: (exitCode: number) => void): void {
   withJson(withPipeline(program.command('status')))
-    .description('tell who runs a pipeline, how far it is, and what holds it up')
-    .option('-w, --watch', 'look again every second, until Ctrl-C')
+    .description('show the owner, lag and problems of each pipeline')
+    .option('-w, --watch', 'refresh every second until Ctrl-C')
     .addHelpText('after', HELP)
     .action(async (options: StatusOptions) => {
       ended(await atPipelines(options, streams, (pipelines) => status(pipelines, options, streams)));

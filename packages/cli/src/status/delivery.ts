@@ -24,7 +24,8 @@ export function deliveryProblems(details: InstanceDetails): string[] {
     );
   if (hung > 0)
     problems.push(
-      `${amount(hung, 'handler')} hung, the longest for ${secondsText(hungFor)}: their keys hold the log`,
+      `${amount(hung, 'handler')} hung, the longest for ${secondsText(hungFor)}: the offset cannot advance. Restart ` +
+        'the process if they do not return',
     );
   if (succeeded === 0 && skippedEvents > 1)
     problems.push(

@@ -25,7 +25,7 @@ export async function lookAt<T>(
   ask: (signal: AbortSignal) => Promise<T>,
   patience = PATIENCE,
 ): Promise<Looked<T>> {
-  const late = (): Error => new Error(`no answer within ${String(patience / 1_000)} s`);
+  const late = (): Error => new Error(`no response within ${String(patience / 1_000)} s`);
   try {
     return { value: await withDeadline(patience, ask, late) };
   } catch (error) {

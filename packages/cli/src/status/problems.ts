@@ -32,12 +32,17 @@ export function problemsOf(report: Known): string[] {
   return [
     ...unasked.map(
       ({ place, code, message }) =>
-        `${PLACES[place]} can't be asked: ${code === null ? '' : `${code}: `}${message}`,
+        `cannot query ${PLACES[place]}: ${code === null ? '' : `${code}: `}${message}`,
     ),
-    ...(pausedBy === null ? [] : [`it is paused ${orderText(pausedBy)}. strandline resume ends that`]),
+    ...(pausedBy === null
+      ? []
+      : [`the pipeline was paused ${orderText(pausedBy)}. To resume it, run strandline resume`]),
     ...(heldKeys === null || heldKeys.count === 0
       ? []
-      : [`${amount(heldKeys.count, 'key')} held: what comes of them holds the log. strandline keys release`]),
+      : [
+          `${amount(heldKeys.count, 'key')} held: held events keep the offset from advancing. See strandline keys list, ` +
+            'then strandline keys release',
+        ]),
     ...(parkedKeys === null || parkedKeys === 0
       ? []
       : [
@@ -54,11 +59,11 @@ function ownerless({ unasked, standbys, others, offset }: Known): string[] {
   const failed = others.filter(({ state }) => state === 'failed');
   return [
     ...failed.map(
-      ({ host, pid, details }) => `it has failed on ${host} (pid ${String(pid)})${withError(details)}`,
+      ({ host, pid, details }) => `the pipeline failed on ${host} (pid ${String(pid)})${withError(details)}`,
     ),
     standbys.length > 0
-      ? 'no owner reports here, though others stand by: it is cut off from the offset store, or gone since a moment'
-      : `no process runs it${offset === null ? ', and none ever has' : ''}`,
+      ? 'there are standbys but no owner is reporting: the owner has just exited, or cannot reach the offset store'
+      : `no process is running the pipeline${offset === null ? ', and none ever has' : ''}. Start it with strandline run`,
   ];
 }
 
@@ -72,7 +77,7 @@ function unowned({ owners, log }: Known): string[] {
   });
   if (missing.length === 0) return [];
   return [
-    `no process says that it has ${partitionsText(missing)}: it is on its way to one, or none may take it`,
+    `no process owns ${partitionsText(missing)}. If this outlasts a rebalance, check the logs of the processes`,
   ];
 }
 
@@ -89,19 +94,23 @@ export function partitionsText(partitions: readonly number[]): string {
 }
 
 function problemsOfOwner({ details }: Instance): string[] {
-  if (details === null) return ['its owner is of a version whose report this one can not read'];
+  if (details === null) return ['cannot read the status of the owner, which runs a different release'];
   const { halted, full, offsetsAvailable, lettersAvailable, source } = details;
   return [
     ...deliveryProblems(details),
     ...(halted > 0
-      ? [`${amount(halted, 'key')} halted: they hold the log. Correct the cause, and retry or restart`]
+      ? [
+          `${amount(halted, 'key')} halted: the offset cannot advance. Fix the cause, then run strandline retry-all`,
+        ]
       : []),
     ...(full > 0
-      ? [`the dead-letter table has no room for ${amount(full, 'key')}: they hold the log until it has`]
+      ? [
+          `${amount(full, 'key')} reached the dead-letter limit: the offset cannot advance. Retry or discard dead letters`,
+        ]
       : []),
-    ...(offsetsAvailable ? [] : ['the owner can not reach the offset store']),
-    ...(lettersAvailable ? [] : ['the owner can not reach the dead-letter table']),
-    ...(source?.state === 'reconnecting' ? ['the owner can not reach the source, and tries again'] : []),
+    ...(offsetsAvailable ? [] : ['the owner cannot reach the offset store']),
+    ...(lettersAvailable ? [] : ['the owner cannot reach the dead-letter table']),
+    ...(source?.state === 'reconnecting' ? ['the owner cannot reach the source, and is reconnecting'] : []),
   ];
 }
 

@@ -12,17 +12,17 @@ const UNKNOWN = 'unknown';
 const LONGEST_POSITION = 60;
 
 const PAUSES: Readonly<Record<string, string>> = {
-  window: 'the window is full of events that are not settled',
+  window: 'the window is full of unsettled events',
   handlers: 'the handlers are slower than the log',
-  key: 'a key has as many events here as it may (maxPerKey)',
-  offsets: 'too much is settled and not saved: the offset store is away',
+  key: 'a key has reached its limit of queued events (maxPerKey)',
+  offsets: 'too many settled events are unsaved: the offset store is unreachable',
   operator: 'an operator has paused the pipeline: no handler starts',
 };
 
 const PRUNING: Readonly<Record<string, string>> = {
-  waiting: 'waiting for who has not settled what is old',
-  elsewhere: 'another pruner of it is at work',
-  failed: 'tried again at the next round',
+  waiting: 'waiting for pipelines to settle old rows',
+  elsewhere: 'another process is pruning',
+  failed: 'will retry in the next round',
 };
 
 /** The next attempt of a failing key that is not in backoff, by its state. */
@@ -59,7 +59,7 @@ export function statusText(report: StatusReport, ink: Ansis): string {
 
 function ownerText(owners: readonly Instance[], ink: Ansis): string {
   const [owner] = owners;
-  if (owner === undefined) return ink.red('no owner is known');
+  if (owner === undefined) return ink.red('no known owner');
   const { state, epoch, details } = owner;
   if (isSharing(details))
     return `${ink.green(printable(state))} in ${amount(owners.length, 'process', 'processes')}`;
@@ -89,7 +89,7 @@ function savedNothing({ unasked }: StatusReport): string {
 }
 
 function savedText({ watermark, age, completedRuns, epoch }: NonNullable<StatusReport['offset']>): string {
-  const runs = completedRuns === 0 ? '' : `, ${amount(completedRuns, 'settled run')} above it`;
+  const runs = completedRuns === 0 ? '' : `, ${amount(completedRuns, 'settled range')} above it`;
   return `${shortened(watermark)}, ${secondsText(age)} ago, epoch ${String(epoch)}${runs}`;
 }
 
@@ -109,7 +109,7 @@ function lagText({ lag, log, ...report }: StatusReport): string {
       ? []
       : [bytes === null ? `bytes ${UNKNOWN}` : `${bytesText(bytes)} of log`]),
     seconds === null ? `time ${UNKNOWN}` : secondsText(seconds),
-    ...(retained === null ? [] : [`${bytesText(retained)} kept by the server`]),
+    ...(retained === null ? [] : [`${bytesText(retained)} retained by the server`]),
   ].join(', ');
 }
 
@@ -122,7 +122,7 @@ function workOf(details: InstanceDetails): (readonly [string, string])[] {
     `${amount(running + stuck, 'key')} in flight${stuck === 0 ? '' : ` (${String(stuck)} stuck)`}`,
     `${String(waiting)} waiting`,
     `${String(backoff)} retrying`,
-    ...(exhausted === 0 ? [] : [`${String(exhausted)} failed for good`]),
+    ...(exhausted === 0 ? [] : [`${String(exhausted)} out of attempts`]),
     ...(halted === 0 ? [] : [`${String(halted)} halted`]),
     ...(held === 0 ? [] : [`${String(held)} held`]),
   ];
@@ -131,7 +131,7 @@ function workOf(details: InstanceDetails): (readonly [string, string])[] {
     ...(paused === null ? [] : [['paused', PAUSES[paused] ?? paused] as const]),
     ['work', counts.join(', ')],
     ...(suspecting
-      ? [['suspects', 'events run one at a time, to find the one whose handler ends the process'] as const]
+      ? [['suspects', 'events run one at a time, to find the one that crashes the process'] as const]
       : []),
     ...(rates === null
       ? []
@@ -168,8 +168,8 @@ function lettersOf({ letters, ...report }: StatusReport): (readonly [string, str
   return [
     [
       'parked',
-      `${amount(keys, 'key')} with ${amount(waiting, 'letter')} that wait, ${amount(skipped, 'letter')} skipped` +
-        (releasing === 0 ? '' : `, ${amount(releasing, 'key')} being worked off`),
+      `${amount(waiting, 'dead letter')} waiting in ${amount(keys, 'key')}, ` +
+        `${amount(skipped, 'skipped event')}${releasing === 0 ? '' : `, ${amount(releasing, 'key')} being retried`}`,
     ],
   ];
 }
@@ -179,7 +179,7 @@ function pruneOf(details: InstanceDetails | null): (readonly [string, string])[]
   if (prune === null) return [];
   const { outbox, state, rowsDeleted, partitionsDropped, candidates, oldest, paused, error } = prune;
   const text = [
-    `${outbox ?? 'its outbox'}: ${PRUNING[state] ?? state}`,
+    `${outbox ?? 'outbox'}: ${PRUNING[state] ?? state}`,
     `${amount(rowsDeleted, 'row')} deleted`,
     ...(partitionsDropped === 0 ? [] : [`${amount(partitionsDropped, 'partition')} dropped`]),
     ...(candidates === 0 ? [] : [`${amount(candidates, 'old row')} held back`]),
@@ -201,14 +201,16 @@ function keysOf({ turns, failing, hot, parkedKeys, fullKeys, partial }: Instance
     ...section('failing', failing, ({ key, state, events, attempt, age, nextTryIn, error }) => [
       key,
       `${state}, ${amount(attempt, 'attempt')} in ${secondsText(age)}`,
-      nextTryIn === null ? (UNTIMED_RETRY[state] ?? 'no next try') : `next in ${secondsText(nextTryIn)}`,
+      nextTryIn === null
+        ? (UNTIMED_RETRY[state] ?? 'no retry scheduled')
+        : `next in ${secondsText(nextTryIn)}`,
       amount(events, 'event'),
       errorText(error),
     ]),
     ...section('hottest', hot, ({ key, events }) => [key, amount(events, 'event')]),
     ...section('parked', parkedKeys, (key) => [key]),
-    ...section('no room for', fullKeys, (key) => [key]),
-    ...(partial ? ['  (there are more keys than were looked at: those that live longest were)\n'] : []),
+    ...section('at the dead-letter limit', fullKeys, (key) => [key]),
+    ...(partial ? ['  (only the oldest live keys were inspected)\n'] : []),
   ];
 }
 

@@ -11,24 +11,24 @@ import type { Streams } from '../streams.js';
 import { tail, type TailCommandOptions } from './tail.js';
 
 const HELP = `
-Commit time, key, type, id and position, a line each; with --payload the payload, too. It touches nothing: no offset is
-read or saved, and no handler is called. Ctrl-C ends it.
+Prints one line per event: commit time, key, type, id and position. It does not read or save an offset, and calls no
+handler. Press Ctrl-C to stop.
 ${PLACES}
 Exit codes:
-  0    ended by Ctrl-C, by --limit, or by the end of whoever reads it
-  1    failed: see the message
-  2    wrong arguments, or a wrong config
+  0    stopped by Ctrl-C, --limit or a closed pipe
+  1    failed
+  2    invalid arguments or config
 `;
 
 /** Adds `tail`. */
 export function addTail(program: Command, streams: Streams, ended: (exitCode: number) => void): void {
   withJson(withPipeline(program.command('tail')))
     .description('show outbox rows as they commit, in commit order')
-    .addOption(new Option('--from <place>', 'what lies after this (default: now)').argParser(parsePlace))
-    .option('-k, --key <key>', 'of this key')
-    .option('--type <type>', 'of this event type')
-    .option('--payload', 'with the payloads')
-    .addOption(new Option('--limit <count>', 'so many at most').argParser(parseLimit))
+    .addOption(new Option('--from <point>', 'start after this point (default: now)').argParser(parsePlace))
+    .option('-k, --key <key>', 'only this key')
+    .option('--type <type>', 'only this event type')
+    .option('--payload', 'include payloads')
+    .addOption(new Option('--limit <count>', 'exit after this many events').argParser(parseLimit))
     .addHelpText('after', HELP)
     .action(async (options: TailCommandOptions) => {
       logFrom('warn');

@@ -12,18 +12,18 @@ import { verify, type VerifyCommandOptions } from './verify.js';
 
 const HELP = `
 Compares the outbox table with the history and the dead letters, and lists the committed rows that were never delivered.
-It changes nothing, and is exact while the pipeline and the application run.
+It changes nothing, and is exact even while the pipeline and the application are running.
 
 --repair delivers those rows through the pipeline's handler, and exits. Stop the pipeline first. After a lost slot, a purged
-binlog or a move to another server, it also sets the position where the next start continues. The commit order of missing
-rows is unknown: the output names the columns that order them. An interrupted repair is continued by the same command, or by
-the next start. It asks for confirmation only before it gives up a log that still exists.
+binlog or a move to another server, it also sets the position for the next start. The commit order of missing rows is
+unknown: the output names the columns used to order them. The same command, or the next start, resumes an interrupted
+repair. It asks for confirmation only before it abandons a log that still exists.
 
 Exit codes:
   0    nothing is missing, or the repair is complete
-  1    failed, cannot verify, or not confirmed: see the message
-  2    wrong arguments, or a wrong config
-  3    the repair is not finished: the same command continues it
+  1    failed, cannot verify, or not confirmed
+  2    invalid arguments or config
+  3    the repair is not finished; run the same command to resume
   4    rows are missing, or the log has a gap
 `;
 
@@ -49,7 +49,7 @@ function verifiable(pipeline: Pipeline): Pipeline {
   if (typeof (pipeline as Partial<Pipeline>).verify === 'function') return pipeline;
   throw cliError(
     'CLI_PIPELINE',
-    `The pipeline ${pipeline.name} is of an older release, which cannot verify.`,
-    'Update the package strandline that the config imports.',
+    `Pipeline ${pipeline.name} was defined with an older release, which does not support verify.`,
+    'Update the strandline package that the config imports.',
   );
 }

@@ -19,7 +19,7 @@ export function reportText(pipeline: string, report: VerifyReport): string {
     [report.pending, 'still to be delivered by the pipeline'],
     [
       report.preexisting,
-      `not judged: in the table at ${report.preexistingAt}, and older than the history or left out by snapshotWhere`,
+      `not checked: already in the table at ${report.preexistingAt}, and older than the history or excluded by snapshotWhere`,
     ],
   ];
   const shown = [
@@ -27,10 +27,10 @@ export function reportText(pipeline: string, report: VerifyReport): string {
     [missing, 'missing'] as const,
   ];
   const notes = [
-    'Rows that have been deleted from the table cannot be judged.',
+    'Rows that have been deleted from the table cannot be checked.',
     ...(gap === null
       ? []
-      : [`The log does not continue the saved offset (${gap.code}). ${printable(gap.problem)}`]),
+      : [`The log has a gap after the saved offset (${gap.code}). ${printable(gap.problem)}`]),
     ...(missing === 0
       ? []
       : [
@@ -38,9 +38,7 @@ export function reportText(pipeline: string, report: VerifyReport): string {
         ]),
     ...(undeliverable === 0
       ? []
-      : [
-          `A repair leaves out ${amount(undeliverable, 'undeliverable row')}. Correct or delete each of them.`,
-        ]),
+      : [`A repair skips ${amount(undeliverable, 'undeliverable row')}. Correct or delete each of them.`]),
   ];
   return (
     `${pipeline}: ${amount(report.rows, 'row')} in ${printable(report.table)}\n` +

@@ -51,8 +51,8 @@ async function repair(
     review: async (report) => {
       await answer.found(report);
       if (report.gap?.kind !== 'unusable') return;
-      mustBeConfirmable(`To give up the unread log (${report.gap.code})`, yes, streams);
-      const question = `Give up the unread log, and deliver from ${report.table}? Unread events whose rows were deleted are lost.`;
+      mustBeConfirmable(`Abandoning the unread log (${report.gap.code})`, yes, streams);
+      const question = `Abandon the unread log, and deliver from ${report.table}? Unread events whose rows were deleted will be lost.`;
       await confirm(question, yes, streams);
     },
     onProgress: (done, total) => {

@@ -52,15 +52,15 @@ describe('pause and resume', () => {
     await pause(fresh.at, { note: 'why' });
     await resume(fresh.at, {});
     expect(fresh.wrote.stdout).toBe(
-      'orders is paused: its owner obeys within two seconds, and what runs may end\norders was not paused\n',
+      'Paused pipeline orders. This takes effect within two seconds. Running handlers finish.\nPipeline orders was not paused.\n',
     );
     expect(fresh.asked).toEqual([{ by: expect.stringMatching(/.@./) as string, note: 'why' }]);
     const paused = at({ paused: order });
     await pause(paused.at, { by: 'bob' });
     await resume(paused.at, {});
     expect(paused.wrote.stdout).toBe(
-      'orders is paused already, by ann at 2026-01-01T00:00:00.000Z: the bank has called\n' +
-        'orders goes on: it was paused by ann at 2026-01-01T00:00:00.000Z: the bank has called\n',
+      'Pipeline orders was already paused by ann at 2026-01-01T00:00:00.000Z: the bank has called\nResumed pipeline ' +
+        'orders. It had been paused by ann at 2026-01-01T00:00:00.000Z: the bank has called\n',
     );
   });
 });
@@ -73,12 +73,12 @@ describe('keys', () => {
     await list(here.at, {});
     await release(here.at, '42\u001b[2J', {});
     expect(here.wrote.stdout.split('\n')).toEqual([
-      '7 of orders is held: its owner obeys within two seconds, and what runs may end',
-      '42\\u001b[2J of orders is held already, by ann at 2026-01-01T00:00:00.000Z: the bank has called',
+      'Key 7 of pipeline orders is now held. This takes effect within two seconds. Running handlers finish.',
+      'Key 42\\u001b[2J of pipeline orders was already held by ann at 2026-01-01T00:00:00.000Z: the bank has called',
       'KEY          BY   SINCE                     NOTE',
       '42\\u001b[2J  ann  2026-01-01T00:00:00.000Z  the bank has called',
       'orders: 1 held key',
-      '42\\u001b[2J of orders goes on: it was held by ann at 2026-01-01T00:00:00.000Z: the bank has called',
+      'Released key 42\\u001b[2J of pipeline orders. It had been held by ann at 2026-01-01T00:00:00.000Z: the bank has called',
       '',
     ]);
     await expect(release(here.at, '8', {})).rejects.toMatchObject({ code: 'CLI_NOTHING_FOUND' });

@@ -17,7 +17,7 @@ const LETTERS = [
   letter(6, 'c', 'discarded'),
 ];
 const counts = { keys: 2, waiting: 3, skipped: 1 };
-const LINE = 'orders: 2 keys with 3 letters that wait, 1 letter skipped\n';
+const LINE = 'orders: 3 dead letters waiting in 2 keys, 1 skipped event\n';
 
 const parsed = (text: string): Record<string, unknown> => JSON.parse(text) as Record<string, unknown>;
 
@@ -34,7 +34,7 @@ describe('list', () => {
       ['5', 'a', 'e5'],
     ]);
     expect(lines[1]).toContain('TimeoutError E_TIME: no answer from postgres://***@db/shop\\u001b[2J');
-    expect(wrote.stdout.endsWith(`\n4 letters shown\n${LINE}`)).toBe(true);
+    expect(wrote.stdout.endsWith(`\n4 dead letters shown\n${LINE}`)).toBe(true);
     for (const secret of [PAYLOAD, PASSWORD, '\u001b', 'second line', 'acme'])
       expect(wrote.stdout).not.toContain(secret);
   });
@@ -56,7 +56,7 @@ describe('list', () => {
   test('in pages, each of which says how to get the next', async () => {
     const { at, wrote } = deskWith(LETTERS);
     await list(at, { state: 'held', limit: 3 });
-    expect(wrote.stdout).toContain('3 letters shown; the next ones: --after 4\n');
+    expect(wrote.stdout).toContain('3 dead letters shown; next page: --after 4\n');
     const second = deskWith(LETTERS);
     await list(second.at, { state: 'held', limit: 3, after: '4', json: true });
     expect(parsed(second.wrote.stdout)).toMatchObject({ letters: [{ id: '5' }], next: null });
@@ -66,7 +66,7 @@ describe('list', () => {
     const { at, wrote } = deskWith([]);
     await list(at, { state: 'held', limit: 3 });
     expect(wrote.stdout).toBe(
-      '0 letters shown\norders: 0 keys with 0 letters that wait, 0 letters skipped\n',
+      '0 dead letters shown\norders: 0 dead letters waiting in 0 keys, 0 skipped events\n',
     );
   });
 });
@@ -88,7 +88,7 @@ describe('show', () => {
       [
         'failures:',
         '  1–3  2026-01-01T00:00:00.001Z to 2026-01-01T00:00:00.003Z  TypeError: not yet',
-        '  4–6  not kept',
+        '  4–6  omitted',
         '  7    2026-01-01T00:00:00.007Z                              TimeoutError E_TIME: no answer\\u001b[2J',
         'error:',
       ].join('\n'),
@@ -140,7 +140,7 @@ describe('export', () => {
       },
     });
     expect(wrote.stdout).not.toContain(PASSWORD);
-    expect(wrote.stderr).toBe(`4 letters exported\n${LINE}`);
+    expect(wrote.stderr).toBe(`Exported 4 dead letters.\n${LINE}`);
   });
 
   test('of a state, and no more than asked for', async () => {
@@ -203,7 +203,7 @@ describe.each(ASKED)('on a terminal, %s', (_, command, done) => {
     const { at, desk, wrote } = deskWith(LETTERS, typed);
     await command(at);
     expect(desk.asked).toEqual([done]);
-    expect(wrote.stderr).toContain('Type yes to go on: ');
+    expect(wrote.stderr).toContain('Type yes to continue: ');
     expect(wrote.stdout).not.toContain('Type yes');
   });
 

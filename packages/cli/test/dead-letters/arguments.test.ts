@@ -82,10 +82,14 @@ describe('the arguments of dead-letters', () => {
   });
 
   test.each([
-    ['to skip', ['skip', '--key', 'a'], 'To skip needs a confirmation'],
-    ['to discard', ['discard', '--key', 'a'], 'To discard needs a confirmation'],
-    ['to retry everything', ['retry'], 'To retry everything needs a confirmation'],
-    ['to retry all of a state', ['retry', '--state', 'waiting'], 'To retry everything needs a confirmation'],
+    ['to skip', ['skip', '--key', 'a'], 'Skipping a dead letter requires confirmation'],
+    ['to discard', ['discard', '--key', 'a'], 'Discarding dead letters requires confirmation'],
+    ['to retry everything', ['retry'], 'Retrying all dead letters requires confirmation'],
+    [
+      'to retry all of a state',
+      ['retry', '--state', 'waiting'],
+      'Retrying all dead letters requires confirmation',
+    ],
   ])('%s without --yes and without a terminal is refused, with 2', async (_, args, says) => {
     const { exitCode, stdout, stderr } = await deadLetters('one.mjs', ...args);
     expect({ exitCode, stdout }).toEqual({ exitCode: 2, stdout: '' });
@@ -97,13 +101,13 @@ describe('the arguments of dead-letters', () => {
     const unnamed = await deadLetters('two.mjs', 'list');
     expect(unnamed.exitCode).toBe(2);
     expect(unnamed.stderr).toMatch(
-      /^strandline: CLI_PIPELINE\n {2}.* has several pipelines\.\n {2}Name one with --pipeline: orders, mails\.\n$/,
+      /^strandline: CLI_PIPELINE\n {2}.* defines several pipelines\.\n {2}Select one with --pipeline: orders, mails\.\n$/,
     );
     const named = await deadLetters('two.mjs', 'retry', '--pipeline', 'mails', '--key', 'a');
     expect(named.stdout).toContain('mails {"key":"a"}');
     const wrong = await deadLetters('two.mjs', 'list', '--pipeline', 'mail');
     expect(wrong.exitCode).toBe(2);
-    expect(wrong.stderr).toContain('has no pipeline by the name mail.\n  It has orders, mails.');
+    expect(wrong.stderr).toContain('has no pipeline named mail.\n  Use one of: orders, mails.');
   });
 
   test.each(['none.mjs', 'older.mjs'] as const)('a pipeline without dead letters: 2 (%s)', async (config) => {

@@ -68,7 +68,7 @@ describe('the arguments of offsets and bookmark', () => {
 
   test.each([
     ['a place that is none', ['offsets', 'set', 'two words', '--yes'], 'Use a bookmark, a position'],
-    ['no place', ['offsets', 'set', '--yes'], "missing required argument 'place'"],
+    ['no point', ['offsets', 'set', '--yes'], "missing required argument 'point'"],
     ['no name', ['bookmark', 'create'], "missing required argument 'name'"],
     ['no such command', ['offsets', 'drop'], "unknown command 'drop'"],
   ])('%s is a usage error, and 2', async (_, [group = '', command = '', ...args], says) => {

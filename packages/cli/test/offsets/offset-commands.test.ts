@@ -48,7 +48,7 @@ describe('offsets show', () => {
     expect(wrote.stdout.split('\n').map((line) => line.split(/ {2,}/))).toEqual([
       ['pipeline', 'orders'],
       ['watermark', '0/20:0'],
-      ['settled above', '1 run'],
+      ['settled above', '1 range'],
       ['epoch', '3'],
       ['saved at', '2026-01-01T00:00:00.000Z'],
       ['source', 'postgres'],
@@ -56,7 +56,7 @@ describe('offsets show', () => {
       ['log ends at', '0/40:0'],
       ['log begins after', '0/10:0'],
       ['behind', '3.4 MiB'],
-      ['can be read on', 'yes'],
+      ['offset still in log', 'yes'],
       [''],
     ]);
   });
@@ -66,9 +66,9 @@ describe('offsets show', () => {
     const replaced = { offset: { ...offset, watermark: '0/1:0' }, replacedAt: '2026-01-02T00:00:00.000Z' };
     const { at: here, wrote } = at(undefined, { offset: null, replaced, log: null, trouble });
     await show(here, {});
-    expect(wrote.stdout).toContain('none: it never ran, or was reset\n');
-    expect(wrote.stdout).toContain("can't be looked at: It is away.");
-    expect(wrote.stdout).toMatch(/before the last change +0\/1:0\n/);
+    expect(wrote.stdout).toContain('none (never started, or reset)\n');
+    expect(wrote.stdout).toContain('cannot be queried: It is away.');
+    expect(wrote.stdout).toMatch(/previous offset +0\/1:0\n/);
     await show({ ...here }, { json: true });
     const [answer = ''] = wrote.stdout.split('\n').filter((line) => line.startsWith('{'));
     expect(JSON.parse(answer)).toMatchObject({
@@ -81,27 +81,27 @@ describe('offsets show', () => {
 const MOVES: readonly (readonly [OffsetMove, string, string])[] = [
   [
     { from: '0/20:0', to: '0/10:0', direction: 'back', bytes: 2_048 },
-    'from 0/20:0 to 0/10:0? What lies between is delivered again, 2.0 KiB of log.',
-    'orders: 0/20:0 → 0/10:0\nWhat lies between is delivered again, 2.0 KiB of log.\n',
+    'from 0/20:0 to 0/10:0? Events between the two positions will be delivered again (2.0 KiB of log).',
+    'orders: 0/20:0 → 0/10:0\nEvents between the two positions will be delivered again (2.0 KiB of log).\n',
   ],
   [
     { from: '0/20:0', to: '0/30:0', direction: 'forward', bytes: null },
-    'What lies between and was not handled is skipped, the log.',
+    'Unhandled events between the two positions will be skipped.',
     'orders: 0/20:0 → 0/30:0\n',
   ],
   [
     { from: '0/20:0', to: null, direction: null, bytes: null },
-    'to no offset? It begins like a pipeline that never ran.',
+    'to no offset? The pipeline will start as if it had never run.',
     'orders: 0/20:0 → no offset\n',
   ],
   [
     { from: null, to: '0/10:0', direction: null, bytes: null },
-    'from no offset to 0/10:0? What lies after it is delivered.',
+    'from no offset to 0/10:0? Events after the new position will be delivered.',
     'orders: no offset → 0/10:0\n',
   ],
   [
     { from: 'x\u001b[2J', to: '0/10:0', direction: null, bytes: null },
-    "can't be told: the two can't be compared.",
+    'The two positions cannot be compared',
     'orders: x\\u001b[2J → 0/10:0\n',
   ],
 ];
@@ -119,7 +119,7 @@ describe.each(MOVES)('a change %j', (move, asked, answered) => {
     const { at: here, wrote } = at('yes\n');
     await change(here, {}, work);
     expect(wrote.stderr).toContain(asked);
-    expect(wrote.stderr).toContain('Type yes to go on: ');
+    expect(wrote.stderr).toContain('Type yes to continue: ');
     expect(wrote.stdout).toContain(answered);
     expect(wrote.stdout).not.toContain('\u001b');
   });
@@ -167,8 +167,8 @@ describe('bookmark', () => {
       ['create', 'v3', undefined],
     ]);
     const [text = '', lifetime = '', answer = ''] = wrote.stdout.split('\n');
-    expect(text).toBe('v2 is 0/20:0 of orders');
-    expect(lifetime).toContain('cannot be determined');
+    expect(text).toBe('Created bookmark "v2" at 0/20:0 for pipeline "orders".');
+    expect(lifetime).toContain('Cannot determine');
     expect(JSON.parse(answer)).toEqual({ pipeline: 'orders', bookmark: { ...bookmark, name: 'v3' } });
   });
 
@@ -199,7 +199,7 @@ describe('bookmark', () => {
     expect(no.asked).toEqual([]);
     const yes = bookmarksAt('yes\n');
     await remove(yes.at, 'deploy', {});
-    expect(yes.wrote.stdout).toBe('deploy of orders deleted\n');
+    expect(yes.wrote.stdout).toBe('Deleted bookmark "deploy" of pipeline "orders".\n');
     await expect(remove(yes.at, 'gone', { yes: true })).rejects.toMatchObject({ code: 'CLI_NOTHING_FOUND' });
   });
 });

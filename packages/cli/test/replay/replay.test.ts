@@ -23,8 +23,8 @@ describe('strandline replay', () => {
       ...{ from: { bookmark: 'deploy-42' }, to: { time: '2026-01-31T12:00:00.000000Z' }, key: 'a b' },
       ...{ type: 'paid', handler: 'rebuild', as: 'again', restart: true },
     });
-    expect(() => parseFrom('now')).toThrow('Nothing is there to replay');
-    expect(() => parseTo('earliest')).toThrow('Nothing is there to replay');
+    expect(() => parseFrom('now')).toThrow('must start before now');
+    expect(() => parseTo('earliest')).toThrow('must end after earliest');
   });
 
   test('tells a summary on stdout', async () => {
@@ -48,9 +48,7 @@ describe('strandline replay', () => {
     await pipeline.started;
     pipeline.completes();
     await done;
-    expect(wrote.stdout).toContain(
-      "1200 events of 3 keys would be handled; 7 not, since they don't fit; 4 s",
-    );
+    expect(wrote.stdout).toContain('1200 events of 3 keys would be handled; 7 filtered out; 4 s');
     expect(wrote.stdout).toContain('KEY         EVENTS\na\\u001b[2J  1000\nTYPE  EVENTS\npaid  200\n');
   });
 
