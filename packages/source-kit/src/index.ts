@@ -27,3 +27,13 @@ export {
 } from './snapshot-position.js';
 export { computeKey, NULL_KEY, rowFault, type RowFault } from './row-fault.js';
 export { withReadOptions } from './read-options.js';
+export {
+  formatTableName,
+  parseTableName,
+  tableLabel,
+  tableNameOf,
+  tableNameSchema,
+  type QualifiedTable,
+  type TableName,
+} from './table-name.js';
+export { TablePattern } from './table-pattern.js';
