@@ -91,7 +91,7 @@ describe.each(databaseKinds)('the tables in %s', (kind) => {
     ]) {
       const error = await failing(work());
       expect(error).toMatchObject(schemaError);
-      expect(error.message).toContain('has not the columns that it must have');
+      expect(error.message).toContain('does not have the expected columns');
       expect(error.remedy).toContain('failure_history');
     }
     await db.run('create table other_letter_owners (pipeline_name int)');
@@ -106,7 +106,7 @@ describe.each(databaseKinds)('the tables in %s', (kind) => {
     await db.run('delete from strandline_letter_owners');
     const error = await failing(store.park(fence, 'a', lettersOf('a', 1, 1), 'behind', ROOMY));
     expect(error).toMatchObject(schemaError);
-    expect(error.message).toContain('somebody has emptied it');
+    expect(error.message).toContain('It was emptied');
   });
 
   test('that lost letters by hand hold no key for ever', async () => {

@@ -41,7 +41,7 @@ describe.each(databaseKinds)('%s', (kind) => {
     const before = await lettersFound(db.options());
     expect(before.get('letters-tables')).toMatchObject({
       result: 'pass',
-      found: expect.stringContaining('not there yet') as string,
+      found: expect.stringContaining('do not exist yet') as string,
     });
     const refused = (await lettersFound(db.options(poor.url))).get('letters-tables');
     expect(refused?.result).toBe(kind === 'postgres' ? 'fail' : 'warn');
@@ -51,7 +51,7 @@ describe.each(databaseKinds)('%s', (kind) => {
     // There now, as the remedy has it.
     expect((await lettersFound(db.options())).get('letters-tables')).toMatchObject({
       result: 'pass',
-      found: 'they are there, and may be used',
+      found: 'the tables exist, and this user can use them',
     });
     expect((await lettersFound(db.options(poor.url))).get('letters-tables')?.result).toBe('pass');
     if (kind === 'postgres')
@@ -78,7 +78,7 @@ describe.each(databaseKinds)('%s', (kind) => {
     await pipeline.stop();
     expect(own.get('letters-limits')).toMatchObject({
       result: 'fail',
-      found: '2 of 10 letters, 2 of 2 for one key',
+      found: '2 of 10 dead letters, 2 of 2 for the largest key',
     });
     expect(own.get('letters-waiting')?.result).toBe('pass');
     await db.run("update strandline_dead_letters set parked_at = '2026-01-01T00:00:00.000Z'");
@@ -91,7 +91,7 @@ describe.each(databaseKinds)('%s', (kind) => {
     await db.run('alter table strandline_dead_letters drop column failure_history');
     expect((await lettersFound(db.options())).get('letters-tables')).toMatchObject({
       result: 'fail',
-      found: expect.stringContaining('has not the columns') as string,
+      found: expect.stringContaining('does not have the expected columns') as string,
       remedy: expect.stringContaining('failure_history') as string,
     });
   });

@@ -267,8 +267,10 @@ describe('a pipeline on a topic of Kafka', () => {
     const found = await says('doctor');
     expect(found).toMatch(/pass {2}kafka-topic +\S+ with 2 partitions\n/);
     expect(found).toMatch(/pass {2}kafka-history /);
-    expect(found).toMatch(/pass {2}letters-limits +2 of 1000000 letters, 2 of 100000 for one key\n/);
-    expect(found).toMatch(/pass {2}letters-waiting +1 key is parked, one for 0 min\n/);
+    expect(found).toMatch(
+      /pass {2}letters-limits +2 of 1000000 dead letters, 2 of 100000 for the largest key\n/,
+    );
+    expect(found).toMatch(/pass {2}letters-waiting +1 key is parked, the oldest for 0 min\n/);
     expect(found).toContain('\n0 fail, ');
   });
 

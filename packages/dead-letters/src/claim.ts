@@ -43,7 +43,7 @@ async function insertOwner(session: Session, tables: Tables, { pipeline }: Lette
   const insert = tables.dialect.insertNew(tables.owners, ['pipeline_hash', 'pipeline_name'], 1);
   await session.run(insert, [hashOf(pipeline), toStored(pipeline)]);
   const owner = await lockOwner(session, tables, pipeline);
-  if (owner === null) throw new Error('the row of a pipeline was deleted while it was made');
+  if (owner === null) throw new Error("the pipeline's row was deleted while it was being created");
   return owner;
 }
 

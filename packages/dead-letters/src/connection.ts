@@ -112,14 +112,14 @@ export class Connection {
 
   #answer<T>(work: Promise<T>, milliseconds: number): Promise<T> {
     return withDeadline(milliseconds, unlessAborted(work, this.#closing.signal), () =>
-      unavailable(this.name, `no answer within ${String(milliseconds)} ms`),
+      unavailable(this.name, `no response within ${String(milliseconds)} ms`),
     );
   }
 
   #explained(error: unknown, isConnecting: boolean): LettersError {
     if (error instanceof LettersError) return error;
     if (error instanceof ConnectionError) {
-      const problem = `The dead-letter table at ${this.name} can't be used. ${error.problem}`;
+      const problem = `Cannot use the dead-letter table at ${this.name}. ${error.problem}`;
       return new LettersError(
         error.transient ? 'LETTERS_UNAVAILABLE' : 'LETTERS_CONFIG',
         problem,

@@ -13,10 +13,10 @@ import { SqlDeadLetters } from './store.js';
 const GROUPS: readonly FeatureGroup[] = [STATE_GROUP, HISTORY_GROUP, ID_LIST_GROUP, KEY_MAPPING_GROUP];
 
 /**
- * The table in which a pipeline keeps the events that can't be handled, in Postgres, MySQL or MariaDB: the outbox's
- * own database, or another.
+ * Creates the store for events that cannot be handled, in Postgres, MySQL or MariaDB. It can use the outbox's database
+ * or another one.
  *
- * @throws LettersError `LETTERS_CONFIG`
+ * @throws LettersError `LETTERS_CONFIG` for invalid options.
  */
 export function deadLetters(options: DeadLettersOptions): DeadLetterStore {
   const valid = validate(options);
@@ -24,9 +24,9 @@ export function deadLetters(options: DeadLettersOptions): DeadLetterStore {
 }
 
 /**
- * The operator's side of the same table, from any process.
+ * Creates an admin client that lists, retries, skips and discards dead letters. It works from any process.
  *
- * @throws LettersError `LETTERS_CONFIG`
+ * @throws LettersError `LETTERS_CONFIG` for invalid options.
  */
 export function deadLetterDesk(options: DeadLettersOptions): DeadLetterDesk {
   return openDesk(validate(options));

@@ -17,7 +17,7 @@ export type LettersErrorCode =
   | 'LETTERS_REFUSED'
   | 'LETTERS_CLOSED';
 
-/** An error of the dead-letter table. Neither it nor its `cause` holds a credential or a payload. */
+/** An error from the dead-letter store. Neither it nor its `cause` contains credentials or payloads. */
 export class LettersError extends StrandlineError<LettersErrorCode> {
   override readonly name = 'LettersError';
 
@@ -32,22 +32,23 @@ export function problemOf({ message, remedy }: LettersError): string {
 }
 
 export function configError(problem: string): LettersError {
-  return new LettersError('LETTERS_CONFIG', problem, 'Correct the options of the dead-letter table.');
+  return new LettersError('LETTERS_CONFIG', problem, 'Correct the options of deadLetters({ … }).');
 }
 
 export function closedError(name: string): LettersError {
   return new LettersError(
     'LETTERS_CLOSED',
-    `The dead-letter table at ${name} was closed here.`,
-    'Make a new one: a closed one does not open again.',
+    `The dead-letter store at ${name} is closed.`,
+    'Create a new one with deadLetters({ … }). A closed store cannot be reopened.',
   );
 }
 
 export function unavailable(name: string, problem: string, cause?: unknown): LettersError {
   return new LettersError(
     'LETTERS_UNAVAILABLE',
-    `The dead-letter table at ${name} can't be used now: ${problem}.`,
-    'Check that the database is up and that this machine can reach it. A running pipeline tries again by itself, and nothing is lost meanwhile.',
+    `The dead-letter table at ${name} is unavailable: ${problem}.`,
+    'Check that the database is running and reachable from this machine. A running pipeline retries automatically ' +
+      'and loses nothing.',
     cause === undefined ? {} : { cause },
   );
 }

@@ -19,36 +19,37 @@ export function explain(
     case 'login':
       return new LettersError(
         'LETTERS_CONFIG',
-        `The server of the dead-letter table at ${name} does not let us in (${said}).`,
-        'Correct user, password, database or TLS settings in the options of the dead-letter table.',
+        `Cannot log in to the dead-letter database at ${name} (${said}).`,
+        'Check the user, password, database and TLS settings in deadLetters({ … }).',
         details,
       );
     case 'missing':
       return new LettersError(
         'LETTERS_SCHEMA',
-        `The dead-letter table at ${name} is not there (${said}).`,
-        `The first pipeline that uses it makes it, if it may. To make it by hand, run:\n${script(ddl)}`,
+        `The dead-letter table at ${name} does not exist (${said}).`,
+        `The pipeline creates it at start if its user has DDL rights. To create it manually, run:\n${script(ddl)}`,
         details,
       );
     case 'forbidden':
       return new LettersError(
         'LETTERS_SCHEMA',
-        `The user may not make or use the dead-letter table at ${name} (${said}).`,
-        `Grant select, insert, update and delete on the tables. If they are not there, have somebody run:\n${script(ddl)}`,
+        `This user lacks the privileges to create or use the dead-letter table at ${name} (${said}).`,
+        'Grant select, insert, update and delete on the tables. If they do not exist, run this as a privileged ' +
+          `user:\n${script(ddl)}`,
         details,
       );
     case 'shape':
       return new LettersError(
         'LETTERS_SCHEMA',
-        `The dead-letter table at ${name} has not the columns that it must have (${said}).`,
+        `The dead-letter table at ${name} does not have the expected columns (${said}).`,
         `If Strandline created these tables, run strandline migrate --apply. If they belong to something else, choose another prefix. The expected definition is:\n${script(ddl)}`,
         details,
       );
     case 'refused':
       return new LettersError(
         'LETTERS_REFUSED',
-        `The dead-letter table at ${name} does not take this (${said}).`,
-        'Look at the limits of the database, such as the longest packet that it allows.',
+        `The dead-letter database at ${name} rejected the statement (${said}).`,
+        'Check the size limits of the database, such as max_allowed_packet on MySQL.',
         details,
       );
   }

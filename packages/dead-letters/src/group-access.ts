@@ -56,17 +56,21 @@ export class GroupAccess {
     const { from, to, sql } = await this.migrate({ apply: false });
     if (sql === '') {
       await this.checkPrivileges();
-      return pass('they exist, and this user may use them');
+      return pass('the tables exist, and this user can use them');
     }
     if (from !== null)
       return warn(
-        `they need a migration to version ${String(to)}; the next start applies it if this user may alter them`,
+        `the tables need a migration to version ${String(to)}; the next start applies it if this user can alter them`,
         sql,
       );
     const may = await mayCreate(this.#transactions, this.namespace, this.group);
-    if (may === 'yes') return pass('they do not exist yet; the next start creates them');
-    if (may === 'unknown') return warn('they do not exist, and this user may be unable to create them', sql);
-    return (this.group.isRequired ? fail : warn)('they do not exist, and this user may not create them', sql);
+    if (may === 'yes') return pass('the tables do not exist yet; the next start creates them');
+    if (may === 'unknown')
+      return warn('the tables do not exist, and this user may be unable to create them', sql);
+    return (this.group.isRequired ? fail : warn)(
+      'the tables do not exist, and this user cannot create them',
+      sql,
+    );
   }
 
   /** EXPLAIN needs the privileges of its statement, and runs nothing. */

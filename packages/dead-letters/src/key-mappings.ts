@@ -9,7 +9,7 @@ const TABLE = 'key_mappings';
 export const KEY_MAPPING_GROUP: FeatureGroup = {
   name: 'key-mapping',
   lock: 'strandline key mappings',
-  why: 'Without it, a changed key mapping is noticed reliably only while the outbox still has the rows of the dead letters.',
+  why: 'Without this table, a changed key mapping is detected reliably only while the outbox still has the rows of the dead letters.',
   isRequired: false,
   tables: [{ name: TABLE }],
   migrations: (namespace) => [createTables(KEY_MAPPING_GROUP, namespace, [ddlOf(namespace)])],

@@ -97,7 +97,7 @@ async function checkDatabase(session: Session, { dialect, name }: Namespace): Pr
   if (problem === null) return;
   throw new LettersError(
     'LETTERS_SCHEMA',
-    `The database at ${name} can't keep dead letters: ${problem}.`,
-    'Use another database for them.',
+    `The database at ${name} cannot store dead letters: ${problem}.`,
+    'Use a UTF8 database in deadLetters({ … }).',
   );
 }

@@ -76,7 +76,7 @@ export class Mysql implements Dialect {
       const link = new MysqlLink({ ...options, ...this.#config }, this.#session);
       try {
         await withDeadline(timeout, unlessAborted(link.open(), signal), () =>
-          unavailable(this.name, `no answer within ${String(timeout)} ms`),
+          unavailable(this.name, `no response within ${String(timeout)} ms`),
         );
         return link;
       } catch (error) {

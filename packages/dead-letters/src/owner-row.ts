@@ -72,8 +72,9 @@ export async function fencedOwner(
   if (owner === null) {
     throw new LettersError(
       'LETTERS_SCHEMA',
-      `The dead-letter table at ${tables.name} knows nothing of the pipeline ${JSON.stringify(fence.pipeline)} any more: somebody has emptied it while it was in use.`,
-      'Restart the pipeline. What waited there is lost, unless a backup has it.',
+      `The dead-letter table at ${tables.name} no longer has a row for pipeline ${JSON.stringify(fence.pipeline)}. ` +
+        'It was emptied while the pipeline was running.',
+      'Restart the pipeline. The deleted dead letters are lost unless you restore them from a backup.',
     );
   }
   return owner.epoch > fence.epoch ? 'fenced' : owner;

@@ -67,7 +67,7 @@ export class Postgres implements Dialect {
   async checkDatabase(session: Session): Promise<string | null> {
     const { rows } = await session.run("select current_setting('server_encoding') as encoding");
     const encoding = String(rows[0]?.['encoding']);
-    return encoding === 'UTF8' ? null : `it has the encoding ${encoding}, and only UTF8 holds every text`;
+    return encoding === 'UTF8' ? null : `the encoding is ${encoding}, but UTF8 is required`;
   }
 
   ddl({ letters, keys, owners, prefix }: TableNames): readonly string[] {

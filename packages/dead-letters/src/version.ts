@@ -43,7 +43,7 @@ export function versionError(database: string, version: number): LettersError {
   if (version > VERSION) return newerError(`the dead-letter tables at ${database}`, version, VERSION);
   return new LettersError(
     'LETTERS_SCHEMA',
-    `The dead-letter table at ${database} is of version ${String(version)}, and this is made for version ${String(VERSION)}.`,
+    `The dead-letter table at ${database} has version ${String(version)}, but this release requires version ${String(VERSION)}.`,
     'Start the pipeline, or run: strandline migrate --apply. Both migrate the tables and keep all dead letters.',
   );
 }

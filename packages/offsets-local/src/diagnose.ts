@@ -35,17 +35,17 @@ const LITTLE = 64 * 1_048_576;
 const NONE = 1_048_576;
 
 const SURVIVES =
-  'The offset must be there after a restart: Postgres can stand in for a lost one, MySQL can not.';
+  'The offset must survive a restart. Postgres can recover a lost offset from its slot; MySQL cannot.';
 
 export const FILE_CHECKS: readonly Check<DirectoryFacts>[] = [
   {
     check: 'file-directory',
-    why: 'Each commit writes a new file into it.',
+    why: 'Every commit writes a new file to this directory.',
     judge: ({ directory, nearest, isWritable }: DirectoryFacts): Verdict | null => {
       const isThere = nearest === directory;
-      if (isWritable) return pass(isThere ? directory : `${directory}, made at the first use`);
+      if (isWritable) return pass(isThere ? directory : `${directory} (created on first use)`);
       return fail(
-        `${nearest} is not writable for this user`,
+        `${nearest} is not writable by this user`,
         `sudo install --directory --owner=$(id -un) ${directory}`,
       );
     },
@@ -53,11 +53,11 @@ export const FILE_CHECKS: readonly Check<DirectoryFacts>[] = [
   { check: 'file-system', why: SURVIVES, judge: fileSystemVerdict },
   {
     check: 'file-space',
-    why: 'On a full disk no offset is saved: the pipeline goes on up to its window, and pauses.',
+    why: 'Offsets cannot be saved on a full disk. The pipeline continues for one window, then pauses.',
     judge: ({ free, directory }: DirectoryFacts): Verdict | null => {
       if (free === null) return null;
       const found = `${String(Math.floor(free / 1_048_576))} MiB free`;
-      const remedy = `Make room on the disk of ${directory}: df ${directory}`;
+      const remedy = `Free space on the disk that holds ${directory}. To check it: df ${directory}`;
       if (free < NONE) return fail(found, remedy);
       return free < LITTLE ? warn(found, remedy) : pass(found);
     },
@@ -72,17 +72,17 @@ function fileSystemVerdict({ fileSystem }: DirectoryFacts): Verdict | null {
       return pass('a local disk');
     case 'network':
       return warn(
-        'a network file system: what is synced, and what two machines see, is its own affair',
-        'Take a directory on a local disk, or redisOffsets({ … }) for pipelines of several machines.',
+        'a network file system, which may not honor fsync or show all machines the same files',
+        'Use a directory on a local disk, or redisOffsets({ … }) if the pipeline runs on several machines.',
       );
     case 'memory':
       return warn(
-        'in memory (tmpfs): a restart of the machine empties it',
-        'Take a directory on a local disk.',
+        'in memory (tmpfs): offsets are lost when the machine restarts',
+        'Use a directory on a local disk.',
       );
     case 'container':
       return warn(
-        "a container's own layer: it goes with the container",
+        "the container's writable layer: offsets are lost when the container is removed",
         'Mount a volume there: docker run --volume strandline-offsets:<directory> …',
       );
   }
@@ -122,8 +122,8 @@ export const MEMORY_CHECKS: readonly Check<null>[] = [
     why: SURVIVES,
     judge: (): Verdict =>
       warn(
-        'offsets are kept in memory: nothing of them is left when the process ends',
-        "fileOffsets({ directory: './offsets' }) on one machine, or redisOffsets({ url })",
+        'offsets are kept in memory, and are lost when the process exits',
+        "Use fileOffsets({ directory: './offsets' }) on a single machine, or redisOffsets({ url }).",
       ),
   },
 ];

@@ -27,7 +27,7 @@ export function closedError(store: string): OffsetsError {
   return new OffsetsError(
     'OFFSETS_CLOSED',
     `The offset store ${store} is closed.`,
-    'Make a new one: a closed store does not open again.',
+    'Create a new store. A closed store cannot be reopened.',
   );
 }
 
@@ -43,7 +43,7 @@ export function fileError(cause: unknown, path: string): OffsetsError {
       return new OffsetsError(
         'OFFSETS_UNAVAILABLE',
         `No space left to save the offset in ${path} (${code}).`,
-        'Free some space. The offset saved before is intact; a running pipeline tries again by itself.',
+        'Free disk space. The previous offset is intact, and a running pipeline retries automatically.',
         details,
       );
     case 'EACCES':
@@ -51,8 +51,8 @@ export function fileError(cause: unknown, path: string): OffsetsError {
     case 'EROFS':
       return new OffsetsError(
         'OFFSETS_UNAVAILABLE',
-        `Not allowed to keep offsets in ${path} (${code}).`,
-        'Give the user that runs this process the right to read and write there, or choose another `directory`.',
+        `No permission to store offsets in ${path} (${code}).`,
+        'Give the user of this process read and write access, or choose another `directory`.',
         details,
       );
     case 'ENOTDIR':
@@ -60,15 +60,15 @@ export function fileError(cause: unknown, path: string): OffsetsError {
     case 'ENAMETOOLONG':
       return new OffsetsError(
         'OFFSETS_CONFIG',
-        `Offsets can't be kept in ${path}: it is no directory (${code}).`,
+        `Cannot store offsets in ${path}: it is not a directory (${code}).`,
         'Choose another `directory` for fileOffsets.',
         details,
       );
     default:
       return new OffsetsError(
         'OFFSETS_UNAVAILABLE',
-        `Offsets can't be read or written in ${path} (${code}).`,
-        'Look at the disk and at the log of the system. The offset saved before is intact; a running pipeline tries again by itself.',
+        `Cannot read or write offsets in ${path} (${code}).`,
+        'Check the disk and the system log. The previous offset is intact, and a running pipeline retries automatically.',
         details,
       );
   }

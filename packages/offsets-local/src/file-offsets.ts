@@ -26,33 +26,32 @@ import { Turns } from './turns.js';
 import { directoriesIn } from './whole-files.js';
 
 export interface FileOffsetsOptions {
-  /** Where the offsets are kept, on a local disk. It is made when it is missing. */
+  /** A directory on a local disk. It is created if it is missing. */
   readonly directory: string;
 }
 
 /**
- * Keeps offsets in files: for trying things out, and for pipelines that only ever run on one machine.
+ * Stores offsets in files, for development and for pipelines that run on a single machine.
  *
- * What is guaranteed, between any processes that share the directory, without locks and clocks (so nothing is
- * left locked by a process that was killed or stopped):
+ * These guarantees hold between all processes that share the directory. They need no locks or clocks, so a killed
+ * process leaves nothing locked.
  *
- * - Each epoch has one owner: its claim file is created exclusively, and a number that was used is not taken again.
- * - A commit that returns `saved` is seen by every later claim. The owner writes and *then* looks for a newer
- *   claim; a claimer makes its claim and *then* reads. So either the commit sees the claim and returns `fenced`,
- *   or the claim came after that look, and reads what was written.
- * - An owner writes only to the file of its own epoch, so a former owner can't overwrite a newer one's offset.
- * - What was saved outlives a crash of the machine, as far as its disk keeps what it has synced.
+ * - Each epoch has one owner: its claim file is created exclusively, and no epoch is reused.
+ * - Every later claim sees a commit that returned `saved`. The owner writes and then checks for a newer claim; a new
+ *   owner claims and then reads. Either the commit sees the claim and returns `fenced`, or the claim reads the commit.
+ * - An owner writes only the file of its own epoch, so a former owner cannot overwrite a newer offset.
+ * - A saved offset survives a machine crash, provided the disk honors fsync.
  *
- * @throws OffsetsError `OFFSETS_CONFIG` for wrong options.
+ * @throws OffsetsError `OFFSETS_CONFIG` for invalid options.
  */
 export function fileOffsets(options: FileOffsetsOptions): OffsetStore & AsyncDisposable {
   const directory: unknown = (options as Partial<FileOffsetsOptions> | undefined)?.directory;
   if (typeof directory !== 'string' || directory === '') {
-    const found = directory === undefined ? 'missing' : JSON.stringify(directory);
+    const found = directory === undefined ? 'nothing' : JSON.stringify(directory);
     throw new OffsetsError(
       'OFFSETS_CONFIG',
-      `fileOffsets: \`directory\` must be a path (it is ${found}).`,
-      'Correct the option.',
+      `fileOffsets: \`directory\` must be a path (got ${found}).`,
+      "Pass a directory, such as fileOffsets({ directory: './offsets' }).",
     );
   }
   return new FileOffsets(path.resolve(directory));
@@ -88,7 +87,7 @@ class FileOffsets implements OffsetStore {
   async commit(pipeline: string, offset: Offset): Promise<CommitResult> {
     invariant(
       Number.isSafeInteger(offset.epoch) && offset.epoch > 0,
-      `epoch ${String(offset.epoch)} is no counter`,
+      `epoch ${String(offset.epoch)} is not a positive integer`,
     );
     return this.#inTurn(pipeline, (files) => commit(files, pipeline, offset));
   }

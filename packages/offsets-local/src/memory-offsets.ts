@@ -22,13 +22,13 @@ import { isSameOffset } from './same-offset.js';
 
 export interface MemoryOffsetsOptions {
   /**
-   * Holds the offsets, and with it what belongs to them. Share one between stores to play several processes, or a
-   * restart. Default: a new one.
+   * Holds the offsets. Share one map between stores to simulate several processes or a restart; they then share
+   * bookmarks and controls too. Default: a new map.
    */
   readonly storage?: Map<string, Offset>;
 }
 
-/** Keeps offsets in memory, for tests: all is gone with the process. */
+/** Stores offsets in memory, for tests. They are lost when the process exits. */
 export function memoryOffsets(options: MemoryOffsetsOptions = {}): OffsetStore & AsyncDisposable {
   return new MemoryOffsets(options.storage ?? new Map<string, Offset>());
 }

@@ -85,14 +85,14 @@ export function decode(text: string, pipeline: string, file: string): Held {
 export function pipelineOf(text: string, file: string): string {
   const named = z.object({ pipeline: z.string() }).safeParse(parse(text, file));
   if (named.success) return named.data.pipeline;
-  throw corrupt(file, "can't be read (pipeline)", restore);
+  throw corrupt(file, 'is damaged (field pipeline)', restore);
 }
 
 /** The offset file of one pipeline in the directory of another. */
 export function misplaced(pipeline: string, file: string): OffsetsError {
   return corrupt(
     file,
-    `belongs to pipeline ${JSON.stringify(pipeline)}, whose directory this is not`,
+    `belongs to pipeline ${JSON.stringify(pipeline)}, but is in another pipeline's directory`,
     restore,
   );
 }
@@ -113,7 +113,7 @@ export function checked<T extends { readonly pipeline: string }>(
   const parsed = schema.safeParse(value);
   if (!parsed.success) {
     const field = [...(parsed.error.issues[0]?.path ?? [])].join('.');
-    throw corrupt(file, `can't be read${field && ` (${field})`}`, restore);
+    throw corrupt(file, `is damaged${field && ` (${field})`}`, restore);
   }
   if (parsed.data.pipeline !== pipeline) {
     const owner = JSON.stringify(parsed.data.pipeline);
@@ -126,7 +126,8 @@ function changeOf({ identity, watermark, completed }: OffsetChange): OffsetChang
   return { identity, watermark, completed };
 }
 
-const restore = 'Restore the file from a backup, or remove it and say where the pipeline starts.';
+const restore =
+  'Restore the file from a backup, or delete it and choose a starting point with strandline offsets set.';
 
 /** @throws OffsetsError `OFFSETS_CORRUPT` for text that is not JSON, or has a newer format. */
 export function parse(text: string, file: string): unknown {
@@ -162,7 +163,7 @@ function parseJson(text: string, file: string): unknown {
   } catch {
     throw corrupt(
       file,
-      text === '' ? 'is empty' : 'is not JSON: a part of it is missing or overwritten',
+      text === '' ? 'is empty' : 'is not valid JSON: it was truncated or overwritten',
       restore,
     );
   }

@@ -39,7 +39,7 @@ test('a directory that is not there yet is not made by looking', async () => {
   const findings = (await store.diagnose?.()) ?? [];
   expect(findings[0]).toMatchObject({
     ...{ check: 'file-directory', result: 'pass' },
-    found: `${path.join(folder, 'a', 'b')}, made at the first use`,
+    found: `${path.join(folder, 'a', 'b')} (created on first use)`,
   });
   expect(readdirSync(folder)).toEqual([]);
 });

@@ -126,10 +126,10 @@ describe('a directory that can not be used', () => {
   it.each([
     ['ENOSPC', 'OFFSETS_UNAVAILABLE', 'No space'],
     ['EDQUOT', 'OFFSETS_UNAVAILABLE', 'No space'],
-    ['EACCES', 'OFFSETS_UNAVAILABLE', 'Not allowed'],
-    ['EROFS', 'OFFSETS_UNAVAILABLE', 'Not allowed'],
+    ['EACCES', 'OFFSETS_UNAVAILABLE', 'No permission'],
+    ['EROFS', 'OFFSETS_UNAVAILABLE', 'No permission'],
     ['EIO', 'OFFSETS_UNAVAILABLE', 'EIO'],
-    ['ENOTDIR', 'OFFSETS_CONFIG', 'no directory'],
+    ['ENOTDIR', 'OFFSETS_CONFIG', 'not a directory'],
   ])('says what %s means', (code, expected, says) => {
     const cause = Object.assign(new Error(`${code}: told by the system`), { code });
     const error = fileError(cause, '/var/offsets');

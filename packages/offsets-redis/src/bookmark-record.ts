@@ -42,8 +42,8 @@ export function decodeBookmark(name: string, text: string, key: string, store: s
   if (!parsed.success) {
     throw new OffsetsError(
       'OFFSETS_CORRUPT',
-      `The bookmark ${JSON.stringify(name)} in the key ${key} at ${store} can't be read by this version of Strandline.`,
-      'Delete the bookmark, or run the version that made it.',
+      `Cannot read bookmark ${JSON.stringify(name)} in key ${key} at ${store}: it is damaged or from another release.`,
+      'Delete the bookmark, or run the release that created it.',
     );
   }
   const { position, identity, committedAt, createdAt } = parsed.data;

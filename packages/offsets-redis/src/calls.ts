@@ -134,16 +134,16 @@ export class Calls {
   #silent(): OffsetsError {
     return new OffsetsError(
       'OFFSETS_UNAVAILABLE',
-      `${this.name} did not answer within ${String(answerTimeout(this.#options))} ms.`,
-      `Look at its load, and at the network between. ${goesOn}`,
+      `${this.name} did not respond within ${String(answerTimeout(this.#options))} ms.`,
+      `Check the load on Redis and the network. ${goesOn}`,
     );
   }
 
   #tooManyKeys(): OffsetsError {
     return new OffsetsError(
       'OFFSETS_CONFIG',
-      `${this.name} has more than ${String(KEYS_A_SCAN * MOST_SCANS)} keys: to find the pipelines among them would take too long.`,
-      'Keep the offsets in a Redis of their own, or in a database of their own (redis://host/1).',
+      `${this.name} has more than ${String(KEYS_A_SCAN * MOST_SCANS)} keys, too many to scan for pipelines.`,
+      'Store offsets in a separate Redis server or database (redis://host/1).',
     );
   }
 
@@ -151,8 +151,9 @@ export class Calls {
     const { count, timeout } = this.#options.replicas ?? { count: 0, timeout: 0 };
     return new OffsetsError(
       'OFFSETS_UNAVAILABLE',
-      `${this.name} has it, but only ${String(found)} of ${String(count)} replicas had it within ${String(timeout)} ms.`,
-      `Look at the replication, or ask for fewer in replicas.count. ${goesOn}`,
+      `${this.name} saved the change, but only ${String(found)} of ${String(count)} replicas acknowledged it within ` +
+        `${String(timeout)} ms.`,
+      `Check replication, or lower replicas.count. ${goesOn}`,
     );
   }
 }

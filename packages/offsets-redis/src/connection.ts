@@ -189,7 +189,7 @@ export class Connection {
 
   #unreachable(patience: number): OffsetsError {
     const { name } = this.#endpoint;
-    const trouble = this.#lastTrouble ?? new Error('it did not answer');
+    const trouble = this.#lastTrouble ?? new Error('no response');
     const failure = this.explain(trouble);
     if (failure.code !== 'OFFSETS_UNAVAILABLE') return failure;
     return new OffsetsError(

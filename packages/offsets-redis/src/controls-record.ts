@@ -22,8 +22,8 @@ export function decodeControls(revision: string, text: string, key: string, stor
   if (!parsed.success) {
     throw new OffsetsError(
       'OFFSETS_CORRUPT',
-      `What operators have ordered, in the key ${key} at ${store}, can't be read by this version of Strandline.`,
-      'Run the version that wrote it. To remove the key releases every held key and ends a pause.',
+      `Cannot read the pause and holds in key ${key} at ${store}: they are damaged or from another release.`,
+      'Run the release that wrote them. Deleting the key ends the pause and releases every held key.',
     );
   }
   return { revision: Number(revision), ...parsed.data };

@@ -34,10 +34,10 @@ export function closedError(store: string): OffsetsError {
   return new OffsetsError(
     'OFFSETS_CLOSED',
     `The offset store ${store} is closed.`,
-    'Make a new one with redisOffsets(…): a closed store does not open again.',
+    'Create a new store with redisOffsets(…). A closed store cannot be reopened.',
   );
 }
 
 export function configError(problem: string): OffsetsError {
-  return new OffsetsError('OFFSETS_CONFIG', problem, 'Correct the options of the offset store.');
+  return new OffsetsError('OFFSETS_CONFIG', problem, 'Correct the options of redisOffsets({ … }).');
 }

@@ -9,7 +9,7 @@ interface Rule {
   readonly remedy: string;
 }
 
-export const goesOn = 'A running pipeline tries again by itself; nothing is lost meanwhile.';
+export const goesOn = 'A running pipeline retries automatically and loses nothing.';
 
 /** What Redis answers and what it means here. The first rule that fits counts. */
 const rules: readonly Rule[] = [
@@ -22,7 +22,7 @@ const rules: readonly Rule[] = [
   {
     says: /\bNOAUTH\b/,
     code: 'OFFSETS_AUTH',
-    problem: (store) => `${store} asks for a password, and none was given.`,
+    problem: (store) => `${store} requires a password, but none was given.`,
     remedy: 'Put it in `url` (redis://:password@host:port) or in `connection.password`.',
   },
   {
@@ -35,7 +35,7 @@ const rules: readonly Rule[] = [
   {
     says: /^DENIED\b/,
     code: 'OFFSETS_AUTH',
-    problem: (store) => `${store} runs in protected mode and takes no connection from another machine.`,
+    problem: (store) => `${store} is in protected mode and rejects connections from other machines.`,
     remedy: 'Set a password on the server and use it here.',
   },
   {
@@ -49,19 +49,19 @@ const rules: readonly Rule[] = [
     says: /\bWRONGTYPE\b/,
     code: 'OFFSETS_CORRUPT',
     problem: (store) => `A key of the offset store at ${store} is not a hash.`,
-    remedy: 'Something else uses this key: choose another keyPrefix, or remove the key.',
+    remedy: 'Another application uses this key. Choose another keyPrefix, or delete the key.',
   },
   {
     says: /\bOOM\b/,
     code: 'OFFSETS_UNAVAILABLE',
-    problem: (store) => `${store} is out of memory (maxmemory) and takes no writes.`,
-    remedy: `Give it more memory, and a policy that never evicts offsets (noeviction). ${goesOn}`,
+    problem: (store) => `${store} is out of memory (maxmemory) and rejects writes.`,
+    remedy: `Raise maxmemory, and keep a policy that never evicts offsets (noeviction). ${goesOn}`,
   },
   {
     says: /\bMISCONF\b/,
     code: 'OFFSETS_UNAVAILABLE',
-    problem: (store) => `${store} can't save to its disk and takes no writes.`,
-    remedy: `Look in its log: most often the disk is full or not writable. ${goesOn}`,
+    problem: (store) => `${store} cannot save to its disk and rejects writes.`,
+    remedy: `Check the Redis log. Usually the disk is full or not writable. ${goesOn}`,
   },
   {
     says: /\bLOADING\b/,
@@ -72,20 +72,20 @@ const rules: readonly Rule[] = [
   {
     says: /\b(CLUSTERDOWN|NOREPLICAS|TRYAGAIN)\b/,
     code: 'OFFSETS_UNAVAILABLE',
-    problem: (store) => `${store} has no node, primary or replica that it needs for this.`,
-    remedy: `Look at the state of the cluster or of the replication. ${goesOn}`,
+    problem: (store) => `${store} cannot serve the request: a cluster node or a required replica is down.`,
+    remedy: `Check the state of the cluster and of replication. ${goesOn}`,
   },
   {
     says: /\bBUSY\b/,
     code: 'OFFSETS_UNAVAILABLE',
-    problem: (store) => `${store} is held up by somebody's long script.`,
-    remedy: `SCRIPT KILL ends it. ${goesOn}`,
+    problem: (store) => `${store} is blocked by a long-running script.`,
+    remedy: `Stop the script with SCRIPT KILL. ${goesOn}`,
   },
   {
     says: /max number of clients/,
     code: 'OFFSETS_UNAVAILABLE',
-    problem: (store) => `${store} has no connection left (maxclients).`,
-    remedy: `Raise maxclients, or find who holds so many. ${goesOn}`,
+    problem: (store) => `${store} has reached its connection limit (maxclients).`,
+    remedy: `Raise maxclients, or find the source of the connections with CLIENT LIST. ${goesOn}`,
   },
   {
     says: /^(MOVED|ASK) \d/,
@@ -96,15 +96,14 @@ const rules: readonly Rule[] = [
   {
     says: /cluster support disabled/,
     code: 'OFFSETS_CONFIG',
-    problem: (store) => `${store} is no Redis Cluster.`,
+    problem: (store) => `${store} is not a Redis Cluster.`,
     remedy: 'Use `url` or `connection` instead of `cluster`.',
   },
   {
     says: /DB index is out of range|invalid DB index|SELECT is not allowed/i,
     code: 'OFFSETS_CONFIG',
     problem: (store) => `${store} has no such database.`,
-    remedy:
-      "Use a database that exists: the server's setting `databases` says how many there are, and a cluster has only 0.",
+    remedy: "Use a database number below the server's `databases` setting. A cluster has only database 0.",
   },
 ];
 
@@ -123,8 +122,8 @@ export function explain(failure: unknown, endpoint: Endpoint, lastTrouble?: Erro
     return new OffsetsError(rule.code, rule.problem(endpoint.name), rule.remedy, details);
   return new OffsetsError(
     'OFFSETS_UNAVAILABLE',
-    `${endpoint.name} can't be used: ${scrub(said, endpoint)}.`,
-    `Check that Redis runs there, that this machine may connect, and that TLS is set as the server has it. ${goesOn}`,
+    `${endpoint.name} is unavailable: ${scrub(said, endpoint)}.`,
+    `Check that Redis is running and reachable from this machine, and that the TLS settings match the server. ${goesOn}`,
     details,
   );
 }

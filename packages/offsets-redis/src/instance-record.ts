@@ -26,7 +26,7 @@ export function decodeReport(text: string, key: string, store: string): Instance
   if (parsed.success) return parsed.data;
   throw new OffsetsError(
     'OFFSETS_CORRUPT',
-    `What a process says of itself in the key ${key} at ${store} can't be read by this version of Strandline.`,
-    'Remove the key: processes that run say it again within seconds.',
+    `Cannot read the process status in key ${key} at ${store}: it is damaged or from another release.`,
+    'Delete the key. Running processes write their status again within seconds.',
   );
 }

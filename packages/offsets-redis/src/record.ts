@@ -91,7 +91,7 @@ export function wrongType(type: string, key: string, store: string): OffsetsErro
   return new OffsetsError(
     'OFFSETS_CORRUPT',
     `The key ${key} at ${store} should be a hash of the offset store, but it is a ${type}.`,
-    'Something else uses this key: choose another keyPrefix, or remove the key.',
+    'Another application uses this key. Choose another keyPrefix, or delete the key.',
   );
 }
 
@@ -105,14 +105,15 @@ export function unknownFormat(found: string, key: string, store: string): Offset
   return new OffsetsError(
     'OFFSETS_CORRUPT',
     `The key ${key} at ${store} ${what}; this version of Strandline reads format ${format}.`,
-    'Run the version that wrote it, or choose another keyPrefix. Do not remove the key before you know where to start.',
+    'Run the release that wrote it, or choose another keyPrefix. Do not delete the key until you know where the ' +
+      'pipeline should start.',
   );
 }
 
 export function unreadableField(field: string, key: string, store: string): OffsetsError {
   return new OffsetsError(
     'OFFSETS_CORRUPT',
-    `The offset in the key ${key} at ${store} is damaged: its field ${field} can't be read.`,
-    'Restore the key from a backup of Redis, or remove it and say where the pipeline starts.',
+    `The offset in key ${key} at ${store} is damaged: cannot read its field ${field}.`,
+    'Restore the key from a Redis backup, or delete it and choose a starting point with strandline offsets set.',
   );
 }

@@ -32,15 +32,14 @@ import { claimScript, commitScript, fields, format, removeScript, replaceScript 
 import { validate } from './validate.js';
 
 /**
- * Keeps offsets in Redis (7.0 or newer, or a server that speaks like it): one hash per pipeline, written by
- * Lua scripts. `commit` compares the epoch, then the revision, and writes all or nothing, so neither a former
- * owner nor a command that runs late can move an offset back. Bookmarks, instances and controls have a hash each,
- * beside it.
+ * Stores offsets in Redis 7.0 or newer, or a compatible server, as one hash per pipeline. A Lua script checks the epoch
+ * and revision and writes atomically, so neither a former owner nor a delayed command can move an offset back.
+ * Bookmarks, process status and controls each have their own hash.
  *
- * Nothing connects before the first use. After the first connection the store reconnects by itself in the
- * background; what is called meanwhile waits for it within its own deadline, then fails.
+ * The store connects on first use, and reconnects in the background. A call made while it is disconnected waits until
+ * its own timeout, then fails.
  *
- * @throws OffsetsError `OFFSETS_CONFIG` for wrong options.
+ * @throws OffsetsError `OFFSETS_CONFIG` for invalid options.
  */
 export function redisOffsets(options: RedisOffsetsOptions): OffsetStore & AsyncDisposable {
   const valid = validate(options);
@@ -169,5 +168,8 @@ class RedisOffsets implements OffsetStore {
 }
 
 function mustBeCounter(name: string, value: number): void {
-  invariant(Number.isSafeInteger(value) && value >= 0, `${name} ${String(value)} is no counter`);
+  invariant(
+    Number.isSafeInteger(value) && value >= 0,
+    `${name} ${String(value)} is not a non-negative integer`,
+  );
 }

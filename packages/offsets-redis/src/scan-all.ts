@@ -25,7 +25,7 @@ export async function scanAll({ name, keyspace, scan }: ScanAllParts): Promise<v
   }
   throw new OffsetsError(
     'OFFSETS_UNAVAILABLE',
-    `The hash slots of ${name} are moving: its keys could not be listed.`,
-    'It goes on by itself once they have moved.',
+    `Cannot list the keys of ${name} while its hash slots are being migrated.`,
+    'Wait for the migration to finish. A running pipeline retries automatically.',
   );
 }

@@ -20,7 +20,7 @@ export function connectionFromUrl(text: string, field = 'url'): RedisConnection 
     [url.hash === '', 'must have no fragment (a # in a password is %23)'],
     [
       /^\/?\d{0,5}$/.test(url.pathname),
-      'must end in the number of a database, if in a path (a / in a password is %2F)',
+      'must have no path other than a database number (a / in a password is %2F)',
     ],
   ];
   for (const [holds, rule] of rules) if (!holds) throw configError(`redisOffsets.${field} ${rule}.`);

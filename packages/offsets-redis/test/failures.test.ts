@@ -33,7 +33,7 @@ describe('what Redis answers has one meaning each', () => {
     ['ERR max number of clients reached', 'OFFSETS_UNAVAILABLE', 'maxclients'],
     ['WRONGTYPE Operation against a key holding the wrong kind of value', 'OFFSETS_CORRUPT', 'keyPrefix'],
     ['MOVED 3999 127.0.0.1:6381', 'OFFSETS_CONFIG', 'cluster'],
-    ['ERR This instance has cluster support disabled', 'OFFSETS_CONFIG', 'no Redis Cluster'],
+    ['ERR This instance has cluster support disabled', 'OFFSETS_CONFIG', 'not a Redis Cluster'],
     ['ERR DB index is out of range', 'OFFSETS_CONFIG', 'databases'],
     ['connect ECONNREFUSED 127.0.0.1:6379', 'OFFSETS_UNAVAILABLE', 'ECONNREFUSED'],
     ['getaddrinfo ENOTFOUND host', 'OFFSETS_UNAVAILABLE', 'ENOTFOUND'],

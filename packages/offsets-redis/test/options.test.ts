@@ -99,7 +99,7 @@ describe('a wrong option is named, with its rule', () => {
     ['another protocol', { url: 'https://host' }, /must start with redis:\/\/ or rediss:\/\//],
     ['a URL without host', { url: 'redis:///0' }, /must name a host/],
     ['a URL with options', { url: 'redis://host?enableOfflineQueue=true' }, /no query string/],
-    ['a URL with a name for a database', { url: 'redis://host/shop' }, /number of a database/],
+    ['a URL with a name for a database', { url: 'redis://host/shop' }, /database number/],
   ];
   for (const [what, options, says] of cases) {
     it(what, () => {

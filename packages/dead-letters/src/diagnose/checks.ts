@@ -45,55 +45,58 @@ const LONG = 86_400;
 export const LETTERS_CHECKS: readonly Check<LettersFacts>[] = [
   {
     check: 'letters-database',
-    why: 'A letter keeps every text of its event.',
+    why: 'A dead letter must store its event without changing any character.',
     judge: ({ database }: LettersFacts): Verdict | null => {
       const problem = answerOf(database);
       return problem === null
-        ? pass('it holds every text')
-        : fail(problem, 'Name another database in deadLetters({ … }).');
+        ? pass('the database encoding supports all Unicode text')
+        : fail(problem, 'Use a UTF8 database in deadLetters({ … }).');
     },
   },
   {
     check: 'letters-tables',
-    why: 'An event that fails for good is kept there; while it can not be, its key holds the log.',
+    why: 'Events that fail permanently are stored in these tables. Without them, a failed key keeps the offset from advancing.',
     judge: ({ tables: asked }: LettersFacts): Verdict | null => {
       const tables = answerOf(asked);
-      if (tables.kind === 'usable') return pass('they are there, and may be used');
+      if (tables.kind === 'usable') return pass('the tables exist, and this user can use them');
       if (tables.kind === 'unusable') return fail(tables.problem, tables.remedy);
       if (tables.kind === 'outdated')
         return warn(
-          `they need a migration to version ${String(tables.version)}; the next start applies it if this user may alter them`,
+          `the tables need a migration to version ${String(tables.version)}; the next start applies it if this user ` +
+            'can alter them',
           tables.ddl,
         );
       const { mayCreate, ddl } = tables;
-      if (mayCreate === 'yes') return pass('they are not there yet: the first start makes them');
+      if (mayCreate === 'yes') return pass('the tables do not exist yet; the first start creates them');
       return mayCreate === 'no'
-        ? fail('they are not there, and this user may not make them', ddl)
-        : warn('they are not there, and it is not known whether this user may make them', ddl);
+        ? fail('the tables do not exist, and this user cannot create them', ddl)
+        : warn('the tables do not exist, and this user may be unable to create them', ddl);
     },
   },
   {
     check: 'letters-limits',
-    why: 'At a limit the key halts and holds the log.',
+    why: 'A key that reaches a limit halts and keeps the offset from advancing.',
     judge: ({ held: asked, limits }: LettersFacts): Verdict | null => {
       const held = answerOf(asked);
       if (held === null) return null;
-      const found = `${String(held.all)} of ${String(limits.inAll)} letters, ${String(held.ofKey)} of ${String(limits.perKey)} for one key`;
+      const found =
+        `${String(held.all)} of ${String(limits.inAll)} dead letters, ${String(held.ofKey)} of ` +
+        `${String(limits.perKey)} for the largest key`;
       const share = Math.max(held.all / limits.inAll, held.ofKey / limits.perKey);
       const remedy =
-        'strandline dead-letters list, then retry, skip or discard; or raise parking.limits in definePipeline({ … }).';
+        'Run strandline dead-letters list, then retry, skip or discard. Or raise parking.limits in definePipeline({ … }).';
       if (share >= 1) return fail(found, remedy);
       return share >= NEAR ? warn(found, remedy) : pass(found);
     },
   },
   {
     check: 'letters-waiting',
-    why: 'Every later event of a parked key waits behind its letters.',
+    why: 'New events of a parked key wait behind its dead letters.',
     judge: ({ held: asked }: LettersFacts): Verdict | null => {
       const held = answerOf(asked);
       if (held === null) return null;
       if (held.oldest === null) return pass('no key is parked');
-      const found = `${String(held.keys)} ${held.keys === 1 ? 'key is' : 'keys are'} parked, one for ${hours(held.oldest)}`;
+      const found = `${String(held.keys)} ${held.keys === 1 ? 'key is' : 'keys are'} parked, the oldest for ${hours(held.oldest)}`;
       return held.oldest < LONG
         ? pass(found)
         : warn(found, 'strandline dead-letters list --state waiting --older-than 24h');

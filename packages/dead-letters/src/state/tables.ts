@@ -5,7 +5,7 @@ import { createTables, tableName, type Namespace } from '../table-group.js';
 export const STATE_GROUP: FeatureGroup = {
   name: 'state',
   lock: 'strandline state',
-  why: 'Without them, pause, holds and process status stay in the offset store, with their keys and error texts.',
+  why: 'Without these tables, pause, holds and process status stay in the offset store, including keys and error messages.',
   isRequired: false,
   tables: [{ name: 'instances' }, { name: 'controls' }],
   migrations: (namespace: Namespace): readonly Migration[] => [

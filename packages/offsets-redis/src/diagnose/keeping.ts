@@ -2,7 +2,7 @@ import { fail, pass, warn, type Check, type Verdict } from '@strandline/core';
 import type { RedisFacts } from './facts.js';
 
 const SURVIVES =
-  'The offset must be there after a restart: Postgres can stand in for a lost one, MySQL can not.';
+  'The offset must survive a restart. Postgres can recover a lost offset from its slot; MySQL cannot.';
 
 type Info = ReadonlyMap<string, string>;
 
@@ -21,20 +21,20 @@ export const KEEPING_CHECKS: readonly Check<RedisFacts>[] = [
     judge: ({ info, user }: RedisFacts): Verdict | null =>
       info === null
         ? warn(
-            'INFO is not allowed: nothing of the server can be told',
+            'INFO is not allowed, so the server settings cannot be checked',
             `redis-cli ACL SETUSER ${user ?? '<user>'} +info`,
           )
-        : pass('INFO answers'),
+        : pass('INFO is allowed'),
   },
   {
     check: 'redis-eviction',
-    why: 'A server that is short of memory must not throw an offset away.',
+    why: 'Redis must not evict offsets when it runs low on memory.',
     judge: ofInfo(eviction),
   },
   { check: 'redis-persistence', why: SURVIVES, judge: ofInfo(persistence) },
   {
     check: 'redis-memory',
-    why: 'A server whose memory is full refuses to save: the pipeline goes on up to its window, and pauses.',
+    why: 'Redis rejects writes when its memory is full. The pipeline continues for one window, then pauses.',
     judge: ofInfo((info) => {
       const limit = Number(info.get('maxmemory') ?? 0);
       if (limit === 0) return pass('no maxmemory');
@@ -71,8 +71,8 @@ function persistence(info: Info, { settings }: RedisFacts): Verdict {
   );
   if (broken.length > 0) {
     return fail(
-      `${broken.join(' and ')}: err, it can not write to its disk`,
-      'Free or repair the disk of the server; its log says more.',
+      `${broken.join(' and ')}: err; Redis cannot write to its disk`,
+      'Free or repair the disk of the Redis server. Its log has the details.',
     );
   }
   const remedy =
@@ -84,12 +84,12 @@ function persistence(info: Info, { settings }: RedisFacts): Verdict {
   }
   if (settings === null) {
     return warn(
-      'appendonly no; whether snapshots are saved could not be asked: CONFIG is not allowed',
-      'Switch the append-only file on, in the settings of the server.',
+      'appendonly no; cannot check snapshots because CONFIG is not allowed',
+      'Enable the append-only file in the server settings.',
     );
   }
   const save = settings.get('save') ?? '';
   return save === ''
     ? fail('appendonly no, save "": nothing is written to disk', remedy)
-    : warn(`appendonly no, save "${save}": a crash goes back to the last snapshot`, remedy);
+    : warn(`appendonly no, save "${save}": a crash loses changes since the last snapshot`, remedy);
 }

@@ -12,7 +12,7 @@ const SLOW = 100;
 export const REACHING_CHECKS: readonly Check<RedisFacts>[] = [
   {
     check: 'redis-version',
-    why: 'The scripts that fence a former owner are made for Redis 7.0 and newer.',
+    why: 'The scripts that fence a former owner require Redis 7.0 or newer.',
     judge: ofInfo((info) => {
       const found = info.get('redis_version') ?? '?';
       return Number.parseInt(found, 10) >= OLDEST_VERSION
@@ -22,24 +22,24 @@ export const REACHING_CHECKS: readonly Check<RedisFacts>[] = [
   },
   {
     check: 'redis-role',
-    why: 'Only a primary takes commits.',
+    why: 'Only a primary accepts writes.',
     judge: ofInfo((info) => {
       if (info.get('role') === 'master') return pass('a primary');
       const primary = `${info.get('master_host') ?? '?'}:${info.get('master_port') ?? '?'}`;
       return fail(
-        `a replica of ${primary}: it answers READONLY to every commit`,
-        `Name ${primary} in redisOffsets({ url }), or the sentinels in redisOffsets({ connection: { sentinels, name } }).`,
+        `a replica of ${primary}: every commit fails with READONLY`,
+        `Use ${primary} in redisOffsets({ url }), or the sentinels in redisOffsets({ connection: { sentinels, name } }).`,
       );
     }),
   },
   {
     check: 'redis-cluster',
-    why: 'A cluster that has lost slots refuses writes, and keys of a cluster are found only by who knows all its nodes.',
+    why: 'A cluster with unassigned slots rejects writes, and only a cluster client can reach keys on all nodes.',
     judge: ofInfo((info, { cluster, options }) => {
       if (info.get('redis_mode') !== 'cluster') return null;
       if (options.cluster === undefined) {
         return fail(
-          'it is a node of a cluster, and the options name a single server',
+          'the server is a cluster node, but the options specify a single server',
           'redisOffsets({ cluster: { nodes: [{ host, port }] } })',
         );
       }
@@ -51,24 +51,24 @@ export const REACHING_CHECKS: readonly Check<RedisFacts>[] = [
   },
   {
     check: 'redis-commands',
-    why: 'Offsets, bookmarks and instances are written by scripts.',
+    why: 'The offset store needs these commands to save offsets, bookmarks and process status.',
     judge: commands,
   },
   {
     check: 'redis-replicas',
-    why: 'A failover goes on with what the replica had: a commit that it lacks is lost with the old primary.',
+    why: 'A failover loses commits that the replica had not received.',
     judge: ofInfo(replicas),
   },
   {
     check: 'redis-latency',
-    why: 'A commit is one round trip. The longer it takes, the more events come again after a crash.',
+    why: 'Each commit takes one round trip. The slower it is, the more events are redelivered after a crash.',
     judge: ({ roundTrip, options: { commandTimeout } }: RedisFacts): Verdict | null => {
       const found = `a round trip takes ${roundTrip.toFixed(1)} ms, commandTimeout ${String(commandTimeout)} ms`;
       return roundTrip <= Math.min(SLOW, commandTimeout / 4)
         ? pass(found)
         : warn(
             found,
-            'Run the pipeline nearer to its Redis, or look at the load of the server: redis-cli --latency',
+            'Run the pipeline closer to Redis, or check the load on the server: redis-cli --latency',
           );
     },
   },
@@ -77,7 +77,10 @@ export const REACHING_CHECKS: readonly Check<RedisFacts>[] = [
     why: CLOCK_WHY,
     judge: ({ clock, user }: RedisFacts): Verdict | null =>
       clock === null
-        ? warn('not known: TIME is not allowed', `redis-cli ACL SETUSER ${user ?? '<user>'} +time`)
+        ? warn(
+            'cannot check the clock: TIME is not allowed',
+            `redis-cli ACL SETUSER ${user ?? '<user>'} +time`,
+          )
         : clockVerdict(clock),
   },
 ];
@@ -86,15 +89,15 @@ function commands({ forbidden, user, options: { keyPrefix } }: RedisFacts): Verd
   const name = user ?? '<user>';
   if (forbidden === null) {
     return warn(
-      'not known: ACL is not allowed, which tells what a user may do',
+      'cannot check permissions: ACL WHOAMI or ACL DRYRUN is not allowed',
       `redis-cli ACL SETUSER ${name} '+acl|whoami' '+acl|dryrun'`,
     );
   }
-  if (forbidden.length === 0) return pass(`${name} may run what the store runs`);
+  if (forbidden.length === 0) return pass(`${name} can run all required commands`);
   if (forbidden.every((command) => command === 'scan'))
-    return warn(`${name} may not run scan, which prune needs`, `redis-cli ACL SETUSER ${name} +scan`);
+    return warn(`${name} cannot run scan, which prune needs`, `redis-cli ACL SETUSER ${name} +scan`);
   return fail(
-    `${name} may not run ${forbidden.join(', ')} on its keys`,
+    `${name} cannot run ${forbidden.join(', ')} on the offset keys`,
     `redis-cli ACL SETUSER ${name} ${forbidden.map((command) => `+${command}`).join(' ')} '~${keyPrefix}:*'`,
   );
 }
@@ -105,21 +108,21 @@ function replicas(info: ReadonlyMap<string, string>, { options, settings }: Redi
   const found = `${String(connected)} connected`;
   if (connected < needed) {
     return fail(
-      `${found}, and min-replicas-to-write is ${String(needed)}: it refuses to save`,
+      `${found}, but min-replicas-to-write is ${String(needed)}: Redis rejects writes`,
       'Bring the replicas back, or: redis-cli CONFIG SET min-replicas-to-write 0',
     );
   }
   const wanted = options.replicas?.count ?? 0;
   if (connected < wanted) {
     return fail(
-      `${found}, and redisOffsets({ replicas }) waits for ${String(wanted)}: no commit counts`,
-      'Bring the replicas back, or ask for fewer in replicas.count.',
+      `${found}, but redisOffsets({ replicas }) waits for ${String(wanted)}: every commit fails`,
+      'Bring the replicas back, or lower replicas.count.',
     );
   }
   if (wanted > 0) return pass(`${found}, and each commit waits for ${String(wanted)}`);
-  if (connected === 0) return pass('none: no failover');
+  if (connected === 0) return pass('no replicas, so no failover');
   return warn(
-    `${found}, and no commit waits for any`,
+    `${found}, but commits do not wait for any`,
     'redisOffsets({ replicas: { count: 1, timeout: 100 } })',
   );
 }
