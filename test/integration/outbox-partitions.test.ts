@@ -120,7 +120,7 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('%s', (kind) => {
     await expect(planPartitions(db.executor)).rejects.toMatchObject({ code: 'OUTBOX_NOT_PARTITIONED' });
     await createOutbox(db.executor);
     await expect(createPartitions(db.executor)).rejects.toThrow(
-      /There is no table .strandline_outbox. with partitions by day\. Make one by/,
+      /Table .strandline_outbox. does not exist or is not partitioned by day\. Create it with/,
     );
   });
 

@@ -4,9 +4,9 @@ import { parsed, PRESET_TABLE } from './options.js';
 
 export interface DdlOptions {
   readonly dialect: Dialect;
-  /** Default `strandline_outbox`; or `schema.table` (MySQL: `database.table`). Exact, not folded to lower case. */
+  /** A table name or `schema.table` (MySQL: `database.table`), case-sensitive. Default `strandline_outbox`. */
   readonly table?: string;
-  /** By the day of `created_at` in UTC. Default false. */
+  /** Partitions the table by the UTC day of `created_at`. Default false. */
   readonly partitioned?: boolean;
 }
 
@@ -32,7 +32,7 @@ const ddlSchema = z.strictObject({
 
 const partitionsSchema = z.strictObject({
   table: tableSchema,
-  days: z.number().int().min(0, 'must be 0 or more').max(366, 'must be a year at most').default(7),
+  days: z.number().int().min(0, 'must be 0 or more').max(366, 'must be at most 366').default(7),
 });
 
 /** @throws OutboxError `OUTBOX_CONFIG` */

@@ -3,10 +3,10 @@ import { quoted, quotedTable, type TableName } from './dialect.js';
 import { checkExecutor, type Executor } from './executor.js';
 
 /**
- * The statements that make the table of the preset `strandline`. They change nothing where it is there.
+ * Returns the statements that create the table of the `strandline` preset. They have no effect if it exists.
  *
- * A partitioned table has one partition to begin with, which takes what no other one does, so that an insert never
- * fails for want of a partition. `createPartitions` makes those of the days.
+ * A partitioned table starts with one catch-all partition, so an insert never fails for lack of a partition.
+ * `createPartitions` adds the daily ones.
  *
  * @throws OutboxError `OUTBOX_CONFIG`
  */
@@ -16,10 +16,10 @@ export function outboxDdl(options: DdlOptions): string[] {
 }
 
 /**
- * Makes the table, and resolves with the statements that were run. On MySQL and MariaDB such a statement ends a
- * transaction that is open.
+ * Creates the outbox table, and resolves with the statements it ran. On MySQL and MariaDB, DDL commits any open
+ * transaction.
  *
- * @throws OutboxError `OUTBOX_CONFIG`; what the library throws as it is.
+ * @throws OutboxError `OUTBOX_CONFIG`. Errors of the database library pass through unchanged.
  */
 export async function createOutbox(
   executor: Executor,

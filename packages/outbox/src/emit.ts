@@ -9,31 +9,35 @@ import { headersText, payloadParam, typeText } from './parts.js';
 import { idText } from './row.js';
 
 export interface EmitOptions extends Pick<InsertOptions, 'limits' | 'trace'> {
-  /** The one that the source is told in `messages: { prefix }`. */
+  /** Must match the source's `messages: { prefix }`. */
   readonly prefix: string;
 }
 
 const schema = z.strictObject({
-  prefix: z.string().regex(/^[^\0]{1,255}$/, 'must be a text of 1 to 255 characters'),
+  prefix: z.string().regex(/^[^\0]{1,255}$/, 'must be a string of 1 to 255 characters'),
   limits: limitsSchema,
   trace: traceSchema,
 });
 
 /**
- * Writes an event into the log of Postgres without a table, in the transaction of the executor. The server keeps it no
- * longer than the log, so nothing is left to look at or to delete.
+ * Writes an event directly to the Postgres WAL, without a table, in the executor's transaction. The event exists only
+ * as long as the WAL does, so there is no row to query or delete.
  *
- * @returns its id.
- * @throws OutboxError before anything is sent; what the library throws as it is.
+ * @returns the event id.
+ * @throws OutboxError before any statement is sent. Errors of the database library pass through unchanged.
  */
 export async function emitEvent(executor: Executor, event: NewEvent, options: EmitOptions): Promise<string> {
   checkExecutor(executor);
   if (executor.dialect !== 'postgres')
-    throw configError('Only Postgres takes events without a table.', 'Use insertEvent on MySQL and MariaDB.');
+    throw configError('emitEvent requires Postgres.', 'Use insertEvent on MySQL and MariaDB.');
   const { prefix, limits, trace } = parsed(schema, options);
   const [key = ''] = keyTexts(event.key, 1, limits.key);
   if (event.columns !== undefined)
-    throw eventError(`There are columns in ${eventOf(key)}, and a message has none.`, 'Leave them out.', key);
+    throw eventError(
+      `emitEvent cannot write columns, but ${eventOf(key)} has some.`,
+      'Remove event.columns, or use insertEvent.',
+      key,
+    );
   const id = idText(event.id, key);
   const type = event.type === undefined ? null : typeText(event.type, limits, key);
   const payload = payloadParam(event.payload, 'json', limits, key) as string | null;

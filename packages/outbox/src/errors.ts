@@ -1,14 +1,13 @@
 /**
- * The closed set of codes of this package. All of them are found before a statement is sent, so the transaction of the
- * application is as it was, but for `OUTBOX_NOT_PARTITIONED`. Errors of the database pass through as the library
- * throws them, since the application's own retries know those.
+ * The error codes of this package. All except `OUTBOX_NOT_PARTITIONED` are thrown before any statement is sent, so the
+ * application's transaction is unaffected. Database errors pass through unchanged, so existing retry logic still works.
  *
- * - `OUTBOX_CONFIG`: wrong options, or an executor that can't do what is asked.
- * - `OUTBOX_EVENT`: the event's id, type, headers or columns can't be written.
- * - `OUTBOX_KEY`: the key is missing, too long, or not a text that the source will read as it was given.
- * - `OUTBOX_PAYLOAD`: something in the payload has no JSON and would be lost or changed.
- * - `OUTBOX_PAYLOAD_TOO_LARGE`: more bytes than `limits.payload`.
- * - `OUTBOX_NOT_PARTITIONED`: the table that should get partitions is missing, or has none.
+ * - `OUTBOX_CONFIG`: invalid options, or an executor that does not support the operation.
+ * - `OUTBOX_EVENT`: the event's id, type, headers or columns are invalid.
+ * - `OUTBOX_KEY`: the key is missing, too long, or would not be read back unchanged.
+ * - `OUTBOX_PAYLOAD`: part of the payload would be lost or changed in JSON.
+ * - `OUTBOX_PAYLOAD_TOO_LARGE`: the payload exceeds `limits.payload`.
+ * - `OUTBOX_NOT_PARTITIONED`: the table is missing or not partitioned.
  */
 export type OutboxErrorCode =
   | 'OUTBOX_CONFIG'
@@ -31,7 +30,7 @@ export interface OutboxErrorDetails {
 export class OutboxError extends Error {
   override readonly name = 'OutboxError';
   readonly code: OutboxErrorCode;
-  /** What can be done about it. */
+  /** How to fix the error. */
   readonly remedy: string;
   readonly key: string | undefined;
   readonly size: number | undefined;

@@ -3,20 +3,22 @@ import type { EventKey } from './key.js';
 /** A value that has a JSON, or something whose `toJSON` returns one. Checked when it is written. */
 export type Payload = unknown;
 
-/** What a column of the application's own may get. Numbers and bigints go as text, so all their digits arrive. */
+/** A value for an additional outbox column. Numbers and bigints are sent as text, so no digits are lost. */
 export type ColumnValue = string | number | bigint | boolean | null;
 
-/** An event that is to be written. */
+/** An event to write to the outbox. */
 export interface NewEvent {
-  /** Made by us when it isn't given: a UUIDv7. In the table of the preset it is a UUID. */
+  /** Default: a new UUIDv7. Must be a UUID in the table of the `strandline` preset. */
   readonly id?: string;
-  /** What the event is about: events of one key are handled in the order in which they commit. */
+  /** The business key. Events with the same key are handled in commit order. */
   readonly key: EventKey;
-  /** What has happened, such as `order.paid`. Left out only where the table has no column for it. */
+  /** The event type, such as `order.paid`. Required unless the table has no type column. */
   readonly type?: string;
-  /** By `payloadFormat` a value with a JSON, a text, or bytes. Null or nothing is NULL. */
+  /**
+   * A JSON-serializable value, a string or bytes, according to `payloadFormat`. Null or undefined is stored as NULL.
+   */
   readonly payload?: Payload;
   readonly headers?: Readonly<Record<string, unknown>>;
-  /** More columns of the application's own table, by their names; every event of one call has the same. */
+  /** Values for additional columns, by name. All events of one call must set the same columns. */
   readonly columns?: Readonly<Record<string, ColumnValue>>;
 }

@@ -2,7 +2,7 @@ import { isWellFormed } from './text.js';
 
 const LONGEST_PATH = 120;
 /** MySQL and MariaDB refuse it in JSON, and so does jsonb. */
-const HALF = 'half of a surrogate pair';
+const HALF = 'an unpaired surrogate';
 
 /** Where in a value lies what has no JSON, and what it is. It has names of properties, and no values. */
 export class NotJson extends Error {
@@ -37,7 +37,7 @@ export function exactJson(value: unknown, root: string): string {
     const reason =
       reasonAgainst(found) ??
       (holders.includes(found as object) ? 'contains itself' : null) ??
-      (isWellFormed(name) ? null : `has a name with ${HALF}`);
+      (isWellFormed(name) ? null : `has a property name with ${HALF}`);
     if (reason !== null) throw new NotJson(pathOf([...names, name].with(0, root)), reason);
     if (typeof found === 'object' && found !== null) {
       holders.push(found);
@@ -52,7 +52,10 @@ export function exactJson(value: unknown, root: string): string {
   } catch (error) {
     // A bigint under a patched prototype, a toJSON that throws, a value that is nested too deep.
     if (error instanceof NotJson) throw error;
-    throw new NotJson(root, error instanceof RangeError ? 'is nested too deep' : 'can not be made JSON');
+    throw new NotJson(
+      root,
+      error instanceof RangeError ? 'is nested too deeply' : 'cannot be serialized as JSON',
+    );
   }
 }
 
@@ -67,7 +70,7 @@ function reasonAgainst(value: unknown): string | null {
     case 'symbol':
       return `is a ${typeof value}`;
     case 'bigint':
-      return 'is a bigint, for which JSON has no type';
+      return 'is a bigint, which JSON cannot represent';
     case 'number':
       return Number.isFinite(value) ? null : `is ${String(value)}`;
     case 'string':
@@ -75,9 +78,7 @@ function reasonAgainst(value: unknown): string | null {
     case 'object': {
       if (value === null) return null;
       const kind = Object.prototype.toString.call(value);
-      return PLAIN.has(kind)
-        ? null
-        : `is of the kind ${kind.slice(8, -1)}, whose contents are not its properties`;
+      return PLAIN.has(kind) ? null : `is of type ${kind.slice(8, -1)}, whose contents JSON would lose`;
     }
     default:
       return null;

@@ -1,18 +1,18 @@
 import { DIALECTS, type Dialect } from './dialect.js';
 import { configError } from './errors.js';
 
-/** What a statement is given beside its text. */
+/** A statement parameter. */
 export type Param = string | Uint8Array | null;
 
 /**
- * The transaction of the application, whatever library made it: one function that runs a statement in it. Those for the
- * usual libraries are in `executors/`; another one is as short.
+ * Runs statements in the application's transaction. Use an adapter such as `pgExecutor` or `prismaExecutor`, or
+ * implement this interface for another library.
  */
 export interface Executor {
   readonly dialect: Dialect;
-  /** How the nth value (from 1) is written in a statement; default `$1` on Postgres, `?` on the others. */
+  /** Returns the placeholder for the nth parameter, counted from 1. Default: `$1` on Postgres, otherwise `?`. */
   readonly place?: (n: number) => string;
-  /** Resolves with what the library gives: a list of rows, or one that holds it, for a SELECT; else anything. */
+  /** Runs a statement. For a SELECT it must resolve with `rows`, `[rows, …]` or `{ rows }`. */
   run(sql: string, params: readonly Param[]): Promise<unknown>;
 }
 
@@ -33,8 +33,8 @@ export function checkExecutor(executor: Executor): void {
   const { dialect, run } = executor as Partial<Executor>;
   if (typeof run === 'function' && DIALECTS.some((known) => known === dialect)) return;
   throw configError(
-    'What was given for the transaction is not an executor with a dialect.',
-    'Wrap the client or the transaction of your library: pgExecutor(client), prismaExecutor(tx, dialect), and so on.',
+    'The first argument is not an executor.',
+    'Wrap your client or transaction: pgExecutor(client), prismaExecutor(tx, dialect), and so on.',
   );
 }
 
@@ -46,7 +46,7 @@ export function rowsOf(result: unknown): readonly Row[] {
   const rows = typeof result === 'object' && result !== null ? (result as { rows?: unknown }).rows : null;
   if (Array.isArray(rows)) return rows as readonly Row[];
   throw configError(
-    'The executor does not give the rows of a SELECT.',
-    'Its function must resolve with the list of rows, as objects.',
+    'The executor did not return the rows of a SELECT.',
+    'Its run function must resolve with an array of row objects.',
   );
 }

@@ -10,10 +10,10 @@ import { validTrace, type TraceContext } from './trace-context.js';
 export type WithId = InsertOptions & { readonly columns?: OutboxColumns & { readonly id: string } };
 
 /**
- * Writes an event to the outbox, in the transaction of the executor: with that it commits, and with that it is undone.
+ * Inserts an event into the outbox. It commits or rolls back with the executor's transaction.
  *
- * @returns its id, by which the handler knows it; null when the server makes the ids.
- * @throws OutboxError before anything is sent; what the library throws as it is.
+ * @returns the event id that the handler will see, or null if the database generates ids.
+ * @throws OutboxError before any statement is sent. Errors of the database library pass through unchanged.
  */
 export async function insertEvent(executor: Executor, event: NewEvent, options?: WithId): Promise<string>;
 export async function insertEvent(
@@ -31,11 +31,11 @@ export async function insertEvent(
 }
 
 /**
- * Writes several events, in this order: by one statement, or by a few one after the other when they are many or large.
- * Only a transaction makes those one.
+ * Inserts several events in order. Many or large events take several statements, which are atomic only in a
+ * transaction.
  *
- * @returns their ids, in the order of the events.
- * @throws as `insertEvent`; when one event is wrong, none is written.
+ * @returns the ids, in the order of the events.
+ * @throws as `insertEvent`. If any event is invalid, none is written.
  */
 export async function insertEvents(
   executor: Executor,

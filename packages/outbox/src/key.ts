@@ -3,7 +3,7 @@ import { isLongerThan, isStorable, STORABLE } from './text.js';
 
 export type KeyPart = string | number | bigint;
 
-/** The business key: one part, or several. */
+/** The business key: a single value, or an array for a composite key. */
 export type EventKey = KeyPart | readonly KeyPart[];
 
 /**
@@ -25,14 +25,14 @@ export function keyTexts(key: EventKey, columns: number, longest: number): reado
   const texts = columns === 1 ? [keyText(key)] : isParts(key) ? partTexts(key) : [partText(key)];
   if (texts.length !== columns)
     throw keyError(
-      `A key has ${String(texts.length)} parts, and the table ${String(columns)} columns for them.`,
-      'Give the parts of the key as an array, in the order of the columns.',
+      `The key has ${String(texts.length)} parts, but the table has ${String(columns)} key columns.`,
+      'Pass the key as an array, in the order of the columns.',
     );
   for (const text of texts) {
     if (!isLongerThan(text, longest)) continue;
     throw keyError(
-      `A key has ${String(text.length)} characters, and ${String(longest)} at most are allowed.`,
-      'Use a shorter key, or raise limits.key if the column takes more.',
+      `The key has ${String(text.length)} characters, but the limit is ${String(longest)}.`,
+      'Use a shorter key, or raise limits.key if the column is wide enough.',
     );
   }
   return texts;
@@ -44,7 +44,7 @@ function isParts(key: EventKey): key is readonly KeyPart[] {
 }
 
 function partTexts(parts: readonly KeyPart[]): readonly string[] {
-  if (parts.length === 0) throw keyError('A key is an empty array.', 'Give its parts.');
+  if (parts.length === 0) throw keyError('The key is an empty array.', 'Pass at least one part.');
   // Not map, which leaves holes as they are.
   return Array.from(parts, partText);
 }
@@ -54,18 +54,15 @@ function partText(part: KeyPart): string {
   if (typeof part === 'number') {
     // Of a larger one the last digits are gone already, and -0 and fractions have more than one text.
     if (Number.isSafeInteger(part)) return String(part);
-    throw keyError(
-      'A key is a number that is not a whole one within 2^53.',
-      'Give it as a bigint or as text.',
-    );
+    throw keyError('The key is a number but not a safe integer.', 'Pass it as a bigint or a string.');
   }
   if (typeof part !== 'string')
     throw keyError(
-      `A key, or a part of one, is ${kindOf(part)}.`,
+      `The key, or a part of it, is ${kindOf(part)}.`,
       'It must be a string, a number, a bigint, or an array of these.',
     );
   if (!isStorable(part))
-    throw keyError('A key has a character that would be lost.', `It may have ${STORABLE}.`);
+    throw keyError('The key contains a character that cannot be stored.', `It must have ${STORABLE}.`);
   return part;
 }
 

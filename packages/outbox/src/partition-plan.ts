@@ -1,12 +1,12 @@
 import { dayAfter, daysFrom, partitionOf, type Day } from './days.js';
 import { quoted, quotedTable, type TableName } from './dialect.js';
 
-/** What makes the partitions that are missing. */
+/** The statements that create the missing partitions. */
 export interface PartitionPlan {
   readonly statements: readonly string[];
   /**
-   * Days that can't get a partition any more, since rows of theirs lie in the partition for the rest. They stay there,
-   * and are read like any. Only Postgres has such days.
+   * Postgres only: days that cannot get a partition because the default partition already has rows for them. Those rows
+   * stay there and are delivered normally.
    */
   readonly occupied: readonly Day[];
 }

@@ -7,17 +7,17 @@ import { planMysql, planPostgres, type PartitionPlan } from './partition-plan.js
 import { restPartition } from './ddl.js';
 
 export interface PartitionOptions {
-  /** As `outboxDdl` was told. */
+  /** The table name that was passed to `outboxDdl` or `createOutbox`. */
   readonly table?: string;
-  /** How many days after today are to have a partition. Default 7, at most 366; days are those of UTC. */
+  /** The number of UTC days after today to create partitions for. Default 7, at most 366. */
   readonly days?: number;
 }
 
 /**
- * The statements that `createPartitions` would run now: those for partitions of today and the next days that are not
- * there yet. It only looks.
+ * Returns the statements that `createPartitions` would run now, without running them.
  *
- * @throws OutboxError `OUTBOX_CONFIG`, `OUTBOX_NOT_PARTITIONED`; what the library throws as it is.
+ * @throws OutboxError `OUTBOX_CONFIG` or `OUTBOX_NOT_PARTITIONED`. Errors of the database library pass through
+ * unchanged.
  */
 export async function planPartitions(
   executor: Executor,
@@ -31,9 +31,9 @@ export async function planPartitions(
 }
 
 /**
- * Makes the partitions of today and the next days that are not there yet, and resolves with what it has run. To be
- * called once a day or more often, from one process or several. On MySQL and MariaDB it waits for the transactions that
- * have written to the table, and those that come after wait for it.
+ * Creates the missing partitions for today and the following days, and resolves with the statements it ran. Call it at
+ * least daily; concurrent calls are safe. On MySQL and MariaDB it waits for open transactions that have written to the
+ * table, and blocks new writers meanwhile.
  *
  * @throws as `planPartitions`
  */
@@ -141,7 +141,7 @@ function dayIn(bound: string): Day {
 function notPartitioned(sql: string): OutboxError {
   return new OutboxError(
     'OUTBOX_NOT_PARTITIONED',
-    `There is no table ${sql} with partitions by day.`,
-    'Make one by createOutbox(executor, { partitioned: true }), and name it in options.table.',
+    `Table ${sql} does not exist or is not partitioned by day.`,
+    'Create it with createOutbox(executor, { partitioned: true }), and pass its name in options.table.',
   );
 }

@@ -31,7 +31,7 @@ export function rowOf(
 ): Row {
   const { columns, limits } = options;
   if (typeof event !== 'object' || (event as unknown) === null)
-    throw eventError('An event is no object.', 'Give { key, type, payload }.');
+    throw eventError('The event is not an object.', 'Pass { key, type, payload }.');
   const texts = keyTexts(event.key, columns.key.length, limits.key);
   const key = keyText(event.key);
   const cells = new Map<string, Param>();
@@ -39,7 +39,8 @@ export function rowOf(
   if (columns.id !== null && id !== null) cells.set(columns.id, id);
   for (const [n, column] of columns.key.entries()) cells.set(column, texts[n] ?? '');
   if (columns.type !== null) {
-    if (event.type === undefined) throw eventError(`There is no type in ${eventOf(key)}.`, 'Give one.', key);
+    if (event.type === undefined)
+      throw eventError(`The type is missing from ${eventOf(key)}.`, 'Set event.type.', key);
     cells.set(columns.type, typeText(event.type, limits, key));
   }
   if (columns.payload !== null)
@@ -49,8 +50,8 @@ export function rowOf(
   for (const [column, value] of Object.entries(event.columns ?? {})) {
     if (cells.has(column) || /[\0?]/.test(column) || column === '')
       throw eventError(
-        `The column ${JSON.stringify(column)} of ${eventOf(key)} is written already, or no name.`,
-        'Name other columns of the table in event.columns.',
+        `Column ${JSON.stringify(column)} of ${eventOf(key)} is already mapped, or is not a valid name.`,
+        'Use event.columns only for additional columns of the table.',
         key,
       );
     cells.set(column, columnParam(value, column, dialect, key));
@@ -63,7 +64,11 @@ function idOf({ id }: NewEvent, { columns, isPreset }: ValidOptions, key: string
   const text = idText(id, key);
   if (!isPreset) return text;
   if (!isUuid(text))
-    throw eventError(`The id of ${eventOf(key)} is no UUID.`, 'Give a UUID, or none: then one is made.', key);
+    throw eventError(
+      `The id of ${eventOf(key)} is not a UUID.`,
+      'Pass a UUID, or omit the id to have one generated.',
+      key,
+    );
   // As Postgres gives it back, so that it is the id that the handler sees.
   return text.toLowerCase();
 }
@@ -77,7 +82,7 @@ export function idText(id: string | undefined, key: string): string {
   if (id === undefined) return v7();
   if (typeof id === 'string' && id !== '' && isStorable(id) && !isLongerThan(id, LONGEST_ID)) return id;
   throw eventError(
-    `The id of ${eventOf(key)} is not a text that can be stored.`,
+    `The id of ${eventOf(key)} is invalid.`,
     `It must be a string of 1 to ${String(LONGEST_ID)} characters, with ${STORABLE}.`,
     key,
   );
@@ -88,8 +93,8 @@ function refuseUnwritten(event: NewEvent, { columns }: ValidOptions, key: string
   for (const field of ['id', 'type', 'payload', 'headers'] as const) {
     if (columns[field] !== null || event[field] === undefined) continue;
     throw eventError(
-      `There is ${field} in ${eventOf(key)}, and options.columns names no column for it.`,
-      `Name one in options.columns.${field}, or leave it out of the event.`,
+      `options.columns has no column for the ${field} of ${eventOf(key)}.`,
+      `Set options.columns.${field}, or remove the field from the event.`,
       key,
     );
   }
@@ -103,8 +108,8 @@ function columnParam(value: ColumnValue, column: string, dialect: Dialect, key: 
     return String(value);
   if (typeof value === 'string' && isStorable(value)) return value;
   throw eventError(
-    `The column ${JSON.stringify(column)} of ${eventOf(key)} can't be written.`,
-    `It must be a string, a finite number, a bigint, a boolean or null; a text with ${STORABLE}.`,
+    `Column ${JSON.stringify(column)} of ${eventOf(key)} has an invalid value.`,
+    `It must be a string, a finite number, a bigint, a boolean or null. A string must have ${STORABLE}.`,
     key,
   );
 }

@@ -56,6 +56,9 @@ export function checkSameColumns(rows: readonly Row[]): void {
   for (const { cells } of others) {
     if (cells.size === first.cells.size && [...cells.keys()].every((column) => first.cells.has(column)))
       continue;
-    throw eventError('The events of one call differ in their columns.', 'Give each the same event.columns.');
+    throw eventError(
+      'The events of one call set different columns.',
+      'Give every event the same names in event.columns.',
+    );
   }
 }

@@ -8,7 +8,7 @@ export function isWellFormed(text: string): boolean {
   return !/\p{Surrogate}/u.test(text);
 }
 
-export const STORABLE = 'no NUL character and no half of a surrogate pair, which a server refuses or changes';
+export const STORABLE = 'no NUL characters or unpaired surrogates';
 
 /** As VARCHAR counts: code points. */
 export function isLongerThan(text: string, characters: number): boolean {

@@ -1,4 +1,4 @@
-/** The two headers of https://www.w3.org/TR/trace-context/, as they came. */
+/** The two W3C trace context headers, as received: https://www.w3.org/TR/trace-context/ */
 export interface GivenTrace {
   readonly traceparent?: string | undefined;
   readonly tracestate?: string | undefined;

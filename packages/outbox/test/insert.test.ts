@@ -229,7 +229,7 @@ describe('wrong calls', () => {
 
   test('a client that is not wrapped, and an event that is none', async () => {
     const client = { query: () => Promise.resolve() };
-    await expect(insertEvent(client as never, event)).rejects.toThrow('Wrap the client or the transaction');
+    await expect(insertEvent(client as never, event)).rejects.toThrow('Wrap your client or transaction');
     expect(await refused(null)).toMatchObject({ code: 'OUTBOX_EVENT' });
   });
 

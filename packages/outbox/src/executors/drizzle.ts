@@ -1,12 +1,16 @@
 import type { Dialect } from '../dialect.js';
 import { inParts, type Executor } from '../executor.js';
 
-/** The slice of a transaction of `drizzle-orm` that is needed. */
+/** The part of a `drizzle-orm` transaction that the executor uses. */
 export interface DrizzleTransaction<Query> {
   execute(query: Query): PromiseLike<unknown>;
 }
 
-/** @param sql the tag `sql` of `drizzle-orm`, which alone can make a statement with values. */
+/**
+ * Wraps a Drizzle transaction.
+ *
+ * @param sql the `sql` template tag of `drizzle-orm`, which is needed to bind parameters.
+ */
 export function drizzleExecutor<Query>(
   tx: DrizzleTransaction<Query>,
   sql: (parts: TemplateStringsArray, ...params: unknown[]) => Query,

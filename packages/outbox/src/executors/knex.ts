@@ -1,12 +1,12 @@
 import type { Dialect } from '../dialect.js';
 import type { Executor } from '../executor.js';
 
-/** The slice of a transaction of `knex` that is needed. */
+/** The part of a `knex` transaction that the executor uses. */
 export interface KnexTransaction {
   raw(sql: string, bindings: never): PromiseLike<unknown>;
 }
 
-/** Knex numbers the values itself. */
+/** Wraps a Knex transaction. */
 export function knexExecutor(trx: KnexTransaction, dialect: Dialect): Executor {
   return { dialect, place: () => '?', run: async (sql, params) => trx.raw(sql, [...params] as never) };
 }

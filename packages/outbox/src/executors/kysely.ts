@@ -1,7 +1,7 @@
 import type { Dialect } from '../dialect.js';
 import type { Executor } from '../executor.js';
 
-/** The slice of a transaction of `kysely` that is needed. */
+/** The part of a `kysely` transaction that the executor uses. */
 export interface KyselyTransaction {
   executeQuery(query: never): Promise<unknown>;
 }

@@ -3,13 +3,13 @@ import type { Executor, Param } from '../executor.js';
 
 type MysqlDialect = Exclude<Dialect, 'postgres'>;
 
-/** The slice of a connection of `mysql2/promise` that is needed. */
+/** The part of a `mysql2/promise` connection that the executor uses. */
 export interface Mysql2Connection {
   query(sql: string): Promise<unknown>;
   execute(sql: string, params: Param[]): Promise<unknown>;
 }
 
-/** The slice of a connection of `mysql2` that is needed. */
+/** The part of a callback-style `mysql2` connection that the executor uses. */
 export interface Mysql2CallbackConnection {
   query(sql: string, done: Done): unknown;
   execute(sql: string, params: Param[], done: Done): unknown;
@@ -18,10 +18,10 @@ export interface Mysql2CallbackConnection {
 type Done = (error: Error | null, result: unknown) => void;
 
 /**
- * By `execute`, which sends the values beside the statement. `query` would write them into it with backslashes, and with the
- * SQL mode NO_BACKSLASH_ESCAPES a quote in a value would end it. What has no values, such as DDL, needs no preparing.
+ * Wraps a `mysql2/promise` connection. Parameters are bound with `execute`, because `query` escapes them with
+ * backslashes, which is unsafe under the SQL mode NO_BACKSLASH_ESCAPES.
  *
- * @param connection the one on which the transaction was begun, not the pool.
+ * @param connection the connection that began the transaction, not the pool.
  */
 export function mysql2Executor(connection: Mysql2Connection, dialect: MysqlDialect = 'mysql'): Executor {
   return {
@@ -31,7 +31,7 @@ export function mysql2Executor(connection: Mysql2Connection, dialect: MysqlDiale
   };
 }
 
-/** The same for a connection of `mysql2` with callbacks. */
+/** Like `mysql2Executor`, for a callback-style `mysql2` connection. */
 export function mysql2CallbackExecutor(
   connection: Mysql2CallbackConnection,
   dialect: MysqlDialect = 'mysql',

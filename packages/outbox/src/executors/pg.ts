@@ -1,11 +1,15 @@
 import type { Executor } from '../executor.js';
 
-/** The slice of a client of `pg` that is needed. */
+/** The part of a `pg` client that the executor uses. */
 export interface PgClient {
   query(sql: string, params: unknown[]): Promise<unknown>;
 }
 
-/** @param client the one on which the transaction was begun, not the pool. */
+/**
+ * Wraps a `pg` client.
+ *
+ * @param client the client that began the transaction, not the pool.
+ */
 export function pgExecutor(client: PgClient): Executor {
   return { dialect: 'postgres', run: (sql, params) => client.query(sql, [...params]) };
 }

@@ -1,13 +1,13 @@
 import type { Dialect } from '../dialect.js';
 import type { Executor } from '../executor.js';
 
-/** The slice of a transaction of Prisma, or of its client, that is needed. */
+/** The part of a Prisma transaction or client that the executor uses. */
 export interface PrismaTransaction {
   $executeRawUnsafe(sql: string, ...params: unknown[]): PromiseLike<unknown>;
   $queryRawUnsafe(sql: string, ...params: unknown[]): PromiseLike<unknown>;
 }
 
-/** "Unsafe" is only that Prisma does not see where the text comes from: the values are parameters all the same. */
+/** Wraps a Prisma transaction. It calls `$executeRawUnsafe`, but all values are bound as parameters. */
 export function prismaExecutor(tx: PrismaTransaction, dialect: Dialect): Executor {
   return {
     dialect,

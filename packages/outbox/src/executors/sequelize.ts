@@ -1,15 +1,15 @@
 import type { Dialect } from '../dialect.js';
 import { inParts, type Executor } from '../executor.js';
 
-/** The slice of an instance of `sequelize` that is needed. */
+/** The part of a `sequelize` instance that the executor uses. */
 export interface SequelizeInstance {
   query(sql: string, options: never): Promise<unknown>;
 }
 
 /**
- * By `bind`, which sends the values beside the statement. `replacements` would write them into it.
+ * Wraps a Sequelize transaction. Parameters are sent with `bind`, not interpolated with `replacements`.
  *
- * @param transaction null for none.
+ * @param transaction the transaction, or null for none.
  */
 export function sequelizeExecutor(
   sequelize: SequelizeInstance,

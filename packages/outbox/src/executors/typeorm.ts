@@ -1,7 +1,7 @@
 import type { Dialect } from '../dialect.js';
 import type { Executor } from '../executor.js';
 
-/** The slice of an `EntityManager` or a `QueryRunner` of `typeorm` that is needed. */
+/** The part of a `typeorm` `EntityManager` or `QueryRunner` that the executor uses. */
 export interface TypeormManager {
   query(sql: string, params: never): Promise<unknown>;
 }
