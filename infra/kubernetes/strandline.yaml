@@ -1,5 +1,5 @@
-# Two processes of the same pipelines: one works, the other stands by and takes over within two seconds of the first one's
-# end. See docs/guides/deploying.md. Before:
+# Two replicas: one owns the pipelines, and the standby takes over within two seconds after it exits.
+# See docs/guides/deploying.md. Create these first:
 #
 #   kubectl create secret generic strandline --from-literal=DATABASE_URL=… --from-literal=REDIS_URL=…
 #   kubectl create configmap strandline --from-file=strandline.config.ts
@@ -13,14 +13,14 @@ spec:
   selector:
     matchLabels: { app.kubernetes.io/name: strandline }
   strategy:
-    # One after the other: while the owner drains, the other one takes over.
+    # Replace one pod at a time, so that the standby takes over from the owner.
     rollingUpdate: { maxUnavailable: 1, maxSurge: 0 }
   template:
     metadata:
       labels: { app.kubernetes.io/name: strandline }
     spec:
       automountServiceAccountToken: false
-      # Longer than drainTimeout (30 s) and what handlers get after their signal has aborted (5 s).
+      # Must exceed drainTimeout (30 s) plus the 5 s that handlers get after their signal aborts.
       terminationGracePeriodSeconds: 45
       securityContext:
         runAsNonRoot: true
@@ -37,20 +37,20 @@ spec:
         - name: strandline
           image: strandline:latest
           ports: [{ name: admin, containerPort: 9464 }]
-          # env('DATABASE_URL') in the config takes the variable; env of NAME_FILE takes a mounted file.
+          # env('DATABASE_URL') in the config reads that variable, or the file named by DATABASE_URL_FILE.
           envFrom: [{ secretRef: { name: strandline } }]
           volumeMounts: [{ name: config, mountPath: /config, readOnly: true }]
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
             capabilities: { drop: [ALL] }
-          # It has started when it works or stands by: a start snapshot counts as work.
+          # Passes once the process is running or on standby. The initial snapshot counts as running.
           startupProbe:
             httpGet: { path: /readyz, port: admin }
             periodSeconds: 5
             failureThreshold: 60
-          # A restart helps only when the process does not answer any more. What stands still although there is work
-          # (/healthz) needs somebody to look, not a restart: alert on it.
+          # A restart helps only when the process stops responding. A stalled pipeline (/healthz) needs an operator,
+          # so alert on it instead.
           livenessProbe:
             httpGet: { path: /livez, port: admin }
             periodSeconds: 10
@@ -62,7 +62,7 @@ spec:
             timeoutSeconds: 5
           resources:
             requests: { cpu: 250m, memory: 256Mi }
-            # Memory is bounded by window.bytes and the handlers; processor time is not limited, which would only delay.
+            # Memory use depends on window.bytes and the handlers. A CPU limit would only add latency.
             limits: { memory: 1Gi }
       volumes:
         - name: config

@@ -67,7 +67,7 @@ tests:
           - exp_labels: { severity: critical, pipeline: shop }
             exp_annotations:
               summary: No process owns the pipeline shop
-              description: Nothing is read, and the log grows. Look at the logs of its processes and at `strandline doctor`.
+              description: No events are delivered, and the log is growing. Check the process logs and run `strandline doctor`.
 
   - name: all processes of a pipeline are gone
     interval: 30s
@@ -118,7 +118,7 @@ tests:
           - exp_labels: { severity: critical, pipeline: shop, instance: a }
             exp_annotations:
               summary: The pipeline shop has stopped with an error on a
-              description: The error has a code and a remedy. `strandline status` and the last line of its log have it.
+              description: Run `strandline status`, or read the end of the process log, for the error code and remedy.
 
   - name: it lags, and an event grows old
     interval: 30s
@@ -176,8 +176,8 @@ tests:
         exp_alerts:
           - exp_labels: { severity: critical, pipeline: shop }
             exp_annotations:
-              summary: Offsets of shop can not be saved
-              description: Work goes on within the window; a crash now delivers all of it again, and the log is not released.
+              summary: The offset of shop cannot be saved
+              description: Delivery continues for one window, then pauses. A crash would redeliver those events. Check the offset store.
 
   - name: the log grows, its end comes near, and the database is away
     interval: 30s
@@ -235,11 +235,11 @@ tests:
           - exp_labels: { severity: warning, pipeline: mail }
             exp_annotations:
               summary: mail has 32 hung handlers
-              description: Their keys hold the log. Set handlerTimeout, and pass ctx.signal to whatever the handler waits for.
+              description: Their keys keep the offset from advancing. Set handlerTimeout, and pass ctx.signal to every call that can block.
       - eval_time: 7m
         alertname: StrandlineNothingSucceeds
         exp_alerts:
           - exp_labels: { severity: critical, pipeline: shop }
             exp_annotations:
               summary: Every event of shop is being parked or skipped
-              description: No handler has succeeded for five minutes. Correct the cause, then run `strandline retry-all`.
+              description: No handler has succeeded for five minutes. Fix the cause, then run `strandline retry-all`.

@@ -1,10 +1,9 @@
-# Alerts about pipelines. What to do for each: docs/reference/observing.md. Durations and limits are a start: set them to what your
-# events may wait.
+# Alert rules for Strandline pipelines; see docs/reference/observing.md. Adjust the durations and thresholds to the delay
+# that your events can tolerate.
 groups:
   - name: strandline
     rules:
-      # Of one pipeline there is one owner among the processes that are scraped. Where all of them are gone nothing says 0:
-      # then it is that there was one within the last six hours.
+      # When all processes are gone, no series reports 0. The second line catches pipelines seen in the last six hours.
       - alert: StrandlineNoOwner
         expr: |
           sum by (pipeline) (strandline_owner) < 1
@@ -13,14 +12,14 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: No process owns the pipeline {{ $labels.pipeline }}
-          description: Nothing is read, and the log grows. Look at the logs of its processes and at `strandline doctor`.
+          description: No events are delivered, and the log is growing. Check the process logs and run `strandline doctor`.
 
       - alert: StrandlineFailed
         expr: max by (pipeline, instance) (strandline_state{state="failed"}) == 1
         labels: { severity: critical }
         annotations:
           summary: The pipeline {{ $labels.pipeline }} has stopped with an error on {{ $labels.instance }}
-          description: The error has a code and a remedy. `strandline status` and the last line of its log have it.
+          description: Run `strandline status`, or read the end of the process log, for the error code and remedy.
 
       - alert: StrandlineLagging
         expr: max by (pipeline) (strandline_lag_seconds) > 60
@@ -28,7 +27,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: The pipeline {{ $labels.pipeline }} is {{ $value | humanizeDuration }} behind
-          description: Handlers are slower than what is written, or one key holds the window.
+          description: Handlers are slower than the writers, or one key is filling the window. Run `strandline status` to see which.
 
       - alert: StrandlineOldEvent
         expr: max by (pipeline) (strandline_oldest_unsettled_age_seconds) > 900
@@ -36,14 +35,14 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: An event of {{ $labels.pipeline }} has waited for {{ $value | humanizeDuration }}
-          description: Its key fails, is stuck or is halted. `strandline status` names it.
+          description: Its key is failing, hung, halted or held. Run `strandline status` to find the key.
 
       - alert: StrandlineStuckKey
         expr: max by (pipeline) (strandline_stuck_age_seconds) > 300
         labels: { severity: warning }
         annotations:
-          summary: A handler of {{ $labels.pipeline }} has not ended for {{ $value | humanizeDuration }}
-          description: Its key waits until it has ended. `strandline status` names it.
+          summary: A handler of {{ $labels.pipeline }} has been running for {{ $value | humanizeDuration }}
+          description: Its key is blocked until the handler returns. Run `strandline status` to find the key.
 
       - alert: StrandlineHungHandlers
         expr: max by (pipeline) (strandline_hung_handlers) > 0
@@ -51,7 +50,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: '{{ $labels.pipeline }} has {{ $value }} hung handlers'
-          description: Their keys hold the log. Set handlerTimeout, and pass ctx.signal to whatever the handler waits for.
+          description: Their keys keep the offset from advancing. Set handlerTimeout, and pass ctx.signal to every call that can block.
 
       - alert: StrandlineBreakerOpen
         expr: max by (pipeline) (strandline_breaker_state{state="open"}) == 1
@@ -70,22 +69,22 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: Every event of {{ $labels.pipeline }} is being parked or skipped
-          description: No handler has succeeded for five minutes. Correct the cause, then run `strandline retry-all`.
+          description: No handler has succeeded for five minutes. Fix the cause, then run `strandline retry-all`.
 
       - alert: StrandlineFailingKey
         expr: max by (pipeline) (strandline_failing_age_seconds) > 600
         labels: { severity: warning }
         annotations:
           summary: An event of {{ $labels.pipeline }} has been failing for {{ $value | humanizeDuration }}
-          description: It is tried again, or its key is halted. `strandline status` names key and error.
+          description: The event is being retried, or its key is halted. Run `strandline status` for the key and the error.
 
       - alert: StrandlineHaltedKeys
         expr: max by (pipeline) (strandline_keys{state=~"halted|full"}) > 0
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: Keys of {{ $labels.pipeline }} hold their place in the log
-          description: They failed for good without a dead-letter table, or it has no room. The log can't be released.
+          summary: Halted keys keep the offset of {{ $labels.pipeline }} from advancing
+          description: They failed permanently, and the dead-letter table is full or not configured. Fix the cause, then run `strandline retry-all`.
 
       - alert: StrandlineParkedKeys
         expr: max by (pipeline) (strandline_parked_keys) > 0
@@ -93,7 +92,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: '{{ $labels.pipeline }} has {{ $value }} parked keys'
-          description: Their events wait in the dead-letter table. `strandline dead-letters list` shows why.
+          description: Their events are waiting in the dead-letter table. Run `strandline dead-letters list` for the errors.
 
       - alert: StrandlineCommitsFailing
         expr: |
@@ -103,18 +102,18 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: Offsets of {{ $labels.pipeline }} can not be saved
-          description: Work goes on within the window; a crash now delivers all of it again, and the log is not released.
+          summary: The offset of {{ $labels.pipeline }} cannot be saved
+          description: Delivery continues for one window, then pauses. A crash would redeliver those events. Check the offset store.
 
       - alert: StrandlineLettersUnavailable
         expr: min by (pipeline) (strandline_letters_available) == 0
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: The dead-letter table of {{ $labels.pipeline }} does not answer
-          description: Keys that need it hold their events, and the window fills up.
+          summary: The dead-letter table of {{ $labels.pipeline }} is unreachable
+          description: Keys that need it are blocked, and the window will fill up. Check that database and the network.
 
-      # Postgres keeps its log for the slot until the disk is full, or gives the slot up at a limit.
+      # Postgres keeps its log for the slot until the disk is full, or invalidates the slot at max_slot_wal_keep_size.
       - alert: StrandlineSlotGrows
         expr: |
           max by (pipeline) (strandline_log_retained_bytes) > 10e9
@@ -122,10 +121,10 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: The server keeps {{ $value | humanize1024 }}B of log for {{ $labels.pipeline }}, and more by the minute
-          description: On Postgres what holds the slot is in `strandline status`. On MySQL it is all binlogs together.
+          summary: The server retains {{ $value | humanize1024 }}B of log for {{ $labels.pipeline }}, and it is growing
+          description: On Postgres, run `strandline status` to see what holds the slot back. On MySQL, this is the size of all binlogs.
 
-      # A server that has little log, or a small limit, is always near: what counts is that more is needed than is left.
+      # A small log or a low limit is always within 1 GB, so the margin must also be under half of the retained log.
       - alert: StrandlinePurgeNear
         expr: |
           min by (pipeline) (strandline_log_purge_distance_bytes) < 1e9
@@ -135,7 +134,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: The server is {{ $value | humanize1024 }}B from removing log that {{ $labels.pipeline }} needs
-          description: Raise max_slot_wal_keep_size or binlog_expire_logs_seconds now, then see why it is behind.
+          description: Raise max_slot_wal_keep_size or binlog_expire_logs_seconds now, then run `strandline status` to see why the pipeline is behind.
 
       - alert: StrandlineSourceAway
         expr: max by (pipeline) (strandline_source_connected) == 0
@@ -143,13 +142,13 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: '{{ $labels.pipeline }} has no connection to its database'
-          description: It tries again by itself. Look at the server and the network.
+          description: The pipeline keeps reconnecting. Check the database server and the network.
 
-      # Those of the log's growth and end, and of parked keys, go by what the servers say: without an answer they say what it was.
+      # The alerts on log size and parked keys use polled values, which keep their last value while a server is unreachable.
       - alert: StrandlineServersUnseen
         expr: min by (pipeline) (strandline_server_look_age_seconds) > 300
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: The servers of {{ $labels.pipeline }} have not answered for {{ $value | humanizeDuration }}
-          description: What is told of log and dead letters is as old. `strandline doctor` says what is wrong.
+          summary: The servers of {{ $labels.pipeline }} have not responded for {{ $value | humanizeDuration }}
+          description: The metrics for log size and dead letters are stale. Run `strandline doctor`.

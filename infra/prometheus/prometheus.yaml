@@ -1,4 +1,4 @@
-# Scrapes what answers to /metrics on port 9464 of this machine: strandline run --admin 9464, or npm start -- --keep.
+# Scrapes /metrics on local port 9464, as served by strandline run --admin 9464, or npm start -- --keep.
 global:
   scrape_interval: 15s
   evaluation_interval: 15s

@@ -36,7 +36,7 @@ export const DELIVERY: readonly Instrument[] = [
     kind: 'gauge',
     unit: '1',
     labels: [],
-    help: '1 while all keys wait because the destination has asked for it, as with a 429 and Retry-After',
+    help: '1 while all keys wait because the destination asked for a pause, as with 429 and Retry-After',
     read: owned((look) => (typeof statusOf(look).breaker?.throttledUntil === 'string' ? 1 : 0)),
   },
   {

@@ -2,7 +2,7 @@ import { StrandlineError } from '@strandline/core';
 
 /** Every code that this package raises. */
 export type MetricsErrorCode =
-  /** Wrong options. */
+  /** Invalid options. */
   'METRICS_CONFIG';
 
 export class MetricsError extends StrandlineError<MetricsErrorCode> {

@@ -21,7 +21,7 @@ export const HANDLER_DURATION: HistogramSpec = {
   unit: 's',
   labels: ['kind'],
   buckets: BUCKETS,
-  help: 'How long calls of handlers took, however they ended: of each call, up to two that start in one millisecond',
+  help: 'Duration of handler calls, whatever their outcome. Sampled: at most two calls per millisecond',
 };
 
 export const COMMIT_TO_HANDLER: HistogramSpec = {
@@ -29,7 +29,7 @@ export const COMMIT_TO_HANDLER: HistogramSpec = {
   unit: 's',
   labels: [],
   buckets: BUCKETS,
-  help: 'Time from the commit of an event to the first call of its handler, by two clocks: of the same calls',
+  help: 'Time from the commit of an event to its first handler call. Sampled; subject to clock skew',
 };
 
 export const COMMIT_DURATION: HistogramSpec = {
@@ -37,7 +37,7 @@ export const COMMIT_DURATION: HistogramSpec = {
   unit: 's',
   labels: [],
   buckets: BUCKETS,
-  help: 'How long commits of the offset took, also those that failed',
+  help: 'Duration of offset commits, including failed ones',
 };
 
 export const HISTOGRAMS: readonly HistogramSpec[] = [HANDLER_DURATION, COMMIT_TO_HANDLER, COMMIT_DURATION];

@@ -33,7 +33,7 @@ const COUNTERS: readonly Instrument[] = [
     kind: 'counter',
     unit: EVENTS,
     labels: [],
-    help: 'Events that the log has brought and that were not settled before',
+    help: 'Events read from the log, excluding those already settled',
     read: ({ totals }) => one(totals.admitted),
   },
   {
@@ -49,7 +49,7 @@ const COUNTERS: readonly Instrument[] = [
     kind: 'counter',
     unit: EVENTS,
     labels: [],
-    help: 'Events that the log has brought again and that were known to be settled',
+    help: 'Events read again from the log and dropped because they were already settled',
     read: ({ totals }) => one(totals.duplicates),
   },
   {
@@ -57,7 +57,7 @@ const COUNTERS: readonly Instrument[] = [
     kind: 'counter',
     unit: '{call}',
     labels: ['outcome'],
-    help: 'Calls of handlers that failed: to be tried again (retry), or for good (exhausted)',
+    help: 'Failed handler calls, by whether the event will be retried (retry) or not (exhausted)',
     read: ({ totals }) => each('outcome', { retry: totals.retries, exhausted: totals.exhausted }),
   },
   {
@@ -65,7 +65,7 @@ const COUNTERS: readonly Instrument[] = [
     kind: 'counter',
     unit: '{call}',
     labels: [],
-    help: 'Calls of handlers that took longer than handlerTimeout',
+    help: 'Handler calls that exceeded handlerTimeout',
     read: ({ totals }) => one(totals.timeouts),
   },
   {
@@ -73,7 +73,7 @@ const COUNTERS: readonly Instrument[] = [
     kind: 'counter',
     unit: EVENTS,
     labels: ['reason'],
-    help: 'Events that were stored in the dead-letter table',
+    help: 'Events stored in the dead-letter table',
     read: ({ totals }) => each('reason', totals.lettersStored),
   },
   {
@@ -81,7 +81,7 @@ const COUNTERS: readonly Instrument[] = [
     kind: 'counter',
     unit: EVENTS,
     labels: [],
-    help: 'Letters of released keys that were handled',
+    help: 'Dead letters handled successfully after their key was released',
     read: ({ totals }) => one(totals.lettersHandled),
   },
   {
@@ -89,7 +89,7 @@ const COUNTERS: readonly Instrument[] = [
     kind: 'counter',
     unit: '{commit}',
     labels: ['outcome'],
-    help: 'Commits of the offset',
+    help: 'Offset commits',
     read: ({ totals }) => each('outcome', totals.commits),
   },
   {
@@ -97,7 +97,7 @@ const COUNTERS: readonly Instrument[] = [
     kind: 'counter',
     unit: 's',
     labels: ['reason'],
-    help: 'Time in which the log was not read on',
+    help: 'Time during which reading the log was paused',
     read: ({ totals }) => each('reason', totals.paused),
   },
   {
@@ -105,7 +105,7 @@ const COUNTERS: readonly Instrument[] = [
     kind: 'counter',
     unit: '{change}',
     labels: ['outcome'],
-    help: 'Terms of ownership that began here (gained), and those that another process ended (lost)',
+    help: 'Times this process gained ownership, or lost it to another process',
     read: ({ totals }) => each('outcome', { gained: totals.ownershipsGained, lost: totals.ownershipsLost }),
   },
   {
@@ -113,7 +113,7 @@ const COUNTERS: readonly Instrument[] = [
     kind: 'counter',
     unit: '{connection}',
     labels: [],
-    help: 'How often the source has connected to its server again',
+    help: 'Times the source reconnected to its server',
     read: ({ totals }) => one(totals.reconnects),
   },
 ];
@@ -124,7 +124,7 @@ const GAUGES: readonly Instrument[] = [
     kind: 'gauge',
     unit: '1',
     labels: ['state'],
-    help: '1 for what the pipeline is doing in this process, 0 for the rest',
+    help: '1 for the current state of the pipeline in this process, 0 for the others',
     read: ({ status }) =>
       STATES.map((state) => ({ labels: { state }, value: status.state === state ? 1 : 0 })),
   },
@@ -133,7 +133,7 @@ const GAUGES: readonly Instrument[] = [
     kind: 'gauge',
     unit: '1',
     labels: [],
-    help: '1 where this process owns the log, 0 elsewhere',
+    help: '1 if this process owns the log, otherwise 0',
     read: (look) => flag(isOwner(look)),
   },
   {
@@ -141,7 +141,7 @@ const GAUGES: readonly Instrument[] = [
     kind: 'gauge',
     unit: '1',
     labels: [],
-    help: 'Epoch of the last term of ownership of this process',
+    help: 'Epoch of the most recent ownership session of this process',
     read: ({ status }) => one(status.epoch),
   },
   {
@@ -149,7 +149,7 @@ const GAUGES: readonly Instrument[] = [
     kind: 'gauge',
     unit: EVENTS,
     labels: [],
-    help: 'Events that are read and not settled; there are more where strandline_lag_is_minimum is 1',
+    help: 'Events read but not settled. A lower bound on the lag while strandline_lag_is_minimum is 1',
     read: owned(({ status }) => status.unsettled),
   },
   {
@@ -157,7 +157,7 @@ const GAUGES: readonly Instrument[] = [
     kind: 'gauge',
     unit: '1',
     labels: [],
-    help: '1 where the log is not read to its end: its reading is paused, its snapshot goes on, or it is out of reach',
+    help: '1 while unread events may exist: reading is paused, a snapshot is running, or the source is unreachable',
     read: (look) => (isOwner(look) ? flag(isBehind(look)) : []),
   },
   {
@@ -165,7 +165,7 @@ const GAUGES: readonly Instrument[] = [
     kind: 'gauge',
     unit: 'By',
     labels: [],
-    help: 'Bytes of log that are not read',
+    help: 'Bytes of log not yet read',
     read: owned(({ status }) => status.source?.lagBytes),
   },
   {
@@ -173,7 +173,7 @@ const GAUGES: readonly Instrument[] = [
     kind: 'gauge',
     unit: EVENTS,
     labels: [],
-    help: 'Records of the log that are not read, where the log counts records and no bytes',
+    help: 'Records not yet read, for logs that count records instead of bytes (Kafka)',
     read: owned(({ status }) => status.source?.lagEvents),
   },
   {
@@ -181,7 +181,7 @@ const GAUGES: readonly Instrument[] = [
     kind: 'gauge',
     unit: 's',
     labels: [],
-    help: 'Time since the commit of what is to be settled next; 0 when nothing is known to wait',
+    help: 'Time since the commit of the next event to settle; 0 if no event is known to be pending',
     read: owned(lagSeconds),
   },
   {
@@ -189,7 +189,7 @@ const GAUGES: readonly Instrument[] = [
     kind: 'gauge',
     unit: 's',
     labels: [],
-    help: 'Time since the commit of the oldest event that is read and not settled; 0 when there is none',
+    help: 'Time since the commit of the oldest event read but not settled; 0 if there is none',
     read: owned(({ status, wall }) => since(status.oldestCommit, wall) ?? 0),
   },
   {
@@ -197,7 +197,7 @@ const GAUGES: readonly Instrument[] = [
     kind: 'gauge',
     unit: 's',
     labels: [],
-    help: 'Time since the commit before which everything is settled; it grows while the outbox is idle, too',
+    help: 'Time since the commit up to which everything is settled. Also grows while the outbox is idle',
     read: owned(({ status, wall }) => since(status.settledBefore, wall)),
   },
   {
@@ -205,7 +205,7 @@ const GAUGES: readonly Instrument[] = [
     kind: 'gauge',
     unit: EVENTS,
     labels: [],
-    help: 'Events that are settled and not saved: a crash now would deliver them again',
+    help: 'Events settled but not yet saved in the offset. A crash would redeliver them',
     read: owned(({ status }) => status.unsaved),
   },
   {
@@ -213,7 +213,7 @@ const GAUGES: readonly Instrument[] = [
     kind: 'gauge',
     unit: EVENTS,
     labels: [],
-    help: 'Events that the window allows to be read and not settled',
+    help: 'Maximum number of unsettled events (the window)',
     read: ({ status }) => one(status.window.events),
   },
   {
@@ -221,7 +221,7 @@ const GAUGES: readonly Instrument[] = [
     kind: 'gauge',
     unit: 'By',
     labels: [],
-    help: 'Bytes of events that the window allows to be read and not settled',
+    help: 'Maximum size of unsettled events (the window)',
     read: ({ status }) => one(status.window.bytes),
   },
   {
@@ -229,7 +229,7 @@ const GAUGES: readonly Instrument[] = [
     kind: 'gauge',
     unit: 'By',
     labels: [],
-    help: 'Bytes of events that are read and not settled',
+    help: 'Size of the events read but not settled',
     read: owned(({ status }) => status.bytes),
   },
   {
@@ -237,7 +237,7 @@ const GAUGES: readonly Instrument[] = [
     kind: 'gauge',
     unit: '1',
     labels: [],
-    help: 'How much of the window is in use, of its events or of its bytes, whichever is more; a little over 1 can be',
+    help: 'Share of the window in use, by events or bytes, whichever is higher. Can slightly exceed 1',
     read: owned(({ status: { unsettled, bytes, window } }) =>
       Math.max(unsettled / window.events, bytes / window.bytes),
     ),
@@ -247,7 +247,7 @@ const GAUGES: readonly Instrument[] = [
     kind: 'gauge',
     unit: '1',
     labels: [],
-    help: '1 while the log is not read on',
+    help: '1 while reading the log is paused',
     read: ({ status }) => flag(status.paused !== null),
   },
   {
@@ -255,7 +255,7 @@ const GAUGES: readonly Instrument[] = [
     kind: 'gauge',
     unit: '{key}',
     labels: ['state'],
-    help: 'Keys by what they are doing; live ones are all that have events here',
+    help: 'Keys by state. live counts every key with events in memory',
     read: (look) => {
       if (!isOwner(look)) return [];
       const { strands: live, running, stuck, backoff, exhausted, halted, held, parked } = look.status;
@@ -279,7 +279,7 @@ const GAUGES: readonly Instrument[] = [
     kind: 'gauge',
     unit: 's',
     labels: [],
-    help: 'How long the handler has run that takes longest beyond handlerTimeout; 0 when none does',
+    help: 'Running time of the longest handler call that has exceeded handlerTimeout; 0 if there is none',
     // There may be as many as run at once: too many for the arguments of a call.
     read: owned(({ status }) => status.stuckTurns.reduce((most, { age }) => Math.max(most, age), 0) / 1_000),
   },
@@ -288,7 +288,7 @@ const GAUGES: readonly Instrument[] = [
     kind: 'gauge',
     unit: 's',
     labels: [],
-    help: 'Time since the first failure of the head that fails longest; 0 when none fails',
+    help: 'Time since the first failure of the longest-failing event; 0 if no event is failing',
     read: owned(({ details }) => details.failing[0]?.age ?? 0),
   },
   {
@@ -305,7 +305,7 @@ const GAUGES: readonly Instrument[] = [
     kind: 'gauge',
     unit: '1',
     labels: [],
-    help: '1 while commits reach the offset store',
+    help: '1 while offset commits succeed',
     read: (look) => (isOwner(look) ? flag(look.status.offsetsAvailable) : []),
   },
   {
@@ -313,7 +313,7 @@ const GAUGES: readonly Instrument[] = [
     kind: 'gauge',
     unit: '1',
     labels: [],
-    help: '1 while the dead-letter table answers',
+    help: '1 while the dead-letter table is reachable',
     read: (look) => (isOwner(look) ? flag(look.status.lettersAvailable) : []),
   },
   {
@@ -321,7 +321,7 @@ const GAUGES: readonly Instrument[] = [
     kind: 'gauge',
     unit: EVENTS,
     labels: ['state'],
-    help: 'Events in the dead-letter table: those that wait for their key, and those that were skipped',
+    help: 'Waiting and skipped events in the dead-letter table',
     read: ({ server }) => {
       const letters = server?.letters ?? null;
       if (letters === null) return [];
@@ -334,7 +334,7 @@ const GAUGES: readonly Instrument[] = [
     kind: 'gauge',
     unit: '{key}',
     labels: [],
-    help: 'Keys that have letters waiting in the dead-letter table',
+    help: 'Keys with events waiting in the dead-letter table',
     read: ({ server }) => one(server?.letters?.keys),
   },
   {
@@ -342,7 +342,7 @@ const GAUGES: readonly Instrument[] = [
     kind: 'gauge',
     unit: 'By',
     labels: [],
-    help: 'Bytes of log that the server keeps for the slot (Postgres), or has in all binlogs (MySQL, MariaDB)',
+    help: 'Bytes of log retained for the slot (Postgres), or in all binlogs (MySQL, MariaDB)',
     read: ({ server }) => one(server?.retainedBytes),
   },
   {
@@ -350,7 +350,9 @@ const GAUGES: readonly Instrument[] = [
     kind: 'gauge',
     unit: 'By',
     labels: [],
-    help: 'Bytes that the server may still write until it gives up the slot (Postgres, where a limit is set), or may remove until it comes to what is not settled (MySQL, MariaDB)',
+    help:
+      'Bytes the server can still write before it invalidates the slot (Postgres with a limit), or purge before it ' +
+      'reaches unsettled events (MySQL, MariaDB)',
     read: ({ server }) => one(server?.purgeDistance),
   },
   {
@@ -358,7 +360,9 @@ const GAUGES: readonly Instrument[] = [
     kind: 'gauge',
     unit: 's',
     labels: [],
-    help: 'Time since server and dead-letter table have last answered, of the two the longer; they are asked at most every 15 seconds',
+    help:
+      'Age of the figures polled from the source server and the dead-letter table, whichever is older. Polled at most ' +
+      'every 15 seconds',
     read: ({ server, now }) => one(server === null ? null : (now - server.at) / 1_000),
   },
 ];

@@ -13,20 +13,20 @@ import { Looks } from './look.js';
 import { parseOpenTelemetryOptions } from './options.js';
 
 export interface OpenTelemetryMetricsOptions {
-  /** Each is told apart by its name: the attribute `pipeline`. */
+  /** The pipelines to measure. Each name becomes the attribute `pipeline`. */
   readonly pipelines: readonly Pipeline[];
-  /** Of your MeterProvider, such as `metrics.getMeter('shop')`. */
+  /** A meter from your MeterProvider, such as `metrics.getMeter('shop')`. */
   readonly meter: Meter;
 }
 
 export interface OpenTelemetryMetrics {
-  /** Listens and is read no longer. Idempotent. */
+  /** Stops recording and observing. Safe to call more than once. */
   close(): void;
 }
 
 /**
- * The metrics of `prometheusMetrics`, by the same names and labels, as instruments of OpenTelemetry. Throws
- * `METRICS_CONFIG`.
+ * Exposes the metrics of `prometheusMetrics` as OpenTelemetry instruments, with the same names and labels. Throws
+ * `METRICS_CONFIG` for invalid options.
  */
 export function openTelemetryMetrics(options: OpenTelemetryMetricsOptions): OpenTelemetryMetrics {
   const { pipelines, meter } = parseOpenTelemetryOptions(options);

@@ -16,23 +16,22 @@ function having<T>(methods: readonly string[], rule: string): z.ZodType<T> {
 }
 
 const pipelines = z
-  .array(having<Pipeline>(['status', 'totals', 'details'], 'must be a pipeline of definePipeline({ … })'))
-  .min(1, 'must have a pipeline')
-  .refine(
-    (list) => new Set(list.map(({ name }) => name)).size === list.length,
-    'must have a name each: it is their label',
-  );
+  .array(
+    having<Pipeline>(['status', 'totals', 'details'], 'must be a pipeline returned by definePipeline({ … })'),
+  )
+  .min(1, 'must contain at least one pipeline')
+  .refine((list) => new Set(list.map(({ name }) => name)).size === list.length, 'must have unique names');
 
 const prometheusSchema = z.strictObject({
   pipelines,
-  registry: having<Registry>(['registerMetric', 'metrics'], 'must be a Registry of prom-client').optional(),
+  registry: having<Registry>(['registerMetric', 'metrics'], 'must be a prom-client Registry').optional(),
 });
 
 const openTelemetrySchema = z.strictObject({
   pipelines,
   meter: having<Meter>(
     ['createHistogram', 'createObservableGauge', 'addBatchObservableCallback'],
-    'must be a Meter of OpenTelemetry',
+    'must be an OpenTelemetry Meter',
   ),
 });
 

@@ -14,23 +14,23 @@ import { Looks } from './look.js';
 import { parsePrometheusOptions } from './options.js';
 
 export interface PrometheusMetricsOptions {
-  /** Each is told apart by its name: the label `pipeline`. */
+  /** The pipelines to measure. Each name becomes the label `pipeline`. */
   readonly pipelines: readonly Pipeline[];
-  /** Where the metrics are registered. Default: a registry of their own. */
+  /** The registry to add the metrics to. Default: a new registry. */
   readonly registry?: Registry;
 }
 
 export interface PrometheusMetrics {
   readonly registry: Registry;
-  /** What is answered to a scrape: all metrics of the registry. Waits for no server. */
+  /** Renders all metrics of the registry for a scrape. Never waits for a database. */
   render(): Promise<{ readonly contentType: string; readonly body: string }>;
-  /** Listens no longer, and takes the metrics out of the registry. Idempotent. */
+  /** Stops recording and removes the metrics from the registry. Safe to call more than once. */
   close(): void;
 }
 
 /**
- * Metrics of pipelines by prom-client. Most are read from the pipelines when somebody scrapes; define them before the
- * pipelines start, for times are recorded from now on. Throws `METRICS_CONFIG`.
+ * Exposes pipeline metrics through prom-client. Most values are read at scrape time. Call it before starting the
+ * pipelines, so that the histograms record every duration. Throws `METRICS_CONFIG` for invalid options.
  */
 export function prometheusMetrics(options: PrometheusMetricsOptions): PrometheusMetrics {
   const { pipelines, registry = new Registry() } = parsePrometheusOptions(options);

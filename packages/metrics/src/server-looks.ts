@@ -76,7 +76,7 @@ export class ServerLooks {
       withDeadline(
         LOOK_WITHIN,
         unlessAborted(this.#letters(), this.#closing.signal),
-        () => new Error('the dead-letter table has not answered in time'),
+        () => new Error('the dead-letter table did not respond in time'),
       ),
     ]);
     if (log.status === 'fulfilled') this.#logAt = this.#now();

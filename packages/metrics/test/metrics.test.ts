@@ -171,10 +171,10 @@ describe('metrics for Prometheus', () => {
 
   it.each([
     [{}, 'pipelines is missing'],
-    [{ pipelines: [] }, 'must have a pipeline'],
+    [{ pipelines: [] }, 'at least one pipeline'],
     [{ pipelines: [{}] }, 'must be a pipeline'],
-    [{ pipelines: [new Shop().pipeline, new Shop().pipeline] }, 'a name each'],
-    [{ pipelines: [new Shop().pipeline], registry: {} }, 'must be a Registry'],
+    [{ pipelines: [new Shop().pipeline, new Shop().pipeline] }, 'unique names'],
+    [{ pipelines: [new Shop().pipeline], registry: {} }, 'must be a prom-client Registry'],
     [{ pipelines: [new Shop().pipeline], port: 9_464 }, 'port'],
   ])('are not made of %j', (options, rule) => {
     expect(() => prometheusMetrics(options as never)).toThrow(

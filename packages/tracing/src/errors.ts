@@ -2,7 +2,7 @@ import { StrandlineError } from '@strandline/core';
 
 /** Every code that this package raises. */
 export type TracingErrorCode =
-  /** Wrong options. */
+  /** Invalid options. */
   'TRACING_CONFIG';
 
 export class TracingError extends StrandlineError<TracingErrorCode> {

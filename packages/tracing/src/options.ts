@@ -5,31 +5,31 @@ import { z } from 'zod';
 import { TracingError } from './errors.js';
 
 export interface TracingOptions {
-  /** Whose turns are traced. Default: those of all pipelines of the process. */
+  /** The pipelines to trace. Default: all pipelines in the process. */
   readonly pipelines?: readonly Pipeline[];
-  /** Default: the tracer `strandline` of the registered provider. */
+  /** Default: the tracer named `strandline` from the registered provider. */
   readonly tracer?: Tracer;
   /**
-   * Which share of the events is traced, 0 to 1; default all. It is drawn at the first attempt, before a span is made:
-   * a sampler of the SDK can leave out more of them, but is asked for each span that was made.
+   * The share of events to trace, from 0 to 1. Default 1. It is applied at the first attempt, before a span is created,
+   * so it costs less than an SDK sampler, which can drop more.
    */
   readonly ratio?: number;
   /**
-   * What the span of an event is to the trace of who has written it (`traceparent` in the event's headers, or in a
-   * mapped column of that name): `link` (default) begins a trace of its own that has a link there; `parent` goes on with
-   * that trace, and then its decision to sample counts instead of `ratio`. A batch always has links.
+   * How an event's span relates to the producer's trace (`traceparent` in the event's headers, or a mapped column of
+   * that name). `link` (default) starts a new trace with a link to it. `parent` continues it, and follows its sampling
+   * decision instead of `ratio`. Batches always use links.
    */
   readonly producer?: 'link' | 'parent';
   /**
-   * Whether the handler's own spans are left out, too, where its event is not traced. By default each begins a trace,
-   * if the sampler of the SDK lets it. To leave them out costs every such call about a third of a microsecond.
+   * Also drops the handler's own spans when its event is not traced. By default each of them starts a new trace,
+   * subject to the SDK's sampler. Costs about a third of a microsecond per untraced call.
    */
   readonly suppress?: boolean;
-  /** Further attributes of an event's span: what you choose leaves the process. A key, for instance. */
+  /** Returns additional span attributes, such as the key. Whatever it returns is exported. */
   attributes?(event: OutboxEvent): Attributes;
   /**
-   * Spans of events that failed and wait for their next attempt, at most; default 1,000. Beyond that the oldest ends
-   * early, with the outcome `retry`, and the event's later attempts are not traced.
+   * The maximum number of open spans for events that are waiting for a retry. Default 1,000. Beyond that, the oldest
+   * span ends early with the outcome `retry`, and the later attempts of its event are not traced.
    */
   readonly waiting?: number;
 }
@@ -45,9 +45,11 @@ export interface TracingConfig {
 }
 
 const schema = z.strictObject({
-  pipelines: z.array(z.custom<Pipeline>(isNamed, 'must be a pipeline of definePipeline({ … })')).optional(),
+  pipelines: z
+    .array(z.custom<Pipeline>(isNamed, 'must be a pipeline returned by definePipeline({ … })'))
+    .optional(),
   tracer: z
-    .custom<Tracer>((value) => hasMethod(value, 'startSpan'), 'must be a Tracer of OpenTelemetry')
+    .custom<Tracer>((value) => hasMethod(value, 'startSpan'), 'must be an OpenTelemetry Tracer')
     .optional(),
   ratio: z.number().min(0).max(1).default(1),
   producer: z.enum(['link', 'parent']).default('link'),

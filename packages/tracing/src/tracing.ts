@@ -19,13 +19,14 @@ import { producerOf } from './producer-context.js';
 import { WaitingSpans, type OpenSpan } from './waiting-spans.js';
 
 export interface Tracing {
-  /** Listens no longer, and ends the spans of events that wait for their next attempt. Idempotent. */
+  /** Stops tracing, and ends the spans of events that are waiting for a retry. Safe to call more than once. */
   close(): void;
 }
 
 /**
- * A consumer span for each event, from its first attempt to its end, with its attempts as span events; the handler runs
- * inside of it. Register the tracer provider and its context manager first. Throws `TRACING_CONFIG`.
+ * Creates one consumer span per event, covering all its attempts, each of which is a span event. The handler runs
+ * inside the span. Register the tracer provider and its context manager first. Throws `TRACING_CONFIG` for invalid
+ * options.
  */
 export function tracing(options: TracingOptions = {}): Tracing {
   const tracer = new TurnTracer(parseTracingOptions(options));
@@ -132,7 +133,7 @@ class TurnTracer {
     try {
       return this.#config.attributes?.(event) ?? {};
     } catch (error) {
-      diag.error('strandline: the attributes of a span can not be made', error);
+      diag.error('strandline: the attributes function of tracing() threw', error);
       return {};
     }
   }
