@@ -30,7 +30,7 @@ export function requireNode(major, minor) {
 export async function install() {
   const installedAt = modifiedAt(installed);
   if (installedAt !== undefined && installedAt >= modifiedAt(lockFile)) return;
-  say('Installing dependencies; this takes a minute or two, once …');
+  say('Installing dependencies (first run only; this takes a minute or two) …');
   // `ci` begins by removing node_modules, which is the right thing only when there is nothing in it to keep.
   await run(...npm(installedAt === undefined ? 'ci' : 'install', '--no-audit', '--no-fund'));
   const now = new Date();
@@ -72,7 +72,7 @@ async function run(command, ...args) {
   stopListening();
   if (code === 0) return;
   process.stderr.write(Buffer.concat(output));
-  say(`That failed: ${[command, ...args].join(' ')}`);
+  say(`Command failed: ${[command, ...args].join(' ')}`);
   process.exit(code ?? 1);
 }
 

@@ -33,7 +33,7 @@ const PICTURES = [
   { name: 'phone', at: OVERVIEW, viewport: { width: 360, height: 740 } },
 ];
 
-say(`A shop runs for ${String(RUN / 1_000)} seconds …`);
+say(`Running the demo shop for ${String(RUN / 1_000)} seconds …`);
 const startedAt = Date.now();
 await mkdir(FOLDER, { recursive: true });
 await using(openShop(), async (shop) => {
@@ -45,7 +45,7 @@ await using(openShop(), async (shop) => {
     }
   });
 });
-say(`The pictures are in ${path.relative(root, FOLDER)}.`);
+say(`Saved the screenshots in ${path.relative(root, FOLDER)}.`);
 
 async function take({ name, at, first }, { page, faults }) {
   await page.addInitScript(shiftClock, NIGHT - startedAt);
@@ -59,7 +59,7 @@ async function take({ name, at, first }, { page, faults }) {
   const picture = await page.screenshot({ scale: 'css' });
   await writeFile(path.join(FOLDER, `${name}.png`), picture);
   const wrong = await faults.all();
-  if (wrong.length > 0) throw new Error(`The console has faults at ${at}:\n${wrong.join('\n')}`);
+  if (wrong.length > 0) throw new Error(`The console reported errors at ${at}:\n${wrong.join('\n')}`);
   say(`${name}.png, ${String(Math.round(picture.length / 1_000))} kB`);
 }
 

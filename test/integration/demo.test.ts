@@ -44,6 +44,6 @@ describe.runIf(process.platform === 'linux')('the demo', () => {
   test('wrong arguments are answered with the usage and exit code 2', async () => {
     run = new DemoRun('--seconds', 'soon');
     expect(await run.exit()).toBe(2);
-    expect(run.stderr).toContain('--seconds is soon; it must be a number from 4 to 3600.');
+    expect(run.stderr).toContain('--seconds must be a number from 4 to 3600 (got soon).');
   });
 });

@@ -43,7 +43,7 @@ export function parseArguments(args: readonly string[]): DemoArguments {
   const seconds = Number(values.seconds);
   if (!(seconds >= MIN_SECONDS && seconds <= MAX_SECONDS)) {
     throw new UsageError(
-      `--seconds is ${values.seconds}; it must be a number from ${String(MIN_SECONDS)} to ${String(MAX_SECONDS)}.`,
+      `--seconds must be a number from ${String(MIN_SECONDS)} to ${String(MAX_SECONDS)} (got ${values.seconds}).`,
     );
   }
   const { kafka, json, keep, help } = values;
@@ -51,8 +51,7 @@ export function parseArguments(args: readonly string[]): DemoArguments {
 }
 
 function databaseOf({ mysql, mariadb }: { mysql: boolean; mariadb: boolean }): DatabaseName {
-  if (mysql && mariadb)
-    throw new UsageError('--mysql and --mariadb are both given; the shop is on one of them.');
+  if (mysql && mariadb) throw new UsageError('--mysql and --mariadb cannot be used together.');
   if (mysql) return 'mysql';
   return mariadb ? 'mariadb' : 'postgres';
 }

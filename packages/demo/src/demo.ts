@@ -30,7 +30,7 @@ export async function runDemo(args: DemoArguments, view: View, interrupt: AbortS
   const pipeline = ['shop', process.pid, Date.now()].join('-');
   await using offsets = new OffsetsPlace(pipeline, process.env['REDIS_URL'], directory.path);
   const log = path.join(directory.path, LOG_FILE);
-  view.say(`Starting Strandline; it keeps its offsets in ${offsets.name} …`);
+  view.say(`Starting Strandline, with offsets in ${offsets.name} …`);
   const { redisUrl, directory: offsetsDirectory } = offsets;
   const setting = { database: args.database, url, pipeline, redisUrl, offsetsDirectory };
   await using strandline = new StrandlineUnderFire(castOf(setting, topic), log);

@@ -27,7 +27,7 @@ export function interruptSignal(): AbortSignal {
     });
   }
   watchParent(() => {
-    interrupt.abort(new Interrupted('The process that started the demo is gone.', 1));
+    interrupt.abort(new Interrupted('The process that started the demo has exited.', 1));
   });
   return interrupt.signal;
 }

@@ -56,7 +56,7 @@ export class ProcessUnderFire {
     void worker.exited.then((exit) => {
       this.#onExit(exit);
     });
-    await this.until('runs', () => this.#isRunning, signal);
+    await this.until('start', () => this.#isRunning, signal);
   }
 
   async kill(): Promise<void> {
@@ -70,7 +70,7 @@ export class ProcessUnderFire {
     this.#deathWanted = true;
     const exit = await this.#worker?.stop();
     if (exit !== undefined && exit.code !== 0)
-      throw this.#trouble(`The ${this.name} of Strandline did not drain: ${describeExit(exit)}.`);
+      throw this.#trouble(`The Strandline ${this.name} did not shut down cleanly: ${describeExit(exit)}.`);
   }
 
   /** Waits for what should come true of it soon; throws with the end of its log when it does not. */
@@ -79,10 +79,7 @@ export class ProcessUnderFire {
       signal: AbortSignal.any([signal, this.failed]),
       withinMs: UP_WITHIN_MS,
     });
-    if (!isTrue)
-      throw this.#trouble(
-        `The ${this.name} of Strandline should have come to where it ${does}, and did not.`,
-      );
+    if (!isTrue) throw this.#trouble(`Timed out waiting for the Strandline ${this.name} to ${does}.`);
   }
 
   get #isRunning(): boolean {
@@ -92,7 +89,7 @@ export class ProcessUnderFire {
   #onExit(exit: WorkerExit): void {
     if (this.#deathWanted) return;
     this.#failed.abort(
-      this.#trouble(`The ${this.name} of Strandline ended by itself: ${describeExit(exit)}.`),
+      this.#trouble(`The Strandline ${this.name} exited unexpectedly: ${describeExit(exit)}.`),
     );
   }
 

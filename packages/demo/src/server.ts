@@ -30,9 +30,9 @@ const SERVERS: Readonly<Record<DatabaseName, ServerKind>> = {
 export async function startShopServer(database: DatabaseName, view: View): Promise<ShopServer> {
   const { start, packages } = SERVERS[database];
   const { label } = KINDS[database];
-  view.say(`Starting a ${label} of its own …`);
+  view.say(`Starting a temporary ${label} server …`);
   if (packages !== undefined)
-    view.say(`(The first time this downloads ${packages.name}, with its libraries, into .cache.)`);
+    view.say(`(The first run downloads ${packages.name} and its libraries into .cache.)`);
   // As a process even where a Docker engine answers: pulling an image can take longer than the whole demo.
   const launch = () => start({ origin: 'local' });
   if (packages === undefined) return launch();

@@ -33,7 +33,7 @@ export function shopHandler({ shop, accountOf, troubles }: ShopHandlerOptions) {
       await delay(Math.random() * WORK_MS);
       if (account === null) return;
       await troubles?.meet(key, attempt, signal);
-      if (attempt === 1 && Math.random() < FAILURES) throw new Error('The carrier did not answer.');
+      if (attempt === 1 && Math.random() < FAILURES) throw new Error('The carrier did not respond.');
       await shop.recordHandled({ key, id, attempt, alone, ...account() });
     } finally {
       busyOrders.delete(key);

@@ -50,8 +50,8 @@ export class StrandlineUnderFire {
   async crash(now: () => number, signal: AbortSignal): Promise<void> {
     const place = this.kills.length;
     const victim = this.processes.find(({ name }) => name === this.#cast.victims[place]);
-    if (victim === undefined) throw new Error(`Nobody is to be killed as number ${String(place + 1)}.`);
-    await victim.until('handles something to be killed in', () => victim.isAtWork, signal);
+    if (victim === undefined) throw new Error(`No process is planned for kill number ${String(place + 1)}.`);
+    await victim.until('handle an event', () => victim.isAtWork, signal);
     const left = partitionsOf([victim]);
     let kill: Kill = { process: victim.name, at: now(), takenOverAfter: undefined, backAfter: undefined };
     const tell = (more: Partial<Kill>): void => {
@@ -63,7 +63,7 @@ export class StrandlineUnderFire {
     if (left.length > 0) {
       const others = this.processes.filter((one) => one !== victim);
       const areTaken = (): boolean => left.every((partition) => partitionsOf(others).includes(partition));
-      await victim.until('has lost its partitions to others', areTaken, signal);
+      await victim.until('lose its partitions to other consumers', areTaken, signal);
       tell({ takenOverAfter: now() - kill.at });
     }
     await victim.start(signal);

@@ -10,13 +10,13 @@ const NAMED_VIOLATIONS = 5;
 export function summaryOf(report: Report, ink: Ansis): string {
   return [
     '',
-    `The shop committed ${ink.bold(number(report.strandline.committed))} events of ${number(report.orders)} orders.`,
+    `The shop committed ${ink.bold(number(report.strandline.committed))} events for ${number(report.orders)} orders.`,
     '',
     ...idCursorLines(report, ink),
     '',
     ...strandlineLines(report, ink),
     '',
-    ink.dim('Counted by comparing the outbox with what each consumer wrote down, order by order.'),
+    ink.dim('Counted by comparing the outbox with the events that each consumer recorded, order by order.'),
     '',
   ].join('\n');
 }
@@ -26,12 +26,12 @@ function idCursorLines({ idCursor, example }: Report, ink: Ansis): string[] {
   const missed = `missed ${number(idCursor.missed.length)}`;
   return [
     `${ink.bold('The id cursor')} ${ink.dim('(WHERE id > $last ORDER BY id)')}`,
-    `  saw ${number(idCursor.handled)} and ${ink.red(missed)}; ${number(wrongOrders)} orders came out with a wrong history.`,
+    `  saw ${number(idCursor.handled)} and ${ink.red(missed)}; ${number(wrongOrders)} orders ended up with a wrong history.`,
     ...(example === undefined
       ? []
-      : [`  For one, it never learned of "${example.type}" for order ${example.key}.`]),
-    '  Why: a transaction takes its id early, but its row appears only when it commits.',
-    '  One that lingers commits a small id after the cursor has passed it, and the',
+      : [`  For example, it never saw "${example.type}" for order ${example.key}.`]),
+    '  Why: a transaction gets its id at INSERT, but its row is visible only after COMMIT.',
+    '  A slow transaction commits a small id after the cursor has passed it, and the',
     '  cursor never looks back.',
   ];
 }
@@ -50,12 +50,12 @@ function strandlineLines(report: Report, ink: Ansis): string[] {
     `  It was killed with SIGKILL ${number(kills.length)} times (planned: ${number(plannedKills)}):`,
     ...kills.map((kill) => `    ${killOf(kill)}`),
     ...(kafka === null ? [] : [movesLine(kafka)]),
-    `  ${number(strandline.duplicates)} events came a second time: those in flight at a kill, or done and not yet saved.`,
-    `  ${number(report.retried)} events failed at first and were retried, while the rest of their order waited.`,
+    `  ${number(strandline.duplicates)} events were redelivered: they were in flight at a kill, or handled but not yet saved.`,
+    `  ${number(report.retried)} events failed and were retried, while later events of the same order waited.`,
     ...strandline.violations
       .slice(0, NAMED_VIOLATIONS)
       .map(({ kind, key, id, run }) =>
-        ink.red(`  ${kind}: event ${id} of order ${key} in life ${number(run)}`),
+        ink.red(`  ${kind}: event ${id} of order ${key} in run ${number(run)}`),
       ),
     ...strandline.missed
       .slice(0, NAMED_VIOLATIONS)
@@ -64,22 +64,22 @@ function strandlineLines(report: Report, ink: Ansis): string[] {
 }
 
 function movesLine({ partitions, moved }: KafkaReport): string {
-  return `  The ${number(partitions)} partitions moved ${number(moved)} times from one process to another, each order with its own.`;
+  return `  The ${number(partitions)} partitions moved between processes ${number(moved)} times.`;
 }
 
 export function nextCommands(ink: Ansis): string {
   const rows = [
-    ['npm start -- --keep', 'stay up, with the console in the browser and orders in trouble'],
-    ['npm start -- --mysql, or --mariadb', 'the same on the binlog'],
-    ['npm start -- --kafka', 'the same with Kafka in between, in four processes'],
+    ['npm start -- --keep', 'keep running, with the web console and some failing orders'],
+    ['npm start -- --mysql, or --mariadb', 'the same demo on the binlog'],
+    ['npm start -- --kafka', 'the same demo through Kafka, in four processes'],
     ['npm start -- --seconds 60', 'let the shop run longer'],
     ['REDIS_URL=redis://127.0.0.1:6379 npm start', 'keep the offsets in Redis'],
-    ['npm test', 'see the promises proven on real servers'],
+    ['test the guarantees on real servers', 'see the promises proven on real servers'],
   ] as const;
   return [
     'Try next:',
     ...rows.map(([command, purpose]) => `  ${ink.cyan(command.padEnd(44))}${purpose}`),
-    '  README.md has a first pipeline of your own in 15 lines.',
+    '  docs/first-steps.md shows how to build your own pipeline.',
     '',
   ].join('\n');
 }
@@ -98,14 +98,14 @@ export function playground({ kind, url, consoles, offsets, log }: Places, ink: A
     `INSERT INTO outbox (order_id, version, type, payload) ` +
     `SELECT id, version + 1, 'order.returned', '{}' FROM orders LIMIT 1`;
   return [
-    `${ink.bold('Still up.')} The id cursor has stopped; the shop goes on at an easy pace, and so does Strandline.`,
+    `${ink.bold('Still running.')} The id cursor has stopped. The shop and Strandline continue at a low rate.`,
     ...consoles.map(({ name, url }) => `  ${'console'.padEnd(11)}${ink.bold(url)}${ink.dim(`  ${name}`)}`),
     `  ${kind.label.padEnd(11)}${url}`,
     `  offsets    ${offsets}`,
-    `  its log    ${log}`,
-    'Some orders are in trouble from now on, to be looked at in the console: refused by the carrier, out of its reach',
-    'for two minutes, or slow. Insert an event of your own and see it handled:',
+    `  log        ${log}`,
+    'Some orders now fail or run slowly, so that you can inspect them in the console: the carrier rejects them, is',
+    'unreachable for two minutes, or is slow. Insert your own event to see it handled:',
     `  ${ink.cyan(kind.shellCommand(url, insert))}`,
-    'Ctrl-C ends everything and removes it.',
+    'Press Ctrl-C to stop everything and delete the data.',
   ].join('\n');
 }

@@ -25,8 +25,8 @@ export class Troubles {
     if (id % REFUSED === 0) throw new PermanentError('the carrier does not deliver to this address');
     if (id % UNREACHABLE === 0 && this.#isOut(order)) {
       throw attempt <= 3
-        ? coded('CARRIER_TIMEOUT', 'the carrier did not answer within 2 s')
-        : coded('CARRIER_UNAVAILABLE', 'the carrier answered 503 Service Unavailable');
+        ? coded('CARRIER_TIMEOUT', 'the carrier did not respond within 2 s')
+        : coded('CARRIER_UNAVAILABLE', 'the carrier returned 503 Service Unavailable');
     }
     // It heeds the signal: a handler that does not would keep its key even from an operator.
     if (id % SLOW === 0 && attempt === 1) await delay(SLOWNESS, undefined, { signal });

@@ -17,7 +17,7 @@ export async function explained<T>(start: () => Promise<T>, explanation: Explana
   } catch (error) {
     if (!isUnavailable(error)) throw error;
     const { label, needs, instead } = explanation;
-    throw new DemoFailure(`${label} can't be had here: ${reasonOf(error.cause)}.\n${needs} ${instead}`, {
+    throw new DemoFailure(`${label} is not available: ${reasonOf(error.cause)}.\n${needs} ${instead}`, {
       cause: error,
     });
   }

@@ -18,7 +18,7 @@ export function blockOf(progress: Progress, ink: Ansis): string {
     `  ${label('shop')}${number(counts.committed).padStart(7)} committed`,
     `  ${label('id cursor')}${number(counts.seen).padStart(7)} seen     ${misses(counts.cursorMissed)}`,
     `  ${label('Strandline')}${number(counts.handled).padStart(7)} handled  ${misses(counts.strandlineMissed)}` +
-      ink.dim(`   ${number(counts.committed - counts.handled)} to come`),
+      ink.dim(`   ${number(counts.committed - counts.handled)} pending`),
     '',
     ...processes.map((one) => `  ${label(one.name)}${processOf(one, phase, ink)}`),
     `  ${label('SIGKILL')}${killsOf(progress, ink)}`,
@@ -52,13 +52,13 @@ function bar(progress: Progress, ink: Ansis): string {
 }
 
 function phaseOf(progress: Progress): string {
-  if (progress.phase === 'selling') return '8 writers at work';
+  if (progress.phase === 'selling') return '8 writers running';
   return progress.phase === 'draining' ? 'writers done, finishing the rest' : 'done';
 }
 
 function processOf(one: ProcessLook, phase: Progress['phase'], ink: Ansis): string {
-  const life = `life ${number(one.run)}`;
-  if (phase === 'done') return ink.green(`${life}, drained and ended`);
+  const life = `run ${number(one.run)}`;
+  if (phase === 'done') return ink.green(`${life}, stopped cleanly`);
   const { status } = one;
   if (status === undefined) return ink.yellow(`${life}, down`);
   const state = (status.state === 'running' ? ink.green : ink.yellow)(
@@ -79,7 +79,7 @@ function ownedBy({ status }: ProcessLook): string {
 }
 
 function killsOf({ kills, plannedKills, counts }: Progress, ink: Ansis): string {
-  const again = kills.length === 0 ? '' : ink.dim(`   ${number(counts.duplicates)} came again`);
+  const again = kills.length === 0 ? '' : ink.dim(`   ${number(counts.duplicates)} redelivered`);
   return `${number(kills.length)} of ${number(plannedKills)}${again}`;
 }
 

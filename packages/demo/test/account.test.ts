@@ -16,7 +16,7 @@ test('an event is handled in the term of its partition, and says which record it
 });
 
 test.each([
-  ['no such partition', owning(2, 7)],
+  ['does not own that partition', owning(2, 7)],
   ['a partition that it has lost', owning(3, null)],
 ])('a process with %s must not handle it', (_name, status) => {
   expect(() => accountOf(event, status, 'consumer 1')).toThrow('3:1042');

@@ -14,8 +14,8 @@ describe('the arguments', () => {
   });
 
   test.each([
-    [['--mysql', '--mariadb'], '--mysql and --mariadb are both given; the shop is on one of them.'],
-    [['--seconds', '3'], '--seconds is 3; it must be a number from 4 to 3600.'],
+    [['--mysql', '--mariadb'], '--mysql and --mariadb cannot be used together.'],
+    [['--seconds', '3'], '--seconds must be a number from 4 to 3600 (got 3).'],
     [['--sqlite'], "Unknown option '--sqlite'"],
   ] as const)('%j are answered with the reason', (args, reason) => {
     expect(() => parseArguments(args)).toThrow(UsageError);

@@ -16,7 +16,7 @@ test('what can not be had is answered with the reason, what it needs, and how to
   );
   expect(thrown).toBeInstanceOf(DemoFailure);
   expect((thrown as Error).message).toBe(
-    "Kafka can't be had here: no java on the PATH.\nIt needs Java. Without options it is not needed.",
+    'Kafka is not available: no java on the PATH.\nIt needs Java. Without options it is not needed.',
   );
 });
 

@@ -27,9 +27,9 @@ const progress: Progress = {
 
 test('the view says of each process what it has, and of each kill what has become of it', () => {
   const lines = blockOf(progress, plain).split('\n');
-  expect(lines).toContain('  consumer 1  life 1, running [0 1 2]   12 busy strands');
-  expect(lines).toContain('  consumer 2  life 1, down');
-  expect(lines).toContain('  SIGKILL     1 of 2   5 came again');
+  expect(lines).toContain('  consumer 1  run 1, running [0 1 2]   12 busy strands');
+  expect(lines).toContain('  consumer 2  run 1, down');
+  expect(lines).toContain('  SIGKILL     1 of 2   5 redelivered');
   expect(lines).toContain('              consumer 2 at 7.0 s, taken over in 3.9 s, down');
   expect(Math.max(...lines.map((line) => line.length))).toBeLessThanOrEqual(76);
 });

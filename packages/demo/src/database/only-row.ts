@@ -2,6 +2,6 @@
 export function onlyRow<Row>(rows: readonly Row[], sql: string): Row {
   const [row] = rows;
   if (row === undefined || rows.length > 1)
-    throw new Error(`Not one row but ${String(rows.length)} of: ${sql}`);
+    throw new Error(`Expected one row, got ${String(rows.length)}: ${sql}`);
   return row;
 }

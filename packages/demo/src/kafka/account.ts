@@ -14,7 +14,7 @@ export function accountOf(
   const [partition = NaN, offset = NaN] = position.split(':').map(Number);
   const epoch = partitions?.find((each) => each.partition === partition)?.epoch ?? null;
   if (epoch === null)
-    throw new Error(`A handler was called for ${position} while its process had no such partition.`);
+    throw new Error(`A handler was called for ${position}, but its process does not own that partition.`);
   const record = { partition, offset, relayRun: Number(headers[RELAY_RUN]), consumer };
   return () => ({ run: epoch, via: { ...record, began, ended: microseconds() } });
 }

@@ -27,12 +27,11 @@ export interface ShopTopic extends AsyncDisposable {
 }
 
 export async function startShopTopic(view: View, signal: AbortSignal): Promise<ShopTopic> {
-  view.say('Starting a Kafka of its own …');
-  view.say('(The first time this has Maven download Apache Kafka, 63 MB in all, into .cache.)');
+  view.say('Starting a temporary Kafka broker …');
+  view.say('(On the first run, Maven downloads Apache Kafka, 63 MB, into .cache.)');
   const server = await explained(() => startKafka({ origin: 'local', settings }), {
     label: 'Kafka',
-    needs:
-      'The demo runs it on Java 17 or newer, and Maven downloads it once (on Debian openjdk-17-jre-headless and maven).',
+    needs: 'The demo needs Java 17 or newer and Maven (on Debian: openjdk-17-jre-headless and maven).',
     instead: 'npm start without options runs without Kafka.',
   });
   // A run without Kafka does not load it.
