@@ -1,15 +1,21 @@
 import { describeConfigIssues, type Duration, type Size } from '@strandline/core';
 import { duration, size } from '@strandline/core/schemas';
 import { clusterFields, type ClusterConfig, type ClusterOptions } from '@strandline/kafka-kit';
+import { eitherSchema, jsonPathSchema, type JsonPath } from '@strandline/source-kit';
 import { z } from 'zod';
 import { kafkaSourceError } from './errors.js';
 
+/** The name of a header, or a path into the JSON in the record's value, such as `{ path: 'meta.id' }`. */
+export type RecordField = string | { readonly path: string | JsonPath };
+
+type ParsedField = string | { readonly path: JsonPath };
+
 /** Where in a record the parts of an event are. The key is the record's key, since that chose the partition. */
 export interface RecordOptions {
-  /** Header with the event's id, which deduplicates; default `id`. A record without it has topic, partition and offset as its id. */
-  readonly id?: string;
-  /** Header with the event's type; default `eventType`, as `relayKafka` writes it. */
-  readonly type?: string;
+  /** The event's id, which handlers deduplicate on; default: the header `id`. A record without it has topic, partition and offset as its id. */
+  readonly id?: RecordField;
+  /** The event's type; default: the header `eventType`, as `relayKafka` writes it. */
+  readonly type?: RecordField;
   /** How `event.payload` is made from the value: `json` (default), `text`, or `bytes`. */
   readonly payloadFormat?: 'json' | 'text' | 'bytes';
 }
@@ -64,7 +70,11 @@ export interface KafkaConfig extends ClusterConfig {
   readonly group: string | null;
   readonly groupProtocol: 'auto' | 'consumer' | 'classic';
   readonly instanceId: string | null;
-  readonly record: Required<RecordOptions>;
+  readonly record: {
+    readonly id: ParsedField;
+    readonly type: ParsedField;
+    readonly payloadFormat: 'json' | 'text' | 'bytes';
+  };
   readonly start: 'earliest' | 'now';
   readonly isolation: 'committed' | 'uncommitted';
   readonly nullKey: 'reject' | 'unordered';
@@ -80,6 +90,8 @@ const topic = z
   .string('must name the topic')
   .regex(/^(?!\.{1,2}$)[a-zA-Z0-9._-]{1,249}$/, 'must be a topic: 1 to 249 of a-z, A-Z, 0-9, ., _ and -');
 const header = z.string().min(1).max(1_000);
+const valuePath = z.strictObject({ path: jsonPathSchema });
+const field = eitherSchema<ParsedField>((value) => (typeof value === 'object' ? valuePath : header));
 const milliseconds = z.number().int().min(1_000).max(3_600_000);
 const DEFAULT_RECORD = { id: 'id', type: 'eventType', payloadFormat: 'json' } as const;
 
@@ -91,8 +103,8 @@ const schema = z.strictObject({
   instanceId: topic.nullable().default(null),
   record: z
     .strictObject({
-      id: header.default(DEFAULT_RECORD.id),
-      type: header.default(DEFAULT_RECORD.type),
+      id: field.default(DEFAULT_RECORD.id),
+      type: field.default(DEFAULT_RECORD.type),
       payloadFormat: z.enum(['json', 'text', 'bytes']).default(DEFAULT_RECORD.payloadFormat),
     })
     .default(DEFAULT_RECORD),

@@ -7,6 +7,7 @@ import {
   type Position,
   type Transaction,
 } from '@strandline/core';
+import { ColumnReader, fieldFault, fieldText, type FieldValue } from '@strandline/source-kit';
 import type { KafkaConfig } from './config.js';
 import { kafkaSourceError } from './errors.js';
 import { positionOf } from './position.js';
@@ -52,12 +53,25 @@ export class RecordEvent extends LazyEvent {
   }
 }
 
+type RecordReader = (record: KafkaRecord, payloadText: string | null) => FieldValue;
+
 /** Makes events of the records of one topic. */
 export class RecordMapper {
   readonly #config: KafkaConfig;
+  readonly #id: RecordReader;
+  readonly #type: RecordReader;
 
   constructor(config: KafkaConfig) {
     this.#config = config;
+    const value = new ColumnReader(config.record.payloadFormat === 'bytes');
+    const reader = (role: 'id' | 'type'): RecordReader => {
+      const field = config.record[role];
+      if (typeof field === 'string') return ({ headers }) => textOf(headers, field);
+      const read = value.scalar({ column: 'value', path: field.path }, role);
+      return (_, payloadText) => read(payloadText);
+    };
+    this.#id = reader('id');
+    this.#type = reader('type');
   }
 
   /** The event is undeliverable if the record lacks a required key, or its value is not the expected text. */
@@ -70,8 +84,10 @@ export class RecordMapper {
       mapping.payloadFormat === 'bytes' || value === null || isUtf8(value) ? mapping.payloadFormat : 'bytes';
     const payloadText = value && (format === 'bytes' ? `0x${value.toString('hex')}` : value.toString());
     const headersText = headers.length === 0 ? null : headersTextOf(headers);
-    const id = textOf(headers, mapping.id) ?? `${topic}/${String(partition)}/${String(record.offset)}`;
-    const type = textOf(headers, mapping.type);
+    const recordId = this.#id(record, payloadText);
+    const recordType = this.#type(record, payloadText);
+    const id = fieldText(recordId) ?? `${topic}/${String(partition)}/${String(record.offset)}`;
+    const type = fieldText(recordType);
     const letters = key.length + id.length + (payloadText?.length ?? 0) + (headersText?.length ?? 0);
     const bytes = EVENT_OVERHEAD + letters * BYTES_A_LETTER;
     const parts = { key, id, type, payloadText, headersText, columns: NO_COLUMNS, bytes };
@@ -83,10 +99,18 @@ export class RecordMapper {
         remedy: "Set nullKey: 'unordered' to run records without a key in any order.",
       });
     }
-    if (format === mapping.payloadFormat) return event;
+    if (format === mapping.payloadFormat) {
+      if ((fieldFault(recordId) ?? fieldFault(recordType)) === null) return event;
+      const role = fieldFault(recordId) === null ? 'type' : 'id';
+      return markUndeliverable(event, kafkaSourceError, {
+        code: 'KAFKA_RECORD',
+        problem: `Cannot read the ${role} of the record ${id} of ${topic} at ${event.position}: its value is not JSON, or the path leads to an object or an array.`,
+        remedy: `Correct record.${role}.path, or the producer.`,
+      });
+    }
     return markUndeliverable(event, kafkaSourceError, {
       code: 'KAFKA_RECORD',
-      problem: `The value of the record ${id} of ${topic} at ${event.position} is not UTF-8, so it is no ${mapping.payloadFormat}.`,
+      problem: `The value of the record ${id} of ${topic} at ${event.position} is not UTF-8, so it cannot be read as ${mapping.payloadFormat}.`,
       remedy: "Set record.payloadFormat to 'bytes' to have values as they are.",
     });
   }

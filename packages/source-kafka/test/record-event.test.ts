@@ -108,3 +108,19 @@ describe('a record as an event', () => {
     expect(eventOf({ value: bytes('x'.repeat(10_000)) }).bytes).toBeGreaterThan(20_000);
   });
 });
+
+describe('an id and a type at a path in the value', () => {
+  const options = { record: { id: { path: 'meta.id' }, type: { path: 'type' } } };
+
+  it('are read exactly, and the position replaces a missing id', () => {
+    const value = bytes('{"meta":{"id":9007199254740993},"type":"placed"}');
+    expect(eventOf({ value }, options)).toMatchObject({ id: '9007199254740993', type: 'placed' });
+    expect(eventOf({}, options)).toMatchObject({ id: 'orders/2/7', type: null });
+  });
+
+  it('make a record that is not JSON undeliverable', () => {
+    expect(() => eventOf({ value: bytes('{') }, options)).toThrow(
+      /Cannot read the id of the record orders\/2\/7/,
+    );
+  });
+});

@@ -1,10 +1,23 @@
 export { Asking, QUESTION_LIMIT, unlessUnasked, type Explain } from './asking.js';
+export { isDocument, isJsonDocument, openDocument, scalarText, utf8Text } from './document.js';
+export { ColumnReader, uuidDigits, type FieldReader, type FieldValue } from './field-reader.js';
 export { IdSet, type Ids } from './id-set.js';
 export { leastUlid, leastUuid } from './id-times.js';
 export { insertionOrder, type OrderCandidate } from './insertion-order.js';
+export { formatJsonPath, parseJsonPath, type JsonPath } from './json-path.js';
 export { tableKeyMapping } from './key-mapping.js';
 export { sourceOnDemand } from './on-demand.js';
 export {
+  describeField,
+  eitherSchema,
+  jsonPathSchema,
+  type ColumnField,
+  type Field,
+  type OutboxField,
+} from './outbox-field.js';
+export {
+  hasIdPath,
+  keyFields,
   outboxSchema,
   type OutboxKey,
   type OutboxLimits,
@@ -13,7 +26,7 @@ export {
   type OutboxTableOptions,
 } from './outbox-options.js';
 export { Pending, type PendingLimits, type PendingOptions } from './pending.js';
-export type { OutboxPreset } from './presets.js';
+export { PRESETS, type OutboxPreset, type Preset } from './presets.js';
 export { readerFields, type ReaderConfig, type ReaderOptions } from './reader-options.js';
 export { SqlPruner, type PrunableRows, type ScannedRow } from './sql-pruner.js';
 export { SqlOutboxReader, type OutboxSession } from './sql-outbox-reader.js';
@@ -26,6 +39,7 @@ export {
   type SnapshotPosition,
 } from './snapshot-position.js';
 export { computeKey, NULL_KEY, rowFault, type RowFault } from './row-fault.js';
+export { fieldFault, fieldText, joinKey, RowFields } from './row-fields.js';
 export { withReadOptions } from './read-options.js';
 export {
   formatTableName,

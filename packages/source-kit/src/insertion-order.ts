@@ -1,4 +1,4 @@
-import type { OutboxTable } from './outbox-options.js';
+import { hasIdPath, type OutboxTable } from './outbox-options.js';
 
 export interface OrderCandidate {
   readonly name: string;
@@ -13,7 +13,8 @@ const CREATION_TIME = /^(date_?)?(creat|insert|occurr|added)|^(time_?stamp|ts)$/
  * Empty if the table has none of these.
  */
 export function insertionOrder(outbox: OutboxTable, columns: readonly OrderCandidate[]): readonly string[] {
-  if (outbox.snapshotOrder !== undefined) return [...new Set([...outbox.snapshotOrder, outbox.id])];
+  if (outbox.snapshotOrder !== undefined)
+    return [...new Set([...outbox.snapshotOrder, ...(hasIdPath(outbox) ? [] : [outbox.id])])];
   const id = columns.find(({ name }) => name.toLowerCase() === outbox.id.toLowerCase());
   if (id?.kind === 'integer') return [outbox.id];
   const time = columns.find(({ name, kind }) => kind !== 'other' && CREATION_TIME.test(name));

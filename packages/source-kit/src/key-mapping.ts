@@ -1,12 +1,14 @@
 import { createHash } from 'node:crypto';
 import type { KeyMapping } from '@strandline/core';
-import type { OutboxKey, OutboxTable } from './outbox-options.js';
+import { describeField } from './outbox-field.js';
+import { keyFields, type OutboxTable } from './outbox-options.js';
 
 /** @param fold given if the source normalizes each part of a key */
 export function tableKeyMapping(
-  { table, key }: Pick<OutboxTable, 'table' | 'key'>,
+  outbox: Pick<OutboxTable, 'table' | 'key' | 'selectors'>,
   fold?: (part: string) => string,
 ): KeyMapping {
+  const { table, key } = outbox;
   const hasForm = (text: string): boolean => {
     const parts = partsOf(text);
     if (typeof key === 'string' && parts !== null) return false;
@@ -14,7 +16,7 @@ export function tableKeyMapping(
     return fold === undefined || (parts ?? [text]).every((part) => fold(part) === part);
   };
   return {
-    description: `${describeKey(key)} of ${table}${fold === undefined ? '' : ', folded'}`,
+    description: `${describeKey(outbox)} of ${table}${fold === undefined ? '' : ', folded'}`,
     isComputed: typeof key === 'function',
     // `event.table` is qualified, and some servers ignore the case of table names.
     couldProduce: (event) =>
@@ -22,9 +24,13 @@ export function tableKeyMapping(
   };
 }
 
-function describeKey(key: OutboxKey): string {
-  if (typeof key === 'string') return `column ${key}`;
-  if (typeof key === 'object') return `columns (${key.join(', ')})`;
+function describeKey(outbox: Pick<OutboxTable, 'key' | 'selectors'>): string {
+  const { key } = outbox;
+  const fields = keyFields(outbox);
+  const noun = fields.some(({ path }) => path !== undefined) ? 'field' : 'column';
+  const names = fields.map(describeField).join(', ');
+  if (typeof key === 'string') return `${noun} ${names}`;
+  if (typeof key === 'object') return `${noun}s (${names})`;
   // Formatters and transpilers change these characters. The text itself may hold a secret, so only its hash is kept.
   const text = key
     .toString()

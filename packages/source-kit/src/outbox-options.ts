@@ -1,33 +1,37 @@
 import { z } from 'zod';
+import { eitherSchema, fieldSchema, type Field, type OutboxField, type Selector } from './outbox-field.js';
 import { PRESETS, withPreset, type OutboxPreset } from './presets.js';
 
 /** A row as a key function sees it: every column by name, as the server's own text, null for NULL. */
 export type OutboxRow = Readonly<Record<string, string | null>>;
 
+type KeyFunction = (row: OutboxRow) => string | null;
+
 /** One column, several, or a function of the row. A key of several columns is the JSON array of their texts. */
-export type OutboxKey = string | readonly string[] | ((row: OutboxRow) => string | null);
+export type OutboxKey = string | readonly string[] | KeyFunction;
 
 /** Which table is the outbox, and which of its columns means what. */
 export interface OutboxTableOptions {
-  /** Fills in what is not given here: `debezium` or `strandline`. */
+  /** The table layout of a known framework. Options given here override it. */
   readonly preset?: OutboxPreset;
   /**
    * `outbox`, found on the search path (Postgres) or in the connection's database (MySQL), or `schema.outbox`; exact,
    * not folded to lower case.
    */
   readonly table?: string;
-  readonly id?: string;
-  /** One column, several, or a function of the row. A key of several columns is the JSON array of their texts. */
-  readonly key?: OutboxKey;
-  readonly type?: string;
-  readonly payload?: string;
+  /** The unique id of an event, which handlers deduplicate on. */
+  readonly id?: OutboxField;
+  /** One field, several, or a function of the row. A key of several fields is the JSON array of their texts. */
+  readonly key?: OutboxField | readonly OutboxField[] | KeyFunction;
+  readonly type?: OutboxField;
+  readonly payload?: OutboxField;
   /**
-   * How `event.payload` is made, where the column's type does not say it: `json` for JSON in a text column, `text` to
-   * leave a JSON column as it is.
+   * Overrides the column's type: `json` parses a text or binary column, `auto` parses it only in rows that hold a JSON
+   * object or array, and `text` leaves the server's text unparsed.
    */
-  readonly payloadFormat?: 'json' | 'text';
-  /** A column with a JSON object in it. */
-  readonly headers?: string;
+  readonly payloadFormat?: 'json' | 'text' | 'auto';
+  /** A field that holds a JSON object. */
+  readonly headers?: OutboxField;
   /** More columns for `event.columns`. */
   readonly columns?: readonly string[];
   /**
@@ -42,18 +46,42 @@ export interface OutboxTableOptions {
   readonly snapshotWhere?: string;
 }
 
-/** The same, validated, with every default filled in. */
+/** The validated options. `id`, `key`, `type`, `payload` and `headers` are column names; paths are in `selectors`. */
 export interface OutboxTable {
   readonly table: string;
   readonly id: string;
   readonly key: OutboxKey;
   readonly type?: string | undefined;
   readonly payload?: string | undefined;
-  readonly payloadFormat?: 'json' | 'text' | undefined;
+  readonly payloadFormat?: 'json' | 'text' | 'auto' | undefined;
   readonly headers?: string | undefined;
   readonly columns: readonly string[];
   readonly snapshotOrder?: readonly string[] | undefined;
   readonly snapshotWhere?: string | undefined;
+  /** Prepended to the id of each event, when ids of several tables must not collide. Not an option. */
+  readonly idPrefix?: string | undefined;
+  /** Absent if every field is a plain column. */
+  readonly selectors?: OutboxSelectors | undefined;
+}
+
+export interface OutboxSelectors {
+  readonly id: Selector;
+  /** One for each key column. */
+  readonly key: readonly Selector[];
+  readonly type: Selector;
+  readonly payload: Selector;
+  readonly headers: Selector;
+}
+
+/** The parts of the key; none for a key function. */
+export function keyFields({ key, selectors }: Pick<OutboxTable, 'key' | 'selectors'>): readonly Field[] {
+  if (typeof key === 'function') return [];
+  return [key].flat().map((column, index) => ({ column, ...selectors?.key[index] }));
+}
+
+/** Whether the id lies inside JSON, where the server can neither order nor index it as a column. */
+export function hasIdPath({ selectors }: Pick<OutboxTable, 'selectors'>): boolean {
+  return selectors?.id.path !== undefined;
 }
 
 /** What a server allows. */
@@ -68,27 +96,34 @@ export interface OutboxLimits {
   readonly keyColumns: number;
 }
 
-const keyFunction = z.custom<(row: OutboxRow) => string | null>((value) => typeof value === 'function');
-
 /** The schema of the outbox options: fills in the preset, checks, fills in the defaults. */
 export function outboxSchema(limits: OutboxLimits): z.ZodType<OutboxTable> {
   const column = z
     .string()
     .min(1, 'must be the name of a column')
     .max(limits.name, `must be a name of at most ${String(limits.name)} ${limits.unit}`);
+  const field = fieldSchema(column);
+  const content = field.refine(
+    ({ as }) => as === undefined,
+    "cannot have as: 'uuid', which is for an id, key or type",
+  );
+  const keyRule = `must be a column, a list of up to ${String(limits.keyColumns)} columns, or a function of the row; a column may also be { column, path }`;
+  const keyList = z.array(field).min(1, 'must have at least one column').max(limits.keyColumns, keyRule);
+  const keyFunction = z.custom<KeyFunction>((value) => typeof value === 'function', keyRule);
   const part = `[^.\\0]{1,${String(limits.name)}}`;
   const columns = z.strictObject({
     table: z
       .string('must name the outbox table, such as outbox or shop.outbox')
       .regex(new RegExp(`^${part}(\\.${part})?$`), `must be a table name, or ${limits.qualifier}.table`),
-    id: column,
-    key: z.union([column, z.array(column).min(1).max(limits.keyColumns), keyFunction], {
-      error: `must be a column, a list of up to ${String(limits.keyColumns)} columns, or a function of the row`,
+    id: field,
+    key: eitherSchema<ParsedOptions['key']>((key) => {
+      if (Array.isArray(key)) return keyList;
+      return typeof key === 'string' || (typeof key === 'object' && key !== null) ? field : keyFunction;
     }),
-    type: column.optional(),
-    payload: column.optional(),
-    payloadFormat: z.enum(['json', 'text']).optional(),
-    headers: column.optional(),
+    type: field.optional(),
+    payload: content.optional(),
+    payloadFormat: z.enum(['json', 'text', 'auto']).optional(),
+    headers: content.optional(),
     columns: z.array(column).max(limits.columns).default([]),
     snapshotOrder: z.array(column).min(1).max(limits.keyColumns).optional(),
     snapshotWhere: z
@@ -99,10 +134,42 @@ export function outboxSchema(limits: OutboxLimits): z.ZodType<OutboxTable> {
   });
   return z.preprocess((outbox, context) => {
     if (typeof outbox !== 'object' || outbox === null || Array.isArray(outbox)) return outbox;
-    const filled = withPreset(outbox as Record<string, unknown>);
+    const filled = withPreset(outbox as Record<string, unknown>, limits.qualifier === 'database');
     if (filled !== null) return filled;
     const message = `must be one of ${Object.keys(PRESETS).join(', ')}`;
     context.addIssue({ code: 'custom', path: ['preset'], message });
     return z.NEVER;
-  }, columns);
+  }, columns.transform(withSelectors));
+}
+
+interface ParsedOptions extends Omit<OutboxTable, keyof OutboxSelectors> {
+  readonly id: Field;
+  readonly key: Field | Field[] | KeyFunction;
+  readonly type?: Field | undefined;
+  readonly payload?: Field | undefined;
+  readonly headers?: Field | undefined;
+}
+
+/** Splits each field into its column and its selector. */
+function withSelectors({ id, key, type, payload, headers, ...rest }: ParsedOptions): OutboxTable {
+  const parts = typeof key === 'function' ? [] : [key].flat();
+  const columns = {
+    ...rest,
+    id: id.column,
+    key: typeof key === 'function' ? key : Array.isArray(key) ? key.map(({ column }) => column) : key.column,
+    type: type?.column,
+    payload: payload?.column,
+    headers: headers?.column,
+  };
+  if ([id, ...parts, type, payload, headers].every((field) => (field?.path ?? field?.as) === undefined))
+    return columns;
+  const selector = (field: Field | undefined): Selector => ({ path: field?.path, as: field?.as });
+  const selectors = {
+    id: selector(id),
+    key: parts.map(selector),
+    type: selector(type),
+    payload: selector(payload),
+    headers: selector(headers),
+  };
+  return { ...columns, selectors };
 }

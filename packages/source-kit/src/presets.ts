@@ -1,25 +1,36 @@
-/** Names of the known outbox layouts. */
-export type OutboxPreset = 'debezium' | 'strandline';
+import type { OutboxField } from './outbox-field.js';
 
-interface PresetColumns {
-  readonly table: string;
+/** Names of the known outbox layouts. */
+export type OutboxPreset =
+  | 'debezium'
+  | 'strandline'
+  | 'axon'
+  | 'cap'
+  | 'eventuate-tram'
+  | 'marten'
+  | 'masstransit'
+  | 'rails-event-store'
+  | 'spring-modulith'
+  | 'symfony-messenger'
+  | 'watermill';
+
+/** A preset has no key if the framework stores none, and no table if the framework has no fixed name for it. */
+export interface Preset {
+  readonly table?: string;
+  /** The default name on MySQL and MariaDB, where it differs. */
+  readonly mysqlTable?: string;
   readonly id: string;
-  readonly key: string;
-  readonly type: string;
-  readonly payload: string;
-  readonly headers?: string;
+  readonly key?: OutboxField;
+  readonly type: OutboxField;
+  readonly payload: OutboxField;
+  readonly payloadFormat?: 'json' | 'auto';
+  readonly headers?: OutboxField;
   readonly snapshotOrder?: readonly string[];
 }
 
-/**
- * - `debezium`: the default columns of Debezium's outbox event router
- *   (https://debezium.io/documentation/reference/stable/transformations/outbox-event-router.html).
- *   The key is the aggregate id alone, as there.
- * - `strandline`: the table `strandline_outbox` that `outboxDdl` of `@strandline/outbox` makes, plain or partitioned by
- *   day: `id` a UUID, `key` and `type` text, `payload` and `headers` JSON, and `created_at`, which only the start
- *   snapshot looks at, for the order of the rows that are there.
- */
-export const PRESETS: Readonly<Record<OutboxPreset, PresetColumns>> = {
+/** The default table of each framework. Released entries must not change, because they decide keys and ids. */
+export const PRESETS: Readonly<Record<OutboxPreset, Preset>> = {
+  // Like Debezium's outbox event router, it orders by the aggregate id alone.
   debezium: { table: 'outboxevent', id: 'id', key: 'aggregateid', type: 'type', payload: 'payload' },
   strandline: {
     table: 'strandline_outbox',
@@ -31,12 +42,96 @@ export const PRESETS: Readonly<Record<OutboxPreset, PresetColumns>> = {
     // Ids are in the order of insertion within one process only, and not at all where the server makes them.
     snapshotOrder: ['created_at'],
   },
+  axon: {
+    table: 'domain_event_entry',
+    id: 'event_identifier',
+    key: 'aggregate_identifier',
+    // The column `type` holds the type of the aggregate.
+    type: 'payload_type',
+    payload: 'payload',
+    payloadFormat: 'auto',
+    headers: 'meta_data',
+    snapshotOrder: ['global_index'],
+  },
+  cap: {
+    table: 'cap.published',
+    mysqlTable: '"cap.published"',
+    id: 'Id',
+    type: 'Name',
+    payload: 'Content',
+    payloadFormat: 'json',
+    headers: { column: 'Content', path: 'Headers' },
+  },
+  'eventuate-tram': {
+    table: 'eventuate.message',
+    id: 'id',
+    key: { column: 'headers', path: 'PARTITION_ID' },
+    type: { column: 'headers', path: 'event-type' },
+    payload: 'payload',
+    payloadFormat: 'json',
+    headers: 'headers',
+    snapshotOrder: ['creation_time'],
+  },
+  marten: {
+    table: 'mt_events',
+    id: 'id',
+    key: 'stream_id',
+    type: 'type',
+    payload: 'data',
+    snapshotOrder: ['seq_id'],
+  },
+  masstransit: {
+    table: 'OutboxMessage',
+    id: 'SequenceNumber',
+    type: 'MessageType',
+    payload: 'Body',
+    payloadFormat: 'json',
+    headers: 'Headers',
+  },
+  'rails-event-store': {
+    table: 'event_store_events',
+    id: 'event_id',
+    type: 'event_type',
+    // The whole document, because the serializer may be JSON or YAML.
+    payload: { column: 'data', path: '$' },
+    headers: { column: 'metadata', path: '$' },
+    snapshotOrder: ['id'],
+  },
+  'spring-modulith': {
+    table: 'event_publication',
+    mysqlTable: 'EVENT_PUBLICATION',
+    id: 'id',
+    type: 'event_type',
+    payload: 'serialized_event',
+    payloadFormat: 'json',
+    snapshotOrder: ['publication_date'],
+  },
+  'symfony-messenger': {
+    table: 'messenger_messages',
+    id: 'id',
+    type: { column: 'body', path: '__class' },
+    payload: 'body',
+    payloadFormat: 'auto',
+    headers: 'headers',
+  },
+  watermill: {
+    id: 'uuid',
+    type: { column: 'metadata', path: 'name' },
+    payload: 'payload',
+    payloadFormat: 'auto',
+    headers: 'metadata',
+    snapshotOrder: ['offset'],
+  },
 };
 
-/** The outbox options with what the preset fills in; null when there is no such preset. */
-export function withPreset(outbox: Readonly<Record<string, unknown>>): Record<string, unknown> | null {
+/** The outbox options with the preset's defaults; null if there is no such preset. */
+export function withPreset(
+  outbox: Readonly<Record<string, unknown>>,
+  isMysql: boolean,
+): Record<string, unknown> | null {
   const { preset, ...given } = outbox;
   if (preset === undefined) return given;
   if (typeof preset !== 'string' || !Object.hasOwn(PRESETS, preset)) return null;
-  return { ...PRESETS[preset as OutboxPreset], ...given };
+  const { mysqlTable, ...defaults } = PRESETS[preset as OutboxPreset];
+  return { ...defaults, ...(isMysql && mysqlTable !== undefined ? { table: mysqlTable } : {}), ...given };
 }

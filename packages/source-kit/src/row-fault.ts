@@ -6,9 +6,12 @@ export interface RowFault {
   describe(id: string, table: string, position: string): string;
   readonly remedy: string;
   readonly cause?: unknown;
+  /** The row has no key, which `nullKey` can allow. */
+  readonly isNullKey?: true;
 }
 
 export const NULL_KEY: RowFault = {
+  isNullKey: true,
   describe: (id, table, position) =>
     `The row ${id} of ${table} at ${position} has no key: a key column is NULL.`,
   remedy: "Set nullKey: 'unordered' to run rows without a key in any order, or map another key.",

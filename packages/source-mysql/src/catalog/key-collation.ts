@@ -1,3 +1,4 @@
+import { keyFields } from '@strandline/source-kit';
 import type { MysqlConfig } from '../config/config.js';
 import type { TableFacts } from './table.js';
 
@@ -27,12 +28,9 @@ export function foldKey(key: string): string {
 }
 
 /** Null unless the server equates spellings of a key that Strandline tells apart, and the config has not decided. */
-export function collationWarning(
-  { collations }: TableFacts,
-  { key, foldKeys }: MysqlConfig['outbox'],
-): string | null {
-  if (foldKeys !== undefined || typeof key === 'function') return null;
-  for (const column of [key].flat()) {
+export function collationWarning({ collations }: TableFacts, outbox: MysqlConfig['outbox']): string | null {
+  if (outbox.foldKeys !== undefined) return null;
+  for (const { column } of keyFields(outbox).filter(({ path }) => path === undefined)) {
     const collation = collations.get(column.toLowerCase()) ?? '';
     if (/_(ci|ai)(_|$)/.test(collation))
       return `The key column ${column} has the collation ${collation}: the server treats spellings such as 'a1' and 'A1' as one key, but their events run in parallel. Set foldKeys: true to order them together, or foldKeys: false if each key has one spelling.`;

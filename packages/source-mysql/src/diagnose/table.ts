@@ -1,3 +1,4 @@
+import { describeField, hasIdPath, keyFields } from '@strandline/source-kit';
 import { answerOf, fail, pass, warn, type Check, type Verdict } from '@strandline/core';
 import type { MysqlFacts, TableState } from './facts.js';
 import type { Grants } from './grants.js';
@@ -32,14 +33,7 @@ export const TABLE_CHECKS: readonly Check<MysqlFacts>[] = [
   {
     check: 'mysql-id',
     why: 'Handlers deduplicate on event.id: two events of one id look like one that came twice.',
-    judge: ofTable(({ uniqueKeys, sqlName }, { config: { outbox } }) =>
-      uniqueKeys.some((key) => key.length === 1 && isSame(key[0], outbox.id))
-        ? pass(`${outbox.id} is unique`)
-        : warn(
-            `nothing keeps two rows from having one ${outbox.id}`,
-            `alter table ${sqlName} add unique (\`${outbox.id}\`);`,
-          ),
-    ),
+    judge: ofTable(idVerdict),
   },
   {
     check: 'mysql-key',
@@ -53,9 +47,26 @@ function isSame(a: string | undefined, b: string): boolean {
   return a?.toLowerCase() === b.toLowerCase();
 }
 
+function idVerdict({ uniqueKeys, sqlName }: TableState, { config: { outbox } }: MysqlFacts): Verdict {
+  if (hasIdPath(outbox)) {
+    return warn(
+      `the id is a path in ${outbox.id}, so its uniqueness is not checked, and replay and verify scan the table`,
+      'Map the id to a unique column if the table has one.',
+    );
+  }
+  return uniqueKeys.some((key) => key.length === 1 && isSame(key[0], outbox.id))
+    ? pass(`${outbox.id} is unique`)
+    : warn(
+        `nothing keeps two rows from having one ${outbox.id}`,
+        `alter table ${sqlName} add unique (\`${outbox.id}\`);`,
+      );
+}
+
 function keyVerdict({ nullable }: TableState, { config: { outbox, nullKey } }: MysqlFacts): Verdict | null {
   const { key } = outbox;
   if (typeof key === 'function' || nullKey === 'unordered') return null;
+  const paths = keyFields(outbox).filter(({ path }) => path !== undefined);
+  if (paths.length > 0) return pass(`every row must have ${paths.map(describeField).join(', ')}`);
   const names = [key].flat();
   const missing = names.filter((name) => nullable.some((column) => isSame(column, name)));
   return missing.length === 0

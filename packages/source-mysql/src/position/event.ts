@@ -26,6 +26,7 @@ export class MysqlEvent extends LazyEvent {
   readonly #key: string | null;
   readonly #context: TransactionContext;
   readonly #ordinal: number;
+  readonly #indexedValue: string | null;
   #position: Position | null = null;
 
   constructor(
@@ -35,11 +36,18 @@ export class MysqlEvent extends LazyEvent {
     format: PayloadFormat,
     context: TransactionContext,
     ordinal: number,
+    indexedValue: string | null = null,
   ) {
     super(texts, table, format);
     this.#key = key;
     this.#context = context;
     this.#ordinal = ordinal;
+    this.#indexedValue = indexedValue;
+  }
+
+  /** The row's value in `TableFacts.indexedId`, by which the visibility check finds it. */
+  get indexedValue(): string {
+    return this.#indexedValue ?? this.id;
   }
 
   get key(): string {

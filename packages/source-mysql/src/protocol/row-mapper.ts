@@ -1,6 +1,14 @@
 import type { Charsets } from '../catalog/charsets.js';
 import { EVENT_OVERHEAD, markUndeliverable, NO_COLUMNS, type PayloadFormat } from '@strandline/core';
-import { computeKey, NULL_KEY, rowFault, type RowFault } from '@strandline/source-kit';
+import {
+  computeKey,
+  fieldFault,
+  fieldText,
+  hasIdPath,
+  joinKey,
+  RowFields,
+  type FieldValue,
+} from '@strandline/source-kit';
 import { foldKey } from '../catalog/key-collation.js';
 import type { MysqlOutbox } from '../config/config.js';
 import { mysqlError, MysqlSourceError } from '../config/errors.js';
@@ -45,19 +53,25 @@ export class RowMapper {
   readonly #headers: MappedColumn | null;
   readonly #extra: readonly MappedColumn[];
   readonly #all: readonly MappedColumn[];
-  readonly #format: PayloadFormat;
+  readonly #probe: MappedColumn | null;
+  readonly fields: RowFields;
   /** Every column that is read, by its index in the layout. */
   readonly mapped: ReadonlyMap<number, MappedColumn>;
   /** Indexes of the columns that a row image must have. */
   readonly needed: readonly number[];
 
-  /** Throws `MYSQL_COLUMN_MISSING` when a mapped column is not there, `MYSQL_DECODE` when it can't be read. */
+  /**
+   * Throws `MYSQL_COLUMN_MISSING` when a mapped column is not there, `MYSQL_DECODE` when it can't be read.
+   *
+   * @param indexed the column by which the visibility check finds a row whose id is a JSON path
+   */
   constructor(
     outbox: MysqlOutbox,
     table: string,
     columns: readonly ColumnType[],
     nullKey: 'reject' | 'unordered',
     charsets: Charsets,
+    indexed?: string,
   ) {
     this.#outbox = outbox;
     this.#table = table;
@@ -78,8 +92,9 @@ export class RowMapper {
     // Under the names that the options give them: MySQL does not tell upper from lower case.
     this.#extra = outbox.columns.map((name) => ({ ...find(name), name }));
     this.#all = typeof key === 'function' ? columns.map(({ name }) => find(name)) : [];
-    const payloadType = this.#payload === null ? '' : (columns[this.#payload.index]?.type ?? '');
-    this.#format = outbox.payloadFormat ?? payloadFormat(payloadType);
+    const isProbed = hasIdPath(outbox) && columns.some(({ name }) => name === indexed);
+    this.#probe = isProbed && indexed !== undefined ? find(indexed) : null;
+    this.fields = new RowFields(outbox, (name) => payloadFormat(columns[find(name).index]?.type ?? ''));
     this.mapped = mapped;
     this.needed = [...mapped.keys()];
   }
@@ -114,14 +129,20 @@ export class RowMapper {
   }
 
   #read<Row>(read: Read<Row>, row: Row, context: TransactionContext, ordinal: number): MysqlEvent {
-    const rowId = read(this.#id, row);
+    const { fields } = this;
+    const idCell = read(this.#id, row);
+    const rowId = fields.id(idCell);
     const rowKey = this.#keyOf(read, row);
-    const fault = rowFault(rowId, rowKey, this.#outbox.id, this.#nullKey);
-    const id = rowId ?? context.position(ordinal);
-    const key = typeof rowKey === 'string' ? rowKey : null;
-    const type = this.#type === null ? null : read(this.#type, row);
-    const payloadText = this.#payload === null ? null : read(this.#payload, row);
-    const headersText = this.#headers === null ? null : read(this.#headers, row);
+    const rowType = this.#type === null ? null : fields.type(read(this.#type, row));
+    const payload = this.#payload === null ? null : fields.payload(read(this.#payload, row));
+    const headers = this.#headers === null ? null : fields.headers(read(this.#headers, row));
+    const contentFault = fieldFault(rowType) ?? fieldFault(payload) ?? fieldFault(headers);
+    const fault = fields.fault(rowId, rowKey, this.#nullKey, contentFault);
+    const id = fields.eventId(rowId) ?? context.position(ordinal);
+    const key = fieldText(rowKey);
+    const type = fieldText(rowType);
+    const payloadText = fieldText(payload);
+    const headersText = fieldText(headers);
     // The dead letter of an undeliverable row keeps every column that was read.
     const kept = fault === null ? this.#extra : [...this.mapped.values(), ...this.#extra];
     const columns = kept.length === 0 ? NO_COLUMNS : record(kept, read, row);
@@ -135,25 +156,29 @@ export class RowMapper {
       { id, type, payloadText, headersText, columns, bytes },
       key,
       this.#table,
-      this.#format,
+      fields.payloadFormat(payloadText),
       context,
       ordinal,
+      this.#probe === null ? idCell : read(this.#probe, row),
     );
     if (fault === null) return event;
     return markUndeliverable(event, mysqlError, {
       ...fault,
-      code: fault === NULL_KEY ? 'MYSQL_NULL_KEY' : 'MYSQL_ROW',
+      code: fault.isNullKey === true ? 'MYSQL_NULL_KEY' : 'MYSQL_ROW',
       problem: fault.describe(event.id, this.#table, event.position),
     });
   }
 
-  #keyOf<Row>(read: Read<Row>, row: Row): string | null | RowFault {
+  #keyOf<Row>(read: Read<Row>, row: Row): FieldValue {
     const { key } = this.#outbox;
     if (typeof key === 'function') return this.#folded(computeKey(key, record(this.#all, read, row)));
-    const [first] = this.#key;
-    if (typeof key === 'string') return first === undefined ? null : this.#folded(read(first, row));
-    const parts = this.#key.map((column) => this.#folded(read(column, row)));
-    return parts.includes(null) ? null : JSON.stringify(parts);
+    if (typeof key === 'string') return this.#keyPart(read, row, 0);
+    return joinKey(this.#key.map((_, part) => this.#keyPart(read, row, part)));
+  }
+
+  #keyPart<Row>(read: Read<Row>, row: Row, part: number): FieldValue {
+    const column = this.#key[part];
+    return column === undefined ? null : this.#folded(this.fields.key[part]?.(read(column, row)) ?? null);
   }
 
   #folded<Key>(key: Key): Key | string {
@@ -161,7 +186,7 @@ export class RowMapper {
   }
 }
 
-/** Why the text of a column can't be made. Its position costs, and is told by who knows it. */
+/** Why the text of a column can't be made. The caller adds the position, which is costly to format. */
 class UnreadableColumn extends Error {
   constructor(
     readonly column: string,
@@ -240,7 +265,7 @@ function undecodable(table: string, column: string, cause: unknown): Error {
   return mysqlError(
     'MYSQL_DECODE',
     `The column ${column} of ${table} can't be read: ${messageOf(cause)}.`,
-    `Nothing after it was handed out. ${UNREADABLE_REMEDY}`,
+    `No later event was delivered. ${UNREADABLE_REMEDY}`,
     { cause },
   );
 }

@@ -1,5 +1,5 @@
 import type { OldPartition, RowKey } from '@strandline/core';
-import type { PrunableRows, ScannedRow } from '@strandline/source-kit';
+import type { PrunableRows, RowFields, ScannedRow } from '@strandline/source-kit';
 import { quoteName } from '@strandline/sql-kit';
 import { errnoOf } from '../connection/connect-errors.js';
 import { queryBytes, queryRows } from '../connection/connection.js';
@@ -18,6 +18,7 @@ export interface RowsOf {
   readonly key: readonly KeyColumn[];
   /** The column of the event id. */
   readonly id: MappedColumn;
+  readonly fields: RowFields;
   readonly age: AgeTest;
   /** An index has the rows by their age. */
   readonly byAge: boolean;
@@ -106,13 +107,13 @@ export class Rows implements PrunableRows {
   }
 
   async #select(cutoff: number, rest: string): Promise<ScannedRow[]> {
-    const { sql, key, id } = this.#of;
+    const { sql, key, id, fields } = this.#of;
     const columns = key.map(({ name }) => `o.${quoteName(name)}`).join(', ');
     const rows = await queryBytes(
       sql,
       `select ${columns}, ${this.#old(cutoff)}, ${id.codec.select(`o.${quoteName(id.name)}`)} from ${rest}`,
     );
-    const idOf = (bytes: Buffer | null): string => (bytes === null ? '' : id.codec.fromQuery(bytes));
+    const idOf = (bytes: Buffer | null): string => fields.idOf(bytes && id.codec.fromQuery(bytes)) ?? '';
     return rows.map((row) => ({
       key: key.map(({ type }, index) => textOf(row[index] ?? null, type)),
       id: idOf(row.at(-1) ?? null),

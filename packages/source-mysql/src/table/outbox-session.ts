@@ -1,6 +1,12 @@
 import type { OutboxEvent, Position, RowReference, ScannedRows } from '@strandline/core';
-import { filteredOut, insertionOrder, type OrderCandidate, type OutboxSession } from '@strandline/source-kit';
-import { quoteName, quoteTable } from '@strandline/sql-kit';
+import {
+  filteredOut,
+  hasIdPath,
+  insertionOrder,
+  type OrderCandidate,
+  type OutboxSession,
+} from '@strandline/source-kit';
+import { mysqlLiteral, quoteName, quoteTable } from '@strandline/sql-kit';
 import { inspectServer, type ServerFacts } from '../catalog/server.js';
 import { findTable, type ColumnType, type TableFacts } from '../catalog/table.js';
 import type { MysqlConfig } from '../config/config.js';
@@ -63,18 +69,21 @@ export class MysqlOutboxSession implements OutboxSession {
     const counter = table.autoIncrementColumn;
     const ordered =
       outbox.snapshotOrder !== undefined || columns.includes(outbox.id) || counter === undefined;
-    const order = [...new Set(ordered ? [...columns, outbox.id] : [counter])];
+    const id = hasIdPath(outbox) ? (table.indexedId?.name ?? outbox.id) : outbox.id;
+    const order = [...new Set(ordered ? [...columns, id] : [counter])];
     this.order = order.join(', ');
     this.#orderBy = order.map(quoteName).join(', ');
   }
 
   async rows(ids: readonly string[]): Promise<Map<string, (reference: RowReference) => OutboxEvent>> {
     const rows = await this.#byId([this.#id, ...this.#mapper.mapped.values()], ids);
-    return new Map(rows.map((cells) => [this.#idOf(cells), (reference) => this.#event(cells, reference)]));
+    return new Map(
+      rows.map((cells) => [this.#idOf(cells) ?? '', (reference) => this.#event(cells, reference)]),
+    );
   }
 
   async ids(ids: readonly string[]): Promise<string[]> {
-    return (await this.#byId([this.#id], ids)).map((cells) => this.#idOf(cells));
+    return (await this.#byId([this.#id], ids)).map((cells) => this.#idOf(cells) ?? '');
   }
 
   async *scan(rows: ScannedRows): AsyncGenerator<string[]> {
@@ -82,7 +91,7 @@ export class MysqlOutboxSession implements OutboxSession {
     const order = rows === 'insertion' ? ` order by ${this.#orderBy}` : '';
     const select = `${this.#select([this.#id])} where ${quoteName(this.#id.name)} is not null${filter}${order}`;
     for await (const page of this.#connected.patient.pages(select))
-      yield page.map((cells) => this.#idOf(cells));
+      yield page.flatMap((cells) => this.#idOf(cells) ?? []);
   }
 
   async logEnd(): Promise<Position> {
@@ -103,7 +112,25 @@ export class MysqlOutboxSession implements OutboxSession {
     return `select ${cells.join(', ')} from ${quoteTable(this.#connected.table)}`;
   }
 
+  /** The server filters the ids that are strings in a JSON column. All others are compared here. */
+  async #byIdPath(columns: readonly MappedColumn[], ids: readonly string[]): Promise<Cells[]> {
+    const { table, patient } = this.#connected;
+    const steps = (this.#config.outbox.selectors?.id.path ?? []).map(String);
+    // The servers disagree about escapes in member names, and about indexes into values that are not arrays.
+    const isSimple =
+      table.columns[this.#id.index]?.type === 'json' && steps.every((step) => /^[a-z_]\w*$/i.test(step));
+    const value = `json_extract(${quoteName(this.#id.name)}, ${mysqlLiteral(['$', ...steps].join('.'))})`;
+    const listed = `json_unquote(${value}) in (${ids.map(mysqlLiteral).join(', ')})`;
+    const where = isSimple ? ` where not (json_type(${value}) <=> 'STRING') or ${listed}` : '';
+    const wanted = new Set<string | null>(ids);
+    const found: Cells[] = [];
+    for await (const page of patient.pages(this.#select(columns) + where))
+      found.push(...page.filter((cells) => wanted.has(this.#idOf(cells))));
+    return found;
+  }
+
   #byId(columns: readonly MappedColumn[], ids: readonly string[]): Promise<Cells[]> {
+    if (hasIdPath(this.#config.outbox)) return this.#byIdPath(columns, ids);
     const type = this.#connected.table.columns[this.#id.index]?.type ?? '';
     const list = ids.map((id) => idLiteral(id, type)).join(', ');
     return this.#connected.patient.bytes(
@@ -111,8 +138,9 @@ export class MysqlOutboxSession implements OutboxSession {
     );
   }
 
-  #idOf([bytes]: Cells): string {
-    return bytes === null || bytes === undefined ? '' : this.#id.codec.fromQuery(bytes);
+  #idOf([bytes]: Cells): string | null {
+    if (bytes === null || bytes === undefined) return null;
+    return this.#mapper.fields.idOf(this.#id.codec.fromQuery(bytes));
   }
 
   #event(cells: Cells, { position, transaction }: RowReference): OutboxEvent {

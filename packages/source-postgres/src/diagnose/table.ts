@@ -1,5 +1,5 @@
 import { answerOf, fail, pass, warn, type Check, type Verdict } from '@strandline/core';
-import type { OutboxTable } from '@strandline/source-kit';
+import { describeField, hasIdPath, keyFields, type OutboxTable } from '@strandline/source-kit';
 import { quoteName } from '@strandline/sql-kit';
 import { mappedColumns } from '../catalog/publication.js';
 import type { PostgresFacts, TableState } from './facts.js';
@@ -102,7 +102,7 @@ function columnsVerdict({ table, outbox }: Outbox): Verdict {
   );
 }
 
-const JSON_TYPES = /^(json|jsonb|text|character varying|bpchar)$/;
+const JSON_TYPES = /^(json|jsonb|text|character varying|bpchar|bytea)$/;
 
 function headersVerdict({ table, outbox }: Outbox): Verdict | null {
   const column = table.columns.find(({ name }) => name === outbox.headers);
@@ -115,7 +115,14 @@ function headersVerdict({ table, outbox }: Outbox): Verdict | null {
   );
 }
 
-function idVerdict({ table, outbox: { id } }: Outbox): Verdict {
+function idVerdict({ table, outbox }: Outbox): Verdict {
+  const { id } = outbox;
+  if (hasIdPath(outbox)) {
+    return warn(
+      `the id is a path in ${id}, so its uniqueness is not checked, and replay and verify scan the table`,
+      'Map the id to a unique column if the table has one.',
+    );
+  }
   if (table.uniqueKeys.some((key) => key.length === 1 && key[0] === id)) return pass(`${id} is unique`);
   // A unique key of a partitioned table must have the columns of the partitioning in it.
   if (table.kind === 'partitioned' && table.uniqueKeys.some((key) => key.includes(id)))
@@ -126,7 +133,11 @@ function idVerdict({ table, outbox: { id } }: Outbox): Verdict {
   );
 }
 
-function keyVerdict({ facts, table, outbox: { key } }: Outbox): Verdict | null {
+function keyVerdict({ facts, table, outbox }: Outbox): Verdict | null {
+  const { key } = outbox;
+  const paths = keyFields(outbox).filter(({ path }) => path !== undefined);
+  if (paths.length > 0 && facts.config.nullKey === 'reject')
+    return pass(`every row must have ${paths.map(describeField).join(', ')}`);
   if (typeof key === 'function' || facts.config.nullKey === 'unordered') return null;
   const names = [key].flat();
   const nullable = table.columns

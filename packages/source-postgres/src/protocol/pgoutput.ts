@@ -36,6 +36,8 @@ export interface PgoutputVisitor {
   begin(begin: Begin): void;
   /** @param endLsn where the commit record ends: the next transaction's may start right there */
   commit(endLsn: Lsn): void;
+  /** Precedes a Relation message for each type that is not built in. A domain has the name of its base type. */
+  type?(oid: number, schema: string, name: string): void;
   relation(relation: Relation): void;
   /** The reader stands at the tuple's column count; nothing follows the tuple. */
   insert(relationOid: number, tuple: ByteReader): void;
@@ -46,11 +48,12 @@ export interface PgoutputVisitor {
 const BEGIN = 0x42; // B
 const COMMIT = 0x43; // C
 const RELATION = 0x52; // R
+const TYPE = 0x59; // Y
 const INSERT = 0x49; // I
 const MESSAGE = 0x4d; // M
 
 /**
- * Reads one pgoutput message and calls the visitor. Others (Type, Origin, Update, Delete, Truncate) are passed
+ * Reads one pgoutput message and calls the visitor. Others (Origin, Update, Delete, Truncate) are passed
  * over: the publication asks for inserts only, and a publication of the user's may have more.
  */
 export function visitMessage(reader: ByteReader, visitor: PgoutputVisitor): void {
@@ -67,6 +70,9 @@ export function visitMessage(reader: ByteReader, visitor: PgoutputVisitor): void
     case COMMIT:
       reader.skip(1 + 8); // flags, and the commit LSN that Begin had already
       visitor.commit(reader.uint64());
+      return;
+    case TYPE:
+      visitor.type?.(reader.uint32(), reader.string(), reader.string());
       return;
     case RELATION:
       visitor.relation(readRelation(reader));

@@ -1,7 +1,15 @@
 import { logPosition } from '../position/position.js';
 import type { ByteReader } from './byte-reader.js';
 import { EVENT_OVERHEAD, markUndeliverable, NO_COLUMNS, type PayloadFormat } from '@strandline/core';
-import { computeKey, NULL_KEY, rowFault, type OutboxTable, type RowFault } from '@strandline/source-kit';
+import {
+  computeKey,
+  fieldFault,
+  fieldText,
+  joinKey,
+  RowFields,
+  type FieldValue,
+  type OutboxTable,
+} from '@strandline/source-kit';
 import { postgresError, type PostgresSourceError } from '../config/errors.js';
 import { PostgresEvent, type PositionOrLsn, type TransactionContext } from './event.js';
 import type { Lsn } from '../position/lsn.js';
@@ -41,7 +49,7 @@ export class RowMapper {
   readonly #payload: number;
   readonly #headers: number;
   readonly #extra: readonly number[];
-  readonly #format: PayloadFormat;
+  readonly fields: RowFields;
 
   /** Throws `PG_COLUMN_MISSING` when a mapped column is not there. */
   constructor(
@@ -72,7 +80,7 @@ export class RowMapper {
     ]);
     this.#wanted = columns.map((_, index) => typeof key === 'function' || mapped.has(index));
     this.#cells = columns.map(() => null);
-    this.#format = outbox.payloadFormat ?? payloadFormat(columns[this.#payload]?.typeOid);
+    this.fields = new RowFields(outbox, (name) => payloadFormat(columns[indexOf(name)]?.typeOid));
   }
 
   /** Reads the tuple of an Insert message. Throws `PG_ROW` if it is malformed; a row without id or key is undeliverable. */
@@ -126,43 +134,50 @@ export class RowMapper {
     context: TransactionContext,
     ordinal: number,
   ): PostgresEvent {
-    const id = cells[this.#id] ?? null;
+    const { fields } = this;
+    const id = fields.id(cells[this.#id] ?? null);
     const key = this.#keyOf(cells);
-    const fault = rowFault(id, key, this.#outbox.id, this.#nullKey);
+    const type = fields.type(cells[this.#type] ?? null);
+    const payload = fields.payload(cells[this.#payload] ?? null);
+    const headers = fields.headers(cells[this.#headers] ?? null);
+    const contentFault = fieldFault(type) ?? fieldFault(payload) ?? fieldFault(headers);
+    const fault = fields.fault(id, key, this.#nullKey, contentFault);
     // The dead letter of an undeliverable row keeps every column that was read.
     const kept =
       fault === null ? this.#extra : [...this.#wanted.keys()].filter((index) => this.#wanted[index] === true);
     const event = new PostgresEvent(
       {
-        id: id ?? positionOf(place, ordinal),
-        type: cells[this.#type] ?? null,
-        payloadText: cells[this.#payload] ?? null,
-        headersText: cells[this.#headers] ?? null,
+        id: fields.eventId(id) ?? positionOf(place, ordinal),
+        type: fieldText(type),
+        payloadText: fieldText(payload),
+        headersText: fieldText(headers),
         columns: kept.length === 0 ? NO_COLUMNS : this.#record(cells, kept),
         bytes,
       },
       typeof key === 'string' ? key : `unordered:${positionOf(place, ordinal)}`,
       place,
       this.#table,
-      this.#format,
+      fields.payloadFormat(fieldText(payload)),
       context,
       ordinal,
     );
     if (fault === null) return event;
     return markUndeliverable(event, postgresError, {
       ...fault,
-      code: fault === NULL_KEY ? 'PG_NULL_KEY' : 'PG_ROW',
+      code: fault.isNullKey === true ? 'PG_NULL_KEY' : 'PG_ROW',
       problem: fault.describe(event.id, this.#table, event.position),
     });
   }
 
-  #keyOf(cells: readonly (string | null)[]): string | null | RowFault {
+  #keyOf(cells: readonly (string | null)[]): FieldValue {
     const { key } = this.#outbox;
     if (typeof key === 'function') return computeKey(key, this.#record(cells, [...this.#columns.keys()]));
-    const [first = -1] = this.#key;
-    if (typeof key === 'string') return cells[first] ?? null;
-    const parts = this.#key.map((index) => cells[index] ?? null);
-    return parts.includes(null) ? null : JSON.stringify(parts);
+    if (typeof key === 'string') return this.#keyPart(cells, 0);
+    return joinKey(this.#key.map((_, part) => this.#keyPart(cells, part)));
+  }
+
+  #keyPart(cells: readonly (string | null)[], part: number): FieldValue {
+    return this.fields.key[part]?.(cells[this.#key[part] ?? -1] ?? null) ?? null;
   }
 
   /** By `fromEntries`, which makes a field of any name: `record['__proto__'] = …` would make none. */
@@ -176,7 +191,7 @@ export class RowMapper {
     return postgresError(
       'PG_ROW',
       `A row of ${this.#table} at ${position} ${problem}.`,
-      'Nothing after it was handed out. Correct the mapping of the outbox columns, or the row.',
+      'No later event was delivered. Correct the outbox mapping, or the row.',
       { position },
     );
   }
@@ -195,6 +210,13 @@ function columnIndex(columns: readonly RelationColumn[], name: string, table: st
     'Correct the name in outbox: { … }, or add the column. Generated columns are not in the log.',
   );
 }
+
+/** Replaces the oid of a domain over a JSON or binary type, given the name of its base type in pg_catalog. */
+export const BASE_TYPES: ReadonlyMap<string, number> = new Map([
+  ['json', JSON_OID],
+  ['jsonb', JSONB_OID],
+  ['bytea', BYTEA_OID],
+]);
 
 function payloadFormat(typeOid: number | undefined): PayloadFormat {
   if (typeOid === JSON_OID || typeOid === JSONB_OID) return 'json';

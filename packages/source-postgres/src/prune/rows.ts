@@ -21,6 +21,8 @@ export interface RowsOf {
   readonly key: readonly KeyColumn[];
   /** The column of the event id. */
   readonly id: string;
+  /** The event id in the text of that column. */
+  readonly idOf: (cell: string) => string | null;
   readonly age: AgeTest;
   /** An index has the rows by their age. */
   readonly byAge: boolean;
@@ -115,7 +117,7 @@ export class Rows implements PrunableRows {
 
   /** Rejects with `PG_PRUNE_SLOW` when the statement times out. */
   async #select(cutoff: number, rest: string, values: unknown[]): Promise<ScannedRow[]> {
-    const { sql, key, id, age } = this.#of;
+    const { sql, key, id, idOf, age } = this.#of;
     const columns = key.map(({ name }) => `o.${quoteName(name)}::text`).join(', ');
     // concat prints a value as the log does. A cast to text would drop the padding of char(n).
     const text = `select ${columns}, concat(o.${quoteName(id)}), (${age.before(cutoff)}) from ${rest}`;
@@ -123,7 +125,7 @@ export class Rows implements PrunableRows {
       const { rows } = await sql.query<unknown[]>({ text, values, rowMode: 'array' });
       return rows.map((row) => ({
         key: row.slice(0, -2) as string[],
-        id: String(row.at(-2)),
+        id: idOf(String(row.at(-2))) ?? '',
         old: row.at(-1) === true,
       }));
     } catch (error) {

@@ -1,12 +1,14 @@
 import type { OutboxEvent, Position, RowReference, ScannedRows } from '@strandline/core';
 import {
   filteredOut,
+  hasIdPath,
   insertionOrder,
+  uuidDigits,
   type OrderCandidate,
   type OutboxSession,
   type OutboxTable,
 } from '@strandline/source-kit';
-import { quoteName } from '@strandline/sql-kit';
+import { postgresLiteral, quoteName } from '@strandline/sql-kit';
 import type pg from 'pg';
 import { findOutboxTable, type TableFacts } from '../catalog/outbox-table.js';
 import { publicationMissing } from '../catalog/publication.js';
@@ -14,11 +16,13 @@ import { errorCodeOf } from '../connection/connect-errors.js';
 import { endClient, unhurried } from '../connection/connection.js';
 import { textRows } from '../connection/text-rows.js';
 import type { SessionRequest } from '../continuity/session.js';
-import { RowMapper } from '../protocol/row-mapper.js';
+import { BASE_TYPES, RowMapper } from '../protocol/row-mapper.js';
 import { logEnd } from '../prune/log-end.js';
 import { postgresError } from '../config/errors.js';
 
-const SCAN_PAGE = 10_000;
+/** Rows in one fetch: of ids, and of the larger JSON documents that contain them. */
+const ID_PAGE = 10_000;
+const DOCUMENT_PAGE = 500;
 /** undefined_function, undefined_object: the id's type has no equality, or no array type. */
 const NOT_COMPARABLE = new Set(['42883', '42704']);
 
@@ -79,11 +83,13 @@ export class PostgresOutboxSession implements OutboxSession {
     const names = this.#facts.columns.map(({ name }) => name);
     const idIndex = names.indexOf(this.#outbox.id);
     const rows = await this.#byId(names, ids);
-    return new Map(rows.map((cells) => [cells[idIndex] ?? '', (reference) => this.#event(cells, reference)]));
+    return new Map(
+      rows.map((cells) => [this.#idOf(cells[idIndex]) ?? '', (reference) => this.#event(cells, reference)]),
+    );
   }
 
   async ids(ids: readonly string[]): Promise<string[]> {
-    return (await this.#byId([this.#outbox.id], ids)).map(([id]) => id ?? '');
+    return (await this.#byId([this.#outbox.id], ids)).map(([cell]) => this.#idOf(cell) ?? '');
   }
 
   async *scan(rows: ScannedRows): AsyncGenerator<string[]> {
@@ -91,13 +97,18 @@ export class PostgresOutboxSession implements OutboxSession {
     const filter = rows === 'filtered-out' ? ` and ${filteredOut(this.#outbox)}` : '';
     const order = rows === 'insertion' ? ` order by ${this.#orderBy}` : '';
     const select = `select ${id} from ${this.#facts.sqlName} where ${id} is not null and ${await this.#published()}${filter}${order}`;
+    for await (const page of this.#pages(select, hasIdPath(this.#outbox) ? DOCUMENT_PAGE : ID_PAGE))
+      yield page.flatMap(([cell]) => this.#idOf(cell) ?? []);
+  }
+
+  async *#pages(select: string, size: number): AsyncGenerator<(string | null)[][]> {
     // Read committed takes the cursor's snapshot after the table's lock, so a rewritten table does not look empty.
     await this.#sql.query('begin isolation level read committed read only');
     await this.#sql.query(unhurried(`declare strandline_scan no scroll cursor for ${select}`));
     for (;;) {
-      const page = await textRows(this.#sql, unhurried(`fetch ${String(SCAN_PAGE)} from strandline_scan`));
+      const page = await textRows(this.#sql, unhurried(`fetch ${String(size)} from strandline_scan`));
       if (page.length === 0) break;
-      yield page.map(([text]) => text ?? '');
+      yield page;
     }
     await this.#sql.query('commit');
   }
@@ -122,11 +133,40 @@ export class PostgresOutboxSession implements OutboxSession {
     return `(${rows[0].filter ?? 'true'})`;
   }
 
+  #idOf(cell: string | null | undefined): string | null {
+    return this.#mapper.fields.idOf(cell ?? null);
+  }
+
+  /** The server filters the ids that it can extract. Those in text, bytes or nested strings are compared here. */
+  async #byIdPath(columns: readonly string[], ids: readonly string[]): Promise<(string | null)[][]> {
+    const { id, selectors } = this.#outbox;
+    const array = (items: readonly (string | number)[]): string =>
+      `array[${items.map((item) => postgresLiteral(String(item))).join(', ')}]::text[]`;
+    const isJson = this.#facts.columns.some(({ name, typeName }) => name === id && typeName === 'jsonb');
+    const extracted = `(${quoteName(id)} #>> ${array(selectors?.id.path ?? [])})`;
+    const where = isJson ? ` where ${extracted} = any(${array(ids)}) or ${extracted} is null` : '';
+    const select = `select ${columns.map(quoteName).join(', ')} from ${this.#facts.sqlName}${where}`;
+    const wanted = new Set<string | null>(ids);
+    const index = columns.indexOf(id);
+    const found: (string | null)[][] = [];
+    for await (const page of this.#pages(select, DOCUMENT_PAGE))
+      found.push(...page.filter((cells) => wanted.has(this.#idOf(cells[index]))));
+    return found;
+  }
+
   #byId(columns: readonly string[], ids: readonly string[]): Promise<(string | null)[][]> {
+    if (hasIdPath(this.#outbox)) return this.#byIdPath(columns, ids);
+    const isBytes = this.#facts.columns.some(
+      ({ name, typeOid }) => name === this.#outbox.id && typeOid === BASE_TYPES.get('bytea'),
+    );
+    const cells = ids.map((id) => {
+      const digits = isBytes ? uuidDigits(id) : null;
+      return digits === null ? id : `\\x${digits}`;
+    });
     const select = (operand: string): Promise<(string | null)[][]> => {
       const text = `select ${columns.map(quoteName).join(', ')} from ${this.#facts.sqlName} where ${operand} = any($1)`;
       // Without an index on the id this reads the whole table.
-      return textRows(this.#sql, { ...unhurried(text), values: [ids] });
+      return textRows(this.#sql, { ...unhurried(text), values: [cells] });
     };
     const id = quoteName(this.#outbox.id);
     return select(id).catch((error: unknown) => {
