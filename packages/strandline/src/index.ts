@@ -123,7 +123,15 @@ export {
   type KafkaSourceErrorCode,
   type RecordOptions,
 } from '@strandline/source-kafka';
-export type { OutboxKey, OutboxRow, OutboxTableOptions } from '@strandline/source-kit';
+export type {
+  ColumnField,
+  JsonPath,
+  OutboxField,
+  OutboxKey,
+  OutboxPreset,
+  OutboxRow,
+  OutboxTableOptions,
+} from '@strandline/source-kit';
 export { mysql, MysqlSourceError, type MysqlOptions } from '@strandline/source-mysql';
 export {
   postgres,

@@ -1,5 +1,5 @@
 import { Charsets } from './charsets.js';
-import type { OutboxTable } from '@strandline/source-kit';
+import { hasIdPath, type OutboxTable } from '@strandline/source-kit';
 import { errnoOf } from '../connection/connect-errors.js';
 import { queryRows } from '../connection/connection.js';
 import { mysqlError } from '../config/errors.js';
@@ -28,7 +28,7 @@ export interface TableFacts {
   readonly writers: OutboxWriters;
   /** Collations of the free-text columns, by lower-case column name. */
   readonly collations: ReadonlyMap<string, string>;
-  /** The outbox's id column, if an index begins with it. */
+  /** The outbox's id column, if an index begins with it. For an id inside JSON, a primary key of one column. */
   readonly indexedId: ColumnType | undefined;
   /** The table has an auto-increment column. */
   readonly autoIncrement: boolean;
@@ -88,7 +88,7 @@ export async function findTable(sql: Session, outbox: OutboxTable): Promise<Tabl
   const columns = await queryRows(
     sql,
     `select column_name as name, lower(column_type) as type, character_set_name as charset,
-            collation_name as collated, extra as extra
+            collation_name as collated, extra as extra, column_key as role
      from information_schema.columns where table_schema = ? and table_name = ? order by ordinal_position`,
     [schema, name],
   );
@@ -99,11 +99,13 @@ export async function findTable(sql: Session, outbox: OutboxTable): Promise<Tabl
     const type = jsonColumns.has(columnName) ? 'json' : (column['type'] ?? '');
     return { name: columnName, type, charset: column['charset'] ?? null };
   });
+  const [primary, ...morePrimary] = columns.filter(({ role }) => role === 'PRI');
+  const rowId = morePrimary.length === 0 ? (primary?.['name'] ?? '') : '';
   const [index] = await queryRows(
     sql,
     `select column_name as name from information_schema.statistics
      where table_schema = ? and table_name = ? and column_name = ? and seq_in_index = 1 and index_type = 'BTREE'`,
-    [schema, name, outbox.id],
+    [schema, name, hasIdPath(outbox) ? rowId : outbox.id],
   );
   return {
     schema: table['schema'] ?? schema,

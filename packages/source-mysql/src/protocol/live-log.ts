@@ -188,7 +188,14 @@ export class LiveLog {
     const columns = this.#columnsOf(map);
     if (this.#mapper === null || columns !== this.#columns) {
       this.#columns = columns;
-      this.#mapper = new RowMapper(config.outbox, table.label, columns, config.nullKey, table.charsets);
+      this.#mapper = new RowMapper(
+        config.outbox,
+        table.label,
+        columns,
+        config.nullKey,
+        table.charsets,
+        table.indexedId?.name,
+      );
     }
     tune(map, columns, this.#mapper.mapped, table.charsets);
     this.#map = map;

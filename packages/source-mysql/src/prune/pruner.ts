@@ -64,7 +64,13 @@ export async function openPruner(
     const key = keyOf(indexes, table);
     const age = ageTest(asked, table, key);
     const byAge = age.column !== null && indexes.some(({ columns }) => columns[0] === age.column);
-    const { id } = new RowMapper(config.outbox, table.label, table.columns, config.nullKey, table.charsets);
+    const { id, fields } = new RowMapper(
+      config.outbox,
+      table.label,
+      table.columns,
+      config.nullKey,
+      table.charsets,
+    );
     return new MysqlPruner({
       sql,
       connector,
@@ -72,7 +78,7 @@ export async function openPruner(
       asked,
       facts,
       table,
-      rows: new Rows({ sql, table, key, id, age, byAge }),
+      rows: new Rows({ sql, table, key, id, fields, age, byAge }),
       partitions: new Partitions(sql, table, age, asked.log),
       load: new Load(sql, asked.replicas, config, asked.signal),
     });

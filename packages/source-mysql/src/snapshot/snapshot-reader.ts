@@ -1,4 +1,4 @@
-import { snapshotFilter, snapshotPosition } from '@strandline/source-kit';
+import { hasIdPath, snapshotFilter, snapshotPosition } from '@strandline/source-kit';
 import type { Position, PositionRange } from '@strandline/core';
 import type { OutboxTable } from '@strandline/source-kit';
 import { quoteName } from '@strandline/sql-kit';
@@ -198,7 +198,7 @@ export async function snapshotOrder(
   const unique = await uniqueIndexes(sql, table);
   const isUnique = (): boolean =>
     [...unique.values()].some((columns) => columns.every((column) => order.includes(column)));
-  if (!isUnique()) order.push(id);
+  if (!isUnique() && !hasIdPath(outbox)) order.push(id);
   if (!isUnique()) order.push(...(unique.get('PRIMARY') ?? noUniqueOrder(table, order)));
   const result = [...new Set(order)];
   for (const name of result) orderColumn(table, name);

@@ -58,7 +58,7 @@ export class VisibilityGate {
     const end = waiting?.context.at;
     if (this.#probe === undefined) return () => true;
     if (waiting === null || end === undefined) return this.#visible;
-    if (!(await this.#probe.isCommitted(waiting.event.id))) return this.#visible;
+    if (!(await this.#probe.isCommitted(waiting.event.indexedValue))) return this.#visible;
     return ({ at }) => at === undefined || compareFiles(at, end) <= 0;
   }
 

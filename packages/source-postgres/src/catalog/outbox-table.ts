@@ -11,8 +11,9 @@ export interface TableFacts {
   /** The same, quoted for SQL. */
   readonly sqlName: string;
   readonly partitioned: boolean;
-  /** Columns in order, generated ones left out: the log does not have them. */
+  /** Columns in order, generated ones left out: the log does not have them. A domain has its base type's oid. */
   readonly columns: readonly { readonly name: string; readonly typeOid: number; readonly typeName: string }[];
+  readonly primaryKey: readonly string[];
   /** The names of the same columns, with null in place of each one that was dropped. */
   readonly layout: readonly (string | null)[];
 }
@@ -28,7 +29,10 @@ const FIND_TABLE = `
 
 // With -1 and not null: `character` and `bit` mean one character and one bit to a cast, `bpchar` and `"bit"` any number.
 const FIND_COLUMNS = `
-  select attname as name, atttypid::int8::text as "typeOid", format_type(atttypid, -1) as "typeName",
+  select attname as name, format_type(atttypid, -1) as "typeName",
+         (with recursive chain (oid) as (select atttypid union all select t.typbasetype from chain join pg_type t using (oid))
+          select oid::int8::text from chain join pg_type t using (oid) where t.typtype <> 'd') as "typeOid",
+         exists (select from pg_index where indrelid = attrelid and indisprimary and attnum = any (indkey))::text as "isPrimary",
          attisdropped::text as dropped
   from pg_attribute
   where attrelid = $1::oid and attnum > 0 and attgenerated = ''
@@ -82,6 +86,7 @@ export async function findOutboxTable(sql: pg.Client, outbox: OutboxTable): Prom
     name,
     sqlName,
     partitioned: kind === 'p',
+    primaryKey: columns.rows.filter(({ isPrimary }) => isPrimary === 'true').map(({ name }) => name ?? ''),
     layout: columns.rows.map(({ name, dropped }) => (dropped === 'true' ? null : (name ?? ''))),
     columns: columns.rows
       .filter(({ dropped }) => dropped !== 'true')

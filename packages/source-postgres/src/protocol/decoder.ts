@@ -13,7 +13,7 @@ import {
   type Relation,
 } from './pgoutput.js';
 import { logPosition } from '../position/position.js';
-import { RowMapper } from './row-mapper.js';
+import { BASE_TYPES, RowMapper } from './row-mapper.js';
 import { toPostgresMicros } from '../position/timestamps.js';
 import { mappedColumns } from '../catalog/publication.js';
 import { messageText } from './message-text.js';
@@ -71,6 +71,8 @@ interface OpenTransaction extends TransactionContext {
 export class Decoder implements PgoutputVisitor {
   #options: DecoderOptions;
   readonly #sink: DecoderSink;
+  /** The base type of each domain over a JSON or binary type. */
+  readonly #baseTypes = new Map<number, number>();
   readonly #messages: MessageMapper | null;
   /** By the oid of the relation: a table that was made anew under the name of the outbox has another one. */
   readonly #mappers = new Map<number, RowMapper>();
@@ -120,6 +122,12 @@ export class Decoder implements PgoutputVisitor {
     if (endLsn > this.#resumeLsn) this.#pass(endLsn, context);
   }
 
+  type(oid: number, schema: string, name: string): void {
+    // pg_catalog is sent as an empty schema.
+    const base = schema === '' ? BASE_TYPES.get(name) : undefined;
+    if (base !== undefined) this.#baseTypes.set(oid, base);
+  }
+
   relation({ oid, schema, name, columns }: Relation): void {
     const { table, nullKey } = this.#options;
     if (table === null) return;
@@ -132,7 +140,11 @@ export class Decoder implements PgoutputVisitor {
     }
     const older = oid === table.oid && catalog !== undefined && lsn < catalog.readAt;
     const named = older ? withCurrentNames(columns, catalog.layout, mappedColumns(outbox)) : columns;
-    this.#mappers.set(oid, new RowMapper(outbox, table.name, named, nullKey));
+    const typed = named.map((column) => ({
+      ...column,
+      typeOid: this.#baseTypes.get(column.typeOid) ?? column.typeOid,
+    }));
+    this.#mappers.set(oid, new RowMapper(outbox, table.name, typed, nullKey));
     this.#sink.described?.();
   }
 

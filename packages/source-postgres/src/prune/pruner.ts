@@ -30,6 +30,7 @@ import { logEnd } from './log-end.js';
 import { Partitions } from './partitions.js';
 import { findKey, isIndexed } from './row-key.js';
 import { ageTest } from './row-time.js';
+import { RowMapper } from '../protocol/row-mapper.js';
 import { Rows } from './rows.js';
 
 /** Milliseconds: whoever uses a row is not waited for longer, and no statement takes longer. */
@@ -62,7 +63,9 @@ export async function openPruner(
     const byAge = age.column !== null && (await isIndexed(sql, table, age.column));
     if (!asked.dryRun) for (const limit of LIMITS) await sql.query(limit);
     const tables = await findFamily(sql, table);
-    const rows = new Rows({ sql, table, key, id: config.outbox.id, age, byAge });
+    const { fields } = new RowMapper(config.outbox, table.name, table.columns, config.nullKey);
+    const idOf = (cell: string): string | null => fields.idOf(cell);
+    const rows = new Rows({ sql, table, key, id: config.outbox.id, idOf, age, byAge });
     return new PostgresPruner(sql, {
       identity: { system: systemIdentifier, database, tables },
       table: table.name,

@@ -10,7 +10,7 @@ import type { PostgresEvent, TransactionContext } from '../protocol/event.js';
 import type { TableFacts } from '../catalog/outbox-table.js';
 import { parsePosition } from '../position/position.js';
 import { RowMapper } from '../protocol/row-mapper.js';
-import type { SnapshotOrder } from '@strandline/source-kit';
+import { hasIdPath, type SnapshotOrder } from '@strandline/source-kit';
 import { toPostgresMicros } from '../position/timestamps.js';
 import type { TransactionSnapshot } from '../position/transaction-snapshot.js';
 
@@ -195,7 +195,7 @@ const SERIAL_TYPES = new Set(['smallint', 'integer', 'bigint']);
 export function snapshotOrderColumns(table: TableFacts, outbox: OutboxTable): readonly string[] {
   if (outbox.snapshotOrder !== undefined) {
     for (const name of outbox.snapshotOrder) refuseMissing(table, name);
-    return [...new Set([...outbox.snapshotOrder, outbox.id])];
+    return [...new Set([...outbox.snapshotOrder, ...uniqueColumns(table, outbox)])];
   }
   const type = table.columns.find((column) => column.name === outbox.id)?.typeName ?? '';
   if (SERIAL_TYPES.has(type)) return [outbox.id];
@@ -203,6 +203,17 @@ export function snapshotOrderColumns(table: TableFacts, outbox: OutboxTable): re
     'PG_SNAPSHOT_ORDER',
     `The id ${outbox.id} of ${table.name} is of type ${type}, whose order says nothing about the order of insertion.`,
     "Say in which order start: 'snapshot' shall read the rows that are there: outbox: { snapshotOrder: ['created_at'] }.",
+  );
+}
+
+/** JSON with an id inside is unique too, but positions would then quote it. */
+function uniqueColumns(table: TableFacts, outbox: OutboxTable): readonly string[] {
+  if (!hasIdPath(outbox)) return [outbox.id];
+  if (table.primaryKey.length > 0) return table.primaryKey;
+  throw postgresError(
+    'PG_SNAPSHOT_ORDER',
+    `The id of ${table.name} is a JSON path and the table has no primary key, so the snapshot has no unique order.`,
+    'Add a primary key, or map the id to a column.',
   );
 }
 
