@@ -4,7 +4,10 @@ import { outboxDdl, type Dialect } from '@strandline/outbox';
 import { testDatabase, testMysqlDatabase } from '@strandline/test-kit';
 import { describe, expect, test } from 'vitest';
 
-const page = await readFile(path.resolve(import.meta.dirname, '..', '..', 'docs', 'producers.md'), 'utf8');
+const page = await readFile(
+  path.resolve(import.meta.dirname, '../../docs/reference/outbox-table.md'),
+  'utf8',
+);
 
 interface Block {
   readonly language: string;
