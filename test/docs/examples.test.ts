@@ -1,0 +1,62 @@
+import { spawnSync } from 'node:child_process';
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import path from 'node:path';
+import { expect, onTestFinished, test } from 'vitest';
+import { allPages, parsePage, root, type Page } from './pages.js';
+
+const USER_PAGE = /^(README\.md|docs\/.*|(packages|examples)\/[^/]+\/README\.md)$/;
+/** A first line such as `// handlers.ts` names the file, so that the page's other examples can import it. */
+const FILE_NAME = /^\/\/ ([\w.-]+\.ts)$/m;
+
+/** The settings of a user's strict project. `strandline` resolves to the build, through the package's `exports`. */
+const compilerOptions = {
+  strict: true,
+  noEmit: true,
+  skipLibCheck: true,
+  module: 'nodenext',
+  moduleDetection: 'force',
+  target: 'es2023',
+  lib: ['es2023', 'esnext.disposable'],
+  types: ['node'],
+  allowImportingTsExtensions: true,
+};
+
+const WRONG_EXAMPLE = parsePage(
+  'wrong.md',
+  "# Wrong\n\n```ts\nimport { redisOffsets } from 'strandline';\nredisOffsets({ uri: '' });\n```\n",
+);
+
+/** Writes each example as a module in a folder named after its page, on the lines that it has in the page. */
+function writeExamples(folder: string, page: Page): void {
+  const names = new Set<string>();
+  for (const { language, text, line } of page.blocks) {
+    if (language !== 'ts' && language !== 'typescript') continue;
+    const named = FILE_NAME.exec(text.split('\n', 1).join())?.[1];
+    const name = named === undefined || names.has(named) ? `${line}.ts` : named;
+    names.add(name);
+    mkdirSync(path.join(folder, page.file), { recursive: true });
+    writeFileSync(path.join(folder, page.file, name), '\n'.repeat(line - 1) + text);
+  }
+}
+
+test('every TypeScript example compiles against the package', { timeout: 300_000 }, () => {
+  mkdirSync(path.join(root, '.cache'), { recursive: true });
+  const folder = mkdtempSync(path.join(root, '.cache', 'doc-examples-'));
+  onTestFinished(() => {
+    rmSync(folder, { recursive: true });
+  });
+  const pages = allPages().filter(({ file }) => USER_PAGE.test(file));
+  for (const page of [...pages, WRONG_EXAMPLE]) writeExamples(folder, page);
+  writeFileSync(path.join(folder, 'tsconfig.json'), JSON.stringify({ compilerOptions }));
+
+  const tsc = path.join(root, 'node_modules', '.bin', 'tsc');
+  const { stdout, stderr } = spawnSync(tsc, ['--pretty', 'false'], { cwd: folder, encoding: 'utf8' });
+  const errors = (stdout + stderr)
+    .split('\n')
+    .filter((line) => /^\S/.test(line))
+    .map((line) => line.replace(/\.md\/[^(]+\((\d+),\d+\)/, '.md:$1'));
+
+  expect(errors.filter((error) => !error.startsWith('wrong.md'))).toEqual([]);
+  // The planted mistake shows that the types were resolved and checked.
+  expect(errors).toEqual([expect.stringMatching(/^wrong\.md:5: .*'uri'/)]);
+});
