@@ -35,7 +35,8 @@ export async function main(args: readonly string[], streams: Streams = process):
   }
 }
 
-function createProgram(streams: Streams, ended: (exitCode: number) => void): Command {
+/** Defines every command. `ended` receives the exit code of the one that runs. */
+export function createProgram(streams: Streams, ended: (exitCode: number) => void): Command {
   const { stdout, stderr } = streams;
   const program = new Command('strandline')
     .description('Delivers outbox events in commit order: one at a time per key, with keys in parallel.')

@@ -52,6 +52,7 @@ export function addBookmark(program: Command, streams: Streams, ended: (exitCode
     .addOption(
       new Option('--at <point>', 'the point in the log to mark (default: now)').argParser(parsePlace),
     )
+    .addHelpText('after', PLACES)
     .action((name: string, options: CreateOptions) =>
       run(options, async (at, pipeline) =>
         create(at, name, { ...options, at: await resolvePlace(options.at ?? 'now', pipeline, streams) }),

@@ -55,6 +55,7 @@ export function addOffsets(program: Command, streams: Streams, ended: (exitCode:
   withForce(withYes(withJson(withPipeline(group.command('set')))))
     .description('move the offset: only events after this point will be delivered')
     .argument('<point>', 'a bookmark, a position, a time, earliest or now', parsePlace)
+    .addHelpText('after', PLACES)
     .action((place: ReturnType<typeof parsePlace>, options: ChangeOptions) =>
       confirmed('Setting the offset', options, (at, pipeline) =>
         change(at, options, async (review) =>

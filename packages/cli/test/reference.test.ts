@@ -1,0 +1,60 @@
+import type { Command } from 'commander';
+import { expect, test } from 'vitest';
+import { createProgram } from '../src/main.js';
+import { PLACES } from '../src/place.js';
+
+const SHARED_OPTIONS = ['--config', '--pipeline', '--verbose'];
+
+const INTRODUCTION = `# Command line
+
+This page is generated from \`--help\`. To update it, run \`npx vitest run packages/cli/test/reference.test.ts -u\`.
+
+Every command takes \`-h, --help\` and \`--dotenv <file>\`. Commands marked _Loads the config_ also take:
+
+- \`-c, --config <file>\`: the config file. The default is the same as for [\`run\`](#strandline-run).
+- \`-p, --pipeline <name>\`: the pipeline to use, if the config defines several. Without it, \`status\`, \`doctor\` and \`prune\` use all of them.
+- \`--verbose\`: print stack traces with errors.
+
+Results go to stdout. Errors, prompts and logs go to stderr. Without a terminal, a command that needs confirmation fails unless you
+pass \`--yes\`. Scripts should rely on exit codes, error codes and \`--json\`, because the wording of messages can change.
+
+## Points in the log
+
+\`\`\`text
+${PLACES.trim()}
+\`\`\`
+`;
+
+function* sections(command: Command, path: string): Generator<string> {
+  const loadsConfig =
+    command.name() !== 'run' &&
+    SHARED_OPTIONS.every((flag) => command.options.some(({ long }) => long === flag));
+  let help = '';
+  command
+    .configureOutput({
+      writeOut: (text) => (help += text),
+      getOutHelpWidth: () => 120,
+      getOutHasColors: () => false,
+    })
+    .configureHelp({
+      visibleOptions: ({ options }) =>
+        options.filter(({ hidden, long = '' }) => !hidden && !(loadsConfig && SHARED_OPTIONS.includes(long))),
+    })
+    .outputHelp();
+  const notes = [
+    ...(loadsConfig ? ['_Loads the config._'] : []),
+    ...(help.includes(PLACES) ? ['See [points in the log](#points-in-the-log).'] : []),
+  ];
+  yield [
+    `${path.split(' ').length > 2 ? '###' : '##'} ${path}\n`,
+    ...(notes.length === 0 ? [] : [`${notes.join(' ')}\n`]),
+    `\`\`\`text\n${help.replace(PLACES, '').trim()}\n\`\`\`\n`,
+  ].join('\n');
+  for (const child of command.commands) yield* sections(child, `${path} ${child.name()}`);
+}
+
+test('docs/reference/cli.md has the help of every command', async () => {
+  const program = createProgram(process, () => undefined);
+  const page = [INTRODUCTION, ...sections(program, program.name())].join('\n');
+  await expect(page).toMatchFileSnapshot('../../../docs/reference/cli.md');
+});
