@@ -485,6 +485,41 @@ describe.each(['mysql', 'mariadb'] as const)('lossless values of %s', (kind) => 
     expect(await misread(db, group)).toEqual([]);
   });
 
+  test('a usual outbox, whose mapped columns follow unmapped ones of every width', async () => {
+    await using db = await testMysqlDatabase(kind);
+    const unmapped: (readonly [string, string])[] = [
+      ...[0, 1, 2, 3, 4, 5, 6].flatMap((digits) =>
+        ['datetime', 'timestamp', 'time'].map(
+          (type) => [`${type}(${String(digits)}) null`, 'now(6)'] as const,
+        ),
+      ),
+      ...['tinyint', 'smallint', 'mediumint', 'int', 'bigint'].map((type) => [type, '-1'] as const),
+      ...['char(3)', 'char(200)', 'binary(16)', 'tinytext', 'longblob', 'json'].map(
+        (type) => [type, "'1'"] as const,
+      ),
+      ["enum('a','b')", "'b'"],
+    ];
+    const columns = unmapped.map(([type], index) => `u${String(index)} ${type}`).join(', ');
+    await insert(db, [
+      `create table outbox (${columns}, id int unsigned, k char(100), type varchar(20), payload json) character set utf8mb4`,
+    ]);
+    const events: OutboxEvent[] = [];
+    const outbox = { table: 'outbox', id: 'id', key: 'k', type: 'type', payload: 'payload' };
+    await using pipeline = valuesPipeline(db, outbox, events, { start: 'now' });
+    await pipeline.start();
+    const [values, nulls] = [unmapped.map(([, value]) => value), unmapped.map(() => 'null')];
+    await insert(db, [
+      `insert into outbox values (${values.join()}, 1, 'é😀', '', '{"n": 1}'), (${nulls.join()}, 2, 'é😀', null, null)`,
+      `insert into outbox values (${values.join()}, 4294967295, 'é😀', 't', '[]')`,
+    ]);
+    await waitUntil('the rows are handled', () => events.length === 3);
+    expect(events.map(({ id, key, type, payloadText }) => [id, key, type, payloadText])).toEqual([
+      ['1', 'é😀', '', '{"n": 1}'],
+      ['2', 'é😀', null, null],
+      ['4294967295', 'é😀', 't', '[]'],
+    ]);
+  });
+
   test('all of them where the log has no names of columns', async () => {
     const start = kind === 'mysql' ? startMysql : startMariadb;
     await using server = await start({ settings: { 'binlog-row-metadata': 'MINIMAL' } });

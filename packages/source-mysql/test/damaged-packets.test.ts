@@ -130,6 +130,7 @@ function reading(
     {
       checksum,
       tableMap: {},
+      filter: { drops: () => false },
       held: false,
       isMariadb: false,
       ...library,

@@ -55,6 +55,17 @@ describe('a table map that was read before', () => {
     expect(maps.find(filtered.bytes, 0, filtered.bytes.length, { 3: made, 7: made })).toBeNull();
   });
 
+  it('is kept for each table', () => {
+    const maps = new TableMaps();
+    const tables = [mapOf(7, 'first'), mapOf(8, 'second')];
+    const library = Object.fromEntries(tables.map(({ event, made }) => [event.tableId, made]));
+    for (const { bytes, event } of tables) {
+      maps.expect(bytes, 0, bytes.length);
+      maps.read(event, library);
+    }
+    for (const { bytes, event } of tables) expect(maps.find(bytes, 0, bytes.length, library)).toBe(event);
+  });
+
   it('does not change with the buffer that its bytes came in', () => {
     const maps = new TableMaps();
     const { bytes, event, made } = mapOf(7, 'outbox');

@@ -5,6 +5,7 @@ import type { BinlogEvent } from './binlog-events.js';
 import { killBlockedDumps } from './blocked-dumps.js';
 import { CHECKSUM_LENGTH } from './checksum.js';
 import { DumpReader, type PacketLibrary } from './dump-reader.js';
+import { EventFilter } from './event-filter.js';
 import { layoutMismatch } from './log-errors.js';
 import { isEvent, type RawPacket } from './raw-packet.js';
 
@@ -47,14 +48,10 @@ interface RawZongji {
   readonly isMariaDb: boolean;
   /** Its second connection, for queries. */
   readonly ctrlConnection: Connection;
-  /** Its table filter. The public option takes fixed names, which cannot follow a rename. */
-  _skipSchema: (schema: string, table: string) => boolean;
   readonly tableMap: Record<number, unknown>;
   /** What it keeps of GTIDs: these are kept here, and what it does with them at each transaction would only cost. */
   _executedGtids: unknown;
   _seedGtidsFromStream: boolean;
-  /** Names of the event classes of which it has said that it can't decode them. */
-  readonly _warnedUnsupported: Set<string>;
 }
 
 /** zongji's error, which has no code, for a table map with more columns than the catalog. */
@@ -97,8 +94,6 @@ export class BinlogConnection {
   constructor(options: ConnectionOptions, listener: BinlogListener) {
     this.#listener = listener;
     this.#zongji = new ZongJi(options);
-    // Changes of outbox rows are no events: that the library can't decode some of them loses nothing.
-    this.#raw._warnedUnsupported.add('PartialUpdateRows');
     this.#zongji.on('error', (error: unknown) => {
       const isDropped = String(error).includes(COLUMN_DROPPED);
       this.fail(isDropped ? layoutMismatch('has more columns than the table', error) : error);
@@ -128,14 +123,11 @@ export class BinlogConnection {
       },
       Math.min(start.silenceTimeout / 4, LONGEST_CHECK_INTERVAL),
     );
-    this.#raw._skipSchema = (schema, table) => !start.wants(schema, table);
     this.#zongji.start({
       serverId: start.serverId,
       ...(start.executed === null
         ? { filename: start.file, position: start.offset }
         : { gtidSet: start.executed }),
-      // Changes and removals of outbox rows are no events; decoding them would only cost.
-      excludeEvents: ['updaterows', 'deleterows', 'partialupdaterows'],
     });
     await begun;
   }
@@ -208,7 +200,7 @@ export class BinlogConnection {
   }
 
   /** Runs before the dump command: queries that are issued in the `ready` event are queued in front of it. */
-  #prepare({ heartbeat }: BinlogStart): void {
+  #prepare({ heartbeat, wants }: BinlogStart): void {
     const connection = this.#zongji.connection as unknown as RawConnection;
     this.#connection = connection;
     this.#raw._executedGtids = null;
@@ -227,7 +219,7 @@ export class BinlogConnection {
       this.fail(new Error('Connection lost: the server ended the dump'));
     });
     this.#takeOverFlow(connection);
-    this.#interceptPackets(connection);
+    this.#interceptPackets(connection, new EventFilter(this.#raw.tableMap, wants));
     this.#heardAt = performance.now();
   }
 
@@ -261,14 +253,14 @@ export class BinlogConnection {
   }
 
   /** Looks at each packet of the dump before the library does. */
-  #interceptPackets(connection: RawConnection): void {
+  #interceptPackets(connection: RawConnection, filter: EventFilter): void {
     const handlePacket = connection.handlePacket.bind(connection);
     const handle = (packet: RawPacket): void => {
       // The socket keeps the order; the numbers do not fit once packets were put in between, or left out.
       connection.sequenceId = packet.sequenceId;
       handlePacket(packet);
     };
-    const reader = this.#readerOf(connection, handle);
+    const reader = this.#readerOf(connection, filter, handle);
     this.#reader = reader;
     let dumping = false;
     connection.handlePacket = (packet) => {
@@ -301,13 +293,14 @@ export class BinlogConnection {
     }
   }
 
-  #readerOf(connection: RawConnection, handle: (packet: RawPacket) => void): DumpReader {
+  #readerOf(connection: RawConnection, filter: EventFilter, handle: (packet: RawPacket) => void): DumpReader {
     const raw = this.#raw;
     const isHeld = (): boolean => this.#isHeld(connection);
     const library: PacketLibrary = {
       checksum: raw.useChecksum ? CHECKSUM_LENGTH : 0,
       isMariadb: raw.isMariaDb,
       tableMap: raw.tableMap,
+      filter,
       get held() {
         return isHeld();
       },

@@ -82,7 +82,7 @@ export interface TransactionStart extends GtidEvent {
   readonly start: number;
 }
 
-/** What the events that `Framing` reads have in common. They have the library's names where it has such a class. */
+/** What the events that are read without the library have in common. They have the library's names where it has such a class. */
 abstract class FramingEvent implements EventBase {
   constructor(
     readonly timestamp: number,
@@ -121,6 +121,24 @@ export class FramingGtidEvent extends FramingEvent implements TransactionStart {
 
   getTypeName(): string {
     return 'FramingGtid';
+  }
+}
+
+/** Inserted rows that `PlainRows` has read. */
+export class InsertEvent extends FramingEvent implements RowsEvent {
+  constructor(
+    timestamp: number,
+    nextPosition: number,
+    size: number,
+    readonly tableId: number,
+    readonly rows: RowsEvent['rows'],
+    readonly columns_present_bitmap: Buffer,
+  ) {
+    super(timestamp, nextPosition, size);
+  }
+
+  getTypeName(): string {
+    return 'WriteRows';
   }
 }
 

@@ -1,7 +1,9 @@
 import { EVENT_TYPES, HEADER, HEADER_LENGTH, isUnknown, type BinlogEvent } from './binlog-events.js';
 import { CHECKSUM_LENGTH, ChecksumMismatch, hasValidChecksum } from './checksum.js';
+import type { EventFilter } from './event-filter.js';
 import { Framing } from './framing.js';
 import { mysqlError } from '../config/errors.js';
+import { PlainRows } from './plain-rows.js';
 import { bodyOf, headerOf, innerPacket, withoutExcess, type RawPacket } from './raw-packet.js';
 import { spatialAsBlob, TableMaps } from './table-maps.js';
 import { expandPayload } from './transaction-payload.js';
@@ -13,6 +15,7 @@ export interface PacketLibrary {
   readonly isMariadb: boolean;
   /** Its table maps by table id. */
   readonly tableMap: Readonly<Record<number, unknown>>;
+  readonly filter: Pick<EventFilter, 'drops'>;
   read(packet: RawPacket): void;
   /** Nothing more may be read for now. */
   readonly held: boolean;
@@ -29,14 +32,15 @@ export interface DumpSink {
 
 /**
  * Looks at each packet of a dump before the library does, and leaves it what it is needed for: compressed
- * transactions are expanded, checksums are verified, a transaction's frame and table maps that came
- * before are told at once.
+ * transactions are expanded, checksums are verified, other tables' events are dropped, and a transaction's frame,
+ * plain rows and repeated table maps are read here.
  */
 export class DumpReader {
   readonly #library: PacketLibrary;
   readonly #sink: DumpSink;
   readonly #framing = new Framing();
   readonly #tableMaps = new TableMaps();
+  readonly #plainRows: PlainRows;
   /** A compressed transaction that is being handed on, event by event. */
   #inner: { readonly packet: RawPacket; readonly events: Generator<Buffer> } | null = null;
   /** Bytes of the checksum of an event, as the file that it stands in says. */
@@ -49,6 +53,7 @@ export class DumpReader {
   constructor(library: PacketLibrary, sink: DumpSink) {
     this.#library = library;
     this.#sink = sink;
+    this.#plainRows = new PlainRows(library.tableMap);
     this.#checksum = library.checksum;
   }
 
@@ -122,13 +127,17 @@ export class DumpReader {
   /** Hands on what can be told without the library, and the rest to the library. */
   #handOn(packet: RawPacket, type: number, checksum: number): void {
     const end = packet.end - checksum;
-    const event = this.#framing.read(packet.buffer, headerOf(packet), end);
+    const header = headerOf(packet);
+    const body = header + HEADER_LENGTH;
+    if (this.#library.filter.drops(type, packet.buffer, body)) return;
+    const event =
+      this.#framing.read(packet.buffer, header, end) ??
+      this.#plainRows.read(type, packet.buffer, header, end);
     if (event !== null) {
       this.#sink.event(event);
       return;
     }
     if (type === EVENT_TYPES.tableMap) {
-      const body = headerOf(packet) + HEADER_LENGTH;
       const known = this.#tableMaps.find(packet.buffer, body, end, this.#library.tableMap);
       if (known !== null) {
         this.#sink.event(known);

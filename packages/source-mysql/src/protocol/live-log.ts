@@ -43,8 +43,8 @@ export class LiveLog {
   #failure: Failure | null = null;
   #columns: readonly ColumnType[] | null = null;
   #mapper: RowMapper | null = null;
-  /** The table map that the mapper reads by. */
-  #map: TableMapEvent | null = null;
+  /** A cached table map comes again, and `tune` must change it only once. */
+  readonly #mappers = new WeakMap<TableMapEvent, RowMapper>();
 
   constructor(options: LiveLogOptions) {
     const { facts, resumes, start } = options;
@@ -183,7 +183,8 @@ export class LiveLog {
 
   /** The mapper of a table map: by its own column names, or by the catalog's when it carries none. */
   #mapperFor(map: TableMapEvent): RowMapper {
-    if (this.#mapper !== null && map === this.#map) return this.#mapper;
+    const known = this.#mappers.get(map);
+    if (known !== undefined) return known;
     const { table, config } = this.#options;
     const columns = this.#columnsOf(map);
     if (this.#mapper === null || columns !== this.#columns) {
@@ -198,7 +199,7 @@ export class LiveLog {
       );
     }
     tune(map, columns, this.#mapper.mapped, table.charsets);
-    this.#map = map;
+    this.#mappers.set(map, this.#mapper);
     return this.#mapper;
   }
 

@@ -26,25 +26,48 @@ export function spatialAsBlob(bytes: Buffer, body: number, end: number): void {
     if (bytes[at] === GEOMETRY) bytes[at] = BLOB;
 }
 
+/** The table id with which the body of a table map or row event starts. */
+export function tableIdOf(bytes: Buffer, body: number): number {
+  return bytes.readUIntLE(body, TABLE_ID_LENGTH);
+}
+
+/** The table that a table map describes. */
+export function tableOf(bytes: Buffer, body: number): { readonly schema: string; readonly table: string } {
+  const schema = body + TABLE_ID_LENGTH + FLAGS_LENGTH + 1;
+  const schemaEnd = schema + bytes.readUInt8(schema - 1);
+  const table = schemaEnd + 2;
+  return {
+    schema: bytes.toString('utf8', schema, schemaEnd),
+    table: bytes.toString('utf8', table, table + bytes.readUInt8(table - 1)),
+  };
+}
+
+/** Table ids whose maps are cached. A table gets a new id with each DDL statement, so the cache is emptied at this size. */
+const CACHED = 16_384;
+
+interface CachedMap {
+  readonly bytes: Buffer;
+  readonly event: TableMapEvent;
+  /** The library's entry for the table id when it had read the event. */
+  readonly made: unknown;
+}
+
 /**
- * Every statement in the log is preceded by the description of its table, mostly the same bytes again and again;
- * reading them costs as much as reading several rows. The last one of the outbox is kept, and told again as long as
- * the bytes are the same and the library still reads that table's rows by it.
+ * Every statement in the log is preceded by the description of its table, mostly the same bytes again and again, and
+ * parsing them costs as much as several rows. The latest map of each outbox table is reused as long as the bytes are the
+ * same and the library still reads that table's rows by it.
  */
 export class TableMaps {
-  #bytes: Buffer | null = null;
-  #event: TableMapEvent | null = null;
-  /** What the library made of it. */
-  #made: unknown;
+  readonly #cached = new Map<number, CachedMap>();
   #expected: Buffer | null = null;
 
   /** The event that the library read from the same bytes before; null when it must read them. */
   find(bytes: Buffer, from: number, to: number, maps: LibraryMaps): BinlogEvent | null {
-    if (this.#bytes === null || this.#event === null) return null;
-    const length = to - from;
-    if (length !== this.#bytes.length || bytes.compare(this.#bytes, 0, length, from, to) !== 0) return null;
+    const cached = this.#cached.get(tableIdOf(bytes, from));
+    if (cached === undefined || bytes.compare(cached.bytes, 0, cached.bytes.length, from, to) !== 0)
+      return null;
     // Another table's map may have come under the same id meanwhile.
-    return maps[this.#event.tableId] === this.#made ? this.#event : null;
+    return maps[cached.event.tableId] === cached.made ? cached.event : null;
   }
 
   /** The library reads these bytes now. */
@@ -58,9 +81,8 @@ export class TableMaps {
     if (expected === null || event.getTypeName() !== 'TableMap') return;
     this.#expected = null;
     const map = event as TableMapEvent;
-    if (expected.readUIntLE(0, TABLE_ID_LENGTH) !== map.tableId) return;
-    this.#bytes = expected;
-    this.#event = map;
-    this.#made = maps[map.tableId];
+    if (tableIdOf(expected, 0) !== map.tableId) return;
+    if (this.#cached.size >= CACHED) this.#cached.clear();
+    this.#cached.set(map.tableId, { bytes: expected, event: map, made: maps[map.tableId] });
   }
 }

@@ -6,12 +6,19 @@ import { baseType } from './values.js';
 import type { ColumnType } from '../catalog/table.js';
 
 /** What the library decodes a row by, and keeps between a table map and its rows. */
-interface DecodedColumn {
+export interface DecodedTable {
+  readonly columns: DecodedColumn[];
+  readonly columnSchemas: DecodedSchema[];
+}
+export interface DecodedColumn {
   name: string;
   charset: string | null;
   type: number;
+  readonly metadata?: Partial<Readonly<Record<'max_length' | 'length_size' | 'size' | 'decimals', number>>>;
+  /** Set by `tune`: the column is not mapped, so its value may be left out of a row. */
+  isUnused?: boolean;
 }
-interface DecodedSchema {
+export interface DecodedSchema {
   readonly COLUMN_NAME: string;
   COLUMN_TYPE: string;
   CHARACTER_SET_NAME: string | null;
@@ -25,9 +32,7 @@ interface DecodedTableMap {
   readonly _enumSetValues?: readonly (readonly Buffer[] | undefined)[];
   readonly _columnCharsetIds?: readonly (number | undefined)[];
   readonly tableId: number;
-  readonly tableMap: Readonly<
-    Record<number, { readonly columns: DecodedColumn[]; readonly columnSchemas: DecodedSchema[] } | undefined>
-  >;
+  readonly tableMap: Readonly<Record<number, DecodedTable | undefined>>;
 }
 
 /** Type codes (include/field_types.h) that the library can read in a row: others shift what follows them. */
@@ -110,6 +115,7 @@ export function tune(
     if (schema === undefined || type === undefined) return;
     column.name = fieldOf(index);
     const codec = mapped.get(index)?.codec;
+    column.isUnused = codec === undefined;
     // What nobody asks for needs no decoding either.
     if (codec === undefined || codec.bytes) wantBytes(column, schema, type);
     else column.charset = type.charset;

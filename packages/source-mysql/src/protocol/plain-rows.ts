@@ -1,0 +1,150 @@
+import { HEADER, HEADER_LENGTH, InsertEvent, type RowsEvent } from './binlog-events.js';
+import { tableIdOf } from './table-maps.js';
+import type { DecodedColumn, DecodedSchema, DecodedTable } from './tuning.js';
+
+/** How one column is stored in a row, and which value is wanted of it. */
+interface Cell {
+  readonly field: string;
+  readonly kind: 'number' | 'text' | 'bytes' | 'unused';
+  /** Bytes of the length in front of the value; 0 for a fixed `width`. */
+  readonly prefix: number;
+  readonly width: number;
+}
+
+/** Event types (sql/log_event.h). MariaDB writes the first format, MySQL the second. */
+const WRITE_ROWS_V1 = 23;
+const WRITE_ROWS_V2 = 30;
+const TABLE_ID_AND_FLAGS = 8;
+/** The largest length-encoded number that takes one byte. */
+const ONE_BYTE = 250;
+/** A 64-bit number with a high word below this is an exact, positive Number. */
+const EXACT_HIGH = 0x20_0000;
+
+/** Bytes by column type (include/field_types.h). */
+const INTEGERS: Readonly<Record<number, number>> = { 1: 1, 2: 2, 9: 3, 3: 4, 8: 8 };
+/** TIMESTAMP2, DATETIME2 and TIME2, without their fraction. */
+const TEMPORALS: Readonly<Record<number, number>> = { 17: 4, 18: 5, 19: 3 };
+const VARCHAR = 15;
+const ENUM = 247;
+const BLOB = 252;
+const CHAR = 254;
+const UTF8 = new Set(['utf8', 'utf8mb3', 'utf8mb4']);
+
+/**
+ * Reads inserts into the usual outbox, of integers, UTF-8 text, JSON, bytes and unmapped times, in place. zongji makes a
+ * Buffer for each value, which was the largest single cost of a drain. The values are those that zongji gives. Any other
+ * layout, and any event that is compressed, partial, damaged or has a negative or huge number, is left to zongji.
+ */
+export class PlainRows {
+  /** By zongji's column list, which it builds anew for each table map that it reads. */
+  readonly #layouts = new WeakMap<object, readonly Cell[] | null>();
+  readonly #maps: Readonly<Record<number, unknown>>;
+
+  constructor(maps: Readonly<Record<number, unknown>>) {
+    this.#maps = maps;
+  }
+
+  /** The event whose header starts at `header` and whose body ends at `end`; null when zongji must read it. */
+  read(type: number, bytes: Buffer, header: number, end: number): RowsEvent | null {
+    if (type !== WRITE_ROWS_V1 && type !== WRITE_ROWS_V2) return null;
+    const body = header + HEADER_LENGTH;
+    const tableId = tableIdOf(bytes, body);
+    const cells = this.#layoutOf(tableId);
+    if (cells === null) return null;
+    let at = body + TABLE_ID_AND_FLAGS;
+    if (type === WRITE_ROWS_V2) at += bytes.readUInt16LE(at);
+    if (bytes[at] !== cells.length) return null;
+    const present = bytes.subarray(at + 1, at + 1 + ((cells.length + 7) >> 3));
+    for (let index = 0; index < cells.length; index += 1) if (!isSet(present, 0, index)) return null;
+    const rows = readRows(bytes, at + 1 + present.length, end, cells);
+    if (rows === null) return null;
+    const timestamp = bytes.readUInt32LE(header) * 1_000;
+    const nextPosition = bytes.readUInt32LE(header + HEADER.nextPosition);
+    return new InsertEvent(timestamp, nextPosition, end - body, tableId, rows, present);
+  }
+
+  #layoutOf(tableId: number): readonly Cell[] | null {
+    const table = this.#maps[tableId] as Partial<DecodedTable> | undefined;
+    if (table?.columns === undefined) return null;
+    const { columns, columnSchemas = [] } = table;
+    let layout = this.#layouts.get(columns);
+    if (layout === undefined) {
+      const cells = columns.map((column, index) => cellOf(column, columnSchemas[index]));
+      layout = cells.length <= ONE_BYTE && cells.every((cell) => cell !== null) ? cells : null;
+      this.#layouts.set(columns, layout);
+    }
+    return layout;
+  }
+}
+
+function cellOf(column: DecodedColumn, schema: DecodedSchema | undefined): Cell | null {
+  const { name: field, type, charset, isUnused, metadata = {} } = column;
+  const integer = INTEGERS[type];
+  const temporal = TEMPORALS[type];
+  const prefix = prefixOf(column);
+  if (isUnused === true) {
+    const fixed =
+      type === ENUM ? metadata.size : temporal && temporal + (((metadata.decimals ?? 0) + 1) >> 1);
+    const width = integer ?? fixed ?? 0;
+    return prefix + width === 0 ? null : { field, kind: 'unused', prefix, width };
+  }
+  if (integer !== undefined) return { field, kind: 'number', prefix: 0, width: integer };
+  if (prefix === 0) return null;
+  const declared = schema?.COLUMN_TYPE ?? '';
+  if (type === BLOB ? charset === null : declared.startsWith('varbinary'))
+    return { field, kind: 'bytes', prefix, width: 0 };
+  const isText = UTF8.has(charset ?? '') && (type === BLOB || /^(var)?char\b/.test(declared));
+  return isText ? { field, kind: 'text', prefix, width: 0 } : null;
+}
+
+function prefixOf({ type, metadata = {} }: DecodedColumn): number {
+  if (type === BLOB) return metadata.length_size ?? 0;
+  if (type !== VARCHAR && type !== CHAR) return 0;
+  return (metadata.max_length ?? 0) > 255 ? 2 : 1;
+}
+
+function readRows(
+  bytes: Buffer,
+  from: number,
+  end: number,
+  cells: readonly Cell[],
+): RowsEvent['rows'] | null {
+  const rows: Record<string, unknown>[] = [];
+  let at = from;
+  while (at < end) {
+    const row: Record<string, unknown> = {};
+    const nulls = at;
+    at += (cells.length + 7) >> 3;
+    let index = 0;
+    for (const { field, kind, prefix, width } of cells) {
+      if (isSet(bytes, nulls, index++)) {
+        row[field] = null;
+        continue;
+      }
+      const start = at + prefix;
+      if (start > end) return null;
+      at = start + (prefix === 0 ? width : bytes.readUIntLE(at, prefix));
+      if (at > end) return null;
+      if (kind === 'text') row[field] = bytes.toString('utf8', start, at);
+      else if (kind === 'bytes') row[field] = bytes.subarray(start, at);
+      else if (kind === 'number') {
+        const number = smallNumber(bytes, start, width);
+        if (number < 0) return null;
+        row[field] = number;
+      }
+    }
+    rows.push(row);
+  }
+  return at === end ? rows : null;
+}
+
+/** A number that is the same signed or unsigned, and exact; negative for any other. */
+function smallNumber(bytes: Buffer, at: number, width: number): number {
+  if (width < 8) return bytes.readIntLE(at, width);
+  const high = bytes.readUInt32LE(at + 4);
+  return high < EXACT_HIGH ? high * 0x1_0000_0000 + bytes.readUInt32LE(at) : -1;
+}
+
+function isSet(bytes: Buffer, bitmap: number, index: number): boolean {
+  return ((bytes[bitmap + (index >> 3)] ?? 0) & (1 << (index & 7))) !== 0;
+}
