@@ -43,7 +43,14 @@ export const GOALS = {
     what: '10 rows a transaction, of the bare library',
     unit: 'ratio',
     rule: '>=',
-    bound: { postgres: 0.75, mysql: 0.8, mariadb: 0.75 },
+    bound: { postgres: 0.75, mysql: 0.8, mariadb: 0.9 },
+  },
+  sparseOfBare: {
+    benchmark: 'drain',
+    what: 'the outbox is 1 % of the binlog, of bare zongji filtering by table',
+    unit: 'ratio',
+    rule: '>=',
+    bound: { mysql: 1, mariadb: 1 },
   },
   onesOfBare: {
     benchmark: 'drain',

@@ -11,6 +11,8 @@ export interface BacklogOptions extends KeyChoice {
   readonly payload: PayloadType;
   /** About how many bytes a payload has. Default 200. */
   readonly payloadBytes?: number;
+  /** The log has 99 rows of other tables for each transaction of the outbox. */
+  readonly isSparse?: boolean;
 }
 
 /** How many rows each key has: what a complete reading has seen. */
@@ -27,7 +29,7 @@ export interface BenchDatabase extends AsyncDisposable {
   createBacklog(options: BacklogOptions): Promise<Backlog>;
 }
 
-/** Rows that were committed before anybody reads, in a log that holds nothing else. */
+/** Rows that were committed before anybody reads, in a log that holds nothing else unless `isSparse`. */
 export interface Backlog extends AsyncDisposable {
   readonly options: BacklogOptions;
   readonly url: string;

@@ -37,6 +37,14 @@ export const DRAINS: readonly Workload[] = [
     goals: { bare: 'onesOfBare' },
   },
   {
+    name: 'sparse',
+    title: 'the outbox is 1 % of the rows',
+    log: { ...BASE, share: 0.05, perTransaction: 1, isSparse: true },
+    variants: [ASYNC],
+    peers: ['bare'],
+    goals: { bare: 'sparseOfBare' },
+  },
+  {
     name: 'thousands',
     title: '1,000 rows a transaction',
     log: { ...BASE, share: 2, perTransaction: 1_000 },

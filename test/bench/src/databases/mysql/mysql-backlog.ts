@@ -3,6 +3,7 @@ import mysql from 'mysql2/promise';
 import { debeziumReader } from '../../peers/debezium/mysql-reader.js';
 import type { Reader } from '../../readers/reader.js';
 import { rowsPerKeyOf, type Backlog, type BacklogOptions, type RowsPerKey } from '../bench-database.js';
+import { OTHER_TABLES, otherTraffic } from '../other-traffic.js';
 import { emptyBinlog } from './empty-binlog.js';
 import { mysqlbinlogReader } from './mysqlbinlog.js';
 import { createOutbox, KEY, payloadSql } from './outbox.js';
@@ -71,10 +72,11 @@ export class MysqlBacklog implements Backlog {
   }
 
   async #fill(): Promise<void> {
-    const { rows, perTransaction, payload, payloadBytes } = this.options;
+    const { rows, perTransaction, payload, payloadBytes, isSparse = false } = this.options;
     await this.#sql.query(createOutbox(payload));
     await stage(this.#sql, rows, this.options);
-    await this.#sql.query(fill(payloadBytes));
+    if (isSparse) for (const statement of OTHER_TABLES) await this.#sql.query(statement);
+    await this.#sql.query(fill(payloadBytes, isSparse ? otherTraffic('start transaction;') : ''));
     await emptyBinlog(this.#sql, this.#server.kind);
     await this.#sql.query('call fill(?, ?)', [rows, perTransaction]);
     await this.count();
@@ -84,11 +86,12 @@ export class MysqlBacklog implements Backlog {
 /** It takes minutes to make the first time: people would wonder. */
 const progress = (text: string): void => void process.stderr.write(`${text}\n`);
 
-const fill = (payloadBytes: number | undefined): string => `
+const fill = (payloadBytes: number | undefined, others: string): string => `
   create procedure fill(total int, per int)
   begin
     declare lowest int default 1;
     while lowest <= total do
+      ${others}
       start transaction;
       insert into outbox (${KEY}, type, payload)
         select ${KEY}, 'order.moved', ${payloadSql('ordinal', payloadBytes)}

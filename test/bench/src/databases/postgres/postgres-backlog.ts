@@ -2,6 +2,7 @@ import type { PostgresServer } from '@strandline/servers';
 import pg from 'pg';
 import type { Reader } from '../../readers/reader.js';
 import { rowsPerKeyOf, type Backlog, type BacklogOptions, type RowsPerKey } from '../bench-database.js';
+import { OTHER_TABLES, otherTraffic } from '../other-traffic.js';
 import type { PayloadType } from '../payload.js';
 import { stagedRows } from '../staged-rows.js';
 import { createOutbox, payloadSql } from './outbox.js';
@@ -84,10 +85,11 @@ export class PostgresBacklog implements Backlog {
   }
 
   async #fill(): Promise<void> {
-    const { rows, perTransaction, payload, payloadBytes } = this.options;
+    const { rows, perTransaction, payload, payloadBytes, isSparse = false } = this.options;
     await this.#sql.query(createOutbox(payload));
     await this.#stage();
-    await this.#sql.query(fill(payload, payloadBytes));
+    if (isSparse) for (const statement of OTHER_TABLES) await this.#sql.query(statement);
+    await this.#sql.query(fill(payload, payloadBytes, isSparse ? otherTraffic('') : ''));
     await this.#sql.query("select pg_create_logical_replication_slot($1, 'pgoutput')", [this.#template]);
     await this.#sql.query(`call fill(${String(rows)}, ${String(perTransaction)})`);
     await this.count();
@@ -108,10 +110,11 @@ export class PostgresBacklog implements Backlog {
   }
 }
 
-const fill = (payload: PayloadType, payloadBytes: number | undefined): string => `
+const fill = (payload: PayloadType, payloadBytes: number | undefined, others: string): string => `
   create procedure fill(total int, per int) language plpgsql as $$
   begin
     for lowest in 1..total by per loop
+      ${others}
       insert into outbox (key, type, payload)
         select key, 'order.moved', ${payloadSql('ordinal', payload, payloadBytes)}
         from staged where i between lowest and lowest + per - 1 order by i;
