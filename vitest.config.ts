@@ -125,7 +125,13 @@ function project(name: string, options: ProjectConfig): TestProjectInlineConfigu
   };
 }
 
-const onSharedServers = { isolate: false, restoreMocks: true, globalSetup: ['test/kit/src/global-setup.ts'] };
+const onSharedServers = {
+  isolate: false,
+  restoreMocks: true,
+  // The waits inside a test detect a stall sooner. This only ends a test that hangs elsewhere.
+  testTimeout: 150_000,
+  globalSetup: ['test/kit/src/global-setup.ts'],
+};
 
 export default defineConfig({
   resolve: { alias },

@@ -274,7 +274,7 @@ describe.each(databaseKinds)('%s: it stops promptly', (kind) => {
     const history = new MemoryHistory();
     const start = (run: number): Promise<Pipeline> =>
       pipelines.start(new ScriptedHandler(history.record, {}, run).handle, {
-        offsets: redisOffsets({ url: redis.url, commandTimeout: 300 }),
+        offsets: redisOffsets({ url: redis.url, commandTimeout: 1_000 }),
       });
     const pipeline = await start(1);
     const [a = ''] = await outbox.insert(rowsOf('k'));

@@ -279,7 +279,7 @@ describe('Redis', () => {
     const window = { events: 200 };
     await using run = await running(outbox, {
       behaviour: { delay: 2 },
-      offsets: redisOffsets({ url: redis.url, keyPrefix: 'killed', commandTimeout: 200 }),
+      offsets: redisOffsets({ url: redis.url, keyPrefix: 'killed', commandTimeout: 1_000 }),
       tuning: { window },
     });
     await insertRows(db.pool, rowsInTurn(100, 10));

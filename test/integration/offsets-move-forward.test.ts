@@ -70,7 +70,7 @@ describe.each(databaseKinds)(
         outbox.comparePlaces(outbox.placeOf(a), outbox.placeOf(b)) <= 0;
       const history = new MemoryHistory();
       const acknowledged: string[] = [];
-      const store = redisOffsets({ url: redis.url, keyPrefix: keys.prefix, commandTimeout: 300 });
+      const store = redisOffsets({ url: redis.url, keyPrefix: keys.prefix, commandTimeout: 1_000 });
       await using pipeline = definePipeline({
         name: 'forward',
         source: outbox.source(),

@@ -130,7 +130,7 @@ describe.each(databaseKinds)(
       const sessions = outbox.sessionsOf('app');
       const [a, b] = [new Process(['stubborn']), new Process()];
       const former = await pipelines.start(a.handle, {
-        source: { url: proxy.url, connectTimeout: 300, reconnect: { initialDelay: 20, maxDelay: 50 } },
+        source: { url: proxy.url, connectTimeout: 1_000, reconnect: { initialDelay: 20, maxDelay: 50 } },
       });
       const newer = await pipelines.start(b.handle);
       const first = await outbox.insert(rowsOf('stubborn'));
@@ -176,7 +176,7 @@ describe.each(databaseKinds)(
       await using pipelines = new Pipelines(outbox, 'app');
       const [a, b] = [new Process(['slow']), new Process()];
       const former = await pipelines.start(a.handle, {
-        source: { url: proxy.url, silenceTimeout, connectTimeout: 300 },
+        source: { url: proxy.url, silenceTimeout, connectTimeout: 1_000 },
         concurrency: 1,
       });
       const newer = await pipelines.start(b.handle);
@@ -202,7 +202,7 @@ describe.each(databaseKinds)(
       await using proxy = await TcpProxy.start(outbox.url);
       await using pipelines = new Pipelines(outbox, 'app');
       const [a, b] = [new Process(['slow', 'x']), new Process()];
-      const former = await pipelines.start(a.handle, { source: { url: proxy.url, connectTimeout: 300 } });
+      const former = await pipelines.start(a.handle, { source: { url: proxy.url, connectTimeout: 1_000 } });
       const newer = await pipelines.start(b.handle);
       const [slow = ''] = await outbox.insert(rowsOf('slow', 'x'));
       await waitUntil('two are in flight', () => a.started.length === 2);

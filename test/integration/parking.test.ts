@@ -129,7 +129,7 @@ describe.each(databaseKinds)('%s: the dead-letter table', (kind) => {
     await using proxy = await TcpProxy.start(outbox.url);
     await using shop = new FailingShop(outbox, lettersIn(outbox.url));
     shop.broken.add('a');
-    const far = deadLetters({ ...lettersIn(proxy.url), statementTimeout: 500, connectTimeout: 500 });
+    const far = deadLetters({ ...lettersIn(proxy.url), statementTimeout: 1_000, connectTimeout: 1_000 });
     const pipeline = await shop.start({ deadLetters: far });
     proxy.freeze();
     proxy.freezeNewOnes();

@@ -27,11 +27,15 @@ export class EffectCounters {
 
   /** Resolves when so many events have taken effect, or more than that. */
   async until(count: number): Promise<void> {
-    const isThere = async (): Promise<boolean> =>
-      [...(await this.counts()).values()].reduce((sum, n) => sum + n, 0) >= count;
+    let total = 0;
+    const isThere = async (): Promise<boolean> => {
+      total = [...(await this.counts()).values()].reduce((sum, n) => sum + n, 0);
+      return total >= count;
+    };
     await waitUntil(`${String(count)} events have taken effect`, isThere, {
       deadlineMs: 60_000,
       everyMs: 100,
+      progress: () => total,
     });
   }
 

@@ -47,7 +47,7 @@ export class FileHistory extends History implements Disposable {
         this.refresh();
         return condition();
       },
-      { deadlineMs },
+      { deadlineMs, progress: () => this.succeeded.size },
     ).catch((error: unknown) => {
       throw new Error(`${(error as Error).message} ${String(this.succeeded.size)} had succeeded.`);
     });

@@ -109,7 +109,11 @@ export class MemoryHistory extends History {
   async until(what: string, condition: () => boolean, deadlineMs = defaultDeadlineMs): Promise<void> {
     if (condition()) return;
     await new Promise<void>((resolve, reject) => {
+      let succeeded = this.succeeded.size;
       const look = (): void => {
+        // The deadline detects a stall, and not a slow machine.
+        if (this.succeeded.size > succeeded) timer.refresh();
+        succeeded = this.succeeded.size;
         if (!condition()) return;
         this.#waiting.delete(look);
         clearTimeout(timer);

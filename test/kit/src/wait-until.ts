@@ -1,6 +1,8 @@
 import { setTimeout as delay } from 'node:timers/promises';
 
 export interface WaitOptions {
+  /** A count of finished work. The deadline starts again when it grows, so it detects a stall and not a slow machine. */
+  readonly progress?: () => number;
   /** Default 20 s: far more than a quiet machine needs, and enough for one under load. */
   readonly deadlineMs?: number;
   /** Between two looks; default 10 ms. */
@@ -14,12 +16,17 @@ export interface WaitOptions {
 export async function waitUntil<T>(
   what: string,
   look: () => Promise<T> | T,
-  { deadlineMs = 20_000, everyMs = 10 }: WaitOptions = {},
+  { deadlineMs = 20_000, everyMs = 10, progress }: WaitOptions = {},
 ): Promise<NonNullable<T>> {
-  const giveUpAt = Date.now() + deadlineMs;
+  let giveUpAt = Date.now() + deadlineMs;
+  let done = progress?.() ?? 0;
   for (;;) {
     const seen = await look();
     if (seen) return seen;
+    if (progress !== undefined && progress() > done) {
+      done = progress();
+      giveUpAt = Date.now() + deadlineMs;
+    }
     if (Date.now() > giveUpAt) throw new Error(`Waited ${String(deadlineMs)} ms in vain until ${what}.`);
     await delay(everyMs);
   }

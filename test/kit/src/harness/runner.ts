@@ -1,4 +1,4 @@
-import { TestRunner, type RunnerTask, type RunnerTestSuite } from 'vitest';
+import { TestRunner, type RunnerTask, type RunnerTestSuite, type TestError } from 'vitest';
 import { seedVariable, testSeed } from '../seed.js';
 import { isEverythingRequired } from './required.js';
 
@@ -31,6 +31,13 @@ function reviewFailure(task: RunnerTask): void {
     task.result = { state: 'skip' };
     task.meta.unavailable = error.message;
   } else {
+    error.message = causesOf(error).join('\nand then: ');
     error.message += `\n(${seedVariable}=${String(testSeed)})`;
   }
+}
+
+/** When `await using` fails to clean up after a failure, both errors are wrapped in one that has no message. */
+function causesOf(error: TestError): string[] {
+  if (error.name !== 'SuppressedError') return [error.message];
+  return [error['suppressed'], error['error']].flatMap((cause) => causesOf(cause as TestError));
 }
