@@ -1,6 +1,12 @@
 import { describeConfigIssues, type Duration } from '@strandline/core';
 import { duration } from '@strandline/core/schemas';
-import { ConnectionError, MysqlEndpoint, PostgresEndpoint } from '@strandline/sql-kit';
+import {
+  ConnectionError,
+  databaseKindOf,
+  MysqlEndpoint,
+  PostgresEndpoint,
+  type DatabaseKind,
+} from '@strandline/sql-kit';
 import type { ConnectionOptions } from 'mysql2';
 import type { ClientConfig } from 'pg';
 import { z } from 'zod';
@@ -47,13 +53,13 @@ const milliseconds = z
   .min(1, { error: 'must be at least 1 ms' })
   .max(600_000, { error: 'must be at most 600000 ms (ten minutes)' });
 
-/** Where a database is: in exactly one of two ways. */
-function place<T extends object>(scheme: RegExp, example: string) {
+/** Either a URL or the driver's options. */
+function connectionSchema<T extends object>(kind: DatabaseKind, example: string) {
   return z
     .strictObject({
       url: z
         .string({ error: 'must be a string' })
-        .regex(scheme, { error: `must look like ${example}` })
+        .refine((url) => databaseKindOf(url) === kind, { error: `must look like ${example}` })
         .optional(),
       connection: z
         .custom<T>((value) => typeof value === 'object' && value !== null, { error: 'must be an object' })
@@ -68,8 +74,8 @@ function place<T extends object>(scheme: RegExp, example: string) {
 
 const schema = z
   .strictObject({
-    postgres: place<ClientConfig>(/^postgres(ql)?:\/\//, 'postgres://user@host:5432/database'),
-    mysql: place<ConnectionOptions>(/^mysql:\/\//, 'mysql://user@host:3306/database'),
+    postgres: connectionSchema<ClientConfig>('postgres', 'postgres://user@host:5432/database'),
+    mysql: connectionSchema<ConnectionOptions>('mysql', 'mysql://user@host:3306/database'),
     schema: z.string().min(1).max(63).nullable().default(null),
     prefix: z
       .string()

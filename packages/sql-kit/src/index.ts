@@ -20,5 +20,7 @@ export { migrationScript } from './migrations/script.js';
 export { codeOf, messageOf } from './connect/failures.js';
 export { MysqlEndpoint } from './connect/mysql-endpoint.js';
 export { endClient, PostgresEndpoint, type SessionSettings } from './connect/postgres-endpoint.js';
+export { canonicalUrl, databaseKindOf, type DatabaseKind } from './url/application-url.js';
 export { parseUrl, withHosts } from './url/database-url.js';
 export { ConnectionError } from './url/errors.js';
+export { mysqlPoolOptions, postgresPoolOptions } from './url/pool-options.js';

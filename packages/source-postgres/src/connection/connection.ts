@@ -92,6 +92,7 @@ export function createConnector(
     try {
       ({ client, config: resolved } = await endpoint.connect(session));
       await client.query(NO_TRANSACTION_LIMIT);
+      await endpoint.useApplicationSchemas(client);
       return client;
     } catch (cause) {
       if (client !== undefined) void endClient(client);

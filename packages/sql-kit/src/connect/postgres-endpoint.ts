@@ -1,5 +1,6 @@
 import { withDeadline, within } from '@strandline/core/timing';
 import type pg from 'pg';
+import { postgresLiteral, quoteName } from '../quote.js';
 import { ConnectionError } from '../url/errors.js';
 import {
   postgresSettings,
@@ -75,6 +76,19 @@ export class PostgresEndpoint extends Endpoint<PostgresSettings> {
       }
     }
     throw failureOfAll(failures, role);
+  }
+
+  /**
+   * Puts the schemas that the URL names at the front of a session's `search_path`, for finding the application's tables.
+   * Strandline's own tables do not follow it: they stay where they were created.
+   */
+  async useApplicationSchemas(client: pg.Client): Promise<void> {
+    const path = this.settings.schemas.map(quoteName).join(', ');
+    if (path === '') return;
+    // No parameters, since a replication session takes only simple queries.
+    await client.query(
+      `select set_config('search_path', concat_ws(', ', ${postgresLiteral(path)}, nullif(current_setting('search_path'), '')), false)`,
+    );
   }
 
   async #negotiate(

@@ -1,3 +1,5 @@
+import { canonicalUrl } from './application-url.js';
+
 const HOSTS = /^(\s*[a-z]+:\/\/(?:[^/?#]*@)?)([^/?#]*)/i;
 const PLACEHOLDER = 'hosts.invalid';
 
@@ -20,9 +22,9 @@ export function splitHosts(hosts: string): { readonly host: string; readonly por
   });
 }
 
-/** Parses a URL that may list several hosts; `url` has a placeholder for them. Throws as `new URL` does. */
+/** Parses a URL in its canonical form. It may list several hosts; `url` has a placeholder for them. Throws as `new URL` does. */
 export function parseUrl(text: string): { readonly url: URL; readonly hosts: string } {
-  const { rest, hosts } = extractHosts(text);
+  const { rest, hosts } = extractHosts(canonicalUrl(text));
   // After an unencoded "/" or "#", part of a password looks like the port and must not be shown as one.
   splitHosts(hosts ?? '');
   return { url: new URL(rest), hosts: hosts ?? '' };

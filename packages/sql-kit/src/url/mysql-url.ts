@@ -1,4 +1,5 @@
 import type { ConnectionOptions } from 'mysql2';
+import { canonicalUrl } from './application-url.js';
 import { ConnectionError, malformedUrl } from './errors.js';
 import { SecurityParameters } from './security-parameters.js';
 import { SSL_MODES, takeTlsMaterial, takeTlsMode, withoutEmpty, type TlsMode } from './tls.js';
@@ -12,7 +13,8 @@ export interface MysqlSettings {
 /** Reads a URL, or mysql2's options with or without a `uri`. Throws `SQL_URL`. */
 export function mysqlSettings(given: string | ConnectionOptions): MysqlSettings {
   try {
-    return typeof given === 'string' ? fromUrl(given) : fromOptions(given);
+    if (typeof given === 'string') return fromUrl(canonicalUrl(given));
+    return fromOptions(given.uri === undefined ? given : { ...given, uri: canonicalUrl(given.uri) });
   } catch (error) {
     throw error instanceof ConnectionError ? error : malformedUrl('mysql://user:password@host:3306/database');
   }

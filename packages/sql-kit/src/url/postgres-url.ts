@@ -1,5 +1,6 @@
 import type { ClientConfig } from 'pg';
 import { parse, toClientConfig } from 'pg-connection-string';
+import { canonicalUrl, schemasOfUrl } from './application-url.js';
 import { extractHosts, splitHosts } from './database-url.js';
 import { ConnectionError, malformedUrl, urlError } from './errors.js';
 import { takePostgresSecurity, type PostgresSecurity } from './postgres-security.js';
@@ -16,6 +17,8 @@ export type Address = Pick<ClientConfig, 'host' | 'port'>;
 export interface PostgresSettings extends PostgresSecurity {
   readonly hosts: readonly Address[];
   readonly role: ServerRole;
+  /** The application's schemas, if the URL names any. */
+  readonly schemas: readonly string[];
 }
 
 /**
@@ -25,10 +28,11 @@ export interface PostgresSettings extends PostgresSecurity {
 export function postgresSettings(given: string | ClientConfig): PostgresSettings {
   const { connectionString = '', ...base } = typeof given === 'string' ? { connectionString: given } : given;
   try {
-    const parameters = new SecurityParameters(connectionString);
+    const parameters = new SecurityParameters(canonicalUrl(connectionString));
     const { fields, hosts, role } = readUrl(parameters.rest);
     const security = takePostgresSecurity(parameters, base.ssl);
-    return { ...security, options: { ...base, ...fields, ...security.options }, hosts, role };
+    const options = { ...base, ...fields, ...security.options };
+    return { ...security, options, hosts, role, schemas: schemasOfUrl(connectionString) };
   } catch (error) {
     throw error instanceof ConnectionError
       ? error

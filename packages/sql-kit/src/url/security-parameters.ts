@@ -4,6 +4,9 @@ import { urlError } from './errors.js';
 const SECURITY =
   /ssl|tls|cert|cipher|encrypt|truststore|keystore|publickey|channelbinding|libpqcompat|unauthorized|^(secure|require|verify|gssenc|ca$|service$)/;
 
+/** Separates parameters. A second "?" is a common result of appending "?sslmode=…" to a URL that already has a query. */
+export const SEPARATOR = /&|[?;](?=(?:ssl|tls|useSSL)[\w-]*=)/i;
+
 /** Parameters that need no action when they have one of these values. */
 const SATISFIED: Readonly<Record<string, readonly string[]>> = {
   gssencmode: ['disable', 'prefer'],
@@ -28,8 +31,7 @@ export class SecurityParameters {
   constructor(url: string) {
     const [, base = '', query = ''] = /^([^?#]*)(?:\?([^#]*))?/.exec(url.trim()) ?? [];
     const others: string[] = [];
-    // A second "?" is a common result of appending "?sslmode=…" to a URL that already has a query.
-    for (const pair of query.split(/&|[?;](?=(?:ssl|tls|useSSL)[\w-]*=)/i)) {
+    for (const pair of query.split(SEPARATOR)) {
       for (const [name, value] of new URLSearchParams(pair)) {
         if (SECURITY.test(normalize(name))) this.add(name, value);
         else others.push(pair);

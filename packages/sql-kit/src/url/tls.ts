@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs';
 import type { SecureVersion } from 'node:tls';
+import { decodeTextFile } from '@strandline/core';
 import { urlError } from './errors.js';
 import type { SecurityParameters } from './security-parameters.js';
 
@@ -33,6 +34,8 @@ const SWITCHES: Readonly<Record<string, Readonly<Record<string, TlsMode | undefi
   verifyIdentity: booleans('verify-full'),
   ssl_verify_cert: booleans('verify-ca'),
   ssl_verify_identity: booleans('verify-full'),
+  ssl_check_hostname: booleans('verify-full'),
+  sslverify: booleans('verify-full'),
   'ssl-verify-server-cert': booleans('verify-full'),
 };
 
@@ -92,7 +95,7 @@ export function takeFile(parameters: SecurityParameters, ...names: readonly stri
   if (path === undefined || path === '') return undefined;
   let reason = 'it is empty';
   try {
-    const text = readFileSync(path, 'utf8');
+    const text = decodeTextFile(readFileSync(path));
     if (text !== '') return text;
   } catch (error) {
     reason = String((error as NodeJS.ErrnoException).code);
