@@ -1,17 +1,19 @@
 import { readFileSync } from 'node:fs';
-import { registerReloadable } from '@strandline/core';
+import { decodeTextFile, registerReloadable } from '@strandline/core';
 import { pipelineError } from '../support/errors.js';
 
 /**
- * A secret or a setting from the environment: of `NAME`, or of the file that `NAME_FILE` names, as Docker and Kubernetes
- * mount secrets (a newline at its end is left out). Throws `PIPELINE_CONFIG` when neither is set, or the file can't be
- * read; the value is in no message. Connections read a credential's file again when they reconnect.
+ * Reads the environment variable `NAME`, or else the file that `NAME_FILE` names, as Docker and Kubernetes mount secrets.
+ * A byte order mark and blank lines around the file's content are dropped. Connections read a credential's file again when
+ * they reconnect.
+ *
+ * @throws PipelineError `PIPELINE_CONFIG` if neither is set and there is no fallback, or the file cannot be read
  */
 export function env(name: string, fallback?: string): string {
-  const value = process.env[name];
-  if (value !== undefined && value !== '') return value;
-  const file = process.env[`${name}_FILE`];
-  if (file !== undefined && file !== '') {
+  const value = variable(name);
+  if (value !== '') return value;
+  const file = variable(`${name}_FILE`);
+  if (file !== '') {
     const secret = secretIn(file, name);
     registerReloadable(secret, () => secretIn(file, name));
     return secret;
@@ -24,13 +26,21 @@ export function env(name: string, fallback?: string): string {
   );
 }
 
+/** A shell that sources an env file with CRLF line endings leaves the CR in each value. */
+function variable(name: string): string {
+  return (process.env[name] ?? '').replace(/\r$/, '');
+}
+
 function secretIn(file: string, name: string): string {
   try {
-    return readFileSync(file, 'utf8').replace(/\r?\n$/, '');
+    const lines = decodeTextFile(readFileSync(file)).split('\n');
+    // Spaces on a line with content are kept: they can be part of a password.
+    const hasContent = (line: string): boolean => line.trim() !== '';
+    return lines.slice(lines.findIndex(hasContent), lines.findLastIndex(hasContent) + 1).join('\n');
   } catch (cause) {
     throw pipelineError(
       'PIPELINE_CONFIG',
-      `${name}_FILE names ${file}, which can not be read.`,
+      `${name}_FILE names ${file}, which cannot be read.`,
       'Correct the path, or let this user read the file.',
       { cause },
     );
