@@ -2,16 +2,18 @@ import { statSync } from 'node:fs';
 import path from 'node:path';
 import { cliError } from './errors.js';
 
-/** Where a config is looked for, in this order, when none is named. */
+/** The config files to look for, in this order, when none is named. */
 export const configNames = [
   'strandline.config.ts',
   'strandline.config.mts',
   'strandline.config.js',
   'strandline.config.mjs',
+  'strandline.yaml',
+  'strandline.yml',
 ] as const;
 
 /**
- * The absolute path of the config file: the one that is named, that of `STRANDLINE_CONFIG`, or one of the directory.
+ * The absolute path of the config file: the one named, the one in `STRANDLINE_CONFIG`, or the first found in the directory.
  * Throws `CLI_CONFIG_MISSING`.
  */
 export function findConfig(named: string | undefined, directory: string): string {
@@ -22,7 +24,7 @@ export function findConfig(named: string | undefined, directory: string): string
     if (isFile(file)) return file;
     throw cliError(
       'CLI_CONFIG_MISSING',
-      `There is no file ${file}.`,
+      `The config file ${file} does not exist.`,
       'Correct the path after --config, or in STRANDLINE_CONFIG.',
     );
   }
@@ -30,8 +32,8 @@ export function findConfig(named: string | undefined, directory: string): string
   if (found !== undefined) return found;
   throw cliError(
     'CLI_CONFIG_MISSING',
-    `There is no config in ${directory}: neither ${configNames.join(' nor ')}.`,
-    'Write one, run the command in the folder that has it, or name it with --config FILE.',
+    `There is no config in ${directory}. Looked for ${configNames.join(', ')}.`,
+    'Create one with strandline init, run the command in its directory, or name it with --config FILE.',
   );
 }
 

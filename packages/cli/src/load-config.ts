@@ -8,11 +8,14 @@ import { pipelinesOf } from './pipelines-of.js';
 import { isStrandlineError } from './print-error.js';
 
 /**
- * Runs a config file, in TypeScript or JavaScript, and returns the pipelines that it exports. Throws
- * `CLI_CONFIG_FAILED`, `CLI_CONFIG_INVALID`, and what `definePipeline`, `postgres` and their like throw for
- * wrong options, as it is.
+ * Returns the pipelines of a config file in TypeScript, JavaScript or YAML. Throws `CLI_CONFIG_FAILED`,
+ * `CLI_CONFIG_INVALID`, and the errors of `definePipeline`, `postgres` and the other factories for invalid options.
  */
 export async function loadConfig(file: string): Promise<readonly Pipeline[]> {
+  if (/\.ya?ml$/i.test(file)) {
+    const { loadYaml } = await import('./yaml/load-yaml.js');
+    return loadYaml(file);
+  }
   return pipelinesOf(defaultOf(await importModule(file)), file);
 }
 
@@ -28,7 +31,7 @@ async function importModule(file: string): Promise<unknown> {
     return await jiti.import(file);
   } catch (cause) {
     if (isStrandlineError(cause)) throw cause;
-    throw cliError('CLI_CONFIG_FAILED', `${file} can not be run: ${firstLineOf(cause)}`, remedyFor(cause), {
+    throw cliError('CLI_CONFIG_FAILED', `${file} cannot be loaded: ${firstLineOf(cause)}`, remedyFor(cause), {
       cause,
     });
   }

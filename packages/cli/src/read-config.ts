@@ -3,7 +3,7 @@ import { CliError } from './errors.js';
 import { findConfig } from './find-config.js';
 import { loadConfig } from './load-config.js';
 
-/** Tells an error, and what it happened to. */
+/** Prints an error, with the pipeline or file that it concerns. */
 export type Report = (error: unknown, where?: string) => void;
 
 export interface ReadConfig {
@@ -12,7 +12,7 @@ export interface ReadConfig {
 }
 
 /**
- * Finds the config and runs it; null when that is not possible, which is then reported.
+ * Finds and loads the config. On failure it reports the error and returns null.
  *
  * @param given as it was typed, relative to the working directory
  */
