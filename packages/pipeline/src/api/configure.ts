@@ -1,5 +1,6 @@
 import { invariant, RateLimiter, type HandlerParts } from '@strandline/core';
 import type { PipelineConfig } from '../config/config.js';
+import { PipelineFilter } from '../config/filter.js';
 import type { AnyPipelineOptions, Handler } from '../config/options.js';
 import { isPartitioned, parseOptions } from '../config/schema.js';
 import { AggregateLog } from '../partitions/aggregate-log.js';
@@ -19,6 +20,7 @@ export function configure(options: AnyPipelineOptions): PipelineConfig {
     Object.entries(parsed.handlers).map(([name, given]) => [name, callable(given)]),
   );
   const handle = callable(parsed.handle);
+  const filter = parsed.filter && new PipelineFilter(parsed.filter);
   const store = parsed.history && deadLetters?.history?.('required');
   // Declares the table, so that `migrate` and `doctor` cover it.
   if (store !== undefined && 'outbox' in source) deadLetters?.idLists?.();
@@ -31,7 +33,8 @@ export function configure(options: AnyPipelineOptions): PipelineConfig {
     dispatchSlice: 10,
     rateLimiter: parsed.rateLimit === undefined ? undefined : new RateLimiter(parsed.rateLimit),
     // Bound, so that `this` works in them. A bound function has no properties, so the parts come from the originals.
-    handle: handle.bind(options),
+    handle: filter?.guard(handle.bind(options)) ?? handle.bind(options),
+    filter,
     liveHandler: handle,
     onReplayStart: options.onReplayStart?.bind(options),
     handlers,

@@ -1,6 +1,5 @@
 import type { LogReader, Position } from '@strandline/core';
-import { LogPart } from './log-part.js';
-import type { EventFilter } from './options.js';
+import { LogPart, type EventSelection } from './log-part.js';
 import type { ReplayRange } from './range.js';
 import type { Tally } from './tally.js';
 import type { ReplayWork } from './replay.js';
@@ -15,7 +14,7 @@ export class Counting implements ReplayWork {
   readonly #tally: Tally;
   #isStopped = false;
 
-  constructor(reader: LogReader, range: ReplayRange, filter: EventFilter, tally: Tally) {
+  constructor(reader: LogReader, range: ReplayRange, filter: EventSelection, tally: Tally) {
     this.#reader = reader;
     this.#range = range;
     this.#part = new LogPart(reader, filter, range);

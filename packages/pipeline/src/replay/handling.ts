@@ -33,7 +33,7 @@ export class Handling implements ReplayWork {
       config: {
         ...config,
         name: request.name,
-        handle: this.#counted(),
+        handle: config.filter?.guard(this.#counted()) ?? this.#counted(),
         replayRun: run === undefined ? null : { id: run, rebuilds },
         deadLetters: undefined,
         onFailure: 'halt',

@@ -1,6 +1,12 @@
 import type { LogReader, OutboxEvent, Position, SourceBatch } from '@strandline/core';
+import type { PipelineFilter } from '../config/filter.js';
 import type { EventFilter } from './options.js';
 import type { ReplayRange } from './range.js';
+
+/** The key and type that a reader asks for, and the pipeline's `filter` where that applies. */
+export interface EventSelection extends EventFilter {
+  readonly pipelineFilter?: PipelineFilter | undefined;
+}
 
 /** Where reading ends. */
 export type LogEnd = Pick<ReplayRange, 'until' | 'before'>;
@@ -10,13 +16,13 @@ export class LogPart {
   /** Events that did not fit. */
   skipped = 0;
   readonly #reader: LogReader;
-  readonly #filter: EventFilter;
+  readonly #filter: EventSelection;
   readonly #end: LogEnd | null;
   readonly #takesAll: boolean;
   #position: Position;
   #isOver = false;
 
-  constructor(reader: LogReader, filter: EventFilter, end: LogEnd | null) {
+  constructor(reader: LogReader, filter: EventSelection, end: LogEnd | null) {
     this.#reader = reader;
     this.#filter = filter;
     this.#end = end;
@@ -51,7 +57,7 @@ export class LogPart {
         return { events, passed: this.#position };
       }
       this.#position = event.position;
-      if (this.#fits(event)) events.push(event);
+      if (this.#fits(event) && this.#filter.pipelineFilter?.rejects(event) !== true) events.push(event);
       else this.skipped += 1;
     }
     if (batch.passed !== null) this.#position = batch.passed;

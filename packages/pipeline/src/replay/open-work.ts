@@ -24,7 +24,7 @@ export type OpenWork = (replay: OpenReplayRequest) => Promise<OpenedWork>;
 
 /** Of one log. */
 export const openWork: OpenWork = async (replay) => {
-  const { request } = replay;
+  const filter = { ...replay.request.filter, pipelineFilter: replay.config.filter };
   const { reader, range, offset, isNew } = await openReplay(replay);
   return {
     reader,
@@ -32,8 +32,8 @@ export const openWork: OpenWork = async (replay) => {
     isNew,
     start: offset?.watermark ?? range.after,
     work: (tally) => {
-      if (offset === null) return new Counting(reader, range, request.filter, tally);
-      const stream = new ReplayStream({ reader, offset, range, filter: request.filter });
+      if (offset === null) return new Counting(reader, range, filter, tally);
+      const stream = new ReplayStream({ reader, offset, range, filter });
       return new Handling({ ...replay, stream, tally });
     },
   };

@@ -8,8 +8,7 @@ import type {
   SourceStream,
 } from '@strandline/core';
 import { Condition } from '../support/promises.js';
-import { LogPart } from './log-part.js';
-import type { EventFilter } from './options.js';
+import { LogPart, type EventSelection } from './log-part.js';
 import { withRange, type ReplayRange } from './range.js';
 
 export interface ReplayStreamOptions {
@@ -17,7 +16,7 @@ export interface ReplayStreamOptions {
   /** The replay's own, as it was claimed. */
   readonly offset: Offset;
   readonly range: ReplayRange;
-  readonly filter: EventFilter;
+  readonly filter: EventSelection;
 }
 
 /**

@@ -28,7 +28,7 @@ interface Components {
 
 /** Reads the stream into the executor, leaving out events that an earlier owner has settled. */
 export class Admission {
-  /** The last event admitted. */
+  /** The last event admitted or filtered. */
   newest: OutboxEvent | null = null;
   readonly #context: SessionContext;
   readonly #backpressure: Backpressure;
@@ -88,22 +88,29 @@ export class Admission {
   }
 
   async #admit({ events, passed }: SourceBatch): Promise<void> {
-    const { executor, counters, labels, signals } = this.#context;
+    const { config, executor, counters, labels, signals } = this.#context;
     const catchUp = this.#deadLetters?.catchUp;
     let duplicates = 0;
+    let filtered = 0;
     for (const event of events) {
       catchUp?.reached(event);
       const known = this.#earlier.passed ? 'new' : this.#earlier.lookUp(event.position);
       if (known === 'new') {
         if (isUndeliverable(event)) {
           signals.dispatch();
-          throw event.undeliverable(skipAdvice(this.#context.config, event.position));
+          throw event.undeliverable(skipAdvice(config, event.position));
         }
-        if (this.#backpressure.blocks(event.key)) {
-          await this.#backpressure.waitForCapacity(event.key);
-          if (this.#backpressure.isStopped()) return;
+        if (config.filter?.rejects(event) === true) {
+          executor.progress.pass(event.position);
+          counters.filtered += 1;
+          filtered += 1;
+        } else {
+          if (this.#backpressure.blocks(event.key)) {
+            await this.#backpressure.waitForCapacity(event.key);
+            if (this.#backpressure.isStopped()) return;
+          }
+          executor.admit(event);
         }
-        executor.admit(event);
         this.#recorder?.add(event);
         this.newest = event;
       } else {
@@ -122,7 +129,7 @@ export class Admission {
       catchUp?.passed(passed);
     }
     counters.duplicates += duplicates;
-    const admitted = events.length - duplicates;
+    const admitted = events.length - duplicates - filtered;
     if (events.length > 0) emit('strandline:batch:admitted', () => ({ ...labels, admitted, duplicates }));
     signals.dispatch();
   }

@@ -37,7 +37,7 @@ export function aggregateStatus(
     savedWatermark: known(all, 'savedWatermark').join(' ') || null,
     epoch: epochs.length === 0 ? null : Math.max(...epochs),
     source: mergeSources(known(owned, 'source')),
-    ...sumFields(owned, ['succeeded', 'parkedEvents', 'skippedEvents']),
+    ...sumFields(owned, ['succeeded', 'parkedEvents', 'skippedEvents', 'filtered']),
     hungCalls: all.flatMap(({ hungCalls }) => hungCalls).sort((a, b) => b.age - a.age),
     // The partitions of a process share one breaker.
     breaker: known(owned, 'breaker')[0] ?? null,
@@ -58,7 +58,7 @@ export function mergeDetails(all: readonly InstanceDetails[]): InstanceDetails {
   const partitions = known(all, 'partitions');
   return {
     ...common,
-    ...sumFields(all, ['full', 'releasing', 'parkedEvents', 'skippedEvents', 'hung']),
+    ...sumFields(all, ['full', 'releasing', 'parkedEvents', 'skippedEvents', 'filtered', 'hung']),
     succeeded: sumOrNull(all.map(({ succeeded }) => succeeded)),
     hungFor: Math.max(...known(all, 'hungFor')),
     breaker: mergeBreakers(known(all, 'breaker')),

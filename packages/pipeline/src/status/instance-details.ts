@@ -74,6 +74,7 @@ const detailsSchema = z.object({
   succeeded: number.nullable().default(null),
   parkedEvents: number.default(0),
   skippedEvents: number.default(0),
+  filtered: number.default(0),
   /** Hung handler calls, and the age of the oldest. */
   hung: number.default(0),
   hungFor: number.default(0),

@@ -41,6 +41,8 @@ export type PipelineErrorCode =
   | 'PIPELINE_BOOKMARK'
   /** Asked of a batch what only an event has. */
   | 'PIPELINE_BATCH'
+  /** The pipeline's `filter` returned something other than a boolean. */
+  | 'PIPELINE_FILTER'
   /** The reason of a signal: the handler takes longer than `handlerTimeout`. */
   | 'HANDLER_TIMEOUT'
   /** The process ended while the handler of this event ran, again and again. */

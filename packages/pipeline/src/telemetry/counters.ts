@@ -18,6 +18,8 @@ export interface Totals {
   readonly succeeded: number;
   /** Events that the log has brought again, and that were known to be settled. */
   readonly duplicates: number;
+  /** Events that `filter` rejected as they were read. They count neither as admitted nor as settled. */
+  readonly filtered: number;
   /** Turns that failed and were going to be tried again. */
   readonly retries: number;
   /** Turns that failed for good. */
@@ -44,9 +46,11 @@ export interface Outcomes {
   /** Events stored because they, or an earlier event of their key, failed or were parked by an operator. */
   readonly parkedEvents: number;
   readonly skippedEvents: number;
+  /** Events that `filter` rejected as they were read. */
+  readonly filtered: number;
 }
 
-export const NO_OUTCOMES: Outcomes = { succeeded: 0, parkedEvents: 0, skippedEvents: 0 };
+export const NO_OUTCOMES: Outcomes = { succeeded: 0, parkedEvents: 0, skippedEvents: 0, filtered: 0 };
 
 /** The counts that a session keeps anyway. */
 export interface SessionCounts {
@@ -57,6 +61,7 @@ export interface SessionCounts {
 /** Keeps the totals. Per-event counts are read from the session's executor, so an event costs nothing here. */
 export class Counters {
   duplicates = 0;
+  filtered = 0;
   retries = 0;
   exhausted = 0;
   timeouts = 0;
@@ -99,11 +104,12 @@ export class Counters {
       succeeded: now.succeeded - start.succeeded,
       parkedEvents: now.parkedEvents - start.parkedEvents,
       skippedEvents: now.skippedEvents - start.skippedEvents,
+      filtered: now.filtered - start.filtered,
     };
   }
 
   totals(): Totals {
-    const { duplicates, retries, exhausted, timeouts, lettersHandled, ownershipsLost } = this;
+    const { duplicates, filtered, retries, exhausted, timeouts, lettersHandled, ownershipsLost } = this;
     // What goes on is counted up to now.
     this.pause(this.#pause?.reason ?? null);
     const counts = this.#counts();
@@ -111,6 +117,7 @@ export class Counters {
       ...counts,
       succeeded: this.#outcomes(counts.settled).succeeded,
       duplicates,
+      filtered,
       retries,
       exhausted,
       timeouts,
@@ -128,7 +135,7 @@ export class Counters {
     const { failed, behind, crash, operator, overflow, skipped } = this.lettersStored;
     const parkedEvents = failed + behind + crash + operator;
     const succeeded = settled - parkedEvents - overflow - skipped + this.lettersHandled;
-    return { succeeded, parkedEvents, skippedEvents: skipped };
+    return { succeeded, parkedEvents, skippedEvents: skipped, filtered: this.filtered };
   }
 
   #counts(): { admitted: number; settled: number; reconnects: number } {

@@ -1,0 +1,73 @@
+import { types } from 'node:util';
+import type { HandlerContext, OutboxEvent } from '@strandline/core';
+import { z } from 'zod';
+import { pipelineError } from '../support/errors.js';
+
+/** Selects the events that a pipeline handles: a synchronous function, or a list of event types. */
+export type FilterOption = ((event: OutboxEvent) => boolean) | { readonly types: readonly string[] };
+
+type Predicate = (event: OutboxEvent) => unknown;
+type Handle = (input: OutboxEvent | readonly OutboxEvent[], ctx: HandlerContext) => unknown;
+
+export const filterSchema: z.ZodType<Predicate> = z
+  .union(
+    [
+      z.custom<Predicate>((value) => typeof value === 'function' && !types.isAsyncFunction(value)),
+      z.strictObject({ types: z.array(z.string()).min(1, 'must name at least one event type') }),
+    ],
+    'must be a synchronous function or { types: [ … ] }',
+  )
+  .transform((given): Predicate => {
+    if (typeof given === 'function') return given;
+    const wanted = new Set<string | null>(given.types);
+    return ({ type }) => wanted.has(type);
+  });
+
+/**
+ * Applies `filter` in two places. `rejects` runs as the log is read, so a filtered event takes no room in the window and never
+ * counts as a successful call. `guard` runs before the handler, for the events that are undecided: dead letters, and events
+ * for which the filter threw. A throw there is an ordinary handler failure, which is retried and stops only its own key.
+ */
+export class PipelineFilter {
+  readonly #predicate: Predicate;
+  readonly #accepted = new WeakSet<OutboxEvent>();
+
+  constructor(predicate: Predicate) {
+    this.#predicate = predicate;
+  }
+
+  /** Never throws. */
+  rejects(event: OutboxEvent): boolean {
+    try {
+      return !this.#accepts(event);
+    } catch {
+      return false;
+    }
+  }
+
+  /** Wraps a handler of single events or of batches, so that it sees only accepted events. */
+  guard<Handler>(handler: Handler): Handler {
+    const handle = handler as Handle;
+    const guarded: Handle = (input, ctx) => {
+      if ('key' in input) return this.#accepts(input) ? handle(input, ctx) : undefined;
+      const events = input.filter((event) => this.#accepts(event));
+      return events.length > 0 ? handle(events, ctx) : undefined;
+    };
+    return guarded as Handler;
+  }
+
+  #accepts(event: OutboxEvent): boolean {
+    if (this.#accepted.has(event)) return true;
+    const result = this.#predicate(event);
+    if (result === true) this.#accepted.add(event);
+    if (typeof result === 'boolean') return result;
+    // Nobody awaits it, and its rejection would end the process.
+    if (result instanceof Promise) result.catch(() => undefined);
+    // A forgotten `return` must not discard every event.
+    throw pipelineError(
+      'PIPELINE_FILTER',
+      `The filter returned ${result instanceof Promise ? 'a promise' : `a value of type ${typeof result}`} instead of a boolean.`,
+      'Make the filter return true or false, then retry the event.',
+    );
+  }
+}

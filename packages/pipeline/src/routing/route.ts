@@ -1,0 +1,62 @@
+import { withoutEventText, type HandlerContext, type OutboxEvent } from '@strandline/core';
+import { combinedParts } from './parts.js';
+import { RouteTable } from './route-table.js';
+import type { RouteOptions, Router, Routes } from './types.js';
+
+/** A context that a test has built may lack `fail`. */
+type Context = HandlerContext & { fail?(event: OutboxEvent, error: unknown): void };
+
+/**
+ * A handler that calls the route of each event's type, with the payload validated by that route's schema. An invalid payload
+ * fails permanently with `EVENT_PAYLOAD`. In a pipeline with `batch`, the events of a batch are routed one after the other.
+ *
+ * @throws PipelineError `PIPELINE_CONFIG`
+ */
+export function route<Schemas>(routes: Routes<Schemas>, options: RouteOptions): Router {
+  const table = new RouteTable('route', routes, options);
+  const router: Router = async (input, ctx: Context) => {
+    const dispatch = (event: OutboxEvent): Promise<void> =>
+      table.dispatch(event, (handle, typed) => handle(typed, ctx));
+    if ('key' in input) return dispatch(input);
+    const failedKeys = new Set<string>();
+    for (const event of input) {
+      if (failedKeys.has(event.key)) continue;
+      ctx.signal.throwIfAborted();
+      try {
+        await dispatch(event);
+      } catch (error) {
+        if (ctx.fail === undefined) throw error;
+        ctx.fail(event, withoutEventText(error, [event]));
+        failedKeys.add(event.key);
+      }
+    }
+  };
+  return Object.assign(router, combinedParts(table.targets));
+}
+
+/**
+ * Like `route`, as the effect of `inbox` or `batchInbox`: each handler gets the transaction as its first argument.
+ *
+ * @throws PipelineError `PIPELINE_CONFIG`
+ */
+export function routeEffect<Schemas, Tx>(
+  routes: Routes<Schemas, [tx: Tx]>,
+  options: RouteOptions<[tx: Tx]>,
+): Router<[tx: Tx]> {
+  const table = new RouteTable('routeEffect', routes, options);
+  return async (tx, input, ctx: Context) => {
+    const dispatch = (event: OutboxEvent): Promise<void> =>
+      table.dispatch(event, (handle, typed) => handle(tx, typed, ctx));
+    if ('key' in input) return dispatch(input);
+    for (const event of input) {
+      ctx.signal.throwIfAborted();
+      try {
+        await dispatch(event);
+      } catch (error) {
+        // The transaction has to roll back. Naming the event saves splitting the batch to find it.
+        ctx.fail?.(event, withoutEventText(error, [event]));
+        throw error;
+      }
+    }
+  };
+}

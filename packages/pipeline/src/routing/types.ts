@@ -1,0 +1,38 @@
+import type { StandardSchemaV1 } from '@standard-schema/spec';
+import type { HandlerContext, OutboxEvent } from '@strandline/core';
+
+/** An event whose type is known and whose payload is the output of that type's schema. */
+export interface TypedEvent<Payload = unknown, Type extends string = string> extends OutboxEvent {
+  readonly type: Type;
+  readonly payload: Payload;
+}
+
+type PayloadOf<Schema> = Schema extends StandardSchemaV1 ? StandardSchemaV1.InferOutput<Schema> : unknown;
+
+/** @typeParam Before the arguments that precede the event: none, or an inbox's transaction */
+type RouteHandler<Before extends readonly unknown[], Event> = (
+  ...args: [...Before, event: Event, ctx: HandlerContext]
+) => unknown;
+
+/** For each event type, a Standard Schema of its payload and a handler; or only a handler, which gets the payload unchecked. */
+export type Routes<Schemas, Before extends readonly unknown[] = []> = {
+  readonly [Type in keyof Schemas]:
+    | {
+        readonly schema: Schemas[Type] & StandardSchemaV1;
+        readonly handle: RouteHandler<Before, TypedEvent<PayloadOf<Schemas[Type]>, Type & string>>;
+      }
+    | RouteHandler<Before, TypedEvent<unknown, Type & string>>;
+};
+
+export interface RouteOptions<Before extends readonly unknown[] = []> {
+  /**
+   * What happens to an event whose type has no route, or that has no type. `fail`: it fails permanently with `EVENT_TYPE`.
+   * `ignore`: it is settled. A function handles it. There is no default.
+   */
+  readonly unknown: 'fail' | 'ignore' | RouteHandler<Before, OutboxEvent>;
+}
+
+/** A handler of single events and of batches. */
+export type Router<Before extends readonly unknown[] = []> = (
+  ...args: [...Before, input: OutboxEvent | readonly OutboxEvent[], ctx: HandlerContext]
+) => Promise<void>;

@@ -1,0 +1,5 @@
+/** `strandline/testing`: events, contexts and whole pipelines for tests that have no server. */
+export { testContext, type TestContext, type TestContextOptions } from './testing/context.js';
+export { testEvent, type TestEventOptions } from './testing/event.js';
+export { memorySource, type MemorySource } from './testing/memory-source.js';
+export { runPipeline, type RunOptions, type RunResult } from './testing/run-pipeline.js';

@@ -1,0 +1,106 @@
+import { randomUUID } from 'node:crypto';
+import type { Offset, OutboxEvent } from '@strandline/core';
+import { pause } from '@strandline/core/timing';
+import { memoryOffsets } from '@strandline/offsets-local';
+import { definePipeline, listen, type Pipeline, type Turn } from '@strandline/pipeline';
+import { SILENT_LOG } from './context.js';
+import type { TestEventOptions } from './event.js';
+import { memorySource } from './memory-source.js';
+
+type Options = Parameters<typeof definePipeline>[0];
+
+/** What `runPipeline` supplies itself, or what needs a database. */
+type Supplied =
+  | 'source'
+  | 'offsets'
+  | 'deadLetters'
+  | 'onFailure'
+  | 'history'
+  | 'prune'
+  | 'window'
+  | 'maxPerKey'
+  | 'overflow';
+
+type WithoutSupplied<T> = T extends unknown ? Omit<T, Supplied | 'name'> & { readonly name?: string } : never;
+
+/** The options of `definePipeline` that concern handlers. */
+export type RunOptions = WithoutSupplied<Options>;
+
+/** Each event is in exactly one of the lists, which are in commit order. */
+export interface RunResult {
+  readonly handled: readonly OutboxEvent[];
+  readonly filtered: readonly OutboxEvent[];
+  /** Events that failed permanently or used up their attempts. */
+  readonly failed: readonly { readonly event: OutboxEvent; readonly error: unknown }[];
+  /** Events that were not handled because an earlier event of their key failed. */
+  readonly blocked: readonly OutboxEvent[];
+}
+
+/** Milliseconds. */
+const POLL_INTERVAL = 2;
+
+/**
+ * Runs a real pipeline over the given events, in memory, until each is settled, failed or blocked, and then stops it. Unless
+ * the options say otherwise, retries have no delay, the circuit breaker is off and nothing is logged. A handler's failure
+ * does not reject: check `failed`.
+ */
+export async function runPipeline(
+  options: RunOptions,
+  events: readonly TestEventOptions[],
+): Promise<RunResult> {
+  const { name = `test-${randomUUID()}` } = options;
+  const source = memorySource();
+  const log = events.flatMap((event) => source.append(event));
+  const storage = new Map<string, Offset>();
+  const pipeline = definePipeline({
+    log: SILENT_LOG,
+    breaker: false,
+    ...options,
+    name,
+    retry: { initialDelay: 0, ...options.retry },
+    source,
+    offsets: memoryOffsets({ storage }),
+    onFailure: 'halt',
+    // Blocked events stay in the window, and must not keep the rest from being read.
+    window: { events: log.length + 1_000, bytes: Number.MAX_SAFE_INTEGER },
+  });
+  /** By position: the error of the event's latest call, or null. */
+  const calls = new Map<string, unknown>();
+  const record = (turn: Turn): void => {
+    if (turn.pipeline !== name) return;
+    for (const { position } of turn.batch ?? [turn.event]) calls.set(position, turn.error);
+  };
+  const stopListening = listen('strandline:turn:end', record);
+  try {
+    await pipeline.start();
+    while (!isIdle(pipeline, log.length)) await Promise.race([pause(POLL_INTERVAL), pipeline.finished]);
+  } finally {
+    await pipeline.stop();
+    stopListening();
+  }
+  return resultOf(log, storage.get(name), calls);
+}
+
+function isIdle(pipeline: Pipeline, events: number): boolean {
+  const { state, settled, unsettled, filtered, strands, halted } = pipeline.status();
+  return state === 'stopped' || (settled + unsettled + filtered === events && strands === halted);
+}
+
+function resultOf(
+  log: readonly OutboxEvent[],
+  offset: Offset | undefined,
+  calls: ReadonlyMap<string, unknown>,
+): RunResult {
+  const ranges = [{ first: '0', last: offset?.watermark ?? '0' }, ...(offset?.completed ?? [])];
+  const settled = new Set(
+    ranges.flatMap(({ first, last }) => log.slice(Math.max(0, Number(first) - 1), Number(last))),
+  );
+  const heads = new Map<string, OutboxEvent>();
+  for (const event of log) if (!settled.has(event) && !heads.has(event.key)) heads.set(event.key, event);
+  return {
+    handled: log.filter((event) => settled.has(event) && calls.has(event.position)),
+    filtered: log.filter((event) => settled.has(event) && !calls.has(event.position)),
+    failed: [...heads.values()].map((event) => ({ event, error: calls.get(event.position) })),
+    blocked: log.filter((event) => !settled.has(event) && heads.get(event.key) !== event),
+  };
+}
