@@ -35,6 +35,7 @@ const alias = {
   '@strandline/webhook': source('packages/webhook'),
   '@strandline/test-kit': source('test/kit'),
   'strandline/admin': file('packages/strandline/src/admin.ts'),
+  'strandline/testing': file('packages/strandline/src/testing.ts'),
   strandline: source('packages/strandline'),
 };
 
@@ -141,7 +142,7 @@ export default defineConfig({
       project('unit', { isolate: false, include: ['packages/*/test/**/*.test.ts'], exclude: alone }),
       project('workspace', {
         isolate: false,
-        include: ['test/**/*.test.ts'],
+        include: ['test/**/*.test.ts', 'examples/*/test/*.test.ts'],
         exclude: ['**/node_modules', 'test/{integration,conformance,simulation}/**', fixtures],
       }),
       project('simulation', { include: ['test/simulation/**/*.test.ts', ...alone], exclude: [mutants] }),

@@ -12,18 +12,19 @@ import { importsOf, root, sourceFiles } from './imports.js';
  */
 const LAYERS: Readonly<Record<string, string>> = {
   admin: '* api guard audit health live page errors.ts',
-  cli: 'main.ts run admin tail history doctor replay status bookmarks offsets migrate verify destroy prune dead-letters control init health *',
+  cli: 'main.ts run admin tail history doctor replay status bookmarks offsets migrate verify destroy prune dead-letters control init health * yaml errors.ts',
   'dead-letters': 'dead-letters.ts store.ts state id-lists history diagnose *',
   demo: '* kafka view.ts view-text.ts progress.ts live-counts.ts id-cursor.ts shop-handler.ts worker-messages.ts database via.ts unavailable.ts background.ts checker.ts failure.ts kill.ts shop.ts troubles.ts until.ts',
   'offsets-redis': 'redis-offsets.ts diagnose *',
   outbox: 'executors *',
   pipeline:
-    '* api operations verify replay runners repair status prune partitions session history dead-letters threads engine state telemetry config support',
+    '* routing api operations verify replay runners repair status prune partitions session history dead-letters threads engine state telemetry config support',
   'relay-kafka': '* producer wire errors.ts',
   setup: 'open-database.ts mysql postgres config-text.ts guess *',
   'source-kafka':
     '* diagnose offsets log group record-event.ts wire identity.ts position.ts config.ts errors.ts',
   'sql-kit': 'migrations connect url *',
+  strandline: '* testing',
   'source-mysql':
     '* diagnose table prune reader stream snapshot continuity protocol catalog position connection config',
   'source-postgres':

@@ -11,12 +11,13 @@ const PROGRAM = `
   import { inbox, memoryOffsets, type PostgresOptions } from 'strandline';
   import { startAdmin } from 'strandline/admin';
   import { prometheusMetrics } from 'strandline/metrics';
+  import { runPipeline } from 'strandline/testing';
   import type { TracingOptions } from 'strandline/tracing';
   // @ts-expect-error
   const wrongPort: PostgresOptions['connection'] = { port: 'text' };
   // @ts-expect-error
   const wrongTracing: TracingOptions = 1;
-  console.log([insertEvent, inbox, memoryOffsets, startAdmin, prometheusMetrics].every((value) => typeof value === 'function'));`;
+  console.log([insertEvent, inbox, memoryOffsets, startAdmin, prometheusMetrics, runPipeline].every((value) => typeof value === 'function'));`;
 
 const tools = new NpmPackages({
   source: path.join(import.meta.dirname, 'package', 'tools'),

@@ -112,7 +112,7 @@ describe('strandline run as a service', () => {
     const nowhere = folder.start(['run', '--admin', 'here'], { env });
     expect([await wrong.exitCode(), await none.exitCode(), await nowhere.exitCode()]).toEqual([2, 2, 2]);
     expect(wrong.message).toContain('It has mails, stock.');
-    expect(none.message).toContain('none.env can not be read');
+    expect(none.message).toContain('none.env cannot be read');
     expect(nowhere.message).toContain('ADMIN_CONFIG');
 
     const service = folder.start(['run', '--pipeline', 'stock'], { env });

@@ -39,6 +39,7 @@ export function looked(parts: Partial<PipelineStatus> = {}): PipelineStatus {
     succeeded: 0,
     parkedEvents: 0,
     skippedEvents: 0,
+    filtered: 0,
     hungCalls: [],
     breaker: null,
     ...parts,

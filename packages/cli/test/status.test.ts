@@ -39,6 +39,7 @@ const details: InstanceDetails = {
   succeeded: 9,
   parkedEvents: 0,
   skippedEvents: 0,
+  filtered: 0,
   hung: 0,
   hungFor: 0,
   breaker: null,

@@ -122,6 +122,7 @@ export type { SourceBatch } from './source-batch.js';
 export type { SourceIdentity } from './source-identity.js';
 export type { OpenRequest, RetentionStatus, Source, SourceStatus, SourceStream } from './source.js';
 export { Strand, type StrandState } from './strand.js';
+export { decodeTextFile } from './text-file.js';
 export { readThrown, type Thrown } from './thrown.js';
 export { bytesOf, millisecondsOf, requireDuration, type Duration, type Size } from './units.js';
 export { Mark, Watermark } from './watermark.js';

@@ -45,6 +45,14 @@ const COUNTERS: readonly Instrument[] = [
     read: ({ totals }) => one(totals.settled),
   },
   {
+    name: 'strandline_events_filtered_total',
+    kind: 'counter',
+    unit: EVENTS,
+    labels: [],
+    help: "Events that the pipeline's filter rejected",
+    read: ({ totals }) => one(totals.filtered),
+  },
+  {
     name: 'strandline_duplicates_skipped_total',
     kind: 'counter',
     unit: EVENTS,

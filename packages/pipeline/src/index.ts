@@ -16,6 +16,7 @@ export type { Intervention, InterventionOptions } from './session/interventions.
 export type { OrderOptions } from './operations/control-limits.js';
 export type { PayloadView } from './operations/keys.js';
 export type { LetterPage, PipelineDesk } from './operations/dead-letters.js';
+export type { FilterOption } from './config/filter.js';
 export { env } from './config/environment.js';
 export { PipelineError, type PipelineErrorCode } from './support/errors.js';
 export {
@@ -79,3 +80,7 @@ export type { DestroyItem, DestroyOptions } from './operations/destroy/destroy.j
 export type { ErrorGroup, ErrorGroups } from './operations/error-groups.js';
 export type { RetriedKeys } from './operations/retry-all.js';
 export type { HungCall } from './telemetry/hung-calls.js';
+export { idempotencyKey } from './engine/idempotency-key.js';
+export { InvalidEventError } from './routing/errors.js';
+export { route, routeEffect } from './routing/route.js';
+export type { RouteOptions, Router, Routes, TypedEvent } from './routing/types.js';

@@ -75,7 +75,7 @@ export function loginOf(text: string): { readonly user: string; readonly passwor
 
 /** Parameters that hold no secret. */
 const OPEN_PARAMETERS =
-  /^(ssl|ssl[-_]?(mode|ca|rootcert|accept)|tls|useSSL|uselibpqcompat|channel_binding|target_session_attrs|application_name|connect_timeout|family|db)$/i;
+  /^(ssl|ssl[-_]?(mode|ca|rootcert|accept)|tls|useSSL|uselibpqcompat|channel_binding|target_session_attrs|application_name|connect_timeout|family|db|schema|currentSchema)$/i;
 
 /** A URL as it may be shown: with `<password>` where a password belongs, and without the values of unknown parameters. */
 export function shownUrl(text: string): string {

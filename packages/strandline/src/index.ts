@@ -40,8 +40,11 @@ export {
   definePipeline,
   env,
   hashedKey,
+  InvalidEventError,
   listen,
   PipelineError,
+  route,
+  routeEffect,
   type BatchHandler,
   type BatchPipelineOptions,
   type BookmarkDesk,
@@ -49,6 +52,7 @@ export {
   type BreakerOptions,
   type BreakerStatus,
   type ControlDesk,
+  type FilterOption,
   type Handler,
   type HandlerContext,
   type Intervention,
@@ -89,6 +93,9 @@ export {
   type ReplayStart,
   type ReplayStatus,
   type ReplaySummary,
+  type RouteOptions,
+  type Router,
+  type Routes,
   type SkipOptions,
   type SkippedEvent,
   type StrandList,
@@ -102,6 +109,7 @@ export {
   type ThreadsStatus,
   type Totals,
   type Turn,
+  type TypedEvent,
 } from '@strandline/pipeline';
 export {
   relayKafka,
@@ -140,6 +148,7 @@ export {
   type PostgresOptions,
   type RetentionOptions,
 } from '@strandline/source-postgres';
+export { mysqlPoolOptions, postgresPoolOptions } from '@strandline/sql-kit';
 export {
   webhook,
   webhookBatch,

@@ -8,7 +8,8 @@ export function deliveryFacts(details: InstanceDetails): (readonly [string, stri
   const facts: (readonly [string, string])[] = [];
   if (succeeded !== null) {
     const counts = `${String(succeeded)} succeeded, ${String(parkedEvents)} parked, ${String(skippedEvents)} skipped`;
-    facts.push(['events', `${counts} since the takeover`]);
+    const filtered = details.filtered > 0 ? `, ${String(details.filtered)} filtered` : '';
+    facts.push(['events', `${counts}${filtered} since the takeover`]);
   }
   if (breaker !== null) facts.push(['breaker', breakerText(breaker)]);
   return facts;

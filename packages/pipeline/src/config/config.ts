@@ -11,6 +11,7 @@ import {
   type Source,
 } from '@strandline/core';
 import type { BreakerConfig } from './breaker.js';
+import type { PipelineFilter } from './filter.js';
 import type { HistoryConfig } from './history.js';
 import type {
   BatchHandler,
@@ -38,6 +39,7 @@ export interface PipelineConfig extends BreakerConfig {
   /** Set in the copy of the config that runs one partition. */
   readonly partition?: number | undefined;
   readonly offsets: OffsetStore;
+  readonly filter: PipelineFilter | undefined;
   readonly concurrency: number;
   readonly retry: RetryPolicy;
   /** Enforces `rateLimit` for all sessions and replays of this process. */

@@ -13,6 +13,7 @@ import type {
   Source,
 } from '@strandline/core';
 import type { BreakerOptions } from './breaker.js';
+import type { FilterOption } from './filter.js';
 import type { HistoryOptions } from './history.js';
 import type { PruneOptions } from './prune.js';
 import type { ThreadsOptions } from './threads.js';
@@ -88,6 +89,12 @@ interface CommonOptions {
   /** A log, or one in partitions that all processes of the pipeline share. */
   readonly source: Source | PartitionedSource;
   readonly offsets: OffsetStore;
+  /**
+   * Selects the events to handle, also in replays: a function that returns a boolean, or `{ types }`. Other events move the
+   * offset and are recorded in the history, but reach no handler. If the function throws, the event fails as if its handler
+   * had. It runs on the main thread. Default: all events.
+   */
+  readonly filter?: FilterOption;
   /** How many keys run at once in this process. Default: what `handle` brings along, such as 1,000 of `relayKafka`; else 32, for each of `threads`. */
   readonly concurrency?: number;
   /**

@@ -10,6 +10,7 @@ import { duration, size } from '@strandline/core/schemas';
 import { z } from 'zod';
 import { breakerConfig, breakerSchema, rateLimitSchema, type BreakerConfig } from './breaker.js';
 import type { ParkingConfig, PipelineConfig } from './config.js';
+import { filterSchema } from './filter.js';
 import { historySchema } from './history.js';
 import type { AnyPipelineOptions, Handler } from './options.js';
 import { pruneSchema } from './prune.js';
@@ -123,6 +124,7 @@ const schema = z
       .default('plain'),
     batch: z.strictObject({ max: count.max(100_000) }).optional(),
     threads: threadsSchema.optional(),
+    filter: filterSchema.optional(),
     handle: moduleOrFunction,
     handlers: z.record(z.string(), moduleOrFunction).default({}),
     onReplayStart: functionOf.optional(),

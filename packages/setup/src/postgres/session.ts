@@ -59,16 +59,20 @@ async function connected<T>(
 }
 
 async function open(place: ConnectionTarget, timeout: number): Promise<pg.Client> {
+  let client: pg.Client | undefined;
   try {
-    const { client } = await new PostgresEndpoint(place.url).connect({
+    const endpoint = new PostgresEndpoint(place.url);
+    ({ client } = await endpoint.connect({
       application_name: 'strandline init',
       connectionTimeoutMillis: PATIENCE,
       query_timeout: timeout,
       // The texts of the server: numbers keep their digits.
       types: { getTypeParser: () => (text: unknown) => text },
-    });
+    }));
+    await endpoint.useApplicationSchemas(client);
     return client;
   } catch (cause) {
+    if (client !== undefined) void endClient(client);
     throw connectError(cause, place.target);
   }
 }

@@ -7,7 +7,7 @@ import {
   type ReaderConfig,
   type ReaderOptions,
 } from '@strandline/source-kit';
-import { ConnectionError, MysqlEndpoint } from '@strandline/sql-kit';
+import { ConnectionError, databaseKindOf, MysqlEndpoint } from '@strandline/sql-kit';
 import type { ConnectionOptions } from 'mysql2';
 import { z } from 'zod';
 import { mysqlError } from './errors.js';
@@ -81,7 +81,7 @@ const schema = z
   .strictObject({
     url: z
       .string()
-      .regex(/^mysql:\/\//, 'must look like mysql://user@host:3306/database')
+      .refine((url) => databaseKindOf(url) === 'mysql', 'must look like mysql://user@host:3306/database')
       .optional(),
     connection: z
       .custom<ConnectionOptions>((value) => typeof value === 'object' && value !== null)

@@ -8,7 +8,7 @@ import {
   type ReaderConfig,
   type ReaderOptions,
 } from '@strandline/source-kit';
-import { ConnectionError, PostgresEndpoint } from '@strandline/sql-kit';
+import { ConnectionError, databaseKindOf, PostgresEndpoint } from '@strandline/sql-kit';
 import { z } from 'zod';
 import type pg from 'pg';
 import { postgresError } from './errors.js';
@@ -123,7 +123,10 @@ const schema = z
   .strictObject({
     url: z
       .string()
-      .regex(/^postgres(ql)?:\/\//, 'must look like postgres://user@host:5432/database')
+      .refine(
+        (url) => databaseKindOf(url) === 'postgres',
+        'must look like postgres://user@host:5432/database',
+      )
       .optional(),
     connection: z.custom<ConnectionConfig>((value) => typeof value === 'object' && value !== null).optional(),
     outbox: outbox.nullable().default(null),
