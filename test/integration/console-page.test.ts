@@ -187,7 +187,7 @@ test('a standby says who has the pipeline', async () => {
   await using opened = await openConsole(browser, other);
   const { page } = opened;
   await page.getByText('Standby: another process owns the pipeline').waitFor(SOON);
-  await page.getByText(`pid ${String(process.pid)}`).waitFor(SOON);
+  await page.getByText(`process ${String(process.pid)}`).waitFor(SOON);
   await page.getByRole('link', { name: 'Health and owners' }).click();
   const rows = panel(page, 'Processes').getByRole('row');
   await rows.filter({ hasText: 'running' }).waitFor();
@@ -305,7 +305,7 @@ const VIEWS: Readonly<Record<string, (page: Page) => Promise<unknown>>> = {
   },
   '#/orders/health': async (page) => {
     await page.getByText(/checks passed/).click({ timeout: 30_000 });
-    await panel(page, 'Offset and log').getByText('Watermark').waitFor();
+    await panel(page, 'Offset and log').getByText('Watermark', { exact: true }).waitFor();
   },
   '#/orders/audit': (page) => page.getByText('key.retry').first().waitFor(),
   '#/nowhere/keys': (page) => heading(page, 'No such pipeline').waitFor(),

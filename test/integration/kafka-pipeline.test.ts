@@ -249,7 +249,9 @@ describe('a pipeline on a topic of Kafka', () => {
     expect(shown).toMatch(/^log begins after +0:-1 1:-1$/m);
     expect(shown).toMatch(/^offset still in log +yes$/m);
 
-    expect(await says('bookmark', 'create', 'here')).toMatch(/^here is 0:1 1:2 of shop\n/);
+    expect(await says('bookmark', 'create', 'here')).toMatch(
+      /^Created bookmark "here" at 0:1 1:2 for pipeline "shop"\.\n/,
+    );
     await shop.produce([0, 'a'], [1, 'c'], [1, 'd']);
     expect(await says('bookmark', 'list')).toMatch(/^here .* 0:1 1:2$/m);
     const counted = await says('replay', '--from', 'here', '--dry-run');

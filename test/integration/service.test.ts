@@ -111,7 +111,7 @@ describe('strandline run as a service', () => {
     const none = folder.start(['run', '--dotenv', 'none.env'], { env });
     const nowhere = folder.start(['run', '--admin', 'here'], { env });
     expect([await wrong.exitCode(), await none.exitCode(), await nowhere.exitCode()]).toEqual([2, 2, 2]);
-    expect(wrong.message).toContain('It has mails, stock.');
+    expect(wrong.message).toContain('Use one of: mails, stock.');
     expect(none.message).toContain('none.env cannot be read');
     expect(nowhere.message).toContain('ADMIN_CONFIG');
 
