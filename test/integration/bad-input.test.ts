@@ -174,7 +174,7 @@ describe('the outbox table', () => {
     ['a generated column', { columns: ['shouted'] }, '"shouted"'],
   ])('lacks the column of %s: it says which, and which there are', async (_, outbox, column) => {
     await using app = await App.create();
-    await app.sql('ALTER TABLE outbox ADD shouted text GENERATED ALWAYS AS (upper(key)) STORED');
+    await app.sql('ALTER TABLE outbox ADD shouted text GENERATED ALWAYS AS (upper(key)) VIRTUAL');
     const error = await app.refusal(app.pipeline({ outbox: { ...app.source.outbox, ...outbox } }));
     expect(error).toMatchObject({ code: 'PG_COLUMN_MISSING' });
     expect(error.message).toContain(`public.outbox has no published column ${column}`);

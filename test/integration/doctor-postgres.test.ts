@@ -155,10 +155,6 @@ describe('the remedies are statements that make it pass', () => {
     ['postgres-table', 'create unlogged table t (id bigint primary key, key text not null)'],
     ['postgres-id', 'create table t (id bigint, key text not null)'],
     ['postgres-key', 'create table t (id bigint primary key, key text)'],
-    [
-      'postgres-columns',
-      `create table t (id bigint primary key, key text generated always as ('a') stored not null)`,
-    ],
     ['postgres-headers', 'create table t (id bigint primary key, key text not null, meta int[])'],
   ])('%s of %s', async (check, ddl) => {
     await patient.run(ddl);

@@ -28,7 +28,7 @@ export {
 export { Pending, type PendingLimits, type PendingOptions } from './pending.js';
 export { PRESETS, type OutboxPreset, type Preset } from './presets.js';
 export { readerFields, type ReaderConfig, type ReaderOptions } from './reader-options.js';
-export { SqlPruner, type PrunableRows, type ScannedRow } from './sql-pruner.js';
+export { SqlPruner, type PrunableRows, type PrunableTable, type ScannedRow } from './sql-pruner.js';
 export { SqlOutboxReader, type OutboxSession } from './sql-outbox-reader.js';
 export { filteredOut, snapshotFilter } from './snapshot-filter.js';
 export { SnapshotOrder } from './snapshot-order.js';
@@ -51,3 +51,15 @@ export {
   type TableName,
 } from './table-name.js';
 export { TablePattern } from './table-pattern.js';
+export { combinePruning, type PrunedTable } from './combined-pruning.js';
+export { CombinedSession, type TablesByPrefix } from './combined-session.js';
+export { isRenumbered, movedTable, OutboxSet, savedPatterns, type OutboxEntry } from './outbox-set.js';
+export {
+  anyKeyMapping,
+  mappingsOf,
+  outboxesSchema,
+  tableKeyMappings,
+  type OutboxesOptions,
+} from './outboxes-options.js';
+export { rowPosition, rowValues, unreadTables } from './snapshot-tables.js';
+export { listTables, logTableChanges } from './table-changes.js';

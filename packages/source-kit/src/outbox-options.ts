@@ -1,5 +1,6 @@
 import { z } from 'zod';
 import { eitherSchema, fieldSchema, type Field, type OutboxField, type Selector } from './outbox-field.js';
+import { tableNameSchema } from './table-name.js';
 import { PRESETS, withPreset, type OutboxPreset } from './presets.js';
 
 /** A row as a key function sees it: every column by name, as the server's own text, null for NULL. */
@@ -16,7 +17,7 @@ export interface OutboxTableOptions {
   readonly preset?: OutboxPreset;
   /**
    * `outbox`, found on the search path (Postgres) or in the connection's database (MySQL), or `schema.outbox`; exact,
-   * not folded to lower case.
+   * not folded to lower case. A name that contains a dot needs double quotes: `"cap.published"`.
    */
   readonly table?: string;
   /** The unique id of an event, which handlers deduplicate on. */
@@ -110,11 +111,8 @@ export function outboxSchema(limits: OutboxLimits): z.ZodType<OutboxTable> {
   const keyRule = `must be a column, a list of up to ${String(limits.keyColumns)} columns, or a function of the row; a column may also be { column, path }`;
   const keyList = z.array(field).min(1, 'must have at least one column').max(limits.keyColumns, keyRule);
   const keyFunction = z.custom<KeyFunction>((value) => typeof value === 'function', keyRule);
-  const part = `[^.\\0]{1,${String(limits.name)}}`;
   const columns = z.strictObject({
-    table: z
-      .string('must name the outbox table, such as outbox or shop.outbox')
-      .regex(new RegExp(`^${part}(\\.${part})?$`), `must be a table name, or ${limits.qualifier}.table`),
+    table: tableNameSchema(limits),
     id: field,
     key: eitherSchema<ParsedOptions['key']>((key) => {
       if (Array.isArray(key)) return keyList;

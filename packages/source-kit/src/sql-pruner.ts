@@ -29,12 +29,16 @@ export interface PrunableRows extends Pick<OutboxPruner, 'oldest'> {
   survey(cutoff: number): ReturnType<OutboxPruner['survey']>;
 }
 
-interface Parts {
-  readonly asked: Pick<PrunerRequest, 'keep'>;
+/** The rows and partitions of an outbox. */
+export interface PrunableTable {
   readonly rows: PrunableRows;
   readonly partitions: Pick<OutboxPruner, 'setAside' | 'drop'> & {
     list(cutoff: number): Promise<readonly OldPartition[]>;
   };
+}
+
+interface Parts extends PrunableTable {
+  readonly asked: Pick<PrunerRequest, 'keep'>;
 }
 
 /** Finds and removes old rows and partitions. Each source adds the proof, from its log, that they are settled. */

@@ -1,10 +1,10 @@
 import type { Source } from '@strandline/core';
-import { sourceOnDemand, tableKeyMapping } from '@strandline/source-kit';
+import { anyKeyMapping, sourceOnDemand, tableKeyMappings } from '@strandline/source-kit';
 import { foldKey } from './catalog/key-collation.js';
 import { parseMysqlOptions, type MysqlOptions } from './config/config.js';
 
 /**
- * An outbox table of a MySQL or MariaDB server, read from its binlog. Throws `MYSQL_CONFIG` for wrong options.
+ * The outbox tables of a MySQL or MariaDB server, read from its binlog. Throws `MYSQL_CONFIG` for wrong options.
  */
 export function mysql(options: MysqlOptions): Source {
   const config = parseMysqlOptions(options);
@@ -12,6 +12,6 @@ export function mysql(options: MysqlOptions): Source {
     const { MysqlSource } = await import('./source.js');
     return new MysqlSource(config);
   });
-  const fold = config.outbox.foldKeys === true ? foldKey : undefined;
-  return { ...source, keyMapping: tableKeyMapping(config.outbox, fold) };
+  const fold = options.foldKeys === true ? foldKey : undefined;
+  return { ...source, keyMapping: anyKeyMapping(tableKeyMappings(config, fold)) };
 }

@@ -1,7 +1,8 @@
 import type { PipelineResource, ResourcesRequest, SourceResources } from '@strandline/core';
-import type { OutboxTable } from '@strandline/source-kit';
+import { tableNameOf, type OutboxTable } from '@strandline/source-kit';
 import { backquoteTable, mysqlLiteral } from '@strandline/sql-kit';
 import { readFacts } from './catalog/server.js';
+import { databaseAnchor } from './catalog/source-tables.js';
 import type { QualifiedName } from './catalog/sql-tokens.js';
 import { tableType } from './catalog/table.js';
 import { mysqlError } from './config/errors.js';
@@ -16,7 +17,7 @@ const DENIED: ReadonlySet<unknown> = new Set([1044, 1142, 1290]);
 /** The binlog keeps nothing for a reader, so there is only the record of the first start. The outbox may be gone. */
 export function findResources(
   connector: Connector,
-  outbox: OutboxTable,
+  outbox: OutboxTable | null,
   { pipeline, identities }: ResourcesRequest,
 ): Promise<SourceResources> {
   return withSession(connector, async (sql) => {
@@ -47,9 +48,11 @@ export function findResources(
 }
 
 /** As the catalog spells it, if the table still exists. */
-async function nameOf(sql: Session, outbox: OutboxTable): Promise<QualifiedName> {
+async function nameOf(sql: Session, outbox: OutboxTable | null): Promise<QualifiedName> {
   const [database] = await queryRows(sql, 'select database() as name');
-  const [name = '', schema = database?.['name'] ?? ''] = outbox.table.split('.').reverse();
+  if (outbox === null) return databaseAnchor(database?.['name'] ?? '');
+  const { schema: given, name } = tableNameOf(outbox);
+  const schema = given ?? database?.['name'] ?? '';
   const [found] = await queryRows(
     sql,
     'select table_schema as db, table_name as name from information_schema.tables where table_schema = ? and table_name = ?',

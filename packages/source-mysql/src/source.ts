@@ -18,7 +18,7 @@ import {
   type SourceResources,
   type SourceStream,
 } from '@strandline/core';
-import { SqlOutboxReader } from '@strandline/source-kit';
+import { listTables, mappingsOf, SqlOutboxReader } from '@strandline/source-kit';
 import type { MysqlConfig } from './config/config.js';
 import { connectError, isTransient } from './connection/connect-errors.js';
 import {
@@ -45,9 +45,10 @@ import type { Session } from './connection/session.js';
 import { startingPoint, StartOverError } from './stream/starting-point.js';
 import { MysqlStream } from './stream/stream.js';
 import { streamError } from './continuity/stream-errors.js';
-import { MysqlOutboxSession, queryError } from './table/outbox-session.js';
+import { connectOutbox } from './table/connect-outbox.js';
+import { queryError } from './table/outbox-session.js';
 import { gapOf, restartLog } from './table/recovery.js';
-import { findTable } from './catalog/table.js';
+import { anchorOf, findSourceTables, tablesOf } from './catalog/source-tables.js';
 
 /** Milliseconds before everything is looked at anew when another process got in between. */
 const START_OVER_DELAY = 100;
@@ -80,19 +81,19 @@ export class MysqlSource implements Source {
     try {
       const live = await withSession(connector, (sql) => this.#prepare(connector, sql, request));
       const ownLive = { ...live, serverId: randomServerId(live.serverId) };
-      return await MysqlLogReader.open(ownLive, identityOf(live.facts, live.table), request);
+      return await MysqlLogReader.open(ownLive, identityOf(live.facts, live), request);
     } catch (error) {
       throw request.signal.aborted ? error : explain(error, connector);
     }
   }
 
   async inspect({ signal }: Pick<LogReaderRequest, 'signal'>): Promise<LogState> {
-    const { connection, metadata, outbox } = this.#config;
+    const { connection, metadata } = this.#config;
     const connector = createConnector(connection, this.#config, signal);
     try {
       return await withSession(connector, async (sql) => {
         const facts = await inspectServer(connector, sql, metadata);
-        return readLogState(sql, facts, identityOf(facts, await findTable(sql, outbox)));
+        return readLogState(sql, facts, identityOf(facts, await findSourceTables(sql, this.#config)));
       });
     } catch (error) {
       throw signal.aborted ? error : explain(error, connector);
@@ -140,10 +141,16 @@ export class MysqlSource implements Source {
   async outbox({ signal }: Pick<LogReaderRequest, 'signal'>): Promise<OutboxReader> {
     const config = this.#config;
     const connector = createConnector(config.connection, config, signal);
-    const refusal = (refused: Error): Error => queryError(refused, config.outbox.table);
+    const refusal = (refused: Error): Error =>
+      queryError(
+        refused,
+        mappingsOf(config)
+          .map(({ table }) => table)
+          .join(', '),
+      );
     try {
       return await SqlOutboxReader.open({
-        connect: () => MysqlOutboxSession.connect(connector, config),
+        connect: () => connectOutbox(connector, config),
         explain: (error) => explain(error, connector, refusal),
         signal,
       });
@@ -177,7 +184,7 @@ export class MysqlSource implements Source {
       ownership = await Ownership.take(
         connector,
         config.silenceTimeout,
-        first.table.label,
+        anchorOf(first).label,
         open.pipeline,
         config.standby,
         (owner) => {
@@ -188,9 +195,11 @@ export class MysqlSource implements Source {
       );
       // A standby may have waited for months: the server's settings and the table may have changed.
       const live = standby.waited ? await prepare() : first;
-      const collation = collationWarning(live.table, config.outbox);
-      if (collation !== null) live.warnOnce(collation);
-      const identity = identityOf(live.facts, live.table);
+      for (const { table, outbox } of tablesOf(live, config)) {
+        const collation = collationWarning(table, outbox);
+        if (collation !== null) live.warnOnce(collation);
+      }
+      const identity = identityOf(live.facts, live);
       const { lost } = ownership;
       const start = await startingPoint(live, identity, {
         ...open,
@@ -222,12 +231,15 @@ export class MysqlSource implements Source {
   ): Promise<Omit<LiveLogOptions, 'start'>> {
     const config = this.#config;
     const facts = await inspectServer(connector, sql, config.metadata);
-    const table = await findTable(sql, config.outbox);
+    const tables = await findSourceTables(sql, config);
+    const { label } = anchorOf(tables);
     // A mapper of the catalog's columns throws for one that is missing, as it would for the log's.
-    new RowMapper(config.outbox, table.label, table.columns, config.nullKey, table.charsets);
-    if (!facts.gtids && table.indexedId === undefined && config.visibility === 'committed') {
+    for (const { table, outbox } of tablesOf({ ...tables, outboxes: null }, config))
+      new RowMapper(outbox, table.label, table.columns, config.nullKey, table.charsets);
+    const unindexed = tablesOf(tables, config).filter(({ table }) => table.indexedId === undefined);
+    if (!facts.gtids && unindexed.length > 0 && config.visibility === 'committed') {
       log.warn(
-        { table: table.label },
+        { table: listTables(unindexed.map(({ table }) => table.label)) },
         'an event may reach the handler before its row is visible: enable GTIDs or index the id column',
       );
     }
@@ -236,12 +248,12 @@ export class MysqlSource implements Source {
       connector,
       config,
       facts,
-      table,
-      serverId: config.serverId ?? derivedServerId(`${facts.server}/${table.label}/${pipeline}`),
+      ...tables,
+      serverId: config.serverId ?? derivedServerId(`${facts.server}/${label}/${pipeline}`),
       pending: createPending(),
       log,
       warnOnce: (message, position) => {
-        if (!warned.has(message)) log.warn({ table: table.label, position }, message);
+        if (!warned.has(message)) log.warn({ table: label, position }, message);
         if (warned.size >= REMEMBERED_WARNINGS) warned.clear();
         warned.add(message);
       },

@@ -39,7 +39,7 @@ const PUBLICATION = `
 
 /** The pipeline's slot and publication. It needs neither of them, nor the outbox, to be intact. */
 export async function findResources(
-  { connector, slot, publication }: SessionRequest,
+  { connector, config, slot, publication }: SessionRequest,
   { identities, others }: ResourcesRequest,
 ): Promise<SourceResources> {
   return withClient(connector, async (sql) => {
@@ -64,9 +64,13 @@ export async function findResources(
     if (found !== undefined) {
       const otherSlots = slots.filter((one) => one !== own && !one.temporary && one.plugin === 'pgoutput');
       const statement = `drop publication if exists ${quoteName(publication)};`;
+      // The publication that is named after a pipeline with several tables is expected to have them all.
+      const isWider = found.isWider && (config.outboxes.length === 0 || config.publication !== null);
       resources.push({
         name: `publication ${publication}`,
-        shared: heir ? usedBy(heir.pipeline) : publicationUser(publication, found, neighbours, otherSlots),
+        shared: heir
+          ? usedBy(heir.pipeline)
+          : publicationUser(publication, { ...found, isWider }, neighbours, otherSlots),
         statement,
         remove: () => run(connector, statement),
       });

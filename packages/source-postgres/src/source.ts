@@ -20,7 +20,7 @@ import {
   type SourceResources,
   type SourceStream,
 } from '@strandline/core';
-import { SqlOutboxReader } from '@strandline/source-kit';
+import { isRenumbered, mappingsOf, SqlOutboxReader } from '@strandline/source-kit';
 import { connectError, isTransient } from './connection/connect-errors.js';
 import type { PostgresConfig } from './config/config.js';
 import { createConnector, endClient } from './connection/connection.js';
@@ -28,7 +28,7 @@ import { diagnose } from './diagnose/index.js';
 import { inspectLog } from './diagnose/inspect.js';
 import { LiveLog } from './stream/live-log.js';
 import { createPending } from './stream/pending.js';
-import { logPosition, readBound } from './position/position.js';
+import { logPoint, logPosition, readBound } from './position/position.js';
 import { openPruner } from './prune/pruner.js';
 import { findResources } from './resources.js';
 import { HeldLog } from './stream/held-log.js';
@@ -43,7 +43,8 @@ import { slotAdvanced } from './catalog/slot.js';
 import { StartOverError } from './config/errors.js';
 import { compareIdentity } from './continuity/compare-identity.js';
 import { checkContinuity } from './continuity/continuity.js';
-import { PostgresOutboxSession, queryError } from './table/outbox-session.js';
+import { connectOutbox } from './table/connect-outbox.js';
+import { queryError } from './table/outbox-session.js';
 import { gapOf, restartLog } from './table/recovery.js';
 import type { Lsn } from './position/lsn.js';
 
@@ -98,12 +99,12 @@ export class PostgresSource implements Source {
   }
 
   async outbox(open: Pick<LogReaderRequest, 'pipeline' | 'signal' | 'log'>): Promise<OutboxReader | null> {
-    const { outbox } = this.#config;
-    if (outbox === null) return null;
+    const names = mappingsOf(this.#config).map(({ table }) => table);
+    if (names.length === 0) return null;
     return this.#look(open, (request) =>
       SqlOutboxReader.open({
-        connect: () => PostgresOutboxSession.connect(request, outbox),
-        explain: (error) => explain(error, request, (refused) => queryError(refused, outbox.table)),
+        connect: () => connectOutbox(request),
+        explain: (error) => explain(error, request, (refused) => queryError(refused, names.join(', '))),
         signal: open.signal,
       }),
     );
@@ -155,7 +156,10 @@ export class PostgresSource implements Source {
       const { lsn } = continuity;
       if (confirmed > lsn) throw slotAdvanced(request.slot, confirmed, logPosition(lsn, 0));
       const unfinished = start.offset !== null && inSnapshot(start.offset.watermark) ? start.offset : null;
-      const snapshot = unfinished && snapshotPhase(request, unfinished);
+      const renumbered = start.offset !== null && isRenumbered(from.identity, session.identity);
+      // A completed range that ends in a table of a snapshot would never end if that table were dropped.
+      const rewinds = renumbered || (unfinished !== null && session.outboxes !== null);
+      const snapshot = unfinished && snapshotPhase(request, rewinds ? rewound(unfinished) : unfinished);
       await snapshot?.prepare(continuity.session, start.exportedSnapshot, open.signal);
       await start.release();
       const held = heldLog(request, lsn, confirmed);
@@ -168,14 +172,17 @@ export class PostgresSource implements Source {
       });
       // Nothing is wanted before the offset is claimed.
       live.pause();
-      // A claim keeps the stored positions. While they lie beyond a fork, they must keep their old timeline too.
+      // A claim keeps the stored positions. While they lie beyond a fork, they must keep their old timeline too,
+      // and likewise the tables whose rows they count.
       const forked = readBound(from.furthest ?? from.position) > continuity.mark.to;
-      const identity = forked
-        ? from.identity
-        : { ...live.checkpoint.identity, ...(unfinished && snapshotIdentityOf(unfinished)) };
+      const identity =
+        forked || renumbered
+          ? from.identity
+          : { ...live.checkpoint.identity, ...(unfinished && snapshotIdentityOf(unfinished)) };
       const claimed = await open.claim({ identity, watermark: from.position });
       if (isAnother(claimed, start)) throw new StartOverError('the offset was moved meanwhile');
-      const offset = forked ? beforeFork(claimed, continuity.mark.to) : claimed;
+      const valid = forked ? beforeFork(claimed, continuity.mark.to) : claimed;
+      const offset = rewinds ? rewound(valid) : valid;
       return new PostgresStream({
         request,
         pipeline: open.pipeline,
@@ -242,6 +249,21 @@ function beforeFork(offset: Offset, fork: Lsn): Offset {
     ...offset,
     watermark: readBound(offset.watermark) > fork ? logPosition(fork, 0) : offset.watermark,
     completed: offset.completed.filter(({ last }) => readBound(last) <= fork),
+  };
+}
+
+/** The offset at the start of its transaction, without completed ranges. Their events are delivered again. */
+function rewound(offset: Offset): Offset {
+  const { watermark } = offset;
+  // The stream adds the present ones, if there are any.
+  const identity = Object.fromEntries(
+    Object.entries(offset.identity).filter(([field]) => !field.startsWith('outboxes')),
+  );
+  return {
+    ...offset,
+    identity,
+    watermark: inSnapshot(watermark) ? watermark : logPosition(logPoint(watermark).lsn, 0),
+    completed: [],
   };
 }
 

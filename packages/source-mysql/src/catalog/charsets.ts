@@ -31,9 +31,15 @@ export class Charsets {
   /** @param wanted names of charsets that the columns have now; null for a column that has none */
   static async read(sql: Session, wanted: readonly (string | null)[]): Promise<Charsets> {
     const charsets = new Charsets(await readCollations(sql));
-    for (const name of wanted) if (name !== null && !LIBRARY.has(name)) charsets.#wanted.add(name);
-    await charsets.load(sql);
-    return charsets;
+    return charsets.include(sql, wanted);
+  }
+
+  /** Reads the tables of further charsets. */
+  async include(sql: Session, wanted: readonly (string | null)[]): Promise<this> {
+    for (const name of wanted)
+      if (name !== null && !LIBRARY.has(name) && !this.#decoders.has(name)) this.#wanted.add(name);
+    await this.load(sql);
+    return this;
   }
 
   /** The charset of a collation by its id in the log; undefined for an id that the server does not list. */

@@ -1,5 +1,5 @@
 import { keyFields } from '@strandline/source-kit';
-import type { MysqlConfig } from '../config/config.js';
+import type { MysqlOutbox } from '../config/config.js';
 import type { TableFacts } from './table.js';
 
 /** Letters that accent-insensitive collations equate with others, and that Unicode does not decompose. */
@@ -28,7 +28,7 @@ export function foldKey(key: string): string {
 }
 
 /** Null unless the server equates spellings of a key that Strandline tells apart, and the config has not decided. */
-export function collationWarning({ collations }: TableFacts, outbox: MysqlConfig['outbox']): string | null {
+export function collationWarning({ collations }: TableFacts, outbox: MysqlOutbox): string | null {
   if (outbox.foldKeys !== undefined) return null;
   for (const { column } of keyFields(outbox).filter(({ path }) => path === undefined)) {
     const collation = collations.get(column.toLowerCase()) ?? '';

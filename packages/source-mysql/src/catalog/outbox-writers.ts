@@ -21,13 +21,17 @@ export class OutboxWriters {
   readonly #programs = new Map<string, Program>();
   #paths: Paths | null = null;
 
-  constructor(outbox: QualifiedName, programs: readonly Program[], complete: boolean) {
-    this.#outboxNames = [outbox];
+  constructor(
+    outbox: QualifiedName | readonly QualifiedName[],
+    programs: readonly Program[],
+    complete: boolean,
+  ) {
+    this.#outboxNames = [outbox].flat();
     this.complete = complete;
     for (const program of programs) this.#add(program);
   }
 
-  static async read(sql: Session, schema: string, name: string): Promise<OutboxWriters> {
+  static async read(sql: Session, outboxes: readonly QualifiedName[]): Promise<OutboxWriters> {
     const rows = await queryRows(
       sql,
       `select 'trigger' as kind, event_object_schema as "schema", event_object_table as name, action_statement as text
@@ -43,7 +47,7 @@ export class OutboxWriters {
       name: row['name'] ?? '',
       text: row['text'] ?? '',
     }));
-    return new OutboxWriters({ schema, name }, programs, await seesAll(sql));
+    return new OutboxWriters(outboxes, programs, await seesAll(sql));
   }
 
   /** Whether a known program leads from this statement to the outbox. */
@@ -66,7 +70,7 @@ export class OutboxWriters {
     for (const program of renamed) this.#add({ ...program, ...effect.to });
   }
 
-  /** The outbox was renamed, so programs may refer to it by this name. */
+  /** Programs may refer to an outbox by this name: it was renamed, or is a new one. */
   alias(name: QualifiedName): void {
     if (!this.#outboxNames.some((known) => isSame(known, name))) this.#outboxNames.push(name);
     this.#paths = null;

@@ -1,11 +1,12 @@
 import { Charsets } from './charsets.js';
-import { hasIdPath, type OutboxTable } from '@strandline/source-kit';
+import { hasIdPath, tableNameOf, type OutboxTable } from '@strandline/source-kit';
+import type { MysqlOutbox } from '../config/config.js';
 import { errnoOf } from '../connection/connect-errors.js';
 import { queryRows } from '../connection/connection.js';
 import { mysqlError } from '../config/errors.js';
 import { OutboxWriters } from './outbox-writers.js';
 import type { Session } from '../connection/session.js';
-import { quoteTable } from '@strandline/sql-kit';
+import { backquoteTable, quoteTable } from '@strandline/sql-kit';
 import { SqlTokens, type QualifiedName } from './sql-tokens.js';
 
 /** A column as its declaration says. */
@@ -37,6 +38,15 @@ export interface TableFacts {
   readonly ignoresCase: boolean;
 }
 
+/** A table with its mapping. */
+export interface MappedTable {
+  readonly table: TableFacts;
+  readonly outbox: MysqlOutbox;
+}
+
+/** Facts about the server that several tables can share. */
+export type SharedFacts = Pick<TableFacts, 'charsets' | 'writers'>;
+
 export function sameName(a: QualifiedName, b: QualifiedName, ignoresCase: boolean): boolean {
   if (!ignoresCase) return a.name === b.name && a.schema === b.schema;
   return a.name.toLowerCase() === b.name.toLowerCase() && a.schema.toLowerCase() === b.schema.toLowerCase();
@@ -52,16 +62,26 @@ export async function tableType(sql: Session, { schema, name }: QualifiedName): 
 
 export async function findTable(sql: Session, outbox: OutboxTable): Promise<TableFacts> {
   const [database] = await queryRows(sql, 'select database() as name');
-  const parts = outbox.table.split('.');
-  const schema = parts.length === 2 ? parts[0] : database?.['name'];
-  const name = parts.at(-1) ?? '';
-  if (schema === null || schema === undefined) {
-    throw mysqlError(
-      'MYSQL_TABLE_MISSING',
-      `The connection names no database to find the table ${JSON.stringify(name)} in.`,
-      'Name it in the URL (mysql://host/database), or write outbox.table as database.table.',
-    );
-  }
+  const { schema: given, name } = tableNameOf(outbox);
+  const schema = given ?? database?.['name'] ?? null;
+  if (schema === null) throw noDatabase(name);
+  return describeTable(sql, { schema, name }, outbox);
+}
+
+export function noDatabase(table: string): Error {
+  return mysqlError(
+    'MYSQL_TABLE_MISSING',
+    `The connection names no database to find the table ${JSON.stringify(table)} in.`,
+    'Name it in the URL (mysql://host/database), or write outbox.table as database.table.',
+  );
+}
+
+export async function describeTable(
+  sql: Session,
+  { schema, name }: QualifiedName,
+  outbox: OutboxTable,
+  shared?: SharedFacts,
+): Promise<TableFacts> {
   const [table] = await queryRows(
     sql,
     `select table_schema as "schema", table_name as name, table_type as type, engine as engine,
@@ -75,14 +95,14 @@ export async function findTable(sql: Session, outbox: OutboxTable): Promise<Tabl
       table === undefined
         ? `There is no table ${JSON.stringify(name)} in the database ${JSON.stringify(schema)}, or this user may not see it.`
         : `${JSON.stringify(name)} is not a table.`,
-      'Create it, grant select on it, or correct outbox.table.',
+      'Create it, grant select on it, or correct outbox.table. A name that contains a dot needs double quotes.',
     );
   }
   if (table['engine'] !== 'InnoDB') {
     throw mysqlError(
       'MYSQL_TABLE_ENGINE',
       `The table ${schema}.${name} has the engine ${table['engine'] ?? '?'}: its rows do not commit or roll back with the business data.`,
-      `Run: alter table ${schema}.${name} engine = InnoDB;`,
+      `Run: alter table ${/^\w+$/.test(schema + name) ? `${schema}.${name}` : backquoteTable({ schema, name })} engine = InnoDB;`,
     );
   }
   const columns = await queryRows(
@@ -107,16 +127,14 @@ export async function findTable(sql: Session, outbox: OutboxTable): Promise<Tabl
      where table_schema = ? and table_name = ? and column_name = ? and seq_in_index = 1 and index_type = 'BTREE'`,
     [schema, name, hasIdPath(outbox) ? rowId : outbox.id],
   );
+  const spelled = { schema: table['schema'] ?? schema, name: table['name'] ?? name };
+  const charsets = types.map(({ charset }) => charset);
   return {
-    schema: table['schema'] ?? schema,
-    name: table['name'] ?? name,
+    ...spelled,
     label: `${schema}.${name}`,
     columns: types,
     indexedId: types.find((column) => column.name === index?.['name']),
-    charsets: await Charsets.read(
-      sql,
-      columns.map((column) => column['charset'] ?? null),
-    ),
+    charsets: await (shared?.charsets.include(sql, charsets) ?? Charsets.read(sql, charsets)),
     collations: new Map(
       columns
         .filter(({ type }) => /^\w*(char|text)/.test(type ?? ''))
@@ -125,7 +143,7 @@ export async function findTable(sql: Session, outbox: OutboxTable): Promise<Tabl
     autoIncrement: counter !== undefined,
     autoIncrementColumn: counter?.['name'] ?? undefined,
     ignoresCase: Number(table['folding']) !== 0,
-    writers: await OutboxWriters.read(sql, table['schema'] ?? schema, table['name'] ?? name),
+    writers: shared?.writers ?? (await OutboxWriters.read(sql, [spelled])),
   };
 }
 

@@ -1,6 +1,9 @@
 import { describeConfigIssues } from '@strandline/core';
 import {
+  mappingsOf,
+  outboxesSchema,
   outboxSchema,
+  type OutboxesOptions,
   readerFields,
   type OutboxTable,
   type OutboxTableOptions,
@@ -17,12 +20,17 @@ export interface MysqlOptions extends ReaderOptions {
   readonly url?: string;
   /** Instead of `url`: what mysql2 takes. */
   readonly connection?: ConnectionOptions;
-  readonly outbox: OutboxTableOptions;
+  readonly outbox?: OutboxTableOptions;
   /**
-   * Where a pipeline without a saved offset starts: with what commits from `now` on, with all that the binlog still has
-   * (`earliest`), or with the rows that are in the table (`snapshot`) and then what commits. Without it such a pipeline
-   * does not start: a binlog knows nothing of its readers, so an offset that was lost looks like a first run, and to
-   * start with what commits now would leave out all that came since. Prefer `firstStart`, which is safe to leave in.
+   * Several tables on one binlog connection, in commit order: one mapping or a list, each for a table, a list of tables
+   * or a pattern such as `tenant_*.outbox`. Their `event.id` is `database.table:id`. It can be given beside `outbox`.
+   */
+  readonly outboxes?: OutboxesOptions | readonly OutboxesOptions[];
+  /**
+   * Where a pipeline without a saved offset starts: at the end of the binlog (`now`), at its beginning (`earliest`), or
+   * with the rows in the table and then the binlog (`snapshot`). Without it such a pipeline does not start, because a
+   * lost offset looks like a first run, and starting from now would skip events. Prefer `firstStart`, which is safe to
+   * leave in the config.
    */
   readonly start?: 'now' | 'earliest' | 'snapshot';
   /**
@@ -44,10 +52,9 @@ export interface MysqlOptions extends ReaderOptions {
    */
   readonly metadata?: 'full' | 'minimal';
   /**
-   * Of XA transactions that are prepared and not decided when the pipeline first starts, and commit later, the rows lie
-   * before the start. `refuse` (default): do not start with `now` or `snapshot` while there are any, or while the user
-   * may not see whether there are (`xa_recover_admin` on MySQL; MariaDB shows them to everyone). `ignore`: do not look,
-   * for servers of which it is known that nobody uses XA; what such transactions insert is not delivered.
+   * The rows of an XA transaction that is prepared when the pipeline first starts precede the start position, even if it
+   * commits later. `refuse` (default) does not start with `now` or `snapshot` while such a transaction exists, or while
+   * the user may not list them (`xa_recover_admin` on MySQL). `ignore` skips the check, for servers that do not use XA.
    */
   readonly undecidedXa?: 'refuse' | 'ignore';
 }
@@ -59,7 +66,9 @@ export interface MysqlOutbox extends OutboxTable {
 /** Validated, with every default filled in. */
 export interface MysqlConfig extends ReaderConfig {
   readonly connection: MysqlEndpoint;
-  readonly outbox: MysqlOutbox;
+  readonly outbox: MysqlOutbox | null;
+  /** One entry for each name or pattern. */
+  readonly outboxes: readonly MysqlOutbox[];
   /** Null: a pipeline without an offset does not start, unless `firstStart` applies. */
   readonly start: 'now' | 'earliest' | 'snapshot' | null;
   readonly firstStart?: MysqlOptions['firstStart'];
@@ -86,7 +95,8 @@ const schema = z
     connection: z
       .custom<ConnectionOptions>((value) => typeof value === 'object' && value !== null)
       .optional(),
-    outbox,
+    outbox: outbox.nullable().default(null),
+    outboxes: outboxesSchema(outbox),
     start: z.enum(['now', 'earliest', 'snapshot']).nullable().default(null),
     firstStart: z.enum(['now', 'earliest', 'snapshot']).optional(),
     foldKeys: z.boolean().optional(),
@@ -99,9 +109,19 @@ const schema = z
     path: ['url'],
     error: 'give either url or connection',
   })
+  .refine((config) => mappingsOf(config).length > 0, {
+    path: ['outbox'],
+    error: 'name the outbox table, or several in outboxes',
+  })
+  .refine(({ outboxes, metadata }) => outboxes.length === 0 || metadata === 'full', {
+    path: ['metadata'],
+    error:
+      'must be full with outboxes: set binlog_row_metadata = FULL, so that the log names the columns of each table',
+  })
   .refine(
-    ({ outbox: { snapshotWhere }, start, firstStart }) =>
-      snapshotWhere === undefined || start === 'snapshot' || firstStart === 'snapshot',
+    (config) =>
+      [config.start, config.firstStart].includes('snapshot') ||
+      mappingsOf(config).every(({ snapshotWhere }) => snapshotWhere === undefined),
     {
       path: ['firstStart'],
       error: 'must be snapshot with outbox.snapshotWhere, which filters the start snapshot',
@@ -121,7 +141,8 @@ export function parseMysqlOptions(options: MysqlOptions): MysqlConfig {
   const { url, connection, foldKeys, ...rest } = result.data;
   return Object.freeze({
     ...rest,
-    outbox: { ...rest.outbox, foldKeys },
+    outbox: rest.outbox && { ...rest.outbox, foldKeys },
+    outboxes: rest.outboxes.map((mapping) => ({ ...mapping, foldKeys })),
     connection: endpointOf(connection ?? url ?? ''),
   });
 }

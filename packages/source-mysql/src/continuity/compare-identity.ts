@@ -1,5 +1,7 @@
 import { differingFields, type IdentityMismatch, type OffsetSeed } from '@strandline/core';
+import { tableLabel, tableNameOf } from '@strandline/source-kit';
 import { readFacts, type ServerFacts } from '../catalog/server.js';
+import { databaseAnchor } from '../catalog/source-tables.js';
 import { findTable } from '../catalog/table.js';
 import type { MysqlConfig } from '../config/config.js';
 import { queryRows } from '../connection/connection.js';
@@ -23,7 +25,8 @@ export async function compareIdentity(
 
 function configured({ outbox, connection }: MysqlConfig, saved: OffsetSeed): Record<string, string> {
   const { database = '' } = connection.settings.options;
-  const table = outbox.table.includes('.') ? outbox.table : `${database}.${outbox.table}`;
+  const { schema, name } = outbox === null ? databaseAnchor(database) : tableNameOf(outbox);
+  const table = tableLabel({ schema: schema ?? database, name });
   // The server may fold the case of names.
   return table.toLowerCase() === saved.identity['table']?.toLowerCase() ? {} : { table };
 }
@@ -34,7 +37,9 @@ async function observed(
   saved: OffsetSeed,
 ): Promise<Record<string, string>> {
   const facts = await readFacts(sql);
-  const { label: table } = await findTable(sql, config.outbox);
+  const { database = '' } = config.connection.settings.options;
+  const { label: table } =
+    config.outbox === null ? databaseAnchor(database) : await findTable(sql, config.outbox);
   const server = (await sharesHistory(sql, facts, saved)) ? {} : { server: facts.server };
   return { flavour: facts.flavour, table, ...server };
 }

@@ -11,7 +11,7 @@ const INTERVAL = 5_000;
 /** Milliseconds that a batch without events waits, so that traffic on other tables does not cause constant polling. */
 const IDLE_DELAY = 20;
 
-type Live = Pick<LiveLogOptions, 'table' | 'config' | 'pending' | 'warnOnce'>;
+type Live = Pick<LiveLogOptions, 'table' | 'outboxes' | 'log' | 'config' | 'pending' | 'warnOnce'>;
 
 /** Repeats the continuity check while one dump is open. */
 export class ContinuityWatch {
@@ -44,8 +44,15 @@ export class ContinuityWatch {
 
   /** @param position up to which events have been handed over */
   async check(position: LogPosition): Promise<void> {
-    const { table, warnOnce } = this.#live;
-    const now = await checkContinuity({ sql: this.#sql, table, position, verified: this.#verified });
+    const { table, outboxes, log, warnOnce } = this.#live;
+    const now = await checkContinuity({
+      sql: this.#sql,
+      table,
+      outboxes,
+      log,
+      position,
+      verified: this.#verified,
+    });
     if (now.warning !== null) warnOnce(now.warning);
     this.#coverage = now;
     this.#verified = position;
@@ -66,12 +73,7 @@ export class ContinuityWatch {
   /** Extends `covers` to everything that has been received. */
   async extend(position: LogPosition, hasEvents: boolean): Promise<void> {
     if (!hasEvents) await sleep(IDLE_DELAY);
-    this.#coverage = await checkCoverage(
-      this.#sql,
-      this.#opened.facts,
-      this.#live.table,
-      formatPosition(position),
-    );
+    this.#coverage = await checkCoverage(this.#sql, this.#opened.facts, this.#live, formatPosition(position));
   }
 
   close(): void {

@@ -1,5 +1,7 @@
+import type { Logger } from '@strandline/core';
 import { LogFiles } from '../catalog/log-files.js';
 import { mariadbPosition, readFacts, readLogStart, type ServerFacts } from '../catalog/server.js';
+import type { SourceTables } from '../catalog/source-tables.js';
 import { tableType, type TableFacts } from '../catalog/table.js';
 import { mysqlError } from '../config/errors.js';
 import { setOffset } from '../config/remedies.js';
@@ -15,9 +17,10 @@ import { foreign } from './identity.js';
 import { checkCoverage, type Coverage } from './log-coverage.js';
 import { positionAhead } from './stream-errors.js';
 
-export interface ContinuityRequest {
+export interface ContinuityRequest extends SourceTables {
   readonly sql: Session;
-  readonly table: TableFacts;
+  /** Told of tables of `outboxes` that have come or gone. */
+  readonly log?: Logger;
   /** Everything up to here has been read. */
   readonly position: LogPosition;
   /** When a binlog file was created, in Unix seconds. It takes a dump to find out. */
@@ -45,17 +48,20 @@ interface Check extends ContinuityRequest {
  * every dump (start, takeover, reconnect, readers), periodically during one, before pruning, and in `doctor`.
  */
 export async function checkContinuity(request: ContinuityRequest): Promise<Continuity> {
-  const { sql, table, position, verified } = request;
+  const { sql, table, outboxes, position, verified } = request;
   const watermark = formatPosition(verified ?? position);
   const facts = await readFacts(sql);
-  const coverage = await checkCoverage(sql, facts, table, watermark);
-  const type = await tableType(sql, table);
-  if (type === 'VIEW') throw becameView(table, watermark);
+  await outboxes?.refresh(sql, request.log);
+  const coverage = await checkCoverage(sql, facts, request, watermark);
+  const type = table && (await tableType(sql, table));
+  if (table !== null && type === 'VIEW') throw becameView(table, watermark);
   const check = { ...request, facts, watermark, files: await LogFiles.read(sql, facts.server) };
   const sameLog = await checkFile(check);
   const start = verified === undefined ? await resumeAt(check, sameLog) : await keepReading(check, sameLog);
   const warning =
-    type === null ? 'The outbox table no longer exists under its configured name.' : coverage.warning;
+    table !== null && type === null
+      ? 'The outbox table no longer exists under its configured name.'
+      : coverage.warning;
   return { ...coverage, warning, facts, start };
 }
 

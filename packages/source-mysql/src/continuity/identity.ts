@@ -1,6 +1,7 @@
 import type { Offset, SourceIdentity } from '@strandline/core';
+import { movedTable } from '@strandline/source-kit';
 import type { ServerFacts } from '../catalog/server.js';
-import type { TableFacts } from '../catalog/table.js';
+import { anchorOf, type SourceTables } from '../catalog/source-tables.js';
 import { mysqlError } from '../config/errors.js';
 import { RECOVER, setOffset } from '../config/remedies.js';
 
@@ -12,8 +13,9 @@ export interface MysqlIdentity extends SourceIdentity {
   readonly table: string;
 }
 
-export function identityOf(facts: ServerFacts, table: TableFacts): MysqlIdentity {
-  return { source: 'mysql', flavour: facts.flavour, server: facts.server, table: table.label };
+export function identityOf({ flavour, server }: ServerFacts, tables: SourceTables): MysqlIdentity {
+  const outboxes = tables.outboxes && { outboxes: tables.outboxes.set.description };
+  return { source: 'mysql', flavour, server, table: anchorOf(tables).label, ...outboxes };
 }
 
 const OWNER_FIELDS = ['source', 'flavour', 'table'] as const;
@@ -25,11 +27,19 @@ export function checkIdentity(
 ): void {
   const field = OWNER_FIELDS.find((name) => saved[name] !== here[name]);
   if (field === undefined) return;
+  const moved = field === 'table' ? movedTable(saved, here) : null;
+  if (moved !== null) {
+    throw mysqlError(
+      'MYSQL_CONFIG',
+      `The table ${moved} has moved between the options outbox and outboxes, which would change its event ids and idempotency keys.`,
+      'Move it back. Both options can be given together, and a pattern in outboxes skips the table of outbox.',
+    );
+  }
   throw foreign(
     `another ${field === 'flavour' ? 'kind of server' : field}: ${String(saved[field])}, and this is ${here[field]}`,
     watermark,
     field === 'table'
-      ? `If the table was renamed and all rows from before that have been handled, run ${setOffset(watermark)}. `
+      ? `If the table was renamed${'outboxes' in here ? ', or the outbox option added or removed,' : ''} and all rows from before that have been handled, run ${setOffset(watermark)}. `
       : '',
   );
 }

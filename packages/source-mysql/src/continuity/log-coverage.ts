@@ -1,4 +1,5 @@
 import { statusStatement, type ServerFacts } from '../catalog/server.js';
+import type { SourceTables } from '../catalog/source-tables.js';
 import type { TableFacts } from '../catalog/table.js';
 import { mysqlError } from '../config/errors.js';
 import { completeUpTo, RECOVER } from '../config/remedies.js';
@@ -30,19 +31,25 @@ const ER_SPECIFIC_ACCESS_DENIED = 1227;
 export async function checkCoverage(
   sql: Session,
   facts: ServerFacts,
-  table: TableFacts,
+  { table: single, outboxes }: SourceTables,
   position?: string,
 ): Promise<Coverage> {
-  const refuse = (problem: string, remedy: string): Error =>
+  const tables = [
+    ...(single === null ? [] : [single]),
+    ...(outboxes?.present.map(({ table }) => table) ?? []),
+  ];
+  const refuse = (table: TableFacts | undefined, problem: string, remedy: string): Error =>
     mysqlError(
       'MYSQL_NOT_LOGGED',
-      `The server does not log inserts into ${table.label}: ${problem}.${completeUpTo(position)}`,
+      `The server does not log inserts into ${table?.label ?? 'the outbox tables'}: ${problem}.${completeUpTo(position)}`,
       `${remedy} Rows inserted meanwhile stay missing from this server's binlog. ${RECOVER}`,
       { position },
     );
   const [status = {}] = await queryRows(sql, statusStatement(facts));
-  const binlogFilter = excludingBinlogFilter(status, table.schema);
-  if (binlogFilter !== null) throw refuse(binlogFilter, 'Change the filter and restart the server.');
+  for (const table of tables) {
+    const filter = excludingBinlogFilter(status, table.schema);
+    if (filter !== null) throw refuse(table, filter, 'Change the filter and restart the server.');
+  }
 
   const variables = await queryVariables(sql, 'global', VARIABLES);
   const listed = await replicaChannels(sql, facts);
@@ -51,25 +58,28 @@ export async function checkCoverage(
     (variables.get('log_replica_updates') ?? variables.get('log_slave_updates')) === 'ON';
   if (channels.length > 0 && !logsReplicated) {
     throw refuse(
+      tables[0],
       'it is a replica with log_replica_updates = OFF',
       'Connect to the primary, or start this server with log_replica_updates (log_slave_updates) = ON.',
     );
   }
-  const filters = channels.flatMap((channel) => excludingFilter(channel, table) ?? []);
-  // A writable server that replicates only selected tables is usually the primary of its other ones.
-  const mayBeLocal =
-    variables.get('read_only') === 'OFF' && filters.every((filter) => filter.includes('_do_'));
-  if (filters.length > 0 && filters.length === channels.length && !mayBeLocal) {
+  const excluding = tables.flatMap((table) => {
+    const filters = channels.flatMap((channel) => excludingFilter(channel, table) ?? []);
+    // A writable server that replicates only selected tables is usually the primary of its other ones.
+    const mayBeLocal =
+      variables.get('read_only') === 'OFF' && filters.every((filter) => filter.includes('_do_'));
+    if (filters.length === 0 || filters.length < channels.length || mayBeLocal) return filters;
     throw refuse(
+      table,
       `it is a replica whose ${filters.join(' and ')} leaves the table out`,
       'Connect to the primary, or to a replica that never had this filter.',
     );
-  }
+  });
   const isHidden = listed === null && hasReplicated(variables);
   return {
     end: { file: status['File'] ?? '', offset: Number(status['Position']) },
     isReplica: channels.length > 0 || isHidden,
-    warning: warningOf(filters, isHidden),
+    warning: warningOf([...new Set(excluding)], isHidden),
   };
 }
 

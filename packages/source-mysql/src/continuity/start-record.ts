@@ -1,5 +1,6 @@
 import { backquoteTable, mysqlLiteral, quoteTable } from '@strandline/sql-kit';
-import { tableType, type TableFacts } from '../catalog/table.js';
+import type { Anchor } from '../catalog/source-tables.js';
+import { tableType } from '../catalog/table.js';
 import { mysqlError } from '../config/errors.js';
 import { RESNAPSHOT, setOffset } from '../config/remedies.js';
 import { isTransient } from '../connection/connect-errors.js';
@@ -17,7 +18,14 @@ export class StartRecord {
   /** The primary key, as SQL literals. */
   readonly #key: string;
 
-  constructor(sql: Session, outbox: TableFacts, pipeline: string) {
+  constructor(sql: Session, outbox: Anchor, pipeline: string) {
+    if (outbox.schema === '') {
+      throw mysqlError(
+        'MYSQL_CONFIG',
+        'With outboxes, firstStart is recorded in the database of the connection, and the connection names none.',
+        'Name a database that will not be dropped in the URL (mysql://host/database).',
+      );
+    }
     this.#sql = sql;
     this.#table = { schema: outbox.schema, name: 'strandline_starts' };
     this.#pipeline = pipeline;

@@ -5,12 +5,13 @@ import { checkCoverage } from '../continuity/log-coverage.js';
 import { offsetLost, StartRecord } from '../continuity/start-record.js';
 import { checkIdentity, identityOf } from '../continuity/identity.js';
 import { derivedServerId, queryRows } from '../connection/connection.js';
-import type { MysqlConfig } from '../config/config.js';
+import type { MysqlConfig, MysqlOutbox } from '../config/config.js';
 import { parseLogPosition } from '../position/position.js';
 import { RowMapper } from '../protocol/row-mapper.js';
 import type { ServerFacts } from '../catalog/server.js';
 import type { Session } from '../connection/session.js';
-import type { TableFacts } from '../catalog/table.js';
+import { anchorOf, type SourceTables } from '../catalog/source-tables.js';
+import type { MappedTable, TableFacts } from '../catalog/table.js';
 import type { MysqlFacts, Refused, TableState } from './facts.js';
 
 /** Turns what the pipeline would stop with into something to be told; other errors stay errors. */
@@ -22,8 +23,13 @@ export function refusedOf(error: unknown): Refused {
 
 export async function askTable(
   sql: Session,
-  table: TableFacts,
-  { config, server, pipeline }: { config: MysqlConfig; server: string; pipeline: string },
+  { table, outbox }: MappedTable,
+  {
+    config,
+    server,
+    pipeline,
+    anchor,
+  }: { config: MysqlConfig; server: string; pipeline: string; anchor: string },
 ): Promise<TableState> {
   const { schema, name, label } = table;
   const nullable = await queryRows(
@@ -45,14 +51,18 @@ export async function askTable(
     schema,
     label,
     sqlName: `${backquoteName(schema)}.${backquoteName(name)}`,
-    columns: columnsProblem(table, config),
+    columns: columnsProblem(table, outbox, config.nullKey),
     nullable: nullable.map((column) => column['name'] ?? ''),
     uniqueKeys: [...keys.values()],
-    serverId: config.serverId ?? derivedServerId(`${server}/${label}/${pipeline}`),
+    serverId: config.serverId ?? derivedServerId(`${server}/${anchor}/${pipeline}`),
   };
 }
 
-function columnsProblem(table: TableFacts, { outbox, nullKey }: MysqlConfig): Refused | null {
+export function columnsProblem(
+  table: TableFacts,
+  outbox: MysqlOutbox,
+  nullKey: MysqlConfig['nullKey'],
+): Refused | null {
   try {
     // A mapper of the catalog's columns throws for one that is missing or can't be read, as it would for the log's.
     new RowMapper(outbox, table.label, table.columns, nullKey, table.charsets);
@@ -66,15 +76,17 @@ function columnsProblem(table: TableFacts, { outbox, nullKey }: MysqlConfig): Re
 export async function askReach(
   sql: Session,
   facts: ServerFacts,
-  table: TableFacts,
+  tables: SourceTables,
   { offset, config, pipeline }: Pick<MysqlFacts, 'offset' | 'config'> & { readonly pipeline: string },
 ): Promise<null> {
-  if (offset !== null) checkIdentity(offset, identityOf(facts, table));
+  if (offset !== null) checkIdentity(offset, identityOf(facts, tables));
   if (offset === null && config.start === null && config.firstStart !== undefined) {
-    const startedAt = await new StartRecord(sql, table, pipeline).startedAt();
+    const startedAt = await new StartRecord(sql, anchorOf(tables), pipeline).startedAt();
     if (startedAt !== null) throw offsetLost(pipeline, startedAt);
   }
   const position = offset === null ? null : parseLogPosition(offset.watermark);
-  await (position === null ? checkCoverage(sql, facts, table) : checkContinuity({ sql, table, position }));
+  await (position === null
+    ? checkCoverage(sql, facts, tables)
+    : checkContinuity({ sql, ...tables, position }));
   return null;
 }

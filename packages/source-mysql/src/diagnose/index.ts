@@ -6,7 +6,7 @@ import { queryRows } from '../connection/connection.js';
 import { lockName } from '../connection/lock.js';
 import { factsOf as serverFactsOf } from '../catalog/server.js';
 import type { Session } from '../connection/session.js';
-import { findTable, type TableFacts } from '../catalog/table.js';
+import { anchorOf, findSourceTables, tablesOf, type SourceTables } from '../catalog/source-tables.js';
 import {
   askGrants,
   askKeptHours,
@@ -19,6 +19,7 @@ import {
 import { askReach, askTable, refusedOf } from './ask-table.js';
 import { BINLOG_CHECKS } from './binlog.js';
 import type { MysqlFacts, Refused, ServerState } from './facts.js';
+import { outboxesCheck } from './outboxes.js';
 import { RETENTION_CHECKS } from './retention.js';
 import { SERVER_CHECKS } from './server.js';
 import { keepHours } from './service.js';
@@ -39,34 +40,64 @@ export interface Diagnosis extends Pick<DiagnosisRequest, 'pipeline' | 'offset' 
 
 /** Whether the server has what the pipeline needs. Touches nothing. */
 export async function diagnose(sql: Session, diagnosis: Diagnosis): Promise<readonly Finding[]> {
-  return findingsOf(MYSQL_CHECKS, await factsOf(sql, diagnosis));
+  const { facts, tables } = await factsOf(sql, diagnosis);
+  // Without a table there is nothing for the checks of one; a pattern may be waiting for its first tenant.
+  const isEmpty = tables !== null && tablesOf(tables, diagnosis.config).length === 0;
+  const checks = MYSQL_CHECKS.filter((check) => !isEmpty || !TABLE_CHECKS.includes(check));
+  return findingsOf([...checks, outboxesCheck(tables?.outboxes ?? null)], facts);
 }
 
-async function factsOf(sql: Session, { config, pipeline, offset, lag }: Diagnosis): Promise<MysqlFacts> {
+const NO_TABLE: Refused = {
+  code: 'MYSQL_TABLE_MISSING',
+  problem: 'No table matches outboxes.',
+  remedy: 'Create one.',
+};
+
+async function factsOf(
+  sql: Session,
+  { config, pipeline, offset, lag }: Diagnosis,
+): Promise<{ facts: MysqlFacts; tables: SourceTables | null }> {
   const server = await askServer(sql, config.connection.settings.options.host ?? 'localhost');
   const asking = new Asking((error) => unasked(error, server));
   const service = await askService(sql, asking, server);
-  const facts = serverFactsOf(server.variables);
-  const found = await refusable(asking, () => findTable(sql, config.outbox));
-  const ofTable = async <T>(ask: (table: TableFacts) => Promise<T>): Promise<Asked<T> | Refused> =>
+  const serverFacts = serverFactsOf(server.variables);
+  const found = await refusable(asking, () => findSourceTables(sql, config));
+  const ofTables = async <T>(ask: (tables: SourceTables) => Promise<T>): Promise<Asked<T> | Refused> =>
     'answer' in found ? refusable(asking, () => ask(found.answer)) : found;
-  const owner = await ofTable(({ label }) => askOwner(sql, lockName(label, pipeline)));
-  return {
-    // Without an offset, `firstStart` needs the same privileges as `start`.
-    config: offset === null ? { ...config, start: config.start ?? config.firstStart ?? null } : config,
+  const tables = 'answer' in found ? found.answer : null;
+  // The checks of a single table are made on the first.
+  const [first] = tables === null ? [] : tablesOf(tables, config);
+  const owner = await ofTables((all) => askOwner(sql, lockName(anchorOf(all).label, pipeline)));
+  // Without an offset, `firstStart` needs the same privileges as `start`.
+  const start = offset === null ? (config.start ?? config.firstStart ?? null) : config.start;
+  const facts: MysqlFacts = {
+    config: { ...config, start, outbox: first?.outbox ?? config.outbox },
     offset,
     lag,
     service,
     server,
     grants: await asking.ask(() => askGrants(sql, server)),
-    table: await ofTable((table) => askTable(sql, table, { config, pipeline, server: facts.server })),
+    table:
+      first === undefined
+        ? 'answer' in found
+          ? NO_TABLE
+          : found
+        : await ofTables((all) =>
+            askTable(sql, first, {
+              config,
+              pipeline,
+              server: serverFacts.server,
+              anchor: anchorOf(all).label,
+            }),
+          ),
     log: await asking.ask(() => askLog(sql, server)),
     replication: await asking.ask(() => askReplication(sql)),
     prepared: await asking.ask(async () => (await queryRows(sql, 'xa recover')).length),
     keptHours: keepHours(service, 0) === null ? { answer: null } : await asking.ask(() => askKeptHours(sql)),
     owner: 'code' in owner ? { answer: null } : owner,
-    reach: await ofTable((table) => askReach(sql, facts, table, { offset, config, pipeline })),
+    reach: await ofTables((all) => askReach(sql, serverFacts, all, { offset, config, pipeline })),
   };
+  return { facts, tables };
 }
 
 /** What the pipeline would stop with is an answer, too. */

@@ -47,7 +47,8 @@ function isSame(a: string | undefined, b: string): boolean {
   return a?.toLowerCase() === b.toLowerCase();
 }
 
-function idVerdict({ uniqueKeys, sqlName }: TableState, { config: { outbox } }: MysqlFacts): Verdict {
+function idVerdict({ uniqueKeys, sqlName }: TableState, { config: { outbox } }: MysqlFacts): Verdict | null {
+  if (outbox === null) return null;
   if (hasIdPath(outbox)) {
     return warn(
       `the id is a path in ${outbox.id}, so its uniqueness is not checked, and replay and verify scan the table`,
@@ -63,6 +64,7 @@ function idVerdict({ uniqueKeys, sqlName }: TableState, { config: { outbox } }: 
 }
 
 function keyVerdict({ nullable }: TableState, { config: { outbox, nullKey } }: MysqlFacts): Verdict | null {
+  if (outbox === null) return null;
   const { key } = outbox;
   if (typeof key === 'function' || nullKey === 'unordered') return null;
   const paths = keyFields(outbox).filter(({ path }) => path !== undefined);

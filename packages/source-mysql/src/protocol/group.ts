@@ -35,6 +35,8 @@ export class Group implements GroupPlace {
   /** The mapper of the outbox's last table map, and the table's id there. */
   #mapper: RowMapper | null = null;
   #tableId = -1;
+  /** The outbox tables that were mapped before that one. One statement can write several, through triggers. */
+  #earlier: Map<number, RowMapper> | null = null;
 
   constructor(
     readonly gtid: string,
@@ -47,13 +49,17 @@ export class Group implements GroupPlace {
   ) {}
 
   map(tableId: number, mapper: RowMapper): void {
+    if (this.#mapper !== null && tableId !== this.#tableId) {
+      this.#earlier ??= new Map();
+      this.#earlier.set(this.#tableId, this.#mapper);
+    }
     this.#tableId = tableId;
     this.#mapper = mapper;
   }
 
   /** Null for a table that was not mapped in this transaction, which is another one: ids are used again. */
   mapperOf(tableId: number): RowMapper | null {
-    return tableId === this.#tableId ? this.#mapper : null;
+    return tableId === this.#tableId ? this.#mapper : (this.#earlier?.get(tableId) ?? null);
   }
 
   /** Counts a row of a transaction whose end is known; false when that took the row back. */

@@ -8,10 +8,12 @@ import { readLogEnd, type LogEnd } from '../catalog/server.js';
 import type { QualifiedName } from '../catalog/sql-tokens.js';
 import { effectsOf } from '../catalog/statement-effects.js';
 import { RECOVER } from '../config/remedies.js';
-import { findTable, sameName, type TableFacts } from '../catalog/table.js';
+import { findTable, sameName, type MappedTable, type TableFacts } from '../catalog/table.js';
 
 /** Milliseconds between signs of life, of which each tells how far the log was read. */
 const HEARTBEAT = 500;
+
+type Live = Omit<LiveLogOptions, 'start' | 'layouts'> & MappedTable;
 
 /** Whether rows of the table may have another layout after this statement. */
 export function changesLayout(
@@ -43,16 +45,12 @@ export function changesLayout(
  * `MYSQL_TABLE_CHANGED` when it has rows from before a change of the table. Resolves with the place up to which
  * changes are those that the table has gone through.
  */
-export async function scanLayouts(
-  live: Omit<LiveLogOptions, 'start' | 'layouts'>,
-  start: LogPlace,
-  signal: AbortSignal,
-): Promise<LogEnd> {
-  const { connector, facts, table, config } = live;
+export async function scanLayouts(live: Live, start: LogPlace, signal: AbortSignal): Promise<LogEnd> {
+  const { connector, facts, table, outbox } = live;
   const sql = await connector.connect();
   try {
     const before = await readLogEnd(sql, facts);
-    const now = await findTable(sql, config.outbox);
+    const now = await findTable(sql, outbox);
     const end = await readLogEnd(sql, facts);
     if (JSON.stringify(now.columns) !== JSON.stringify(table.columns)) throw changed(table, 'at its start');
     const isAtEnd = facts.gtids ? start.executed === end.executed : compareFiles(start.at, end.at) >= 0;
@@ -64,7 +62,7 @@ export async function scanLayouts(
 }
 
 async function lookThrough(
-  { connector, facts, table, serverId, config }: Omit<LiveLogOptions, 'start' | 'layouts'>,
+  { connector, facts, table, serverId, config }: Live,
   start: LogPlace,
   known: FilePosition,
   end: FilePosition,

@@ -5,13 +5,12 @@ import type { LogPlace } from '../position/log-place.js';
 import type { LogPosition } from '../position/position.js';
 import type { MysqlPending } from './pending.js';
 import type { LogEnd, ServerFacts } from '../catalog/server.js';
-import type { TableFacts } from '../catalog/table.js';
+import type { SourceTables } from '../catalog/source-tables.js';
 
-export interface LiveLogOptions {
+export interface LiveLogOptions extends SourceTables {
   readonly connector: Connector;
   readonly config: MysqlConfig;
   readonly facts: ServerFacts;
-  readonly table: TableFacts;
   readonly serverId: number;
   readonly start: LogPlace;
   /** The position that `start` continues. */

@@ -1,21 +1,17 @@
 import type { LiveLogOptions } from './live-log-options.js';
 import { Assembler } from './assembler.js';
-import type { TableMapEvent } from './binlog-events.js';
 import { BinlogConnection } from './binlog-connection.js';
 import { ChecksumMismatch } from './checksum.js';
 import { DomainSequences } from './domain-sequences.js';
-import { OutboxTracker } from './outbox-tracker.js';
+import { SourceTracker } from './source-tracker.js';
 import { PositionOrder } from '../position/position-order.js';
 import { withSession } from '../connection/connection.js';
 import { parseExecuted } from '../position/gtids.js';
-import { layoutProblem } from './layout-check.js';
 import { changed, changesLayout } from './layout-scan.js';
-import { faultOf, layoutMismatch, missingColumnNames } from './log-errors.js';
+import { faultOf } from './log-errors.js';
 import { compareFiles, formatPosition } from '../position/position.js';
 import type { GroupPlace, Reading } from '../position/reading.js';
-import { RowMapper } from './row-mapper.js';
-import { loggedColumns, refuseUnknownTypes, sameColumns, tune } from './tuning.js';
-import type { ColumnType } from '../catalog/table.js';
+import { TableMappers } from './table-mappers.js';
 
 const SKIPPED =
   'The server filtered or skipped a replicated transaction after this position. If that inserted outbox rows, set the offset back to the position and read the primary.';
@@ -41,14 +37,12 @@ export class LiveLog {
   #dump: Dump | null = null;
   #paused = false;
   #failure: Failure | null = null;
-  #columns: readonly ColumnType[] | null = null;
-  #mapper: RowMapper | null = null;
-  /** A cached table map comes again, and `tune` must change it only once. */
-  readonly #mappers = new WeakMap<TableMapEvent, RowMapper>();
+  readonly #mappers: TableMappers;
 
   constructor(options: LiveLogOptions) {
     const { facts, resumes, start } = options;
     this.#options = options;
+    this.#mappers = new TableMappers(options);
     const changedServer = resumes !== undefined && resumes.server !== facts.server;
     this.#sequences =
       facts.flavour === 'mariadb' && (changedServer || options.isReplica === true)
@@ -58,15 +52,16 @@ export class LiveLog {
 
   /** Resolves once the server sends its log, and rejects with its error when it refuses. A pause before that holds. */
   async start(): Promise<void> {
-    const { connector, table } = this.#options;
-    if (table.charsets.incomplete) await withSession(connector, (sql) => table.charsets.load(sql));
+    const { connector, table, outboxes } = this.#options;
+    for (const charsets of [table?.charsets, outboxes?.shared.charsets])
+      if (charsets?.incomplete === true) await withSession(connector, (sql) => charsets.load(sql));
     await this.#read({ start: this.#options.start, proven: null, behind: null });
   }
 
   async #read(reading: Reading): Promise<void> {
-    const { facts, table, serverId, config, connector, warnOnce } = this.#options;
+    const { facts, serverId, config, connector, warnOnce } = this.#options;
     const { start } = reading;
-    const outbox = new OutboxTracker(table, facts.flavour, warnOnce);
+    const outbox = new SourceTracker(this.#options, facts.flavour, warnOnce);
     const assembler = this.#assemblerOf(reading, outbox, () => connection.read);
     const connection: BinlogConnection = new BinlogConnection(connector.options, {
       event: (event) => {
@@ -95,7 +90,7 @@ export class LiveLog {
     });
   }
 
-  #assemblerOf(reading: Reading, outbox: OutboxTracker, read: () => number): Assembler {
+  #assemblerOf(reading: Reading, outbox: SourceTracker, read: () => number): Assembler {
     const { facts, pending, resumes, warnOnce } = this.#options;
     return new Assembler(
       {
@@ -110,7 +105,7 @@ export class LiveLog {
         gtids: facts.gtids,
         reading,
         read,
-        mapperFor: (map) => this.#mapperFor(map),
+        mapperFor: (map) => this.#mappers.mapperFor(map),
         isSettled: (position) =>
           resumes !== undefined &&
           new PositionOrder(facts.flavour).compare(position, formatPosition(resumes)) <= 0,
@@ -172,48 +167,12 @@ export class LiveLog {
   /** Without names in the log, rows behind a change of the table are read only by who knows its columns then. */
   #refuseChange(statement: string, database: string, { gtid, at }: GroupPlace): void {
     const { config, table, layouts, facts } = this.#options;
-    if (config.metadata === 'full' || !changesLayout(table, statement, database)) return;
+    if (config.metadata === 'full' || table === null || !changesLayout(table, statement, database)) return;
     const isKnown =
       layouts !== undefined &&
       (gtid === '' || facts.flavour === 'mariadb'
         ? compareFiles(at, layouts.at) < 0
         : parseExecuted(facts.flavour, layouts.executed).contains(gtid));
     if (!isKnown) throw changed(table, `at ${at.file}:${String(at.offset)}`);
-  }
-
-  /** The mapper of a table map: by its own column names, or by the catalog's when it carries none. */
-  #mapperFor(map: TableMapEvent): RowMapper {
-    const known = this.#mappers.get(map);
-    if (known !== undefined) return known;
-    const { table, config } = this.#options;
-    const columns = this.#columnsOf(map);
-    if (this.#mapper === null || columns !== this.#columns) {
-      this.#columns = columns;
-      this.#mapper = new RowMapper(
-        config.outbox,
-        table.label,
-        columns,
-        config.nullKey,
-        table.charsets,
-        table.indexedId?.name,
-      );
-    }
-    tune(map, columns, this.#mapper.mapped, table.charsets);
-    this.#mappers.set(map, this.#mapper);
-    return this.#mapper;
-  }
-
-  #columnsOf(map: TableMapEvent): readonly ColumnType[] {
-    const { table, config } = this.#options;
-    refuseUnknownTypes(map, table.label, table.columns);
-    if (!map.hasSelfDescribingMetadata()) {
-      if (config.metadata === 'full') throw missingColumnNames(table.label);
-      const problem = layoutProblem(map, table.columns, table.charsets);
-      if (problem === null) return table.columns;
-      throw layoutMismatch(problem);
-    }
-    const columns = loggedColumns(map, table.columns, table.charsets);
-    const known = this.#columns;
-    return known !== null && sameColumns(known, columns) ? known : columns;
   }
 }

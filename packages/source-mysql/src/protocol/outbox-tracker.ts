@@ -1,3 +1,4 @@
+import type { MatchedTables } from '../catalog/matched-tables.js';
 import { mentionsAny } from '../catalog/outbox-writers.js';
 import type { QualifiedName } from '../catalog/sql-tokens.js';
 import { effectsOf, sourceOf, type Effect, type Write } from '../catalog/statement-effects.js';
@@ -16,7 +17,13 @@ export interface LoggedStatement {
   readonly generatedId: boolean;
 }
 
-type Outbox = Pick<TableFacts, 'schema' | 'name' | 'label' | 'writers' | 'ignoresCase' | 'autoIncrement'>;
+interface Outbox extends Pick<
+  TableFacts,
+  'schema' | 'name' | 'label' | 'writers' | 'ignoresCase' | 'autoIncrement'
+> {
+  /** Replaces the name, for the tables of `outboxes`. They are not followed through a rename. */
+  readonly matched?: Pick<MatchedTables, 'has' | 'hasSchema'>;
+}
 
 /**
  * Follows the outbox through the statements of one dump. The outbox is the table with the configured name. When that
@@ -69,6 +76,7 @@ export class OutboxTracker {
         this.#rename(effect.target, effect.to);
         return;
       case 'create':
+        if (this.#table.matched?.has(effect.target) === true) this.#table.writers.alias(effect.target);
         if (this.#isConfigured(effect.target) && !this.#behindView) this.#renamedTo = null;
         return;
       case 'drop':
@@ -85,13 +93,22 @@ export class OutboxTracker {
   }
 
   #rename(from: QualifiedName, to: QualifiedName): void {
-    if (this.#isConfigured(to)) this.#renamedTo = null;
+    if (this.#table.matched !== undefined) this.#reportRename(from, to);
+    else if (this.#isConfigured(to)) this.#renamedTo = null;
     else if (this.#behindView && this.#isConfigured(from)) this.#behindView = false;
     else if (this.isOutbox(from)) this.#renamedTo = to;
   }
 
+  #reportRename(from: QualifiedName, to: QualifiedName): void {
+    if (this.#isConfigured(from) === this.#isConfigured(to)) return;
+    const effect = this.#isConfigured(to)
+      ? 'Its earlier rows are not events'
+      : 'Its later rows are not events, because that name does not match outboxes';
+    this.#warn(`The table ${from.schema}.${from.name} was renamed to ${to.schema}.${to.name}. ${effect}.`);
+  }
+
   #checkView(view: QualifiedName, { query, schema }: LoggedStatement): Gap | null {
-    if (!this.#isConfigured(view)) return null;
+    if (this.#table.matched !== undefined || !this.#isConfigured(view)) return null;
     this.#behindView = true;
     const isFollowed = this.#renamedTo !== null && mentionsAny(query, schema, [this.#renamedTo]);
     return isFollowed ? null : replacedByView(this.#table.label);
@@ -115,10 +132,12 @@ export class OutboxTracker {
 
   /** Judges a statement by the log alone, for a user from whom the catalog hides triggers. */
   #isSuspect(targets: readonly QualifiedName[], statement: LoggedStatement): boolean {
-    const { name, autoIncrement } = this.#table;
+    const { name, autoIncrement, matched } = this.#table;
     // A function is logged only if it changed rows, and the call does not say where.
     if (targets.length === 0) return true;
-    const isBeside = targets.some(({ schema }) => this.#isConfigured({ schema, name }));
+    const isBeside = targets.some(
+      ({ schema }) => matched?.hasSchema(schema) ?? this.#isConfigured({ schema, name }),
+    );
     const usesDatabase = isBeside || this.#mayUseDatabase(targets, statement);
     if (autoIncrement && statement.generatedId) return usesDatabase ?? true;
     const source = sourceOf(statement.query, statement.schema);
@@ -136,11 +155,14 @@ export class OutboxTracker {
     const listed = statusVars.toLowerCase().split(/\p{Cc}/u);
     const isListed = ({ schema }: QualifiedName): boolean => listed.includes(schema.toLowerCase());
     // The list is left out if it is too long, or if a foreign key references one of the tables.
-    return isListed(this.#table) || !targets.some(isListed);
+    const { matched } = this.#table;
+    const isUsed =
+      matched === undefined ? isListed(this.#table) : listed.some((schema) => matched.hasSchema(schema));
+    return isUsed || !targets.some(isListed);
   }
 
   #isConfigured(name: QualifiedName): boolean {
-    return sameName(name, this.#table, this.#table.ignoresCase);
+    return this.#table.matched?.has(name) ?? sameName(name, this.#table, this.#table.ignoresCase);
   }
 
   #isRenamed(name: QualifiedName): boolean {

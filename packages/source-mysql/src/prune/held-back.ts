@@ -1,4 +1,5 @@
 import type { Offset, Position, Relation, SourceIdentity } from '@strandline/core';
+import { savedPatterns } from '@strandline/source-kit';
 import { parseExecuted, withGtid, type Flavour } from '../position/gtids.js';
 import { positionAt, type LogPlace } from '../position/log-place.js';
 import { PositionOrder } from '../position/position-order.js';
@@ -9,6 +10,8 @@ export interface OutboxPlace {
   readonly flavour: Flavour;
   readonly server: string;
   readonly table: string;
+  /** Further tables that the same pruner works on. */
+  readonly others?: readonly string[];
   readonly gtids: boolean;
 }
 
@@ -22,7 +25,10 @@ export function relationOf(saved: SourceIdentity, here: OutboxPlace): Relation {
   if (source !== 'mysql') return 'other';
   if (flavour !== undefined && flavour !== here.flavour) return 'other';
   if (table === undefined) return 'unknown';
-  if (table.toLowerCase() !== here.table.toLowerCase()) return 'other';
+  const patterns = savedPatterns(saved, true);
+  const isRead = (label: string): boolean =>
+    table.toLowerCase() === label.toLowerCase() || patterns.some((pattern) => pattern.matchesLabel(label));
+  if (![here.table, ...(here.others ?? [])].some(isRead)) return 'other';
   return server === here.server || here.gtids ? 'reads' : 'other';
 }
 

@@ -10,7 +10,13 @@ import type {
   ServerLoad,
   SourceIdentity,
 } from '@strandline/core';
-import { SqlPruner } from '@strandline/source-kit';
+import {
+  combinePruning,
+  listTables,
+  SqlPruner,
+  type PrunableTable,
+  type PrunedTable,
+} from '@strandline/source-kit';
 import type { MysqlConfig } from '../config/config.js';
 import { errnoOf } from '../connection/connect-errors.js';
 import { derivedServerId, queryRows, randomServerId, type Connector } from '../connection/connection.js';
@@ -23,7 +29,8 @@ import type { LogPlace } from '../position/log-place.js';
 import { parseLogPosition, placePosition } from '../position/position.js';
 import { inspectServer, type ServerFacts } from '../catalog/server.js';
 import type { Session } from '../connection/session.js';
-import { findTable, type TableFacts } from '../catalog/table.js';
+import { anchorOf, findSourceTables, tablesOf, type SourceTables } from '../catalog/source-tables.js';
+import type { MappedTable, TableFacts } from '../catalog/table.js';
 import { fileOf, isUnrelated, notSettled, relationOf, type OutboxPlace } from './held-back.js';
 import { Load } from './load.js';
 import { logEnd } from './log-end.js';
@@ -42,7 +49,7 @@ const SESSION = [
 /** Names of pipelines have no slash. */
 const LOCK = 'prune/';
 
-/** Opens a session of its own; null while another one prunes this outbox. */
+/** Opens a session of its own; null while other sessions prune all of the tables. */
 export async function openPruner(
   connector: Connector,
   config: MysqlConfig,
@@ -51,35 +58,28 @@ export async function openPruner(
   const sql = await connector.connect();
   try {
     const facts = await inspectServer(connector, sql, config.metadata);
-    const table = await findTable(sql, config.outbox);
-    if (!asked.dryRun) {
-      for (const statement of SESSION) await sql.run(statement);
-      await checkRight(sql, table);
-      if (!(await tryLock(sql, table))) {
-        sql.destroy();
-        return null;
-      }
+    const tables = await findSourceTables(sql, config);
+    const all = tablesOf(tables, config);
+    if (!asked.dryRun) for (const statement of SESSION) await sql.run(statement);
+    const pruned: PrunedTable[] = [];
+    for (const mapped of all) {
+      if (!asked.dryRun) await checkRight(sql, mapped.table);
+      if (asked.dryRun || (await tryLock(sql, mapped.table)))
+        pruned.push(await prunedTable(sql, mapped, config, asked));
     }
-    const indexes = await findIndexes(sql, table);
-    const key = keyOf(indexes, table);
-    const age = ageTest(asked, table, key);
-    const byAge = age.column !== null && indexes.some(({ columns }) => columns[0] === age.column);
-    const { id, fields } = new RowMapper(
-      config.outbox,
-      table.label,
-      table.columns,
-      config.nullKey,
-      table.charsets,
-    );
+    if (pruned.length === 0 && all.length > 0) {
+      sql.destroy();
+      return null;
+    }
     return new MysqlPruner({
       sql,
       connector,
       config,
       asked,
       facts,
-      table,
-      rows: new Rows({ sql, table, key, id, fields, age, byAge }),
-      partitions: new Partitions(sql, table, age, asked.log),
+      tables,
+      labels: pruned.map(({ label }) => label),
+      ...combinePruning(pruned),
       load: new Load(sql, asked.replicas, config, asked.signal),
     });
   } catch (error) {
@@ -88,15 +88,33 @@ export async function openPruner(
   }
 }
 
-interface Parts {
+async function prunedTable(
+  sql: Session,
+  { table, outbox }: MappedTable,
+  config: MysqlConfig,
+  asked: PrunerRequest,
+): Promise<PrunedTable> {
+  const indexes = await findIndexes(sql, table);
+  const key = keyOf(indexes, table);
+  const age = ageTest(asked, table, key);
+  const byAge = age.column !== null && indexes.some(({ columns }) => columns[0] === age.column);
+  const { id, fields } = new RowMapper(outbox, table.label, table.columns, config.nullKey, table.charsets);
+  return {
+    label: table.label,
+    idPrefix: outbox.idPrefix,
+    rows: new Rows({ sql, table, key, id, fields, age, byAge }),
+    partitions: new Partitions(sql, table, age, asked.log),
+  };
+}
+
+interface Parts extends PrunableTable {
   readonly sql: Session;
   readonly connector: Connector;
   readonly config: MysqlConfig;
   readonly asked: PrunerRequest;
   readonly facts: ServerFacts;
-  readonly table: TableFacts;
-  readonly rows: Rows;
-  readonly partitions: Partitions;
+  readonly tables: SourceTables;
+  readonly labels: readonly string[];
   readonly load: Load;
 }
 
@@ -113,13 +131,14 @@ class MysqlPruner extends SqlPruner implements OutboxPruner {
 
   constructor(parts: Parts) {
     super(parts);
-    const { facts, table, asked } = parts;
+    const { facts, tables, labels, asked } = parts;
     this.#parts = parts;
-    this.outbox = table.label;
+    this.outbox = listTables(labels);
     this.#place = {
       flavour: facts.flavour,
       server: facts.server,
-      table: table.label,
+      table: anchorOf(tables).label,
+      others: labels,
       gtids: facts.gtids,
     };
     asked.signal.addEventListener('abort', this.#close, { once: true });
@@ -186,11 +205,11 @@ class MysqlPruner extends SqlPruner implements OutboxPruner {
 
   /** An offset at the end of the log proves nothing if rows of the table can be missing from that log. */
   async #gapAfter({ watermark }: Offset, now: LogPlace): Promise<string | null> {
-    const { sql, table, facts } = this.#parts;
+    const { sql, tables, facts } = this.#parts;
     const position = parseLogPosition(watermark);
     if (position === null || isUnrelated(position, this.#place, now)) return null;
     try {
-      const continuity = await checkContinuity({ sql, table, position });
+      const continuity = await checkContinuity({ sql, ...tables, position });
       return continuity.facts.gtids === facts.gtids ? null : 'gtid_mode has changed since pruning began';
     } catch (error) {
       if (error instanceof MysqlSourceError && !error.transient) return `${error.code}: ${error.message}`;

@@ -1,4 +1,5 @@
 import { IdSet, type Ids } from '@strandline/source-kit';
+import { anchorOf } from '../catalog/source-tables.js';
 import { mysqlError } from '../config/errors.js';
 import { RESNAPSHOT } from '../config/remedies.js';
 import { LiveLog } from '../protocol/live-log.js';
@@ -39,7 +40,7 @@ export async function insertedBetween(
         continue;
       }
       live.resume();
-      for (const event of batch.events) if (!ids.add(event.id)) throw tooMany(options.table.label);
+      for (const event of batch.events) if (!ids.add(event.id)) throw tooMany(anchorOf(options).label);
       if (batch.passed !== null && reached(options, batch.passed, end)) return ids;
     }
   } finally {
@@ -51,7 +52,7 @@ export async function insertedBetween(
 function tooMany(label: string): Error {
   return mysqlError(
     'MYSQL_SNAPSHOT_STALE',
-    `Since the start snapshot of ${label} was taken, more rows were inserted than can be kept in mind to read it on.`,
+    `Since the start snapshot of ${label} was taken, too many rows were inserted to resume it.`,
     RESNAPSHOT,
   );
 }

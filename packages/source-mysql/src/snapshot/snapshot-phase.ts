@@ -1,16 +1,23 @@
 import type { Offset, Position, SourceBatch } from '@strandline/core';
 import type { LiveLogOptions } from '../protocol/live-log-options.js';
+import { isDropped } from '../catalog/matched-tables.js';
+import type { MappedTable } from '../catalog/table.js';
 import { PatientQueries } from '../connection/patient-queries.js';
 import { formatPosition, type LogPosition } from '../position/position.js';
-import { SnapshotOrder, type Ids } from '@strandline/source-kit';
+import { SnapshotOrder, unreadTables, type Ids } from '@strandline/source-kit';
 import type { Session } from '../connection/session.js';
 import { SnapshotReader } from './snapshot-reader.js';
+
+/** A table with the columns that order its rows. */
+export interface OrderedTable extends MappedTable {
+  readonly order: readonly string[];
+}
 
 export interface SnapshotPhaseRequest {
   readonly live: Omit<LiveLogOptions, 'start'>;
   /** In the snapshot. */
   readonly sql: Session;
-  readonly order: readonly string[];
+  readonly tables: readonly OrderedTable[];
   readonly offset: Offset;
   /** What commits from here on is in the stream. */
   readonly from: LogPosition;
@@ -29,22 +36,27 @@ export class SnapshotPhase {
 
   /** The rest of the rows; then the position from which the log goes on. */
   async *read(): AsyncGenerator<SourceBatch> {
-    const { live, sql, order, offset, from, streamed } = this.#request;
-    const { table, config, connector } = live;
+    const { live, sql, tables, offset, from, streamed } = this.#request;
+    const { config, connector, log } = live;
+    const patient = new PatientQueries(connector, sql, config.silenceTimeout);
+    const shared = {
+      patient,
+      nullKey: config.nullKey,
+      completed: offset.completed,
+      ranks: this.#ranks,
+      streamed,
+    };
     try {
-      const reader = new SnapshotReader({
-        sql,
-        patient: new PatientQueries(connector, sql, config.silenceTimeout),
-        table,
-        outbox: config.outbox,
-        nullKey: config.nullKey,
-        order,
-        after: offset.watermark,
-        completed: offset.completed,
-        ranks: this.#ranks,
-        streamed,
-      });
-      for await (const events of reader.read()) yield { events, passed: null };
+      for (const table of unreadTables(tables, offset.watermark)) {
+        try {
+          for await (const events of new SnapshotReader({ ...shared, ...table }).read())
+            yield { events, passed: null };
+        } catch (error) {
+          if (table.table === live.table || !isDropped(error)) throw error;
+          log.warn({ table: table.table.label }, 'an outbox table was dropped before the snapshot read it');
+        }
+      }
+      await sql.run('commit');
       yield { events: [], passed: formatPosition(from) };
     } finally {
       this.close();

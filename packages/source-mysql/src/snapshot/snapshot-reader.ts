@@ -1,4 +1,4 @@
-import { hasIdPath, snapshotFilter, snapshotPosition } from '@strandline/source-kit';
+import { hasIdPath, rowPosition, rowValues, snapshotFilter } from '@strandline/source-kit';
 import type { Position, PositionRange } from '@strandline/core';
 import type { OutboxTable } from '@strandline/source-kit';
 import { quoteName } from '@strandline/sql-kit';
@@ -6,7 +6,6 @@ import { queryRows } from '../connection/connection.js';
 import { mysqlError } from '../config/errors.js';
 import type { MysqlEvent, TransactionContext } from '../position/event.js';
 import type { PatientQueries } from '../connection/patient-queries.js';
-import { parsePosition } from '../position/position.js';
 import { RowMapper } from '../protocol/row-mapper.js';
 import type { Ids, SnapshotOrder } from '@strandline/source-kit';
 import type { Session } from '../connection/session.js';
@@ -17,9 +16,7 @@ import { codecOf, isSerial, type Codec } from '../protocol/values.js';
 const PAGE = 1_000;
 
 export interface SnapshotRequest {
-  /** In the snapshot. */
-  readonly sql: Session;
-  /** The same session, for what may have to sort the table. */
+  /** The session that is in the snapshot. A query may have to sort the table. */
   readonly patient: PatientQueries;
   readonly table: TableFacts;
   readonly outbox: OutboxTable;
@@ -58,11 +55,11 @@ export class SnapshotReader {
     this.#indexes = [...this.#mapper.mapped.keys()];
   }
 
-  /** Events in order, some at a time; ends the session's transaction when there are no more. */
+  /** Events in order, some at a time. */
   async *read(): AsyncGenerator<readonly MysqlEvent[]> {
-    const { sql, patient, after, ranks } = this.#request;
+    const { outbox, patient, after, ranks } = this.#request;
     await this.#anchorBounds();
-    for (let last = orderValues(after); ;) {
+    for (let last = rowValues(outbox, after); ;) {
       const page = `${this.#select()}${this.#where(last)} ${this.#orderBy('')} limit ${String(PAGE)}`;
       const rows = await patient.bytes(page);
       ranks.startBatch();
@@ -72,7 +69,6 @@ export class SnapshotReader {
       if (end === undefined || rows.length < PAGE) break;
       last = this.#values(end);
     }
-    await sql.run('commit');
   }
 
   #select(): string {
@@ -129,19 +125,19 @@ export class SnapshotReader {
   }
 
   async #anchor(bound: Position, comparison: '>=' | '<=', direction: '' | ' desc'): Promise<void> {
-    const { patient, after, ranks } = this.#request;
-    const row = orderValues(bound);
+    const { outbox, patient, after, ranks } = this.#request;
+    const row = rowValues(outbox, bound);
     if (row === null) return;
-    const where = this.#where(orderValues(after), this.#compared(row, comparison));
+    const where = this.#where(rowValues(outbox, after), this.#compared(row, comparison));
     const [found] = await patient.bytes(`${this.#select()}${where} ${this.#orderBy(direction)} limit 1`);
-    if (found !== undefined) ranks.anchor(bound, snapshotPosition(this.#values(found)));
+    if (found !== undefined) ranks.anchor(bound, rowPosition(outbox, this.#values(found)));
     else if (comparison === '<=') ranks.anchor(bound, null);
   }
 
   /** The event of a row, or null for one that the stream delivers. */
   #event(cells: readonly (Buffer | null)[]): MysqlEvent | null {
-    const { ranks, streamed } = this.#request;
-    const position = snapshotPosition(this.#values(cells));
+    const { outbox, ranks, streamed } = this.#request;
+    const position = rowPosition(outbox, this.#values(cells));
     ranks.read(position);
     this.#ordinal += 1;
     const context: TransactionContext = {
@@ -169,11 +165,6 @@ export class SnapshotReader {
   }
 }
 
-function orderValues(position: Position): readonly string[] | null {
-  const parsed = parsePosition(position);
-  return parsed.kind === 'snapshot' ? parsed.row : null;
-}
-
 /**
  * The columns that order the snapshot, made unique at the end where they are not: by the id, or by the primary key
  * where the id has no unique index. Throws `MYSQL_SNAPSHOT_ORDER` when there is no sensible default, or no unique order.
@@ -191,7 +182,7 @@ export async function snapshotOrder(
     throw mysqlError(
       'MYSQL_SNAPSHOT_ORDER',
       `The id ${outbox.id} of ${table.label} is of type ${type}, whose order says nothing about the order of insertion.`,
-      "Say in which order start: 'snapshot' shall read the rows that are there: outbox: { snapshotOrder: ['created_at'] }.",
+      "Name the columns by which start: 'snapshot' orders the existing rows: outbox: { snapshotOrder: ['created_at'] }.",
     );
   }
   const order = (outbox.snapshotOrder ?? []).map(spelled);

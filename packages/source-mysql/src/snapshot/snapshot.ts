@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Logger } from '@strandline/core';
-import { backquoteName, quoteName } from '@strandline/sql-kit';
+import { listTables } from '@strandline/source-kit';
+import { backquoteName, quoteTable } from '@strandline/sql-kit';
 import { errnoOf } from '../connection/connect-errors.js';
 import { mysqlError } from '../config/errors.js';
 import type { LogPlace } from '../position/log-place.js';
@@ -39,7 +40,7 @@ export interface SnapshotSessions {
 export async function openSnapshot(
   { sql, locker }: SnapshotSessions,
   facts: ServerFacts,
-  table: TableFacts,
+  tables: readonly TableFacts[],
   log: Logger,
   signal: AbortSignal,
 ): Promise<LogPlace> {
@@ -49,7 +50,7 @@ export async function openSnapshot(
     const at = await snapshotPosition(sql);
     return { at, executed: await mariadbPosition(locker, at) };
   }
-  await lockTable(locker, table, log, signal);
+  if (tables.length > 0) await lockTables(locker, tables, log, signal);
   try {
     await sql.run('start transaction with consistent snapshot, read only');
     return await readLogEnd(locker, facts);
@@ -58,9 +59,9 @@ export async function openSnapshot(
   }
 }
 
-async function lockTable(
+async function lockTables(
   locker: Session,
-  table: TableFacts,
+  tables: readonly TableFacts[],
   log: Logger,
   signal: AbortSignal,
 ): Promise<void> {
@@ -71,26 +72,31 @@ async function lockTable(
       `set session lock_wait_timeout = ${String(seconds)}, session wait_timeout = ${String(LOCK_LEASE)}`,
     );
     try {
-      const lock = `lock tables ${quoteName(table.schema)}.${quoteName(table.name)} read`;
+      const lock = `lock tables ${tables.map((table) => `${quoteTable(table)} read`).join(', ')}`;
       await locker.run(lock, seconds * 1_000 + locker.answerTimeout);
       return;
     } catch (error) {
-      if (NO_PRIVILEGE.has(errnoOf(error))) throw mayNotLock(table, error);
+      if (NO_PRIVILEGE.has(errnoOf(error))) throw mayNotLock(tables, error);
       if (errnoOf(error) !== ER_LOCK_WAIT_TIMEOUT) throw error;
     }
     log.warn(
-      { table: table.label, attempt: attempt + 1 },
+      { table: labelsOf(tables), attempt: attempt + 1 },
       'the start snapshot waits for a transaction that has written the outbox and has not ended',
     );
     await sleep(LOCK_PAUSE, undefined, { signal });
   }
 }
 
-function mayNotLock(table: TableFacts, cause: unknown): Error {
+function labelsOf(tables: readonly TableFacts[]): string {
+  return listTables(tables.map(({ label }) => label));
+}
+
+function mayNotLock(tables: readonly TableFacts[], cause: unknown): Error {
+  const schemas = [...new Set(tables.map(({ schema }) => schema))];
   return mysqlError(
     'MYSQL_PRIVILEGE',
-    `The user may not lock ${table.label} (${cause instanceof Error ? cause.message : String(cause)}), which start: 'snapshot' does for a moment.`,
-    `Run: grant lock tables on ${backquoteName(table.schema)}.* to <user>;`,
+    `The user may not lock ${labelsOf(tables)} (${cause instanceof Error ? cause.message : String(cause)}), which start: 'snapshot' does for a moment.`,
+    `Run: ${schemas.map((schema) => `grant lock tables on ${backquoteName(schema)}.* to <user>;`).join(' ')}`,
     { cause },
   );
 }

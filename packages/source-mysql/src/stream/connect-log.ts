@@ -1,4 +1,5 @@
 import type { LogEnd } from '../catalog/server.js';
+import { tablesOf } from '../catalog/source-tables.js';
 import { withSession } from '../connection/connection.js';
 import { checkContinuity, type Continuity } from '../continuity/continuity.js';
 import type { LogPosition } from '../position/position.js';
@@ -32,8 +33,9 @@ export async function connectLog({ live, from, former, signal }: LogRequest): Pr
   const { facts, start, isReplica } = continuity;
   const options = { ...live, facts, start, isReplica, resumes: from };
   const known = former?.continuity.facts.server === facts.server ? former.layouts : null;
+  const [single] = live.config.metadata === 'minimal' ? tablesOf(live, live.config) : [];
   const layouts =
-    live.config.metadata === 'minimal' ? (known ?? (await scanLayouts(options, start, signal))) : null;
+    single === undefined ? null : (known ?? (await scanLayouts({ ...options, ...single }, start, signal)));
   const log = new LiveLog(layouts === null ? options : { ...options, layouts });
   const close = (): void => {
     log.close();
@@ -53,9 +55,9 @@ export async function connectLog({ live, from, former, signal }: LogRequest): Pr
 }
 
 export async function checkBeforeDump(live: Live, position: LogPosition): Promise<Continuity> {
-  const { connector, table, warnOnce } = live;
+  const { connector, table, outboxes, log, warnOnce } = live;
   const continuity = await withSession(connector, (sql) =>
-    checkContinuity({ sql, table, position, begunOf: (file) => begunOf(live, file) }),
+    checkContinuity({ sql, table, outboxes, log, position, begunOf: (file) => begunOf(live, file) }),
   );
   if (continuity.warning !== null) warnOnce(continuity.warning);
   return continuity;

@@ -1,5 +1,7 @@
-import { SNAPSHOT_START } from '@strandline/source-kit';
+import { isRenumbered, SNAPSHOT_START } from '@strandline/source-kit';
 import type { Offset, OffsetSeed, OpenRequest, SourceIdentity } from '@strandline/core';
+import { anchorOf, tablesOf } from '../catalog/source-tables.js';
+import { checkNewEntries } from './check-tables.js';
 import { isTransient } from '../connection/connect-errors.js';
 import { begunOf, checkBeforeDump, connectLog, type ConnectedLog } from './connect-log.js';
 import { mysqlError } from '../config/errors.js';
@@ -12,11 +14,11 @@ import { RESNAPSHOT, setOffset } from '../config/remedies.js';
 import { withSession } from '../connection/connection.js';
 import { checkCoverage } from '../continuity/log-coverage.js';
 import { offsetLost, StartRecord } from '../continuity/start-record.js';
-import { formatPosition, parseLogPosition, type LogPosition } from '../position/position.js';
+import { formatPosition, parseLogPosition, WHOLE, type LogPosition } from '../position/position.js';
 import { readLogEnd, readLogStart } from '../catalog/server.js';
 import type { Session } from '../connection/session.js';
 import { openSnapshot, type SnapshotSessions } from '../snapshot/snapshot.js';
-import { SnapshotPhase } from '../snapshot/snapshot-phase.js';
+import { SnapshotPhase, type OrderedTable } from '../snapshot/snapshot-phase.js';
 import { snapshotOrder } from '../snapshot/snapshot-reader.js';
 import { streamError } from '../continuity/stream-errors.js';
 import { refusePrepared } from '../catalog/undecided-xa.js';
@@ -48,6 +50,7 @@ export async function startingPoint(
 ): Promise<StartingPoint> {
   const saved = await open.load();
   const { start, firstStart } = live.config;
+  if (live.outboxes !== null) checkNewEntries(live.outboxes, saved?.identity ?? {}, live);
   if (saved === null && start === null) {
     if (firstStart === undefined) throw offsetMissing(open.pipeline);
     return firstRun(live, identity, await onlyOnce(live, open), firstStart);
@@ -57,7 +60,9 @@ export async function startingPoint(
 }
 
 /** Throws if the pipeline has started before. The returned request records the start when it claims the offset. */
-async function onlyOnce({ connector, table }: Live, open: OpenRequest): Promise<OpenRequest> {
+async function onlyOnce(live: Live, open: OpenRequest): Promise<OpenRequest> {
+  const { connector } = live;
+  const table = anchorOf(live);
   const { pipeline } = open;
   const startedAt = await withSession(connector, (sql) => new StartRecord(sql, table, pipeline).startedAt());
   if (startedAt !== null) throw offsetLost(pipeline, startedAt);
@@ -73,7 +78,9 @@ async function onlyOnce({ connector, table }: Live, open: OpenRequest): Promise<
 }
 
 /** For a pipeline that got its offset in another way. It knows where to start, so a refusal does not stop it. */
-async function recordLate({ connector, table, warnOnce }: Live, pipeline: string): Promise<void> {
+async function recordLate(live: Live, pipeline: string): Promise<void> {
+  const { connector, warnOnce } = live;
+  const table = anchorOf(live);
   try {
     await withSession(connector, async (sql) => {
       const record = new StartRecord(sql, table, pipeline);
@@ -87,7 +94,7 @@ async function recordLate({ connector, table, warnOnce }: Live, pipeline: string
   }
 }
 
-function resume(
+async function resume(
   live: Live,
   identity: MysqlIdentity,
   saved: Offset,
@@ -95,8 +102,16 @@ function resume(
 ): Promise<StartingPoint> {
   checkIdentity(saved, identity);
   const from = parseLogPosition(saved.watermark);
-  if (from === null) return resumeSnapshot(live, identity, saved, open);
-  return claimLog(live, from, { identity, watermark: saved.watermark }, open);
+  if (!isRenumbered(saved.identity, identity)) {
+    if (from === null) return resumeSnapshot(live, identity, saved, open);
+    return claimLog(live, from, { identity, watermark: saved.watermark }, open);
+  }
+  // A claim keeps the stored positions, so it must keep the tables whose rows they count. The transaction of the
+  // watermark and the completed ranges are delivered again.
+  if (from === null) return resumeSnapshot(live, saved.identity, saved, open);
+  const start = from.ordinal === WHOLE ? from : { ...from, ordinal: 0, gtid: '' };
+  const point = await claimLog(live, start, { identity: saved.identity, watermark: saved.watermark }, open);
+  return { ...point, offset: { ...point.offset, watermark: formatPosition(start), completed: [] } };
 }
 
 async function firstRun(
@@ -154,10 +169,19 @@ async function claimLog(
 }
 
 async function firstSnapshot(live: Live, identity: MysqlIdentity, open: OpenRequest): Promise<StartingPoint> {
-  return withSnapshot(live, open, async (sessions, order) => {
-    await checkCoverage(sessions.locker, live.facts, live.table);
+  return withSnapshot(live, open, async (sessions, tables) => {
+    await checkCoverage(sessions.locker, live.facts, live);
     await refusePrepared(sessions.locker, live.config);
-    const place = await openSnapshot(sessions, live.facts, live.table, live.log, open.signal);
+    const place = await openSnapshot(
+      sessions,
+      live.facts,
+      tables.map(({ table }) => table),
+      live.log,
+      open.signal,
+    );
+    // Its first rows may precede the snapshot's position, so the binlog would not deliver them.
+    if ((await live.outboxes?.refresh(sessions.locker)) === true)
+      throw new StartOverError('an outbox table was created');
     const from = await firstPosition(live, place);
     const extra = snapshotIdentity(from);
     const offset = await open.claim({ identity: { ...identity, ...extra }, watermark: SNAPSHOT_START });
@@ -168,7 +192,7 @@ async function firstSnapshot(live: Live, identity: MysqlIdentity, open: OpenRequ
       'first start of this pipeline: reading the rows that are there',
     );
     const { sql } = sessions;
-    const snapshot = new SnapshotPhase({ live, sql, order, offset, from, streamed: new Set() });
+    const snapshot = new SnapshotPhase({ live, sql, tables, offset, from, streamed: new Set() });
     return { offset, from, identity: extra, snapshot, connected: null };
   });
 }
@@ -176,30 +200,40 @@ async function firstSnapshot(live: Live, identity: MysqlIdentity, open: OpenRequ
 /** The first snapshot is gone: a new one is read on after the watermark, without what the stream delivers. */
 async function resumeSnapshot(
   live: Live,
-  identity: MysqlIdentity,
+  identity: SourceIdentity,
   saved: Offset,
   open: OpenRequest,
 ): Promise<StartingPoint> {
   const from = snapshotOrigin(saved);
   const { facts, start } = await checkBeforeDump(live, from);
-  return withSnapshot(live, open, async (sessions, order) => {
-    const now = await openSnapshot(sessions, live.facts, live.table, live.log, open.signal);
+  return withSnapshot(live, open, async (sessions, tables) => {
+    const now = await openSnapshot(
+      sessions,
+      live.facts,
+      tables.map(({ table }) => table),
+      live.log,
+      open.signal,
+    );
     const streamed = await insertedBetween({ ...live, facts, resumes: from }, start, now, open.signal);
     const extra = snapshotIdentity(from);
-    const offset = await open.claim({ identity: { ...identity, ...extra }, watermark: saved.watermark });
-    if (offset.watermark !== saved.watermark) throw new StartOverError('the offset moved meanwhile');
+    const claimed = await open.claim({ identity: { ...identity, ...extra }, watermark: saved.watermark });
+    if (claimed.watermark !== saved.watermark) throw new StartOverError('the offset moved meanwhile');
+    // With several tables, a completed range would never end if its last table had been dropped.
+    const hasSeveral = live.outboxes !== null || 'outboxes' in saved.identity;
+    const offset = hasSeveral ? { ...claimed, completed: [] } : claimed;
     const { sql } = sessions;
-    const snapshot = new SnapshotPhase({ live, sql, order, offset, from, streamed });
+    const snapshot = new SnapshotPhase({ live, sql, tables, offset, from, streamed });
     return { offset, from, identity: extra, snapshot, connected: null };
   });
 }
 
 /** The session of the snapshot lives on in the starting point; whatever fails ends it. */
 async function withSnapshot(
-  { connector, table, config }: Live,
+  live: Live,
   { signal }: OpenRequest,
-  work: (sessions: SnapshotSessions, order: readonly string[]) => Promise<StartingPoint>,
+  work: (sessions: SnapshotSessions, tables: readonly OrderedTable[]) => Promise<StartingPoint>,
 ): Promise<StartingPoint> {
+  const { connector, config } = live;
   const locker = await connector.connect();
   const abort = (): void => {
     locker.destroy();
@@ -208,10 +242,13 @@ async function withSnapshot(
   let sql: Session | null = null;
   try {
     // Whether there is an order to read in must be known first.
-    const order = await snapshotOrder(locker, table, config.outbox);
-    await checkSnapshotFilter(locker, table, config.outbox);
+    const tables: OrderedTable[] = [];
+    for (const { table, outbox } of tablesOf(live, config)) {
+      tables.push({ table, outbox, order: await snapshotOrder(locker, table, outbox) });
+      await checkSnapshotFilter(locker, table, outbox);
+    }
     sql = await connector.connect();
-    return await work({ sql, locker }, order);
+    return await work({ sql, locker }, tables);
   } catch (error) {
     sql?.destroy();
     signal.throwIfAborted();

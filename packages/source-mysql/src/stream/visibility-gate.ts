@@ -1,9 +1,9 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { snapshotPosition, type ServerFacts } from '../catalog/server.js';
-import type { TableFacts } from '../catalog/table.js';
+import type { SourceTables } from '../catalog/source-tables.js';
 import { queryRows } from '../connection/connection.js';
 import type { Session } from '../connection/session.js';
-import type { TransactionContext } from '../position/event.js';
+import type { MysqlEvent, TransactionContext } from '../position/event.js';
 import { parseExecuted } from '../position/gtids.js';
 import { compareFiles } from '../position/position.js';
 import type { MysqlPending } from '../protocol/pending.js';
@@ -25,14 +25,15 @@ type Visible = (context: TransactionContext) => boolean;
 export class VisibilityGate {
   readonly #sql: Session;
   readonly #facts: ServerFacts;
-  readonly #probe: RowProbe | undefined;
+  readonly #tables: SourceTables;
+  readonly #probes = new Map<string, RowProbe | undefined>();
   readonly #pending: MysqlPending;
   #visible: Visible = () => false;
 
-  constructor(sql: Session, facts: ServerFacts, table: TableFacts, pending: MysqlPending) {
+  constructor(sql: Session, facts: ServerFacts, tables: SourceTables, pending: MysqlPending) {
     this.#sql = sql;
     this.#facts = facts;
-    this.#probe = table.indexedId && new RowProbe(sql, table, table.indexedId);
+    this.#tables = tables;
     this.#pending = pending;
   }
 
@@ -56,10 +57,18 @@ export class VisibilityGate {
   async #probeRow(which: 'oldest' | 'newest'): Promise<Visible> {
     const waiting = this.#pending.peek(which);
     const end = waiting?.context.at;
-    if (this.#probe === undefined) return () => true;
     if (waiting === null || end === undefined) return this.#visible;
-    if (!(await this.#probe.isCommitted(waiting.event.indexedValue))) return this.#visible;
+    if (!(await this.#isCommitted(waiting.event))) return this.#visible;
     return ({ at }) => at === undefined || compareFiles(at, end) <= 0;
+  }
+
+  /** True for a table whose id has no index, which cannot be probed. */
+  async #isCommitted({ indexedValue, table: label }: MysqlEvent): Promise<boolean> {
+    const table = this.#tables.outboxes?.byLabel(label)?.table ?? this.#tables.table;
+    const probe =
+      this.#probes.get(label) ?? (table?.indexedId && new RowProbe(this.#sql, table, table.indexedId));
+    this.#probes.set(label, probe);
+    return (await probe?.isCommitted(indexedValue)) ?? true;
   }
 
   async #askMysql(): Promise<Visible> {

@@ -7,13 +7,12 @@ import {
   type OutboxSession,
 } from '@strandline/source-kit';
 import { mysqlLiteral, quoteName, quoteTable } from '@strandline/sql-kit';
-import { inspectServer, type ServerFacts } from '../catalog/server.js';
-import { findTable, type ColumnType, type TableFacts } from '../catalog/table.js';
+import type { ServerFacts } from '../catalog/server.js';
+import type { ColumnType, MappedTable } from '../catalog/table.js';
 import type { MysqlConfig } from '../config/config.js';
 import { mysqlError } from '../config/errors.js';
 import { errnoOf } from '../connection/connect-errors.js';
-import type { Connector } from '../connection/connection.js';
-import { PatientQueries } from '../connection/patient-queries.js';
+import type { PatientQueries } from '../connection/patient-queries.js';
 import type { Session } from '../connection/session.js';
 import { placePosition } from '../position/position.js';
 import { idLiteral } from '../protocol/id-literal.js';
@@ -23,11 +22,10 @@ import { logEnd } from '../prune/log-end.js';
 
 type Cells = readonly (Buffer | null)[];
 
-interface Connected {
+interface Connected extends MappedTable {
   readonly sql: Session;
   readonly patient: PatientQueries;
   readonly facts: ServerFacts;
-  readonly table: TableFacts;
 }
 
 /** Queries of the outbox table. They take no locks and do not read the binlog. */
@@ -35,34 +33,14 @@ export class MysqlOutboxSession implements OutboxSession {
   readonly table: string;
   readonly order: string;
   readonly #connected: Connected;
-  readonly #config: MysqlConfig;
   readonly #mapper: RowMapper;
   readonly #id: MappedColumn;
   readonly #orderBy: string;
 
-  static async connect(connector: Connector, config: MysqlConfig): Promise<OutboxSession> {
-    const sql = await connector.connect();
-    try {
-      const facts = await inspectServer(connector, sql, config.metadata);
-      const table = await findTable(sql, config.outbox);
-      // One statement then reads one snapshot of committed rows, whatever the server's default is.
-      await sql.run('set session transaction isolation level read committed');
-      // Server defaults that would cut a scan short, or keep a transaction open.
-      await sql.run('set session sql_select_limit = 18446744073709551615, session autocommit = 1');
-      const patient = new PatientQueries(connector, sql, config.silenceTimeout);
-      return new MysqlOutboxSession({ sql, patient, facts, table }, config);
-    } catch (error) {
-      sql.destroy();
-      throw error;
-    }
-  }
-
-  private constructor(connected: Connected, config: MysqlConfig) {
-    const { table } = connected;
-    const { outbox } = config;
+  constructor(connected: Connected, config: MysqlConfig) {
+    const { table, outbox } = connected;
     this.table = table.label;
     this.#connected = connected;
-    this.#config = config;
     this.#mapper = new RowMapper(outbox, table.label, table.columns, config.nullKey, table.charsets);
     this.#id = this.#mapper.id;
     const columns = insertionOrder(outbox, table.columns.map(candidateOf));
@@ -87,7 +65,7 @@ export class MysqlOutboxSession implements OutboxSession {
   }
 
   async *scan(rows: ScannedRows): AsyncGenerator<string[]> {
-    const filter = rows === 'filtered-out' ? ` and ${filteredOut(this.#config.outbox)}` : '';
+    const filter = rows === 'filtered-out' ? ` and ${filteredOut(this.#connected.outbox)}` : '';
     const order = rows === 'insertion' ? ` order by ${this.#orderBy}` : '';
     const select = `${this.#select([this.#id])} where ${quoteName(this.#id.name)} is not null${filter}${order}`;
     for await (const page of this.#connected.patient.pages(select))
@@ -115,7 +93,7 @@ export class MysqlOutboxSession implements OutboxSession {
   /** The server filters the ids that are strings in a JSON column. All others are compared here. */
   async #byIdPath(columns: readonly MappedColumn[], ids: readonly string[]): Promise<Cells[]> {
     const { table, patient } = this.#connected;
-    const steps = (this.#config.outbox.selectors?.id.path ?? []).map(String);
+    const steps = (this.#connected.outbox.selectors?.id.path ?? []).map(String);
     // The servers disagree about escapes in member names, and about indexes into values that are not arrays.
     const isSimple =
       table.columns[this.#id.index]?.type === 'json' && steps.every((step) => /^[a-z_]\w*$/i.test(step));
@@ -130,7 +108,7 @@ export class MysqlOutboxSession implements OutboxSession {
   }
 
   #byId(columns: readonly MappedColumn[], ids: readonly string[]): Promise<Cells[]> {
-    if (hasIdPath(this.#config.outbox)) return this.#byIdPath(columns, ids);
+    if (hasIdPath(this.#connected.outbox)) return this.#byIdPath(columns, ids);
     const type = this.#connected.table.columns[this.#id.index]?.type ?? '';
     const list = ids.map((id) => idLiteral(id, type)).join(', ');
     return this.#connected.patient.bytes(

@@ -26,7 +26,7 @@ export function gapOf(error: unknown): GapKind | null {
 /** The server keeps nothing for a reader, so there is nothing to replace. */
 export async function restartLog(live: Omit<LiveLogOptions, 'start'>): Promise<OffsetSeed> {
   return {
-    identity: identityOf(live.facts, live.table),
+    identity: identityOf(live.facts, live),
     watermark: formatPosition(await logBoundary(live, 'now')),
   };
 }

@@ -1,7 +1,10 @@
 import { describeConfigIssues, type Duration, type Size } from '@strandline/core';
 import { duration, size } from '@strandline/core/schemas';
 import {
+  mappingsOf,
+  outboxesSchema,
   outboxSchema,
+  type OutboxesOptions,
   readerFields,
   type OutboxTable,
   type OutboxTableOptions,
@@ -54,6 +57,11 @@ export interface PostgresOptions extends ReaderOptions {
   /** Instead of `url`: what the `pg` client takes. */
   readonly connection?: ConnectionConfig;
   readonly outbox?: OutboxTableOptions;
+  /**
+   * Several tables on one slot, in commit order: one mapping or a list, each for a table, a list of tables or a pattern
+   * such as `tenant_*.outbox`. Their `event.id` is `schema.table:id`. It can be given beside `outbox`.
+   */
+  readonly outboxes?: OutboxesOptions | readonly OutboxesOptions[];
   readonly messages?: OutboxMessageOptions;
   /**
    * Where a pipeline that never ran before starts: with what commits from `now` on (default), or with the rows
@@ -89,6 +97,8 @@ export type OutboxMessages = Required<OutboxMessageOptions>;
 export interface PostgresConfig extends ReaderConfig {
   readonly connection: PostgresEndpoint;
   readonly outbox: OutboxTable | null;
+  /** One entry for each name or pattern. */
+  readonly outboxes: readonly OutboxTable[];
   readonly messages: OutboxMessages | null;
   readonly start: 'now' | 'snapshot';
   readonly slot: string | null;
@@ -130,6 +140,7 @@ const schema = z
       .optional(),
     connection: z.custom<ConnectionConfig>((value) => typeof value === 'object' && value !== null).optional(),
     outbox: outbox.nullable().default(null),
+    outboxes: outboxesSchema(outbox),
     messages: messagesSchema.nullable().default(null),
     start: z.enum(['now', 'snapshot']).default('now'),
     // The server's own rule for slot names (replication slots, ReplicationSlotValidateName).
@@ -148,7 +159,7 @@ const schema = z
     path: ['url'],
     error: 'give either url or connection',
   })
-  .refine((config) => config.outbox !== null || config.messages !== null, {
+  .refine((config) => mappingsOf(config).length > 0 || config.messages !== null, {
     path: ['outbox'],
     error: 'name the outbox table, or messages for a tableless outbox',
   })
@@ -156,10 +167,14 @@ const schema = z
     path: ['start'],
     error: 'must be now with filtered: a snapshot has the rows that the filter leaves out',
   })
-  .refine((config) => config.outbox?.snapshotWhere === undefined || config.start === 'snapshot', {
-    path: ['start'],
-    error: 'must be snapshot with outbox.snapshotWhere, which filters the start snapshot',
-  });
+  .refine(
+    (config) =>
+      config.start === 'snapshot' || mappingsOf(config).every((one) => one.snapshotWhere === undefined),
+    {
+      path: ['start'],
+      error: 'must be snapshot with outbox.snapshotWhere, which filters the start snapshot',
+    },
+  );
 
 /** Validates the options and fills in the defaults; throws `PG_CONFIG` with field, value and rule. */
 export function parsePostgresOptions(options: PostgresOptions): PostgresConfig {

@@ -61,6 +61,8 @@ export type PostgresErrorCode =
   /** The server refused a query of the outbox table. */
   | 'PG_QUERY'
   | 'PG_ROW'
+  /** A row refers to a large object that does not exist. */
+  | 'PG_LARGE_OBJECT'
   | 'PG_NULL_KEY'
   | 'PG_MESSAGE'
   | 'PG_PROTOCOL'

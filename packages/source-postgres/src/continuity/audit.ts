@@ -18,9 +18,9 @@ const POLL_INTERVAL = 100;
 export interface AuditRequest {
   /** `unpublished`: inserts that the publication left out. `unlogged`: rows that entered the log only by SET LOGGED. */
   readonly seek: 'unpublished' | 'unlogged';
-  readonly table: TableFacts;
-  /** The outbox as it was at `from`. */
-  readonly former: { readonly name: string; readonly oid: number };
+  readonly tables: readonly TableFacts[];
+  /** The table of the `outbox` option as it was at `from`. Null for tables of `outboxes`, which go by name alone. */
+  readonly former: { readonly name: string; readonly oid: number } | null;
   /** A slot that reaches back to `from`. */
   readonly slot: string;
   readonly from: Lsn;
@@ -30,7 +30,7 @@ export interface AuditRequest {
 export type AuditResult =
   | { readonly outcome: 'complete' }
   /** The first transaction with missing rows. */
-  | { readonly outcome: 'gap'; readonly xid: string; readonly rows: number }
+  | { readonly outcome: 'gap'; readonly xid: string; readonly rows: number; readonly names: string }
   | { readonly outcome: 'unknown'; readonly reason: string };
 
 /**
@@ -52,7 +52,8 @@ export async function auditLog(
       for (let upTo = audit.from; upTo < end;) {
         upTo = end - upTo > STEP ? upTo + STEP : end;
         const statement = gapStatement(audit, { all, streamed, publication, upTo });
-        const [gap] = (await sql.query<{ xid: string; rows: number }>(unhurried(statement))).rows;
+        const [gap] = (await sql.query<{ xid: string; rows: number; names: string }>(unhurried(statement)))
+          .rows;
         if (gap !== undefined) return { outcome: 'gap', ...gap };
       }
       return { outcome: 'complete' };
@@ -68,12 +69,12 @@ export async function auditLog(
 /** Waits for the transactions that are writing to the outbox now: their rows are decoded only when they commit. */
 export async function waitForWriters(
   sql: pg.Client,
-  { table, former, signal }: Pick<AuditRequest, 'table' | 'former' | 'signal'>,
+  audit: Pick<AuditRequest, 'tables' | 'former' | 'signal'>,
   log: Logger,
 ): Promise<void> {
   const writers = async (): Promise<string[]> => {
     const { rows } = await sql.query<{ xid: string }>(
-      `with recursive ${family(table.oid, former.oid)}, locks as (select * from pg_locks)
+      `with recursive ${family(audit)}, locks as (select * from pg_locks)
        select distinct x.transactionid::text as xid from locks x join locks r using (virtualtransaction)
        where x.locktype = 'transactionid' and x.granted and r.granted and r.mode = 'RowExclusiveLock'
          and r.database = (select oid from pg_database where datname = current_database())
@@ -85,13 +86,14 @@ export async function waitForWriters(
   for (let round = 0; open.length > 0; round += 1) {
     if (round === 10)
       log.warn({ xids: open }, 'the publication changed: delivery waits for open outbox transactions');
-    await sleep(POLL_INTERVAL, undefined, { signal });
+    await sleep(POLL_INTERVAL, undefined, { signal: audit.signal });
     const still = new Set(await writers());
     open = open.filter((xid) => still.has(xid));
   }
 }
 
-function family(...roots: readonly number[]): string {
+function family({ tables, former }: Pick<AuditRequest, 'tables' | 'former'>): string {
+  const roots = [...tables, ...(former === null ? [] : [former])].map(({ oid }) => oid);
   return `family (oid) as (
     select unnest('{${roots.join()}}'::oid[]) union select inhrelid from pg_inherits join family on inhparent = oid)`;
 }
@@ -109,19 +111,20 @@ interface Step {
 }
 
 function gapStatement(audit: AuditRequest, step: Step): string {
-  const { seek, table, former } = audit;
+  const { seek, tables } = audit;
+  const oids = `any ('{${tables.map(({ oid }) => oid).join()}}'::oid[])`;
   // A rewrite logs every row again. One that changed a column is harmless; one that did not is SET LOGGED.
   const keptColumns = `and not exists (select from pg_attribute
-    where attrelid = ${String(table.oid)} and attnum > 0 and age(xmin) between 0 and age(l.xid::xid))`;
+    where attrelid = ${oids} and attnum > 0 and age(xmin) between 0 and age(l.xid::xid))`;
   return `
-    with recursive ${family(table.oid, former.oid)},
+    with recursive ${family(audit)},
       tables as (
         select c.oid, n.nspname, c.relname, c.relispartition, replace(n.nspname || '.' || c.relname, '"', '') as name
         from pg_class c join pg_namespace n on n.oid = c.relnamespace where c.relkind in ('r', 'p')),
-      outbox as (select * from tables where oid = ${String(table.oid)}),
+      outbox as (select * from tables where oid = ${oids}),
       logged as materialized (${loggedInserts(audit, step.all, step.upTo, seek === 'unlogged')}),
       streamed as materialized (${seek === 'unlogged' ? loggedInserts(audit, step.streamed, step.upTo, false) : publishedInserts(step)})
-    select l.xid, (l.count - coalesce(s.count, 0))::float8 as rows
+    select l.xid, (l.count - coalesce(s.count, 0))::float8 as rows, l.names
     from logged l full join streamed s using (xid)
     where coalesce(l.count, 0) > coalesce(s.count, 0) ${seek === 'unlogged' ? keptColumns : ''}
     order by l.lsn limit 1`;
@@ -131,18 +134,23 @@ function gapStatement(audit: AuditRequest, step: Step): string {
  * Outbox inserts per transaction. test_decoding names a table as it was called at the time, and a partition by its own
  * name. A name that no longer exists counts if it could have been a partition, or the outbox in another schema.
  */
-function loggedInserts({ table, former }: AuditRequest, slot: string, upTo: Lsn, rewrites: boolean): string {
+function loggedInserts({ tables, former }: AuditRequest, slot: string, upTo: Lsn, rewrites: boolean): string {
+  // Among tenants, a name that no longer exists is most likely a dropped one.
+  const formerNames =
+    former === null
+      ? 'false'
+      : `name = ${postgresLiteral(former.name.replaceAll('"', ''))} or (name not in (select name from tables)
+          and (${String(tables.some(({ partitioned }) => partitioned))} or split_part(name, '.', 2) in (select relname from outbox)))`;
   return `
-    select xid::text, count(*), max(lsn) as lsn
+    select xid::text, count(*), max(lsn) as lsn, string_agg(distinct name, ', ') as names
     from (
       select xid, lsn, case when starts_with(data, 'table ') and strpos(data, ': INSERT:') = strpos(data, ': ')
         then replace(substr(split_part(data, ': ', 1), 7), '"', '') end as name
       from pg_logical_slot_get_changes(${postgresLiteral(slot)}, '${formatLsn(upTo)}', null,
         'skip-empty-xacts', 'on', 'include-rewrites', '${String(rewrites)}') offset 0) changes
-    where name in ((select name from outbox), ${postgresLiteral(former.name.replaceAll('"', ''))})
+    where name in (select name from outbox)
       or name in (select name from tables join family using (oid) where relispartition)
-      or (name not in (select name from tables)
-          and (${String(table.partitioned)} or split_part(name, '.', 2) = (select relname from outbox)))
+      or ${formerNames}
     group by 1`;
 }
 

@@ -28,7 +28,7 @@ export async function afterCatalogChange(
 
 async function explain(
   cause: PostgresSourceError,
-  { sql, table }: Session,
+  { sql, table, outboxes }: Session,
   position: Position,
 ): Promise<Error> {
   const problem = `${cause.message.slice(0, -cause.remedy.length)}The stream is complete up to ${position}.`;
@@ -45,7 +45,7 @@ async function explain(
   return postgresError(
     'PG_PUBLICATION_CHANGED',
     `${problem} Rows inserted since this change are not in the stream.`,
-    'Publish the inserts of the outbox again, and restart. The pipeline resumes if no row was missed, and otherwise reports how to recover.',
+    `${outboxes === null ? 'Publish the inserts of the outbox again, and restart.' : `${cause.remedy} Then restart.`} The pipeline resumes if no row was missed, and otherwise reports how to recover.`,
     { position, cause },
   );
 }

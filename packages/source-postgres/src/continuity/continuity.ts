@@ -1,4 +1,5 @@
 import type { Position } from '@strandline/core';
+import { savedPatterns } from '@strandline/source-kit';
 import { changedWithinSlot, isPublishedAlike } from '../catalog/coverage.js';
 import { READ_LATER, REPAIR, RESUME_AT_SLOT, snapshotRemedy } from '../catalog/remedies.js';
 import { postgresError, type PostgresErrorCode } from '../config/errors.js';
@@ -8,6 +9,9 @@ import { auditLog, waitForWriters } from './audit.js';
 import type { Access, Checkpoint } from './checkpoint.js';
 import { checkHistory, type History } from './history.js';
 import type { Session, SessionRequest } from './session.js';
+
+const AUDIT_NEEDS =
+  'The check needs two free replication slots and the test_decoding plugin, and runs again at the next start.';
 
 /** Proof that the stream has no gap after a checkpoint. Nothing can be streamed without one. */
 export interface Continuity extends History {
@@ -27,6 +31,7 @@ export async function checkContinuity(
 ): Promise<Continuity> {
   const history = await checkHistory(session, request, from, access);
   await checkCoverage(session, request, { ...from, lsn: history.lsn }, access);
+  await checkOutboxes(session, request, { ...from, lsn: history.lsn }, access);
   const tableSince = wasReplaced(from, session)
     ? formatLsn(session.server.walEnd)
     : from.identity['tableSince'];
@@ -50,7 +55,7 @@ async function checkCoverage(
   if (wasReplaced(from, session) && parsePosition(position).kind === 'snapshot')
     throw gap('PG_TABLE_CHANGED', `The table ${table.name} was replaced during the start snapshot.`);
   const former = { name: before['table'] ?? table.name, oid: Number(before['tableOid'] ?? table.oid) };
-  const audit = { table, former, slot, from: from.lsn, signal };
+  const audit = { tables: [table], former, slot, from: from.lsn, signal };
 
   const changed = !isPublishedAlike(before, now);
   const unrecorded = before['publicationVersion'] === undefined && !config.filtered;
@@ -73,7 +78,7 @@ async function checkCoverage(
     if (result.outcome === 'unknown' && changed) {
       throw gap(
         'PG_PUBLICATION_CHANGED',
-        `${what}, and the log could not be checked for missed rows (${result.reason}). The check needs two free replication slots and the test_decoding plugin, and runs again at the next start.`,
+        `${what}, and the log could not be checked for missed rows (${result.reason}). ${AUDIT_NEEDS}`,
       );
     }
   }
@@ -97,6 +102,37 @@ async function checkCoverage(
       );
     }
   }
+}
+
+/** Looks for rows that were inserted into a table of `outboxes` before it joined the publication. */
+async function checkOutboxes(
+  { sql, outboxes, identity: now }: Session,
+  request: SessionRequest,
+  { identity: before, position, lsn }: Checkpoint,
+  access: Access,
+): Promise<void> {
+  if (outboxes === null) return;
+  const altered = (['publication', 'publicationVersion'] as const).some(
+    (field) => (before[field] ?? now[field]) !== now[field],
+  );
+  if (!altered && before['outboxesVersion'] === outboxes.fingerprint) return;
+  const joined = await outboxes.coverage.joinedWithin(sql, access.slot);
+  // A table that a change of the config has brought in starts where it joins the publication.
+  const patterns = savedPatterns(before);
+  const tables = outboxes.tables
+    .filter(({ table }) => altered || joined.has(table.oid))
+    .filter(({ qualified }) => patterns.some((pattern) => pattern.matches(qualified)))
+    .map(({ table }) => table);
+  if (tables.length === 0) return;
+  const audit = { tables, former: null, slot: access.slot, from: lsn, signal: access.signal };
+  await waitForWriters(sql, audit, request.log);
+  const result = await auditLog(request, { ...audit, seek: 'unpublished' });
+  if (result.outcome === 'complete') return;
+  const problem =
+    result.outcome === 'gap'
+      ? `Rows were inserted into ${result.names} while the publication ${request.publication} did not cover them, beginning with ${String(result.rows)} in transaction ${result.xid}.`
+      : `The publication ${request.publication} has changed, and the log could not be checked for missed rows (${result.reason}). ${AUDIT_NEEDS}`;
+  throw gapError('PG_PUBLICATION_CHANGED', problem, access, position);
 }
 
 function wasReplaced({ identity: before }: Checkpoint, { identity: now }: Session): boolean {

@@ -1,11 +1,13 @@
-import type { Logger, OffsetSeed } from '@strandline/core';
+import type { OffsetSeed } from '@strandline/core';
+import { logTableChanges, movedTable, type OutboxSet } from '@strandline/source-kit';
 import type pg from 'pg';
 import type { PostgresConfig } from '../config/config.js';
-import { endClient, type Connector } from '../connection/connection.js';
+import { endClient } from '../connection/connection.js';
 import type { DecoderOptions } from '../protocol/decoder.js';
 import { postgresError } from '../config/errors.js';
 import { checkOwner, type PostgresIdentity } from './identity.js';
-import { findOutboxTable, type TableFacts } from '../catalog/outbox-table.js';
+import { findOutboxTable, type MappedTable, type TableFacts } from '../catalog/outbox-table.js';
+import { findMatches, resolveOutboxes } from '../catalog/outboxes.js';
 import {
   createPublication,
   createPublicationStatement,
@@ -18,24 +20,22 @@ import { RowMapper } from '../protocol/row-mapper.js';
 import { coverageStatement, readCoverage } from '../catalog/coverage.js';
 import { parseLsn } from '../position/lsn.js';
 import { walFacts } from '../position/wal-facts.js';
+import { checkNewEntries, readOutboxes, type OutboxesState } from './outboxes-state.js';
+import type { SessionRequest } from './session-request.js';
+
+export type { SessionRequest };
 
 /** A checked server, and an SQL session with it. */
 export interface Session {
   readonly sql: pg.Client;
   readonly server: ServerFacts;
+  /** The table of the `outbox` option. */
   readonly table: TableFacts | null;
+  readonly outboxes: OutboxesState | null;
   readonly slot: SlotFacts | null;
   readonly identity: PostgresIdentity;
   /** The server's clock when the catalog was read, in microseconds since 2000-01-01 UTC. */
   readonly clock: bigint;
-}
-
-export interface SessionRequest {
-  readonly connector: Connector;
-  readonly config: PostgresConfig;
-  readonly slot: string;
-  readonly publication: string;
-  readonly log: Logger;
 }
 
 /**
@@ -51,9 +51,15 @@ export async function openSession(request: SessionRequest, saved: OffsetSeed | n
     if (saved !== null) checkOwner(saved, ownerOf(server, request), await hasSlot(sql, request.slot));
     const table = request.config.outbox && (await findOutboxTable(sql, request.config.outbox));
     if (table !== null) checkColumns(request, table, saved);
-    const slot = await findSlot(sql, request.slot, server.version);
-    await ensurePublication(request, { sql, server, table, slot }, saved);
-    return await identify(request, { sql, server, table, slot });
+    const set = await resolveOutboxes(sql, request.config.outboxes, table);
+    if (saved !== null) refuseMovedTable(saved, table, set);
+    const tables = set === null ? [] : await findMatches(sql, set);
+    // A reader cannot know which entries are new.
+    if (set !== null && (saved !== null || request.config.create))
+      checkNewEntries({ set, tables }, saved?.identity ?? {}, request);
+    const found = { sql, server, table, set, slot: await findSlot(sql, request.slot, server.version) };
+    await ensurePublication(request, found, tables, saved);
+    return await identify(request, found);
   } catch (error) {
     await endClient(sql);
     throw error;
@@ -62,33 +68,60 @@ export async function openSession(request: SessionRequest, saved: OffsetSeed | n
 
 /** Reads and checks the table and the publication again, on the same connection. */
 export async function refreshSession(
-  { sql, server, slot }: Session,
+  { sql, server, slot, outboxes }: Session,
   request: SessionRequest,
 ): Promise<Session> {
   const { walEnd } = await walFacts(sql, request.slot);
   const table = request.config.outbox && (await findOutboxTable(sql, request.config.outbox));
-  return identify(request, { sql, server: { ...server, walEnd }, table, slot });
+  const set = outboxes?.set ?? null;
+  const session = await identify(request, { sql, server: { ...server, walEnd }, table, set, slot });
+  const names = (state: OutboxesState | null): string[] => state?.tables.map((one) => one.table.name) ?? [];
+  logTableChanges(request.log, names(outboxes), names(session.outboxes));
+  return session;
 }
 
-type Found = Omit<Session, 'identity' | 'clock'>;
+/** Every table that the session streams. */
+export function tablesOf(
+  { table, outboxes }: Pick<Session, 'table' | 'outboxes'>,
+  { outbox }: PostgresConfig,
+): readonly MappedTable[] {
+  return [...(table === null || outbox === null ? [] : [{ table, outbox }]), ...(outboxes?.tables ?? [])];
+}
+
+interface Found extends Pick<Session, 'sql' | 'server' | 'table' | 'slot'> {
+  readonly set: OutboxSet | null;
+}
 
 /** The fingerprint is taken before the publication is validated, so that a change in between shows at the next check. */
-async function identify(request: SessionRequest, found: Found): Promise<Session> {
+async function identify(request: SessionRequest, { set, ...found }: Found): Promise<Session> {
   const { sql, server, table } = found;
   const { publication, config } = request;
   const { coverage, clock } = await readCoverage(sql, {
     text: coverageStatement(publication, table, server.version),
   });
-  if (!(await checkPublication(sql, publication, server.version, table, config)))
-    throw publicationMissing(publication, table);
+  const single = tablesOf({ table, outboxes: null }, config);
+  if (!(await checkPublication(sql, publication, server.version, single, config)))
+    throw publicationMissing(publication, single);
+  const outboxes = set && (await readOutboxes(sql, set, request, server.version));
   const identity = {
     ...ownerOf(server, request),
     timeline: String(server.timeline),
     ...coverage,
     table: table?.name ?? '',
     tableOid: table === null ? '' : String(table.oid),
+    ...(outboxes && { outboxes: outboxes.set.description, outboxesVersion: outboxes.fingerprint }),
   };
-  return { ...found, identity, clock };
+  return { ...found, outboxes, identity, clock };
+}
+
+function refuseMovedTable({ identity }: OffsetSeed, table: TableFacts | null, set: OutboxSet | null): void {
+  const moved = movedTable(identity, { table: table?.name ?? '', outboxes: set?.description ?? '[]' });
+  if (moved === null) return;
+  throw postgresError(
+    'PG_CONFIG',
+    `The table ${moved} has moved between the options outbox and outboxes, which would change its event ids and idempotency keys.`,
+    'Move it back. Both options can be given together, and a pattern in outboxes skips the table of outbox.',
+  );
 }
 
 function ownerOf(
@@ -119,28 +152,32 @@ function checkColumns({ config, log }: SessionRequest, table: TableFacts, saved:
 
 async function ensurePublication(
   request: SessionRequest,
-  { sql, server, table, slot }: Found,
+  { sql, server, table, set, slot }: Found,
+  matches: readonly MappedTable[],
   saved: OffsetSeed | null,
 ): Promise<void> {
   const { config, publication: name } = request;
-  if (await checkPublication(sql, name, server.version, table, config)) return;
+  const single = tablesOf({ table, outboxes: null }, config);
+  if (await checkPublication(sql, name, server.version, single, config)) return;
+  const tables = [...single, ...matches];
   if (slot !== null) {
     throw postgresError(
       'PG_PUBLICATION_MISSING',
-      `The replication slot ${request.slot} is there, its publication ${name} is not.`,
-      `Run as the table's owner: ${createPublicationStatement(name, table)}; The next start checks whether rows were missed meanwhile.`,
+      `The replication slot ${request.slot} exists, but its publication ${name} does not.`,
+      `Run as the table's owner: ${createPublicationStatement(name, tables)}; The next start checks whether rows were missed meanwhile.`,
     );
   }
   if (saved !== null)
     throw slotMissing(request.slot, `, nor its publication ${name}, though the pipeline has an offset`);
-  if (!config.create) throw publicationMissing(name, table);
-  await createPublication(sql, name, table);
+  if (!config.create) throw publicationMissing(name, tables);
+  const hasPattern = set?.entries.some(({ pattern }) => pattern.table === null) === true;
+  await createPublication(sql, name, tables, hasPattern);
   request.log.info({ publication: name }, 'created the publication');
 }
 
 /** What the decoder has to know of a checked server. */
 export function decoderOptions(
-  { table, server, identity, slot }: Session,
+  { table, outboxes, server, identity, slot }: Session,
   config: PostgresConfig,
 ): DecoderOptions {
   return {
@@ -152,6 +189,11 @@ export function decoderOptions(
         since: parseLsn(identity['tableSince'] ?? '') ?? 0n,
         catalog: { layout: table.layout, readAt: server.walEnd },
       },
+    outboxes: outboxes && {
+      set: outboxes.set,
+      layouts: new Map(outboxes.tables.map((one) => [one.table.oid, one.table.layout])),
+      readAt: server.walEnd,
+    },
     messages: config.messages,
     nullKey: config.nullKey,
     encoding: server.encoding,

@@ -1,5 +1,5 @@
-import type { OutboxTable } from '@strandline/source-kit';
-import { quoteName } from '@strandline/sql-kit';
+import { tableNameOf, type OutboxTable } from '@strandline/source-kit';
+import { quoteName, quoteTable } from '@strandline/sql-kit';
 import type pg from 'pg';
 import type { ColumnState, PublicationState, PublishedTable, TableState } from './facts.js';
 
@@ -27,9 +27,11 @@ const FIND_TABLE = `
          pg_has_role(c.relowner, 'usage') as "isOwner"
   from pg_class c join pg_namespace n on n.oid = c.relnamespace where c.oid = to_regclass($1)`;
 
+/** `isGenerated` is set only for a generated column that this server cannot publish. */
 const FIND_COLUMNS = `
   select attname::text as name, format_type(atttypid, -1) as type, not attnotnull as "isNullable",
-         attgenerated <> '' as "isGenerated"
+         attgenerated <> '' and (attgenerated <> 's' or current_setting('server_version_num')::int < 180000) as "isGenerated",
+         attgenerated = 's' as "isStored"
   from pg_attribute where attrelid = $1::oid and attnum > 0 and not attisdropped order by attnum`;
 
 const FIND_KEYS = `
@@ -44,12 +46,12 @@ type TableRow = Pick<
 > & { readonly schema: string; readonly name: string; readonly kind: string };
 
 export async function askTable(sql: pg.Client, outbox: OutboxTable): Promise<TableState | 'missing'> {
-  const given = outbox.table.split('.').map(quoteName).join('.');
+  const given = quoteTable(tableNameOf(outbox));
   const { rows } = await sql.query<TableRow>(FIND_TABLE, [given]);
   const [row] = rows;
   if (row === undefined) return 'missing';
   const { schema, name, kind, ...rest } = row;
-  const columns = await sql.query<ColumnState>(FIND_COLUMNS, [row.oid]);
+  const columns = await sql.query<ColumnState & { isStored: boolean }>(FIND_COLUMNS, [row.oid]);
   const keys = await sql.query<{ columns: string[] }>(FIND_KEYS, [row.oid]);
   return {
     ...rest,
@@ -57,6 +59,9 @@ export async function askTable(sql: pg.Client, outbox: OutboxTable): Promise<Tab
     sqlName: `${quoteName(schema)}.${quoteName(name)}`,
     kind: kind === 'r' ? 'table' : kind === 'p' ? 'partitioned' : 'other',
     columns: columns.rows,
+    storedGenerated: columns.rows
+      .filter((column) => column.isStored && !column.isGenerated)
+      .map((column) => column.name),
     uniqueKeys: keys.rows.map((key) => key.columns),
   };
 }

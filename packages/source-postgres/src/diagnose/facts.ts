@@ -81,6 +81,8 @@ export interface TableState {
   readonly unlogged: readonly string[];
   readonly hasChildren: boolean;
   readonly columns: readonly ColumnState[];
+  /** The generated columns that this server can publish. */
+  readonly storedGenerated?: readonly string[];
   /** Columns of each unique index that holds for all rows. */
   readonly uniqueKeys: readonly (readonly string[])[];
   /** Tables (partitions, or the table itself) that have no replica identity. */

@@ -7,6 +7,7 @@ import {
   type Finding,
 } from '@strandline/core';
 import { Asking, unlessUnasked } from '@strandline/source-kit';
+import type pg from 'pg';
 import { connectError, errorCodeOf } from '../connection/connect-errors.js';
 import { applicationNamePrefix, endClient } from '../connection/connection.js';
 import type { SessionRequest } from '../continuity/session.js';
@@ -14,6 +15,7 @@ import { askReplication, askServer, askService } from './ask-server.js';
 import { askSlots, askStandbys, askTransactions } from './ask-slots.js';
 import { askPublication, askPublications, askTable } from './ask-table.js';
 import type { PostgresFacts, TableState } from './facts.js';
+import { diagnoseOutboxes } from './outboxes.js';
 import { PUBLICATION_CHECKS } from './publication.js';
 import { RETENTION_CHECKS } from './retention.js';
 import { SERVER_CHECKS } from './server.js';
@@ -38,7 +40,13 @@ export async function diagnose(
   asked: Pick<DiagnosisRequest, 'offset' | 'pipeline'>,
 ): Promise<readonly Finding[]> {
   try {
-    return findingsOf(POSTGRES_CHECKS, await factsOf(request, asked));
+    const sql = await request.connector.sql();
+    try {
+      const facts = await factsOf(sql, request, asked);
+      return [...findingsOf(POSTGRES_CHECKS, facts), ...(await diagnoseOutboxes(sql, request, facts))];
+    } finally {
+      await endClient(sql);
+    }
   } catch (error) {
     if (error instanceof StrandlineError && error.code === 'PG_POOLER')
       return [behindPooler(request, error as StrandlineError)];
@@ -47,44 +55,38 @@ export async function diagnose(
 }
 
 async function factsOf(
+  sql: pg.Client,
   request: SessionRequest,
   { offset, pipeline }: Pick<DiagnosisRequest, 'offset' | 'pipeline'>,
 ): Promise<PostgresFacts> {
   const { connector, config, slot, publication: publicationName } = request;
-  const sql = await connector.sql();
-  try {
-    const server = await askServer(sql);
-    const asking = new Asking((error) => unasked(error, server.role, connector.target));
-    const service = await askService(sql, asking);
-    const { outbox } = config;
-    const table = outbox === null ? null : await asking.ask(() => askTable(sql, outbox));
-    const known = table ?? { answer: 'missing' as const };
-    const ofTable = <T>(ask: (found: TableState | null) => Promise<T>): Promise<Asked<T>> =>
-      unlessUnasked(known, (found) => asking.ask(() => ask(found === 'missing' ? null : found)));
-    return {
-      config,
-      offset,
-      server,
-      service,
-      table,
-      publicationName,
-      slotName: slot,
-      namePrefix: applicationNamePrefix(pipeline),
-      replication: await askReplication(request),
-      publication: await ofTable((found) => askPublication(sql, publicationName, server.version, found)),
-      publications: await ofTable((found) =>
-        found === null ? Promise.resolve([]) : askPublications(sql, found),
-      ),
-      slots: await asking.ask(() => askSlots(sql, slot, server.version)),
-      transactions: await asking.ask(() => askTransactions(sql)),
-      standbys: await asking.ask(() => askStandbys(sql)),
-      vacuum: await asking.ask(() =>
-        outbox === null ? Promise.resolve(null) : askVacuum(sql, outbox.table),
-      ),
-    };
-  } finally {
-    await endClient(sql);
-  }
+  const server = await askServer(sql);
+  const asking = new Asking((error) => unasked(error, server.role, connector.target));
+  const service = await askService(sql, asking);
+  const { outbox } = config;
+  const table = outbox === null ? null : await asking.ask(() => askTable(sql, outbox));
+  const known = table ?? { answer: 'missing' as const };
+  const ofTable = <T>(ask: (found: TableState | null) => Promise<T>): Promise<Asked<T>> =>
+    unlessUnasked(known, (found) => asking.ask(() => ask(found === 'missing' ? null : found)));
+  return {
+    config,
+    offset,
+    server,
+    service,
+    table,
+    publicationName,
+    slotName: slot,
+    namePrefix: applicationNamePrefix(pipeline),
+    replication: await askReplication(request),
+    publication: await ofTable((found) => askPublication(sql, publicationName, server.version, found)),
+    publications: await ofTable((found) =>
+      found === null ? Promise.resolve([]) : askPublications(sql, found),
+    ),
+    slots: await asking.ask(() => askSlots(sql, slot, server.version)),
+    transactions: await asking.ask(() => askTransactions(sql)),
+    standbys: await asking.ask(() => askStandbys(sql)),
+    vacuum: await asking.ask(() => (outbox === null ? Promise.resolve(null) : askVacuum(sql, outbox.table))),
+  };
 }
 
 /** The catalog is open to everyone by default: where it is not, or where a function is not, the server names it. */

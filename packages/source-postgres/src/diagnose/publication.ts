@@ -1,6 +1,6 @@
 import { answerOf, fail, pass, type Check, type Verdict } from '@strandline/core';
 import { quoteName } from '@strandline/sql-kit';
-import { mappedColumns } from '../catalog/publication.js';
+import { mappedColumns, publishGeneratedStatement } from '../catalog/publication.js';
 import type { PostgresFacts, PublicationState, TableState } from './facts.js';
 
 /** A check of a publication that is there, and of the table where there is one. */
@@ -16,7 +16,7 @@ function ofPublication(
 export const PUBLICATION_CHECKS: readonly Check<PostgresFacts>[] = [
   {
     check: 'postgres-publication',
-    why: 'The slot sends what the publication names. One that is younger than the slot covers nothing that the slot has kept.',
+    why: 'The slot sends only the tables in the publication. A publication created after the slot does not cover the log that the slot has retained.',
     judge: publicationVerdict,
   },
   {
@@ -61,12 +61,12 @@ export const PUBLICATION_CHECKS: readonly Check<PostgresFacts>[] = [
       if (table === null || outbox === null || publication.entry === null) return null;
       const { columns } = publication.entry;
       const missing = columns === null ? [] : mappedColumns(outbox).filter((name) => !columns.includes(name));
-      return missing.length === 0
-        ? pass('every mapped column is published')
-        : fail(
-            `${publication.name} leaves out the mapped columns ${missing.join(', ')}`,
-            addedAnew(publication, table),
-          );
+      if (missing.length === 0) return pass('every mapped column is published');
+      const onlyGenerated = missing.every((name) => table.storedGenerated?.includes(name) === true);
+      return fail(
+        `${publication.name} leaves out the mapped columns ${missing.join(', ')}`,
+        onlyGenerated ? publishGeneratedStatement(publication.name) : addedAnew(publication, table),
+      );
     }),
   },
 ];
@@ -86,7 +86,7 @@ function publicationVerdict(facts: PostgresFacts): Verdict {
   if (hasRun) {
     return fail(
       `there is no publication ${name}, though the pipeline has run`,
-      'Look first for who dropped it: one that is made now does not cover what the slot has kept. Start the pipeline: it stops with an error that says what can be done.',
+      'Find out who dropped it: a new one does not cover the log that the slot has retained. Start the pipeline: it stops with an error that lists the ways to recover.',
     );
   }
   if (!config.create) return fail(`there is no publication ${name}, and create is off`, create);

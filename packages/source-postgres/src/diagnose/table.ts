@@ -82,7 +82,7 @@ function tableVerdict({ table: asked, config }: PostgresFacts): Verdict | null {
   return pass(`${table.name}${table.kind === 'partitioned' ? ', partitioned' : ''}`);
 }
 
-function columnsVerdict({ table, outbox }: Outbox): Verdict {
+function columnsVerdict({ facts, table, outbox }: Outbox): Verdict {
   const columns = new Map(table.columns.map((column) => [column.name, column]));
   const mapped = mappedColumns(outbox);
   const missing = mapped.filter((name) => !columns.has(name));
@@ -94,6 +94,12 @@ function columnsVerdict({ table, outbox }: Outbox): Verdict {
   }
   const generated = mapped.filter((name) => columns.get(name)?.isGenerated === true);
   if (generated.length === 0) return pass(mapped.join(', '));
+  if (facts.server.version >= 180_000) {
+    return fail(
+      `virtual generated columns are not in the log: ${generated.join(', ')}`,
+      'Recreate them as stored generated columns, or map the columns that they are computed from.',
+    );
+  }
   return fail(
     `generated, so the log does not have it: ${generated.join(', ')}`,
     generated

@@ -1,5 +1,6 @@
 import { answerOf, pass, warn, type Check, type Verdict } from '@strandline/core';
-import { quoteName } from '@strandline/sql-kit';
+import { tableNameOf } from '@strandline/source-kit';
+import { quoteTable } from '@strandline/sql-kit';
 import type pg from 'pg';
 import type { PostgresFacts, VacuumState } from './facts.js';
 
@@ -39,7 +40,7 @@ const ASK = `
 
 /** What the statistics say of a table; null when there is none. @param name of the config: `schema.table`, or a name alone */
 export async function askVacuum(sql: pg.Client, name: string): Promise<VacuumState | null> {
-  const table = name.split('.').map(quoteName).join('.');
+  const table = quoteTable(tableNameOf({ table: name }));
   const { rows } = await sql.query<Record<string, unknown>>(ASK, [table]);
   const [row] = rows;
   if (typeof row?.['table'] !== 'string') return null;

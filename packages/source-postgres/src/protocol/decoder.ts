@@ -1,9 +1,10 @@
 import { ByteReader } from './byte-reader.js';
-import type { OutboxTable } from '@strandline/source-kit';
+import type { OutboxSet, OutboxTable } from '@strandline/source-kit';
 import type { OutboxMessages } from '../config/config.js';
 import { postgresError } from '../config/errors.js';
 import { NO_TRANSACTION, type PostgresEvent, type TransactionContext } from './event.js';
 import type { Lsn } from '../position/lsn.js';
+import { largeObjectColumns, LargeObjectMapper } from './large-objects.js';
 import { MessageMapper } from './message-mapper.js';
 import {
   visitMessage,
@@ -15,7 +16,7 @@ import {
 import { logPosition } from '../position/position.js';
 import { BASE_TYPES, RowMapper } from './row-mapper.js';
 import { toPostgresMicros } from '../position/timestamps.js';
-import { mappedColumns } from '../catalog/publication.js';
+import { mappedColumns } from '../catalog/outbox-table.js';
 import { messageText } from './message-text.js';
 import { withCurrentNames } from './renamed-columns.js';
 import { slotIsTwoPhase } from '../catalog/slot.js';
@@ -35,6 +36,12 @@ export interface DecodedTable {
 export interface DecoderOptions {
   /** Null for a tableless outbox. */
   readonly table: DecodedTable | null;
+  readonly outboxes?: {
+    readonly set: OutboxSet;
+    /** The columns in the catalog by the table's oid, which explain the column names of transactions before `readAt`. */
+    readonly layouts: ReadonlyMap<number, readonly (string | null)[]>;
+    readonly readAt: Lsn;
+  } | null;
   /** The database's encoding. Default UTF8. */
   readonly encoding?: string;
   /** The slot's name, if it was created with two_phase. */
@@ -71,13 +78,14 @@ interface OpenTransaction extends TransactionContext {
 export class Decoder implements PgoutputVisitor {
   #options: DecoderOptions;
   readonly #sink: DecoderSink;
-  /** The base type of each domain over a JSON or binary type. */
+  /** The base type of each domain over a JSON, binary or oid type. */
   readonly #baseTypes = new Map<number, number>();
   readonly #messages: MessageMapper | null;
   /** By the oid of the relation: a table that was made anew under the name of the outbox has another one. */
-  readonly #mappers = new Map<number, RowMapper>();
+  readonly #mappers = new Map<number, RowMapper | LargeObjectMapper>();
   readonly #reader = new ByteReader(Buffer.alloc(0));
   #open: OpenTransaction | null = null;
+  #hasLargeObjects = false;
   /** Where the stream is resumed, see `ResumePoint`. */
   #resumeLsn: Lsn;
   #resumeOrdinal: number;
@@ -93,6 +101,11 @@ export class Decoder implements PgoutputVisitor {
   /** The last event or commit that was handed over: where the next connection resumes. */
   get resumePoint(): ResumePoint {
     return { lsn: this.#resumeLsn, ordinal: this.#resumeOrdinal };
+  }
+
+  /** Whether some events are placeholders for `withLargeObjects`. */
+  get hasLargeObjects(): boolean {
+    return this.#hasLargeObjects;
   }
 
   /** Adopts the catalog's new state of the outbox. */
@@ -128,23 +141,29 @@ export class Decoder implements PgoutputVisitor {
     if (base !== undefined) this.#baseTypes.set(oid, base);
   }
 
-  relation({ oid, schema, name, columns }: Relation): void {
-    const { table, nullKey } = this.#options;
-    if (table === null) return;
-    const { outbox, since = 0n, catalog } = table;
+  relation(relation: Relation): void {
+    const { nullKey } = this.#options;
     const lsn = this.#open?.commitLsn ?? this.#resumeLsn;
-    // By its oid, whatever it was called when the row was inserted: a rename does not part its rows.
-    if (!(oid === table.oid && lsn >= since) && `${schema}.${name}` !== table.name) {
-      this.#mappers.delete(oid);
+    const table = outboxOf(this.#options, relation, lsn);
+    if (table === null) {
+      this.#mappers.delete(relation.oid);
       return;
     }
-    const older = oid === table.oid && catalog !== undefined && lsn < catalog.readAt;
-    const named = older ? withCurrentNames(columns, catalog.layout, mappedColumns(outbox)) : columns;
-    const typed = named.map((column) => ({
+    const { outbox, name, catalog } = table;
+    const older = relation.oid === table.oid && catalog !== undefined && lsn < catalog.readAt;
+    const named = older
+      ? withCurrentNames(relation.columns, catalog.layout, mappedColumns(outbox))
+      : relation.columns;
+    const columns = named.map((column) => ({
       ...column,
       typeOid: this.#baseTypes.get(column.typeOid) ?? column.typeOid,
     }));
-    this.#mappers.set(oid, new RowMapper(outbox, table.name, typed, nullKey));
+    const hasObjects = largeObjectColumns(outbox, columns).length > 0;
+    this.#hasLargeObjects ||= hasObjects;
+    this.#mappers.set(
+      relation.oid,
+      new (hasObjects ? LargeObjectMapper : RowMapper)(outbox, name, columns, nullKey),
+    );
     this.#sink.described?.();
   }
 
@@ -232,4 +251,17 @@ export class Decoder implements PgoutputVisitor {
       'The stream stopped before it. Check for a proxy between Strandline and the server.',
     );
   }
+}
+
+/** Null for a table whose rows are not events. */
+function outboxOf({ table, outboxes }: DecoderOptions, relation: Relation, lsn: Lsn): DecodedTable | null {
+  const { oid } = relation;
+  const name = `${relation.schema}.${relation.name}`;
+  // By its oid, whatever it was called when the row was inserted: a rename does not part its rows.
+  if (table !== null && ((oid === table.oid && lsn >= (table.since ?? 0n)) || name === table.name))
+    return table;
+  const outbox = outboxes?.set.mappingOf(relation) ?? null;
+  if (outbox === null) return null;
+  const layout = outboxes?.layouts.get(oid);
+  return { outbox, oid, name, ...(layout && { catalog: { layout, readAt: outboxes?.readAt ?? 0n } }) };
 }

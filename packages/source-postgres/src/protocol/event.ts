@@ -22,6 +22,8 @@ export interface TransactionContext {
   commitTime?: string;
   /** Where its commit record starts, as text; made likewise. */
   commitLsnText?: string;
+  /** Its rows refer to large objects, which can be read only once it is visible. */
+  hasLargeObjects?: boolean;
 }
 
 /** Where an event lies: its position, or, in the log, the start of its transaction's commit record. */

@@ -25,7 +25,8 @@ export interface RowOrigin {
 // pg_type oids of the built-in types that decide how a payload is decoded.
 const JSON_OID = 114;
 const JSONB_OID = 3802;
-const BYTEA_OID = 17;
+export const BYTEA_OID = 17;
+export const OID_TYPE = 26;
 
 const NULL_CELL = 0x6e; // n
 const TEXT_CELL = 0x74; // t
@@ -207,15 +208,16 @@ function columnIndex(columns: readonly RelationColumn[], name: string, table: st
   throw postgresError(
     'PG_COLUMN_MISSING',
     `The table ${table} has no published column ${JSON.stringify(name)}; it has ${columns.map((column) => column.name).join(', ')}.`,
-    'Correct the name in outbox: { … }, or add the column. Generated columns are not in the log.',
+    'Correct the name in outbox: { … }, or add the column. A generated column must be stored, and needs Postgres 18 and a publication with publish_generated_columns = stored.',
   );
 }
 
-/** Replaces the oid of a domain over a JSON or binary type, given the name of its base type in pg_catalog. */
+/** Replaces the oid of a domain over a JSON, binary or oid type, given the name of its base type in pg_catalog. */
 export const BASE_TYPES: ReadonlyMap<string, number> = new Map([
   ['json', JSON_OID],
   ['jsonb', JSONB_OID],
   ['bytea', BYTEA_OID],
+  ['oid', OID_TYPE],
 ]);
 
 function payloadFormat(typeOid: number | undefined): PayloadFormat {

@@ -6,6 +6,7 @@ import type {
   Relation,
   SourceIdentity,
 } from '@strandline/core';
+import { savedPatterns } from '@strandline/source-kit';
 import { formatLsn, type Lsn } from '../position/lsn.js';
 import { parsePosition } from '../position/position.js';
 import type { PostgresIdentity } from '../continuity/identity.js';
@@ -39,6 +40,9 @@ export function relationOf(saved: SourceIdentity, here: OutboxIdentity): Relatio
   if (system !== undefined && system !== here.system) return 'other';
   if (database !== undefined && database !== here.database) return 'other';
   if (system === undefined || database === undefined || table === undefined) return 'unknown';
+  const names = [...here.tables.names];
+  if (savedPatterns(saved).some((pattern) => names.some((name) => pattern.matchesLabel(name))))
+    return 'reads';
   if (table === '') return 'other';
   return here.tables.names.has(table) || here.tables.oids.has(tableOid ?? '') ? 'reads' : 'other';
 }

@@ -8,15 +8,23 @@ import type {
   ServerLoad,
   SourceIdentity,
 } from '@strandline/core';
-import { SqlPruner } from '@strandline/source-kit';
+import {
+  combinePruning,
+  listTables,
+  mappingsOf,
+  SqlPruner,
+  type PrunableTable,
+  type PrunedTable,
+} from '@strandline/source-kit';
 import type pg from 'pg';
 import { endClient, socketOf } from '../connection/connection.js';
 import { postgresError } from '../config/errors.js';
 import { parseLsn } from '../position/lsn.js';
-import { findOutboxTable, type TableFacts } from '../catalog/outbox-table.js';
+import type { MappedTable, TableFacts } from '../catalog/outbox-table.js';
+import { findAllTables } from '../catalog/outboxes.js';
 import { inspectServer, SERVER_START } from '../catalog/server.js';
 import type { SessionRequest } from '../continuity/session.js';
-import { findFamily } from './family.js';
+import { findFamily, type Family } from './family.js';
 import {
   pipelinesBehind,
   relationOf,
@@ -36,42 +44,47 @@ import { Rows } from './rows.js';
 /** Milliseconds: whoever uses a row is not waited for longer, and no statement takes longer. */
 const LIMITS = ['set lock_timeout = 1000', 'set statement_timeout = 10000'] as const;
 
-/** Opens a session of its own; null while another one prunes this outbox. */
+/** Opens a session of its own; null while other sessions prune all of the tables. */
 export async function openPruner(
   request: SessionRequest,
   asked: PrunerRequest,
 ): Promise<OutboxPruner | null> {
   const { connector, config } = request;
-  if (config.outbox === null) {
+  if (mappingsOf(config).length === 0) {
     throw postgresError(
       'PG_PRUNE_TABLE',
       'The pipeline reads messages and no table: there are no rows to delete.',
-      'Leave prune out: the server lets go of messages with its log.',
+      'Remove the prune option: the server discards messages together with its log.',
     );
   }
   const sql = await connector.sql();
   try {
-    const { systemIdentifier } = await inspectServer(connector, sql);
-    const table = await findOutboxTable(sql, config.outbox);
-    const { database, user } = await checkRights(sql, table, asked.dryRun);
-    if (!asked.dryRun && !(await tryLock(sql, table))) {
+    const { systemIdentifier: system, database } = await inspectServer(connector, sql);
+    const { rows } = await sql.query<{ user: string }>('select quote_ident(current_user) as user');
+    const user = rows[0]?.user ?? '';
+    const all = await findAllTables(sql, config);
+    const pruned: PrunedTable[] = [];
+    const families: Family[] = [];
+    for (const mapped of all) {
+      await checkRights(sql, mapped.table, user, asked.dryRun);
+      if (!asked.dryRun && !(await tryLock(sql, mapped.table))) continue;
+      pruned.push(await prunedTable(sql, mapped, asked));
+      families.push(await findFamily(sql, mapped.table));
+    }
+    if (pruned.length === 0 && all.length > 0) {
       await endClient(sql);
       return null;
     }
-    const key = await findKey(sql, table);
-    const age = ageTest(asked, table, key);
-    const byAge = age.column !== null && (await isIndexed(sql, table, age.column));
     if (!asked.dryRun) for (const limit of LIMITS) await sql.query(limit);
-    const tables = await findFamily(sql, table);
-    const { fields } = new RowMapper(config.outbox, table.name, table.columns, config.nullKey);
-    const idOf = (cell: string): string | null => fields.idOf(cell);
-    const rows = new Rows({ sql, table, key, id: config.outbox.id, idOf, age, byAge });
+    const tables = {
+      names: new Set(families.flatMap(({ names }) => [...names])),
+      oids: new Set(families.flatMap(({ oids }) => [...oids])),
+    };
     return new PostgresPruner(sql, {
-      identity: { system: systemIdentifier, database, tables },
-      table: table.name,
+      identity: { system, database, tables },
+      table: listTables(pruned.map(({ label }) => label)),
       user,
-      rows,
-      partitions: new Partitions(sql, table, age, asked.log),
+      ...combinePruning(pruned),
       asked,
     });
   } catch (error) {
@@ -80,12 +93,28 @@ export async function openPruner(
   }
 }
 
-interface Parts {
+async function prunedTable(
+  sql: pg.Client,
+  { table, outbox }: MappedTable,
+  asked: PrunerRequest,
+): Promise<PrunedTable> {
+  const key = await findKey(sql, table);
+  const age = ageTest(asked, table, key);
+  const byAge = age.column !== null && (await isIndexed(sql, table, age.column));
+  const { fields } = new RowMapper(outbox, table.name, table.columns, 'reject');
+  const idOf = (cell: string): string | null => fields.idOf(cell);
+  return {
+    label: table.name,
+    idPrefix: outbox.idPrefix,
+    rows: new Rows({ sql, table, key, id: outbox.id, idOf, age, byAge }),
+    partitions: new Partitions(sql, table, age, asked.log),
+  };
+}
+
+interface Parts extends PrunableTable {
   readonly identity: OutboxIdentity;
   readonly table: string;
   readonly user: string;
-  readonly rows: Rows;
-  readonly partitions: Partitions;
   readonly asked: PrunerRequest;
 }
 
@@ -135,18 +164,12 @@ class PostgresPruner extends SqlPruner implements OutboxPruner {
   }
 }
 
-async function checkRights(
-  sql: pg.Client,
-  table: TableFacts,
-  dryRun: boolean,
-): Promise<{ readonly database: string; readonly user: string }> {
-  const { rows } = await sql.query<{ database: string; user: string; select: boolean; delete: boolean }>(
-    `select current_database() as database, quote_ident(current_user) as user,
-            has_table_privilege($1::oid, 'select') as select, has_table_privilege($1::oid, 'delete') as delete`,
+async function checkRights(sql: pg.Client, table: TableFacts, user: string, dryRun: boolean): Promise<void> {
+  const { rows } = await sql.query<{ select: boolean; delete: boolean }>(
+    `select has_table_privilege($1::oid, 'select') as select, has_table_privilege($1::oid, 'delete') as delete`,
     [table.oid],
   );
   const [row] = rows;
-  const { database = '', user = '' } = row ?? {};
   if (row?.select !== true || (!dryRun && !row.delete)) {
     throw postgresError(
       'PG_PRUNE_PRIVILEGE',
@@ -154,7 +177,6 @@ async function checkRights(
       `Run: grant select, delete on ${table.sqlName} to ${user};`,
     );
   }
-  return { database, user };
 }
 
 /** Goes with the session. */

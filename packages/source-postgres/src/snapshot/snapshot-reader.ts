@@ -1,4 +1,4 @@
-import { snapshotFilter, snapshotPosition, type Ids } from '@strandline/source-kit';
+import { hasIdPath, rowPosition, rowValues, snapshotFilter, type Ids } from '@strandline/source-kit';
 import type { Position, PositionRange } from '@strandline/core';
 import { postgresLiteral, quoteName } from '@strandline/sql-kit';
 import type pg from 'pg';
@@ -8,9 +8,8 @@ import { textRows } from '../connection/text-rows.js';
 import { postgresError } from '../config/errors.js';
 import type { PostgresEvent, TransactionContext } from '../protocol/event.js';
 import type { TableFacts } from '../catalog/outbox-table.js';
-import { parsePosition } from '../position/position.js';
-import { RowMapper } from '../protocol/row-mapper.js';
-import { hasIdPath, type SnapshotOrder } from '@strandline/source-kit';
+import { LargeObjectMapper } from '../protocol/large-objects.js';
+import type { SnapshotOrder } from '@strandline/source-kit';
 import { toPostgresMicros } from '../position/timestamps.js';
 import type { TransactionSnapshot } from '../position/transaction-snapshot.js';
 
@@ -42,7 +41,7 @@ export interface SnapshotRequest {
 /** Where each cell of a fetched row is: order values, then xmin, then the columns of the mapper. */
 interface Layout {
   readonly orderColumns: readonly string[];
-  readonly mapper: RowMapper;
+  readonly mapper: LargeObjectMapper;
   readonly columns: readonly string[];
 }
 
@@ -62,7 +61,7 @@ export class SnapshotReader {
     this.#order = request.order;
   }
 
-  /** Events in order, some at a time; ends the session's transaction when there are no more. */
+  /** Events in order, some at a time. */
   async *read(): AsyncGenerator<readonly PostgresEvent[]> {
     const { sql, outbox } = this.#request;
     await this.#anchorBounds();
@@ -73,6 +72,7 @@ export class SnapshotReader {
     // The first one may sort the whole table.
     let rows = await this.#query(unhurried(fetch(FETCH.first)));
     while (rows.length > 0) {
+      await this.#layout.mapper.load(sql, rows, this.#layout.orderColumns.length + 1);
       this.#order.startBatch();
       const events = rows.map((row) => this.#event(row)).filter((event) => event !== null);
       if (events.length > 0) yield events;
@@ -80,13 +80,13 @@ export class SnapshotReader {
       const text = fetch(nextFetch(rows));
       rows = await this.#query(outbox.snapshotWhere === undefined ? { text } : unhurried(text));
     }
-    await sql.query('commit');
+    await sql.query('close strandline_snapshot');
   }
 
   /** The rows that are to be read, and of them those that meet the condition. */
   #select(condition?: string): string {
     const { table, outbox, after } = this.#request;
-    const row = orderValues(after);
+    const row = rowValues(outbox, after);
     const unread = row === null ? null : `${this.#orderTuple()} > ${this.#literal(row)}`;
     const conditions = [snapshotFilter(outbox), unread, condition].filter((term) => typeof term === 'string');
     const where = conditions.length === 0 ? '' : ` where ${conditions.join(' and ')}`;
@@ -129,7 +129,7 @@ export class SnapshotReader {
   }
 
   async #anchor(bound: Position, comparison: '>=' | '<=', direction: '' | ' desc'): Promise<void> {
-    const row = orderValues(bound);
+    const row = rowValues(this.#request.outbox, bound);
     if (row === null) return;
     const rows = this.#select(`${this.#orderTuple()} ${comparison} ${this.#literal(row)}`);
     const [found] = await this.#query(unhurried(`${rows} ${this.#orderBy(direction)} limit 1`));
@@ -159,7 +159,7 @@ export class SnapshotReader {
   #position(cells: readonly (string | null)[]): Position {
     const { orderColumns } = this.#layout;
     const values = cells.slice(0, orderColumns.length);
-    if (values.every((value) => value !== null)) return snapshotPosition(values);
+    if (values.every((value) => value !== null)) return rowPosition(this.#request.outbox, values);
     throw postgresError(
       'PG_SNAPSHOT_ORDER',
       `A row of ${this.#request.table.name} has NULL in one of the columns ${orderColumns.join(', ')} that order the snapshot.`,
@@ -180,11 +180,6 @@ function nextFetch(rows: readonly (readonly (string | null)[])[]): number {
   return Math.max(1, Math.min(fitting, rows.length * 4, FETCH.most));
 }
 
-function orderValues(position: Position): readonly string[] | null {
-  const parsed = parsePosition(position);
-  return parsed.kind === 'snapshot' ? parsed.row : null;
-}
-
 /** Types whose natural order comes close to the order of insertion. */
 const SERIAL_TYPES = new Set(['smallint', 'integer', 'bigint']);
 
@@ -202,7 +197,7 @@ export function snapshotOrderColumns(table: TableFacts, outbox: OutboxTable): re
   throw postgresError(
     'PG_SNAPSHOT_ORDER',
     `The id ${outbox.id} of ${table.name} is of type ${type}, whose order says nothing about the order of insertion.`,
-    "Say in which order start: 'snapshot' shall read the rows that are there: outbox: { snapshotOrder: ['created_at'] }.",
+    "Name the columns by which start: 'snapshot' orders the existing rows: outbox: { snapshotOrder: ['created_at'] }.",
   );
 }
 
@@ -222,14 +217,14 @@ function refuseMissing({ name, columns }: TableFacts, column: string): void {
   throw postgresError(
     'PG_SNAPSHOT_ORDER',
     `The table ${name} has no column ${JSON.stringify(column)} to order the snapshot by; it has ${columns.map((known) => known.name).join(', ')}.`,
-    'Correct the name in outbox: { snapshotOrder: [ … ] }. Generated columns do not serve.',
+    'Correct the name in outbox: { snapshotOrder: [ … ] }. Generated columns cannot be used.',
   );
 }
 
 function layoutOf({ table, outbox, nullKey }: SnapshotRequest): Layout {
   return {
     orderColumns: snapshotOrderColumns(table, outbox),
-    mapper: new RowMapper(outbox, table.name, table.columns, nullKey),
+    mapper: new LargeObjectMapper(outbox, table.name, table.columns, nullKey),
     columns: table.columns.map((column) => column.name),
   };
 }

@@ -17,6 +17,7 @@ import { comparePositions, logPoint, readBound } from '../position/position.js';
 import { TransactionSnapshot } from '../position/transaction-snapshot.js';
 import type { DecoderSink } from '../protocol/decoder.js';
 import { NO_TRANSACTION, type PostgresEvent, type TransactionContext } from '../protocol/event.js';
+import { OutboxesWatch } from './outboxes-watch.js';
 import type { PostgresPending } from './pending.js';
 
 /** Milliseconds between checks while a transaction is held back. The last one repeats. */
@@ -47,6 +48,7 @@ export class Gate implements DecoderSink {
   readonly #options: GateOptions;
   #statement: pg.QueryConfig;
   readonly #mark: ReadMark;
+  readonly #outboxes = new OutboxesWatch();
   #session: Session;
   /** The latest snapshot, and the latest in which the catalog was checked. */
   #visible: TransactionSnapshot | null = null;
@@ -155,16 +157,19 @@ export class Gate implements DecoderSink {
 
   readonly #isReleased = (context: TransactionContext): boolean => {
     if (this.#unchecked.size > 0 && this.#unchecked.has(context)) return false;
-    if (this.#options.request.config.visibility === 'logged' || context.xid === NO_TRANSACTION) return true;
+    if (context.xid === NO_TRANSACTION) return true;
+    if (this.#options.request.config.visibility === 'logged' && context.hasLargeObjects !== true) return true;
     return this.#visible?.covers(context.xid) === true;
   };
 
   /**
    * Whether `described` can be relied on. No description precedes a logical message, or a row of one partition after a
-   * change to another. Only from version 15 does one follow every change to a publication.
+   * change to another. Only from version 15 does one follow every change to a publication. Nothing announces a new
+   * tenant that the publication lacks.
    */
   #describesChanges(): boolean {
-    const { table, server } = this.#session;
+    const { table, outboxes, server } = this.#session;
+    if (outboxes !== null) return false;
     if (table === null) return true;
     return !table.partitioned && this.#options.request.config.messages === null && server.version >= 150_000;
   }
@@ -177,14 +182,16 @@ export class Gate implements DecoderSink {
   }
 
   async #check(): Promise<void> {
-    const { request, sink } = this.#options;
+    const { request, sink, access } = this.#options;
+    if (this.#session.outboxes !== null) await this.#outboxes.untilDue(access.signal);
     const { sql, identity } = this.#session;
     // The answer says nothing about what is decoded after the question is sent.
     const idle = this.#idle;
     const transaction = this.#transaction;
     const decoded = new Set(this.#unchecked);
     const { coverage, snapshot, clock, defective, changing } = await readCoverage(sql, this.#statement);
-    if (defective || !isPublishedAlike(identity, coverage) || identity.storage !== coverage.storage) {
+    const isAlike = isPublishedAlike(identity, coverage) && identity.storage === coverage.storage;
+    if (defective || !isAlike || (await this.#outboxes.hasChanged(this.#session))) {
       await this.#checkChange();
       return;
     }

@@ -1,4 +1,4 @@
-import { StrandlineError, type Logger, type SourceBatch } from '@strandline/core';
+import { StrandlineError, type Logger, type Position, type SourceBatch } from '@strandline/core';
 import type pg from 'pg';
 import { isTransient } from '../connection/connect-errors.js';
 import { endClient, socketOf } from '../connection/connection.js';
@@ -6,7 +6,8 @@ import { Decoder, type DecoderSink, type ResumePoint } from '../protocol/decoder
 import { postgresError } from '../config/errors.js';
 import type { Lsn } from '../position/lsn.js';
 import type { PostgresPending } from './pending.js';
-import { logPosition } from '../position/position.js';
+import { withLargeObjects } from '../protocol/large-objects.js';
+import { logPoint, logPosition } from '../position/position.js';
 import { ReplicationConnection, slotName, type SessionSlot } from '../protocol/replication-connection.js';
 import type { HeldLog } from './held-log.js';
 import { decoderOptions, type Session, type SessionRequest } from '../continuity/session.js';
@@ -23,6 +24,9 @@ import { Gate } from './gate.js';
 const STATUS_EVERY = 2_000;
 /** Milliseconds between checks of synchronous_standby_names. */
 const SERVER_EVERY = 10_000;
+
+/** Events whose large objects are read with one statement. Their size is not known before. */
+const LARGE_OBJECT_EVENTS = 32;
 
 export interface LiveLogOptions {
   readonly request: SessionRequest;
@@ -64,6 +68,8 @@ export class LiveLog {
   #onBroken: (error: unknown) => void = () => undefined;
   #walEnd: Lsn = 0n;
   #confirmed: Lsn;
+  /** What has been handed over, while a batch that has left the gate waits for its large objects. */
+  #handedOver: Position | null = null;
 
   private constructor(continuity: Continuity, options: LiveLogOptions) {
     const { session } = continuity;
@@ -146,7 +152,9 @@ export class LiveLog {
 
   /** What has been handed over. Anything decoded beyond it is unchecked, and is read again by the next connection. */
   get checkpoint(): Checkpoint {
-    return this.#gate.checkpoint;
+    const { checkpoint } = this.#gate;
+    const position = this.#handedOver;
+    return position === null ? checkpoint : { ...checkpoint, position, lsn: logPoint(position).lsn };
   }
 
   /** Yields batches until it is closed or fails, and then throws. Events that precede a failure are handed over first. */
@@ -154,13 +162,27 @@ export class LiveLog {
     this.resume();
     for (;;) {
       if (this.#closing) throw new Error('Connection closed');
+      const before = this.#decoder.hasLargeObjects ? this.checkpoint.position : null;
       const batch = this.#gate.take();
       if (batch === null) {
         await this.advance();
         continue;
       }
       if (this.#options.pending.roomy) this.resume();
-      yield batch;
+      if (before === null || batch.events.length === 0) yield batch;
+      else yield* this.#withLargeObjects(batch, before);
+    }
+  }
+
+  async *#withLargeObjects(batch: SourceBatch, before: Position): AsyncGenerator<SourceBatch> {
+    this.#handedOver = before;
+    for (let from = 0; from < batch.events.length; from += LARGE_OBJECT_EVENTS) {
+      const events = await withLargeObjects(this.sql, batch.events.slice(from, from + LARGE_OBJECT_EVENTS));
+      // The next connection may already have resumed at the checkpoint.
+      if (this.#closing) throw new Error('Connection closed');
+      const isLast = from + LARGE_OBJECT_EVENTS >= batch.events.length;
+      this.#handedOver = isLast ? null : (events.at(-1)?.position ?? before);
+      yield { events, passed: isLast ? batch.passed : null };
     }
   }
 

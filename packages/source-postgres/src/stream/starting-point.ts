@@ -9,7 +9,7 @@ import { checkOwner } from '../continuity/identity.js';
 import { formatLsn, parseLsn, type Lsn } from '../position/lsn.js';
 import type { TableFacts } from '../catalog/outbox-table.js';
 import { logPoint, logPosition } from '../position/position.js';
-import type { Session, SessionRequest } from '../continuity/session.js';
+import { tablesOf, type Session, type SessionRequest } from '../continuity/session.js';
 import {
   createSlot,
   createSlotStatement,
@@ -110,7 +110,7 @@ async function firstRun(
     if ((await open.load())?.epoch !== saved?.epoch) {
       throw new StartOverError('another process has started the pipeline');
     }
-    return request.config.start === 'snapshot' && session.table !== null
+    return request.config.start === 'snapshot' && (session.table !== null || session.outboxes !== null)
       ? await firstRunFromSnapshot(session, request, open)
       : await firstRunFromNow(session, request, open);
   } catch (error) {
@@ -128,7 +128,7 @@ async function firstRunFromNow(
   request: SessionRequest,
   open: OpenRequest,
 ): Promise<StartingPoint> {
-  const { sql, server, identity, table } = session;
+  const { sql, server, identity } = session;
   const { consistentPoint: lsn } = await createSlot(
     request,
     sql,
@@ -137,7 +137,9 @@ async function firstRunFromNow(
   );
   const position = logPosition(lsn, 0);
   request.log.info({ slot: request.slot, position }, 'created the replication slot');
-  if (table !== null && (await hasData(sql, table))) {
+  const tables = tablesOf(session, request.config).map(({ table }) => table);
+  const table = await firstWithData(sql, tables);
+  if (table !== undefined) {
     request.log.warn(
       { table: table.name, position },
       "no offset and no slot: starting from now, without earlier rows of the outbox. If this pipeline ran before, drop the slot, run `strandline offsets reset` and use start: 'snapshot'",
@@ -147,13 +149,14 @@ async function firstRunFromNow(
 }
 
 /** Asks for the size, which needs no privilege on the table. */
-async function hasData(sql: pg.Client, { oid }: TableFacts): Promise<boolean> {
-  const { rows } = await sql.query(
-    `select from (select $1::oid as relid union select relid from pg_partition_tree($1::oid)) tables
+async function firstWithData(sql: pg.Client, tables: readonly TableFacts[]): Promise<TableFacts | undefined> {
+  const { rows } = await sql.query<{ root: string }>(
+    `select root::text from unnest($1::oid[]) root,
+       lateral (select root as relid union select relid from pg_partition_tree(root)) tables
      where pg_relation_size(relid) > 0 limit 1`,
-    [oid],
+    [tables.map(({ oid }) => oid)],
   );
-  return rows.length > 0;
+  return tables.find(({ oid }) => String(oid) === rows[0]?.root);
 }
 
 /**
@@ -165,12 +168,12 @@ async function firstRunFromSnapshot(
   request: SessionRequest,
   open: OpenRequest,
 ): Promise<StartingPoint> {
-  const { sql, identity, server, table } = session;
+  const { sql, identity, server } = session;
   // Whether there are rows to read, and an order to read them in, must be known before the slot holds the log.
-  if (table !== null && request.config.outbox !== null) {
-    snapshotOrderColumns(table, request.config.outbox);
+  for (const { table, outbox } of tablesOf(session, request.config)) {
+    snapshotOrderColumns(table, outbox);
     await checkReadable(sql, table);
-    await checkSnapshotFilter(sql, table, request.config.outbox);
+    await checkSnapshotFilter(sql, table, outbox);
   }
   const claimed = await open.claim({ identity, watermark: SNAPSHOT_START });
   if (claimed.watermark !== SNAPSHOT_START) throw new StartOverError('another process took the snapshot');

@@ -10,21 +10,22 @@ import {
 } from '@strandline/source-kit';
 import { postgresLiteral, quoteName } from '@strandline/sql-kit';
 import type pg from 'pg';
-import { findOutboxTable, type TableFacts } from '../catalog/outbox-table.js';
+import type { MappedTable, TableFacts } from '../catalog/outbox-table.js';
 import { publicationMissing } from '../catalog/publication.js';
 import { errorCodeOf } from '../connection/connect-errors.js';
 import { endClient, unhurried } from '../connection/connection.js';
 import { textRows } from '../connection/text-rows.js';
 import type { SessionRequest } from '../continuity/session.js';
-import { BASE_TYPES, RowMapper } from '../protocol/row-mapper.js';
+import { LargeObjectMapper } from '../protocol/large-objects.js';
+import { BASE_TYPES } from '../protocol/row-mapper.js';
 import { logEnd } from '../prune/log-end.js';
 import { postgresError } from '../config/errors.js';
 
 /** Rows in one fetch: of ids, and of the larger JSON documents that contain them. */
 const ID_PAGE = 10_000;
 const DOCUMENT_PAGE = 500;
-/** undefined_function, undefined_object: the id's type has no equality, or no array type. */
-const NOT_COMPARABLE = new Set(['42883', '42704']);
+/** The id's type has no equality or no array type, or an id is not of that type, like one of a dropped tenant. */
+const NOT_COMPARABLE = new Set(['42883', '42704', '22P02']);
 
 /** Queries of the outbox table. They work without the slot. */
 export class PostgresOutboxSession implements OutboxSession {
@@ -33,45 +34,22 @@ export class PostgresOutboxSession implements OutboxSession {
   readonly #sql: pg.Client;
   readonly #outbox: OutboxTable;
   readonly #facts: TableFacts;
-  readonly #mapper: RowMapper;
+  readonly #mapper: LargeObjectMapper;
   readonly #orderBy: string;
   /** The publication, if its row filter leaves rows to other pipelines. */
   readonly #filteredBy: string | null;
 
-  static async connect(request: SessionRequest, outbox: OutboxTable): Promise<OutboxSession> {
-    const { connector, config } = request;
-    const sql = await connector.sql();
-    try {
-      const facts = await findOutboxTable(sql, outbox);
-      // A policy would hide rows silently; off makes it an error.
-      await sql.query('set row_security = off');
-      const mapper = new RowMapper(outbox, facts.name, facts.columns, config.nullKey);
-      return new PostgresOutboxSession(
-        sql,
-        outbox,
-        facts,
-        mapper,
-        config.filtered ? request.publication : null,
-      );
-    } catch (error) {
-      await endClient(sql);
-      throw error;
-    }
-  }
-
-  private constructor(
+  constructor(
     sql: pg.Client,
-    outbox: OutboxTable,
-    facts: TableFacts,
-    mapper: RowMapper,
-    filteredBy: string | null,
+    { table: facts, outbox }: MappedTable,
+    { config, publication }: SessionRequest,
   ) {
-    this.#filteredBy = filteredBy;
+    this.#filteredBy = config.filtered ? publication : null;
     this.table = facts.name;
     this.#sql = sql;
     this.#outbox = outbox;
     this.#facts = facts;
-    this.#mapper = mapper;
+    this.#mapper = new LargeObjectMapper(outbox, facts.name, facts.columns, config.nullKey);
     const columns = insertionOrder(outbox, facts.columns.map(candidateOf));
     const complete = columns.includes(outbox.id);
     // Transaction ids are assigned in the order of first writes, and one transaction's rows are mostly stored in order.
@@ -83,6 +61,7 @@ export class PostgresOutboxSession implements OutboxSession {
     const names = this.#facts.columns.map(({ name }) => name);
     const idIndex = names.indexOf(this.#outbox.id);
     const rows = await this.#byId(names, ids);
+    await this.#mapper.load(this.#sql, rows);
     return new Map(
       rows.map((cells) => [this.#idOf(cells[idIndex]) ?? '', (reference) => this.#event(cells, reference)]),
     );
@@ -129,7 +108,8 @@ export class PostgresOutboxSession implements OutboxSession {
        where pubname = $1 and schemaname || '.' || tablename = $2`,
       [this.#filteredBy, this.table],
     );
-    if (rows[0] === undefined) throw publicationMissing(this.#filteredBy, this.#facts);
+    if (rows[0] === undefined)
+      throw publicationMissing(this.#filteredBy, [{ table: this.#facts, outbox: this.#outbox }]);
     return `(${rows[0].filter ?? 'true'})`;
   }
 

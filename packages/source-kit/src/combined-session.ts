@@ -1,0 +1,74 @@
+import type { OutboxEvent, Position, RowReference, ScannedRows } from '@strandline/core';
+import type { OutboxSession } from './sql-outbox-reader.js';
+
+/** The queries of one table. They take and return ids as the table stores them. */
+export type TableQueries = Pick<OutboxSession, 'rows' | 'ids' | 'scan'>;
+
+/** The tables that exist now, by the prefix of their event ids. That of the `outbox` option has the empty prefix. */
+export type TablesByPrefix = ReadonlyMap<string, () => TableQueries>;
+
+export interface CombinedParts extends Pick<OutboxSession, 'table' | 'logEnd' | 'close'> {
+  tables(): Promise<TablesByPrefix>;
+}
+
+/** Presents several tables as one. Every call lists them again, because tenants come and go while a reader is open. */
+export class CombinedSession implements OutboxSession {
+  readonly table: string;
+  readonly order = 'table, then insertion';
+  readonly #parts: CombinedParts;
+
+  constructor(parts: CombinedParts) {
+    this.table = parts.table;
+    this.#parts = parts;
+  }
+
+  async rows(ids: readonly string[]): Promise<Map<string, (reference: RowReference) => OutboxEvent>> {
+    const found = new Map<string, (reference: RowReference) => OutboxEvent>();
+    for await (const { prefix, queries, stored } of this.#byTable(ids))
+      for (const [id, event] of await queries.rows(stored)) found.set(prefix + id, event);
+    return found;
+  }
+
+  async ids(ids: readonly string[]): Promise<string[]> {
+    const found: string[] = [];
+    for await (const { prefix, queries, stored } of this.#byTable(ids))
+      for (const id of await queries.ids(stored)) found.push(prefix + id);
+    return found;
+  }
+
+  async *scan(rows: ScannedRows): AsyncGenerator<string[]> {
+    for (const [prefix, open] of await this.#parts.tables())
+      for await (const ids of open().scan(rows)) yield ids.map((id) => prefix + id);
+  }
+
+  logEnd(): Promise<Position> {
+    return this.#parts.logEnd();
+  }
+
+  close(): Promise<void> {
+    return this.#parts.close();
+  }
+
+  async *#byTable(
+    ids: readonly string[],
+  ): AsyncGenerator<{ prefix: string; queries: TableQueries; stored: readonly string[] }> {
+    const tables = await this.#parts.tables();
+    const groups = new Map<string, string[]>();
+    for (const id of ids) {
+      const prefix = prefixOf(id, tables);
+      const group = groups.get(prefix) ?? [];
+      groups.set(prefix, group);
+      group.push(id.slice(prefix.length));
+    }
+    for (const [prefix, stored] of groups) {
+      const open = tables.get(prefix);
+      if (open !== undefined) yield { prefix, queries: open(), stored };
+    }
+  }
+}
+
+/** Both the name of the table and the stored id may contain colons. */
+function prefixOf(id: string, tables: TablesByPrefix): string {
+  const prefixes = [...id.matchAll(/:/g)].map(({ index }) => id.slice(0, index + 1));
+  return prefixes.findLast((prefix) => tables.has(prefix)) ?? '';
+}

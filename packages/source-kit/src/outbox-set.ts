@@ -1,0 +1,77 @@
+import type { SourceIdentity } from '@strandline/core';
+import type { OutboxTable } from './outbox-options.js';
+import { formatTableName, tableLabel, type QualifiedTable } from './table-name.js';
+import { TablePattern } from './table-pattern.js';
+
+/** One name or pattern of `outboxes`, with its mapping. */
+export interface OutboxEntry<Outbox extends OutboxTable = OutboxTable> {
+  readonly pattern: TablePattern;
+  readonly outbox: Outbox;
+}
+
+/**
+ * Decides by name alone which tables belong to `outboxes`. The log records the name that a table had when a row was
+ * inserted, so the same rows are events on every reading, whatever was created, renamed or dropped since.
+ */
+export class OutboxSet<Outbox extends OutboxTable = OutboxTable> {
+  readonly entries: readonly OutboxEntry<Outbox>[];
+  /** Saved with the offset, as the field `outboxes` of its identity. */
+  readonly description: string;
+  readonly #single: TablePattern | null;
+
+  /** @param single the table of the `outbox` option, which no pattern takes over */
+  constructor(entries: readonly OutboxEntry<Outbox>[], single: TablePattern | null) {
+    this.entries = entries;
+    this.description = JSON.stringify([...new Set(entries.map(({ pattern }) => pattern.text))].sort());
+    this.#single = single;
+  }
+
+  /** The first entry that matches. */
+  entryOf(table: QualifiedTable): OutboxEntry<Outbox> | undefined {
+    if (this.#single?.matches(table) === true) return undefined;
+    return this.entries.find(({ pattern }) => pattern.matches(table));
+  }
+
+  /** The mapping of this table alone, with the prefix that keeps its ids apart from those of other tables. */
+  mappingOf(table: QualifiedTable): Outbox | null {
+    const outbox = this.entryOf(table)?.outbox;
+    return outbox === undefined
+      ? null
+      : { ...outbox, table: formatTableName(table), idPrefix: `${tableLabel(table)}:` };
+  }
+
+  /** The entries that match none of these tables. */
+  unmatched(tables: readonly QualifiedTable[]): readonly TablePattern[] {
+    return this.entries
+      .map(({ pattern }) => pattern)
+      .filter((pattern) => !tables.some((table) => pattern.matches(table)))
+      .filter(({ table }) => table === null || this.#single?.matches(table) !== true);
+  }
+}
+
+/** The names and patterns of `outboxes` with which an offset was saved. */
+export function savedPatterns(identity: SourceIdentity, ignoresCase = false): readonly TablePattern[] {
+  const texts = JSON.parse(identity['outboxes'] ?? '[]') as string[];
+  return texts.map((text) => new TablePattern(text, '', ignoresCase));
+}
+
+/**
+ * A table that has moved between `outbox` and `outboxes` since the offset was saved. Its events would get other ids, so
+ * the inbox and the history would not recognize them.
+ */
+export function movedTable(saved: SourceIdentity, now: SourceIdentity): string | null {
+  const moved = (from: SourceIdentity, to: SourceIdentity): string | null => {
+    const { table = '' } = from;
+    if (table === to['table']) return null;
+    return savedPatterns(to).some((pattern) => pattern.matchesLabel(table)) ? table : null;
+  };
+  return moved(saved, now) ?? moved(now, saved);
+}
+
+/**
+ * Whether `outboxes` has changed since the offset was saved. A position counts the outbox rows of its transaction, so a
+ * saved position inside a transaction may now denote another row.
+ */
+export function isRenumbered(saved: SourceIdentity, now: SourceIdentity): boolean {
+  return saved['outboxes'] !== now['outboxes'];
+}

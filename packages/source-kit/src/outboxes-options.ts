@@ -1,0 +1,80 @@
+import type { KeyMapping } from '@strandline/core';
+import { z } from 'zod';
+import { tableKeyMapping } from './key-mapping.js';
+import type { OutboxTable, OutboxTableOptions } from './outbox-options.js';
+import { tableLabel, tableNameOf } from './table-name.js';
+import { TablePattern } from './table-pattern.js';
+
+/** The mapping of one or more tables in `outboxes`. */
+export interface OutboxesOptions extends Omit<OutboxTableOptions, 'table'> {
+  /** A table, a pattern such as `tenant_*.outbox`, or a list of them. An unquoted `*` matches any characters. */
+  readonly table?: string | readonly string[];
+}
+
+/** The schema of `outboxes`. Its result has one entry for each name or pattern. */
+export function outboxesSchema(outbox: z.ZodType<OutboxTable>): z.ZodType<readonly OutboxTable[]> {
+  return z
+    .unknown()
+    .optional()
+    .transform((given, context) => {
+      if (given === undefined) return [];
+      const isList = Array.isArray(given);
+      const mappings: unknown[] = isList ? given : [given];
+      if (mappings.length === 0)
+        context.addIssue({ code: 'custom', message: 'must name at least one table' });
+      return mappings.flatMap((mapping, index) => {
+        const results = withOneTableEach(mapping).map((one) => outbox.safeParse(one));
+        for (const issue of results.find(({ success }) => !success)?.error?.issues ?? [])
+          context.addIssue({ ...issue, path: isList ? [index, ...issue.path] : issue.path });
+        return results.flatMap(({ data }) => data ?? []);
+      });
+    });
+}
+
+function withOneTableEach(mapping: unknown): unknown[] {
+  if (typeof mapping !== 'object' || mapping === null || !('table' in mapping)) return [mapping];
+  const { table } = mapping;
+  if (!Array.isArray(table) || table.length === 0) return [mapping];
+  return table.map((name: unknown) => ({ ...mapping, table: name }));
+}
+
+interface Outboxes {
+  readonly outbox: OutboxTable | null;
+  readonly outboxes: readonly OutboxTable[];
+}
+
+/** Every mapping of a source. */
+export function mappingsOf({ outbox, outboxes }: Outboxes): readonly OutboxTable[] {
+  return outbox === null ? outboxes : [outbox, ...outboxes];
+}
+
+/** @param fold given if the source normalizes each part of a key */
+export function tableKeyMappings(
+  { outbox, outboxes }: Outboxes,
+  fold?: (part: string) => string,
+): KeyMapping[] {
+  const single = (mapping: OutboxTable, table: string): KeyMapping =>
+    tableKeyMapping({ ...mapping, table }, fold);
+  const several = (mapping: OutboxTable): KeyMapping => {
+    const isQualified = tableNameOf(mapping).schema !== null;
+    const pattern = new TablePattern(isQualified ? mapping.table : `*.${mapping.table}`, '', true);
+    return {
+      ...single(mapping, mapping.table),
+      couldProduce: (event) =>
+        pattern.matchesLabel(event.table) && single(mapping, event.table).couldProduce(event),
+    };
+  };
+  return [
+    ...(outbox === null ? [] : [single(outbox, tableLabel(tableNameOf(outbox)))]),
+    ...outboxes.map(several),
+  ];
+}
+
+/** The key mapping of a source that has several. */
+export function anyKeyMapping(mappings: readonly KeyMapping[]): KeyMapping {
+  return {
+    description: mappings.map(({ description }) => description).join(' and '),
+    isComputed: mappings.some(({ isComputed }) => isComputed),
+    couldProduce: (event) => mappings.some((mapping) => mapping.couldProduce(event)),
+  };
+}

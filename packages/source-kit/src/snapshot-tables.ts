@@ -1,0 +1,34 @@
+import type { Position } from '@strandline/core';
+import type { OutboxTable } from './outbox-options.js';
+import { parseSnapshotPosition, SNAPSHOT_START, snapshotPosition } from './snapshot-position.js';
+
+/** The first value of a snapshot position in a table of `outboxes`. The second is the table, and order values follow. */
+const MARK = '@table';
+
+/** The position of a row of the start snapshot. */
+export function rowPosition({ idPrefix }: OutboxTable, values: readonly string[]): Position {
+  return snapshotPosition(idPrefix === undefined ? values : [MARK, idPrefix.slice(0, -1), ...values]);
+}
+
+/** The inverse of `rowPosition`. Null for the start of the snapshot, and for a position in the log. */
+export function rowValues({ idPrefix }: OutboxTable, position: Position): readonly string[] | null {
+  const row = parseSnapshotPosition(position)?.row ?? null;
+  return idPrefix === undefined ? row : (row?.slice(2) ?? null);
+}
+
+/**
+ * The tables that a start snapshot has not finished, each with the position after which to read it. The table of
+ * `outbox` comes first, and the others follow in the order of their names, which no new or dropped table disturbs.
+ */
+export function unreadTables<Table extends { readonly outbox: OutboxTable }>(
+  tables: readonly Table[],
+  after: Position,
+): (Table & { readonly after: Position })[] {
+  const [mark, label, ...values] = parseSnapshotPosition(after)?.row ?? [];
+  const current = mark === MARK && values.length > 0 ? `${label ?? ''}:` : '';
+  const rank = ({ outbox }: Table): string => outbox.idPrefix ?? '';
+  return tables
+    .filter((table) => rank(table) >= current)
+    .sort((a, b) => (rank(a) < rank(b) ? -1 : 1))
+    .map((table) => ({ ...table, after: rank(table) === current ? after : SNAPSHOT_START }));
+}

@@ -1,0 +1,35 @@
+import type { MysqlConfig } from '../config/config.js';
+import type { Session } from '../connection/session.js';
+import { MatchedTables } from './matched-tables.js';
+import { findTable, type MappedTable, type TableFacts } from './table.js';
+
+/** The tables of a source. At least one member is set. */
+export interface SourceTables {
+  /** The table of the `outbox` option. */
+  readonly table: TableFacts | null;
+  readonly outboxes: MatchedTables | null;
+}
+
+/** What names a source's lock, replica id, offset and start record. */
+export type Anchor = Pick<TableFacts, 'schema' | 'name' | 'label'>;
+
+type Options = Pick<MysqlConfig, 'outbox' | 'outboxes'>;
+
+export async function findSourceTables(sql: Session, { outbox, outboxes }: Options): Promise<SourceTables> {
+  const table = outbox && (await findTable(sql, outbox));
+  return { table, outboxes: outboxes.length === 0 ? null : await MatchedTables.read(sql, outboxes, table) };
+}
+
+/** Every table that existed at the last check of the catalog. */
+export function tablesOf({ table, outboxes }: SourceTables, { outbox }: Options): readonly MappedTable[] {
+  return [...(table === null || outbox === null ? [] : [{ table, outbox }]), ...(outboxes?.present ?? [])];
+}
+
+/** The table of `outbox`, so that adding `outboxes` changes nothing. Otherwise the database, because tenants come and go. */
+export function anchorOf({ table, outboxes }: SourceTables): Anchor {
+  return table ?? databaseAnchor(outboxes?.database ?? '');
+}
+
+export function databaseAnchor(schema: string): Anchor {
+  return { schema, name: '*', label: `${schema}.*` };
+}

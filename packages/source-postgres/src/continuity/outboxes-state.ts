@@ -1,0 +1,90 @@
+import type { SourceIdentity } from '@strandline/core';
+import { listTables, savedPatterns, type OutboxSet } from '@strandline/source-kit';
+import type pg from 'pg';
+import { findMatches, type MatchedTable } from '../catalog/outboxes.js';
+import { OutboxesCoverage } from '../catalog/outboxes-coverage.js';
+import { addTablesStatement, checkPublication, tryToPublish } from '../catalog/publication.js';
+import { postgresError } from '../config/errors.js';
+import { RowMapper } from '../protocol/row-mapper.js';
+import type { SessionRequest } from './session-request.js';
+
+/** The tables of `outboxes`, checked against the publication. */
+export interface OutboxesState {
+  readonly set: OutboxSet;
+  readonly tables: readonly MatchedTable[];
+  readonly coverage: OutboxesCoverage;
+  /** Taken before the tables were read, so that a change in between shows at the next check. */
+  readonly fingerprint: string;
+}
+
+/**
+ * Reads the tables, and adds new ones to the pipeline's own publication if the role may. Throws
+ * `PG_PUBLICATION_MISMATCH` for a table that has been written outside the publication; an empty one is only logged.
+ */
+export async function readOutboxes(
+  sql: pg.Client,
+  set: OutboxSet,
+  request: SessionRequest,
+  version: number,
+): Promise<OutboxesState> {
+  const { config, publication, log } = request;
+  const coverage = new OutboxesCoverage(set, publication, version);
+  const read = async (): Promise<OutboxesState & { missing: MatchedTable[]; written: string[] }> => {
+    const fingerprint = await coverage.fingerprint(sql);
+    const tables = await findMatches(sql, set);
+    const unpublished = await coverage.unpublished(sql);
+    const missing = tables.filter(({ table }) => unpublished.has(table.oid));
+    const written = missing.filter(({ table }) => unpublished.get(table.oid) === 'written');
+    return { set, tables, coverage, fingerprint, missing, written: written.map(({ table }) => table.name) };
+  };
+  let state = await read();
+  const mayAlter = config.create && config.publication === null;
+  if (state.missing.length > 0 && mayAlter && (await tryToPublish(sql, publication, state.missing))) {
+    log.info({ tables: state.missing.map(({ table }) => table.name) }, 'added tables to the publication');
+    state = await read();
+  }
+  const { tables, missing, written } = state;
+  const remedy = `Run as the owner of the publication and the tables: ${addTablesStatement(publication, missing)};`;
+  if (written.length > 0) {
+    throw postgresError(
+      'PG_PUBLICATION_MISMATCH',
+      `The publication ${publication} does not contain ${listTables(written)}, and rows have been inserted there.`,
+      remedy,
+    );
+  }
+  if (missing.length > 0) {
+    log.warn(
+      { tables: missing.map(({ table }) => table.name), remedy },
+      'new outbox tables are not in the publication; the pipeline stops if a row is inserted before they are added',
+    );
+  }
+  const published = tables.filter((table) => !missing.includes(table));
+  await checkPublication(sql, publication, version, published, { ...config, mayBeDropped: true });
+  return state;
+}
+
+/**
+ * Checks the entries that were added to `outboxes` since the offset was saved, so that a typing error is refused. The
+ * tables of the other entries may have been dropped, or be in the middle of a migration.
+ */
+export function checkNewEntries(
+  { set, tables }: Pick<OutboxesState, 'set' | 'tables'>,
+  saved: SourceIdentity,
+  { config, log }: SessionRequest,
+): void {
+  const known = new Set(savedPatterns(saved).map(({ text }) => text));
+  for (const { text, table } of set.unmatched(tables.map(({ qualified }) => qualified))) {
+    if (table !== null && !known.has(text)) {
+      throw postgresError(
+        'PG_TABLE_MISSING',
+        `There is no table ${text} in this database.`,
+        'Create it, or correct its name in outboxes. Names are case-sensitive, and a partition is read through its root table.',
+      );
+    }
+    log.warn({ table: text }, 'no table matches this entry of outboxes');
+  }
+  for (const { table, outbox, qualified } of tables) {
+    const isNew = !known.has(set.entryOf(qualified)?.pattern.text ?? '');
+    if (isNew) new RowMapper(outbox, table.name, table.columns, config.nullKey);
+  }
+}

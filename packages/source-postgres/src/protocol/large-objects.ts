@@ -1,0 +1,134 @@
+import { markUndeliverable, type OutboxEvent } from '@strandline/core';
+import { hasIdPath, keyFields, type OutboxTable, type RowFields } from '@strandline/source-kit';
+import type pg from 'pg';
+import { readLargeObjects } from '../catalog/large-objects.js';
+import { postgresError } from '../config/errors.js';
+import type { Lsn } from '../position/lsn.js';
+import { logPosition } from '../position/position.js';
+import type { ByteReader } from './byte-reader.js';
+import type { PostgresEvent, TransactionContext } from './event.js';
+import type { RelationColumn } from './pgoutput.js';
+import { BYTEA_OID, OID_TYPE, RowMapper, type RowOrigin } from './row-mapper.js';
+
+const NULL_CELL = 0x6e; // n
+
+type Cells = (string | null)[];
+
+/** The rows of streamed events that wait for their large objects. */
+const deferred = new WeakMap<OutboxEvent, { mapper: LargeObjectMapper; cells: Cells; origin: RowOrigin }>();
+
+/**
+ * Maps rows whose payload or headers column holds the oid of a large object, as JPA's @Lob does. The log has only the
+ * number, so the content is queried and then mapped as a bytea value.
+ */
+export class LargeObjectMapper {
+  /** The columns that refer to large objects. */
+  readonly indexes: readonly number[];
+  readonly #mapper: RowMapper;
+
+  constructor(
+    outbox: OutboxTable,
+    table: string,
+    columns: readonly RelationColumn[],
+    nullKey: 'reject' | 'unordered',
+  ) {
+    this.indexes = largeObjectColumns(outbox, columns);
+    const asBytes = columns.map((column, index) =>
+      this.indexes.includes(index) ? { ...column, typeOid: BYTEA_OID } : column,
+    );
+    if (
+      hasIdPath(outbox) &&
+      columns.some(({ name, typeOid }) => name === outbox.id && typeOid === OID_TYPE)
+    ) {
+      throw postgresError(
+        'PG_CONFIG',
+        `The id of ${table} cannot be a path into a large object.`,
+        'Map the id to a column.',
+      );
+    }
+    this.#mapper = new RowMapper(outbox, table, asBytes, nullKey);
+  }
+
+  get fields(): RowFields {
+    return this.#mapper.fields;
+  }
+
+  /** Returns a placeholder, which `withLargeObjects` replaces once the transaction is visible. */
+  fromTuple(tuple: ByteReader, context: TransactionContext, commitLsn: Lsn, ordinal: number): PostgresEvent {
+    const cells = Array.from({ length: tuple.uint16() }, () =>
+      tuple.uint8() === NULL_CELL ? null : tuple.text(tuple.uint32()),
+    );
+    tuple.end();
+    context.hasLargeObjects = true;
+    const origin = { position: logPosition(commitLsn, ordinal), context, ordinal };
+    const placeholder = this.#mapper.fromValues(this.#withoutNumbers(cells), origin);
+    deferred.set(placeholder, { mapper: this, cells, origin });
+    return placeholder;
+  }
+
+  /** Replaces the numbers in rows of a query by the content. `offset` cells precede the table's columns. */
+  load(sql: pg.Client, rows: readonly Cells[], offset = 0): Promise<void> {
+    const indexes = this.indexes.map((index) => index + offset);
+    return loadContents(sql, indexes.length === 0 ? [] : rows.map((cells) => ({ cells, indexes })));
+  }
+
+  /** The event of a loaded row. It is undeliverable if one of its objects does not exist. */
+  fromValues(cells: Readonly<Cells>, origin: RowOrigin): PostgresEvent {
+    const missing = this.indexes.map((index) => cells[index] ?? null).find(isNumber);
+    if (missing === undefined) return this.#mapper.fromValues(cells, origin);
+    const event = this.#mapper.fromValues(this.#withoutNumbers(cells), origin);
+    return markUndeliverable(event, postgresError, {
+      code: 'PG_LARGE_OBJECT',
+      problem: `The row ${event.id} of ${event.table} at ${event.position} refers to the large object ${missing}, which does not exist.`,
+      remedy: `The log does not contain large objects, so unlink them only after delivery. To restore this one, run: select lo_from_bytea(${missing}, <content>);`,
+    });
+  }
+
+  #withoutNumbers(cells: Readonly<Cells>): Cells {
+    return cells.map((cell, index) => (this.indexes.includes(index) && isNumber(cell) ? null : cell));
+  }
+}
+
+/** The indexes of the oid columns whose content is mapped: the payload, the headers, and those that a path leads into. */
+export function largeObjectColumns(outbox: OutboxTable, columns: readonly RelationColumn[]): number[] {
+  const paths = [...keyFields(outbox), { column: outbox.type, ...outbox.selectors?.type }].filter(
+    ({ path }) => path !== undefined,
+  );
+  const contents = [outbox.payload, outbox.headers, ...paths.map(({ column }) => column)];
+  return columns.flatMap(({ name, typeOid }, index) =>
+    contents.includes(name) && typeOid === OID_TYPE ? [index] : [],
+  );
+}
+
+/** Replaces the placeholders among streamed events. */
+export async function withLargeObjects(
+  sql: pg.Client,
+  events: readonly OutboxEvent[],
+): Promise<OutboxEvent[]> {
+  const rows = events.flatMap((event) => deferred.get(event) ?? []);
+  await loadContents(
+    sql,
+    rows.map(({ cells, mapper }) => ({ cells, indexes: mapper.indexes })),
+  );
+  return events.map((event) => {
+    const row = deferred.get(event);
+    deferred.delete(event);
+    return row === undefined ? event : row.mapper.fromValues(row.cells, row.origin);
+  });
+}
+
+/** The number of an object that does not exist stays in its cell. */
+async function loadContents(
+  sql: pg.Client,
+  rows: readonly { readonly cells: Cells; readonly indexes: readonly number[] }[],
+): Promise<void> {
+  const oids = rows.flatMap(({ cells, indexes }) => indexes.flatMap((index) => cells[index] ?? []));
+  if (oids.length === 0) return;
+  const contents = await readLargeObjects(sql, oids);
+  for (const { cells, indexes } of rows)
+    for (const index of indexes) cells[index] = contents.get(cells[index] ?? '') ?? cells[index] ?? null;
+}
+
+function isNumber(cell: string | null): cell is string {
+  return cell !== null && !cell.startsWith('\\x');
+}

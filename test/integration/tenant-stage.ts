@@ -1,0 +1,173 @@
+import type { Finding, Offset, OutboxEvent, Source } from '@strandline/core';
+import { TestLog, testDatabase, testMysqlDatabase, waitUntil, type DatabaseKind } from '@strandline/test-kit';
+import {
+  deadLetters,
+  definePipeline,
+  memoryOffsets,
+  mysql,
+  postgres,
+  type Pipeline,
+  type PipelineOptions,
+  type PostgresOptions,
+} from 'strandline';
+
+export const MAPPING = { id: 'id', key: 'k', payload: 'payload' } as const;
+
+interface SourceOptions extends Pick<PostgresOptions, 'url' | 'outbox' | 'start' | 'visibility'> {
+  /** By default the pattern of all tenants. */
+  readonly outboxes?: NonNullable<PostgresOptions['outboxes']> | null;
+}
+
+type Database = AsyncDisposable & { readonly url: string; readonly name: string };
+
+/** A database with a schema for each tenant (on MySQL, a database), and the events that its pipelines have handled. */
+export class TenantStage implements AsyncDisposable {
+  readonly log = new TestLog();
+  readonly storage = new Map<string, Offset>();
+  readonly handled: OutboxEvent[] = [];
+  readonly #pipelines: Pipeline[] = [];
+  readonly #tenants = new Set<string>();
+  #failure: unknown = null;
+
+  private constructor(
+    readonly kind: DatabaseKind,
+    readonly database: Database,
+    /** Runs statements on one connection. */
+    readonly sql: (...statements: string[]) => Promise<Record<string, unknown>[]>,
+  ) {}
+
+  static async create(kind: DatabaseKind): Promise<TenantStage> {
+    if (kind === 'postgres') {
+      const database = await testDatabase();
+      return new TenantStage(kind, database, async (...statements) => {
+        const client = await database.pool.connect();
+        try {
+          let rows: Record<string, unknown>[] = [];
+          for (const statement of statements)
+            ({ rows } = await client.query<Record<string, unknown>>(statement));
+          return rows;
+        } finally {
+          client.release();
+        }
+      });
+    }
+    const database = await testMysqlDatabase(kind);
+    return new TenantStage(kind, database, async (...statements) => {
+      const connection = await database.pool.getConnection();
+      try {
+        let rows: unknown = [];
+        for (const statement of statements) [rows] = await connection.query(statement);
+        return rows as Record<string, unknown>[];
+      } finally {
+        connection.release();
+      }
+    });
+  }
+
+  /** Matches the outbox of every tenant. */
+  get pattern(): string {
+    return this.table('*');
+  }
+
+  table(tenant: string): string {
+    return `${this.database.name}_${tenant}.outbox`;
+  }
+
+  /** The event ids that were handled, as `tenant:id`. */
+  get ids(): string[] {
+    return this.handled.map(({ id }) => id.replace(`${this.database.name}_`, '').replace('.outbox', ''));
+  }
+
+  async addTenants(...tenants: string[]): Promise<void> {
+    for (const tenant of tenants) {
+      this.#tenants.add(tenant);
+      await this.sql(
+        `create schema ${this.database.name}_${tenant}`,
+        `create table ${this.table(tenant)} (id bigint primary key, k varchar(40) not null, payload json)`,
+      );
+    }
+  }
+
+  async dropTenant(tenant: string): Promise<void> {
+    this.#tenants.delete(tenant);
+    await this.sql(
+      `drop schema ${this.database.name}_${tenant}${this.kind === 'postgres' ? ' cascade' : ''}`,
+    );
+  }
+
+  /** Inserts rows, given as `tenant:id`, in one transaction. They share a key, so they are handled in stream order. */
+  async insert(...rows: string[]): Promise<void> {
+    const inserts = rows.map((row) => {
+      const [tenant = '', id = ''] = row.split(':');
+      return `insert into ${this.table(tenant)} values (${id}, 'key', '{"row": "${row}"}')`;
+    });
+    await this.sql('begin', ...inserts, 'commit');
+  }
+
+  define(source: SourceOptions = {}, options: Partial<PipelineOptions> = {}): Pipeline {
+    const pipeline = definePipeline({
+      name: this.database.name,
+      source: this.#source(source),
+      offsets: memoryOffsets({ storage: this.storage }),
+      commitInterval: 10,
+      log: this.log,
+      handle: (event: OutboxEvent) => void this.handled.push(event),
+      ...options,
+    });
+    this.#failure = null;
+    pipeline.finished.catch((error: unknown) => {
+      if (pipeline === this.#pipelines.at(-1)) this.#failure = error;
+    });
+    this.#pipelines.push(pipeline);
+    return pipeline;
+  }
+
+  async start(source?: SourceOptions, options?: Partial<PipelineOptions>): Promise<Pipeline> {
+    const pipeline = this.define(source, options);
+    await pipeline.start();
+    return pipeline;
+  }
+
+  /** The findings of `strandline doctor` about the source. */
+  async diagnose(source: SourceOptions = {}): Promise<readonly Finding[]> {
+    const pipeline = this.database.name;
+    const request = { pipeline, offset: this.storage.get(pipeline) ?? null, lag: null, log: this.log };
+    return (
+      (await this.#source(source).diagnose?.({ ...request, signal: new AbortController().signal })) ?? []
+    );
+  }
+
+  /** Pipeline options for a history in the stage's database. */
+  withHistory(): Partial<PipelineOptions> {
+    const { url } = this.database;
+    const store = deadLetters(this.kind === 'postgres' ? { postgres: { url } } : { mysql: { url } });
+    return { deadLetters: store, history: {}, onReplayStart: () => undefined };
+  }
+
+  /** Rejects at once if the latest pipeline fails. */
+  async until(what: string, isDone: () => boolean): Promise<void> {
+    await waitUntil(
+      what,
+      () => {
+        if (this.#failure instanceof Error) throw this.#failure;
+        return isDone();
+      },
+      { deadlineMs: 60_000 },
+    );
+  }
+
+  untilHandled(id: string): Promise<void> {
+    return this.until(`${id} is handled`, () => this.ids.includes(id));
+  }
+
+  #source({ outboxes = { table: this.pattern, ...MAPPING }, ...rest }: SourceOptions): Source {
+    const given = { url: this.database.url, start: 'now', ...rest, ...(outboxes && { outboxes }) } as const;
+    return this.kind === 'postgres' ? postgres(given) : mysql(given);
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await Promise.all(this.#pipelines.map((pipeline) => pipeline.stop()));
+    for (const tenant of this.#tenants) await this.dropTenant(tenant);
+    await this.database[Symbol.asyncDispose]();
+  }
+}
