@@ -59,6 +59,13 @@ export const GOALS = {
     rule: '>=',
     bound: { mysql: 0.85 },
   },
+  manyTables: {
+    benchmark: 'tables',
+    what: '500 tables, of the rate with one',
+    unit: 'ratio',
+    rule: '>=',
+    bound: everywhere(0.8),
+  },
   manyKeys: {
     benchmark: 'keys',
     what: '1,000,000 keys, of the rate with 5,000',

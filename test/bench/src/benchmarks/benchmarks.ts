@@ -17,6 +17,7 @@ import { recovery } from './recovery.js';
 import { relayKafka } from './relay-kafka.js';
 import { releaseKeys } from './release-keys.js';
 import { release } from './release.js';
+import { tables } from './tables.js';
 import { threads } from './threads.js';
 import { verify } from './verify.js';
 
@@ -31,6 +32,11 @@ export const BENCHMARKS = {
     about: 'a backlog of 1, 100, 5,000 and 1,000,000 keys, and of unequal ones',
     minutes: 2,
     run: draining('keys', KEYS),
+  },
+  tables: {
+    about: 'a backlog in 500 tables, beside the same rows in one',
+    minutes: 2,
+    run: tables,
   },
   handlers: {
     about: 'a backlog whose handlers take 1 and 10 ms, beside the waits alone',
