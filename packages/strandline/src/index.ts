@@ -138,6 +138,7 @@ export type {
   OutboxKey,
   OutboxPreset,
   OutboxRow,
+  OutboxesOptions,
   OutboxTableOptions,
 } from '@strandline/source-kit';
 export { mysql, MysqlSourceError, type MysqlOptions } from '@strandline/source-mysql';

@@ -115,7 +115,7 @@ export class LogFollower {
     const { log, continuity } = this.#connected ?? (await this.#connect());
     log.resume();
     this.#sql = await live.connector.connect();
-    const gate = new VisibilityGate(this.#sql, continuity.facts, live.table, this.#pending);
+    const gate = new VisibilityGate(this.#sql, continuity.facts, live, this.#pending);
     const watch = new ContinuityWatch(live, this.#sql, continuity, this.#position);
     this.#watch = watch;
     const isVisible = live.config.visibility === 'committed' ? gate.isVisible : always;
