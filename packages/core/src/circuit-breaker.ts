@@ -122,7 +122,8 @@ export class CircuitBreaker {
     if (this.#openedAt !== null || call <= this.#lastBeforeClosing) return true;
     if (this.#threshold === Infinity) return false;
     if (this.#successesToRestore > 0) this.#successesToRestore = LATE_RECOVERY;
-    if (head.isPoison || head.firstCall < this.#lastSuccess) return false;
+    // The numbers are equal when other events of the same batch have succeeded.
+    if (head.isPoison || head.firstCall <= this.#lastSuccess) return false;
     if (this.#failing.size === 0) [this.#failures, this.#firstOfOutage] = [0, head.firstCall];
     this.#failures += 1;
     this.#firstOfOutage = Math.min(this.#firstOfOutage, head.firstCall);

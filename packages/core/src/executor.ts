@@ -1,9 +1,12 @@
+import type { BatchLimits } from './batch-selection.js';
+import { CallSlots, type SharedPermits } from './call-slots.js';
+import { CrossKeyBatches } from './cross-key-batches.js';
 import { invariant } from './errors.js';
 import type { OutboxEvent } from './event.js';
 import { FailedHeads } from './failed-heads.js';
 import { HeldKeys, Holds } from './holds.js';
 import { ParkedStrands } from './parked-strands.js';
-import type { Permits, PermitWaiter } from './permits.js';
+import type { PermitWaiter } from './permits.js';
 import type { Position } from './position.js';
 import type { Probe } from './probe-choice.js';
 import { Progress } from './progress.js';
@@ -14,12 +17,13 @@ import type { Strand } from './strand.js';
 export interface ExecutorOptions {
   /** The initial watermark. */
   readonly start: Position;
-  /** How many strands may run at once. */
+  /** How many handler calls may run at once. */
   readonly concurrency: number;
-  /** A concurrency limit shared with other executors, and the waiter to wake when a permit is free. */
-  readonly shared?: { readonly permits: Permits; readonly waiter: PermitWaiter } | undefined;
-  /** The most consecutive events of one key in one handler call. */
+  readonly shared?: SharedPermits | undefined;
+  /** The most events in one handler call. */
   readonly batch: number;
+  /** Given if a batch may hold several keys. Calls are then taken from `batches`. */
+  readonly acrossKeys?: BatchLimits | undefined;
   readonly retry: RetryPolicy;
   /** The other name under which a key can be held. */
   readonly abbreviate?: (key: string) => string;
@@ -49,7 +53,7 @@ export interface ExecutorCounts extends StrandCounts {
 
 /**
  * Decides which strand runs next. It has no clock, promise or I/O: the caller runs what `take` returns and reports the
- * outcome. Everything off that path belongs to one of its five parts.
+ * outcome. Everything off that path belongs to one of its parts.
  *
  * Invariants:
  * - an event is on exactly one strand, live or parked, until it is settled, and is settled once;
@@ -62,18 +66,15 @@ export class Executor {
   readonly holds: Holds;
   readonly failures: FailedHeads;
   readonly parked: ParkedStrands;
+  readonly slots: CallSlots;
+  readonly batches: CrossKeyBatches | null;
   readonly #options: ExecutorOptions;
-  readonly #shared: ExecutorOptions['shared'];
-  #concurrency: number;
   #batch: number;
-  #lent = 0;
 
   constructor(options: ExecutorOptions) {
     invariant(options.concurrency >= 1, 'an executor without concurrency would never run anything');
-    invariant(options.batch >= 1, 'a turn without events would never settle its head');
+    invariant(options.batch >= 1, 'a call without events would never settle its head');
     this.#options = options;
-    this.#shared = options.shared;
-    this.#concurrency = options.concurrency;
     this.#batch = options.batch;
     const heldKeys = new HeldKeys(options.abbreviate);
     this.progress = new Progress(options.start);
@@ -81,6 +82,9 @@ export class Executor {
     this.holds = new Holds(this.strands, heldKeys);
     this.failures = new FailedHeads(this.strands);
     this.parked = new ParkedStrands(this.strands, this.progress);
+    this.slots = new CallSlots(options.concurrency, options.shared);
+    const { acrossKeys, batch, random } = options;
+    this.batches = acrossKeys === undefined ? null : new CrossKeyBatches(this, batch, acrossKeys, random);
   }
 
   /** Appends the next event of the log to its key's strand. */
@@ -92,8 +96,7 @@ export class Executor {
 
   /** Whether a strand is ready and this executor's own limits let it run. */
   get canTake(): boolean {
-    const { strands } = this;
-    return strands.running + this.#lent < this.#concurrency && !this.holds.paused && strands.hasReady;
+    return this.slots.hasFree && !this.holds.paused && this.strands.hasReady;
   }
 
   /**
@@ -105,10 +108,10 @@ export class Executor {
     const { strands } = this;
     if (!this.canTake) return null;
     // Checked last, because a refusal joins the queue for a permit.
-    if (this.#shared?.permits.acquire(this.#shared.waiter) === false) return null;
+    if (!this.slots.acquire()) return null;
     const strand = probe === null ? strands.startNext() : strands.startProbe(probe, this.#options.random());
     // A retry has the same events, whatever has queued behind them since.
-    if (strand.attempt === 0) strand.inFlight = strand.alone ? 1 : Math.min(this.#batch, strand.length);
+    if (strand.attempt === 0) strand.inFlight = strand.alone ? 1 : Math.min(this.#batch, strand.batchable);
     strand.attempt += 1;
     return strand;
   }
@@ -151,8 +154,7 @@ export class Executor {
   /** Requeues a running strand without spending an attempt. */
   putBack(strand: Strand): void {
     this.#endCall(strand);
-    strand.attempt -= 1;
-    this.strands.requeue(strand);
+    this.strands.putBack(strand);
   }
 
   /** Like `putBack`, but the strand waits in backoff until `dueAt`. */
@@ -169,8 +171,7 @@ export class Executor {
    * when as many calls are stuck as may run.
    */
   markStuck(strand: Strand): boolean {
-    if (strand.state !== 'running' || this.strands.stuck >= this.#concurrency) return false;
-    if (this.#shared?.permits.markStuck() === false) return false;
+    if (strand.state !== 'running' || !this.slots.markStuck()) return false;
     this.strands.move(strand, 'stuck');
     return true;
   }
@@ -181,21 +182,18 @@ export class Executor {
    * @param waiter woken when a shared permit is free
    */
   lend(waiter: PermitWaiter): boolean {
-    if (this.strands.running + this.#lent >= this.#concurrency) return false;
-    if (this.#shared?.permits.acquire(waiter) === false) return false;
-    this.#lent += 1;
-    return true;
+    return this.slots.lend(waiter);
   }
 
   reclaim(): void {
-    this.#lent -= 1;
-    this.#shared?.permits.release();
+    this.slots.reclaim();
   }
 
   /** Changes the concurrency and batch size of later calls. */
   limit(concurrency: number, batch: number): void {
-    this.#concurrency = concurrency;
+    this.slots.limit = concurrency;
     this.#batch = batch;
+    if (this.batches !== null) this.batches.max = batch;
   }
 
   counts(): ExecutorCounts {
@@ -208,7 +206,7 @@ export class Executor {
       state === 'running' || state === 'stuck',
       () => `the strand of key ${JSON.stringify(key)} is not running`,
     );
-    if (state === 'stuck') this.#shared?.permits.endStuck();
-    else this.#shared?.permits.release();
+    // Across keys, the slot belongs to the batch.
+    if (this.batches === null) this.slots.release(state === 'stuck');
   }
 }

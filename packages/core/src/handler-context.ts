@@ -4,7 +4,7 @@ import type { Duration } from './units.js';
 
 /** One run of a replay, from its start through any interruptions to its end. */
 export interface ReplayRun {
-  /** The same when the replay resumes, and another one when it is started again. */
+  /** Stays the same when the replay resumes, and changes when it is restarted. */
   readonly id: string;
   /**
    * The pipeline whose effects this run rebuilds, by calling its handler after `onReplayStart`; otherwise null. That
@@ -13,41 +13,55 @@ export interface ReplayRun {
   readonly rebuilds: string | null;
 }
 
-/** What a handler gets beside its event. */
+/** The second argument of a handler. */
 export interface HandlerContext {
-  /** The pipeline's name; in a replay the replay's, so that an inbox keeps records of its own for it. */
+  /** The pipeline's name. In a replay it is the replay's name, so that an inbox keeps separate records for it. */
   readonly pipeline: string;
-  /** True in a replay: the event was handled before, or is by the live pipeline. False otherwise. */
+  /** True in a replay: the live pipeline has handled the event, or will. */
   readonly replay: boolean;
   /** Null outside a replay, and in one that an older release began. */
   readonly replayRun?: ReplayRun | null;
   /**
-   * Aborts when the handler should give up: the pipeline no longer owns the log, or it stops and the time to
-   * drain is over. The event counts as not handled unless the handler succeeds all the same.
+   * Aborts when the handler should give up: `handlerTimeout` has passed, ownership is lost, or `drainTimeout` has passed
+   * during shutdown. The event is settled only if the handler still succeeds.
    */
   readonly signal: AbortSignal;
-  /** 1 at the first call for this event, 2 at the first retry, and so on. Starts anew after a restart. */
+  /** 1 for the first call, 2 for the first retry, and so on; in a batch, the highest of its keys. A restart resets it. */
   readonly attempt: number;
-  /** A logger that carries key, position and attempt. */
+  /** A logger that carries key, position and attempt. For a batch of several keys it carries only the attempt. */
   readonly log: Logger;
   /**
-   * Names the event towards an outside service that does a thing once per key: the same for every attempt and every
-   * redelivery, replays included, another one for every other event and pipeline. Up to 200 of the characters that a
-   * header takes, such as `mails/public.outbox/42`. A batch has none, since its events may come in other batches the
-   * next time: this throws there, and `idempotencyKeyOf` names its events one by one.
+   * Identifies the event to a service that deduplicates requests, such as `mails/public.outbox/42`. It is the same for
+   * every attempt, redelivery and replay, and differs between events and between pipelines. It has at most 200 characters
+   * and is safe in an HTTP header. Reading it in a batch throws `PIPELINE_BATCH`, because a batch may be composed
+   * differently the next time: use `idempotencyKeyOf`.
    */
   readonly idempotencyKey: string;
   idempotencyKeyOf(event: OutboxEvent): string;
   /**
-   * What committed before this time is settled and saved: the log does not deliver it again. ISO 8601 UTC, by the
-   * clock of the outbox's server; null while it isn't known.
+   * Events committed before this time are settled and saved, and the log will not deliver them again. ISO 8601 UTC, by
+   * the source database's clock; null while unknown.
    */
   readonly settledBefore: string | null;
   /**
-   * Should this attempt fail, the next one comes no sooner than that, in milliseconds from the failure: what an
-   * outside service asked for (`Retry-After`). The attempt counts, unless `rateLimited` is given.
+   * If this attempt fails, delays the next one by at least `delay`, as a `Retry-After` header asks. The
+   * attempt counts, unless `rateLimited` is given.
    */
   retryAfter(delay: Duration, options?: RetryAfterOptions): void;
+}
+
+/** The second argument of a batch handler. */
+export interface BatchContext extends HandlerContext {
+  /** True with `batch: { across: 'keys' }`: the batch may hold events of several keys. */
+  readonly acrossKeys: boolean;
+  /**
+   * Reports that one event has failed, as if a handler of single events had thrown `error`. The later events of its key
+   * are delivered again, so do not apply them. If the handler then returns, all other events are settled. If it throws,
+   * none is, and the others are delivered again without spending an attempt.
+   *
+   * @throws PipelineError `PIPELINE_BATCH` if the event is not in this batch
+   */
+  fail(event: OutboxEvent, error: unknown): void;
 }
 
 export interface RetryAfterOptions {

@@ -1,6 +1,7 @@
+import { invariant } from './errors.js';
 import type { Strand } from './strand.js';
 
-/** Strands that may run, served first come first served: a hot key gets one turn at a time. */
+/** Strands that may run, served first come first served: a hot key gets one call at a time. */
 export class ReadyQueue {
   #first: Strand | null = null;
   #last: Strand | null = null;
@@ -8,6 +9,10 @@ export class ReadyQueue {
 
   get size(): number {
     return this.#size;
+  }
+
+  get first(): Strand | null {
+    return this.#first;
   }
 
   push(strand: Strand): void {
@@ -25,6 +30,25 @@ export class ReadyQueue {
     strand.nextReady = null;
     this.#size -= 1;
     return strand;
+  }
+
+  /** Takes out the strands of a batch, which are given in queue order. It scans no further than the last of them. */
+  remove(parts: readonly { readonly strand: Strand }[]): void {
+    let before: Strand | null = null;
+    let current = this.#first;
+    for (const { strand } of parts) {
+      while (current !== strand) {
+        invariant(current !== null, 'a strand of a batch is not in the ready queue');
+        before = current;
+        current = current.nextReady;
+      }
+      current = strand.nextReady;
+      strand.nextReady = null;
+      if (before === null) this.#first = current;
+      else before.nextReady = current;
+      if (current === null) this.#last = before;
+    }
+    this.#size -= parts.length;
   }
 
   /** In queue order. */

@@ -9,8 +9,9 @@ import { Strand, type Entry, type StrandState } from './strand.js';
 export interface StrandCounts {
   /** Keys that have live events. */
   readonly strands: number;
+  /** Keys in a handler call. */
   readonly running: number;
-  /** Timed-out calls, which no longer count against the concurrency. */
+  /** Keys in a timed-out call, which no longer counts against the concurrency. */
   readonly stuck: number;
   readonly backoff: number;
   /** Out of retries, with the failure policy still being applied. */
@@ -101,6 +102,19 @@ export class StrandTable {
     return strand;
   }
 
+  /** The front of the ready queue, from which `nextReady` leads to the others. There must be one. */
+  get firstReady(): Strand {
+    const strand = this.#ready.first;
+    invariant(strand !== null, 'no strand is ready');
+    return strand;
+  }
+
+  /** Makes the ready strands of a batch running. They are given in queue order. */
+  startAll(parts: readonly { readonly strand: Strand }[]): void {
+    this.#ready.remove(parts);
+    for (const { strand } of parts) this.#enter(strand, 'running');
+  }
+
   /** Makes the ready strand running that suits a probe of the circuit breaker. */
   startProbe(probe: Probe, random: number): Strand {
     const strand = chooseProbe(this.#ready.toArray(), probe, random);
@@ -120,6 +134,19 @@ export class StrandTable {
       this.#count(strand, -1);
       this.#byKey.delete(strand);
     }
+  }
+
+  /** Settles the first events of a running strand, which keeps running for the next one. */
+  settleFirst(strand: Strand, count: number): void {
+    for (let i = 0; i < count; i += 1) this.#progress.settle(strand.shift());
+    strand.inFlight = 1;
+    if (count > 0) strand.attempt = 1;
+  }
+
+  /** Requeues a running strand without counting its call as an attempt. */
+  putBack(strand: Strand): void {
+    strand.attempt -= 1;
+    this.requeue(strand);
   }
 
   /** Makes a strand ready, or held if its key is. */

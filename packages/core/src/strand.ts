@@ -45,7 +45,7 @@ export type StrandState = 'ready' | 'running' | 'stuck' | 'backoff' | 'exhausted
 const SUCCESSORS: Readonly<Record<StrandState, readonly StrandState[]>> = {
   ready: ['running', 'held', 'exhausted'],
   running: ['ready', 'stuck', 'backoff', 'exhausted', 'held'],
-  stuck: ['ready', 'backoff', 'exhausted', 'held'],
+  stuck: ['running', 'ready', 'backoff', 'exhausted', 'held'],
   backoff: ['ready', 'held', 'exhausted'],
   exhausted: ['ready', 'halted', 'held'],
   halted: ['ready', 'held', 'exhausted'],
@@ -70,8 +70,9 @@ export class Strand {
   attempt = 0;
   /** Events settled since the strand was created. */
   settled = 0;
-  /** How many of its oldest events are handled one by one: those of a batch that failed. */
+  /** The events from index `#aloneFrom` up to `#alone` are handled one by one, because they may have failed a batch. */
   #alone = 0;
+  #aloneFrom = 0;
   /** What is known of the present head's failures. Few heads fail: the others carry no room for it. */
   #failures: HeadFailures | null = null;
   /** The end of a backoff for a head that was deferred and has not failed. */
@@ -135,12 +136,23 @@ export class Strand {
 
   /** The head is handled by itself. */
   get alone(): boolean {
-    return this.#alone > 0;
+    return this.#alone > 0 && this.#aloneFrom === 0;
+  }
+
+  /** How many events, from the head on, come before the first that must be handled by itself. */
+  get batchable(): number {
+    return this.#alone > 0 ? Math.min(this.#aloneFrom, this.#length) : this.#length;
+  }
+
+  /** The events from index `from` up to, but not including, `to` will be handled one by one. */
+  isolate(from: number, to: number): void {
+    this.#alone = this.alone ? Math.max(this.#alone, to) : to;
+    this.#aloneFrom = from;
   }
 
   /** What is in flight is handled one by one, from the head on, as if nothing of it had been tried. */
   narrow(): void {
-    this.#alone = this.inFlight;
+    this.isolate(0, this.inFlight);
     this.inFlight = 0;
     this.#startAfresh();
   }
@@ -167,6 +179,7 @@ export class Strand {
     this.#length -= 1;
     this.settled += 1;
     if (this.#alone > 0) this.#alone -= 1;
+    if (this.#aloneFrom > 0) this.#aloneFrom -= 1;
     this.#startAfresh();
     return entry;
   }
@@ -215,9 +228,8 @@ export class Strand {
     return this.events(this.inFlight);
   }
 
-  /** The oldest so many events, or all. */
-  events(count = this.#length): OutboxEvent[] {
-    const events: OutboxEvent[] = [];
+  /** Appends the oldest `count` events to `events`, and returns that. */
+  events(count = this.#length, events: OutboxEvent[] = []): OutboxEvent[] {
     let entry = this.#head;
     for (let i = 0; i < count; i += 1) {
       invariant(entry !== null, 'more events in flight than the strand has');

@@ -1,5 +1,6 @@
 import type { CommitResult, HandlerContext, OutboxEvent } from '@strandline/core';
 import { describe, expect, it } from 'vitest';
+import { BatchCallContext } from '../src/engine/batch-context.js';
 import { handlerScope, TurnContext } from '../src/engine/handler-context.js';
 import { Session } from '../src/session/session.js';
 import { event, FakeStore, gate, keptLog, offsetAt, pipelineConfig, until } from './fixtures.js';
@@ -10,7 +11,8 @@ function contextOf(
   { name = 'shop', batch = false, attempt = 1 } = {},
 ): TurnContext {
   const term = handlerScope({ name, batch: batch ? { max: 10 } : undefined }, keptLog().log);
-  return new TurnContext({ ...event('k', 1), ...of }, attempt, term);
+  const head = { ...event('k', 1), ...of };
+  return batch ? new BatchCallContext(head, [head], attempt, term) : new TurnContext(head, attempt, term);
 }
 
 describe('an abort', () => {

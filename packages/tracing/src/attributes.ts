@@ -2,7 +2,7 @@ import type { Attributes } from '@opentelemetry/api';
 import type { Turn } from '@strandline/pipeline';
 
 /** What a span says of its turn: the conventions for messaging, and what has no name there below `strandline.`. */
-export function attributesOf({ pipeline, replay, kind, event, batch }: Turn): Attributes {
+export function attributesOf({ pipeline, replay, kind, event, batch, acrossKeys }: Turn): Attributes {
   return {
     'messaging.system': 'strandline',
     'messaging.operation.name': 'process',
@@ -16,7 +16,7 @@ export function attributesOf({ pipeline, replay, kind, event, batch }: Turn): At
     'strandline.position': event.position,
     'strandline.turn.kind': kind,
     ...(replay === null ? {} : { 'strandline.replay': replay }),
-    ...(event.type === null ? {} : { 'strandline.event.type': event.type }),
+    ...(event.type === null || acrossKeys ? {} : { 'strandline.event.type': event.type }),
   };
 }
 

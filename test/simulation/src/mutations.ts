@@ -113,7 +113,7 @@ export const mutations: readonly Mutation[] = [
   {
     name: 'poison keys open the breaker again after a success',
     file: 'core/circuit-breaker.js',
-    line: 'if (head.isPoison || head.firstCall < this.#lastSuccess)',
+    line: 'if (head.isPoison || head.firstCall <= this.#lastSuccess)',
     becomes: 'if (head.isPoison)',
   },
   {
@@ -131,7 +131,7 @@ export const mutations: readonly Mutation[] = [
   },
   {
     name: 'a deferred key is never woken',
-    file: 'pipeline/engine/dispatcher.js',
+    file: 'pipeline/engine/outcomes.js',
     line: 'this.#wakeNoLaterThan(dueAt);',
     becomes: '',
   },

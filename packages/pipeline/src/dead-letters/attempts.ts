@@ -4,7 +4,7 @@ import type { TurnContext } from '../engine/handler-context.js';
 import type { SessionContext } from '../engine/session-context.js';
 import { errorFields } from '../support/error-fields.js';
 import { letterError } from './failure.js';
-import type { LetterCaller, Letters } from './letter-caller.js';
+import type { FailedCall, LetterCaller, Letters } from './letter-caller.js';
 import type { Round } from './retry-rounds.js';
 import type { Schedule } from './schedule.js';
 
@@ -17,8 +17,8 @@ export interface Exhausted {
   readonly failure: Failure;
 }
 
-/** `backoff`: the round must be resumed at its `dueAt`. */
-export type RoundOutcome = 'handled' | 'stopped' | 'backoff' | Exhausted;
+/** `backoff`: the round must be resumed at its `dueAt`. A `FailedCall` ends the round of a batch at the dead letter that it names. */
+export type RoundOutcome = 'handled' | 'stopped' | 'backoff' | Exhausted | Required<FailedCall>;
 
 interface AttemptsParts {
   readonly caller: LetterCaller;
@@ -36,18 +36,27 @@ export class Attempts {
     this.#parts = parts;
   }
 
-  /** @param isCrowded whether other released keys wait, so that even a short backoff should make way */
-  async run(letters: Letters, round: Round, isCrowded: () => boolean): Promise<RoundOutcome> {
+  /**
+   * @param isCrowded whether other released keys wait, so that even a short backoff should make way
+   * @param firstCall given if the round's first call was already made, as part of a batch
+   */
+  async run(
+    letters: Letters,
+    round: Round,
+    isCrowded: () => boolean,
+    firstCall?: FailedCall,
+  ): Promise<RoundOutcome> {
     const { caller, stopping } = this.#parts;
     const { config, gate } = this.#context;
     // The gate counts the attempts of an event object, and a resumed round has read its event again.
     const spentBefore = config.countsEveryCall ? 0 : round.spent;
     if (round.spent > 0) gate.failedBefore(letters[0].event);
-    for (;;) {
-      const outcome = await caller.call(letters, round.calls + 1);
+    for (let made = firstCall; ; made = undefined) {
+      const outcome = made ?? (await caller.call(letters, round.calls + 1));
       if (typeof outcome === 'string') return outcome;
-      const { threw, ctx } = outcome;
-      const delay = this.#deferred(threw, ctx) ?? this.#failed(letters, round, spentBefore, threw, ctx);
+      const { error, ctx, index } = outcome;
+      if (index !== undefined && made === undefined) return { error, ctx, index };
+      const delay = this.#deferred(error, ctx) ?? this.#failed(letters, round, spentBefore, error, ctx);
       // The outcome may have changed what the gate allows.
       this.#context.advance();
       if (typeof delay !== 'number') return delay;
@@ -80,7 +89,7 @@ export class Attempts {
     const isRepeated = round.calls === 0 && failure.error.message === round.failure?.error.message;
     // Any other failure may be an outage, and must be able to open the circuit breaker.
     if (isRepeated && this.#parts.schedule.isPoison(event.key)) gate.failedBefore(event);
-    const { retryable, attempts, excused } = gate.failed(event, ctx, error);
+    const { retryable, attempts, excused } = gate.failed(event, ctx, error, round.calls + 1);
     round.calls += 1;
     round.spent = spentBefore + attempts;
     round.failure = failure;
@@ -98,7 +107,7 @@ export class Attempts {
     const fields = {
       key: event.key,
       position: event.position,
-      attempt: ctx.attempt,
+      attempt: round.calls,
       err: errorFields(error),
     };
     log[excused ? 'debug' : 'warn'](fields, 'handler failed: trying again');

@@ -82,7 +82,8 @@ export class Isolation {
       this.#lookAhead.cancel();
       return;
     }
-    const isSaturated = strands.hasReady || strands.running + this.#parts.permits.taken >= config.concurrency;
+    const isSaturated =
+      strands.hasReady || executor.slots.running + this.#parts.permits.taken >= config.concurrency;
     const slow = this.#slowKeys
       .check(isSaturated && !isOutage)
       .filter(({ strand }) => !this.#parts.catchUp.isAhead(strand.key));

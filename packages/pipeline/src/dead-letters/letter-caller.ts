@@ -1,4 +1,5 @@
-import { withoutEventText, type DeadLetter, type OutboxEvent } from '@strandline/core';
+import { invariant, withoutEventText, type DeadLetter, type OutboxEvent } from '@strandline/core';
+import { BatchCallContext } from '../engine/batch-context.js';
 import { reportTimeoutEnd, timeOut } from '../engine/failures.js';
 import { TurnContext } from '../engine/handler-context.js';
 import { NOT_CALLED, type AnyHandler } from '../engine/handlers.js';
@@ -11,8 +12,16 @@ import type { CrashDetector } from './crash-detector.js';
 /** Consecutive dead letters of one key, for one handler call. */
 export type Letters = readonly [DeadLetter, ...DeadLetter[]];
 
-/** `stopped`: the session is ending, or the key is held. The caller reports a call that `threw` to the gate. */
-export type CallOutcome = 'handled' | 'stopped' | { readonly threw: unknown; readonly ctx: TurnContext };
+/** The caller reports it to the gate. */
+export interface FailedCall {
+  readonly error: unknown;
+  readonly ctx: TurnContext;
+  /** Set if the handler has reported which dead letter of a batch failed: its index. Those before it were handled. */
+  readonly index?: number;
+}
+
+/** `stopped`: the session is ending, or the key is held. */
+export type CallOutcome = 'handled' | 'stopped' | FailedCall;
 
 /** Makes one handler call for dead letters, once concurrency, circuit breaker, rate limit and ownership allow it. */
 export class LetterCaller {
@@ -29,7 +38,7 @@ export class LetterCaller {
     this.#context = context;
     this.#crashes = crashes;
     this.#stopping = stopping;
-    this.#watch = new TurnWatch(context.labels, 'letter');
+    this.#watch = new TurnWatch(context.labels, 'letter', context.scope.acrossKeys);
   }
 
   abort(reason: unknown): void {
@@ -53,20 +62,40 @@ export class LetterCaller {
     const [{ event }] = letters;
     const call = await gate.permit(this.#stopping);
     if (call === null) return 'stopped';
-    const ctx = new TurnContext(event, attempt, scope);
+    const events = letters.map((letter) => letter.event);
+    const ctx = scope.isBatched
+      ? new BatchCallContext(event, events, attempt, scope)
+      : new TurnContext(event, attempt, scope);
     ctx.call = call;
     await guard.untilConfirmed(this.#stopping);
     try {
       const mayRun = !this.#stopping.aborted && executor.holds.mayRun(event.key);
       const called = mayRun && (await this.#invoke(letters, ctx, permit)) !== NOT_CALLED;
+      if (called && ctx instanceof BatchCallContext && ctx.hasFailures) return this.#reported(ctx, false);
       if (called) gate.succeeded(event, ctx);
       else gate.withdrawn(ctx);
       ctx.watched?.end(called ? 'settled' : 'put-back', null);
       return called ? 'handled' : 'stopped';
     } catch (error) {
-      const events = letters.map((letter) => letter.event);
-      return { threw: withoutEventText(error, events), ctx };
+      if (ctx instanceof BatchCallContext && ctx.hasFailures) return this.#reported(ctx, true);
+      return { error: withoutEventText(error, events), ctx };
+    } finally {
+      if (ctx instanceof BatchCallContext) ctx.end();
     }
+  }
+
+  /** After a throw nothing was handled, so a failure behind the first dead letter is a failure of the whole batch. */
+  #reported(ctx: BatchCallContext, threw: boolean): FailedCall {
+    const { events } = ctx;
+    const [head] = events;
+    const [failure] = ctx.failuresIn(events);
+    invariant(head !== undefined && failure !== undefined, 'no failure was reported');
+    const { index } = failure;
+    const error = withoutEventText(failure.error, events);
+    if (events.length === 1 || (threw && index > 0)) return { error, ctx };
+    if (index > 0) this.#context.gate.succeeded(head, ctx);
+    ctx.watched?.end('narrowed', error);
+    return { error, ctx, index };
   }
 
   async #invoke(letters: Letters, ctx: TurnContext, permit: CallPermit): Promise<unknown> {

@@ -4,6 +4,7 @@ import { errorFields } from '../support/error-fields.js';
 import type { Attempts, Exhausted } from './attempts.js';
 import type { FollowerWriter } from './follower-writer.js';
 import type { HandledBuffer } from './handled-buffer.js';
+import type { FailedCall } from './letter-caller.js';
 import { newRound, type RetryRounds } from './retry-rounds.js';
 import type { Schedule } from './schedule.js';
 import type { DeadLetterTable } from './table.js';
@@ -42,14 +43,23 @@ export class Redelivery {
     /** Up to this index, dead letters are from a batch that failed, and run one by one. */
     let narrowed = 0;
     let index = 0;
+    /** The call in which the handler has reported the failure of the dead letter at `index`. */
+    let reported: FailedCall | undefined;
     for (let first = page[index]; first !== undefined; first = page[index]) {
-      const round =
-        rounds.resume(first) ?? newRound(first, index < narrowed ? 1 : this.#batchAt(page, index));
+      const isAlone = index < narrowed || reported !== undefined;
+      const round = rounds.resume(first) ?? newRound(first, isAlone ? 1 : this.#batchAt(page, index));
       const letters = [first, ...page.slice(index + 1, index + round.size)] as const;
-      const outcome = await attempts.run(letters, round, release.isCrowded);
+      const outcome = await attempts.run(letters, round, release.isCrowded, reported);
+      reported = undefined;
       if (outcome === 'stopped' || outcome === 'backoff') {
         if (round.calls > 0 || outcome === 'backoff') rounds.suspend(first.event.key, round);
         return outcome;
+      }
+      if (outcome !== 'handled' && 'index' in outcome) {
+        this.#handled(letters.slice(0, outcome.index), release);
+        index += outcome.index;
+        reported = outcome;
+        continue;
       }
       if (outcome !== 'handled' && letters.length > 1) {
         narrowed = index + letters.length;
@@ -64,8 +74,13 @@ export class Redelivery {
 
   /** Only events that overflowed untried are batched, as they would have been had they stayed live. */
   #batchAt(page: readonly DeadLetter[], index: number): number {
-    const candidates = page.slice(index, index + (this.#context.config.batch?.max ?? 1));
-    const end = candidates.findIndex(({ reason, failure }) => reason !== 'overflow' || failure !== null);
+    const { batch } = this.#context.config;
+    const candidates = page.slice(index, index + (batch?.max ?? 1));
+    let bytesLeft = batch?.across === undefined ? Infinity : batch.maxBytes;
+    const end = candidates.findIndex(({ event, reason, failure }) => {
+      bytesLeft -= event.bytes;
+      return reason !== 'overflow' || failure !== null || bytesLeft < 0;
+    });
     return end < 0 ? candidates.length : Math.max(1, end);
   }
 

@@ -113,7 +113,7 @@ export class CallGate {
     });
   }
 
-  /** The event has used up its retries before, so its failures cannot open the breaker. */
+  /** The event has used up its retries before, or was singled out in a batch, so its failures cannot open the breaker. */
   failedBefore(event: OutboxEvent): void {
     this.#heads.set(event, new FailingHead(true));
   }
@@ -133,17 +133,23 @@ export class CallGate {
     this.#destination.failed(call, event.key, this.#headOf(event), error);
   }
 
-  failed(event: OutboxEvent, ctx: TurnContext, error: unknown): GateCharge {
+  /** Pauses all keys if the handler has asked for it. */
+  obeyRateLimit({ rateLimited, notBefore }: TurnContext): void {
+    if (rateLimited === 'pipeline') this.#destination.throttle(notBefore);
+  }
+
+  /** @param attempt of this event; other events of a batch may have had more */
+  failed(event: OutboxEvent, ctx: TurnContext, error: unknown, attempt: number): GateCharge {
     const { retry, countsEveryCall } = this.#config;
     const head = this.#headOf(event);
     // A halted event that is retried starts with a full set.
-    if (ctx.attempt === 1) head.attempts = 0;
+    if (attempt === 1) head.attempts = 0;
     this.#destination.ended(ctx.call);
-    if (ctx.rateLimited === 'pipeline') this.#destination.throttle(ctx.notBefore);
+    this.obeyRateLimit(ctx);
     const retryable = isRetryable(retry, error);
     const blameless =
       retryable && (ctx.rateLimited !== null || this.#destination.failed(ctx.call, event.key, head, error));
-    if (countsEveryCall) return { retryable, attempts: ctx.attempt, excused: false };
+    if (countsEveryCall) return { retryable, attempts: attempt, excused: false };
     if (!blameless) head.attempts += 1;
     return { retryable, attempts: head.attempts, excused: blameless };
   }

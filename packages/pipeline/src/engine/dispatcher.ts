@@ -1,18 +1,18 @@
-import { deferralOf, withoutEventText, type Strand } from '@strandline/core';
+import type { Batch, CrossKeyBatches, OutboxEvent, Strand } from '@strandline/core';
 import type { BatchHandler, Handler } from '../config/options.js';
 import { Condition } from '../support/promises.js';
 import { TurnWatch } from '../telemetry/turn-watch.js';
+import { BatchCallContext } from './batch-context.js';
+import { BatchOutcomes } from './batch-outcomes.js';
 import type { CallGate } from './call-gate.js';
-import { failureFields } from './failures.js';
-import { TurnContext } from './handler-context.js';
-import { NOT_CALLED, type AnyHandler } from './handlers.js';
+import { isThenable, TurnContext } from './handler-context.js';
+import type { AnyHandler } from './handlers.js';
 import { InFlight } from './in-flight.js';
+import { Linger } from './linger.js';
+import { Outcomes, type OnExhausted } from './outcomes.js';
 import type { SessionContext } from './session-context.js';
 
-/** Applies the failure policy to a strand that is out of retries. */
-export type OnExhausted = (strand: Strand, error: unknown) => void;
-
-/** Calls the handler for each strand that the executor hands out, and reports the outcome back to it. */
+/** Calls the handler for each strand or batch that the executor hands out. */
 export class Dispatcher {
   readonly inFlight: InFlight;
   readonly gate: CallGate;
@@ -20,25 +20,29 @@ export class Dispatcher {
   calling = false;
   readonly #context: SessionContext;
   readonly #handle: AnyHandler;
-  readonly #exhausted: OnExhausted;
+  readonly #outcomes: Outcomes;
+  readonly #batchOutcomes: BatchOutcomes;
+  readonly #linger: Linger;
   readonly #watch: TurnWatch;
   #taking = true;
   /** Unix milliseconds; 0 while no slice is open. */
   #sliceStart = 0;
   #yielded = false;
-  #wakeTimer: NodeJS.Timeout | undefined;
-  #wakeAt = Infinity;
   /** Created on demand, so that `pump` checks for idleness only during a drain. */
   #idle: Condition | null = null;
 
   constructor(context: SessionContext, handle: Handler | BatchHandler, exhausted: OnExhausted) {
+    const { config, labels, scope } = context;
+    const dispatch = this.pump.bind(this);
     this.#context = context;
     this.gate = context.gate;
     this.#handle = handle as AnyHandler;
-    this.#exhausted = exhausted;
-    this.#watch = new TurnWatch(context.labels, context.labels.replay === null ? 'live' : 'replay');
-    this.inFlight = new InFlight(context, (strand, ctx, value, threw) => {
-      this.#settle(strand, ctx, value, threw);
+    this.#outcomes = new Outcomes(context, exhausted, dispatch);
+    this.#batchOutcomes = new BatchOutcomes(context, this.#outcomes);
+    this.#linger = new Linger(config.batch?.across && config.batch.linger, dispatch);
+    this.#watch = new TurnWatch(labels, labels.replay === null ? 'live' : 'replay', scope.acrossKeys);
+    this.inFlight = new InFlight(context, (strand, batch, ctx, value, threw) => {
+      this.#settle(strand, batch, ctx, value, threw);
       this.pump();
     });
   }
@@ -54,16 +58,22 @@ export class Dispatcher {
   stopTaking(): void {
     this.#taking = false;
     this.gate.leave();
-    clearTimeout(this.#wakeTimer);
+    this.#outcomes.stop();
+    this.#linger.cancel();
+    this.#context.executor.batches?.cancelSearches();
   }
 
-  /** Resolves when no call is in flight and none can start. */
+  /** Resolves when no call is in flight and none can start. From now on no batch waits to fill. */
   idle(): Promise<void> {
-    return this.#isIdle() ? Promise.resolve() : (this.#idle ??= new Condition()).wait();
+    if (this.#isIdle()) return Promise.resolve();
+    const idle = (this.#idle ??= new Condition()).wait();
+    if (this.#context.executor.batches !== null) this.pump();
+    return idle;
   }
 
   #startCalls(): void {
-    const { config, executor, guard } = this.#context;
+    const { config, executor, guard, signals } = this.#context;
+    const { batches } = executor;
     if (this.#sliceStart === 0) this.#openSlice();
     while (this.#taking) {
       // The only clock read of a call: the guard, the slice and telemetry share it.
@@ -74,22 +84,58 @@ export class Dispatcher {
         this.#yielded = true;
         break;
       }
-      if (!executor.canTake || !this.gate.allows()) break;
-      const strand = executor.take(this.gate.nextProbe());
-      if (strand === null) break;
-      this.#call(strand, wall);
+      if (!(batches === null ? this.#startStrand(wall) : this.#startBatch(batches, wall))) break;
+    }
+    if (batches?.isSearching === true && (!this.#taking || executor.holds.paused || this.gate.isPaused)) {
+      batches.cancelSearches();
+      signals.settled();
     }
     if (this.#idle !== null && this.#isIdle()) this.#idle.notify();
   }
 
-  #call(strand: Strand, wall: number): void {
+  #startStrand(wall: number): boolean {
+    const { executor, scope } = this.#context;
+    if (!executor.canTake || !this.gate.allows()) return false;
+    const strand = executor.take(this.gate.nextProbe());
+    if (strand === null) return false;
+    this.#call(strand, null, scope.isBatched ? strand.inFlightEvents() : null, wall);
+    return true;
+  }
+
+  #startBatch(batches: CrossKeyBatches, wall: number): boolean {
+    if (!batches.canTake || this.#lingers(batches) || !this.gate.allows()) return false;
+    const batch = batches.take(this.gate.nextProbe());
+    const first = batch?.strands[0];
+    if (batch === null || first === undefined) return false;
+    this.#linger.started(batch);
+    this.#call(first, batch, batch.events(), wall);
+    return true;
+  }
+
+  /** Whether the next batch waits for more events. */
+  #lingers(batches: CrossKeyBatches): boolean {
+    const { executor, isLogPaused } = this.#context;
+    const hasRunningCalls = executor.slots.running > 0;
+    const expectsEvents = this.#idle === null && (hasRunningCalls || !isLogPaused);
+    if (!expectsEvents || this.gate.isPaused) return false;
+    const delay = this.#linger.remaining(hasRunningCalls);
+    if (delay <= 0 || !batches.canGrow) return false;
+    this.#linger.wait(delay);
+    return true;
+  }
+
+  /** @param strand the first one of a batch across keys */
+  #call(strand: Strand, batch: Batch | null, events: readonly OutboxEvent[] | null, wall: number): void {
     const { scope } = this.#context;
     const { event } = strand.head;
-    const ctx = new TurnContext(event, strand.attempt, scope);
+    const { attempt } = batch ?? strand;
+    const ctx =
+      events === null
+        ? new TurnContext(event, attempt, scope)
+        : new BatchCallContext(event, events, attempt, scope);
     ctx.call = this.gate.begin();
-    const batch = scope.isBatched ? strand.inFlightEvents() : null;
-    const input = batch ?? event;
-    const watched = this.#watch.begin(event, strand.attempt, batch, wall);
+    const input = events ?? event;
+    const watched = this.#watch.begin(event, attempt, events, wall);
     ctx.watched = watched;
     let value: unknown;
     let threw = false;
@@ -101,63 +147,15 @@ export class Dispatcher {
       threw = true;
     }
     this.calling = false;
-    if (!threw && isThenable(value)) this.inFlight.add(strand, ctx, value, wall);
-    else this.#settle(strand, ctx, value, threw);
+    if (!threw && isThenable(value)) this.inFlight.add(strand, batch, ctx, value, wall);
+    else this.#settle(strand, batch, ctx, value, threw);
   }
 
   /** Every call ends here, whether it was synchronous or not. */
-  #settle(strand: Strand, ctx: TurnContext, value: unknown, threw: boolean): void {
-    const { executor, signals } = this.#context;
-    if (threw) {
-      const delay = deferralOf(value);
-      if (delay === null) this.#fail(strand, ctx, withoutEventText(value, strand.inFlightEvents()));
-      else this.#defer(strand, ctx, delay);
-    } else if (value === NOT_CALLED) {
-      this.gate.withdrawn(ctx);
-      executor.putBack(strand);
-      ctx.watched?.end('put-back', null);
-    } else {
-      this.gate.succeeded(strand.head.event, ctx);
-      executor.succeed(strand);
-      ctx.watched?.end('settled', null);
-    }
-    signals.settled();
-  }
-
-  #defer(strand: Strand, ctx: TurnContext, delay: number): void {
-    const dueAt = performance.now() + delay;
-    this.gate.withdrawn(ctx);
-    this.#context.executor.defer(strand, dueAt);
-    ctx.watched?.end('put-back', null);
-    this.#wakeNoLaterThan(dueAt);
-  }
-
-  #fail(strand: Strand, ctx: TurnContext, error: unknown): void {
-    const { executor, counters, history, log } = this.#context;
-    const fields = failureFields(strand, error);
-    history.addHead(strand, 'failed', error);
-    const charge = this.gate.failed(strand.head.event, ctx, error);
-    const decision = executor.fail(strand, error, performance.now(), ctx.notBefore, charge);
-    const outcome = executor.failures.narrow(strand) ? 'narrowed' : decision.outcome;
-    counters[outcome === 'exhausted' ? 'exhausted' : 'retries'] += 1;
-    ctx.watched?.end(outcome === 'held' ? 'retry' : outcome, error);
-    if (decision.outcome === 'retry') this.#wakeNoLaterThan(decision.dueAt);
-    if (outcome !== 'exhausted') log[charge.excused ? 'debug' : 'warn'](fields, RETRY_MESSAGES[outcome]);
-    else this.#exhausted(strand, error);
-  }
-
-  /** One timer serves all strands in backoff. */
-  #wakeNoLaterThan(dueAt: number): void {
-    if (!this.#taking || dueAt >= this.#wakeAt) return;
-    clearTimeout(this.#wakeTimer);
-    this.#wakeAt = dueAt;
-    const delay = Math.max(0, Math.ceil(dueAt - performance.now()));
-    this.#wakeTimer = setTimeout(() => {
-      this.#wakeAt = Infinity;
-      const next = this.#context.executor.strands.wake(performance.now());
-      if (next !== null) this.#wakeNoLaterThan(next);
-      this.pump();
-    }, delay);
+  #settle(strand: Strand, batch: Batch | null, ctx: TurnContext, value: unknown, threw: boolean): void {
+    if (ctx instanceof BatchCallContext) this.#batchOutcomes.apply(strand, batch, ctx, value, threw);
+    else this.#outcomes.apply(strand, ctx, value, threw);
+    this.#context.signals.settled();
   }
 
   /** Without slices, handlers that never wait would work through the whole window without yielding. */
@@ -176,16 +174,4 @@ export class Dispatcher {
     if (strands.running + strands.stuck > 0) return false;
     return !this.#taking || holds.paused || !strands.hasReady || this.gate.isPaused;
   }
-}
-
-const RETRY_MESSAGES = {
-  retry: 'handler failed: trying again',
-  held: 'handler failed: its key is held, and it is tried again when it is released',
-  narrowed: 'a batch failed for good: its events are tried one by one',
-};
-
-function isThenable(value: unknown): value is PromiseLike<unknown> {
-  return (
-    typeof value === 'object' && value !== null && typeof (value as { then?: unknown }).then === 'function'
-  );
 }

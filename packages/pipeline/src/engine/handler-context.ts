@@ -9,7 +9,6 @@ import {
 } from '@strandline/core';
 import type { PipelineConfig } from '../config/config.js';
 import { LONGEST_TIMEOUT } from '../config/validation.js';
-import { pipelineError } from '../support/errors.js';
 import type { WatchedTurn } from '../telemetry/turn-watch.js';
 import { idempotencyKey } from './idempotency-key.js';
 
@@ -25,6 +24,7 @@ export interface HandlerScope {
   readonly eventsOf: string;
   readonly replayRun?: ReplayRun | null | undefined;
   readonly isBatched: boolean;
+  readonly acrossKeys: boolean;
   readonly log: Logger;
   /** Everything that committed before this time is settled and saved. Null when unknown. */
   settledBefore: string | null;
@@ -35,11 +35,19 @@ export function handlerScope(
   log: Logger,
   eventsOf: string = name,
 ): HandlerScope {
-  return { pipeline: name, eventsOf, replayRun, isBatched: batch !== undefined, log, settledBefore: null };
+  return {
+    pipeline: name,
+    eventsOf,
+    replayRun,
+    isBatched: batch !== undefined,
+    acrossKeys: batch?.across !== undefined,
+    log,
+    settledBefore: null,
+  };
 }
 
 /**
- * The context of one turn. Signal and logger are made when asked for: most handlers ask for neither, and an
+ * The context of one handler call. The signal and the logger are created on demand: most handlers use neither, and an
  * AbortController per event would cost more than the rest of the dispatch.
  */
 export class TurnContext implements HandlerContext {
@@ -48,12 +56,12 @@ export class TurnContext implements HandlerContext {
   readonly #scope: HandlerScope;
   #controller: AbortController | null = null;
   #aborted: ((reason: unknown) => void) | null = null;
-  /** Milliseconds that a failure of this turn waits at least. */
+  /** The least delay of the next attempt, in milliseconds. */
   notBefore = 0;
   rateLimited: RateLimited = null;
   /** The number that the `CallGate` has given this call. */
   call = 0;
-  /** Set where somebody listens to this turn. */
+  /** Set if a diagnostics channel has a subscriber for this call. */
   watched: WatchedTurn | null = null;
 
   /** @param head the event, or the first one of a batch */
@@ -90,12 +98,7 @@ export class TurnContext implements HandlerContext {
   }
 
   get idempotencyKey(): string {
-    if (!this.#scope.isBatched) return this.idempotencyKeyOf(this.#head);
-    throw pipelineError(
-      'PIPELINE_BATCH',
-      'A batch has no idempotency key: its events may come in other batches the next time.',
-      'Use ctx.idempotencyKeyOf(event) for each of its events.',
-    );
+    return this.idempotencyKeyOf(this.#head);
   }
 
   idempotencyKeyOf(event: OutboxEvent): string {
@@ -111,7 +114,7 @@ export class TurnContext implements HandlerContext {
     const milliseconds = millisecondsOf(delay);
     if (!(milliseconds >= 0 && milliseconds <= LONGEST_TIMEOUT)) {
       throw new RangeError(
-        `ctx.retryAfter(${String(delay)}): it takes 0 to ${String(LONGEST_TIMEOUT)} milliseconds.`,
+        `ctx.retryAfter(${String(delay)}): the delay must be 0 to ${String(LONGEST_TIMEOUT)} milliseconds.`,
       );
     }
     const rateLimited = options?.rateLimited ?? null;
@@ -127,9 +130,15 @@ export class TurnContext implements HandlerContext {
     this.#aborted?.(reason);
   }
 
-  /** Has one listener told of the abort, without a signal being made for it. */
+  /** Registers one listener for the abort, without creating a signal. */
   onAbort(listener: (reason: unknown) => void): void {
     this.#aborted = listener;
     if (this.#controller?.signal.aborted === true) listener(this.#controller.signal.reason);
   }
+}
+
+export function isThenable(value: unknown): value is PromiseLike<unknown> {
+  return (
+    typeof value === 'object' && value !== null && typeof (value as { then?: unknown }).then === 'function'
+  );
 }

@@ -1,4 +1,4 @@
-import type { Strand } from '@strandline/core';
+import type { Batch, Strand } from '@strandline/core';
 import { LinkedSet, type Linked } from '../support/linked-set.js';
 import { HUNG_AFTER } from '../telemetry/hung-calls.js';
 import { reportTimeoutEnd, timeOut } from './failures.js';
@@ -11,8 +11,9 @@ const SWEEPS = 4;
 /** Milliseconds between sweeps for hung calls when there is no `handlerTimeout`. */
 const HUNG_SWEEP_INTERVAL = 1_000;
 
-/** A handler that has not ended when it should have. */
+/** A handler call that has exceeded `handlerTimeout`. */
 export interface StuckTurn {
+  /** Of the event, or of the first one of its batch. */
   readonly key: string;
   /** Of the event, or of the first one of its batch. */
   readonly id: string;
@@ -22,25 +23,33 @@ export interface StuckTurn {
   readonly age: number;
 }
 
-/** A handler that was called and has not ended. */
+/** A key whose handler call has not ended. */
 export interface RunningTurn {
   readonly strand: Strand;
-  /** Of this turn and no other. */
+  /** Identifies the call. The keys of one batch share it. */
   readonly context: TurnContext;
-  /** It takes longer than `handlerTimeout`. */
+  /** The call has exceeded `handlerTimeout`. */
   readonly stuck: boolean;
   /** When it was called, Unix milliseconds. */
   readonly startedAt: number;
 }
 
 /** How an asynchronous handler call ended: with its result or, if `threw`, with its error. */
-type CallEnded = (strand: Strand, ctx: TurnContext, value: unknown, threw: boolean) => void;
+type CallEnded = (
+  strand: Strand,
+  batch: Batch | null,
+  ctx: TurnContext,
+  value: unknown,
+  threw: boolean,
+) => void;
 
 /** One pending call. Slots and their callbacks are reused, so a call allocates no closure. */
 class Slot implements Linked<Slot> {
   older: Slot | null = null;
   newer: Slot | null = null;
+  /** The first one of a batch across keys. */
   strand: Strand | null = null;
+  batch: Batch | null = null;
   ctx: TurnContext | null = null;
   sweeps = 0;
   /** Unix milliseconds. */
@@ -79,9 +88,16 @@ export class InFlight {
     this.#sweeper = setInterval(this.#sweep, interval).unref();
   }
 
-  add(strand: Strand, ctx: TurnContext, result: PromiseLike<unknown>, startedAt: number): void {
+  add(
+    strand: Strand,
+    batch: Batch | null,
+    ctx: TurnContext,
+    result: PromiseLike<unknown>,
+    startedAt: number,
+  ): void {
     const slot = this.#free.pop() ?? new Slot(this.#end);
     slot.strand = strand;
+    slot.batch = batch;
     slot.ctx = ctx;
     slot.sweeps = 0;
     slot.startedAt = startedAt;
@@ -100,9 +116,11 @@ export class InFlight {
 
   /** Longest-running first. */
   *turns(): Generator<RunningTurn> {
-    for (const { strand, ctx, stuckAt, startedAt } of this.#busy)
-      if (strand !== null && ctx !== null)
+    for (const { strand: first, batch, ctx, stuckAt, startedAt } of this.#busy) {
+      if (first === null || ctx === null) continue;
+      for (const strand of batch?.strands ?? [first])
         yield { strand, context: ctx, stuck: this.#hasTimeout && stuckAt !== null, startedAt };
+    }
   }
 
   keys(): string[] {
@@ -122,9 +140,10 @@ export class InFlight {
   }
 
   readonly #end = (slot: Slot, value: unknown, threw: boolean): void => {
-    const { strand, ctx, stuckAt } = slot;
+    const { strand, batch, ctx, stuckAt } = slot;
     if (strand === null || ctx === null) return;
     slot.strand = null;
+    slot.batch = null;
     slot.ctx = null;
     slot.stuckAt = null;
     this.#busy.remove(slot);
@@ -136,23 +155,24 @@ export class InFlight {
       reportTimeoutEnd(this.#context, strand.head.event, ctx);
       this.#context.log.info({ key, position, late, succeeded }, 'a handler that took too long has ended');
     }
-    this.#ended(strand, ctx, value, threw);
+    this.#ended(strand, batch, ctx, value, threw);
   };
 
   readonly #sweep = (): void => {
     const { executor, history } = this.#context;
     const sweeps = this.#hasTimeout ? SWEEPS : HUNG_AFTER / HUNG_SWEEP_INTERVAL;
     for (const slot of this.#busy) {
-      const { strand, ctx } = slot;
+      const { strand, batch, ctx } = slot;
       slot.sweeps += 1;
       if (slot.sweeps <= sweeps || slot.stuckAt !== null || strand === null || ctx === null) continue;
       const { event } = strand.head;
-      if (this.#hasTimeout) executor.markStuck(strand);
-      history.addHead(strand, 'stuck');
+      if (batch !== null) executor.batches?.overdue(batch, this.#hasTimeout);
+      else if (this.#hasTimeout) executor.markStuck(strand);
+      for (const one of batch?.strands ?? [strand]) history.addHead(one, 'stuck');
       slot.stuckAt = performance.now();
       timeOut(this.#context, event, ctx);
     }
-    // Timed-out handlers no longer count against the concurrency.
-    if (this.#hasTimeout) this.#context.advance();
+    // Timed-out handlers no longer count against the concurrency, and a hung batch has released its search.
+    if (this.#hasTimeout || executor.batches !== null) this.#context.advance();
   };
 }

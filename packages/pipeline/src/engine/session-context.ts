@@ -72,6 +72,8 @@ export class SessionContext {
   readonly scope: HandlerScope;
   /** Included in every diagnostics message. */
   readonly labels: OfPipeline;
+  /** Admission waits for capacity, so no batch can grow until a call ends. */
+  isLogPaused = false;
 
   constructor(
     options: ContextOptions,
@@ -89,6 +91,10 @@ export class SessionContext {
       concurrency: config.concurrency,
       shared: shared && { permits: shared.permits, waiter: { wake: signals.dispatch } },
       batch: config.batch?.max ?? 1,
+      acrossKeys: config.batch?.across && {
+        maxBytes: config.batch.maxBytes,
+        groupOf: config.threads?.threadOf,
+      },
       retry: config.retry,
       abbreviate: canonicalKey,
       random: Math.random,

@@ -104,15 +104,16 @@ export class LiveHold {
 
   /** The handler, waiting for each key's live handler if that was running when the hold was placed. */
   guard(handle: AnyHandler): AnyHandler {
-    return (input, ctx) => {
-      const key = eventsIn(input)[0]?.key ?? '';
-      if (this.#handlers?.isRunning(key) !== true) return handle(input, ctx);
+    const guarded: AnyHandler = (input, ctx) => {
+      const key = eventsIn(input).find((event) => this.#handlers?.isRunning(event.key))?.key;
+      if (key === undefined || this.#handlers === undefined) return handle(input, ctx);
       this.#options.log.info({ key }, 'Waiting for the live handler of this key to end.');
       const signal = AbortSignal.any([ctx.signal, this.#stopping.signal]);
       return this.#handlers
         .keyEnded(key, signal)
-        .then(() => (signal.aborted ? NOT_CALLED : handle(input, ctx)));
+        .then(() => (signal.aborted ? NOT_CALLED : guarded(input, ctx)));
     };
+    return guarded;
   }
 
   /** Resolves when nothing else handles the replayed keys, so that `onReplayStart` may empty their projection. */

@@ -96,6 +96,7 @@ export class Backpressure {
     const before = this.reason;
     const reason = executor.holds.paused ? 'operator' : limit;
     this.#limit = limit;
+    this.#context.isLogPaused = limit !== null;
     if (reason === before) return;
     this.reason = reason;
     counters.pause(reason);

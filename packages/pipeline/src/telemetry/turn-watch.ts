@@ -17,6 +17,7 @@ const TIMED_A_MILLISECOND = 2;
 export class WatchedTurn {
   readonly #turn: Turn | null;
   readonly #timed: TimedTurn | null;
+  #hasEnded = false;
 
   constructor(turn: Turn | null, timed: TimedTurn | null) {
     this.#turn = turn;
@@ -28,11 +29,13 @@ export class WatchedTurn {
     return this.#turn === null ? call() : this.#turn.run(call);
   }
 
-  /** Tells how it ended. */
+  /** Publishes the outcome. Only the first one counts: a batch has one for the call, then one for each failed key. */
   end(outcome: TurnOutcome, error: unknown): void {
+    if (this.#hasEnded) return;
+    this.#hasEnded = true;
     if (outcome !== 'put-back') this.#timed?.end();
     const turn = this.#turn;
-    if (turn?.outcome !== null) return;
+    if (turn === null) return;
     turn.end(outcome, error);
     if (END.hasSubscribers) END.publish(turn);
   }
@@ -42,12 +45,14 @@ export class WatchedTurn {
 export class TurnWatch {
   readonly #labels: OfPipeline;
   readonly #kind: TurnKind;
+  readonly #acrossKeys: boolean;
   #millisecond = 0;
   #left = 0;
 
-  constructor(labels: OfPipeline, kind: TurnKind) {
+  constructor(labels: OfPipeline, kind: TurnKind, acrossKeys = false) {
     this.#labels = labels;
     this.#kind = kind;
+    this.#acrossKeys = acrossKeys;
   }
 
   /**
@@ -81,7 +86,7 @@ export class TurnWatch {
   /** Null where nobody wants to know more of this turn. */
   #start(event: OutboxEvent, attempt: number, batch: readonly OutboxEvent[] | null): Turn | null {
     const { pipeline, replay } = this.#labels;
-    const turn = new Turn(pipeline, replay, this.#kind, event, attempt, batch);
+    const turn = new Turn(pipeline, replay, this.#kind, event, attempt, batch, this.#acrossKeys);
     if (START.hasSubscribers) START.publish(turn);
     return END.hasSubscribers || turn.isFollowed ? turn : null;
   }

@@ -1,28 +1,26 @@
 import type { OutboxEvent } from '@strandline/core';
 
-/**
- * What calls the handler: the log (`live`), a letter of a released key (`letter`), or a replay (`replay`).
- */
+/** Where the events of a handler call come from: the log (`live`), the dead-letter table (`letter`), or a replay. */
 export type TurnKind = 'live' | 'letter' | 'replay';
 
 /**
- * How a turn ended:
+ * How a handler call ended:
  *
  * - `settled`: the handler succeeded.
- * - `retry`: it failed, and is called again with the same events.
- * - `narrowed`: a batch failed for good; its events are tried one by one.
- * - `exhausted`: it failed for good; the failure policy says what becomes of the event.
- * - `put-back`: the handler was not called after all, since the log may be another owner's; or its thread ended, and it had
- *   no part in that. Its events come again, and no attempt is counted.
+ * - `retry`: it failed, and will be called again with the same events.
+ * - `narrowed`: a batch failed, in whole or in part. Its unsettled events will be delivered in other calls.
+ * - `exhausted`: it failed and no retries are left, so the failure policy applies.
+ * - `put-back`: the call does not count, because it was deferred, ownership was lost before it began, or another call
+ *   ended its thread. Its events will be delivered again, and no attempt is spent.
  */
 export type TurnOutcome = 'settled' | 'retry' | 'narrowed' | 'exhausted' | 'put-back';
 
-/** Runs a call inside something, and returns or throws what the call does. */
+/** Wraps a handler call, and returns its result or throws its error. */
 export type Around = (call: () => unknown) => unknown;
 
-/** One call of a handler. Both messages of a turn are the same object. */
+/** One handler call. Its start and end messages are the same object. */
 export class Turn {
-  /** Null while it goes on. */
+  /** Null while the call is running. */
   outcome: TurnOutcome | null = null;
   /** What the handler threw; null unless it failed. */
   error: unknown = null;
@@ -38,12 +36,13 @@ export class Turn {
     readonly attempt: number,
     /** All events of a batch handler's call; null for a handler of single events. */
     readonly batch: readonly OutboxEvent[] | null,
+    /** The batch may hold several keys, and a retry need not have the same events. */
+    readonly acrossKeys = false,
   ) {}
 
   /**
-   * Has the handler called inside a context of the listener's, such as `AsyncLocalStorage.run` or OpenTelemetry's
-   * `context.with`: to be said while `strandline:turn:start` is published. A turn for which nobody says so pays for
-   * nothing; a store that is bound to a channel would be entered at every turn.
+   * Runs the handler inside a wrapper, such as `AsyncLocalStorage.run` or OpenTelemetry's `context.with`. Call it from a
+   * `strandline:turn:start` listener. Unlike a store that is bound to the channel, it costs other calls nothing.
    */
   within(around: Around): void {
     const inner = this.#around;
@@ -51,8 +50,7 @@ export class Turn {
   }
 
   /**
-   * Has a listener told of the end of this turn and no other: to be said while `strandline:turn:start` is published.
-   * Whoever is interested in few turns need not hear of the end of all of them.
+   * Registers a listener for the end of this call only. Call it from a `strandline:turn:start` listener.
    */
   whenEnded(listener: (turn: Turn) => void): void {
     const before = this.#ended;
@@ -65,7 +63,7 @@ export class Turn {
           };
   }
 
-  /** Some listener has asked for more than the message. */
+  /** A listener has called `within` or `whenEnded`. */
   get isFollowed(): boolean {
     return this.#around !== null || this.#ended !== null;
   }
@@ -76,13 +74,13 @@ export class Turn {
     this.#ended?.(this);
   }
 
-  /** Calls the handler as the listeners want it called. */
+  /** Calls the handler inside the registered wrappers. */
   run(call: () => unknown): unknown {
     return this.#around === null ? call() : this.#around(call);
   }
 }
 
-/** How long one turn has taken. */
+/** The duration of one handler call. */
 export interface Timing {
   readonly pipeline: string;
   readonly replay: string | null;

@@ -1,6 +1,8 @@
-import { identityOf, type HandlerContext, type OutboxEvent } from '@strandline/core';
+import { identityOf, invariant, type HandlerContext, type OutboxEvent } from '@strandline/core';
+import { BatchCallContext } from '../engine/batch-context.js';
 import type { RateLimited } from '../engine/handler-context.js';
 import { NOT_CALLED } from '../engine/handlers.js';
+import type { ReportedAnswer } from './crossing/answers.js';
 
 /** What a turn's context tells beside what it tells handlers. */
 export interface CallContext extends HandlerContext {
@@ -45,12 +47,26 @@ export class Call {
     this.#reject(error);
   }
 
-  get identity(): string {
-    return identityOfAll(this.events);
+  /** Repeats in this thread what the handler has done in its own: `ctx.fail`, then a return or a throw. */
+  report({ failures, threw, notBefore, rateLimited }: ReportedAnswer): void {
+    const { ctx } = this;
+    for (const { index, error } of failures) {
+      const event = this.events[index];
+      invariant(ctx instanceof BatchCallContext && event !== undefined, 'a thread reported an unknown event');
+      ctx.fail(event, error);
+    }
+    ctx.retryAfter(notBefore, { rateLimited: rateLimited ?? undefined });
+    if (threw) this.#reject(failures[0]?.error);
+    else this.succeed();
+  }
+
+  get identities(): string[] {
+    return identitiesOf(this.events, this.ctx);
   }
 }
 
-/** By the head alone: a batch may come with other followers the next time. */
-export function identityOfAll([head]: readonly OutboxEvent[]): string {
-  return head === undefined ? '' : JSON.stringify(identityOf(head));
+/** The events by which a suspect call is recognized. A per-key batch keeps its head; one across keys may be regrouped in any way. */
+export function identitiesOf(events: readonly OutboxEvent[], ctx: HandlerContext): string[] {
+  const suspects = ctx instanceof BatchCallContext && ctx.acrossKeys ? events : events.slice(0, 1);
+  return suspects.map((event) => JSON.stringify(identityOf(event)));
 }

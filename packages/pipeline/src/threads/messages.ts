@@ -6,6 +6,7 @@ export interface ThreadData {
   /** URLs of the modules of its handlers; calls name them by their places. */
   readonly modules: readonly string[];
   readonly isBatched: boolean;
+  readonly acrossKeys: boolean;
   /** Milliseconds between two counts of its event loop; null where nobody looks at them. */
   readonly beat: number | null;
 }
@@ -44,6 +45,7 @@ export const LINES_UNDER_WAY = 1_000;
 export interface ThreadSettings {
   readonly modules: readonly string[];
   readonly isBatched: boolean;
+  readonly acrossKeys: boolean;
   readonly hangTimeout: number;
   readonly resourceLimits: ResourceLimits | undefined;
 }

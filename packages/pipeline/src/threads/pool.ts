@@ -5,9 +5,10 @@ import {
   type Logger,
   type OutboxEvent,
 } from '@strandline/core';
+import type { BatchConfig } from '../config/batch.js';
 import { hangTimeoutOf, type ThreadsConfig, type ThreadsStatus } from '../config/threads.js';
 import { emit } from '../telemetry/channels.js';
-import { Call, identityOfAll, type CallContext } from './call.js';
+import { Call, identitiesOf, type CallContext } from './call.js';
 import { diagnoseThreads } from './diagnose.js';
 import type { ThreadSettings } from './messages.js';
 import { Quarantine } from './quarantine.js';
@@ -18,7 +19,7 @@ import { loadTraces } from './trace.js';
 export interface ThreadPoolOptions {
   readonly threads: ThreadsConfig;
   readonly handlerTimeout: number;
-  readonly isBatched: boolean;
+  readonly batch: BatchConfig | undefined;
 }
 
 /** What a module's handler is in this thread: a function that hands the call over. */
@@ -71,6 +72,9 @@ export class ThreadPool {
     });
   }
 
+  /** A batch across keys holds only keys of one thread, so that a key's thread never changes. */
+  readonly threadOf = (key: string): number => workerOfKey(key, this.#options.threads.count);
+
   status(): ThreadsStatus {
     const { count } = this.#options.threads;
     const alive = this.#supervisors.filter((supervisor) => supervisor.isUp).length;
@@ -78,10 +82,16 @@ export class ThreadPool {
   }
 
   get #settings(): ThreadSettings {
-    const { threads, handlerTimeout, isBatched } = this.#options;
+    const { threads, handlerTimeout, batch } = this.#options;
     const { resourceLimits } = threads;
     const hangTimeout = hangTimeoutOf(threads, handlerTimeout);
-    return { modules: [...this.#handlers.keys()], isBatched, hangTimeout, resourceLimits };
+    return {
+      modules: [...this.#handlers.keys()],
+      isBatched: batch !== undefined,
+      acrossKeys: batch?.across !== undefined,
+      hangTimeout,
+      resourceLimits,
+    };
   }
 
   async #open(pipeline: string, log: Logger, signal: AbortSignal): Promise<void> {
@@ -122,11 +132,9 @@ export class ThreadPool {
   #call(handler: number, events: readonly OutboxEvent[], given: HandlerContext): unknown {
     // The pipeline's own: nobody else calls this.
     const ctx = given as CallContext;
-    const { length } = this.#supervisors;
-    const isSuspect = !this.#suspicion.isEmpty && this.#suspicion.has(identityOfAll(events));
-    const supervisor = isSuspect
-      ? this.#quarantine
-      : this.#supervisors[workerOfKey(events[0]?.key ?? '', length)];
+    const isSuspect =
+      !this.#suspicion.isEmpty && identitiesOf(events, ctx).some((identity) => this.#suspicion.has(identity));
+    const supervisor = isSuspect ? this.#quarantine : this.#supervisors[this.threadOf(events[0]?.key ?? '')];
     // To return nothing would say that the event was handled.
     invariant(
       supervisor !== null && supervisor !== undefined,

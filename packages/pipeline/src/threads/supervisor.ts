@@ -123,8 +123,10 @@ export class Supervisor {
 
   #answered(call: Call, answer: Answer): void {
     this.#restarts.worked();
-    if (call.isSuspect && answer.how !== 'not-called') this.#options.suspicion.clear(call.identity);
+    if (call.isSuspect && answer.how !== 'not-called')
+      for (const identity of call.identities) this.#options.suspicion.clear(identity);
     if (answer.how === 'failed') call.fail(answer.error, answer.notBefore, answer.rateLimited);
+    else if (answer.how === 'reported') call.report(answer);
     else if (answer.how === 'not-called') call.putBack();
     else call.succeed();
   }
@@ -162,8 +164,9 @@ export class Supervisor {
     const { suspicion } = this.#options;
     const { guilty, suspects } = blame({ begun: end.begun.map(({ id }) => id), calling: end.calling });
     for (const call of end.begun) {
-      const { id, identity } = call;
-      if (id === guilty || suspects.includes(id)) suspicion.add(identity);
+      const { id } = call;
+      if (id === guilty || suspects.includes(id))
+        for (const identity of call.identities) suspicion.add(identity);
       if (id === guilty) call.fail(threadEndedError(end));
       else call.putBack();
     }

@@ -71,9 +71,9 @@ export class Thread {
 
   constructor(options: ThreadOptions) {
     this.#options = options;
-    const { modules, isBatched, hangTimeout, resourceLimits } = options.settings;
+    const { modules, isBatched, acrossKeys, hangTimeout, resourceLimits } = options.settings;
     const beat = hangTimeout === Infinity ? null : hangTimeout / (2 * LOOKS);
-    const data: ThreadData = { cells: this.#cells.memory, modules, isBatched, beat };
+    const data: ThreadData = { cells: this.#cells.memory, modules, isBatched, acrossKeys, beat };
     const worker = new Worker(mainModule(), {
       workerData: data,
       name: options.name,

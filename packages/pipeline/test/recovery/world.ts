@@ -2,6 +2,7 @@ import type { HandlerContext, Offset, OutboxEvent } from '@strandline/core';
 import { MemoryDeadLetters } from '@strandline/test-kit';
 import { afterEach, beforeEach, vi } from 'vitest';
 import { configure } from '../../src/api/configure.js';
+import type { BatchOptions } from '../../src/config/batch.js';
 import type { PipelineOptions } from '../../src/config/options.js';
 import { claimTable } from '../../src/dead-letters/table.js';
 import { Session } from '../../src/session/session.js';
@@ -9,7 +10,7 @@ import { event, FakeStore, keptLog, offsetAt } from '../fixtures.js';
 import { ScriptedLog } from '../scripted-log.js';
 import { ScriptedStream } from '../scripted-source.js';
 
-export type Options = Partial<Omit<PipelineOptions, 'batch'>> & { readonly batch?: { readonly max: number } };
+export type Options = Partial<Omit<PipelineOptions, 'batch'>> & { readonly batch?: BatchOptions };
 
 export function useManualClock(): void {
   beforeEach(() => {

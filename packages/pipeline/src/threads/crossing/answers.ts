@@ -1,35 +1,60 @@
+import type { ReportedFailure } from '../../engine/batch-context.js';
 import { RATE_LIMITED, type RateLimited } from '../../engine/handler-context.js';
 import type { ByteReader, ByteWriter } from './bytes.js';
 import { restoreThrown, thrownText } from './thrown.js';
 
+interface FailedAnswer {
+  readonly id: number;
+  /** The delay given to `ctx.retryAfter`, in milliseconds. */
+  readonly notBefore: number;
+  readonly rateLimited: RateLimited;
+}
+
+/** The handler of a batch has called `ctx.fail`. */
+export interface ReportedAnswer extends FailedAnswer {
+  readonly how: 'reported';
+  readonly failures: readonly Omit<ReportedFailure, 'event'>[];
+  /** Whether it then threw, so that no event has succeeded. */
+  readonly threw: boolean;
+}
+
 /** How a call ended in its thread. */
 export type Answer =
   | { readonly id: number; readonly how: 'succeeded' | 'not-called' }
-  | {
-      readonly id: number;
-      readonly how: 'failed';
-      readonly error: unknown;
-      /** What `ctx.retryAfter` asked for, in milliseconds. */
-      readonly notBefore: number;
-      readonly rateLimited: RateLimited;
-    };
+  | (FailedAnswer & { readonly how: 'failed'; readonly error: unknown })
+  | ReportedAnswer;
 
-const HOW: readonly Answer['how'][] = ['succeeded', 'not-called', 'failed'];
+const HOW: readonly Answer['how'][] = ['succeeded', 'not-called', 'failed', 'reported'];
 
 export function writeAnswer(to: ByteWriter, answer: Answer): void {
   to.word(answer.id);
   to.byte(HOW.indexOf(answer.how));
-  if (answer.how !== 'failed') return;
+  if (answer.how !== 'failed' && answer.how !== 'reported') return;
   to.number(answer.notBefore);
   to.byte(RATE_LIMITED.indexOf(answer.rateLimited));
-  to.text(thrownText(answer.error));
+  if (answer.how === 'failed') {
+    to.text(thrownText(answer.error));
+    return;
+  }
+  to.byte(Number(answer.threw));
+  to.word(answer.failures.length);
+  for (const { index, error } of answer.failures) {
+    to.word(index);
+    to.text(thrownText(error));
+  }
 }
 
 export function readAnswer(from: ByteReader): Answer {
   const id = from.word();
   const how = HOW[from.byte()] ?? 'succeeded';
-  if (how !== 'failed') return { id, how };
+  if (how !== 'failed' && how !== 'reported') return { id, how };
   const notBefore = from.number();
   const rateLimited = RATE_LIMITED[from.byte()] ?? null;
-  return { id, how, notBefore, rateLimited, error: restoreThrown(from.words()) };
+  if (how === 'failed') return { id, how, notBefore, rateLimited, error: restoreThrown(from.words()) };
+  const threw = from.byte() === 1;
+  const failures = Array.from({ length: from.word() }, () => ({
+    index: from.word(),
+    error: restoreThrown(from.words()),
+  }));
+  return { id, how, notBefore, rateLimited, threw, failures };
 }

@@ -1,6 +1,8 @@
 import type { Logger } from '@strandline/core';
-import { TurnContext, type HandlerScope } from '../../engine/handler-context.js';
+import { BatchCallContext } from '../../engine/batch-context.js';
+import { isThenable, TurnContext, type HandlerScope } from '../../engine/handler-context.js';
 import { Cells } from '../cells.js';
+import type { Answer } from '../crossing/answers.js';
 import { CallReader, type CrossingCall, type CrossingTerm } from '../crossing/calls.js';
 import { restoreThrown } from '../crossing/thrown.js';
 import { withinTrace } from '../trace.js';
@@ -14,6 +16,7 @@ const SLICE = 1;
 export interface CallsOptions {
   readonly handlers: readonly LoadedHandler[];
   readonly isBatched: boolean;
+  readonly acrossKeys: boolean;
   readonly cells: Cells;
   readonly answers: Answers;
   readonly lines: Lines;
@@ -78,12 +81,15 @@ export class Calls {
   }
 
   #begin(call: CrossingCall): void {
-    const { handlers, isBatched, cells, lines } = this.#options;
+    const { handlers, isBatched, cells } = this.#options;
     const { id, attempt, events } = call;
     const [head] = events;
     const handler = handlers[call.handler];
     if (head === undefined || handler === undefined) return;
-    const ctx = new TurnContext(head, attempt, new TermHere(call.term, isBatched, lines));
+    const scope = new TermHere(call.term, this.#options);
+    const ctx = isBatched
+      ? new BatchCallContext(head, events, attempt, scope)
+      : new TurnContext(head, attempt, scope);
     this.#running.set(id, ctx);
     const given = isBatched ? events : head;
     cells.write(Cells.BEGUN, id);
@@ -91,7 +97,7 @@ export class Calls {
     try {
       const result = withinTrace(call.trace, () => handler(given, ctx));
       if (isThenable(result)) this.#await(id, ctx, result);
-      else this.#succeeded(id);
+      else this.#succeeded(id, ctx);
     } catch (error) {
       this.#failed(id, ctx, error);
     } finally {
@@ -102,7 +108,7 @@ export class Calls {
   #await(id: number, ctx: TurnContext, result: PromiseLike<unknown>): void {
     void Promise.resolve(result).then(
       () => {
-        this.#succeeded(id);
+        this.#succeeded(id, ctx);
       },
       (error: unknown) => {
         this.#failed(id, ctx, error);
@@ -110,15 +116,27 @@ export class Calls {
     );
   }
 
-  #succeeded(id: number): void {
+  #succeeded(id: number, ctx: TurnContext): void {
     this.#running.delete(id);
-    this.#options.answers.add({ id, how: 'succeeded' });
+    this.#options.answers.add(endBatch(id, ctx, false) ?? { id, how: 'succeeded' });
   }
 
-  #failed(id: number, { notBefore, rateLimited }: TurnContext, error: unknown): void {
+  #failed(id: number, ctx: TurnContext, error: unknown): void {
+    const { notBefore, rateLimited } = ctx;
     this.#running.delete(id);
-    this.#options.answers.add({ id, how: 'failed', error, notBefore, rateLimited });
+    this.#options.answers.add(
+      endBatch(id, ctx, true) ?? { id, how: 'failed', error, notBefore, rateLimited },
+    );
   }
+}
+
+/** Returns the answer for a batch whose handler has reported failed events, and null for any other call. */
+function endBatch(id: number, ctx: TurnContext, threw: boolean): Answer | null {
+  if (!(ctx instanceof BatchCallContext)) return null;
+  ctx.end();
+  if (!ctx.hasFailures) return null;
+  const { notBefore, rateLimited } = ctx;
+  return { id, how: 'reported', failures: ctx.failuresIn(ctx.events), threw, notBefore, rateLimited };
 }
 
 /** What a turn knows of its term in this thread. Most handlers log nothing: a logger is made when one is asked for. */
@@ -128,28 +146,23 @@ class TermHere implements HandlerScope {
   readonly replayRun: CrossingTerm['replayRun'];
   readonly settledBefore: string | null;
   readonly isBatched: boolean;
+  readonly acrossKeys: boolean;
   readonly #lines: Lines;
 
   constructor(
     { pipeline, eventsOf, replayRun, settledBefore }: CrossingTerm,
-    isBatched: boolean,
-    lines: Lines,
+    { isBatched, acrossKeys, lines }: CallsOptions,
   ) {
     this.pipeline = pipeline;
     this.eventsOf = eventsOf;
     this.replayRun = replayRun;
     this.settledBefore = settledBefore;
     this.isBatched = isBatched;
+    this.acrossKeys = acrossKeys;
     this.#lines = lines;
   }
 
   get log(): Logger {
     return this.#lines.with(this.pipeline === this.eventsOf ? {} : { replay: this.pipeline });
   }
-}
-
-function isThenable(value: unknown): value is PromiseLike<unknown> {
-  return (
-    typeof value === 'object' && value !== null && typeof (value as { then?: unknown }).then === 'function'
-  );
 }

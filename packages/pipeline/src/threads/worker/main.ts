@@ -20,7 +20,8 @@ async function main(port: MessagePort, data: ThreadData): Promise<void> {
   const cells = new Cells(data.cells);
   const answers = new Answers(post);
   const lines = new Lines(cells, post);
-  const calls = new Calls({ handlers, isBatched: data.isBatched, cells, answers, lines });
+  const { isBatched, acrossKeys } = data;
+  const calls = new Calls({ handlers, isBatched, acrossKeys, cells, answers, lines });
   if (data.beat !== null) {
     setInterval(() => {
       cells.count(Cells.BEAT);

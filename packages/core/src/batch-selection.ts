@@ -1,0 +1,51 @@
+import type { BatchPart } from './batch.js';
+import type { Entry, Strand } from './strand.js';
+
+export interface BatchLimits {
+  /** A single larger event is a batch of its own. */
+  readonly maxBytes: number;
+  /** Only keys of one group share a batch, such as the keys of one worker thread. */
+  readonly groupOf?: ((key: string) => number) | undefined;
+}
+
+export interface Selection {
+  /** In queue order. */
+  readonly parts: readonly BatchPart[];
+  /** Waiting for more events would not make it larger. */
+  readonly isFull: boolean;
+}
+
+/** Whether the head has not failed and may run with other events. */
+export function isFresh(strand: Strand): boolean {
+  return strand.attempt === 0 && !strand.alone;
+}
+
+/**
+ * Selects the events of the next batch from the ready queue, without changing it. A key gives all its events before the
+ * next key gives any, so a batch ties up as few keys as possible and leaves the others to concurrent batches. Retries
+ * are batched only with each other, and carry only their heads.
+ *
+ * @param first the front of the ready queue
+ */
+export function selectBatch(first: Strand, max: number, { maxBytes, groupOf }: BatchLimits): Selection {
+  if (first.alone) return { parts: [{ strand: first, count: 1 }], isFull: true };
+  const isRetry = first.attempt > 0;
+  const group = groupOf?.(first.key);
+  const parts: BatchPart[] = [];
+  let size = 0;
+  let bytes = 0;
+  for (let strand: Strand | null = first; strand !== null; strand = strand.nextReady) {
+    if (strand.alone || strand.attempt > 0 !== isRetry || groupOf?.(strand.key) !== group) continue;
+    const wanted = Math.min(max - size, isRetry ? 1 : strand.batchable);
+    let count = 0;
+    for (let entry: Entry | null = strand.head; entry !== null && count < wanted; entry = entry.next) {
+      bytes += entry.event.bytes;
+      if (bytes > maxBytes && size + count > 0) break;
+      count += 1;
+    }
+    if (count > 0) parts.push({ strand, count });
+    size += count;
+    if (size === max || bytes >= maxBytes) return { parts, isFull: true };
+  }
+  return { parts, isFull: false };
+}

@@ -1,0 +1,103 @@
+import type { BatchContext, HandlerContext, Logger, OutboxEvent } from '@strandline/core';
+import { pipelineError } from '../support/errors.js';
+import { TurnContext, type HandlerScope } from './handler-context.js';
+import { eventsIn } from './handlers.js';
+
+/** An event that the handler has given to `ctx.fail`. */
+export interface ReportedFailure {
+  readonly event: OutboxEvent;
+  /** Counted in the events that were searched. */
+  readonly index: number;
+  readonly error: unknown;
+}
+
+/** The context of one call of a batch handler. It collects the failures that the handler reports. */
+export class BatchCallContext extends TurnContext implements BatchContext {
+  /** A copy, because a handler may sort or empty its array. */
+  readonly events: readonly OutboxEvent[];
+  readonly #scope: HandlerScope;
+  readonly #errors = new Map<OutboxEvent, unknown>();
+  #members: ReadonlySet<OutboxEvent> | null = null;
+  #hasEnded = false;
+
+  constructor(head: OutboxEvent, events: readonly OutboxEvent[], attempt: number, scope: HandlerScope) {
+    super(head, attempt, scope);
+    this.events = [...events];
+    this.#scope = scope;
+  }
+
+  get acrossKeys(): boolean {
+    return this.#scope.acrossKeys;
+  }
+
+  override get idempotencyKey(): string {
+    throw pipelineError(
+      'PIPELINE_BATCH',
+      'A batch has no idempotency key, because its events may be batched differently the next time.',
+      'Use ctx.idempotencyKeyOf(event) for each event.',
+    );
+  }
+
+  override get log(): Logger {
+    const hasOneKey = this.events[0]?.key === this.events.at(-1)?.key;
+    return hasOneKey ? super.log : this.#scope.log.child({ attempt: this.attempt });
+  }
+
+  /** Bound, so that a handler can destructure it. The first report for an event counts. */
+  readonly fail = (event: OutboxEvent, error: unknown): void => {
+    const member = this.#memberFor(event);
+    if (this.#hasEnded)
+      this.#scope.log.error(
+        { key: member.key, position: member.position },
+        'ctx.fail was called after the handler had ended, and has no effect. Await all work before returning',
+      );
+    else if (!this.#errors.has(member)) this.#errors.set(member, error);
+  };
+
+  get hasFailures(): boolean {
+    return this.#errors.size > 0;
+  }
+
+  /** The handler has returned or thrown. */
+  end(): void {
+    this.#hasEnded = true;
+  }
+
+  /** The reported failures among `events`, in order. */
+  failuresIn(events: readonly OutboxEvent[]): ReportedFailure[] {
+    return events.flatMap((event, index) =>
+      this.#errors.has(event) ? [{ event, index, error: this.#errors.get(event) }] : [],
+    );
+  }
+
+  /** The events that are settled if the handler returns: those before the first reported failure of their key. */
+  succeededEvents(): readonly OutboxEvent[] {
+    if (!this.hasFailures) return this.events;
+    const failedKeys = new Set<string>();
+    return this.events.filter((event) => {
+      if (this.#errors.has(event)) failedKeys.add(event.key);
+      return !failedKeys.has(event.key);
+    });
+  }
+
+  /** A wrapper may have given the handler copies of the events. */
+  #memberFor(event: OutboxEvent | undefined): OutboxEvent {
+    this.#members ??= new Set(this.events);
+    if (event !== undefined && this.#members.has(event)) return event;
+    const member = this.events.find(({ id, position }) => id === event?.id && position === event.position);
+    if (member !== undefined) return member;
+    throw pipelineError(
+      'PIPELINE_BATCH',
+      'ctx.fail was given an event that is not in this batch.',
+      'Pass one of the events that the handler received: ctx.fail(event, error).',
+    );
+  }
+}
+
+/** The events that a call settles by returning. */
+export function succeededIn(
+  input: OutboxEvent | readonly OutboxEvent[],
+  ctx: HandlerContext,
+): readonly OutboxEvent[] {
+  return ctx instanceof BatchCallContext ? ctx.succeededEvents() : eventsIn(input);
+}
