@@ -1,7 +1,9 @@
+export type { Batch } from './batch.js';
 export type { Bookmark, BookmarkStore } from './bookmarks.js';
 export { CircuitBreaker, FailingHead, type BreakerPolicy } from './circuit-breaker.js';
 export { describeConfigIssues, type ConfigIssue } from './config-issues.js';
 export { NO_CONTROLS, type Controls, type ControlStore, type HeldKey, type Order } from './controls.js';
+export type { CrossKeyBatches } from './cross-key-batches.js';
 export { DeferError, deferralOf } from './deferral.js';
 export type { DiagnosisRequest } from './diagnosis.js';
 export type {
@@ -50,7 +52,7 @@ export {
 export { timedBy, withAttempt, type FailedAttempts, type FailureHistory } from './failure-history.js';
 export type { KeyMapping, KeyMappingStore } from './key-mapping.js';
 export { EVENT_OVERHEAD, LazyEvent, NO_COLUMNS, type EventTexts } from './lazy-event.js';
-export type { HandlerContext, ReplayRun, RetryAfterOptions } from './handler-context.js';
+export type { BatchContext, HandlerContext, ReplayRun, RetryAfterOptions } from './handler-context.js';
 export type { HandlerDiagnosisRequest, HandlerParts } from './handler-parts.js';
 export type {
   EventContent,

@@ -1,4 +1,5 @@
-export type { HandlerContext } from '@strandline/core';
+export type { BatchContext, HandlerContext } from '@strandline/core';
+export type { BatchOptions, CrossKeyBatchOptions, PerKeyBatchOptions } from './config/batch.js';
 export type {
   BatchHandler,
   BatchPipelineOptions,

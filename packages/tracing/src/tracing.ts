@@ -75,7 +75,8 @@ class TurnTracer {
 
   start(turn: Turn): void {
     if (this.#config.pipelines?.has(turn.pipeline) === false) return;
-    const open = turn.attempt > 1 ? this.#waiting.take(turn.event) : this.#begin(turn);
+    // A batch across keys has one span for each call, because its retries are regrouped.
+    const open = turn.attempt > 1 && !turn.acrossKeys ? this.#waiting.take(turn.event) : this.#begin(turn);
     if (open === null) {
       if (this.#config.suppress) turn.within(untraced);
       return;
@@ -92,7 +93,7 @@ class TurnTracer {
     const { outcome, error, attempt } = turn;
     const failed = outcome === 'retry' || outcome === 'narrowed' || outcome === 'exhausted';
     if (failed) span.addEvent('exception', { ...exceptionOf(error), 'strandline.attempt': attempt });
-    if (outcome === 'retry') {
+    if (outcome === 'retry' && !turn.acrossKeys) {
       this.#waiting.add(turn.event, open);
       return;
     }

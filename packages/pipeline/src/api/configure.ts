@@ -10,7 +10,7 @@ import { ThreadPool } from '../threads/pool.js';
 export function configure(options: AnyPipelineOptions): PipelineConfig {
   const parsed = parseOptions(options);
   const { source, threads, handlerTimeout, batch, deadLetters, log, prune } = parsed;
-  const pool = threads && new ThreadPool({ threads, handlerTimeout, isBatched: batch !== undefined });
+  const pool = threads && new ThreadPool({ threads, handlerTimeout, batch });
   const callable = (given: Handler | URL): Handler => {
     if (!(given instanceof URL)) return given;
     invariant(pool !== undefined, 'a module has no thread to run in');

@@ -10,6 +10,7 @@ import {
   type RetryPolicy,
   type Source,
 } from '@strandline/core';
+import type { BatchConfig } from './batch.js';
 import type { BreakerConfig } from './breaker.js';
 import type { PipelineFilter } from './filter.js';
 import type { HistoryConfig } from './history.js';
@@ -59,9 +60,9 @@ export interface PipelineConfig extends BreakerConfig {
   readonly drainTimeout: number;
   readonly log: Logger | undefined;
   readonly logKeys: LogKeys;
-  readonly batch: { readonly max: number } | undefined;
+  readonly batch: BatchConfig | undefined;
   /** What runs the handlers; undefined where they are functions of this thread. */
-  readonly threads: { status(): ThreadsStatus } | undefined;
+  readonly threads: { status(): ThreadsStatus; readonly threadOf?: (key: string) => number } | undefined;
   readonly handle: Handler | BatchHandler;
   /** The function that `handle` is bound from, by which a replay recognizes the live handler. */
   readonly liveHandler?: unknown;

@@ -1,4 +1,5 @@
 import type {
+  BatchContext,
   DeadLetterStore,
   Duration,
   HandlerContext,
@@ -12,6 +13,7 @@ import type {
   Size,
   Source,
 } from '@strandline/core';
+import type { BatchOptions } from './batch.js';
 import type { BreakerOptions } from './breaker.js';
 import type { FilterOption } from './filter.js';
 import type { HistoryOptions } from './history.js';
@@ -21,8 +23,11 @@ import type { ThreadsOptions } from './threads.js';
 /** Handles one event. A returned promise is awaited; a throw or a rejection is retried by the policy. */
 export type Handler = (event: OutboxEvent, ctx: HandlerContext) => unknown;
 
-/** Handles the next consecutive events of one key; a failure is retried with the same events. */
-export type BatchHandler = (events: readonly OutboxEvent[], ctx: HandlerContext) => unknown;
+/** Handles a batch, in which each key's events are in order. A `BatchHandler<BatchContext>` can report single failed events. */
+export type BatchHandler<Context extends HandlerContext = HandlerContext> = (
+  events: readonly OutboxEvent[],
+  ctx: Context,
+) => unknown;
 
 /**
  * How keys come into log lines: as they are, as a hash, or not at all. A hash tells which lines are about one key, and
@@ -171,19 +176,19 @@ export interface PipelineOptions extends CommonOptions {
 
 export interface BatchPipelineOptions extends CommonOptions {
   readonly threads?: undefined;
-  /** Hands over up to `max` consecutive events of one key at a time. */
-  readonly batch: { readonly max: number };
+  /** Passes an array of events to the handler: of one key (`{ max }`), or of many (`{ across: 'keys' }`). */
+  readonly batch: BatchOptions;
   /** Further handlers, by the names by which a replay chooses one. */
-  readonly handlers?: Readonly<Record<string, BatchHandler>>;
-  handle(events: readonly OutboxEvent[], ctx: HandlerContext): unknown;
+  readonly handlers?: Readonly<Record<string, BatchHandler<BatchContext>>>;
+  handle(events: readonly OutboxEvent[], ctx: BatchContext): unknown;
 }
 
 /** A function can't cross to a thread: handlers are modules here, each with its handler as the default export. */
 export interface ThreadedPipelineOptions extends CommonOptions {
   /** Runs handlers in worker threads: so many, or with what else there is to say of them. Keys go to threads by their hash. */
   readonly threads: number | ThreadsOptions;
-  /** The handlers take up to `max` consecutive events of one key at a time. */
-  readonly batch?: { readonly max: number };
+  /** Passes an array of events to the handlers: of one key (`{ max }`), or of many keys of one thread (`{ across: 'keys' }`). */
+  readonly batch?: BatchOptions;
   /** Further handlers, by the names by which a replay chooses one. */
   readonly handlers?: Readonly<Record<string, URL>>;
   /** Such as `new URL('./handler.js', import.meta.url)`. */

@@ -8,6 +8,7 @@ import type {
 } from '@strandline/core';
 import { duration, size } from '@strandline/core/schemas';
 import { z } from 'zod';
+import { batchConcurrency, batchSchema } from './batch.js';
 import { breakerConfig, breakerSchema, rateLimitSchema, type BreakerConfig } from './breaker.js';
 import type { ParkingConfig, PipelineConfig } from './config.js';
 import { filterSchema } from './filter.js';
@@ -122,7 +123,7 @@ const schema = z
     logKeys: z
       .union([z.enum(['plain', 'hashed', 'none']), z.strictObject({ secret: z.string().min(8) })])
       .default('plain'),
-    batch: z.strictObject({ max: count.max(100_000) }).optional(),
+    batch: batchSchema.optional(),
     threads: threadsSchema.optional(),
     filter: filterSchema.optional(),
     handle: moduleOrFunction,
@@ -182,7 +183,11 @@ export function parseOptions(options: AnyPipelineOptions): ParsedOptions {
     ...parsed,
     ...breakerConfig(parsed.breaker, parsed.retry, options.retry),
     recovery: recoveryOf(options, parsed.parking.schedule),
-    concurrency: parsed.concurrency ?? ownConcurrency(parsed.handle) ?? byDefault,
+    concurrency:
+      parsed.concurrency ??
+      batchConcurrency(parsed.batch, parsed.threads?.count) ??
+      ownConcurrency(parsed.handle) ??
+      byDefault,
     onFailure: parsed.onFailure ?? (parsed.deadLetters === undefined ? 'halt' : 'park'),
   };
 }

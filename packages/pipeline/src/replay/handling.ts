@@ -1,6 +1,7 @@
 import { OwnershipLostError, StrandlineError, type Position, type Strand } from '@strandline/core';
 import { pause } from '@strandline/core/timing';
-import { eventsIn, NOT_CALLED, type AnyHandler } from '../engine/handlers.js';
+import { succeededIn } from '../engine/batch-context.js';
+import { NOT_CALLED, type AnyHandler } from '../engine/handlers.js';
 import { Session } from '../session/session.js';
 import { errorFields } from '../support/error-fields.js';
 import { pipelineError } from '../support/errors.js';
@@ -116,7 +117,7 @@ export class Handling implements ReplayWork {
     return async (input, ctx) => {
       if (ctx.attempt > 1) this.#retries += 1;
       if ((await handle(input, ctx)) === NOT_CALLED) return NOT_CALLED;
-      for (const event of eventsIn(input)) tally.add(event);
+      for (const event of succeededIn(input, ctx)) tally.add(event);
       return undefined;
     };
   }
