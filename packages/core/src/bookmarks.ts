@@ -1,27 +1,27 @@
 import type { Position } from './position.js';
 import type { SourceIdentity } from './source-identity.js';
 
-/** A named position of a pipeline's log, to replay from or up to. */
+/** A named position in a pipeline's log, where a replay can start or end. */
 export interface Bookmark {
-  /** 1 to 100 of letters, digits, dot, dash and underscore. */
+  /** 1 to 100 letters, digits, dots, hyphens or underscores. */
   readonly name: string;
-  /** Everything up to here, inclusive, comes before the bookmark. */
+  /** The last position before the bookmark. */
   readonly position: Position;
   /** The log that the position belongs to. */
   readonly identity: SourceIdentity;
-  /** When what lies at the position committed, by the server's clock, ISO 8601 UTC; null while it isn't known. */
+  /** The commit time at the position by the server's clock, ISO 8601 UTC; null if unknown. */
   readonly committedAt: string | null;
-  /** When the bookmark was made, ISO 8601 UTC. */
+  /** When the bookmark was created, ISO 8601 UTC. */
   readonly createdAt: string;
 }
 
-/** The bookmarks of pipelines. Errors are those of the offset store. */
+/** Stores the bookmarks of pipelines. It throws the offset store's errors. */
 export interface BookmarkStore {
-  /** By name, in order. */
+  /** Sorted by name. */
   list(pipeline: string): Promise<readonly Bookmark[]>;
   get(pipeline: string, name: string): Promise<Bookmark | null>;
-  /** Stores it unless there is one of that name: then `exists`, and nothing is changed. */
+  /** Stores the bookmark. Returns `exists` and changes nothing if the name is taken. */
   create(pipeline: string, bookmark: Bookmark): Promise<'created' | 'exists'>;
-  /** Whether there was one. */
+  /** Returns whether the bookmark existed. */
   delete(pipeline: string, name: string): Promise<boolean>;
 }

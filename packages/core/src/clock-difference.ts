@@ -16,15 +16,16 @@ export interface ClockReading {
 const TOLERATED = 1_000;
 
 export const CLOCK_WHY =
-  'Lag, ages and what is kept by its age compare the two clocks. No order and no offset depends on them.';
+  'Lag and age-based retention compare the two clocks. Ordering and offsets do not depend on them.';
 
 /** The other clock was read at some moment between question and answer: only what that can't explain is a difference. */
 export function clockVerdict({ askedAt, answeredAt, there }: ClockReading): Verdict {
   const ahead = there > answeredAt ? there - answeredAt : there < askedAt ? there - askedAt : 0;
   const seconds = `${(Math.abs(ahead) / 1_000).toFixed(1)} s`;
-  if (Math.abs(ahead) <= TOLERATED) return pass(`its clock and ours differ by ${seconds}`);
+  if (Math.abs(ahead) <= TOLERATED)
+    return pass(`the server's clock differs from this machine's by ${seconds}`);
   return warn(
-    `its clock is ${seconds} ${ahead > 0 ? 'ahead of' : 'behind'} ours`,
-    'Let both machines follow the same time (NTP): `timedatectl` shows whether one does.',
+    `the server's clock is ${seconds} ${ahead > 0 ? 'ahead of' : 'behind'} this machine's`,
+    'Synchronize both machines with NTP. `timedatectl` shows whether it is active.',
   );
 }

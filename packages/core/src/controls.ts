@@ -1,39 +1,39 @@
-/** Who ordered something, when and why. */
+/** Who issued an operator command, when and why. */
 export interface Order {
-  /** Whoever it was, as they call themselves. */
+  /** The name that the operator gave. */
   readonly by: string;
-  /** ISO 8601 UTC, by the clock of the process in which it was ordered. */
+  /** ISO 8601 UTC, by the clock of the process that issued the command. */
   readonly at: string;
   readonly note: string;
 }
 
-/** A key that takes no turn until somebody releases it. */
+/** A key whose handler is not called until an operator releases it. */
 export interface HeldKey extends Order {
   readonly key: string;
 }
 
-/** What operators have ordered of a running pipeline: whoever owns it obeys. */
+/** The pause and holds of a pipeline, which its current owner applies. */
 export interface Controls {
-  /** Grows by one with each change; 0 before the first. */
+  /** Incremented by each change; 0 before the first. */
   readonly revision: number;
-  /** Who has paused the whole pipeline; null while it runs. */
+  /** Who paused the pipeline; null if it is not paused. */
   readonly paused: Order | null;
-  /** Each key once. */
+  /** One entry for each held key. */
   readonly held: readonly HeldKey[];
 }
 
 /** Nothing was ordered yet. */
 export const NO_CONTROLS: Controls = Object.freeze({ revision: 0, paused: null, held: Object.freeze([]) });
 
-/** The controls of pipelines. Errors are those of the offset store. */
+/** Stores the controls of pipelines. It throws the offset store's errors. */
 export interface ControlStore {
   /** `NO_CONTROLS` when there are none. */
   load(pipeline: string): Promise<Controls>;
-  /** The controls, unless they are of that revision still: then null. It is asked about once a second. */
+  /** Returns the controls, or null if they still have this revision. Polled about once a second. */
   newer(pipeline: string, revision: number): Promise<Controls | null>;
   /**
-   * Puts them in place of those that somebody has read, with the next revision: all of them or nothing. Null, and
-   * nothing is done, when they are no longer the ones that were read.
+   * Atomically replaces the controls and increments the revision. Returns null and changes nothing if the
+   * stored controls are no longer `read`.
    */
   change(pipeline: string, read: Controls, by: Pick<Controls, 'paused' | 'held'>): Promise<Controls | null>;
 }

@@ -7,7 +7,7 @@ import type { LetterOverview } from './letter-overview.js';
 import type { KeyMappingStore } from './key-mapping.js';
 import type { StateStore } from './state-store.js';
 
-/** Why an event could not be handled: what is kept of the error, without any payload. */
+/** The stored part of a handler's error. It contains no payload. */
 export interface LetterError {
   readonly name: string;
   readonly message: string;
@@ -16,113 +16,113 @@ export interface LetterError {
   readonly stack: string;
 }
 
-/** What became of the attempts to handle an event. */
+/** The failed attempts to handle an event. */
 export interface Failure {
-  /** What the last one failed with. */
+  /** The error of the last attempt. */
   readonly error: LetterError;
-  /** How many times the handler was called for the event; a letter that is released and fails again counts on. */
+  /** Handler calls for the event, including those made after its key was released. */
   readonly attempts: number;
-  /** When the first and the last of those failed, ISO 8601 UTC. */
+  /** When the first attempt failed, ISO 8601 UTC. */
   readonly firstFailedAt: string;
   readonly lastFailedAt: string;
-  /** What each of them failed with, in short. */
+  /** A short form of each attempt's error. */
   readonly history: FailureHistory;
 }
 
-/** Why an event is in the table. */
+/** Why an event is in the dead-letter table. */
 export type LetterReason =
-  /** Its handler failed for good. */
+  /** Its handler failed permanently. */
   | 'failed'
-  /** It comes after one that is parked. */
+  /** It follows a parked event of the same key. */
   | 'behind'
   /** Its key had filled its share of the window. */
   | 'overflow'
-  /** Its handler ended the process. */
+  /** Its handler crashed the process. */
   | 'crash'
-  /** An operator has parked or skipped it by hand. */
+  /** An operator parked or skipped it. */
   | 'operator';
 
-/** What became of a letter: only `waiting` ones hold their key. */
+/** The state of a dead letter. Only `waiting` ones block their key. */
 export type LetterState = 'waiting' | 'handled' | 'skipped' | 'discarded';
 
 /** One event in the dead-letter table. */
 export interface DeadLetter {
-  /** Its number in the table, as decimal text. */
+  /** Its row id in the dead-letter table, as a decimal string. */
   readonly id: string;
-  /** Its place in its key's sequence. A head that is parked after its followers has a smaller one. */
+  /** Its sequence number within its key. An event that is parked after its followers gets a lower one. */
   readonly place: number;
-  /** The event in full, as it came from the source. */
+  /** The complete event, as the source delivered it. */
   readonly event: OutboxEvent;
   readonly reason: LetterReason;
   readonly state: LetterState;
-  /** The last failure; null for what was never tried. */
+  /** The last failure; null if the event was never attempted. */
   readonly failure: Failure | null;
   readonly parkedAt: string;
 }
 
-/** A letter to store. */
+/** A dead letter to store. */
 export interface NewLetter {
   readonly event: OutboxEvent;
   readonly reason: LetterReason;
   readonly failure: Failure | null;
 }
 
-/** What a key in the table waits for. */
+/** The state of a key in the dead-letter table. */
 export type ParkedKeyState =
-  /** For somebody, or for its schedule. */
+  /** Waiting for an operator or a scheduled retry. */
   | 'parked'
-  /** To be run: its letters in order, then it is live again. */
+  /** Its dead letters are being handled in order, after which the key is live again. */
   | 'released';
 
 export interface ParkedKey {
   readonly key: string;
   readonly state: ParkedKeyState;
-  /** Letters that wait. */
+  /** The number of waiting dead letters. */
   readonly letters: number;
   /**
-   * Where the first of them lies in the log. What the log delivers again before that was handled before it, and is
-   * handled again before it.
+   * The position of the first one. Redelivered events before this position are handled before the dead
+   * letters.
    */
   readonly position: string;
 }
 
-/** Who writes: a former owner of the pipeline is refused by its epoch. */
+/** Identifies the writer. The store rejects a former owner by its epoch. */
 export interface LetterFence {
   readonly pipeline: string;
   readonly epoch: number;
 }
 
-/** How much may be in the table. */
+/** Limits on the size of the dead-letter table. */
 export interface LetterLimits {
-  /** Letters of one key that wait. */
+  /** The most waiting dead letters of one key. */
   readonly perKey: number;
-  /** Letters of a pipeline that wait or were skipped. */
+  /** The most waiting and skipped dead letters of one pipeline. */
   readonly inAll: number;
 }
 
 /**
- * What became of a write. `fenced`: a newer epoch owns the pipeline, nothing was written. `full`: a limit was
- * reached, nothing was written.
+ * The result of a write. Nothing is written for `fenced` (a newer epoch owns the pipeline) or `full` (a limit
+ * was reached).
  */
 export type LetterResult = 'stored' | 'fenced' | 'full';
 
-/** What of the last unclean ends is known. */
+/** What is known about recent crashes of the pipeline's owners. */
 export interface CrashRecord {
-  /** The previous owner has not stopped in order. */
+  /** The previous owner did not shut down gracefully. */
   readonly unclean: boolean;
-  /** How many owners in a row have not, while the saved watermark stood still. */
+  /** The number of consecutive crashes at the same saved watermark. */
   readonly inARow: number;
-  /** The event that was run alone when the process ended, by its `identity`; null when none was. */
+  /** The `identity` of the event that was running alone when the process crashed; null if there was none. */
   readonly suspect: string | null;
 }
 
-/** What of the letters somebody asks for. */
+/** Selects dead letters. */
 export interface LetterFilter {
   readonly key?: string;
   readonly type?: string;
-  /** A part of the error's name, code or message. */
+  /** A substring of the error's name, code or message. */
   readonly error?: string;
-  /** Milliseconds since it was parked, at least. */
+  /** The minimum time since it was parked, in milliseconds. */
   readonly olderThan?: number;
   readonly state?: LetterState;
 }
@@ -143,30 +143,31 @@ export interface MigrationReport {
 }
 
 /**
- * The owner's side of a dead-letter table. Each call is one transaction, fenced by the epoch: it is done as a whole
- * or not at all, and done once when it is repeated (a letter is the same by its event's transaction, ordinal and id).
- * What is handled stays in the table until the log is settled behind it, so that an event that the log delivers again
- * finds itself there. What an earlier owner has handled is another matter: the log delivers it again with what came
- * before it, and in that order it is handled again, so a letter that is stored again then waits again.
+ * The pipeline owner's interface to a dead-letter table. Each call is one transaction, fenced by the epoch,
+ * and is idempotent: a dead letter is identified by its event's transaction, ordinal and id.
  *
- * Errors: `LETTERS_UNAVAILABLE` (transient) when the database can't be reached or did not answer in time,
- * `LETTERS_SCHEMA` when the table is not as it must be, `LETTERS_CONFIG` for wrong options.
+ * A handled dead letter stays in the table until the watermark passes it, so that a redelivered event is
+ * recognized. If an earlier owner handled it, the log redelivers it after its predecessors, and storing it
+ * again makes it wait again.
+ *
+ * Throws `LETTERS_UNAVAILABLE` (transient) if the database is unreachable or times out, `LETTERS_SCHEMA` if
+ * the tables are missing or incompatible, and `LETTERS_CONFIG` for invalid options.
  */
 export interface DeadLetterStore {
   /** A short name for logs, without credentials. */
   readonly name: string;
   /**
-   * Takes the table for this epoch, and tells the keys that have letters waiting, and what is known of crashes. A key
-   * that has none is not parked any more, whatever state it was in.
+   * Claims the table for this epoch. Returns the keys with waiting dead letters, and the crash record. A key
+   * without waiting dead letters is no longer parked, whatever its state was.
    */
   claim(
     fence: LetterFence,
     watermark: string,
   ): Promise<{ readonly keys: readonly ParkedKey[]; readonly crashes: CrashRecord } | 'fenced'>;
   /**
-   * Stores letters of one key, in their order, behind those that it has waiting, or in front of them. A key that had
-   * none is `parked` by that, or `released` at once when they are there by `overflow`; one that `failed`, is a
-   * `crash` or was parked by an `operator` parks it in any case.
+   * Stores dead letters of one key in order, after or before those that already wait. A key that had none
+   * becomes `parked`, or `released` if the reason is `overflow`. The reasons `failed`, `crash` and `operator`
+   * always park the key.
    */
   park(
     fence: LetterFence,
@@ -174,16 +175,21 @@ export interface DeadLetterStore {
     letters: readonly NewLetter[],
     where: 'behind' | 'front',
     limits: LetterLimits,
-    /** When a key that is parked by this is released by itself, ISO 8601; by default it waits for somebody. */
+    /** When the key is released automatically, ISO 8601. By default it waits for an operator. */
     retryAt?: string | null,
   ): Promise<LetterResult>;
-  /** Stores an event that holds nothing up, for somebody to look at. */
+  /** Stores a skipped event for inspection. It does not block its key. */
   skip(fence: LetterFence, letter: NewLetter, limits: LetterLimits): Promise<LetterResult>;
-  /** The next letters of a key that wait, in their order: as many as memory can take at once; none for a former owner. */
+  /**
+   * Returns the next waiting dead letters of a key in order, within a memory limit; none for a former owner.
+   */
   read(fence: LetterFence, key: string, limit: number): Promise<readonly DeadLetter[]>;
-  /** Released letters of one key were handled; so they are even when they were skipped meanwhile. */
+  /** Marks released dead letters of one key as handled, even if they were skipped meanwhile. */
   handled(fence: LetterFence, letters: readonly DeadLetter[]): Promise<LetterResult>;
-  /** A released letter failed again: its key waits again, until `retryAt` (ISO 8601) if there is a schedule. */
+  /**
+   * Records that a released dead letter failed again. Its key is parked, until `retryAt` (ISO 8601) if that
+   * is set.
+   */
   failed(
     fence: LetterFence,
     letter: DeadLetter,
@@ -195,18 +201,21 @@ export interface DeadLetterStore {
    * `onFailure: 'skip'` does not overflow by default.
    */
   skipFailed?(fence: LetterFence, letter: DeadLetter, failure: Failure): Promise<LetterResult>;
-  /** Ends the parking of a key that has no letter waiting; `false` when it has. */
+  /** Unparks a key. Returns false if it still has waiting dead letters. */
   unpark(fence: LetterFence, key: string): Promise<boolean | 'fenced'>;
   /**
-   * Keys that are released, by somebody or by their schedule: also such as were live (a letter that was skipped is put
-   * back), or have nothing left (their letters were discarded). None for a former owner.
+   * Returns the keys that an operator or the schedule has released; none for a former owner. They include
+   * live keys whose skipped dead letter was retried, and keys whose dead letters were all discarded.
    */
   released(fence: LetterFence, limit: number): Promise<readonly string[]>;
-  /** Forgets letters that were handled or discarded and whose positions are settled, at most `limit`; tells how many. */
+  /**
+   * Deletes up to `limit` handled or discarded dead letters whose positions are settled, and returns their
+   * number.
+   */
   prune(fence: LetterFence, isSettled: (position: string) => boolean, limit: number): Promise<number>;
-  /** Notes that an event is run alone now, or that none is. */
+  /** Records the event that is now running alone, or null for none. */
   suspect(fence: LetterFence, identity: string | null): Promise<'stored' | 'fenced'>;
-  /** The owner stops in order. */
+  /** Records a graceful shutdown of the owner. */
   release(fence: LetterFence): Promise<void>;
   /** Reports pending migrations and, with `apply`, runs them, as `claim` does. Absent if the store has no schema. */
   migrate?(options: { readonly apply: boolean }): Promise<MigrationReport>;
@@ -231,30 +240,30 @@ export interface DeadLetterStore {
   keyMappings?(): KeyMappingStore;
   /** Where the pipeline keeps its pause, holds and instance reports. Closed with this store. */
   state?(): StateStore;
-  /** The operator's side of the same table, with connections of its own: whoever opens it closes it. */
+  /** Opens an admin client for the same table. It has its own connections, and the caller closes it. */
   desk(): DeadLetterDesk;
   /**
-   * Whether its tables are there or can be made, and how much of the limits is used. Touches nothing.
+   * Checks that the tables exist or can be created, and how much of the limits is used. Changes nothing.
    *
-   * @param pipelines one, or the parts of one: each has the limits for itself
+   * @param pipelines one pipeline, or its partitions, each of which has its own limits
    */
   diagnose?(pipelines: readonly string[], limits: LetterLimits): Promise<readonly Finding[]>;
   close(): Promise<void>;
 }
 
-/** How much is in the table for a pipeline. */
+/** A pipeline's totals in the dead-letter table. */
 export interface LetterCounts {
-  /** Keys that have letters waiting. */
+  /** Keys with waiting dead letters. */
   readonly keys: number;
   readonly waiting: number;
   readonly skipped: number;
 }
 
-/** The operator's side of the same table, from any process. Each change is one transaction. */
+/** An admin client for the dead-letter table, usable from any process. Each change is one transaction. */
 export interface DeadLetterDesk {
   /**
-   * Letters in the order in which they were stored. A page may be shorter than `limit`; the end is an empty one.
-   * `after`: the id of the last letter of the page before.
+   * Lists dead letters in the order in which they were stored. A page may be shorter than `limit`; an empty
+   * page is the end. `after` is the id of the last dead letter on the previous page.
    */
   list(
     pipeline: string,
@@ -263,19 +272,19 @@ export interface DeadLetterDesk {
   ): Promise<readonly DeadLetter[]>;
   show(pipeline: string, id: string): Promise<DeadLetter | null>;
   counts(pipeline: string): Promise<LetterCounts>;
-  /** Without it, the same is worked out from `list` and `counts`. */
+  /** If absent, these results are computed from `list` and `counts`. */
   readonly overview?: LetterOverview;
   /**
-   * Releases the keys of the letters that fit; those that were skipped wait again, behind what their keys have. Tells
-   * the keys.
+   * Releases the keys of the matching dead letters, and returns the keys. Skipped dead letters wait again,
+   * after the other dead letters of their key.
    */
   retry(pipeline: string, filter: LetterFilter): Promise<readonly string[]>;
   /**
-   * Leaves the head of a key out, and releases the key. Tells the letter; null when none waits. `letter`: the number of
-   * the one that is meant; when another one is the head by now nothing is done, and null is told.
+   * Skips the first waiting dead letter of a key, releases the key, and returns the dead letter. Returns null
+   * and changes nothing if none waits, or if `letter` is given and is not the id of the first one.
    */
   skipHead(pipeline: string, key: string, letter?: string): Promise<DeadLetter | null>;
-  /** Gives up all letters of a key that wait or were skipped, and releases it. Tells how many. */
+  /** Discards all waiting and skipped dead letters of a key, releases the key, and returns their number. */
   discard(pipeline: string, key: string): Promise<number>;
   close(): Promise<void>;
 }

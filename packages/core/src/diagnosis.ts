@@ -1,13 +1,13 @@
 import type { LogReaderRequest } from './log-reader.js';
 import type { Offset } from './offset.js';
 
-/** What a source needs to know to look at its server. */
+/** The input of a source's `strandline doctor` checks. */
 export interface DiagnosisRequest extends Pick<LogReaderRequest, 'pipeline' | 'signal' | 'log'> {
-  /** As it is saved; null when there is none, or it can't be asked. */
+  /** The saved offset; null if there is none or it cannot be read. */
   readonly offset: Offset | null;
   /**
-   * For how long something of the log has been waiting to be settled, in seconds: since the oldest such event committed,
-   * or since the offset was saved when nothing runs. Null while it isn't known.
+   * Seconds since the oldest unsettled event committed or, if the pipeline is not running, since the offset
+   * was saved. Null if unknown.
    */
   readonly lag: number | null;
 }

@@ -1,26 +1,29 @@
 import type { Position } from './position.js';
 
-/** What an error carries beside its message. Never a payload, never a credential. */
+/** An error's context. It never contains a payload or a credential. */
 export interface ErrorDetails {
   readonly cause?: unknown;
   readonly position?: Position | undefined;
   readonly key?: string | undefined;
-  /** It may come right by itself: the same call can work later. Default false. */
+  /** Whether the same call may succeed later. Default false. */
   readonly transient?: boolean | undefined;
 }
 
 /**
- * Every error that Strandline itself raises: a stable `code`, what happened, and what the operator can do.
- * Each package has a closed set of codes in its own `errors.ts`.
+ * The base class of Strandline's errors. The message gives the cause and then the remedy. `code` is stable,
+ * and docs/reference/errors.md lists every value.
  */
 export class StrandlineError<Code extends string = string> extends Error {
   override readonly name: string = 'StrandlineError';
   readonly code: Code;
-  /** What the operator can do about it. */
+  /** What the operator should do. */
   readonly remedy: string;
   readonly position: Position | undefined;
   readonly key: string | undefined;
-  /** It may come right by itself. A pipeline that has run before tries again; at the start it is reported. */
+  /**
+   * Whether the same call may succeed later. A pipeline reports such errors at start-up, and retries them
+   * afterwards.
+   */
   readonly transient: boolean;
 
   constructor(code: Code, problem: string, remedy: string, details: ErrorDetails = {}) {
@@ -33,20 +36,20 @@ export class StrandlineError<Code extends string = string> extends Error {
   }
 }
 
-/** Another process owns the pipeline now. What is in flight here must end, and nothing new may start. */
+/** Another process now owns the pipeline. Running handlers must end, and no new ones may start. */
 export class OwnershipLostError extends StrandlineError<'OWNERSHIP_LOST'> {
   override readonly name = 'OwnershipLostError';
   constructor(problem: string, details: ErrorDetails = {}) {
     super(
       'OWNERSHIP_LOST',
       problem,
-      'This process stops handing out events and waits as a standby. Nothing is lost.',
+      'This process stops delivering events and becomes a standby. No event is lost.',
       details,
     );
   }
 }
 
-/** Thrown by a handler to say that no retry can help: the failure policy applies at once. */
+/** Thrown by a handler when retrying cannot help. `onFailure` applies immediately. */
 export class PermanentError extends Error {
   override readonly name = 'PermanentError';
 }
@@ -58,7 +61,7 @@ export class InvariantError extends StrandlineError<'INVARIANT'> {
     super(
       'INVARIANT',
       problem,
-      'This is a fault in Strandline: please report it. The saved offset is intact.',
+      'This is a bug in Strandline: please report it, and restart the process. The saved offset is intact.',
     );
   }
 }

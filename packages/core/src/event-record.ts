@@ -2,7 +2,7 @@ import type { OutboxEvent, PayloadFormat, Transaction } from './event.js';
 import { LazyEvent } from './lazy-event.js';
 import type { Position } from './position.js';
 
-/** All that an event is, as texts and numbers: what a store keeps of it. */
+/** An event as plain strings and numbers, for storage. */
 export interface EventRecord {
   readonly id: string;
   readonly key: string;

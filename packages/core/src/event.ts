@@ -4,18 +4,18 @@ import type { Position } from './position.js';
 export interface Transaction {
   /** The server's transaction id as decimal text (Postgres: the 32-bit xid, unsigned). */
   readonly id: string;
-  /** 1-based place of the event among the watched rows of its transaction. */
+  /** The 1-based index of the event among the outbox rows of its transaction. */
   readonly ordinal: number;
-  /** When the transaction committed by the server's clock: ISO 8601, UTC, six digits of microseconds. */
+  /** The commit time by the server's clock, ISO 8601 UTC with microseconds. */
   readonly commitTime: string;
 }
 
-/** How `event.payload` is made from its text: parsed, as a Buffer, or as it is. */
+/** How `event.payload` is decoded: parsed as JSON, as a Buffer, or left as text. */
 export type PayloadFormat = 'json' | 'bytes' | 'text';
 
 /** One committed insert of an outbox table, or one message of a tableless outbox. */
 export interface OutboxEvent {
-  /** The outbox row's id as the server prints it. The same at every redelivery: deduplicate on it. */
+  /** The outbox row's id, as text. It is the same on every redelivery, so handlers can deduplicate on it. */
   readonly id: string;
   /**
    * The business key that orders events, as one canonical string: the server's own text of the column, so a
@@ -23,7 +23,7 @@ export interface OutboxEvent {
    * array of their texts.
    */
   readonly key: string;
-  /** The text of the mapped type column; null when there is none, or when the row has NULL in it. */
+  /** The mapped event type; null if none is mapped or the value is NULL. */
   readonly type: string | null;
   /**
    * The payload, decoded at the first access: json and jsonb are parsed, bytea is a Buffer, anything else is
@@ -32,7 +32,7 @@ export interface OutboxEvent {
   readonly payload: unknown;
   /** The payload exactly as the server printed it; null for NULL. */
   readonly payloadText: string | null;
-  /** What `payload` is of `payloadText`. */
+  /** How `payload` is decoded from `payloadText`. */
   readonly payloadFormat: PayloadFormat;
   /** The mapped headers column (a JSON object), parsed at the first access; empty when there is none. */
   readonly headers: Readonly<Record<string, unknown>>;
@@ -40,11 +40,11 @@ export interface OutboxEvent {
   readonly headersText: string | null;
   /** Further mapped columns (`outbox.columns`), as the server's own text. */
   readonly columns: Readonly<Record<string, string | null>>;
-  /** Where the event lies in its source's log. */
+  /** The event's position in the source's log. */
   readonly position: Position;
   /** The table with its schema (`public.outbox`), or the message prefix of a tableless outbox. */
   readonly table: string;
   readonly transaction: Transaction;
-  /** Roughly what the event holds in memory, in bytes. The window's byte limit counts this. */
+  /** The approximate size of the event in memory, which counts against `window.bytes`. */
   readonly bytes: number;
 }

@@ -30,7 +30,7 @@ export class FailedHeads {
   skip(strand: Strand): void {
     invariant(
       strand.state === 'exhausted',
-      () => `the strand of key ${JSON.stringify(strand.key)} has not failed for good`,
+      () => `the strand of key ${JSON.stringify(strand.key)} has not failed permanently`,
     );
     this.#strands.settleInFlight(strand);
   }

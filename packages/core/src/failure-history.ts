@@ -4,20 +4,20 @@ import { isSameError, type ShortError } from './short-error.js';
 const FIRST = 3;
 const LAST = 7;
 
-/** Attempts in a row that failed with the very same error, as far as `shortError` tells it. */
+/** Consecutive attempts that failed with the same `ShortError`. */
 export interface FailedAttempts<Time = string> {
-  /** The numbers of the first and the last of them: handler calls for the event, from 1 on. */
+  /** The number of the first of these attempts, counted from 1. */
   readonly first: number;
   readonly last: number;
-  /** When those failed: ISO 8601 UTC, unless something else is said. */
+  /** When it failed: ISO 8601 UTC by default. */
   readonly firstFailedAt: Time;
   readonly lastFailedAt: Time;
   readonly error: ShortError;
 }
 
 /**
- * What the attempts of one event failed with, oldest first: at most ten entries. When there were more, those in the middle
- * are left out, and the numbers of the attempts show the gap.
+ * The errors of one event's attempts, oldest first. Beyond ten entries, the middle ones are dropped, which
+ * shows as a gap in the attempt numbers.
  */
 export type FailureHistory<Time = string> = readonly FailedAttempts<Time>[];
 

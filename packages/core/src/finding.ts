@@ -1,17 +1,17 @@
-/** What one check has found, for `strandline doctor`. */
+/** The result of one `strandline doctor` check. */
 export interface Finding {
-  /** Names the check, for scripts: `redis-eviction`. It does not change. */
+  /** The stable name of the check, such as `redis-eviction`. */
   readonly check: string;
   /**
-   * `fail`: the pipeline can't start or stops, or events, or the place where it stands, are lost or can be at any time.
-   * `warn`: they can be when something else happens, too, or it could not be asked.
+   * `fail`: the pipeline cannot run, or can lose events or its offset at any time. `warn`: that takes another
+   * fault, or the check could not be made.
    */
   readonly result: 'pass' | 'warn' | 'fail';
-  /** What is set, or how things stand. */
+  /** The setting or state that was found. */
   readonly found: string;
-  /** What depends on it. */
+  /** Why it matters. */
   readonly why: string;
-  /** What to run or to set, ready to copy; null for a `pass`. */
+  /** The command or setting that fixes it; null for `pass`. */
   readonly remedy: string | null;
 }
 
@@ -66,7 +66,7 @@ function verdictOf(judge: () => Verdict | null): Verdict | null {
     return judge();
   } catch (error) {
     if (!(error instanceof UnaskedError)) throw error;
-    return warn(`not known: ${error.unasked}`, error.remedy);
+    return warn(`could not be checked: ${error.unasked}`, error.remedy);
   }
 }
 

@@ -2,7 +2,7 @@ import type { Finding } from './finding.js';
 import type { Logger } from './logger.js';
 import type { PipelineResource } from './resources.js';
 
-/** What a handler is given that opens something, or looks at what it needs. */
+/** The argument of `HandlerParts.open` and `HandlerParts.diagnose`. */
 export interface HandlerDiagnosisRequest {
   readonly pipeline: string;
   readonly signal: AbortSignal;
@@ -10,21 +10,23 @@ export interface HandlerDiagnosisRequest {
 }
 
 /**
- * What a handler brings along that is more than a function: properties of the function itself, so that
- * `handle: webhook({ … })` is all that a user writes.
+ * Optional defaults and lifecycle hooks of a handler. They are properties of the handler function, so
+ * `handle: webhook({ … })` needs no other configuration.
  */
 export interface HandlerParts {
-  /** The pipeline's `concurrency` where its user has set none: one that only waits is called for far more keys at once. */
+  /** The default for the pipeline's `concurrency`. A handler that mostly waits for I/O can set it high. */
   readonly concurrency?: number;
   /**
-   * Opens what it can't be called without, such as threads. Awaited before the pipeline starts, and before a replay; what it
-   * throws is why neither does. Idempotent.
+   * Opens required resources, such as threads. Awaited before the pipeline or a replay starts; if it throws,
+   * the start fails. Idempotent.
    */
   open?(request: HandlerDiagnosisRequest): Promise<void>;
-  /** Whether what it needs is there: a service that answers, a table. Touches nothing and delivers nothing. */
+  /**
+   * Checks the handler's dependencies, such as a service or a table. Changes nothing and delivers nothing.
+   */
   diagnose?(request: HandlerDiagnosisRequest): Promise<readonly Finding[]>;
-  /** What it has stored for a pipeline and its replays, by their names, for `destroy`. */
+  /** Lists what the handler has stored for these pipeline and replay names, for `destroy`. */
   resources?(pipelines: readonly string[]): Promise<readonly PipelineResource[]>;
-  /** Lets go of connections. Called once no call of the handler is under way any more. Idempotent. */
+  /** Closes connections. Called after the last handler call has ended. Idempotent. */
   close?(): Promise<void>;
 }

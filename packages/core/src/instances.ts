@@ -1,26 +1,26 @@
-/** One process of a pipeline, as it says of itself. */
+/** The status report of one process of a pipeline. */
 export interface InstanceReport {
-  /** Tells the process from all others, of this and other machines. */
+  /** Unique among the processes on all machines. */
   readonly id: string;
   readonly host: string;
   readonly pid: number;
-  /** Of the pipeline: `running` for its owner, `standby` for who waits. */
+  /** The pipeline's state in this process: `running` for the owner, `standby` for the others. */
   readonly state: string;
-  /** The ownership that it has or had; null before the first. */
+  /** The epoch of its current or last ownership; null if it has never been the owner. */
   readonly epoch: number | null;
-  /** When it started, and when it said this, ISO 8601 UTC by its own clock. */
+  /** When the process started, ISO 8601 UTC by its own clock. */
   readonly startedAt: string;
   readonly reportedAt: string;
-  /** What else it tells of itself, for people and for `strandline status`. Plain JSON of at most 64 KiB. */
+  /** Further details for `strandline status`: plain JSON of at most 64 KiB. */
   readonly details: unknown;
 }
 
-/** The processes of pipelines: what `strandline status` sees of them from outside. */
+/** Stores the status reports of processes, which `strandline status` reads. */
 export interface InstanceRegister {
-  /** Says so; it is forgotten after `ttl` milliseconds without another one. */
+  /** Stores a report, which expires after `ttl` milliseconds. */
   report(pipeline: string, report: InstanceReport, ttl: number): Promise<void>;
-  /** It has ended in order. */
+  /** Removes the report of a process that has shut down gracefully. */
   leave(pipeline: string, id: string): Promise<void>;
-  /** Those that are not forgotten, in no order. */
+  /** Returns the unexpired reports, in no particular order. */
   list(pipeline: string): Promise<readonly InstanceReport[]>;
 }

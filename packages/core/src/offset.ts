@@ -5,44 +5,44 @@ import type { InstanceRegister } from './instances.js';
 import type { Position, PositionRange } from './position.js';
 import type { SourceIdentity } from './source-identity.js';
 
-/** Where a pipeline stands: what an offset store keeps. */
+/** A pipeline's saved progress. */
 export interface Offset {
   readonly identity: SourceIdentity;
   /** Everything up to here, inclusive, is settled. */
   readonly watermark: Position;
-  /** Settled runs above the watermark, in the source's order. */
+  /** Settled ranges above the watermark, in log order. */
   readonly completed: readonly PositionRange[];
-  /** Ownership generation: each new owner takes the next one. */
+  /** The ownership generation. Each new owner increments it. */
   readonly epoch: number;
-  /** Grows by one with each commit of one owner. A commit with an older revision is late, and ignored. */
+  /** Incremented by each commit of one owner. A commit with an older revision is ignored. */
   readonly revision: number;
   /** When it was saved, ISO 8601 UTC, by the owner's clock. */
   readonly savedAt: string;
 }
 
-/** What became of a commit. */
+/** The result of a commit. */
 export type CommitResult =
   /** Durably saved, as far as the store can tell. */
   | 'saved'
-  /** Saved, over an older epoch or an empty store: the store had lost what it acknowledged before. */
+  /** Saved over an older epoch or an empty store, which means that the store lost an acknowledged write. */
   | 'restored'
   /** Not saved: the store already has this revision or a newer one of the same owner. */
   | 'stale'
   /** Not saved: a newer epoch owns the pipeline. The caller must stop at once. */
   | 'fenced';
 
-/** What the first offset of a pipeline holds. */
+/** The contents of a pipeline's first offset. */
 export interface OffsetSeed {
   readonly identity: SourceIdentity;
   readonly watermark: Position;
 }
 
-/** What an operator puts in place of an offset. */
+/** An offset set by an operator. */
 export interface OffsetChange extends OffsetSeed {
   readonly completed: readonly PositionRange[];
 }
 
-/** What an operator has replaced. */
+/** The offset that an operator's change replaced. */
 export interface ReplacedOffset {
   /** Null when there was none. */
   readonly offset: OffsetChange | null;
@@ -57,11 +57,11 @@ export interface RegisteredPipeline {
 }
 
 /**
- * Keeps one offset per pipeline, and what belongs to it: bookmarks, which processes there are, and what operators have
- * ordered. Every implementation passes `test/conformance/offset-store.ts`.
+ * Stores one offset per pipeline, with its bookmarks, status reports and controls. Every implementation must
+ * pass `test/conformance/offset-store.ts`.
  *
- * Errors: `OFFSETS_UNAVAILABLE` when the store can't be reached or did not answer in time (try again),
- * `OFFSETS_CORRUPT` when what it holds can't be read (stop), `OFFSETS_CONFIG` for wrong options.
+ * Throws `OFFSETS_UNAVAILABLE` (transient) if the store is unreachable or times out, `OFFSETS_CORRUPT` if its
+ * contents cannot be read, and `OFFSETS_CONFIG` for invalid options.
  */
 export interface OffsetStore {
   /** A short name for logs, without credentials. */
@@ -69,24 +69,24 @@ export interface OffsetStore {
   /** The saved offset, or null when there is none. */
   load(pipeline: string): Promise<Offset | null>;
   /**
-   * Takes ownership: raises the epoch by one, atomically, and returns the offset as it is then. A missing
-   * offset is created from `seed`; of an existing one only the identity is replaced.
+   * Takes ownership: atomically increments the epoch and returns the resulting offset. A missing offset is
+   * created from `seed`; in an existing one, only the identity is replaced.
    */
   claim(pipeline: string, seed: OffsetSeed): Promise<Offset>;
-  /** Saves all of it or nothing, fenced first by epoch and then by revision. */
+  /** Saves the offset atomically, fenced by epoch and then by revision. */
   commit(pipeline: string, offset: Offset): Promise<CommitResult>;
   /**
-   * Puts what somebody decided in place of the offset that they have read, or, with null, makes the pipeline one that
-   * never ran. `changed`, and nothing is done, when it is no longer the one that was read. The next claim gets a higher
-   * epoch than any before, and until then every commit is fenced, whatever its epoch: nothing of an owner that still runs
-   * gets over it. What was there is kept until the next time.
+   * Replaces the offset that the caller has `read`, or resets the pipeline if the replacement is null.
+   * Returns `changed` and does nothing if the stored offset differs from `read`. Every commit is then fenced
+   * until the next claim, which gets a higher epoch than any before. The previous offset is kept until the
+   * next replacement.
    */
   replace(pipeline: string, read: Offset | null, by: OffsetChange | null): Promise<'replaced' | 'changed'>;
-  /** What the last `replace` has replaced, to put it back; null when there is none. */
+  /** Returns the offset that the last `replace` overwrote, for undo; null if there is none. */
   replaced(pipeline: string): Promise<ReplacedOffset | null>;
   /**
-   * All pipelines that have an offset, in no order; one that was reset has none. What is there during all of the call is in
-   * it, and a single offset that can't be read is an error: whoever asks must not take it for one that is not there.
+   * Lists the pipelines that have an offset, in no particular order. It includes every offset that exists
+   * throughout the call, and throws if one cannot be read, so that callers do not mistake it for absent.
    */
   list(): Promise<readonly RegisteredPipeline[]>;
   /**
@@ -97,8 +97,8 @@ export interface OffsetStore {
   readonly bookmarks: BookmarkStore;
   readonly instances: InstanceRegister;
   readonly controls: ControlStore;
-  /** How its server is set up, where there is one: what could lose the offset. Errors as above. */
+  /** Checks the store's server for settings that could lose the offset. */
   diagnose?(): Promise<readonly Finding[]>;
-  /** Idempotent. Commits that are under way may still fail. */
+  /** Idempotent. Commits in progress may fail. */
   close(): Promise<void>;
 }

@@ -4,88 +4,91 @@ import type { Position } from './position.js';
 import type { SourceIdentity } from './source-identity.js';
 
 /**
- * What tells how old a row is: a column, or an id that holds its time. It only decides how long a settled row is kept:
- * that it is settled is proven without any clock.
+ * The source of a row's age: a column, or an id that contains a timestamp. It decides only how long a settled
+ * row is kept. Whether a row is settled does not depend on any clock.
  */
 export type RowTime = string | { readonly id: 'uuidv7' | 'ulid' };
 
 export interface PrunerRequest extends Pick<LogReaderRequest, 'pipeline' | 'signal' | 'log'> {
-  /** Milliseconds for which a row is kept, by the server's clock; 0: no longer than it takes to settle it. */
+  /** Milliseconds for which a row is kept, by the server's clock. With 0 it is deleted once it is settled. */
   readonly keep: number;
-  /** Null: the column `created_at`, and nothing where `keep` is 0. */
+  /** Null means the column `created_at`, which is not needed if `keep` is 0. */
   readonly createdAt: RowTime | null;
-  /** Readers of the log, by the names of their slots, that hold nothing back. */
+  /** Replication slots that pruning does not wait for. */
   readonly ignoreSlots: readonly string[];
-  /** Connection strings of replicas, where the server does not know how far they are. */
+  /** Connection strings of replicas whose lag the server does not report. */
   readonly replicas: readonly string[];
-  /** Only looks: takes no lock, and needs no right to delete. */
+  /** Only reads: takes no lock, and needs no delete privilege. */
   readonly dryRun: boolean;
 }
 
 /** The primary key of a row: the server's text of each column. */
 export type RowKey = readonly string[];
 
-/** A stretch of the table. */
+/** One page of a table scan. */
 export interface RowsLook {
   /** The rows that are old enough. */
   readonly old: readonly RowKey[];
   /** The event id of each of them, if it was asked for. */
   readonly ids?: readonly string[];
-  /** How many rows were looked at. */
+  /** The number of rows scanned. */
   readonly looked: number;
-  /** The last one of them, to go on after it; null when there are no more. */
+  /** The last row scanned, where the next page begins; null at the end. */
   readonly last: RowKey | null;
 }
 
-/** Whether a pipeline reads an outbox. `unknown`: its offset does not say, so it must be taken for one that does. */
+/**
+ * Whether a pipeline reads an outbox. `unknown` means that its offset does not say, and is treated as
+ * `reads`.
+ */
 export type Relation = 'reads' | 'other' | 'unknown';
 
-/** Why nothing may go yet. */
+/** Why rows cannot be deleted yet. */
 export interface HeldBack {
-  /** `pipeline order-mails`, `slot debezium`. */
+  /** The blocker, such as `pipeline order-mails` or `slot debezium`. */
   readonly who: string;
-  /** Where it stands; null where that says nothing. */
+  /** Its position; null if that is not meaningful. */
   readonly at: Position | null;
   readonly why: string;
 }
 
-/** A part of the table that can go as a whole. */
+/** A partition that can be dropped. */
 export interface OldPartition {
   readonly name: string;
-  /** It was taken out of the table before, perhaps by a process that has ended since. */
+  /** It is already detached, possibly by a process that has since ended. */
   readonly setAside: boolean;
 }
 
 export interface ReplicaLag {
   readonly name: string;
-  /** Milliseconds; null where the server does not tell. */
+  /** Lag in milliseconds; null if the server does not report it. */
   readonly time: number | null;
-  /** Bytes of log; null where the server does not tell. */
+  /** Lag in bytes of log; null if the server does not report it. */
   readonly bytes: number | null;
 }
 
-/** How busy a server is, and how far its replicas are. */
+/** A server's load and replica lag. */
 export interface ServerLoad {
-  /** Sessions at work, ours left out. */
+  /** Active sessions, excluding Strandline's. */
   readonly active: number;
   readonly replicas: readonly ReplicaLag[];
 }
 
 /**
- * One session with an outbox's server that deletes rows of it, and that alone does: it has a lock on that. What may be
- * deleted is for the caller to find out, in this order: `look` for rows, *then* ask for the `end` of the log, which
- * everything that could be seen lies before, and `remove` those rows once `heldBack` names nobody for that end.
+ * A session that holds the exclusive right to prune an outbox. The caller must keep this order: `look` for
+ * rows, *then* get the `end` of the log, which follows every row seen, and `remove` the rows once `heldBack`
+ * returns nothing for that position.
  */
 export interface OutboxPruner extends AsyncDisposable {
-  /** For people: `shop.public.outbox`. */
+  /** A display name, such as `shop.public.outbox`. */
   readonly outbox: string;
-  /** Tells by what an offset says of its source whether the pipeline reads this outbox. */
+  /** Decides from an offset's source identity whether its pipeline reads this outbox. */
   relationOf(identity: SourceIdentity): Relation;
   /**
-   * Rows in the order of their keys, or of their age where an index has that.
+   * Scans rows in key order, or by age if an index allows it.
    *
-   * @param withIds the caller may keep some old rows, so it needs their event ids and a way past them. An empty `after`
-   * then starts a scan in key order.
+   * @param withIds also return event ids, so that the caller can keep some old rows and scan past them. An
+   * empty `after` then starts a scan in key order.
    */
   look(after: RowKey | null, limit: number, withIds?: boolean): Promise<RowsLook>;
   /** The event ids of a partition's rows, in pages. */
@@ -93,29 +96,34 @@ export interface OutboxPruner extends AsyncDisposable {
   /** Everything that was visible to this session before the call had committed before this position. */
   end(): Promise<Position>;
   /**
-   * Who has not settled everything up to there, or could not be proven to have: of these pipelines, and of other readers.
+   * Lists the pipelines and other log readers that are not known to have settled everything up to the
+   * position.
    *
-   * @param named pipelines that are to have settled it here: an offset from elsewhere does not excuse them
+   * @param named pipelines that must have settled it on this server, even if their offset belongs to another
+   * one
    */
   heldBack(
     end: Position,
     pipelines: readonly RegisteredPipeline[],
     named: readonly string[],
   ): Promise<readonly HeldBack[]>;
-  /** Deletes rows in one short transaction; `locked`, and none, when one of them is in use. */
+  /** Deletes rows in one short transaction. Returns `locked` and deletes none if one of them is locked. */
   remove(keys: readonly RowKey[]): Promise<number | 'locked'>;
-  /** Parts of the table whose rows are all old enough, the oldest first. */
+  /** Lists the partitions whose rows are all old enough, oldest first. */
   partitions(): Promise<readonly OldPartition[]>;
   /**
-   * Takes a partition out of the table, so that no row comes into it and all that it has are visible. `locked` when the
-   * table is in use; `refused`, with the reason logged, when it has to go row by row.
+   * Detaches a partition, so that it gets no new rows and all its rows are visible. Returns `locked` if the
+   * table is in use, or `refused` (and logs why) if its rows must be deleted individually.
    */
   setAside(partition: OldPartition): Promise<'done' | 'locked' | 'refused'>;
-  /** Drops what was set aside. */
+  /** Drops a detached partition. */
   drop(partition: OldPartition): Promise<'done' | 'locked'>;
   load(): Promise<ServerLoad>;
-  /** How many rows are old enough, and when the oldest row is from, ISO 8601 UTC; null where that isn't known. Reads the whole table. */
+  /**
+   * Counts the rows that are old enough, and finds the oldest row's time (ISO 8601 UTC, or null). Scans the
+   * whole table.
+   */
   survey(): Promise<{ readonly old: number; readonly oldest: string | null }>;
-  /** When the oldest row is from, where that is known without reading the whole table. */
+  /** The oldest row's time, if it is known without scanning the whole table. */
   oldest(): Promise<string | null>;
 }

@@ -5,56 +5,60 @@ import type { OffsetStore } from './offset.js';
 import type { ResourcesRequest, SourceResources } from './resources.js';
 import type { Source } from './source.js';
 
-/** What a partitioned source needs from the pipeline when this process joins those that share its partitions. */
+/** The callbacks with which a process joins the group that shares a source's partitions. */
 export interface JoinRequest {
   readonly pipeline: string;
-  /** A partition is this process's from now on: its source can be opened. */
+  /** Called when a partition is assigned to this process, so that its source can be opened. */
   assigned(partition: number): void;
   /**
-   * A partition is wanted back, for another process. Resolves once nothing of it runs here any more, and what was settled of
-   * it is saved: only then is it given away. Never rejects. A partition that is lost is not asked for: its stream says so.
+   * Called before a partition moves to another process. The handover waits for the promise, which resolves
+   * once the partition's handlers have ended and its offset is saved, and never rejects. It is not called for
+   * a lost partition, whose stream reports the loss.
    */
   revoked(partition: number): Promise<void>;
-  /** What can't be healed: this process is no member any more, and won't be again. */
+  /** Called on an unrecoverable error, after which this process is no longer a member. */
   failed(error: unknown): void;
   readonly signal: AbortSignal;
   readonly log: Logger;
 }
 
-/** This process as one of those that share the partitions. */
+/** This process's membership in the group that shares the partitions. */
 export interface Membership {
-  /** Gives back what it has, by `revoked`, and leaves, so that the others need not wait for a time-out. Idempotent; never rejects. */
+  /**
+   * Revokes its partitions and leaves the group, so that the others need not wait for a timeout. Idempotent;
+   * never rejects.
+   */
   leave(): Promise<void>;
 }
 
 /**
- * A log in several partitions, each with an order of its own, that are spread over the processes of a pipeline. A key lies in
- * one partition, so each partition is a log with strands of its own, and has a `Source` as any log has. Its positions begin with
- * the number of the partition and a colon, and have no space, such as `3:1042`.
+ * A log whose independently ordered partitions are spread over the processes of a pipeline. Each key belongs
+ * to one partition, and each partition is a `Source`. A position begins with the partition number and a
+ * colon, and contains no spaces, such as `3:1042`.
  */
 export interface PartitionedSource {
   /** A short name for logs, such as `kafka`. */
   readonly name: string;
-  /** How many partitions there are now, counted from 0. There may be more later, and never fewer. */
+  /** The current number of partitions, which are numbered from 0. It can grow but never shrinks. */
   partitions(request: Pick<JoinRequest, 'pipeline' | 'signal' | 'log'>): Promise<number>;
   /**
-   * One partition as a log. Reading it beside its owner and looking at it needs no membership; `open` waits, as a standby, until
-   * the partition is this process's. It is asked in the name of the pipeline, and not in that of the part.
+   * Returns one partition as a source. Its `reader` and `inspect` need no membership; `open` stands by until
+   * the partition is assigned to this process. Requests carry the pipeline's name, not the partition's.
    */
   partition(partition: number): Source;
   /**
-   * The offsets of partitions, under the names that `partOf` gives them, where the partitioned log keeps offsets itself. What it
-   * does not keep, such as bookmarks, is the store's.
+   * Wraps the offset store, so that the source can keep partition offsets itself, under the names from
+   * `partOf`. Everything else, such as bookmarks, stays in the wrapped store.
    */
   offsets(store: OffsetStore): OffsetStore;
   /**
-   * Becomes one of those that share the partitions: resolves when it knows which ones it has first, if any, and has said so by
-   * `assigned`. Throws a StrandlineError for what can't come right by itself.
+   * Joins the group, and resolves after calling `assigned` for the first assignment, which may be empty.
+   * Throws a StrandlineError for a permanent failure.
    */
   join(request: JoinRequest): Promise<Membership>;
   /** What the cluster keeps for the pipeline, for `destroy`. */
   resources?(request: ResourcesRequest): Promise<SourceResources>;
-  /** How cluster, topic and group are set up. Touches nothing. */
+  /** Checks the settings of the cluster, topic and group. Changes nothing. */
   diagnose?(request: DiagnosisRequest): Promise<readonly Finding[]>;
 }
 

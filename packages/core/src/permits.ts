@@ -19,7 +19,7 @@ export class Permits {
   #serving = false;
 
   constructor(size: number) {
-    invariant(size >= 1, 'without a permit nothing would ever run');
+    invariant(size >= 1, 'the permit limit must be at least 1');
     this.#size = size;
   }
 

@@ -1,10 +1,10 @@
 /**
- * A source's printable coordinate of an event: the commit coordinate of its transaction and the row's ordinal
- * within it. Only the source that made it can read or compare it; here it is an opaque string.
+ * A printable position in a log: the transaction's commit position and the row's ordinal within it. It is
+ * opaque to everything but the source that created it.
  */
 export type Position = string;
 
-/** A run of settled positions, both ends included, in the source's order. */
+/** An inclusive range of settled positions, in log order. */
 export interface PositionRange {
   readonly first: Position;
   readonly last: Position;

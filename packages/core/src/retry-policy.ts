@@ -1,8 +1,8 @@
 import { isPermanent } from './invalid-json.js';
 
-/** When a failed head is tried again. Times in milliseconds. */
+/** When a failed event is retried. Times are in milliseconds. */
 export interface RetryPolicy {
-  /** Handler calls in all, the first one included; `Infinity` never gives up. */
+  /** The total number of handler calls, including the first. `Infinity` never gives up. */
   readonly attempts: number;
   /** Give up once this much time has passed since the first failure, whatever `attempts` allows. */
   readonly maxElapsed: number;
@@ -16,8 +16,8 @@ export interface RetryPolicy {
    */
   readonly jitter: 'full' | 'none';
   /**
-   * Whether an error may be retried at all; by default every one but a `PermanentError`. When it throws itself, which
-   * is for the errors that nobody thought of, the error is retried.
+   * Whether an error may be retried. By default every error except `PermanentError` is. If this function
+   * throws, the error is retried.
    */
   readonly retryable?: ((error: unknown) => boolean) | undefined;
 }

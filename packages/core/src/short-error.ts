@@ -7,7 +7,7 @@ const LONGEST_MESSAGE = 120;
 /** … and so many are searched for credentials: some messages are documents, and reports are made every second. */
 const READ_OF_MESSAGE = 4_096;
 
-/** An error in one line: what tells it from another, and nothing that could be large. */
+/** A one-line summary of an error, of bounded size. */
 export interface ShortError {
   readonly name: string;
   readonly code: string | null;

@@ -1,12 +1,12 @@
 import type { OutboxEvent } from './event.js';
 import type { Position } from './position.js';
 
-/** What a source hands over at once: some events in commit order, and how far the log was read with them. */
+/** Events in commit order, and the position up to which the log has been read. */
 export interface SourceBatch {
   readonly events: readonly OutboxEvent[];
   /**
-   * Everything in the log up to here has been handed over, this batch's events included; null inside a
-   * transaction. It moves the watermark past transactions and idle stretches that hold no event.
+   * The log has been delivered up to here, including this batch; null inside a transaction. It advances the
+   * watermark past transactions and idle periods without events.
    */
   readonly passed: Position | null;
 }

@@ -1,5 +1,5 @@
 /**
- * What tells one log from another: for Postgres the system identifier, the database, the slot and the
- * timeline. The source writes it and checks it; the store only keeps it.
+ * Identifies a log: for Postgres the system identifier, database, slot and timeline. The source writes and
+ * checks it; the offset store only keeps it.
  */
 export type SourceIdentity = Readonly<Record<string, string>>;

@@ -17,37 +17,40 @@ import type { ReadOptions } from './undeliverable.js';
 /** What a source needs from the pipeline to open. */
 export interface OpenRequest {
   readonly pipeline: string;
-  /** The saved offset, to know from where to acquire the log. */
+  /** Loads the saved offset, which says where to acquire the log. */
   load(): Promise<Offset | null>;
   /**
-   * Takes the next epoch. Called once the source owns the log and before it reads from it; what it returns,
-   * not what `load` returned, is where reading starts. A first run passes where it starts as the seed.
+   * Takes the next epoch. Call it after acquiring the log and before reading. Reading starts at the offset
+   * that this returns, not the one from `load`. A first run passes its start position as the seed.
    */
   claim(seed: OffsetSeed): Promise<Offset>;
-  /** Called when the log is owned by another process, with what is known of the owner. */
+  /** Called with a description of the owner when another process owns the log. */
   standby(owner: string): void;
   readonly signal: AbortSignal;
   readonly log: Logger;
 }
 
-/** What a source keeps of its log beyond what is settled, so that it can be read again. */
+/** The settled log that a source retains for replays. */
 export interface RetentionStatus {
-  /** Bytes of log that are settled and saved, and kept for nothing else. */
+  /** Bytes of settled log that are retained only for this purpose. */
   readonly heldBytes: number;
-  /** A limit of bytes, its own or the server's, keeps it from reaching back as far as it is set to. */
+  /** True if a byte limit, the source's or the server's, keeps retention below its configured reach. */
   readonly yielded: boolean;
 }
 
-/** What a source says of itself, for status and logs. */
+/** A source's state, for status and logs. */
 export interface SourceStatus {
-  /** `reconnecting`: the log is out of reach and tried again; `paused`: backpressure holds it back. */
+  /**
+   * `reconnecting`: the server is unreachable and the source is retrying. `paused`: backpressure has stopped
+   * reading.
+   */
   readonly state: 'streaming' | 'snapshot' | 'paused' | 'reconnecting' | 'closed';
-  /** Bytes of log between the end of the server's log, as last heard, and what was handed over. */
+  /** Bytes between the last delivered position and the last known end of the server's log. */
   readonly lagBytes: number | null;
-  /** Records of the log that were not handed over yet, where the log counts records and no bytes; null or left out elsewhere. */
+  /** Records not delivered yet, for a log that counts records instead of bytes; otherwise null or absent. */
   readonly lagEvents?: number | null;
   readonly reconnects: number;
-  /** Null, or left out, where nothing is kept on purpose. */
+  /** Null or absent if no retention is configured. */
   readonly retention?: RetentionStatus | null;
 }
 
@@ -55,33 +58,34 @@ export interface SourceStatus {
 export interface SourceStream {
   /** The claimed offset: reading resumes here. */
   readonly offset: Offset;
-  /** What the log is now: a failover under way may have changed its timeline since the claim. */
+  /** The log's current identity. A failover may have changed its timeline since the claim. */
   readonly identity: SourceIdentity;
   /**
-   * Batches in commit order, once. Connection losses are healed inside; it throws a StrandlineError for what
-   * can't be healed, and `OwnershipLostError` when another process has taken over. The source reads on while
-   * the consumer works on a batch, within its own limit, and then pauses the log.
+   * Yields batches in commit order; call it once. It reconnects by itself, throws a StrandlineError for a
+   * permanent failure, and throws `OwnershipLostError` if another process has taken over. The source reads
+   * ahead up to its buffer limit, and then pauses.
    */
   read(options?: ReadOptions): AsyncIterable<SourceBatch>;
   /**
-   * Aborts, with an `OwnershipLostError` as its reason, as soon as the source knows that another process may own the
-   * log: at once, also while nobody asks `read` for a batch. `read` throws the same. Closing the stream is no loss.
+   * Aborts with an `OwnershipLostError` as soon as the source knows that another process may own the log,
+   * even while no batch is requested. `read` throws the same error. Closing the stream does not abort it.
    */
   readonly lost: AbortSignal;
   /**
-   * Tells the listener, at once, when the source can't be sure any more that it owns the log (what holds it is down, or
-   * silent), and when it is sure again: no handler starts in between. Left out by a source whose losses are certain.
+   * Calls the listener immediately when ownership becomes unconfirmed, because the connection that holds the
+   * lock is down or silent, and again when it is confirmed. No handler starts in between. Absent if the
+   * source always knows.
    */
   onDoubt?(listener: (inDoubt: boolean) => void): void;
   /**
-   * Resolves once the server has said, asked since the call, that this process owns the log. Stays open while nobody can
-   * be asked, and for good when another process owns it: then `lost` aborts, sooner or later. It is asked after this
-   * process stood still for a while, before another handler starts. Never rejects.
+   * Resolves once the server confirms, after this call, that this process owns the log. It stays pending
+   * while the server is unreachable, and forever if another process owns the log; `lost` then aborts. The
+   * pipeline calls it after the process stalls, before starting another handler. Never rejects.
    */
   proveOwnership?(): Promise<void>;
   /**
-   * False where commit times need not grow along the log, since whoever writes to it sets them: then no time bounds what is
-   * settled. Left out by a source whose times are a server's, in the order of commits.
+   * False if producers set the commit times, so that they need not increase along the log and cannot bound
+   * what is settled. Absent if the server assigns them in commit order.
    */
   readonly timesAreOrdered?: false;
   /** Orders two positions of this log: negative, zero or positive. */
@@ -89,7 +93,7 @@ export interface SourceStream {
   /** Everything up to `position` is settled and durably saved: the log may be released up to there. */
   confirm(position: Position): void;
   status(): SourceStatus;
-  /** Tells the log the last confirmed position, and releases it. Idempotent; ends `read`. */
+  /** Sends the last confirmed position and releases the log. Idempotent; ends `read`. */
   close(): Promise<void>;
 }
 
@@ -97,27 +101,31 @@ export interface SourceStream {
 export interface Source {
   /** A short name for logs, such as `postgres`. */
   readonly name: string;
-  /** Left out by a source whose keys do not depend on its options. */
+  /** Absent if the source's keys do not depend on its options. */
   readonly keyMapping?: KeyMapping;
   /**
-   * Checks the server, creates or checks what it needs, waits until this process owns the log, claims the
-   * offset and positions the log. Throws a StrandlineError with cause and remedy for what can't come right by
-   * itself.
+   * Checks the server, creates what is missing, waits for ownership of the log, claims the offset and seeks
+   * to it. Throws a StrandlineError for a permanent failure.
    */
   open(request: OpenRequest): Promise<SourceStream>;
-  /** Reads the log beside whoever owns it. Throws a StrandlineError when it no longer reaches back that far. */
+  /**
+   * Reads the log alongside its owner. Throws a StrandlineError if the log no longer reaches back that far.
+   */
   reader(request: LogReaderRequest): Promise<LogReader>;
-  /** Where the log stands now, and how far it reaches. */
+  /** Returns the log's identity and extent. */
   inspect(request: Pick<LogReaderRequest, 'pipeline' | 'signal' | 'log'>): Promise<LogState>;
   /** What the server keeps for the pipeline, for `destroy`. */
   resources?(request: ResourcesRequest): Promise<SourceResources>;
-  /** Null if the saved offset is one of this source. Changes nothing. Without it, commands do not check that. */
+  /**
+   * Returns null if the saved offset belongs to this source. Changes nothing. If absent, commands skip this
+   * check.
+   */
   compareIdentity?(request: IdentityRequest): Promise<IdentityMismatch | null>;
-  /** How its server is set up: what could lose the log before it was read. Touches nothing. */
+  /** Checks the server for settings that could lose unread log. Changes nothing. */
   diagnose?(request: DiagnosisRequest): Promise<readonly Finding[]>;
   /**
-   * What it takes to delete settled rows of its outbox; null while another pruner of the same outbox is at work. Throws a
-   * StrandlineError when it can't be told which rows are old, or the user may not delete.
+   * Opens a pruner for the outbox; null while another pruner holds its lock. Throws a StrandlineError if the
+   * age of rows cannot be determined, or the user may not delete them.
    */
   pruner?(request: PrunerRequest): Promise<OutboxPruner | null>;
   /** Queries of the outbox table; null if the source is configured without one. The caller closes it. */

@@ -22,7 +22,7 @@ export function readThrown(thrown: unknown): Thrown {
   return {
     isError: true,
     name: textOf(fieldOf(thrown, 'name')) ?? 'Error',
-    message: textOf(fieldOf(thrown, 'message')) ?? '(a message that is no text)',
+    message: textOf(fieldOf(thrown, 'message')) ?? '(the error message is not a string)',
     code: typeof code === 'number' ? String(code) : textOf(code),
     stack: textOf(stack),
     cause: fieldOf(thrown, 'cause'),

@@ -34,7 +34,7 @@ export function markUndeliverable<Event extends OutboxEvent, Code extends string
 ): Event & UndeliverableEvent {
   return Object.assign(event, {
     undeliverable: (advice: string): StrandlineError =>
-      makeError(code, problem, `Nothing after it was handed out. ${remedy}${advice}`, {
+      makeError(code, problem, `Delivery stopped before this event. ${remedy}${advice}`, {
         position: event.position,
         cause,
       }),

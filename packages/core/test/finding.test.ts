@@ -16,7 +16,7 @@ describe('checks', () => {
   it('are made each for itself: what could not be asked is a warning of those that need it', () => {
     const unasked = { unasked: 'denied', remedy: 'grant it' };
     expect(findingsOf(CHECKS, { a: unasked, b: { answer: 1 } })).toEqual([
-      { check: 'a', why: 'A.', result: 'warn', found: 'not known: denied', remedy: 'grant it' },
+      { check: 'a', why: 'A.', result: 'warn', found: 'could not be checked: denied', remedy: 'grant it' },
       { check: 'b', why: 'B.', result: 'pass', found: 'above', remedy: null },
     ]);
   });
@@ -43,8 +43,8 @@ describe('another clock', () => {
   it.each([
     ['within the round trip', { askedAt: 0, answeredAt: 4_000, there: 3_999 }, 'pass', '0.0 s'],
     ['a little ahead', { askedAt: 0, answeredAt: 10, there: 900 }, 'pass', '0.9 s'],
-    ['ahead', { askedAt: 0, answeredAt: 10, there: 5_010 }, 'warn', '5.0 s ahead of ours'],
-    ['behind', { askedAt: 9_000, answeredAt: 9_010, there: 0 }, 'warn', '9.0 s behind ours'],
+    ['ahead', { askedAt: 0, answeredAt: 10, there: 5_010 }, 'warn', '5.0 s ahead of this machine'],
+    ['behind', { askedAt: 9_000, answeredAt: 9_010, there: 0 }, 'warn', '9.0 s behind this machine'],
   ] as const)('%s', (_, reading, result, found) => {
     expect(clockVerdict(reading)).toMatchObject({ result, found: expect.stringContaining(found) as string });
   });

@@ -17,7 +17,7 @@ export function brokerError(code: number): BrokerError | null {
     return {
       name: `ERROR_${String(code)}`,
       retriable: false,
-      text: 'an error that this client does not know',
+      text: 'unknown error code',
     };
   return { name: known.id, retriable: known.canRetry, text: known.message.replace(/\.$/, '') };
 }

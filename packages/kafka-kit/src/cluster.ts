@@ -31,7 +31,7 @@ const KINDS = { group: 0, transaction: 1 } as const;
 
 /**
  * Requests to the brokers of a cluster, over the library's wire format and connections. Its clients are not used: they retry
- * what order does not allow (`test/traps.md`).
+ * what order does not allow (`docs/reference/kafka.md`).
  *
  * An answer is handed over with the error codes in it, as the broker gave it: what they mean depends on the request. What
  * throws is a `KafkaError`: `KAFKA_UNREACHABLE` (transient) when no answer came, which says nothing about whether the request
@@ -72,7 +72,10 @@ export class Cluster {
       if (error?.name === 'GROUP_AUTHORIZATION_FAILED') throw notAllowed(`use the consumer group ${name}`);
       if (error?.name === 'TRANSACTIONAL_ID_AUTHORIZATION_FAILED')
         throw notAllowed(`use the transactional id ${name}`);
-      throw unreachable(`The coordinator of the ${kind} ${name}`, error?.text ?? 'was not told');
+      throw unreachable(
+        `The coordinator of the ${kind} ${name}`,
+        error?.text ?? 'the cluster did not name one',
+      );
     }
     this.#brokers = new Map(this.#brokers).set(found.nodeId, { host: found.host, port: found.port });
     this.#coordinators.set(`${kind} ${name}`, found.nodeId);
@@ -99,8 +102,9 @@ export class Cluster {
         const [first] = apis;
         throw kafkaError(
           'KAFKA_VERSION',
-          `The broker ${where} speaks no version of the request ${String(first?.key)} that this client knows.`,
-          'Kafka 3.1 or newer is needed.',
+          `The broker ${where} supports no version of the request with ` +
+            `API key ${String(first?.key)} that Strandline supports.`,
+          'Upgrade the brokers to Kafka 3.1 or newer.',
         );
       }
       const answer = await api.async(connection, ...args);
@@ -141,7 +145,8 @@ export class Cluster {
     if (to === 'any') return this.#anyConnection(use, timeout);
     if (typeof to !== 'number') return this.#open(use, to, timeout);
     const broker = this.#brokers.get(to);
-    if (broker === undefined) throw unreachable(`The broker ${String(to)}`, 'is not known to the cluster');
+    if (broker === undefined)
+      throw unreachable(`The broker ${String(to)}`, 'it is not in the cluster metadata');
     return this.#open(use, broker, timeout);
   }
 
@@ -197,23 +202,23 @@ export class Cluster {
 export function notAllowed(what: string): KafkaError {
   return kafkaError(
     'KAFKA_PRIVILEGE',
-    `The broker does not let this user ${what}.`,
-    'Give the user that right (an ACL), or use another one.',
+    `The Kafka user is not authorized to ${what}.`,
+    'Grant the permission with an ACL (kafka-acls --add), or connect as another user.',
   );
 }
 
 function unreachable(who: string, why: string, cause?: unknown): KafkaError {
   return kafkaError(
     'KAFKA_UNREACHABLE',
-    `${who} does not answer: ${why}.`,
-    'Check brokers, network, TLS settings and whether the cluster runs. It is tried again.',
+    `${who} is unreachable: ${why}.`,
+    'Check the broker addresses, the network and the TLS settings, and that the cluster is up. A running pipeline retries.',
     { transient: true, cause },
   );
 }
 
 /** The innermost message: that of the socket, mostly. */
 function reasonOf(error: unknown): string {
-  let text = 'no answer came';
+  let text = 'no response';
   for (let one = error; one instanceof Error; one = one.cause) text = one.message;
   return text.replace(/\.$/, '');
 }

@@ -33,7 +33,7 @@ function provider(secret: Secret): () => Promise<string> {
       throw kafkaError(
         'KAFKA_AUTHENTICATION',
         `The function that provides the SASL credentials failed (${withoutCredentials(String(cause))}).`,
-        'Check the service that issues them. A running pipeline tries again.',
+        'Check the service that issues them. A running pipeline retries.',
         { cause, transient: true },
       );
     }
@@ -58,7 +58,7 @@ export function loginFailure(error: unknown, broker: string, transient: boolean)
   if (!isRefusal) return null;
   return kafkaError(
     'KAFKA_AUTHENTICATION',
-    `The broker ${broker} does not accept these credentials.`,
+    `The broker ${broker} rejected the SASL credentials.`,
     'Check the mechanism and the user name and password under sasl, or the expiry and scope of the token.',
     { transient },
   );

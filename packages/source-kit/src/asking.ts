@@ -11,8 +11,8 @@ const ALL = 8_000;
 export const QUESTION_LIMIT = 2_500;
 
 const LATE = {
-  unasked: 'the server has not answered in time',
-  remedy: 'Look at its load, and at the network between; then ask again.',
+  unasked: 'the server did not answer in time',
+  remedy: "Check the server's load and the network, and run strandline doctor again.",
 };
 
 /** Asks a server what it is; a question that fails, or has no answer in time, leaves the others alone. */

@@ -174,7 +174,7 @@ describe('a Postgres URL', () => {
     ['sslmode=verify-ca&uselibpqcompat=true', 'sslrootcert'],
     ['target_session_attrs=master', 'target_session_attrs'],
     ['host=a,b,c&port=1,2', 'hosts and ports'],
-    ['port=70000', 'can not be read'],
+    ['port=70000', 'not a valid connection string'],
   ])('with %s is refused', (query, words) => {
     expectRefusal(() => postgresSettings(urlOf('postgres', query)), words);
   });

@@ -300,7 +300,7 @@ describe('what is said of an error', () => {
       exceptionOf(Object.assign(new Error('x'), { message: { payload: 1 }, name: undefined })),
     ).toMatchObject({
       'exception.type': 'Error',
-      'exception.message': '(a message that is no text)',
+      'exception.message': '(the error message is not a string)',
     });
     expect(exceptionOf('payload')).toEqual({ 'exception.type': 'string' });
   });

@@ -26,7 +26,7 @@ export function urlError(problem: string, remedy: string): ConnectionError {
 
 export function malformedUrl(example: string): ConnectionError {
   return urlError(
-    'can not be read as a connection string.',
+    'is not a valid connection string.',
     `Write it as ${example}, with special characters percent-encoded.`,
   );
 }
