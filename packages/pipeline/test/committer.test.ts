@@ -232,7 +232,7 @@ describe('a store that is away', () => {
     expect(setup.loop.watermark).toBe(position(0));
     expect(setup.saved).toEqual([]);
     expect(setup.failures).toEqual([]);
-    expect(setup.kept.said('can not be saved')).toHaveLength(1);
+    expect(setup.kept.said('cannot save')).toHaveLength(1);
   });
 
   it('that comes back gets everything, under a newer revision than any it may have seen', async () => {
@@ -247,7 +247,7 @@ describe('a store that is away', () => {
     expect(setup.store.last).toMatchObject({ watermark: position(4), revision: tried + 1 });
     expect(setup.saved).toEqual([position(4)]);
     expect(setup.loop.available).toBe(true);
-    expect(setup.kept.said('is back')).toHaveLength(1);
+    expect(setup.kept.said('is reachable again')).toHaveLength(1);
   });
 
   it('and goes away again is reported again', async () => {
@@ -261,7 +261,7 @@ describe('a store that is away', () => {
       setup.settle(n);
       await intervals(2);
     }
-    expect(setup.kept.said('can not be saved')).toHaveLength(2);
+    expect(setup.kept.said('cannot save')).toHaveLength(2);
   });
 });
 

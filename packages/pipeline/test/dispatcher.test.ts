@@ -214,7 +214,7 @@ describe('a handler that fails', () => {
     await until('it is halted', () => setup.executor.counts().halted === 1);
     expect(setup.executor.progress.watermark).toBe(position(0));
     expect(setup.executor.progress.completed()).toEqual([{ first: position(2), last: position(3) }]);
-    expect(setup.kept.said('failed for good')).toMatchObject([
+    expect(setup.kept.said('failed permanently')).toMatchObject([
       { level: 'error', fields: { key: 'a', position: position(1), attempt: 2, err: { message: 'no' } } },
     ]);
   });

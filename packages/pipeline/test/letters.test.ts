@@ -146,13 +146,13 @@ describe('an event that no retry can help', () => {
     setup.bad.add('1');
     setup.stream.give(events('abab'), 5);
     await until('b is handled', () => setup.seen.includes('4'));
-    await until('it is said', () => setup.kept.said('the dead-letter table is away').length > 0);
+    await until('it is said', () => setup.kept.said('the dead-letter table is unreachable').length > 0);
     expect(setup.watermark).toBe(position(0));
     expect(setup.run?.deadLetters?.table.available).toBe(false);
     setup.letters.away = false;
     await settled(setup, 5);
     expect(setup.letters.idsWaiting('a')).toEqual(['1', '3']);
-    expect(setup.kept.said('the dead-letter table is back')).toHaveLength(1);
+    expect(setup.kept.said('the dead-letter table is reachable again')).toHaveLength(1);
     await setup.stop();
   });
 

@@ -128,7 +128,7 @@ describe('a replay', () => {
     expect([rebuilt, shop.seen]).toEqual([['9', '8', '9'], []]);
     await expect(pipeline.replay({ from: 'earliest', handler: 'toString' })).rejects.toMatchObject({
       code: 'REPLAY_CONFIG',
-      message: expect.stringContaining('It has rebuild') as string,
+      message: expect.stringContaining('named handlers: rebuild') as string,
     });
   });
 

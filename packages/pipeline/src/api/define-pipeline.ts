@@ -52,7 +52,7 @@ import type { RepairOptions, RepairReport, VerifyOptions, VerifyReport } from '.
 import { configure } from './configure.js';
 import type { Pipeline } from './pipeline.js';
 
-/** Composes a pipeline; throws `PIPELINE_CONFIG` for wrong options. */
+/** Creates a pipeline without starting it. Throws `PIPELINE_CONFIG` for invalid options. */
 export function definePipeline(
   options: PipelineOptions | BatchPipelineOptions | ThreadedPipelineOptions,
 ): Pipeline {

@@ -27,60 +27,65 @@ import type { StrandList, StrandQuery } from '../status/strand-list.js';
 import type { Totals } from '../telemetry/counters.js';
 import type { RepairOptions, RepairReport, VerifyOptions, VerifyReport } from '../verify/report.js';
 
-/** A source, an offset store and a handler, composed. Runs at most once: define another to run again. */
+/**
+ * A source, an offset store and a handler. It can be started once; call `definePipeline` again to restart.
+ */
 export interface Pipeline extends AsyncDisposable {
   readonly name: string;
-  /** What it reads, and where it saves its offset, for whoever looks at it from outside. `stop` closes the latter. */
+  /** The source that the pipeline reads. */
   readonly source: Source;
   readonly offsets: OffsetStore;
-  /** What its handlers bring along, such as a look at what they need. */
+  /** The lifecycle hooks and `strandline doctor` checks of its handlers. */
   readonly handlerParts: readonly HandlerParts[];
-  /** Where its lines go, for what has to do with it: they say its name, and have keys as `logKeys` asks. */
+  /** The pipeline's logger. It adds the pipeline's name, and formats keys according to `logKeys`. */
   readonly log: Logger;
   /**
-   * Resolves when events are being handed out, or when another process owns the pipeline and this one stands
-   * by. Rejects with a StrandlineError when the pipeline can't start.
+   * Resolves when the pipeline is delivering events, or is standing by for another owner. Rejects with a
+   * StrandlineError if it cannot start.
    */
   start(): Promise<void>;
   /**
-   * Drains: stops reading, lets what is in flight finish, saves the offset, releases the log. May be called at
-   * any time and more than once. Called by a handler before its first await it resolves at once, since it can't
-   * wait for that handler; after an await, do not await it in a handler: it would wait for itself until
-   * `drainTimeout` is over.
+   * Shuts down gracefully: stops reading, waits for running handlers, saves the offset and releases the log.
+   * Safe to call at any time and more than once. Called from a handler before its first await, it resolves
+   * immediately. Do not await it later in a handler: it would wait for that handler until `drainTimeout`.
    */
   stop(): Promise<void>;
   /**
-   * Resolves when the pipeline has stopped; rejects when it had to stop after it started. Handle it: like any
-   * rejected promise that nobody handles, it ends the process, since a pipeline that stops must not go unnoticed.
+   * Resolves when the pipeline has stopped, and rejects if an error stopped it after it started. An unhandled
+   * rejection ends the process, so that a stopped pipeline does not go unnoticed.
    */
   readonly finished: Promise<void>;
   status(): PipelineStatus;
-  /** What its options ask of this process, for `strandline doctor`. Source, stores and handlers have checks of their own. */
+  /**
+   * Checks the options against this process, for `strandline doctor`. The source, stores and handlers have
+   * their own checks.
+   */
   diagnose(): readonly Finding[];
-  /** What it has done in this process, over all its terms of ownership, replays not included. */
+  /** Counters for this process, over all its ownership sessions, excluding replays. */
   totals(): Totals;
   /**
-   * What this process reports of itself: beside the status the keys that fail longest, those with most events here and
-   * the turns that run longest, ten of each. It takes about a millisecond.
+   * This process's status report: the status, and the top ten longest-failing keys, deepest keys and
+   * longest-running calls. It takes about a millisecond.
    */
   details(): InstanceDetails;
   /**
-   * Handles a part of the log again, beside whoever runs the pipeline, which need not run here: in order per key, keys in
-   * parallel, under a name and an offset of its own. The pipeline's own offset and dead letters stay as they are. An
-   * interrupted replay goes on when the same is asked for again. Resolves when it is running; it ends with the pipeline.
+   * Handles part of the log again, in order per key, whether the pipeline runs here, elsewhere or not at all.
+   * A replay has its own name and offset, and leaves the pipeline's offset and dead letters unchanged.
+   * Repeating an interrupted replay resumes it. Resolves once the replay is running; stopping the pipeline
+   * stops it.
    *
-   * Throws `REPLAY_CONFIG`, `REPLAY_BOOKMARK`, `REPLAY_RANGE`, `REPLAY_UNFINISHED`, `REPLAY_NAME`, `REPLAY_TAKEN`,
-   * `REPLAY_HOOK`, and what source and offset store throw, when the log does not reach back that far for instance.
+   * Throws a `REPLAY_*` error, or an error of the source or offset store, for example if the log does not
+   * reach back far enough.
    */
   replay(options: ReplayOptions): Promise<Replay>;
   /**
-   * Committed events in commit order, as they come, from any place of the log, without touching anything. It ends with
-   * its signal and with the pipeline. Throws `REPLAY_CONFIG`, `REPLAY_BOOKMARK`, and what the source throws.
+   * Yields committed events in commit order from any position, and changes nothing. It ends when its signal
+   * aborts or the pipeline stops. Throws `REPLAY_CONFIG`, `REPLAY_BOOKMARK` and the source's errors.
    */
   tail(options?: TailOptions): AsyncIterable<OutboxEvent>;
   /**
-   * Deletes rows of the outbox that are old and that every pipeline on it has settled, once, also where the pipeline runs
-   * elsewhere or not at all. Throws `PIPELINE_CONFIG`, and what source and offset store throw.
+   * Runs one round of pruning: deletes old outbox rows that every pipeline on the table has settled. The
+   * pipeline need not run here. Throws `PIPELINE_CONFIG` and the errors of the source and offset store.
    */
   prune(request?: PruneRequest): Promise<PruneReport>;
   /**
@@ -98,35 +103,41 @@ export interface Pipeline extends AsyncDisposable {
    * source's error for an offset of another log, and `PIPELINE_DESTROY`, after which it can be repeated.
    */
   destroy(options?: DestroyOptions): Promise<readonly DestroyItem[]>;
-  /** What could not be handled, for an operator; null without `deadLetters`. Closed when the pipeline stops. */
+  /** The admin client for dead letters; null without `deadLetters`. Closed when the pipeline stops. */
   readonly deadLetters: PipelineDesk | null;
   /** The recorded events; null without `history`. Closed like `deadLetters`. */
   readonly history?: HistoryClient | null;
-  /** Where the pipeline stands, for an operator to look at and to change while it does not run. Closed like `offsets`. */
+  /**
+   * Shows the saved offset, and changes it while the pipeline is not running. Closed when the pipeline stops.
+   */
   readonly offset: OffsetDesk;
-  /** Named positions of the log, to replay from or to go back to. Closed like `offsets`. */
+  /** Named positions in the log, for replays and rewinds. Closed when the pipeline stops. */
   readonly bookmarks: BookmarkDesk;
-  /** Pausing the pipeline, holding and releasing keys, and what else an operator does while it runs. Closed like `offsets`. */
+  /**
+   * Pauses the pipeline, and holds, releases, retries, parks or skips keys. Closed when the pipeline stops.
+   */
   readonly control: ControlDesk;
   /**
-   * The live keys, what needs somebody first: a page of them, in the order that is asked for. However many there are, the
-   * event loop is kept for about a millisecond at a time. Throws `PIPELINE_NOT_OWNER`, and `PIPELINE_CONTROL` for a wrong
-   * query.
+   * Returns a sorted page of the live keys. It blocks the event loop for about a millisecond at a time,
+   * however many keys there are. Throws `PIPELINE_NOT_OWNER`, and `PIPELINE_CONTROL` for an invalid query.
    */
   strands(query?: StrandQuery): Promise<StrandList>;
   /** The failing keys of this process and all parked keys, grouped by error. */
   errors(): Promise<ErrorGroups>;
   /** Retries all parked, halted and backing-off keys now, whichever process has them. Held keys stay held. */
   retryAll(): Promise<RetriedKeys>;
-  /** The huge key that a listing has abbreviated to `text`; any other text as it is. Throws `PIPELINE_KEY_UNKNOWN`. */
+  /**
+   * Expands a key that a listing abbreviated, and returns any other text unchanged. Throws
+   * `PIPELINE_KEY_UNKNOWN`.
+   */
   resolveKey(text: string): Promise<string>;
-  /** All that is known of one key: live, held, parked, and what has happened to it lately. */
+  /** Returns a key's pending events, hold, dead letters and recent history. */
   key(key: string): Promise<KeyView>;
   /**
-   * The payload of an event that waits here, cut after so many characters (default 16,384, at most 1,048,576). Throws
-   * `PIPELINE_KEY_UNKNOWN` and `PIPELINE_NOT_OWNER`.
+   * Returns the payload of an event pending in this process, cut to `limit` characters (default 16,384, at
+   * most 1,048,576). Throws `PIPELINE_KEY_UNKNOWN` and `PIPELINE_NOT_OWNER`.
    */
   payload(key: string, position: string, limit?: number): Promise<PayloadView>;
-  /** Makes a bookmark of where the log ends now: short for `bookmarks.create(name)`. */
+  /** Creates a bookmark at the current end of the log. Short for `bookmarks.create(name)`. */
   bookmark(name: string): Promise<Bookmark>;
 }

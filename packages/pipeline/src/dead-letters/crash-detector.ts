@@ -30,7 +30,7 @@ export class CrashDetector {
     context.executor.limit(1, 1);
     context.log.warn(
       { unclean: inARow, suspect },
-      'the process has ended again and again at the same place: its events run one at a time, to find the one that ends it',
+      'the process crashed repeatedly at the same position; running events one at a time to find the cause',
     );
   }
 
@@ -81,7 +81,7 @@ export class CrashDetector {
   #clear(): void {
     const { config, executor, log } = this.#context;
     this.#left = 0;
-    log.info({}, 'no event is suspected any more');
+    log.info({}, 'crash detection ended; resuming normal concurrency');
     executor.limit(config.concurrency, config.batch?.max ?? 1);
     this.#context.advance();
   }

@@ -22,9 +22,9 @@ export interface DeadLetterStatus {
   readonly releasing: readonly string[];
   /** Parked keys that hold back the log, because the dead-letter table is full. */
   readonly fullKeys: readonly string[];
-  /** Whether the dead-letter table answers. */
+  /** Whether the dead-letter table is reachable. */
   readonly lettersAvailable: boolean;
-  /** Events run one at a time, to find the one whose handler ends the process. */
+  /** True while events run one at a time, to find the one that crashes the process. */
   readonly suspecting: boolean;
 }
 

@@ -22,7 +22,7 @@ function textOf(thrown: unknown): string {
   try {
     return String(thrown);
   } catch {
-    return `(a value that has no text: ${typeof thrown})`;
+    return `(a value of type ${typeof thrown} that cannot be printed)`;
   }
 }
 

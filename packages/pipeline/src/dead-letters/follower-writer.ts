@@ -72,7 +72,8 @@ export class FollowerWriter {
     this.#beginOverflow(key);
     log.warn(
       { key },
-      'a key has filled its share of the window: what follows is stored, and handled from there',
+      'a key has filled its share of the window; its further events ' +
+        'overflow to the dead-letter table and are handled from there',
     );
     this.pump();
   }
@@ -146,7 +147,8 @@ export class FollowerWriter {
       this.#full.add(key);
       log.error(
         { key, position: strand.oldest?.position },
-        'the dead-letter table is full, or does not take the next event: this parked key holds its place in the log; other keys go on. Release or discard letters',
+        'the dead-letter table is full or rejected the next event of a parked key, which now holds back ' +
+          'the offset; other keys continue. Retry or discard dead letters, or raise parking.limits',
       );
     }
     this.#context.advance();

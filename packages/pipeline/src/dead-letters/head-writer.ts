@@ -14,8 +14,8 @@ import type { Schedule } from './schedule.js';
 import { WRITE_CHUNK, type DeadLetterTable } from './table.js';
 
 const OUTCOMES = {
-  parked: 'this key is parked, and what follows of it waits in the dead-letter table',
-  skipped: 'this event is skipped and kept in the dead-letter table',
+  parked: 'the key is parked, and its later events wait in the dead-letter table',
+  skipped: 'the event is skipped and kept in the dead-letter table',
 };
 
 interface HeadWriterParts {
@@ -57,7 +57,7 @@ export class HeadWriter {
       this.#halt(
         strand,
         error,
-        'handler failed for good, and the dead-letter table is full, or does not take it',
+        'handler failed permanently, and the dead-letter table is full or rejected the event',
       );
     });
   }
@@ -182,8 +182,8 @@ export class HeadWriter {
     const text = OUTCOMES[outcome];
     this.#parts.table.reportStored(key, outcome === 'skipped' ? outcome : reason, 1);
     if (reason === 'overflow') return;
-    if (reason === 'operator') log.warn(fields, `given up by an operator: ${text}`);
-    else log.error({ ...fields, err: errorFields(strand.lastError) }, `handler failed for good: ${text}`);
+    if (reason === 'operator') log.warn(fields, `operator command: ${text}`);
+    else log.error({ ...fields, err: errorFields(strand.lastError) }, `handler failed permanently: ${text}`);
     history.addHead(strand, outcome);
   }
 

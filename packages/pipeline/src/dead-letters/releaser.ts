@@ -153,7 +153,7 @@ export class Releaser {
     schedule.succeeded(key);
     history.add(key, { what: 'live again' });
     emit('strandline:key:released', () => ({ ...labels, key }));
-    log.info({ key, handled }, 'a parked key is live again: all its letters are handled');
+    log.info({ key, handled }, 'a parked key is live again: all its dead letters were handled');
     return true;
   }
 

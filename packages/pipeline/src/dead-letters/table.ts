@@ -71,7 +71,7 @@ export class DeadLetterTable {
     for (let attempt = 0; ; attempt += 1) {
       try {
         const answer = await query(this.#claimed.store, this.#claimed.fence);
-        if (!this.available) log.info({}, 'the dead-letter table is back');
+        if (!this.available) log.info({}, 'the dead-letter table is reachable again');
         this.available = true;
         return answer;
       } catch (error) {
@@ -82,7 +82,7 @@ export class DeadLetterTable {
         if (this.available)
           log.warn(
             { err: errorFields(error) },
-            'the dead-letter table is away: keys that need it hold their events; other keys go on',
+            'the dead-letter table is unreachable; keys that need it wait, and other keys continue',
           );
         this.available = false;
         if (this.#stopping.aborted) return null;
@@ -96,7 +96,9 @@ export class DeadLetterTable {
     const { signals } = this.#context;
     const result = await this.call(query);
     if (result === 'fenced')
-      signals.lost(new OwnershipLostError('A newer owner has taken the dead-letter table of this pipeline.'));
+      signals.lost(
+        new OwnershipLostError('A newer owner has claimed the dead-letter table of this pipeline.'),
+      );
     return result;
   }
 
@@ -140,7 +142,10 @@ export class DeadLetterTable {
     await this.#pruning;
     if (!graceful) return;
     await this.#claimed.store.release(this.#claimed.fence).catch((error: unknown) => {
-      log.warn({ err: errorFields(error) }, 'the end in order can not be noted in the dead-letter table');
+      log.warn(
+        { err: errorFields(error) },
+        'cannot record the graceful shutdown in the dead-letter table; the next start may count it as a crash',
+      );
     });
   }
 
@@ -153,7 +158,7 @@ export class DeadLetterTable {
       while (pruned === PRUNE_CHUNK && !this.#closed)
         pruned = await store.prune(fence, isSettled, PRUNE_CHUNK);
     } catch (error) {
-      log.debug({ err: errorFields(error) }, 'letters that are handled can not be forgotten now');
+      log.debug({ err: errorFields(error) }, 'cannot delete handled dead letters; will retry');
     }
   }
 }

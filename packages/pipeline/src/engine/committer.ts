@@ -163,12 +163,12 @@ export class Committer {
 
   #onResult(result: CommitResult, watermark: Position): void {
     const { log, signals } = this.#context;
-    if (!this.available) log.info({ watermark }, 'the offset store is back');
+    if (!this.available) log.info({ watermark }, 'the offset store is reachable again');
     this.available = true;
     if (result === 'fenced')
       signals.lost(new OwnershipLostError('A newer owner has claimed the offset of this pipeline.'));
     if (result === 'restored')
-      log.warn({ watermark }, 'the offset store had lost the offset: it was written anew');
+      log.warn({ watermark }, 'the offset store had lost the offset; saved it again');
   }
 
   #onError(error: unknown): void {
@@ -178,9 +178,13 @@ export class Committer {
       return;
     }
     const fields = { err: errorFields(error) };
-    if (this.#stopped) log.warn(fields, 'the last offset can not be saved: what it held is delivered again');
+    if (this.#stopped)
+      log.warn(
+        fields,
+        'cannot save the final offset; events settled since the last save will be delivered again',
+      );
     else if (this.available)
-      log.warn(fields, 'the offset can not be saved: working on within the window, and trying again');
+      log.warn(fields, 'cannot save the offset; retrying, and delivering until the window is full');
     this.available = false;
   }
 }

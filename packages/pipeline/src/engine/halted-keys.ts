@@ -25,17 +25,19 @@ export class HaltedKeys {
   halt(
     strand: Strand,
     error: unknown,
-    problem = 'handler failed for good',
+    problem = 'handler failed permanently',
     resume: (strand: Strand) => void = this.retry,
   ): void {
     const { executor, log } = this.#context;
     executor.failures.halt(strand);
     const retryIn = this.#schedule(strand, error, resume);
     const remedy =
-      retryIn === null ? 'Correct the cause and have it retried, or restart' : 'It will be tried again';
+      retryIn === null
+        ? 'Fix the cause, then retry the key from the console or restart the pipeline'
+        : 'It will be retried';
     log.error(
       { ...failureFields(strand, error), retryIn },
-      `${problem}: this key is halted and holds its place in the log; other keys go on. ${remedy}`,
+      `${problem}: the key is halted and holds back the offset; other keys continue. ${remedy}`,
     );
   }
 

@@ -30,7 +30,7 @@ export async function closeHandlers({ handlerParts }: PipelineConfig, log: Logge
     try {
       await part.close?.();
     } catch (error) {
-      log.warn({ err: errorFields(error) }, 'a handler has not closed well');
+      log.warn({ err: errorFields(error) }, 'a handler failed to close');
     }
   }
 }

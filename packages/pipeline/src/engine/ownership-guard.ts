@@ -82,7 +82,7 @@ export class OwnershipGuard {
     this.#proving = true;
     log.warn(
       { stoodStill: Math.round(gap) },
-      'the process stood still, or its clock was set: no handler starts before the log is known to be its own yet',
+      'the process stalled or the clock jumped; no handler starts until ownership is confirmed',
     );
     void this.#prove(prove);
   };

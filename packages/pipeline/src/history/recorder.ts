@@ -125,7 +125,7 @@ export class Recorder {
     if (this.#writer instanceof TableWriter) {
       await this.#writer.write(entries.slice(0, fromTable));
       if (isFromTable(last) && isFromTable(watermark)) return;
-      invariant(this.#logStart !== null, 'the source did not say where the log continues after its snapshot');
+      invariant(this.#logStart !== null, 'the source returned no log position for the end of its snapshot');
       await this.#writer.finish(this.#logStart);
       this.#writer = new LogWriter(this.#owned, this.#logStart, (a, b) => stream.compare(a, b));
       await this.#writer.saveEnd();

@@ -14,7 +14,9 @@ import type { Coverage } from '../history/coverage.js';
 export interface Lifetime {
   /** What keeps the events after it. Null if nothing does; absent if the log cannot be inspected. */
   readonly keptBy?: 'history' | 'log' | null;
-  /** It stays usable at least until then, ISO 8601 UTC. Null if nothing keeps it, or it cannot be told. */
+  /**
+   * It stays usable at least until this time, ISO 8601 UTC. Null if nothing keeps it, or the time is unknown.
+   */
   readonly usableUntil?: string | null;
 }
 

@@ -26,20 +26,20 @@ export type BookmarkView = Bookmark & Reach & Lifetime;
 type BookmarkConfig = Pick<PipelineConfig, 'history' | 'partitioned'>;
 
 /**
- * The bookmarks of a pipeline, for an operator: from any process that has the pipeline's definition, whether it runs or
- * not. Errors: those of the offset store, and those named below.
+ * Manages a pipeline's bookmarks from any process that has its definition, whether or not it is running.
+ * Besides the errors listed for each method, it throws those of the offset store.
  */
 export interface BookmarkDesk {
   /**
-   * Names a position of the log; `now` is its end, so that what commits from now on lies after the bookmark. Throws
-   * `PIPELINE_BOOKMARK` when the name is not 1 to 100 of letters, digits, dot, dash and underscore, or there is one of
-   * that name, `PIPELINE_POSITION` for what the log does not reach, and what the source throws.
+   * Names a position in the log. `now` is the current end, so later commits follow the bookmark. Throws
+   * `PIPELINE_BOOKMARK` if the name is taken or is not 1 to 100 letters, digits, dots, hyphens or
+   * underscores, `PIPELINE_POSITION` for a position outside the log, and the source's errors.
    */
   create(name: string, at?: LogTarget | 'earliest' | 'now'): Promise<Bookmark>;
-  /** By name, in order. */
+  /** Sorted by name. */
   list(): Promise<readonly BookmarkView[]>;
   show(name: string): Promise<BookmarkView | null>;
-  /** Whether there was one. */
+  /** Returns whether the bookmark existed. */
   delete(name: string): Promise<boolean>;
   /** How long bookmarks stay usable, for `strandline doctor`. */
   diagnose?(): Promise<readonly Finding[]>;
@@ -65,8 +65,8 @@ export class BookmarkOperations implements BookmarkDesk {
     if ((await offsets.bookmarks.create(pipeline, bookmark)) === 'created') return bookmark;
     throw pipelineError(
       'PIPELINE_BOOKMARK',
-      `The pipeline ${pipeline} has a bookmark by the name ${name}: it stays as it is.`,
-      'Choose another name, or delete that one first.',
+      `The pipeline ${pipeline} already has a bookmark named ${name}. Nothing was changed.`,
+      'Choose another name, or delete the existing bookmark first.',
     );
   }
 
@@ -156,10 +156,12 @@ export class BookmarkOperations implements BookmarkDesk {
 }
 
 function badName(name: string): Error {
-  const problem = TAKEN.test(name) ? 'means something else' : 'is not 1 to 100 of letters, digits, . - and _';
+  const problem = TAKEN.test(name)
+    ? 'is reserved'
+    : 'must be 1 to 100 letters, digits, dots, hyphens or underscores';
   return pipelineError(
     'PIPELINE_BOOKMARK',
-    `${JSON.stringify(name.slice(0, 200))} can't be the name of a bookmark: it ${problem}.`,
+    `${JSON.stringify(name.slice(0, 200))} is not a valid bookmark name: it ${problem}.`,
     'Choose another name.',
   );
 }

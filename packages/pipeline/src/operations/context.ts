@@ -56,11 +56,11 @@ export async function notOwner({ name, offsets }: OperationsContext): Promise<Pi
   const [owner] = running.sort((a, b) => (b.epoch ?? 0) - (a.epoch ?? 0));
   const where =
     owner === undefined
-      ? 'no process says that it does'
-      : `process ${String(owner.pid)} on ${owner.host} does`;
+      ? 'no process reports owning it'
+      : `process ${String(owner.pid)} on ${owner.host} owns it`;
   return pipelineError(
     'PIPELINE_NOT_OWNER',
-    `This process does not work on the pipeline ${name}: ${where}. Live events are known there only.`,
-    'Ask in that process. Holding and releasing keys and pausing work from any process.',
+    `This process does not own the pipeline ${name}: ${where}. Only the owner has its live events.`,
+    'Send the request to the owner. Pausing, and holding or releasing keys, work from any process.',
   );
 }

@@ -10,9 +10,9 @@ const LONGEST_BY = 100;
 const LONGEST_NOTE = 500;
 const LONGEST_OF_ALL = 4 * 1024 * 1024;
 
-/** Who orders something, and why. */
+/** Who issues an operator command, and why. */
 export interface OrderOptions {
-  /** At most 100 characters. Default: this process and its machine. */
+  /** At most 100 characters. Default: this process's id and host name. */
   readonly by?: string;
   /** At most 500 characters. */
   readonly note?: string;
@@ -41,8 +41,9 @@ export function withHeld({ paused, held }: ControlState, key: HeldKey): ControlS
   if (next.length <= MOST_HELD && length <= LONGEST_OF_ALL) return { paused, held: next };
   throw pipelineError(
     'PIPELINE_CONTROL',
-    `${String(held.length)} keys are held: at most ${String(MOST_HELD)} may be, with ${String(LONGEST_OF_ALL)} characters in all.`,
-    'Release some, or pause the pipeline.',
+    `Cannot hold ${String(held.length)} keys: the limit is ${String(MOST_HELD)} ` +
+      `keys, with ${String(LONGEST_OF_ALL)} characters in total.`,
+    'Release some keys, or pause the pipeline instead.',
     { key: key.key },
   );
 }
@@ -53,10 +54,10 @@ export function withoutHeld({ paused, held }: ControlState, key: string): Contro
 
 function mustFit(what: string, text: unknown, longest: number): void {
   if (typeof text === 'string' && text.length <= longest) return;
-  const found = typeof text === 'string' ? `has ${String(text.length)}` : `is ${typeof text}`;
+  const found = typeof text === 'string' ? `got ${String(text.length)} characters` : `got ${typeof text}`;
   throw pipelineError(
     'PIPELINE_CONTROL',
-    `\`${what}\` must be a text of at most ${String(longest)} characters, and ${found}.`,
-    'Shorten it.',
+    `\`${what}\` must be a string of at most ${String(longest)} characters (${found}).`,
+    'Pass a string within that limit.',
   );
 }

@@ -6,49 +6,56 @@ import { isSameKey } from '../support/short-key.js';
 import { requireSession, type OperationsContext } from './context.js';
 import { checkKey, orderOf, withHeld, withoutHeld, type OrderOptions } from './control-limits.js';
 
-/** What became of an order. */
+/** The result of an operator command. */
 export interface Ordered {
-  /** False when it was so before: then what was ordered first stays. */
+  /** False if it was already in that state. The earlier command's name and note are then kept. */
   readonly changed: boolean;
-  /** Whether this process works on the pipeline, and obeys already; elsewhere the owner does within about a second. */
+  /**
+   * True if this process owns the pipeline and has applied the command. Another owner applies it within about
+   * a second.
+   */
   readonly here: boolean;
 }
 
 /**
- * What an operator can do to a pipeline while it runs. Holds and the pause are kept in the SQL store, or without one in the offset store: they can be
- * ordered from any process that has the pipeline's definition, and outlast restarts and take-overs. Whoever takes the
- * pipeline knows them before it calls a handler. `retry`, `park` and `skip` are about live events, and work in the
- * process that has them. A handler that runs is never interrupted.
+ * Operator commands. Holds and the pause are kept in the SQL store, or in the offset store without one. They
+ * work from any process that has the pipeline's definition, survive restarts, and are loaded by a new owner
+ * before it calls a handler. `retry`, `park` and `skip` act on pending events, and work only in the owner. A
+ * running handler is never interrupted.
  *
- * Errors: those of the stores, `PIPELINE_IDENTITY`, `PIPELINE_CONTROL` for what is too long or too much, `PIPELINE_CONTROLS_MOVED`.
+ * Throws the stores' errors, `PIPELINE_IDENTITY`, `PIPELINE_CONTROL` for an exceeded limit, and
+ * `PIPELINE_CONTROLS_MOVED`.
  */
 export interface ControlDesk {
-  /** What is ordered, as it is stored. */
+  /** Returns the stored pause and holds. */
   controls(): Promise<Controls>;
-  /** No handler starts any more, live or of letters; the log is read only as far as the window takes. */
+  /** Stops starting handlers, for live events and dead letters. The log is read until the window is full. */
   pause(options?: OrderOptions): Promise<Ordered & { readonly paused: Order }>;
-  /** Tells who had paused it; null when nobody had. */
+  /** Ends the pause. `was` is the pause that ended, or null. */
   resume(): Promise<Ordered & { readonly was: Order | null }>;
   /**
-   * The key's events wait, in order, and its letters too, until somebody releases it; other keys go on. It need not have
-   * any yet. Its live events have places in the window and hold the log meanwhile: park the key to free these.
+   * Makes the key's events and dead letters wait, in order, until it is released; other keys continue. The
+   * key need not have events yet. Its pending events occupy the window and hold back the offset; park the key
+   * to free them.
    */
   hold(key: string, options?: OrderOptions): Promise<Ordered & { readonly held: HeldKey }>;
-  /** The key goes on where it stands. Tells who had held it; null when nobody had. */
+  /** Resumes a held key. `was` is the hold that ended, or null. */
   release(key: string): Promise<Ordered & { readonly was: HeldKey | null }>;
   /**
-   * The head of a key in backoff is tried at once; that of a halted key is tried anew with all its attempts, so no
-   * restart is needed. Throws `PIPELINE_KEY_UNKNOWN`, `PIPELINE_KEY_STATE` when there is nothing to retry, and
-   * `PIPELINE_NOT_OWNER`.
+   * Retries the first event of a key immediately. A halted key gets all its attempts again. Throws
+   * `PIPELINE_KEY_UNKNOWN`, `PIPELINE_KEY_STATE` if there is nothing to retry, and `PIPELINE_NOT_OWNER`.
    */
   retry(key: string, options?: Pick<InterventionOptions, 'position'>): Promise<Intervention>;
   /**
-   * The head, and all that follows of the key, goes to the dead-letter table, in order, and waits there for somebody;
-   * whatever the key does, as long as its handler does not run: that is waited for. Throws what `retry` throws,
-   * `PIPELINE_KEY_BUSY`, `PIPELINE_NO_LETTERS` and `PIPELINE_LETTERS_FULL`.
+   * Moves the key's pending and future events to the dead-letter table, in order, until an operator releases
+   * it. It first waits for a running handler. Throws the errors of `retry`, and `PIPELINE_KEY_BUSY`,
+   * `PIPELINE_NO_LETTERS` and `PIPELINE_LETTERS_FULL`.
    */
   park(key: string, options?: InterventionOptions): Promise<Intervention>;
-  /** The head alone goes to the dead-letter table, and the key goes on. Throws what `park` throws. */
+  /**
+   * Moves only the key's first event to the dead-letter table, and the key continues. Throws the errors of
+   * `park`.
+   */
   skip(key: string, options?: InterventionOptions): Promise<Intervention>;
 }
 

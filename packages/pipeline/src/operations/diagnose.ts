@@ -17,9 +17,11 @@ const SHARE = 4;
 export const PIPELINE_CHECKS: readonly Check<PipelineFacts>[] = [
   {
     check: 'pipeline-window',
-    why: 'In a backlog the window is full, and parsed payloads come on top: a process without room for it is killed again and again.',
+    why:
+      'During a backlog the window fills up, and parsed payloads add ' +
+      'to it. A process whose heap is too small crashes repeatedly.',
     judge: ({ windowBytes, heapLimit }: PipelineFacts): Verdict | null => {
-      const found = `window.bytes ${mebibytes(windowBytes)}, heap limit here ${mebibytes(heapLimit)}`;
+      const found = `window.bytes ${mebibytes(windowBytes)}, heap limit of this process ${mebibytes(heapLimit)}`;
       return windowBytes * SHARE <= heapLimit
         ? pass(found)
         : warn(

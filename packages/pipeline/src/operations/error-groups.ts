@@ -16,11 +16,11 @@ const CHUNK = 256;
 export interface ErrorGroup {
   /** Its message has `*` in place of keys, ids and numbers. */
   readonly error: ShortError;
-  /** Numbers of keys. */
+  /** The number of keys that are retrying. */
   readonly retrying: number;
   readonly halted: number;
   readonly parked: number;
-  /** A few of them; huge ones are abbreviated. */
+  /** Sample keys. Long ones are abbreviated. */
   readonly keys: readonly string[];
 }
 

@@ -55,7 +55,8 @@ async function scan(reading: Reading, offset: Offset, position: Position): Promi
     if (event !== undefined) {
       const settled = new AlreadySettled(offset, (a, b) => reading.compare(a, b));
       if (settled.lookUp(event.position) !== 'new') throw cannotSkip(position, 'it is already settled');
-      if (!isUndeliverable(event)) throw cannotSkip(position, `the event ${event.id} there can be delivered`);
+      if (!isUndeliverable(event))
+        throw cannotSkip(position, `the event ${event.id} at this position is deliverable`);
       const index = offset.completed.length - settled.remaining.length;
       return {
         event,

@@ -69,7 +69,7 @@ export class HistoryOperations implements HistoryClient {
       { key, ...options },
       'history',
       'PIPELINE_CONTROL',
-      'Correct the query.',
+      'Correct the options of the history query.',
     );
     const { store } = this.#config;
     let found: (HistoryEntry & { readonly pending: boolean })[] = [];

@@ -46,7 +46,7 @@ export class IdentityGuard implements IdentityCheck {
     if (!mismatch.mayHaveMoved && !force)
       throw this.#foreign(
         mismatch,
-        'To give the name to this source all the same, use offsets set or reset with --force.',
+        'To assign the pipeline name to this source anyway, run strandline offsets set or reset with --force.',
       );
     if (await this.#isBeingSaved(saved))
       throw this.#foreign(mismatch, 'That pipeline is running. If the source was moved, stop it first.');

@@ -10,11 +10,11 @@ import type { PipelineDesk } from './dead-letters.js';
 const SHOWN = 16 * 1024;
 const MOST_SHOWN = 1024 * 1024;
 
-/** The payload of an event that waits. */
+/** The payload of a pending event. */
 export interface PayloadView {
-  /** Its exact text, or the beginning of it; null when the event has none. */
+  /** Its exact text, possibly truncated; null if the event has no payload. */
   readonly text: string | null;
-  /** Characters that the whole text has. */
+  /** The length of the full text, in characters. */
   readonly length: number;
   readonly cut: boolean;
 }

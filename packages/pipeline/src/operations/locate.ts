@@ -46,14 +46,14 @@ export async function mustBeReachable(
   if (state.compare(position, state.head) > 0)
     throw unreachable(
       position,
-      `lies ahead of the log, which ends at ${state.head}`,
-      'What commits up to there would be skipped. Correct the position.',
+      `is past the end of the log (${state.head})`,
+      'Events committed up to that position would be skipped. Correct the position.',
     );
   if (state.compare(position, earliest(state)) < 0)
     throw unreachable(
       position,
-      `was in the log, which begins after ${earliest(state)} by now`,
-      'What lies between is gone. Choose a later position.',
+      `is no longer in the log, which now begins after ${earliest(state)}`,
+      'Choose a later position, or earliest.',
     );
 }
 
@@ -75,8 +75,8 @@ function earliest({ earliest: position, head }: LogState): Position {
   if (position !== null) return position;
   throw unreachable(
     head,
-    'is the end of the log, and nothing of the log can be read',
-    'strandline doctor tells what is wrong with the server.',
+    'is the end of the log, and no earlier position can be read',
+    'Run strandline doctor to check the server.',
   );
 }
 
@@ -97,11 +97,11 @@ export function order(state: LogState, a: Position, b: Position): number | null 
   }
 }
 
-/** What is between a position and the end of its log. */
+/** The log between a position and its end. */
 export interface Reach {
-  /** Bytes of log from the position to the end; null when it can't be told. */
+  /** Bytes from the position to the end; null if unknown. */
   readonly bytes: number | null;
-  /** Whether the log still has what follows the position; null when it can't be told. */
+  /** Whether the log still has everything after the position; null if unknown. */
   readonly reachable: boolean | null;
 }
 

@@ -1,18 +1,18 @@
 import type { LogState, Offset, OffsetChange, Position, PositionRange } from '@strandline/core';
 import { order } from './locate.js';
 
-/** What a change of an offset does. */
+/** The effect of changing an offset. */
 export interface OffsetMove {
-  /** Where the pipeline stands; null when it has no offset. */
+  /** The current watermark; null if the pipeline has no offset. */
   readonly from: Position | null;
-  /** Where it stands after that; null when it has no offset then, and begins like one that never ran. */
+  /** The new watermark; null if the offset is removed, so that the pipeline starts like a new one. */
   readonly to: Position | null;
   /**
-   * `back`: everything after the new position is delivered again. `forward`: what lies between and was not handled is
-   * skipped. `none`: neither. Null when it can't be told: there is no offset, or one of another log.
+   * `back`: everything after the new position is redelivered. `forward`: unhandled events in between are
+   * skipped. `none`: no change. Null if there is no offset, or it belongs to another log.
    */
   readonly direction: 'back' | 'forward' | 'none' | null;
-  /** Bytes of log between the two; null when it can't be told. */
+  /** Bytes of log between the two positions; null if unknown. */
   readonly bytes: number | null;
 }
 

@@ -35,7 +35,7 @@ export function importText(pipeline: string, text: string): OffsetChange {
   const parsed = record.safeParse(value);
   if (!parsed.success) {
     const field = parsed.error.issues[0]?.path.join('.') ?? '';
-    throw wrongText(`can't be read as an exported offset${field && ` (${field})`}`);
+    throw wrongText(`is not a valid offset export${field && ` (${field})`}`);
   }
   const { pipeline: owner, identity, watermark, completed } = parsed.data;
   if (owner !== pipeline) throw wrongText(`is the offset of the pipeline ${JSON.stringify(owner)}`);
@@ -46,7 +46,7 @@ function parse(text: string): unknown {
   try {
     return JSON.parse(text);
   } catch {
-    throw wrongText('is no JSON');
+    throw wrongText('is not JSON');
   }
 }
 
@@ -54,6 +54,6 @@ function wrongText(problem: string): PipelineError {
   return pipelineError(
     'PIPELINE_IMPORT',
     `The text to import ${problem}.`,
-    'Import what strandline offsets export has written for this pipeline, by this version or an older one.',
+    'Import the output of strandline offsets export for this pipeline, written by this release or an older one.',
   );
 }

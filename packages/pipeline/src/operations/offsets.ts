@@ -15,13 +15,13 @@ import { completedAbove, moveOf, type OffsetMove } from './offset-move.js';
 import { exportText, importText } from './offset-text.js';
 import { planSkip, type SkipConfig, type SkipOptions, type SkippedEvent } from './skip-event.js';
 
-/** A look at an offset, and at how far the log reaches. */
+/** An offset, and the extent of its log. */
 export interface OffsetView {
   /** Null when there is none: the pipeline never ran, or was reset. */
   readonly offset: Offset | null;
-  /** What `undo` would put back. */
+  /** The offset that `undo` would restore. */
   readonly replaced: ReplacedOffset | null;
-  /** Null when the log can't be looked at; `trouble` says why. */
+  /** Null if the log cannot be inspected; `trouble` says why. */
   readonly log: OffsetLogView | null;
   readonly trouble: StrandlineError | null;
 }
@@ -30,37 +30,38 @@ export interface OffsetLogView {
   readonly head: Position;
   /** The position after which everything can be read; null when nothing can. */
   readonly earliest: Position | null;
-  /** Bytes of log from the watermark to the head; null when it can't be told. */
+  /** Bytes of log from the watermark to the head; null if unknown. */
   readonly bytesBehind: number | null;
-  /** Whether the log still has what follows the watermark; null when it can't be told. */
+  /** Whether the log still has everything after the watermark; null if unknown. */
   readonly reachable: boolean | null;
 }
 
-/** Is told what a change would do, before it is done. To leave everything as it is, it throws. */
+/** Called with the effect of a change before it is made. Throw to cancel. */
 export type Review = (move: OffsetMove) => unknown;
 
 interface ReplaceOptions {
-  /** Replaces the offset even if it belongs to an unrelated source, or the source cannot be asked. */
+  /** Replaces the offset even if it belongs to an unrelated source, or the source is unreachable. */
   readonly force?: boolean | undefined;
 }
 
 /**
- * The offset of a pipeline, for an operator: from any process that has the pipeline's definition.
+ * Manages a pipeline's offset from any process that has its definition. Each change fences any process that
+ * is still running undetected, and keeps the previous offset for `undo`.
  *
- * What changes it throws `PIPELINE_RUNNING` while the pipeline runs or stands by anywhere, `PIPELINE_IDENTITY`, `PIPELINE_POSITION` for what
- * the log does not reach, `PIPELINE_OFFSET_MOVED` when somebody else was faster, and what offset store and source throw.
- * A process that runs unseen all the same is fenced. Each change keeps what was there, for `undo`.
+ * A change throws `PIPELINE_RUNNING` while any process runs or stands by, `PIPELINE_IDENTITY`,
+ * `PIPELINE_POSITION` for a position outside the log, `PIPELINE_OFFSET_MOVED` after a concurrent change, and
+ * the errors of the offset store and source.
  */
 export interface OffsetDesk {
   show(): Promise<OffsetView>;
   /**
-   * Everything up to the place counts as settled, and what follows is delivered, again if need be. Back, all of it;
-   * forward, without what was handled already.
+   * Marks everything up to the position as settled. Moving back redelivers every later event; moving forward
+   * does not redeliver later events that were already settled.
    */
   set(place: LogTarget | 'earliest' | 'now', review?: Review, options?: ReplaceOptions): Promise<OffsetMove>;
   /**
-   * The pipeline becomes one that never ran: it begins as its source says. What the server keeps for it, such as a
-   * replication slot, stays as it is. Throws `PIPELINE_NO_OFFSET`.
+   * Removes the offset, so that the pipeline starts like a new one. Server resources such as the replication
+   * slot are kept. Throws `PIPELINE_NO_OFFSET`.
    */
   reset(review?: Review, options?: ReplaceOptions): Promise<OffsetMove>;
   /**
@@ -68,11 +69,14 @@ export interface OffsetDesk {
    * including earlier unsettled ones. Throws `PIPELINE_POSITION` if no such event is there.
    */
   skip(position: Position, options?: SkipOptions): Promise<SkippedEvent>;
-  /** Puts back what the last change has replaced; the next `undo` undoes that. Throws `PIPELINE_NO_OFFSET`. */
+  /**
+   * Restores the offset from before the last change. A second `undo` reverses the first. Throws
+   * `PIPELINE_NO_OFFSET`.
+   */
   undo(review?: Review, options?: ReplaceOptions): Promise<OffsetMove>;
-  /** The offset as JSON, to keep it outside of the store. Throws `PIPELINE_NO_OFFSET`. */
+  /** Returns the offset as JSON, for a backup. Throws `PIPELINE_NO_OFFSET`. */
   export(): Promise<string>;
-  /** Puts an exported offset in place. Throws `PIPELINE_IMPORT`. */
+  /** Restores an exported offset. Throws `PIPELINE_IMPORT`. */
   import(text: string, review?: Review, options?: ReplaceOptions): Promise<OffsetMove>;
 }
 
@@ -109,7 +113,7 @@ export class OffsetOperations implements OffsetDesk {
   async reset(review?: Review, options?: ReplaceOptions): Promise<OffsetMove> {
     await this.#mayReplace(options);
     const read = await this.#load();
-    if (read === null) throw this.#nothing('there is nothing to reset');
+    if (read === null) throw this.#nothing('has no offset to reset');
     return this.#replace(read, null, null, review);
   }
 
@@ -128,14 +132,14 @@ export class OffsetOperations implements OffsetDesk {
     await this.#mayReplace(options);
     const read = await this.#load();
     const replaced = await this.#context.offsets.replaced(this.#context.name);
-    if (replaced === null) throw this.#nothing('no change of it is remembered that could be undone');
+    if (replaced === null) throw this.#nothing('has no offset change to undo');
     const { offset } = replaced;
     return offset === null ? this.#replace(read, null, null, review) : this.#restore(read, offset, review);
   }
 
   async export(): Promise<string> {
     const offset = await this.#load();
-    if (offset === null) throw this.#nothing('there is nothing to export');
+    if (offset === null) throw this.#nothing('has no offset to export');
     return exportText(this.#context.name, offset);
   }
 
@@ -175,8 +179,8 @@ export class OffsetOperations implements OffsetDesk {
     if ((await this.#context.offsets.replace(name, read, by)) === 'replaced') return;
     throw pipelineError(
       'PIPELINE_OFFSET_MOVED',
-      `The offset of the pipeline ${name} was changed by somebody else meanwhile: nothing was done.`,
-      'Look at it, and ask again if it is still what you want.',
+      `Another process changed the offset of the pipeline ${name} during this command. Nothing was changed.`,
+      'Check it with strandline offsets show, and run the command again if it still applies.',
     );
   }
 
@@ -196,8 +200,8 @@ export class OffsetOperations implements OffsetDesk {
   #nothing(what: string): Error {
     return pipelineError(
       'PIPELINE_NO_OFFSET',
-      `The pipeline ${this.#context.name} has no offset like that: ${what}.`,
-      'strandline offsets show tells what there is.',
+      `The pipeline ${this.#context.name} ${what}.`,
+      'Check the pipeline name and the offset store with strandline offsets show.',
     );
   }
 }
@@ -217,7 +221,7 @@ export async function mustNotRun(context: OperationsContext): Promise<void> {
   const { state } = context.lifecycle;
   if (!AT_REST.has(state)) throw running(name, `is ${state} in this process`);
   const active = (await offsets.instances.list(name)).filter((report) => !AT_REST.has(report.state));
-  if (active.length > 0) throw running(name, `runs: ${active.map(describe).join(', ')}`);
+  if (active.length > 0) throw running(name, `is active in ${active.map(describe).join(', ')}`);
 }
 
 function describe({ host, pid, state }: InstanceReport): string {
@@ -227,7 +231,7 @@ function describe({ host, pid, state }: InstanceReport): string {
 function running(name: string, how: string): Error {
   return pipelineError(
     'PIPELINE_RUNNING',
-    `The pipeline ${name} ${how}, so its offset can't be changed or removed.`,
-    'Stop all of its processes first. One that was killed is forgotten after some seconds.',
+    `The pipeline ${name} ${how}, so its offset cannot be changed or removed.`,
+    'Stop all of its processes first. After a crash, wait a few seconds for the status report to expire.',
   );
 }

@@ -41,8 +41,8 @@ export class AggregateLog implements Source {
     return Promise.reject(
       pipelineError(
         'PIPELINE_STATE',
-        'A log in partitions is owned partition by partition, and never as a whole.',
-        'Read it, or run a pipeline on it.',
+        'A partitioned source cannot be opened as a single log.',
+        'Use a log reader, or run a pipeline on it.',
       ),
     );
   }
@@ -163,6 +163,6 @@ function notThere(partition: number): Error {
   return pipelineError(
     'PIPELINE_POSITION',
     `The log has no partition ${String(partition)}, or the position does not name it.`,
-    'Correct the position: strandline offsets show tells the partitions.',
+    'Correct the position. strandline offsets show lists the partitions.',
   );
 }

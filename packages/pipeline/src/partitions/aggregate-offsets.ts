@@ -214,7 +214,7 @@ function isSame(a: Offset | null, b: Offset | null): boolean {
 function ownedByPartition(pipeline: string): Error {
   return pipelineError(
     'PIPELINE_STATE',
-    `The offset of ${pipeline} is owned partition by partition, and never as a whole.`,
-    'Run the pipeline for that.',
+    `The offset of ${pipeline} is claimed per partition, and cannot be claimed or committed as a whole.`,
+    'Start the pipeline, which claims each partition that it is assigned.',
   );
 }

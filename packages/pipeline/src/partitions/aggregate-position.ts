@@ -76,7 +76,7 @@ export function compareAggregates(a: Position, b: Position, compare: Compare): n
     else if (order !== 0 && order !== found)
       throw notOrdered(a, `is behind ${b} in some partitions, and ahead of it in others`);
   }
-  if (found === null) throw notOrdered(a, `has no partition that ${b} has, too`);
+  if (found === null) throw notOrdered(a, `has no partition in common with ${b}`);
   return found;
 }
 
@@ -95,8 +95,8 @@ export function requirePositions(position: Position): ReadonlyMap<number, Positi
   if (positions !== null) return positions;
   throw pipelineError(
     'PIPELINE_POSITION',
-    `${JSON.stringify(position.slice(0, 200))} is no position of a log in partitions.`,
-    'Write the partition first, such as 3:1042, and several of them with a space between: 0:17 3:1042.',
+    `${JSON.stringify(position.slice(0, 200))} is not a position in a partitioned log.`,
+    'Write partition:offset, such as 3:1042. Separate several partitions with spaces: 0:17 3:1042.',
     { position },
   );
 }

@@ -2,35 +2,37 @@ import type { HeldBack } from '@strandline/core';
 import type { PauseKind, PrunePause } from './throttle.js';
 
 /**
- * What the pruner is doing:
+ * The pruner's state:
  *
- *     idle ──► looking ──► waiting ──► deleting ──► looking … ──► idle
- *               │            (for who has not settled)  (paused: see `paused`)
- *               ├── elsewhere: another pruner of this outbox is at work
- *               └── failed: tried again at the next round
+ * - `idle`: between rounds.
+ * - `looking`: scanning for old rows.
+ * - `waiting`: waiting for pipelines or slots to settle those rows.
+ * - `deleting`: deleting them, unless `paused` is set.
+ * - `elsewhere`: another process is pruning this outbox.
+ * - `failed`: the last round failed, and the next one retries.
  */
 export type PruneState = 'idle' | 'looking' | 'waiting' | 'deleting' | 'elsewhere' | 'failed';
 
-/** What a pruner has done since it started, and what it is doing. */
+/** A pruner's state, and its counters since it started. */
 export interface PruneFigures {
-  /** Null before it has seen its table. */
+  /** Null until the pruner has found its table. */
   readonly outbox: string | null;
   readonly state: PruneState;
   readonly rowsDeleted: number;
   readonly partitionsDropped: number;
-  /** Rows that are old, and not known to be settled by all. */
+  /** Old rows that are not yet known to be settled by every reader. */
   readonly candidates: number;
-  /** When the oldest row of the table is from, ISO 8601 UTC, as of the end of the last round; null where that isn't known. */
+  /** The oldest row's time at the end of the last round, ISO 8601 UTC; null if unknown. */
   readonly oldest: string | null;
-  /** Who has not settled what is to go. */
+  /** The pipelines, slots and sessions that block deletion. */
   readonly heldBack: readonly HeldBack[];
-  /** Why it pauses now. */
+  /** Why pruning is paused; null if it is not. */
   readonly paused: PrunePause | null;
-  /** How often it has paused, by why. */
+  /** The number of pauses, by reason. */
   readonly pauses: Readonly<Record<PauseKind, number>>;
-  /** What the last round failed with. */
+  /** The error of the last round. */
   readonly error: { readonly code: string | null; readonly message: string } | null;
-  /** When the last round ended in order, ISO 8601 UTC by this process's clock. */
+  /** When the last round completed, ISO 8601 UTC by this process's clock. */
   readonly finishedAt: string | null;
 }
 

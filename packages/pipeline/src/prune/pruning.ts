@@ -120,8 +120,7 @@ export class Pruning {
         if (this.#isStopping()) return;
         // Once for each that is new: it comes again each round.
         const text = String(error);
-        if (text !== told)
-          log.warn({ err: errorFields(error) }, 'the outbox can not be pruned: trying again');
+        if (text !== told) log.warn({ err: errorFields(error) }, 'cannot prune the outbox; will retry');
         told = text;
       }
       await pause(config.every, signal);
@@ -166,8 +165,8 @@ export class Pruning {
     if (source.pruner === undefined) {
       throw pipelineError(
         'PIPELINE_CONFIG',
-        `The source ${source.name} can't delete rows of its outbox.`,
-        'Leave prune out.',
+        `The source ${source.name} does not support pruning.`,
+        'Remove the prune option.',
       );
     }
     const { createdAt, ignoreSlots, replicas } = config;
@@ -191,10 +190,10 @@ export class Pruning {
   }
 }
 
-/** What a round would delete if nobody held it back. */
+/** What a round would delete if no reader held it back. */
 export interface PruneSurvey {
   readonly rows: number;
-  /** Those that would go as a whole. */
+  /** The partitions that would be dropped. */
   readonly partitions: readonly string[];
 }
 

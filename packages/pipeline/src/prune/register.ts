@@ -55,10 +55,10 @@ export function missing(
     const offset = found.find(({ pipeline }) => pipeline === name)?.offset;
     const who = `pipeline ${name}`;
     if (offset === undefined) {
-      const why = 'it has no offset in this store: it never ran, or was reset, or its offset is lost';
+      const why = 'it has no offset in this store: it never ran, was reset, or lost its offset';
       return [{ who, at: null, why }];
     }
     if (pruner.relationOf(offset.identity) !== 'other') return [];
-    return [{ who, at: offset.watermark, why: `its offset is not one of ${pruner.outbox}` }];
+    return [{ who, at: offset.watermark, why: `its offset does not belong to ${pruner.outbox}` }];
   });
 }

@@ -117,7 +117,7 @@ export class Round {
       if (!(await this.#ready(end, true))) return false;
       if ((await pruner.drop(partition)) === 'locked') return this.#spare();
       figures.dropped();
-      log.info({ outbox: pruner.outbox, partition: partition.name }, 'dropped a partition that is settled');
+      log.info({ outbox: pruner.outbox, partition: partition.name }, 'dropped a fully settled partition');
     }
     return true;
   }
@@ -188,7 +188,7 @@ export class Round {
   }
 
   #locked(): void {
-    this.#parts.figures.pause({ kind: 'locked', why: 'rows, or the table, are in use' });
+    this.#parts.figures.pause({ kind: 'locked', why: 'another session has locked rows or the table' });
   }
 }
 
@@ -204,7 +204,7 @@ interface Removed {
 function usedBy(rows: number, partition: boolean): readonly HeldBack[] {
   const held = (why: string): HeldBack => ({ who: 'another session', at: null, why });
   return [
-    ...(rows > 0 ? [held(`it uses rows that are to go: ${String(rows)}`)] : []),
-    ...(partition ? [held('it uses the table, of which a partition is to go')] : []),
+    ...(rows > 0 ? [held(`it has locked rows that are due for deletion: ${String(rows)}`)] : []),
+    ...(partition ? [held('it is using the table, which blocks dropping a partition')] : []),
   ];
 }

@@ -22,7 +22,7 @@ export function restAfter(took: number, duty: number): number {
   return (took * (1 - duty)) / duty;
 }
 
-/** Why it pauses: `replicas` lag, the server is `busy`, rows or the table are in use (`locked`). */
+/** Why pruning pauses: `replicas` lag, the server is `busy`, or rows or the table are `locked`. */
 export type PauseKind = 'replicas' | 'busy' | 'locked';
 
 export interface PrunePause {
@@ -39,13 +39,13 @@ export function pauseFor({ active, replicas }: ServerLoad, limits: LoadLimits): 
     if (why !== null) return { kind: 'replicas', why };
   }
   if (active <= limits.activeSessions) return null;
-  const why = `${String(active)} sessions are at work, more than ${String(limits.activeSessions)}`;
+  const why = `${String(active)} sessions are active, above the limit of ${String(limits.activeSessions)}`;
   return { kind: 'busy', why };
 }
 
 function lagging({ name, time, bytes }: ReplicaLag, limits: LoadLimits['replicaLag']): string | null {
   // A replica of which nothing is known may be any distance behind.
-  if (time === null && bytes === null) return `the replica ${name} does not say how far it is`;
+  if (time === null && bytes === null) return `the replica ${name} does not report its lag`;
   if (bytes !== null && bytes > limits.bytes) return `the replica ${name} is ${String(bytes)} bytes behind`;
   if (time !== null && time > limits.time)
     return `the replica ${name} is ${String(Math.round(time))} ms behind`;

@@ -22,7 +22,7 @@ export async function openStream(
         throw pipelineError(
           'PIPELINE_OFFSET_MOVED',
           'Another process has finished the repair, or has moved the offset.',
-          'Verify again.',
+          'Run `strandline verify` again.',
         );
       return offset && inLog(offset);
     },

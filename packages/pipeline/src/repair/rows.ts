@@ -37,7 +37,7 @@ export async function* readRepairRows(rows: RepairRows): AsyncGenerator<readonly
     } catch (error) {
       if (hasEnded()) return;
       if (!isRetryable(error)) throw error;
-      log.warn({ err: errorFields(error) }, 'cannot read the rows of the repair: trying again');
+      log.warn({ err: errorFields(error) }, 'cannot read the rows of the repair; retrying');
       await pause(RETRY_DELAY, signal);
     }
   }

@@ -25,7 +25,7 @@ export function partitionedOpener(source: PartitionedSource, offsets: OffsetStor
     if (wanted.length === 0) {
       throw pipelineError(
         'REPLAY_RANGE',
-        `The log has ${String(count)} partitions, and none of them lies between the two places.`,
+        `The replay range covers none of the log's ${String(count)} partitions.`,
         'Correct from and to (--from, --to): a position names its partition, such as 3:1042.',
       );
     }

@@ -76,7 +76,7 @@ export async function openReplay(replay: OpenReplayRequest): Promise<OpenedRepla
   const reader = await (recorded?.open(from, until, key) ?? config.source.reader({ ...opening, from }));
   return owned(reader, async () => {
     if (asked.to !== 'now' && reader.compare(reader.start, end.until) > 0)
-      throw wrongRange(`It would begin at ${reader.start}, after its end at ${end.until}.`);
+      throw wrongRange(`The replay would begin at ${reader.start}, after its end at ${end.until}.`);
     const range = {
       until,
       before: end.before,
@@ -113,10 +113,10 @@ async function ask(request: ReplayRequest, config: PipelineConfig): Promise<Aske
 function endOf({ from, to }: Asked, state: LogState): LogEnd {
   const until = to === 'now' || 'time' in to ? state.head : to.position;
   if (state.compare(until, state.head) > 0)
-    throw wrongRange(`${until} lies ahead of the log, which ends at ${state.head}.`);
+    throw wrongRange(`${until} is past the end of the log (${state.head}).`);
   const before = typeof to === 'object' && 'time' in to ? to.time : null;
   if (before !== null && typeof from === 'object' && 'time' in from && from.time > before)
-    throw wrongRange(`It would begin at ${from.time}, after its end at ${before}.`);
+    throw wrongRange(`The replay would begin at ${from.time}, after its end at ${before}.`);
   return { until, before };
 }
 
@@ -173,7 +173,7 @@ function wrongRange(problem: string): PipelineError {
 function taken(name: string): PipelineError {
   return pipelineError(
     'REPLAY_TAKEN',
-    `Another process works on the replay ${name} at this moment.`,
-    'Wait for it, or give this one a name of its own (as, --as).',
+    `Another process is running the replay ${name}.`,
+    'Wait for it to finish, or give this replay another name with as (--as).',
   );
 }

@@ -7,11 +7,11 @@ import { validated } from '../config/validation.js';
 import { pipelineError } from '../support/errors.js';
 import { requireTime } from './time.js';
 
-/** A place in a pipeline's log. */
+/** A point in a pipeline's log. */
 export type LogTarget =
   /** A bookmark of the pipeline, by its name. */
   | { readonly bookmark: string }
-  /** A position as events have it, and the log that it belongs to; default: the log as it is now. */
+  /** An event's position, and the log that it belongs to (default: the current log). */
   | { readonly position: Position; readonly identity?: SourceIdentity | undefined }
   /**
    * Before the first transaction that committed at this time or later, by the server's clock: `7d`, `2h ago`,
@@ -20,25 +20,27 @@ export type LogTarget =
    */
   | { readonly time: string; readonly typed?: string | undefined };
 
-/** Which events are meant. */
+/** Selects events. */
 export interface EventFilter {
   readonly key?: string | undefined;
   readonly type?: string | undefined;
 }
 
 export interface ReplayOptions extends EventFilter {
-  /** Events after this place, or from the oldest that the log has. */
+  /** Replays the events after this point, or from the oldest available one. */
   readonly from: LogTarget | 'earliest';
-  /** Events up to this place, inclusive. `now` (default): up to the end that the log has when the replay is new. */
+  /**
+   * Replays up to this point, inclusive. `now` (default) is the end of the log when the replay first starts.
+   */
   readonly to?: LogTarget | 'now';
   /** One of the pipeline's `handlers` by its name, or a function. Default: the pipeline's own. */
   readonly handler?: string | Handler | BatchHandler;
   /**
-   * The replay's name: 1 to 50 of a-z, 0-9, - and _. Its offset has it, and so has `ctx.pipeline`. Default: the
-   * pipeline's with `-replay`.
+   * The replay's name: 1 to 50 of a-z, 0-9, - and _. It names the replay's offset and is `ctx.pipeline`.
+   * Default: `<pipeline>-replay`.
    */
   readonly as?: string;
-  /** Begins anew where a replay of that name was interrupted. */
+  /** Discards an interrupted replay of this name and starts over. */
   readonly restart?: boolean;
   /** Only counts: no handler is called, and nothing is saved. */
   readonly dryRun?: boolean;
@@ -101,7 +103,7 @@ const schema = z.strictObject({
 
 /** Throws `REPLAY_CONFIG` with field, value and rule. */
 export function parseReplayOptions(options: ReplayOptions, config: PipelineConfig): ReplayRequest {
-  const remedy = 'Correct what the replay was asked for.';
+  const remedy = 'Correct the replay options.';
   const { key, type, handler, as, ...rest } = validated(schema, options, 'replay', 'REPLAY_CONFIG', remedy);
   return {
     ...rest,
@@ -120,15 +122,15 @@ function replayName(pipeline: string, as: string | undefined): string {
   if (name === pipeline) {
     throw pipelineError(
       'REPLAY_CONFIG',
-      `A replay can't be named ${name}: that is the pipeline's own name, and its offset.`,
-      'Give it another one.',
+      `A replay cannot be named ${name}: it would overwrite the offset of the pipeline with that name.`,
+      'Give the replay another name with as (--as).',
     );
   }
   if (pipelineName.safeParse(name).success) return name;
   throw pipelineError(
     'REPLAY_CONFIG',
     `The replay would be named ${name}, which is longer than 50 characters.`,
-    'Give it a name with as (--as).',
+    'Give the replay a shorter name with as (--as).',
   );
 }
 
@@ -143,9 +145,9 @@ function handlerFor(
   const names = Object.keys(handlers);
   throw pipelineError(
     'REPLAY_CONFIG',
-    `The pipeline has no handler by the name ${JSON.stringify(chosen)}.`,
+    `The pipeline has no handler named ${JSON.stringify(chosen)}.`,
     names.length === 0
       ? 'Add it to the handlers of definePipeline({ … }).'
-      : `It has ${names.join(', ')}: its handlers in definePipeline({ … }).`,
+      : `Use one of its named handlers: ${names.join(', ')}.`,
   );
 }

@@ -53,8 +53,10 @@ export function rangeOf(offset: Offset, { name }: ReplayRequest, asked: string):
   if (range.asked === asked) return range;
   throw pipelineError(
     'REPLAY_UNFINISHED',
-    `The replay ${name} was interrupted at ${offset.watermark}, and it was about something else: ${range.asked}. This one would be ${asked}.`,
-    'Go on with the same one, give this one another name (as, --as), or give that one up with restart (--restart).',
+    `The replay ${name} was interrupted at ${offset.watermark} and had ` +
+      `other options: ${range.asked}. This request is for ${asked}.`,
+    'Repeat the original request to resume it, name this replay differently with ' +
+      'as (--as), or discard the interrupted one with restart (--restart).',
   );
 }
 
@@ -88,7 +90,7 @@ function jsonOf(text: string): unknown {
 function notAReplay(name: string): PipelineError {
   return pipelineError(
     'REPLAY_NAME',
-    `There is an offset by the name ${name}, and it is not a replay's: a pipeline's, probably.`,
-    'Give the replay another name (as, --as).',
+    `The name ${name} is taken by an offset that does not belong to a replay, probably a pipeline's.`,
+    'Give the replay another name with as (--as).',
   );
 }

@@ -5,45 +5,42 @@ import type { ReplayRange } from './range.js';
 import type { Counted, Tally } from './tally.js';
 
 /**
- * What a replay is doing:
- *
- *     running ──all done──► completed
- *        ├──────stop──────► interrupted   (the same replay, asked for again, goes on)
- *        └────an error────► failed        (so it does, once the cause is gone)
+ * A replay's state. It is `interrupted` after `stop` and `failed` after an error. In both cases, requesting
+ * the same replay again resumes it.
  */
 export type ReplayState = 'running' | 'completed' | 'interrupted' | 'failed';
 
-/** A look at a replay. Counts are of this process: a replay that goes on counts anew. */
+/** A replay's status. Its counts cover this process only, and restart at zero when a replay resumes. */
 export interface ReplayStatus {
   readonly name: string;
   readonly state: ReplayState;
   readonly dryRun: boolean;
-  /** Events after this position … */
+  /** The replay begins after this position. */
   readonly from: Position;
-  /** … up to this one, inclusive, are replayed. */
+  /** The replay ends at this position, inclusive. */
   readonly to: Position;
   /** Everything up to here is handled. */
   readonly position: Position;
   /** Handled, or counted by a dry run. */
   readonly events: number;
-  /** Not handled, since they don't fit key or type. */
+  /** Events that did not match the key or type filter. */
   readonly skipped: number;
   /** Calls of the handler beyond the first one for an event. */
   readonly retries: number;
-  /** How much of the log between `from` and `to` is done, 0 to 1; null where that can't be told. */
+  /** The completed fraction of the log between `from` and `to`, 0 to 1; null if unknown. */
   readonly progress: number | null;
   /** Events per second. */
   readonly rate: number;
-  /** Milliseconds until it is done, at the speed so far; null while that can't be told. */
+  /** Estimated milliseconds to completion at the current rate; null if unknown. */
   readonly remaining: number | null;
-  /** Milliseconds since it was started here, or how long it took. */
+  /** Milliseconds that it has run in this process. */
   readonly duration: number;
 }
 
 export interface ReplaySummary extends ReplayStatus {
-  /** Different keys of the events. At most 100,000 are told apart. */
+  /** Distinct keys, counted up to 100,000. */
   readonly keys: number;
-  /** The ten with the most events. */
+  /** The ten keys with the most events. */
   readonly topKeys: readonly Counted[];
   readonly topTypes: readonly Counted[];
 }
@@ -54,14 +51,14 @@ export interface Replay extends AsyncDisposable {
   status(): ReplayStatus;
   summary(): ReplaySummary;
   /**
-   * Resolves when all is replayed, or after `stop`; rejects with a StrandlineError when the replay had to stop:
-   * `REPLAY_FAILED` with key and position when a handler failed for good, `REPLAY_TAKEN` when another process has gone on
-   * with it, and what source and offset store throw.
+   * Resolves when the replay completes or is stopped. Rejects with `REPLAY_FAILED` (with key and position) if
+   * a handler failed permanently, `REPLAY_TAKEN` if another process took it over, or an error of the source
+   * or offset store.
    */
   readonly finished: Promise<ReplaySummary>;
   /**
-   * Interrupts it: what is in flight may end, within the pipeline's `drainTimeout`, and the offset is saved. Idempotent.
-   * Called by a handler before its first await it resolves at once.
+   * Interrupts the replay: waits up to `drainTimeout` for running handlers, and saves its offset. Idempotent.
+   * Called from a handler before its first await, it resolves immediately.
    */
   stop(): Promise<void>;
 }

@@ -56,8 +56,8 @@ export class Replays {
     if (this.#running.has(name)) {
       throw pipelineError(
         'REPLAY_TAKEN',
-        `A replay by the name ${name} runs here already.`,
-        'Wait for it, stop it, or give this one a name of its own (as, --as).',
+        `A replay named ${name} is already running in this process.`,
+        'Wait for it, stop it, or give this replay another name with as (--as).',
       );
     }
     this.#running.set(name, null);
@@ -171,8 +171,8 @@ export class Replays {
     } catch (cause) {
       throw pipelineError(
         'REPLAY_HOOK',
-        `onReplayStart has failed before the replay ${name}: nothing was replayed.`,
-        'Correct the cause, which is below, and start the replay again.',
+        `onReplayStart failed, so the replay ${name} did not start.`,
+        'Fix the error in the hook, and start the replay again.',
         { cause },
       );
     }
@@ -185,8 +185,8 @@ export class Replays {
   #closed(): PipelineError {
     return pipelineError(
       'PIPELINE_STATE',
-      `The pipeline ${this.#config.name} was stopped here, and its replays with it.`,
-      'Define the pipeline again to replay. A replay that had begun goes on where it was.',
+      `The pipeline ${this.#config.name} was stopped in this process, so it cannot replay.`,
+      'Call definePipeline() again. An interrupted replay resumes where it stopped.',
     );
   }
 }

@@ -7,9 +7,9 @@ import { filterSchema, startSchema, type EventFilter, type LogTarget } from './o
 import { resolveTarget, startOf } from './targets.js';
 
 export interface TailOptions extends EventFilter {
-  /** Events after this place. `now` (default): what commits from now on. */
+  /** Yields the events after this point. `now` (default) yields only new commits. */
   readonly from?: LogTarget | 'earliest' | 'now';
-  /** Ends it. */
+  /** Ends the iteration when it aborts. */
   readonly signal?: AbortSignal;
 }
 
@@ -29,7 +29,7 @@ export async function* tail(
   closing: AbortSignal,
   log: Logger,
 ): AsyncGenerator<OutboxEvent> {
-  const remedy = 'Correct what was asked for.';
+  const remedy = 'Correct the tail options.';
   const { from, key, type, signal: given } = validated(schema, options, 'tail', 'REPLAY_CONFIG', remedy);
   const signal = given === undefined ? closing : AbortSignal.any([closing, given]);
   const isOver = (): boolean => signal.aborted;

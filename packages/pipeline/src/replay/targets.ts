@@ -67,7 +67,9 @@ function noBookmark(pipeline: string, name: string, known: readonly Bookmark[]):
   const more = known.length > NAMED ? `, and ${String(known.length - NAMED)} more` : '';
   return pipelineError(
     'REPLAY_BOOKMARK',
-    `The pipeline ${pipeline} has no bookmark by the name ${JSON.stringify(name)}.`,
-    names.length === 0 ? 'It has none at all.' : `It has ${names.join(', ')}${more}.`,
+    `The pipeline ${pipeline} has no bookmark named ${JSON.stringify(name)}.`,
+    names.length === 0
+      ? 'It has no bookmarks. Create one with strandline bookmark create <name>.'
+      : `Use one of its bookmarks: ${names.join(', ')}${more}.`,
   );
 }

@@ -43,7 +43,7 @@ export class Lifecycle {
       throw pipelineError(
         'PIPELINE_STATE',
         `The pipeline ${this.#options.name} is ${this.#state}.`,
-        'A pipeline starts once. Define it again to run it again.',
+        'A pipeline can be started only once. Call definePipeline() again to restart it.',
       );
     }
     this.#become('starting');
@@ -88,7 +88,7 @@ export class Lifecycle {
     } catch (error) {
       this.failure = error;
       this.#become('failed');
-      log.error({ err: errorFields(error) }, 'stopped by an error');
+      log.error({ err: errorFields(error) }, 'the pipeline was stopped by an error');
       throw error;
     } finally {
       await close?.();

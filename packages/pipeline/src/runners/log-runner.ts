@@ -105,7 +105,7 @@ export class LogRunner implements Runner {
         if (!(hasWorked && error instanceof StrandlineError && error.transient)) throw error;
         this.#notOpened = String(error.code);
         const delay = Math.min(LONGEST_REOPEN_DELAY, 100 * 2 ** attempt);
-        log.warn({ err: errorFields(error), delay }, 'the pipeline can not be opened: trying again');
+        log.warn({ err: errorFields(error), delay }, 'cannot open the pipeline; retrying');
         await pause(delay, lifecycle.signal);
       }
     }
@@ -164,7 +164,7 @@ export class LogRunner implements Runner {
       await session.run();
     } catch (error) {
       if (!(error instanceof OwnershipLostError)) throw error;
-      log.warn({ err: errorFields(error) }, 'lost the ownership of the pipeline');
+      log.warn({ err: errorFields(error) }, 'lost ownership of the pipeline');
       how = 'taken';
     } finally {
       lifecycle.signal.removeEventListener('abort', this.#stopSession);

@@ -125,7 +125,7 @@ export class PartitionedRunner implements Runner {
         this.#assign(partition);
       },
       revoked: (partition) => {
-        log.info({ partition }, 'a partition is wanted back: it drains');
+        log.info({ partition }, 'a partition was revoked; draining it');
         return this.#revoke(partition);
       },
       failed: this.#fail,
@@ -177,7 +177,7 @@ export class PartitionedRunner implements Runner {
     const { lifecycle, log } = this.#options;
     const state = this.sessions().length > 0 ? 'running' : 'standby';
     if (state === lifecycle.state || lifecycle.signal.aborted) return;
-    log.info({}, state === 'running' ? state : 'standing by: other processes have all partitions');
+    log.info({}, state === 'running' ? state : 'standing by: other processes own all partitions');
     lifecycle.working(state);
   }
 

@@ -82,7 +82,7 @@ export class ControlSync {
     const { revision } = this.current;
     try {
       const found = await this.#store.newer(config.name, revision);
-      if (this.#unreachable) log.info({}, 'what operators order can be looked at again');
+      if (this.#unreachable) log.info({}, 'pause and hold state is readable again');
       this.#unreachable = false;
       if (found === null || this.#closed) return;
       if (found.revision >= revision) this.#update(found);
@@ -91,10 +91,7 @@ export class ControlSync {
       if (!isRetryable(error)) signals.failed(error);
       else if (!this.#unreachable) {
         this.#unreachable = true;
-        log.warn(
-          { err: errorFields(error) },
-          'what operators order can not be looked at: what is known of it goes on to hold',
-        );
+        log.warn({ err: errorFields(error) }, 'cannot read pause and hold state; using the last known state');
       }
     }
   }
@@ -110,7 +107,7 @@ export class ControlSync {
     if (paused !== null || held.length > 0)
       log.warn(
         { held: held.length, paused: paused !== null },
-        'the offset store had lost what operators have ordered: it was written anew',
+        'the offset store had lost the pause and hold state; saved it again',
       );
   }
 
@@ -129,15 +126,18 @@ export class ControlSync {
       log.info({ replay }, 'Live events no longer wait for a replay.');
     for (const { key, by, note } of held.filter(isOperators)) {
       history.add(key, { what: 'held', by, note });
-      log.info({ key, by, note }, 'an operator holds this key: its events wait, other keys go on');
+      log.info(
+        { key, by, note },
+        'an operator is holding this key; its events wait, and other keys continue',
+      );
     }
     for (const { key } of released.filter(isOperators)) {
       history.add(key, { what: 'released' });
-      log.info({ key }, 'an operator has released this key: it goes on');
+      log.info({ key }, 'an operator released this key');
     }
     if (controls.paused !== null && !wasPaused) {
       const { by, note } = controls.paused;
-      log.warn({ by, note }, 'an operator has paused the pipeline: no handler starts');
+      log.warn({ by, note }, 'an operator paused the pipeline; no handler starts until it is resumed');
     }
     if (controls.paused === null && wasPaused) log.info({}, 'the pipeline was resumed by an operator');
     this.#context.advance();

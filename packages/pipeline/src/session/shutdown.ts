@@ -13,7 +13,7 @@ import type { OffsetKeeper } from './offset-keeper.js';
 
 /** Milliseconds that handlers get after their signal is aborted. */
 const ABORT_GRACE = 5_000;
-const NOT_ENDED = 'handlers did not end in time: their events will be delivered again';
+const NOT_ENDED = 'handlers did not end in time; their events will be delivered again';
 
 interface Components {
   readonly backpressure: Backpressure;
@@ -98,7 +98,7 @@ export class Shutdown {
     if (guard.unconfirmed) this.#stopTaking();
     signals.dispatch();
     if (!(await within(config.drainTimeout, this.idle()))) {
-      this.#abort(new Error('The pipeline stops, and the time to drain is over'));
+      this.#abort(new Error('The pipeline is stopping, and drainTimeout has expired'));
       if (!(await within(ABORT_GRACE, this.idle()))) this.#warn(NOT_ENDED);
     }
     this.#stopTaking();
@@ -119,7 +119,9 @@ export class Shutdown {
     const idle = this.idle();
     void idle.then(() => this.#close(false));
     if (await within(config.drainTimeout, idle)) return;
-    this.#warn('handlers do not heed their signal: this process can not stand by before they have ended');
+    this.#warn(
+      'handlers are ignoring their abort signal; this process cannot become a standby until they end',
+    );
     await Promise.race([idle, this.#stopped.promise]);
     if (!(await within(ABORT_GRACE, idle))) this.#warn(NOT_ENDED);
   }

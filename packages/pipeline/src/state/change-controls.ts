@@ -28,8 +28,8 @@ export async function changeControls(store: ControlStore, pipeline: string, edit
 export function controlsMoved(pipeline: string): Error {
   return pipelineError(
     'PIPELINE_CONTROLS_MOVED',
-    `Others have changed the controls of the pipeline ${pipeline} again and again meanwhile.`,
-    'Ask again.',
+    `Cannot update the pause and hold state of the pipeline ${pipeline}: other processes kept changing it.`,
+    'Run the command again.',
     { transient: true },
   );
 }

@@ -88,10 +88,7 @@ export class InstanceReporter {
       return;
     }
     await register.leave(pipeline, this.id).catch((error: unknown) => {
-      log.debug(
-        { err: errorFields(error) },
-        'that this process has left can not be told: it is forgotten soon',
-      );
+      log.debug({ err: errorFields(error) }, "cannot remove this process's status report; it will expire");
     });
   }
 
@@ -123,7 +120,7 @@ export class InstanceReporter {
     } catch (error) {
       this.#arrived = false;
       this.#isMissing = true;
-      log.debug({ err: errorFields(error) }, 'the report of this process is missing in the offset store');
+      log.debug({ err: errorFields(error) }, "cannot write this process's status report to the offset store");
     }
   }
 }

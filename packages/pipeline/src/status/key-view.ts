@@ -20,12 +20,12 @@ export interface WaitingEvent {
   readonly type: string | null;
   readonly position: string;
   readonly committedAt: string;
-  /** The handler that runs has it. */
+  /** Whether the running handler call has this event. */
   readonly inFlight: boolean;
 }
 
 export interface LetterView {
-  /** Its number in the table. */
+  /** Its id in the dead-letter table. */
   readonly id: string;
   readonly state: DeadLetter['state'];
   readonly reason: DeadLetter['reason'];
@@ -34,33 +34,36 @@ export interface LetterView {
   readonly attempts: number;
   readonly lastFailedAt: string | null;
   readonly error: ShortError | null;
-  /** What its attempts failed with, in short. */
+  /** A short form of each failed attempt's error. */
   readonly history: FailureHistory;
 }
 
-/** One key's life, as far as it is known in this process. Nothing of a payload is in it. */
+/** The state of one key, as this process knows it. It contains no payloads. */
 export interface KeyView {
   readonly key: string;
   /**
-   * Whether what is live of the key is in this process: else nothing is known of it here. Of a log in partitions a key that has
-   * nothing here may be in one that another process has.
+   * Whether this process owns the pipeline, and so knows its live events. With a partitioned source, a key
+   * that has no events here may belong to another process.
    */
   readonly owned: boolean;
-  /** What is live of it; null when nothing is. */
+  /** Its strand; null if it has no pending events. */
   readonly strand: StrandView | null;
-  /** Its oldest live events, at most 100; `strand.depth` has them all. */
+  /** Its oldest pending events, at most 100. `strand.depth` is the total. */
   readonly waiting: readonly WaitingEvent[];
-  /** What comes of it is stored in the dead-letter table; so many events wait for that. Null when it is not. */
+  /** Set if its events go to the dead-letter table. `notStored` counts those that are not stored yet. */
   readonly parked: { readonly notStored: number; readonly releasing: boolean; readonly full: boolean } | null;
-  /** Who holds it; null when nobody does. */
+  /** Its hold; null if it is not held. */
   readonly held: HeldKey | null;
-  /** Who has paused the whole pipeline; null while it runs. */
+  /** The pipeline's pause; null if it is not paused. */
   readonly paused: Order | null;
-  /** Its letters, at most 50, in the order of storing; null without `deadLetters`, or when the table can't be asked. */
+  /**
+   * Up to 50 of its dead letters, in storage order; null without `deadLetters`, or if the table cannot be
+   * read.
+   */
   readonly letters: readonly LetterView[] | null;
-  /** Why the table can't be asked. */
+  /** Why the dead-letter table cannot be read. */
   readonly lettersError: ShortError | null;
-  /** What has happened to it lately, oldest first: only what failed, and what operators did. */
+  /** Its recent failures and operator commands, oldest first. */
   readonly happenings: readonly Happening[];
 }
 

@@ -14,22 +14,25 @@ import type { PauseReason, PipelineState } from '../telemetry/states.js';
 export interface PipelineStatus extends ExecutorCounts, Outcomes, DeadLetterStatus {
   readonly name: string;
   readonly state: PipelineState;
-  /** Whether this process works on the pipeline. Else what is told of the log is of its last term of ownership. */
+  /** Whether this process owns the pipeline. If not, the log fields describe its last ownership session. */
   readonly owned: boolean;
-  /** Why the log is not being read on; null while it is. */
+  /** Why reading is paused; null if it is not. */
   readonly paused: PauseReason | null;
   /** Everything up to here is settled; null before the first ownership. */
   readonly watermark: string | null;
-  /** What of it is saved. */
+  /** The watermark in the offset store. */
   readonly savedWatermark: string | null;
-  /** Settled and not saved. */
+  /** Events that are settled but not saved yet. */
   readonly unsaved: number;
   readonly epoch: number | null;
   /** Whether the last commit reached the offset store. */
   readonly offsetsAvailable: boolean;
-  /** Whether the last report of this process did, of which there is one a second: a standby, and an owner that is idle, commit nothing. */
+  /**
+   * Whether the last status report, sent every second, reached the offset store. This covers standbys and
+   * idle owners, which do not commit.
+   */
   readonly offsetsReached: boolean;
-  /** The code of what it could not be opened for when it was tried last, and is tried again; null otherwise. */
+  /** The error code of the last failed attempt to open the pipeline, while it is retrying; otherwise null. */
   readonly notOpened: string | null;
   readonly source: SourceStatus | null;
   /** Handlers that have not ended within `handlerTimeout`, oldest first. */
@@ -38,21 +41,24 @@ export interface PipelineStatus extends ExecutorCounts, Outcomes, DeadLetterStat
   readonly hungCalls: readonly HungCall[];
   /** Null before the first ownership. */
   readonly breaker: BreakerStatus | null;
-  /** What the pruner does in this term of ownership; null without `prune`. */
+  /** The pruner's status in this ownership session; null without `prune`. */
   readonly prune: PruneFigures | null;
   /** The threads that handlers run in; null without `threads`. */
   readonly threads: ThreadsStatus | null;
-  /** What the window allows: events and bytes that may be admitted and not settled. */
+  /** The limits on unsettled events and their bytes. */
   readonly window: { readonly events: number; readonly bytes: number };
-  /** What committed before this time is settled, ISO 8601 UTC by the outbox's clock; null before the first event. */
+  /**
+   * Events committed before this time are settled. ISO 8601 UTC by the source's clock; null before the first
+   * event.
+   */
   readonly settledBefore: string | null;
-  /** When the oldest event that is not settled was committed, by the same clock; null when there is none. */
+  /** The commit time of the oldest unsettled event, by the same clock; null if there is none. */
   readonly oldestCommit: string | null;
-  /** Of a log in partitions: those of this process, in order. What is told above is of all of them. */
+  /** With a partitioned source: this process's partitions, in order. The other fields aggregate them. */
   readonly partitions?: readonly PartitionStatus[];
 }
 
-/** The status of one partition of a pipeline in a process that has it, or waits for it. */
+/** The status of one partition that this process owns or is waiting for. */
 export interface PartitionStatus extends Pick<
   PipelineStatus,
   | 'state'

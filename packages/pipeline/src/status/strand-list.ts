@@ -13,8 +13,8 @@ const MOST = 1_000;
 const SORTS = ['age', 'depth', 'slowest', 'failing'] as const;
 
 /**
- * What comes first: `age` the oldest head by its commit, `depth` most events, `slowest` the turn that runs longest
- * (only keys whose handlers run), `failing` the head that has been failing for longest (only those that have failed).
+ * The sort order. `age`: oldest pending event first. `depth`: most events first. `slowest`: longest-running
+ * call first (running keys only). `failing`: longest-failing first (failed keys only).
  */
 export type StrandSort = (typeof SORTS)[number];
 
@@ -22,19 +22,19 @@ export interface StrandQuery {
   readonly state?: StrandState;
   /** Default `age`. */
   readonly sort?: StrandSort;
-  /** A part of the key. */
+  /** A substring of the key. */
   readonly search?: string;
   /** Default 50, at most 1,000. */
   readonly limit?: number;
-  /** `next` of the page before. Keys move meanwhile: one may be seen twice, or only by a new look. */
+  /** The `next` value of the previous page. Keys change between pages, so one may be repeated or missed. */
   readonly after?: string;
 }
 
 export interface StrandList {
   readonly strands: readonly StrandView[];
-  /** What `after` is for the next page; null when there is none. */
+  /** The `after` value for the next page; null on the last page. */
   readonly next: string | null;
-  /** Live keys at the time, and those of them that were looked at. */
+  /** The number of live keys. */
   readonly live: number;
   readonly looked: number;
 }
@@ -167,7 +167,7 @@ function cursorOf(text: string): Cursor {
   } catch {
     // Told below.
   }
-  throw wrongQuery('after', text.slice(0, 100), '`next` of the page before');
+  throw wrongQuery('after', text.slice(0, 100), 'the `next` value of the previous page');
 }
 
 function mustBe(field: string, found: unknown, holds: boolean, rule: string): void {
@@ -177,7 +177,7 @@ function mustBe(field: string, found: unknown, holds: boolean, rule: string): vo
 function wrongQuery(field: string, found: unknown, rule: string): Error {
   return pipelineError(
     'PIPELINE_CONTROL',
-    `strands: \`${field}\` must be ${rule} (it is ${JSON.stringify(found)}).`,
-    'Correct it.',
+    `strands: \`${field}\` must be ${rule} (got ${JSON.stringify(found)}).`,
+    'Correct the query.',
   );
 }

@@ -9,13 +9,13 @@ import {
 import type { RunningTurn } from '../engine/in-flight.js';
 import type { SessionView } from '../session/view.js';
 
-/** One live key, as it is at this moment. Times are ISO 8601 UTC, spans in milliseconds. Nothing of a payload is in it. */
+/** A snapshot of one live key, without payloads. Times are ISO 8601 UTC, and durations are milliseconds. */
 export interface StrandView {
   readonly key: string;
   readonly state: StrandState;
-  /** An operator holds it: whatever it does now, it takes no further turn. */
+  /** An operator holds the key, so it starts no new handler call. */
   readonly held: boolean;
-  /** Events that wait here, those in flight among them. */
+  /** Its pending events, including those being handled. */
   readonly depth: number;
   readonly head: {
     readonly id: string;
@@ -24,26 +24,28 @@ export interface StrandView {
     /** By the database's clock. */
     readonly committedAt: string;
   };
-  /** Since the head committed. Two clocks are compared: the database's and this process's. */
+  /**
+   * The time since its first pending event committed. This compares the database's clock with this process's.
+   */
   readonly age: number;
-  /** Handler calls for the head so far. */
+  /** Handler calls so far for its first event. */
   readonly attempts: number;
   readonly firstFailedAt: string | null;
   readonly lastFailedAt: string | null;
   readonly lastError: ShortError | null;
-  /** What the attempts that failed did so with, in short. */
+  /** A short form of each failed attempt's error. */
   readonly history: FailureHistory;
   readonly nextTryAt: string | null;
-  /** The turn that runs: how many events it has, for how long, and whether that is too long. */
+  /** The running handler call: its number of events, its duration, and whether it has timed out. */
   readonly turn: { readonly events: number; readonly runningFor: number; readonly stuck: boolean } | null;
   readonly holdsUp: {
-    /** Events of the key behind the head, or behind the batch in flight. */
+    /** Events of the key that wait behind the first event, or behind the running batch. */
     readonly behind: number;
-    /** Set when the head is the oldest event of all that is not settled: nothing behind it can be released from the log. */
+    /** Set if this key has the oldest unsettled event, and so holds back the watermark. */
     readonly watermark: {
-      /** How far the log was read on since, between the commits of the head and of the newest event. */
+      /** The time between the commits of that event and of the newest event read. */
       readonly spans: number;
-      /** Events of all keys that are here and not settled. */
+      /** Unsettled events of all keys in this process. */
       readonly unsettled: number;
     } | null;
   };

@@ -23,7 +23,7 @@ export function errorFields(error: unknown, depth = 0): ErrorFields {
   if (!isError) {
     return {
       type: name,
-      message: typeof error === 'string' ? error : 'a value that is no error was thrown',
+      message: typeof error === 'string' ? error : 'the thrown value is not an Error',
     };
   }
   return {

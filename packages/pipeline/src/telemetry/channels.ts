@@ -5,17 +5,17 @@ import type { PipelineState } from './states.js';
 import type { StoredReason } from './counters.js';
 import type { Timing, Turn } from './turn.js';
 
-/** Every message says whose it is. */
+/** Fields that every message has. */
 export interface OfPipeline {
   readonly pipeline: string;
-  /** The replay's name, where it is about a replay of the pipeline. */
+  /** The replay's name; null for the live pipeline. */
   readonly replay: string | null;
 }
 
-/** Events that the log has brought, now on their strands. */
+/** Events that were read from the log and added to their strands. */
 export interface BatchMessage extends OfPipeline {
   readonly admitted: number;
-  /** Delivered again by the log, and known to be settled: they are not handled. */
+  /** Redelivered events that were already settled, and are not handled again. */
   readonly duplicates: number;
 }
 
@@ -23,9 +23,9 @@ export interface CommitMessage extends OfPipeline {
   readonly result: CommitResult | 'failed';
   /** Seconds. */
   readonly duration: number;
-  /** What was to be saved: everything up to here is settled. */
+  /** The watermark that was being saved. */
   readonly watermark: string;
-  /** What it failed with; null otherwise. */
+  /** The error if it failed; otherwise null. */
   readonly error: unknown;
 }
 
@@ -43,7 +43,7 @@ export interface ResumeMessage extends PauseMessage {
   readonly duration: number;
 }
 
-/** A key that went to the dead-letter table, or came back from it. */
+/** A key that was parked or released. */
 export interface KeyMessage extends OfPipeline {
   readonly key: string;
 }
@@ -56,7 +56,7 @@ export interface LettersMessage extends KeyMessage {
 /** A handler that takes longer than `handlerTimeout`. */
 export interface StuckMessage extends OfPipeline {
   readonly key: string;
-  /** Of the event, or of the first one of its batch. */
+  /** The id of the event, or of the first event of a batch. */
   readonly id: string;
   readonly position: string;
   readonly attempt: number;
@@ -69,52 +69,53 @@ export interface OwnershipMessage extends OfPipeline {
 }
 
 export interface OwnershipLostMessage extends OwnershipMessage {
-  /** Another process has taken it, or this one gives it up because it stops or fails. */
+  /** `taken`: another process took over. `given-up`: this process stopped or failed. */
   readonly how: 'taken' | 'given-up';
 }
 
 export interface ReconnectMessage extends OfPipeline {
-  /** How often the source has connected again in this term of ownership. */
+  /** The source's reconnections in this ownership session. */
   readonly reconnects: number;
 }
 
 export interface ThreadMessage extends OfPipeline {
-  /** Which of the pipeline's threads, counted from 1; 0 for one of the quarantine. */
+  /** The thread's number, from 1; 0 for a quarantine thread. */
   readonly thread: number;
-  /** What was wrong with it: it ended by itself, stood still, had a handler that heeds no signal, or loaded no module. */
+  /** The thread exited, blocked its event loop, ignored an abort signal, or could not load the module. */
   readonly why: 'died' | 'hung' | 'unheeding' | 'not-loaded';
 }
 
 /**
- * What is told over `node:diagnostics_channel`, and to whoever asks. The names are stable. A message is made when
- * somebody listens, and at no other time; listeners are called at once and in the middle of the work, so they must be
- * short. Keys, and events with their payloads, are in the messages: what goes out of the process is for the listener
- * to choose.
+ * The messages published on `node:diagnostics_channel`, by their stable channel names. A message is built
+ * only if the channel has a listener. Listeners run synchronously, so keep them short. Messages contain keys
+ * and payloads, and the listener decides what leaves the process.
  */
 export interface StrandlineEvents {
-  /** A handler is going to be called. `turn.within` runs it inside a context of the listener's. */
+  /** A handler is about to be called. `turn.within` can wrap the call in the listener's context. */
   readonly 'strandline:turn:start': Turn;
-  /** The same turn has ended: `outcome` says how. What was settled by it is. */
+  /** The call has ended, and `outcome` says how. The events that it settled are already counted. */
   readonly 'strandline:turn:end': Turn;
-  /** How long a turn has taken: of each, up to two that start in one millisecond. */
+  /** The duration of a handler call, sampled at up to two calls per millisecond. */
   readonly 'strandline:turn:timed': Timing;
   readonly 'strandline:batch:admitted': BatchMessage;
   readonly 'strandline:commit:end': CommitMessage;
   readonly 'strandline:state:change': StateMessage;
   readonly 'strandline:pause:begin': PauseMessage;
   readonly 'strandline:pause:end': ResumeMessage;
-  /** What the log brings of the key is stored from now on: its head failed for good, or it has too many events here. */
+  /**
+   * The key's events now go to the dead-letter table, because one failed permanently or the key overflowed.
+   */
   readonly 'strandline:key:parked': KeyMessage;
-  /** All letters of the key are handled: it is live again. */
+  /** All dead letters of the key were handled, and it is live again. */
   readonly 'strandline:key:released': KeyMessage;
   readonly 'strandline:letters:stored': LettersMessage;
   readonly 'strandline:stuck:begin': StuckMessage;
   readonly 'strandline:stuck:end': StuckMessage;
   readonly 'strandline:ownership:gained': OwnershipMessage;
   readonly 'strandline:ownership:lost': OwnershipLostMessage;
-  /** Told about a second later. */
+  /** The source reconnected. Published about a second later. */
   readonly 'strandline:source:reconnected': ReconnectMessage;
-  /** A thread of handlers has ended that should not have; another one takes its place. */
+  /** A handler thread ended unexpectedly, and is being replaced. */
   readonly 'strandline:thread:lost': ThreadMessage;
 }
 
@@ -151,8 +152,8 @@ export function emit<Name extends StrandlineEventName>(
 }
 
 /**
- * Listens to what pipelines of this process tell; the answer ends it. The same as `subscribe` of
- * `node:diagnostics_channel`, with the type of the message. What a listener throws ends the process, as Node has it.
+ * Subscribes to a channel for all pipelines of this process, and returns a function that unsubscribes. It is
+ * a typed `subscribe` of `node:diagnostics_channel`, so an error thrown by the listener ends the process.
  */
 export function listen<Name extends StrandlineEventName>(
   name: Name,

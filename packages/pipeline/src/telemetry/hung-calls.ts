@@ -11,11 +11,11 @@ export function hungAfter({ handlerTimeout }: { readonly handlerTimeout: number 
 /** A handler call that is still running after `handlerTimeout`, or after 30 seconds without one. */
 export interface HungCall {
   readonly key: string;
-  /** Of the event, or of the first one of its batch. */
+  /** The id of the event, or of the first event of a batch. */
   readonly id: string;
   readonly position: string;
   readonly attempt: number;
-  /** Milliseconds since it was called, at least. */
+  /** A lower bound on the milliseconds since the call began. */
   readonly age: number;
 }
 

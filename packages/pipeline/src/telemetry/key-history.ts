@@ -15,21 +15,21 @@ export type HappeningKind =
   | 'stuck'
   | 'halted'
   | 'parked'
-  /** Its head is in the dead-letter table, and it has gone on. */
+  /** Its first event was moved to the dead-letter table, and the key continued. */
   | 'skipped'
-  /** All its letters are handled. */
+  /** All dead letters of the key were handled, and it is live again. */
   | 'live again'
-  /** By an operator: held, released, and its head tried before its time. */
+  /** An operator held the key. */
   | 'held'
   | 'released'
   | 'retried';
 
-/** Something that happened to a key. Nothing of a payload is in it. */
+/** An entry in a key's history. It contains no payload. */
 export interface Happening {
   /** ISO 8601 UTC. */
   readonly at: string;
   readonly what: HappeningKind;
-  /** The event that it happened to. */
+  /** The position of the event concerned. */
   readonly position?: string;
   readonly attempt?: number;
   readonly error?: ShortError;

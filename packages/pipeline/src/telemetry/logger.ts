@@ -8,7 +8,10 @@ import { GroupingLog, LineGroups } from './grouping-log.js';
 /** Digits of a hash: of a million keys, two share one in one of 37 million cases. */
 const DIGITS = 16;
 
-/** The first 16 hexadecimal digits of HMAC-SHA-256. The pipeline's name is the secret where there is no other. */
+/**
+ * Hashes a key as `logKeys` does: the first 16 hexadecimal digits of HMAC-SHA-256. For `logKeys: 'hashed'`,
+ * the secret is the pipeline's name.
+ */
 export function hashedKey(key: string, secret: string): string {
   return createHmac('sha256', secret).update(key).digest('hex').slice(0, DIGITS);
 }

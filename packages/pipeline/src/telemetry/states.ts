@@ -1,22 +1,19 @@
 /**
- * What a pipeline is doing:
- *
- *     idle ──start──► starting ──► running ◄──► standby
- *                        │            │            │
- *                        └────────────┴──stop──────┴──► stopping ──► stopped
- *                    an error that can't be healed, from anywhere ──► failed
+ * A pipeline's state. `start` moves it from `idle` through `starting` to `running` or `standby`, which
+ * alternate as ownership changes. `stop` moves it through `stopping` to `stopped`. An unrecoverable error
+ * leads to `failed`.
  */
 export type PipelineState = 'idle' | 'starting' | 'standby' | 'running' | 'stopping' | 'stopped' | 'failed';
 
-/** Why the log is not being read on. */
+/** Why reading the log is paused. */
 export type PauseReason =
-  /** As much is admitted and not settled as the window allows. */
+  /** The window is full of unsettled events. */
   | 'window'
-  /** Enough keys wait for their turn: the handlers are slower than the log. */
+  /** Enough keys are queued already: the handlers are slower than the log. */
   | 'handlers'
-  /** A key has as many events here as it may (`maxPerKey`). */
+  /** A key has reached `maxPerKey`. */
   | 'key'
-  /** As much is settled and not saved as the window allows: the offset store is away. */
+  /** A full window of events is settled but not saved: the offset store is unreachable. */
   | 'offsets'
-  /** An operator has paused the pipeline: no handler starts, and the log is read only as far as the window takes. */
+  /** An operator has paused the pipeline: no handler starts, and the log is read until the window is full. */
   | 'operator';

@@ -23,20 +23,21 @@ interface ThreadFacts {
 export const THREAD_CHECKS: readonly Check<ThreadFacts>[] = [
   {
     check: 'threads-module',
-    why: 'A pipeline whose threads can not load their handler does not start.',
+    why: 'The pipeline does not start if its threads cannot load the handler.',
     judge: ({ module, failure }) =>
       failure === null
         ? pass(`${module} exports a handler`)
         : fail(
             `${module}: ${failure}`,
-            'Export the handler by default from a module that this Node can load: JavaScript, or TypeScript where Node strips types.',
+            'Make the handler the default export of a module that this Node version ' +
+              'can load: JavaScript, or TypeScript if Node strips types.',
           ),
   },
   {
     check: 'threads-count',
-    why: 'Threads that outnumber the cores take turns on them: each costs memory and none makes anything faster.',
+    why: 'More threads than cores use more memory without adding throughput.',
     judge: ({ count, cores }) => {
-      const found = `${String(count)} threads, ${String(cores)} cores here`;
+      const found = `${String(count)} threads, ${String(cores)} cores on this machine`;
       return count <= cores ? pass(found) : warn(found, `Set threads: ${String(cores)}.`);
     },
   },
@@ -71,7 +72,7 @@ async function loadFailure(settings: ThreadSettings): Promise<string | null> {
   });
   if (end.why === 'closed') return null;
   const { message } = readThrown(end.error);
-  return message === '' ? `its thread has ended with code ${String(end.exitCode)}` : message;
+  return message === '' ? `its thread exited with code ${String(end.exitCode)}` : message;
 }
 
 const nothing = (): void => undefined;

@@ -110,7 +110,7 @@ export class Comparison {
         .sort()
         .join();
     if (names(await loadBaseline(this.#context)) !== names(baseline))
-      throw unavailable('it has just recorded the existing rows again', 'Verify again.');
+      throw unavailable('it has just recorded the existing rows again', 'Run `strandline verify` again.');
     return (
       baseline
         .map(({ takenAt }) => takenAt ?? '')

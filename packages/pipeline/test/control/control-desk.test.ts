@@ -128,7 +128,7 @@ describe('what was ordered before', () => {
     const world = await new ControlWorld().start();
     const elsewhere = new ControlWorld(null, {}, world.store);
     expect(await elsewhere.pipeline.control.hold('a')).toMatchObject({ changed: true, here: false });
-    await until('the owner knows', () => world.kept.said('an operator holds this key').length === 1);
+    await until('the owner knows', () => world.kept.said('an operator is holding this key').length === 1);
     world.stream.give(events('ab'));
     await world.untilSeen('2');
     expect(world.seen).toEqual(['2']);
@@ -142,14 +142,14 @@ describe('what was ordered before', () => {
     const world = await new ControlWorld().start();
     await world.pipeline.control.hold('a');
     world.store.controls.before = () => Promise.reject(away);
-    await until('it is noticed', () => world.kept.said('can not be looked at').length === 1);
+    await until('it is noticed', () => world.kept.said('cannot read pause and hold state').length === 1);
     world.stream.give(events('ab'));
     await world.untilSeen('2');
     expect(world.seen).toEqual(['2']);
     expect((await world.pipeline.key('a')).held?.key).toBe('a');
     await expect(world.pipeline.control.release('a')).rejects.toMatchObject({ code: 'OFFSETS_UNAVAILABLE' });
     world.store.controls.before = () => Promise.resolve();
-    await until('it is back', () => world.kept.said('can be looked at again').length === 1);
+    await until('it is back', () => world.kept.said('is readable again').length === 1);
     await world.pipeline.stop();
   });
 
@@ -160,7 +160,7 @@ describe('what was ordered before', () => {
     world.store.controls.controls = NO_CONTROLS;
     await until('it is there again', () => world.store.controls.controls.held.length === 2);
     expect(world.store.controls.controls).toMatchObject({ revision: 1, held: [{ by: 'ann' }, {}] });
-    expect(world.kept.said('had lost what operators have ordered')).toHaveLength(1);
+    expect(world.kept.said('had lost the pause and hold state')).toHaveLength(1);
     await world.pipeline.stop();
   });
 

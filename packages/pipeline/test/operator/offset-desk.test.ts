@@ -119,7 +119,7 @@ describe('set', () => {
 
   it.each([
     ['behind the log', { position: position(9) }, 'PIPELINE_POSITION', 'begins after p10'],
-    ['ahead of it', { position: position(101) }, 'PIPELINE_POSITION', 'ends at p100'],
+    ['ahead of it', { position: position(101) }, 'PIPELINE_POSITION', 'past the end of the log (p100)'],
     ['of another kind of log', { position: 'file;4' }, 'LOG_POSITION', ''],
     ['an impossible date', { time: '2026-02-30T12:00:00Z' }, 'PIPELINE_POSITION', 'no 2026-02-30'],
     ['no bookmark', { bookmark: 'nowhere' }, 'REPLAY_BOOKMARK', 'nowhere'],
@@ -180,7 +180,7 @@ describe('reset, undo, export and import', () => {
   });
 
   it.each([
-    ['no JSON', '{"format', 'no JSON'],
+    ['no JSON', '{"format', 'not JSON'],
     ['something else', '{"format": "strandline-letter"}', '(format)'],
     ['a newer version', EXPORTED.replace('"version":1', '"version":2'), 'found version 2'],
     ['cut short', EXPORTED.replace('"watermark":"p30",', ''), '(watermark)'],

@@ -139,7 +139,7 @@ describe('a round', () => {
     expect(figures.now).toMatchObject({
       rowsDeleted: 8,
       candidates: 1,
-      heldBack: [{ who: 'another session', why: 'it uses rows that are to go: 1' }],
+      heldBack: [{ who: 'another session', why: 'it has locked rows that are due for deletion: 1' }],
     });
     expect(figures.now.pauses.locked).toBeGreaterThan(0);
   });

@@ -202,7 +202,7 @@ describe('what was thrown', () => {
   it('may be no error', () => {
     for (const thrown of ['text', 7, true, null, { status: 503 }]) expect(crossing(thrown)).toEqual(thrown);
     expect(crossing(undefined)).toBe('undefined');
-    expect(crossing(10n)).toMatch(/can not cross/);
+    expect(crossing(10n)).toMatch(/cannot be copied/);
   });
 
   it('may fight back', () => {

@@ -4,7 +4,7 @@ import { pipelineError } from '../../support/errors.js';
 import type { OperationsContext } from '../context.js';
 import { planRemoval } from './plan.js';
 
-/** One thing that a server keeps for the pipeline, and what became of it. */
+/** A resource that a server keeps for the pipeline, and the result of removing it. */
 export interface DestroyItem {
   readonly name: string;
   readonly detail: string | null;
@@ -17,7 +17,7 @@ export interface DestroyItem {
 }
 
 export interface DestroyOptions {
-  /** Only list. */
+  /** Lists the resources without removing them. */
   readonly dryRun?: boolean;
   /** Receives the list before anything is removed, if there is something to remove. Throw to cancel. */
   readonly review?: (items: readonly DestroyItem[]) => unknown;

@@ -97,7 +97,7 @@ function plain(thrown: unknown): unknown {
     if (text !== undefined && text.length <= LONGEST_TEXT) return thrown;
     return String(thrown).slice(0, LONGEST_TEXT);
   } catch {
-    return `(a value that can not cross from its thread: ${typeof thrown})`;
+    return `(a value of type ${typeof thrown} that cannot be copied from its thread)`;
   }
 }
 

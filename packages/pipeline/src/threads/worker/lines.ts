@@ -46,7 +46,7 @@ export class Lines {
         lineOf(
           'warn',
           { leftOut },
-          'lines of a handler were left out: they came faster than they are written',
+          'dropped handler log lines that arrived faster than they could be written',
         ),
       );
     }
@@ -82,7 +82,7 @@ function clonable(fields: Readonly<Record<string, unknown>>): Record<string, unk
       try {
         return [name, structuredClone(value)];
       } catch {
-        return [name, '(can not cross from its thread)'];
+        return [name, '(cannot be copied from its thread)'];
       }
     }),
   );

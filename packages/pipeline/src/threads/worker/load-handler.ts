@@ -10,7 +10,7 @@ export async function loadHandler(url: string): Promise<LoadedHandler> {
   const handler = hasDefault(exported) ? exported.default : exported;
   if (typeof handler === 'function') return handler as LoadedHandler;
   throw new TypeError(
-    `its default export is ${handler === undefined ? 'missing' : `of type ${typeof handler}`}, and no function`,
+    `its default export is ${handler === undefined ? 'missing' : `of type ${typeof handler}`}, but must be a function`,
   );
 }
 
