@@ -326,7 +326,7 @@ test('errors that are filled with anything park their key like others', async ()
   const { body } = await shop.get('/pipelines/orders/key?key=odd');
   expect(body.happenings[0]).toMatchObject({
     what: 'failed',
-    error: { message: '(a message that is no text)' },
+    error: { message: '(the error message is not a string)' },
   });
   expect(JSON.stringify(body)).not.toContain('4711');
 });

@@ -135,7 +135,7 @@ test(
       await waitUntil('it is handled', () => mine.handled().includes(`a${String(id)}`));
       run.child.kill(life % 2 === 0 ? 'SIGTERM' : 'SIGKILL');
       await run.exitCode();
-      expect(run.stderr + run.stdout).not.toContain('to find the one that ends it');
+      expect(run.stderr + run.stdout).not.toContain('one at a time to find the cause');
     }
     expect(await mine.letters()).toEqual([]);
   },

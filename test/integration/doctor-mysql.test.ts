@@ -130,7 +130,9 @@ describe.each(['mysql', 'mariadb'] as const)('%s', (kind) => {
     const offset = await offsets.load('orders');
     const outbox = { table: 'outbox', id: 'id', key: 'key' };
     const running = await patient.diagnose({ outbox }, { offset }, false);
-    expect(running.get('mysql-owner')?.found).toMatch(/^connection \d+ of \S+ at \S+ holds the lock/);
+    expect(running.get('mysql-owner')?.found).toMatch(
+      /^connection \d+ of \S+ at \S+ holds the pipeline's lock/,
+    );
     expect(problems(running)).toEqual({ ...advice, 'mysql-start': 'warn' });
     await pipeline.stop();
     if (offset === null) throw new Error('nothing was saved');

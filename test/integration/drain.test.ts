@@ -221,7 +221,7 @@ describe('handlers that take longer than drainTimeout', () => {
       const identity = storage.get('drain')?.identity ?? {};
       await memoryOffsets({ storage }).claim('drain', { identity, watermark: '' });
       await outbox.insert(rowsOf('k2'));
-      await waitUntil('it gives the log up', () => log.has('do not heed their signal'));
+      await waitUntil('it gives the log up', () => log.has('are ignoring their abort signal'));
     }
     await pipeline.stop();
     expect(pipeline.status().state).toBe('stopped');

@@ -182,7 +182,7 @@ describe('a connection that is dead without a word is given up, and the stream g
     proxy.freezeNewOnes();
     proxy.freeze();
     await insertRows(db.pool, rowsOf('k'));
-    await waitUntil('it connects in vain', () => run.log.count('connecting again') >= 2);
+    await waitUntil('it connects in vain', () => run.log.count('; reconnecting') >= 2);
     expect(run.pipeline.status()).toMatchObject({ state: 'running', source: { state: 'reconnecting' } });
     proxy.thaw();
     await run.history.untilSucceeded(1);
@@ -207,7 +207,7 @@ describe('a connection that is dead without a word is given up, and the stream g
     await insertRows(db.pool, rowsOf('k'));
     await run.history.untilSucceeded(1);
     expect(run.history.ids('started').length).toBe(1);
-    expect(run.log.count('connecting again'), 'in vain once').toBeGreaterThanOrEqual(2);
+    expect(run.log.count('; reconnecting'), 'in vain once').toBeGreaterThanOrEqual(2);
   });
 });
 

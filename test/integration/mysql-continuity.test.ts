@@ -492,7 +492,7 @@ describe('a change of gtid_mode', () => {
     await setGtidMode(app, 'ON');
     await app.insert(3);
     await app.delivered(1, 2, 3);
-    await waitUntil('it reconnects by GTID', () => app.log.count('lost the dump') === 2);
+    await waitUntil('it reconnects by GTID', () => app.log.count('lost the binlog connection') === 2);
     await app.insert(4);
     await app.delivered(1, 2, 3, 4);
     await owner.stop();

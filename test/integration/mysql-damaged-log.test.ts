@@ -74,7 +74,7 @@ describe.each(['mysql', 'mariadb'] as const)('a damaged log of %s', (kind) => {
       await expect(pipeline.finished).rejects.toMatchObject({ code: 'MYSQL_DECODE' });
       await waitUntil('what came before it is handled', () => events.length === 1);
       expect(events.map(({ id }) => id)).toEqual(['1']);
-      expect(log.has('lost the dump of the binlog')).toBe(false);
+      expect(log.has('lost the binlog connection')).toBe(false);
     },
   );
 });

@@ -256,7 +256,7 @@ describe.each(bothKinds)('a reader of %s', (kind) => {
       await follower.untilEvents(20);
       expect(follower.payloads).toEqual(numbered(20, 'p'));
     }
-    expect(owner.log.has('lost the dump')).toBe(false);
+    expect(owner.log.has('lost the binlog connection')).toBe(false);
     expect(await dumps(db)).toHaveLength(3);
   });
 

@@ -356,7 +356,9 @@ describe.each(bothKinds)('two readers with one server id: %s', (kind) => {
     await insert(db.pool, 'c');
     await waitUntil('the other one goes on', () => left.payloads.includes('c'));
     expect(left.failure).toBe(null);
-    expect(left.log.count('lost the dump') + lost.log.count('lost the dump')).toBeLessThan(3);
+    expect(
+      left.log.count('lost the binlog connection') + lost.log.count('lost the binlog connection'),
+    ).toBeLessThan(3);
   });
 
   test('no two pipelines have one unless they are told to: each reads all of it beside the other', async () => {
@@ -369,7 +371,9 @@ describe.each(bothKinds)('two readers with one server id: %s', (kind) => {
       await other.untilEvents(round);
     }
     expect([one.failure, other.failure]).toEqual([null, null]);
-    expect(one.log.count('lost the dump') + other.log.count('lost the dump')).toBe(0);
+    expect(one.log.count('lost the binlog connection') + other.log.count('lost the binlog connection')).toBe(
+      0,
+    );
   });
 
   test('its own connection that the server still has is no other reader', async () => {

@@ -167,7 +167,7 @@ describe.each(bothKinds)('only what has committed is handed out: %s', (kind) => 
     await follower.untilEvents(40_001, 40_000);
     expect(cut).toBe(true);
     expect(follower.payloads).toEqual([...numbered(40_000, wide), 'last']);
-    expect(follower.log.has('lost the dump')).toBe(true);
+    expect(follower.log.has('lost the binlog connection')).toBe(true);
   });
 });
 
@@ -266,7 +266,10 @@ describe.each(bothKinds)('XA: %s', (kind) => {
     await follower.untilEvents(2);
     for (let round = 1; round <= 2; round += 1) {
       await killDump(db);
-      await waitUntil('it has connected again', () => follower.log.count('lost the dump') >= round);
+      await waitUntil(
+        'it has connected again',
+        () => follower.log.count('lost the binlog connection') >= round,
+      );
       await insert(db.pool, `after cut ${String(round)}`);
       await follower.untilEvents(2 + round);
     }

@@ -79,7 +79,7 @@ describe.each(databaseKinds)('one undeliverable event on %s', (kind) => {
       await app.use(async ({ offset }) => {
         const before = (await offset.show()).offset;
         await expect(offset.skip(row('1'))).rejects.toThrow('already settled');
-        await expect(offset.skip(row('3'))).rejects.toThrow('a2 there can be delivered');
+        await expect(offset.skip(row('3'))).rejects.toThrow('a2 at this position is deliverable');
         await expect(offset.skip(row('4'))).rejects.toThrow('no unsettled event');
         await expect(offset.skip('nonsense')).rejects.toMatchObject({ code: `${prefix}_POSITION` });
         await expect(

@@ -136,7 +136,7 @@ describe.each(databaseKinds)('%s: the dead-letter table', (kind) => {
     const [a1, b2, a3, b4] = await shop.insert('abab');
     await shop.untilHandled('b', [b2, b4]);
     await waitUntil('it is said', () => !pipeline.status().lettersAvailable);
-    expect(shop.log.has('the dead-letter table is away')).toBe(true);
+    expect(shop.log.has('the dead-letter table is unreachable')).toBe(true);
     await watchFor(300, 'nothing of the key is settled or handled', () => {
       const { unsettled } = pipeline.status();
       return unsettled === 2 && shop.handled('a').length === 0;
@@ -147,7 +147,7 @@ describe.each(databaseKinds)('%s: the dead-letter table', (kind) => {
     await shop.untilWaiting('a', [a1, a3]);
     await waitUntil('all is settled', () => pipeline.status().unsettled === 0);
     expect(pipeline.status().lettersAvailable).toBe(true);
-    expect(shop.log.has('the dead-letter table is back')).toBe(true);
+    expect(shop.log.has('the dead-letter table is reachable again')).toBe(true);
   });
 
   test('that is full halts the key that needs it, and no other', async () => {

@@ -267,7 +267,7 @@ describe('what the log does not have any more is refused', () => {
     {
       await using log = await reader(app, { time });
       expect(idsOf(await read(log, 10))).toEqual(app.ids);
-      expect(app.log.count('whether it reaches back so far can not be told')).toBe(1);
+      expect(app.log.count('may not reach back that far')).toBe(1);
     }
     await app.stop(pipeline);
     // Without retention what was held is let go of.
@@ -287,7 +287,7 @@ describe('what the log does not have any more is refused', () => {
     const time = app.handled[15]?.transaction.commitTime ?? '';
     await using log = await reader(app, { time });
     await read(log, 10);
-    expect(app.log.has('can not be told')).toBe(false);
+    expect(app.log.has('may not reach back that far')).toBe(false);
   });
 
   test('what is no time, a foreign log, and a publication that is not there', async () => {

@@ -54,7 +54,8 @@ const retentionOf = (pipeline: Pipeline): { heldBytes: number; yielded: boolean 
   return retention;
 };
 
-const warnings = ({ log }: App): number => log.count('the log grows faster than retention may hold it');
+const warnings = ({ log }: App): number =>
+  log.count('WAL is growing faster than the retention setting allows');
 
 describe('retention by age', () => {
   test('holds the slot back behind what is saved, says how much, and lets it follow when it is old enough', async () => {

@@ -161,7 +161,7 @@ describe('completeness: a start snapshot that is read on', () => {
     await started;
     await insertRows(db.pool, rowsOf('after'));
     await waitUntil('all rows are handled', () => new Set(handled).size === 4);
-    expect(log.has('lost the ownership')).toBe(false);
+    expect(log.has('lost ownership')).toBe(false);
     expect(handled.sort()).toEqual(['1', '2', '3', '4']);
     expect(states().sort()).toEqual(['running', 'standby']);
   });

@@ -301,7 +301,7 @@ describe('a topic of Kafka', () => {
       const second = new KafkaProcess(kafka(stage.options({ instanceId: 'one' })), stage.store());
       await using _ = second;
       const joining = second.join();
-      await second.until('it stands by', () => second.log.has('has this instance id still'));
+      await second.until('it stands by', () => second.log.has('still holds this instance id'));
       expect(first.held).toEqual([0]);
       await first.leave();
       await joining;
@@ -351,7 +351,7 @@ describe('a topic of Kafka', () => {
       proxy.tcp.thaw();
       proxy.tcp.cut();
       proxy.tcp.mend();
-      await frozen.until('it stands by', () => frozen.log.has('has this instance id still'));
+      await frozen.until('it stands by', () => frozen.log.has('still holds this instance id'));
       expect([frozen.held, frozen.ended]).toEqual([[], null]);
       await other.leave();
       await frozen.until('it has it again', () => frozen.held.length === 1);
@@ -457,7 +457,10 @@ describe('a topic of Kafka', () => {
       expect((await look(stage.options())).get('kafka-history')?.result).toBe('pass');
       await deleteRecords(stage, 0, 2);
       const gone = (await look(stage.options())).get('kafka-history');
-      expect([gone?.result, gone?.found]).toEqual(['fail', 'partition 0 begins at 2, and 0 is next']);
+      expect([gone?.result, gone?.found]).toEqual([
+        'fail',
+        'partition 0 begins at offset 2, but the pipeline needs 0',
+      ]);
     });
   });
 });

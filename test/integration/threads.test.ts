@@ -46,7 +46,7 @@ describe('handlers run in threads', () => {
       ...told,
     });
     expect(lineOf('odd')).toMatchObject({
-      ...{ more: 1, attempt: 1, odd: '(can not cross from its thread)' },
+      ...{ more: 1, attempt: 1, odd: '(cannot be copied from its thread)' },
       err: { name: 'TypeError', message: 'odd' },
     });
     expect(shop.log.has('for whoever wants it')).toBe(false);
@@ -216,7 +216,7 @@ describe('ctx.signal', () => {
     await waitUntil('the signal has come', () => shop.log.has('has its signal'));
     const { fields = {} } = shop.log.lines.find(({ message }) => message === 'has its signal') ?? {};
     expect(fields).toMatchObject({ reason: { code: 'HANDLER_TIMEOUT' } });
-    await waitUntil('it has failed', () => shop.log.has('handler failed for good'));
+    await waitUntil('it has failed', () => shop.log.has('handler failed permanently'));
   });
 
   test('aborts when the time to drain is over; what has not begun does not begin', async () => {
@@ -262,7 +262,7 @@ describe('a pipeline drains', () => {
 describe('a module of handlers', () => {
   test.each([
     ['does not load', 'broken', 'this module does not load'],
-    ['exports no function', 'no-function', 'no function'],
+    ['exports no function', 'no-function', 'must be a function'],
     ['is not there', 'not-there', 'not-there.mjs'],
   ])('that %s keeps the pipeline from starting', async (_, name, words) => {
     await using shop = await ThreadsShop.open();

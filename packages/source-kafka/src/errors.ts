@@ -1,23 +1,23 @@
 import { StrandlineError, type ErrorDetails } from '@strandline/core';
 
-/** Every code that this package raises beside those of `kafka-kit`. Stable: scripts and alerts may match on them. */
+/** The Kafka source's error codes, in addition to the connection errors. They are stable. */
 export type KafkaSourceErrorCode =
   | 'KAFKA_CONFIG'
-  /** The group is of another protocol, or the brokers refuse this member for good. */
+  /** The group uses another protocol, or the brokers permanently rejected this member. */
   | 'KAFKA_GROUP'
-  /** The topic was deleted and made anew, or the offset is another cluster's. */
+  /** The topic was recreated, or the offset belongs to another cluster. */
   | 'KAFKA_OFFSET_FOREIGN'
-  /** Records after the saved offset are gone: retention, or somebody has deleted them. */
+  /** Records after the saved offset were deleted. */
   | 'KAFKA_HISTORY_GONE'
-  /** The log ends before the saved offset: records that were acknowledged once are lost. */
+  /** The partition ends before the saved offset: acknowledged records were lost. */
   | 'KAFKA_LOG_TRUNCATED'
-  /** A record that can't be an event. */
+  /** A record cannot be converted to an event. */
   | 'KAFKA_RECORD'
   | 'KAFKA_NULL_KEY'
-  /** A batch that is damaged, or of a format or compression that can't be read. */
+  /** A record batch is corrupt, or has an unsupported format or compression. */
   | 'KAFKA_BATCH'
   | 'KAFKA_POSITION'
-  /** A time, or a place, from where no log can be read. */
+  /** The start time or position is invalid. */
   | 'KAFKA_START';
 
 export class KafkaSourceError extends StrandlineError<KafkaSourceErrorCode> {

@@ -23,8 +23,8 @@ export function checkIdentity(saved: Pick<Offset, 'identity'>, identity: SourceI
 export function topicReplaced(topic: string): KafkaSourceError {
   return kafkaSourceError(
     'KAFKA_OFFSET_FOREIGN',
-    `The topic ${topic} was deleted and made anew: the saved offsets are those of the old one.`,
-    'Whatever it held and was not handled is lost. To read the new one from its beginning, reset the offset.',
+    `The topic ${topic} was deleted and recreated, and the saved offsets belong to the old topic.`,
+    'Its unhandled records are lost. To read the new topic from the beginning, run `strandline offsets reset`.',
   );
 }
 
@@ -32,7 +32,7 @@ export function topicReplaced(topic: string): KafkaSourceError {
 function anotherLog(topic: string, differs: readonly string[]): KafkaSourceError {
   return kafkaSourceError(
     'KAFKA_OFFSET_FOREIGN',
-    `The offset is not one of ${topic} on this cluster: ${differs.join(', ')} differ from where it was saved.`,
-    'Connect to where it was saved; for another log reset the offset, or give the pipeline another name.',
+    `The saved offset does not belong to the topic ${topic} on this cluster (different: ${differs.join(', ')}).`,
+    'Correct the brokers or the topic. To switch to this topic, run `strandline offsets reset` or rename the pipeline.',
   );
 }

@@ -94,7 +94,8 @@ export class KafkaSource implements PartitionedSource, Shared, PartitionCommits 
     const seed = async (offsets: ReadonlyMap<number, number>): Promise<boolean> => {
       const { member } = this;
       // One that was lost meanwhile is not this process's to seed.
-      if (member?.has(partition) !== true) throw new OwnershipLostError('The partition was lost.');
+      if (member?.has(partition) !== true)
+        throw new OwnershipLostError('This process no longer owns the partition.');
       const seeds = [...offsets].map(([one, offset]) => ({ partition: one, offset, metadata: null }));
       const results = await commits.commit(seeds, member.fence);
       const isSaved = seeds.every((one) => results.get(one.partition) === 'saved');
@@ -185,8 +186,8 @@ export class KafkaSource implements PartitionedSource, Shared, PartitionCommits 
 function rebalancing(): Error {
   return new StrandlineError(
     'OFFSETS_UNAVAILABLE',
-    'The consumer group is being rebalanced, and this member does not know its epoch yet.',
-    'The offset is saved again in a moment.',
+    'Cannot commit the offset while the consumer group is rebalancing.',
+    'The commit is retried automatically.',
     { transient: true },
   );
 }
@@ -194,7 +195,7 @@ function rebalancing(): Error {
 function taken(pipeline: string): Error {
   return kafkaSourceError(
     'KAFKA_CONFIG',
-    `The source of the pipeline ${pipeline} is in use by a pipeline already.`,
-    'Give each pipeline a source of its own: kafka({ … }).',
+    `The source of the pipeline ${pipeline} is already in use by a pipeline.`,
+    'Call kafka({ … }) once for each pipeline.',
   );
 }

@@ -5,10 +5,11 @@ import type { KafkaSource } from './kafka-source.js';
 import { GroupOffsets, type PartitionCommits } from './offsets/group-offsets.js';
 
 /**
- * A topic of Kafka as a source: `definePipeline({ source: kafka({ brokers, topic }), … })`. A consumer group spreads its
- * partitions over the processes of the pipeline, and within each partition every key has its strand.
+ * Creates a source that reads a Kafka topic: `definePipeline({ source: kafka({ brokers, topic }), … })`. A
+ * consumer group spreads the partitions over the pipeline's processes, and keys within a partition run in
+ * parallel.
  *
- * Throws `KAFKA_CONFIG` for wrong options. The client library is loaded when something is asked of it first.
+ * Throws `KAFKA_CONFIG` for invalid options. The client library is loaded on first use.
  */
 export function kafka(options: KafkaOptions): PartitionedSource {
   const config = parseKafkaOptions(options);

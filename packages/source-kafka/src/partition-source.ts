@@ -116,7 +116,7 @@ export class PartitionSource implements Source {
   /** Waits, as a standby, until the group gives this process the partition. */
   async #holding(request: OpenRequest): Promise<{ member: GroupMember; holding: Holding }> {
     const { member } = this.#shared;
-    if (member === null) throw new Error('A partition is opened by a process that has joined its group.');
+    if (member === null) throw new Error('Cannot open a partition before joining the consumer group.');
     for (let isStandby = false; ;) {
       request.signal.throwIfAborted();
       const holding = member.holding(this.#partition);
@@ -129,7 +129,7 @@ export class PartitionSource implements Source {
 
   #stream(offset: Offset, identity: SourceIdentity, holding: Holding, member: GroupMember): SourceStream {
     const { config, fetcher } = this.#shared;
-    if (fetcher === null) throw new Error('A partition is opened by a process that has joined its group.');
+    if (fetcher === null) throw new Error('Cannot open a partition before joining the consumer group.');
     const from = offsetOf(offset.watermark, this.#partition) + 1;
     const feed = new Feed(this.#partition, from, config.bufferBytes, this.#shared.readMark(this.#partition));
     fetcher.add(feed);
@@ -146,7 +146,7 @@ export class PartitionSource implements Source {
     if (first === 0 || first > (await topic.bounds(this.#partition)).start) return;
     log.warn(
       { position: positionOf(this.#partition, first) },
-      'the partition has nothing from before this time any more: records since then may be gone, too',
+      'the partition has no record older than the start time, so records after that time may have been deleted too',
     );
   }
 

@@ -20,8 +20,8 @@ export function offsetOf(position: Position, partition: number): number {
   ) {
     throw kafkaSourceError(
       'KAFKA_POSITION',
-      `${JSON.stringify(position.slice(0, 100))} is no position of the partition ${String(partition)}.`,
-      `A position is partition and offset of a record, such as ${prefix}1042.`,
+      `${JSON.stringify(position.slice(0, 100))} is not a position in partition ${String(partition)}.`,
+      `Write the partition and the record's offset, such as ${prefix}1042.`,
     );
   }
   return Number(text);

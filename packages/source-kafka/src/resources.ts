@@ -21,7 +21,7 @@ export async function findResources(
   if (identities.some((identity) => Object.keys(identity).length > 0 && !isSameLog(identity))) {
     throw kafkaSourceError(
       'KAFKA_OFFSET_FOREIGN',
-      `The saved offset is not one of ${topic} on this cluster. Nothing was removed.`,
+      `The saved offset does not belong to the topic ${topic} on this cluster. Nothing was removed.`,
       'Correct the brokers, the topic or the name of the pipeline.',
     );
   }

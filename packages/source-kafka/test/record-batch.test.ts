@@ -114,7 +114,7 @@ describe('a batch that can not be read', () => {
     batch[16] = 1;
     expect(refusal(() => read(batch))).toMatchObject({
       ...at,
-      message: expect.stringContaining('the format 1') as string,
+      message: expect.stringContaining('message format 1') as string,
     });
   });
 
@@ -144,8 +144,8 @@ describe('a batch that can not be read', () => {
 
   it('because nobody knows its compression, or it is not what it says', () => {
     for (const [attributes, message] of [
-      [4, /expanded/],
-      [6, /compression 6/],
+      [4, /decompressed/],
+      [6, /compression type 6/],
     ] as const) {
       const batch = withAttributes(whole(), attributes);
       expect(refusal(() => read(batch)[0]?.records())).toMatchObject({

@@ -169,7 +169,7 @@ describe('how long the binlog is kept', () => {
     expect(remedy(0)).toBe('set persist binlog_expire_logs_seconds = 604800;');
     expect(remedy(10 * DAY)).toBe('set persist binlog_expire_logs_seconds = 2592000;');
     expect(remedy(0, '11.4.2-MariaDB')).toBe(
-      'set global binlog_expire_logs_seconds = 604800; -- and the same under [mysqld] in the configuration of the server',
+      "set global binlog_expire_logs_seconds = 604800; -- also add it under [mysqld] in the server's configuration",
     );
   });
 
@@ -215,11 +215,11 @@ describe('managed services', () => {
   });
 
   it.each([
-    [null, 'set persist binlog_row_metadata = FULL;', 'log_bin and a server_id'],
+    [null, 'set persist binlog_row_metadata = FULL;', 'log_bin and a unique server_id'],
     ['rds', 'in the DB parameter group', 'automated backups'],
     ['aurora', 'DB cluster parameter group', 'binlog_format = ROW in the DB cluster parameter group'],
     ['cloudsql', '--database-flags=binlog_row_metadata=FULL', '--enable-bin-log'],
-    ['azure', 'az mysql flexible-server parameter set', 'always on there'],
+    ['azure', 'az mysql flexible-server parameter set', 'always on for the primary'],
   ] as const)('what comes as %s has it is changed in its own way', (service, setting, log) => {
     const changes = {
       variables: { binlog_row_metadata: 'MINIMAL', log_bin: 'OFF' },

@@ -72,13 +72,13 @@ describe('a compressed transaction', () => {
   });
 
   it.each<[string, Buffer, RegExp]>([
-    ['in an unknown way', body(plain, 7), /unknown way \(7\)/],
+    ['in an unknown way', body(plain, 7), /unknown compression type \(7\)/],
     ['that is damaged', body(Buffer.from('no zstd at all'), ZSTD), /decompressed/],
     ['that ends inside an event', body(plain.subarray(0, -1), NONE), /ends inside an event/],
     [
       'with an event shorter than its header',
       body(event(19, 0).fill(5, 9, 13).fill(0, 10, 13), NONE),
-      /impossible length/,
+      /invalid length/,
     ],
   ])('%s is refused', (_, bytes, message) => {
     const expand = (): unknown => [...expandPayload(bytes)];

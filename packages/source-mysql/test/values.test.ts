@@ -65,7 +65,7 @@ describe('a value from the log and from a query is one text', () => {
     ['datetime', new Date(0)],
     ['json', { a: 1 }],
   ])('what a %s never is, is refused', (type, value) => {
-    expect(() => codec(type).fromLog(value)).toThrow(/it came as/);
+    expect(() => codec(type).fromLog(value)).toThrow(/it was decoded as/);
   });
 
   it('a type that is not known is refused by its name', () => {

@@ -266,7 +266,7 @@ it('what could not be asked is a warning with its reason, and what hangs on it, 
   const warned = findings.filter(({ result }) => result === 'warn');
   expect(warned.map(({ check }) => check)).toContain('postgres-publication');
   for (const { found, remedy } of warned)
-    expect([found, remedy]).toEqual([`not known: ${unasked.unasked}`, unasked.remedy]);
+    expect([found, remedy]).toEqual([`could not be checked: ${unasked.unasked}`, unasked.remedy]);
   expect(findings.filter(({ result }) => result === 'pass').length).toBeGreaterThan(15);
 });
 

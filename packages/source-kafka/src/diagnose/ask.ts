@@ -23,7 +23,7 @@ export async function asked<T>(question: () => Promise<T>): Promise<Asked<T>> {
   }
 }
 
-const LATER = "See the broker's log, then ask again.";
+const LATER = "Check the broker's log, and run strandline doctor again.";
 
 /** Settings of a topic, a broker or a group; those that this version does not have are missing. */
 export async function askSettings(
@@ -40,7 +40,7 @@ export async function askSettings(
   if (error !== null) {
     throw new KafkaError(
       error.name.endsWith('AUTHORIZATION_FAILED') ? 'KAFKA_PRIVILEGE' : 'KAFKA_PROTOCOL',
-      `The settings of the ${kind} ${name} are not told: ${error.text} (${error.name}).`,
+      `Cannot read the settings of the ${kind} ${name}: ${error.text} (${error.name}).`,
       `kafka-acls --add --allow-principal User:… --operation DescribeConfigs --${kind === 'broker' ? 'cluster' : `${kind} ${name}`}`,
     );
   }

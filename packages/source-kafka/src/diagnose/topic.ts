@@ -7,7 +7,7 @@ export const TOPIC_SETTINGS = [
   ...['min.insync.replicas', 'unclean.leader.election.enable', 'cleanup.policy', 'retention.ms'],
 ] as const;
 
-const LOST = 'What a broker has acknowledged is gone with its disk unless others have it too.';
+const LOST = 'Without in-sync replicas, one failed disk loses acknowledged records.';
 
 /** With two copies, and one that may be missing, a single broker can lose what was acknowledged, or stops the writers. */
 const COPIES = 3;
@@ -18,12 +18,12 @@ const CLOSE = 0.5;
 export const TOPIC_CHECKS: readonly Check<KafkaFacts>[] = [
   {
     check: 'kafka-topic',
-    why: 'A pipeline does not make its topic: how many partitions there are is for good.',
+    why: 'Strandline does not create the topic, because the partition count cannot change without moving keys.',
     judge: ({ topic, config }: KafkaFacts): Verdict => {
       const found = answerOf(topic);
       return found === 'missing'
         ? fail(
-            `there is no topic ${config.topic}`,
+            `the topic ${config.topic} does not exist`,
             `kafka-topics --bootstrap-server … --create --topic ${config.topic} --partitions 12 --replication-factor 3 --config min.insync.replicas=2`,
           )
         : pass(`${config.topic} with ${String(found.partitions.length)} partitions`);
@@ -31,12 +31,15 @@ export const TOPIC_CHECKS: readonly Check<KafkaFacts>[] = [
   },
   {
     check: 'kafka-leaders',
-    why: 'A partition without a leader can be neither written nor read.',
+    why: 'A partition without a leader cannot be read or written.',
     judge: ofTopic((topic) => {
       const without = numbersOf(topic, ({ leader }) => leader === null);
       return without.length === 0
         ? pass('each partition has a leader')
-        : fail(`the partitions ${without.join(', ')} have no leader`, 'Start the brokers that have them.');
+        : fail(
+            `the partitions ${without.join(', ')} have no leader`,
+            'Start the brokers that host these partitions.',
+          );
     }),
   },
   {
@@ -45,10 +48,11 @@ export const TOPIC_CHECKS: readonly Check<KafkaFacts>[] = [
     judge: ofTopic((topic) => {
       const behind = numbersOf(topic, ({ inSync, replicas }) => inSync.length < replicas.length);
       return behind.length === 0
-        ? pass('all copies are in sync')
+        ? pass('all replicas are in sync')
         : warn(
-            `copies of the partitions ${behind.join(', ')} are not in sync`,
-            'kafka-topics --bootstrap-server … --describe --under-replicated-partitions; then see what these brokers lack.',
+            `the partitions ${behind.join(', ')} have replicas that are out of sync`,
+            'List them with kafka-topics --bootstrap-server … --describe --under-replicated-partitions, ' +
+              'and check the lagging brokers.',
           );
     }),
   },
@@ -58,16 +62,18 @@ export const TOPIC_CHECKS: readonly Check<KafkaFacts>[] = [
     judge: ofTopic((topic) => {
       const copies = copiesOf(topic);
       return copies >= COPIES
-        ? pass(`${String(copies)} copies`)
+        ? pass(`replication factor ${String(copies)}`)
         : warn(
-            `${String(copies)} ${copies === 1 ? 'copy' : 'copies'} of each record`,
+            `replication factor ${String(copies)}`,
             'kafka-reassign-partitions --bootstrap-server … with three replicas for each partition.',
           );
     }),
   },
   {
     check: 'kafka-min-in-sync',
-    why: 'Writers with acks=all are acknowledged once so many copies have it: with one, its broker alone can lose it; with all, one broker that is away stops them.',
+    why:
+      'With acks=all, this many replicas must store a write. ' +
+      'With 1, one broker can lose it; with all of them, one broker outage blocks writes.',
     judge: ofSettings((settings, topic, name) => {
       const least = Number(settings.get('min.insync.replicas') ?? 1);
       const found = `min.insync.replicas ${String(least)} of ${String(copiesOf(topic))}`;
@@ -78,7 +84,9 @@ export const TOPIC_CHECKS: readonly Check<KafkaFacts>[] = [
   },
   {
     check: 'kafka-unclean-election',
-    why: 'A leader that lacks records which were acknowledged gives their offsets to others: the pipeline stops with KAFKA_LOG_TRUNCATED, or passes them over unseen.',
+    why:
+      'An out-of-sync leader reuses the offsets of lost records: ' +
+      'the pipeline stops with KAFKA_LOG_TRUNCATED, or misses records without noticing.',
     judge: ofSettings((settings, _, name) =>
       settings.get('unclean.leader.election.enable') === 'true'
         ? warn(
@@ -90,7 +98,7 @@ export const TOPIC_CHECKS: readonly Check<KafkaFacts>[] = [
   },
   {
     check: 'kafka-cleanup',
-    why: 'Compaction removes all but the last record of a key, also before it was handled.',
+    why: 'Compaction keeps only the last record of each key, even if earlier ones have not been handled.',
     judge: ofSettings((settings, _, name) => {
       const policy = settings.get('cleanup.policy') ?? 'delete';
       return policy.includes('compact')
@@ -100,26 +108,26 @@ export const TOPIC_CHECKS: readonly Check<KafkaFacts>[] = [
   },
   {
     check: 'kafka-retention',
-    why: 'Records are deleted when they are old, whoever still needs them: the pipeline stops with KAFKA_HISTORY_GONE.',
+    why: 'Kafka deletes old records whether or not they were handled. The pipeline then stops with KAFKA_HISTORY_GONE.',
     judge: retentionVerdict,
   },
   {
     check: 'kafka-history',
-    why: 'Records that were deleted before they were handled are gone: the pipeline does not start, or stops.',
+    why: 'The pipeline cannot run if records were deleted before they were handled.',
     judge: ({ places, config }: KafkaFacts): Verdict | null => {
       const all = answerOf(places);
       if (all.length === 0) return null;
       const gone = all.filter(({ next, start }) => next < start);
       return gone.length === 0
-        ? pass('the topic has all that was not handled yet')
+        ? pass('the topic still has every unhandled record')
         : fail(
             gone
               .map(
                 ({ partition, next, start }) =>
-                  `partition ${String(partition)} begins at ${String(start)}, and ${String(next)} is next`,
+                  `partition ${String(partition)} begins at offset ${String(start)}, but the pipeline needs ${String(next)}`,
               )
               .join('; '),
-            `Make up for what is lost, then set the offset: strandline offsets set … --to earliest; and raise retention.ms of ${config.topic}.`,
+            `Raise retention.ms of ${config.topic} and republish the lost records. Then run: strandline offsets set earliest`,
           );
     },
   },
@@ -128,11 +136,11 @@ export const TOPIC_CHECKS: readonly Check<KafkaFacts>[] = [
 function retentionVerdict({ topicSettings, topic, lag, config }: KafkaFacts): Verdict | null {
   if (answerOf(topic) === 'missing') return null;
   const retention = Number(answerOf(topicSettings).get('retention.ms') ?? -1) / 1_000;
-  if (retention < 0) return pass('retention.ms -1: records are kept for ever');
+  if (retention < 0) return pass('retention.ms -1: records never expire');
   const found = `retention.ms ${durationText(retention)}`;
   if (lag === null || lag < retention * CLOSE) return pass(found);
   return warn(
-    `${found}, and something has been waiting for ${durationText(lag)}`,
+    `${found}, and the pipeline is ${durationText(lag)} behind`,
     alterTopic(config.topic, 'retention.ms', String(Math.ceil(lag * 4) * 1_000)),
   );
 }

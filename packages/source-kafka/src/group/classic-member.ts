@@ -275,7 +275,7 @@ export class ClassicMember extends GroupMember {
       case 'ILLEGAL_GENERATION': {
         const wasMember = this.#id !== '';
         if (error.name === 'UNKNOWN_MEMBER_ID') this.#id = '';
-        this.lose('The broker has given this member of the consumer group up');
+        this.lose('The broker removed this process from the consumer group');
         return wasMember ? 'again' : 'later';
       }
       default:

@@ -116,11 +116,14 @@ export class ConsumerMember extends GroupMember {
       // Another process has come back under this instance id: this one stands by for it.
       case 'FENCED_INSTANCE_ID': {
         const wasMember = this.#epoch !== JOINING;
-        this.lose('The broker has given this member of the consumer group up');
+        this.lose('The broker removed this process from the consumer group');
         return wasMember ? 0 : null;
       }
       case 'UNRELEASED_INSTANCE_ID':
-        request.log.debug({ instanceId: config.instanceId }, 'another process has this instance id still');
+        request.log.debug(
+          { instanceId: config.instanceId },
+          'another process still holds this instance id; waiting',
+        );
         return Math.min(this.#interval, LONGEST_DELAY);
       default:
         if (error.retriable) return null;

@@ -151,13 +151,13 @@ export abstract class GroupMember {
     cluster.forgetCoordinator(group);
     const { code, message } = error;
     const level = code === 'KAFKA_AUTHENTICATION' ? 'warn' : 'debug';
-    request.log[level]({ err: { code, message } }, 'the coordinator of the consumer group is tried again');
+    request.log[level]({ err: { code, message } }, 'the request to the group coordinator failed; retrying');
   }
 
   /** For `Contact`: nobody was heard for nearly as long as the broker waits. */
   protected readonly onSilence = (): void => {
     if (this.holdings.partitions.length > 0)
-      this.lose('Nothing was heard of the consumer group for nearly as long as its session lasts');
+      this.lose('The group coordinator has not answered for almost the whole session timeout');
   };
 
   async #leave(): Promise<void> {
@@ -176,7 +176,7 @@ export abstract class GroupMember {
 
   #fail(error: unknown): void {
     if (this.#isEnded) return;
-    this.lose('This process is no member of the consumer group any more');
+    this.lose('This process is no longer a member of the consumer group');
     this.#end();
     this.options.request.failed(error);
   }

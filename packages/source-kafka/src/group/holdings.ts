@@ -61,7 +61,7 @@ export class Holdings {
     if (this.#held.has(partition)) return false;
     const abort = new AbortController();
     this.#held.set(partition, { partition, abort, lost: abort.signal, giving: null });
-    this.#request.log.info({ partition }, 'the consumer group gives this process a partition');
+    this.#request.log.info({ partition }, 'the consumer group assigned a partition to this process');
     this.#request.assigned(partition);
     this.#tellChange();
     return true;
@@ -89,7 +89,10 @@ export class Holdings {
 
   async #drain(held: Held): Promise<boolean> {
     const { partition } = held;
-    this.#request.log.info({ partition }, 'a partition is wanted back: what is in flight of it ends first');
+    this.#request.log.info(
+      { partition },
+      'the consumer group is revoking a partition; waiting for its running handlers',
+    );
     await this.#request.revoked(partition);
     // It may have been lost, and come back, meanwhile.
     if (this.#held.get(partition) !== held) return false;

@@ -11,7 +11,7 @@ import { heartbeat, LEAVING } from './heartbeat.js';
 export async function openMember(options: GroupMemberOptions): Promise<GroupMember> {
   const { config, group, request } = options;
   const groupProtocol = config.groupProtocol === 'auto' ? await newestSpoken(options) : config.groupProtocol;
-  request.log.info({ group, groupProtocol }, 'the consumer group has this protocol');
+  request.log.info({ group, groupProtocol }, 'selected the consumer group protocol');
   return groupProtocol === 'consumer' ? new ConsumerMember(options) : new ClassicMember(options);
 }
 

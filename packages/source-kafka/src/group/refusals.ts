@@ -18,33 +18,33 @@ export function refusedForGood(
     case 'UNSUPPORTED_VERSION':
       return kafkaError(
         'KAFKA_VERSION',
-        'The brokers do not know the new protocol of consumer groups (KIP-848).',
-        "Kafka 4.0 or newer is needed, with the feature group.version at 1; or set groupProtocol: 'classic'.",
+        'The brokers do not support the consumer group protocol (KIP-848).',
+        "Upgrade to Kafka 4.0 or newer with the feature group.version=1, or set groupProtocol: 'classic'.",
       );
     case 'GROUP_ID_NOT_FOUND':
     case 'INCONSISTENT_GROUP_PROTOCOL':
       return kafkaSourceError(
         'KAFKA_GROUP',
         `The consumer group ${group} has members that use another group protocol: ${message ?? error.text}.`,
-        'Use the same groupProtocol in all processes of a pipeline, and give other applications groups of their own.',
+        'Use the same groupProtocol in all processes of a pipeline, and give other applications their own groups.',
       );
     case 'FENCED_INSTANCE_ID':
       return kafkaSourceError(
         'KAFKA_GROUP',
         `Another process has joined the consumer group ${group} under the instance id ${instanceId ?? ''}.`,
-        'Give each process an instanceId of its own.',
+        'Give each process a unique instanceId.',
       );
     case 'INVALID_SESSION_TIMEOUT':
       return kafkaSourceError(
         'KAFKA_GROUP',
-        `The broker allows the consumer group ${group} no sessionTimeout of ${String(sessionTimeout)} ms.`,
-        'Stay within group.min.session.timeout.ms and group.max.session.timeout.ms of the broker.',
+        `The broker rejected a sessionTimeout of ${String(sessionTimeout)} ms for the consumer group ${group}.`,
+        "Set sessionTimeout between the broker's group.min.session.timeout.ms and group.max.session.timeout.ms.",
       );
     default:
       return kafkaSourceError(
         'KAFKA_GROUP',
-        `The consumer group ${group} does not take this process in: ${message ?? error.text} (${error.name}).`,
-        'See what the group is used for, or give this pipeline a group of its own.',
+        `Cannot join the consumer group ${group}: ${message ?? error.text} (${error.name}).`,
+        'Check what else uses the group, or give this pipeline its own (the group option).',
       );
   }
 }

@@ -191,8 +191,8 @@ export class Fetcher {
     feed.fail(
       kafkaError(
         'KAFKA_PROTOCOL',
-        `The broker does not hand out the partition ${String(feed.partition)}: ${text} (${name}).`,
-        "See the broker's log, and correct what it says there.",
+        `Cannot fetch partition ${String(feed.partition)}: ${text} (${name}).`,
+        "Check the broker's log for the cause, and restart the pipeline.",
         { position: positionOf(feed.partition, feed.next) },
       ),
     );
@@ -219,7 +219,7 @@ export class Fetcher {
     if (isTransient)
       this.#options.log.debug(
         { err: { code: error.code, message: error.message } },
-        'reading is tried again',
+        'the fetch failed; retrying',
       );
   }
 

@@ -25,8 +25,9 @@ export async function whyUnreadable(
 function historyGone(topic: string, partition: number, next: number, { start }: Bounds): KafkaSourceError {
   return kafkaSourceError(
     'KAFKA_HISTORY_GONE',
-    `The records ${String(next)} to ${String(start - 1)} of the partition ${String(partition)} of ${topic} are gone: the log begins at ${String(start)}.`,
-    'They were deleted before they were handled, by retention or by hand. Raise retention.ms and retention.bytes; to go on without them, set the offset to earliest.',
+    `The records ${String(next)} to ${String(start - 1)} of partition ${String(partition)} of ${topic} ` +
+      `were deleted before they were handled: the partition now begins at ${String(start)}.`,
+    'Raise retention.ms and retention.bytes. To continue without these records, run `strandline offsets set earliest`.',
     { position: positionOf(partition, next - 1) },
   );
 }
@@ -35,8 +36,10 @@ function historyGone(topic: string, partition: number, next: number, { start }: 
 function logTruncated(topic: string, partition: number, next: number, { end }: Bounds): KafkaSourceError {
   return kafkaSourceError(
     'KAFKA_LOG_TRUNCATED',
-    `The partition ${String(partition)} of ${topic} ends at ${String(end)}, before the offset ${String(next)} that was saved.`,
-    'Records that were acknowledged are lost, by an unclean election of a leader for instance. What comes now may be other records under the same offsets: see what is lost, then set the offset.',
+    `Partition ${String(partition)} of ${topic} ends at ${String(end)}, before the saved offset ${String(next)}.`,
+    'Acknowledged records were lost, for example in an unclean leader election, ' +
+      'and new records may reuse their offsets. Republish the lost records, then ' +
+      'choose where to resume with `strandline offsets set <position>`.',
     { position: positionOf(partition, next - 1) },
   );
 }
@@ -51,8 +54,10 @@ export function logDiverged(topic: string, partition: number, kept: number, read
   const position = positionOf(partition, Math.min(kept, read - 1) - 1);
   return kafkaSourceError(
     'KAFKA_LOG_TRUNCATED',
-    `The partition ${String(partition)} of ${topic} was read up to ${positionOf(partition, read - 1)}, and its leader has lost what came after ${position}.`,
-    `A replica that was behind was elected, and gives these offsets to other records. Publish again what is lost, then set the offset: to ${position}, or to the saved watermark where that is less.`,
+    `Partition ${String(partition)} of ${topic} was read up to ${positionOf(partition, read - 1)}, ` +
+      `but its leader has lost the records after ${position}.`,
+    'An out-of-sync replica became the leader and reuses these offsets. Republish the lost records, then ' +
+      `run \`strandline offsets set\` with ${position}, or with the saved watermark if that is lower.`,
     { position },
   );
 }

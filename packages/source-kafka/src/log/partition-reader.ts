@@ -85,8 +85,8 @@ export async function offsetFrom(
     if (Number.isNaN(time) || time < 0) {
       throw kafkaSourceError(
         'KAFKA_START',
-        `${JSON.stringify(from.time)} is no time from which records can be looked for.`,
-        'Give a time as ISO 8601, such as 2026-01-31T12:00:00Z.',
+        `${JSON.stringify(from.time)} is not a valid start time.`,
+        'Use ISO 8601, such as 2026-01-31T12:00:00Z.',
       );
     }
     return (await log.at(partition, time)) ?? (await log.bounds(partition)).end;

@@ -60,11 +60,11 @@ export class TopicLog {
     if (error?.name === 'TOPIC_AUTHORIZATION_FAILED') throw notAllowed(`read the topic ${topic}`);
     if (error !== null && error.name !== 'UNKNOWN_TOPIC_OR_PARTITION') throw soon(topic, error.text);
     if (view.brokers.size === 0 || (this.#wasFound && this.#missingFor() < MISSING_GRACE))
-      throw soon(topic, 'the broker does not know it at the moment');
+      throw soon(topic, "it is currently missing from the broker's metadata");
     throw kafkaError(
       'KAFKA_TOPIC_MISSING',
-      `There is no topic ${topic}.`,
-      'Create it with as many partitions as may ever be needed, or correct the name.',
+      `The topic ${topic} does not exist.`,
+      'Correct the topic name, or create the topic with as many partitions as it will ever need.',
     );
   }
 
@@ -107,7 +107,7 @@ export class TopicLog {
   async #offsetAt(partition: number, timestamp: bigint, isolation = this.isolation): Promise<number | null> {
     const { topic } = this.#config;
     const leader = (await this.look()).partitions[partition]?.leader ?? null;
-    if (leader === null) throw soon(topic, `the partition ${String(partition)} has no leader now`);
+    if (leader === null) throw soon(topic, `partition ${String(partition)} has no leader`);
     const asked = { partitionIndex: partition, currentLeaderEpoch: NO_EPOCH, timestamp };
     const answer = await this.#cluster.ask(leader, LIST_OFFSETS, [
       CONSUMER,
@@ -117,7 +117,7 @@ export class TopicLog {
     const found = answer.topics[0]?.partitions[0];
     const error = brokerError(found?.errorCode ?? 0);
     if (error?.name === 'TOPIC_AUTHORIZATION_FAILED') throw notAllowed(`read the topic ${topic}`);
-    if (found === undefined || error !== null) throw soon(topic, error?.text ?? 'the answer is empty');
+    if (found === undefined || error !== null) throw soon(topic, error?.text ?? 'the response is empty');
     return found.offset < 0n ? null : Number(found.offset);
   }
 }
@@ -125,8 +125,8 @@ export class TopicLog {
 function soon(topic: string, why: string): Error {
   return kafkaError(
     'KAFKA_UNREACHABLE',
-    `The topic ${topic} can not be asked: ${why}.`,
-    'It is tried again. See whether all brokers of the cluster run.',
+    `The topic ${topic} is unavailable: ${why}.`,
+    'Check that all brokers are up. A running pipeline retries.',
     { transient: true },
   );
 }

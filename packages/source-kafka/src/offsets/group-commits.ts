@@ -151,7 +151,7 @@ export class GroupCommits {
     if (error.name === 'TOPIC_AUTHORIZATION_FAILED') throw notAllowed(`read the topic ${this.#topic}`);
     this.#cluster.forgetCoordinator(this.#group);
     throw unavailable(
-      `The coordinator of the consumer group ${this.#group} says: ${error.text} (${error.name}).`,
+      `The coordinator of the consumer group ${this.#group} answered: ${error.text} (${error.name}).`,
     );
   }
 }
@@ -160,7 +160,7 @@ function unavailable(problem: string, cause?: unknown): StrandlineError {
   return new StrandlineError(
     'OFFSETS_UNAVAILABLE',
     problem,
-    'Offsets are saved again when it answers; nothing is lost meanwhile.',
+    'Check that the brokers are up. A running pipeline retries, and no event is lost.',
     { transient: true, cause },
   );
 }

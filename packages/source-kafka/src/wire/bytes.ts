@@ -59,7 +59,7 @@ export class Bytes {
       if (byte < 0x80) return value;
       scale *= 128;
     }
-    throw new RangeError('a number of more than ten bytes');
+    throw new RangeError('a varint is longer than ten bytes');
   }
 
   /** Zigzag, of up to 53 bits. */
@@ -70,7 +70,7 @@ export class Bytes {
 
   /** A part of the buffer, not a copy. */
   slice(length: number): Buffer {
-    if (length < 0 || length > this.left) throw new RangeError('more bytes are announced than there are');
+    if (length < 0 || length > this.left) throw new RangeError('a length field exceeds the remaining data');
     const part = this.buffer.subarray(this.at, this.at + length);
     this.at += length;
     return part;

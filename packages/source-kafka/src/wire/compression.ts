@@ -23,8 +23,8 @@ export function decompress(compression: number, data: Buffer, position: Position
   if (algorithm === undefined || !algorithm.available) {
     throw kafkaSourceError(
       'KAFKA_BATCH',
-      `A batch has the compression ${String(compression)}, which this client does not know.`,
-      'Have the producers use gzip, snappy, lz4 or zstd. Nothing after the batch was handed out.',
+      `A record batch uses the unsupported compression type ${String(compression)}.`,
+      'Reading stopped before this batch. Configure the producers to use gzip, snappy, lz4 or zstd.',
       { position },
     );
   }

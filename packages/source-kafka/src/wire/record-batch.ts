@@ -50,7 +50,7 @@ export function* readBatches(buffer: Buffer, partition: number): Generator<Recor
     const size = HEAD + buffer.readInt32BE(at + 8);
     if (buffer.length - at < size) return;
     if (size < SMALLEST)
-      throw damaged(buffer.subarray(at), partition, `is announced with ${String(size)} bytes`);
+      throw damaged(buffer.subarray(at), partition, `has an invalid length of ${String(size)} bytes`);
     yield readBatch(buffer.subarray(at, at + size), partition);
     at += size;
   }
@@ -63,10 +63,14 @@ function readBatch(buffer: Buffer, partition: number): RecordBatch {
   const leaderEpoch = bytes.int32();
   const magic = bytes.int8();
   if (magic !== 2)
-    throw damaged(buffer, partition, `has the format ${String(magic)}, which Kafka 0.11 has replaced`);
+    throw damaged(
+      buffer,
+      partition,
+      `uses message format ${String(magic)}, and only format 2 (Kafka 0.11 and newer) is supported`,
+    );
   const checksum = bytes.uint32();
   if (crc32c(buffer.subarray(CHECKED_FROM)) >>> 0 !== checksum)
-    throw damaged(buffer, partition, 'does not have the checksum that it says');
+    throw damaged(buffer, partition, 'does not match its checksum');
   const attributes = bytes.int16();
   const lastOffset = firstOffset + bytes.int32();
   const firstTimestamp = bytes.int64();
@@ -93,7 +97,7 @@ function readBatch(buffer: Buffer, partition: number): RecordBatch {
       } catch (cause) {
         if (cause instanceof StrandlineError) throw cause;
         // Each decompressor has errors of its own.
-        const how = cause instanceof RangeError ? 'ends within a record' : 'can not be expanded';
+        const how = cause instanceof RangeError ? 'ends in the middle of a record' : 'cannot be decompressed';
         throw damaged(buffer, partition, how, cause);
       }
     },
@@ -127,8 +131,9 @@ function damaged(batch: Buffer, partition: number, how: string, cause?: unknown)
   const offset = new Bytes(batch).int64();
   return kafkaSourceError(
     'KAFKA_BATCH',
-    `The batch at offset ${String(offset)} of the partition ${String(partition)} ${how}.`,
-    'Nothing after it was handed out. See whether another replica has it whole, or set the offset behind it to give it up.',
+    `The record batch at offset ${String(offset)} of partition ${String(partition)} ${how}.`,
+    'Reading stopped before this batch. Make a replica with an intact copy the ' +
+      'leader, or skip the batch with `strandline offsets set <position>`.',
     { position: positionOf(partition, offset), cause },
   );
 }

@@ -28,8 +28,8 @@ export async function inspectServer(
   if (variables.get('log_bin') !== 'ON') {
     throw mysqlError(
       'MYSQL_BINLOG_OFF',
-      `The server at ${connector.target} writes no binlog.`,
-      'Start it with log_bin and a server_id of its own.',
+      `The server at ${connector.target} has binary logging disabled.`,
+      'Restart the server with log_bin and a unique server_id.',
     );
   }
   const need = (
@@ -42,7 +42,8 @@ export async function inspectServer(
     throw mysqlError(
       code,
       `The server at ${connector.target} has ${name} = ${value}.`,
-      `Run: set global ${name} = '${wanted}'; and make it permanent in the server's configuration. Sessions that are open keep the old value.`,
+      `Run: set global ${name} = '${wanted}'; and add the setting to ` +
+        "the server's configuration. Open sessions keep the old value.",
     );
   };
   // MariaDB's default is MIXED: rows of the outbox could be logged as statements.
@@ -85,7 +86,7 @@ function checkVersion(flavour: Flavour, version: string, target: string): void {
   throw mysqlError(
     'MYSQL_VERSION',
     `The server at ${target} is ${flavour === 'mariadb' ? 'MariaDB' : 'MySQL'} ${version}.`,
-    'Strandline needs MySQL 8.0 or MariaDB 10.6, or newer.',
+    'Upgrade the server to MySQL 8.0, MariaDB 10.6 or newer.',
   );
 }
 
@@ -123,7 +124,11 @@ export async function readLogEnd(sql: Session, facts: ServerFacts): Promise<LogE
 async function readStatus(sql: Session, facts: ServerFacts): Promise<LogEnd> {
   const [row] = await queryRows(sql, statusStatement(facts));
   if (row === undefined) {
-    throw mysqlError('MYSQL_BINLOG_OFF', 'The server shows no binlog position.', 'Start it with log_bin.');
+    throw mysqlError(
+      'MYSQL_BINLOG_OFF',
+      'The server reports no binlog position.',
+      'Restart the server with log_bin.',
+    );
   }
   const at = { file: row['File'] ?? '', offset: Number(row['Position']) };
   return { at, executed: facts.gtids ? (row['Executed_Gtid_Set'] ?? '').replaceAll(/\s/g, '') : '' };

@@ -21,7 +21,8 @@ export async function refusePrepared(sql: Session, { undecidedXa }: MysqlConfig)
   if (prepared.length === 0) return;
   throw mysqlError(
     'MYSQL_XA_PREPARED',
-    `The server has ${String(prepared.length)} XA transactions that are prepared and not decided: should they commit, their rows would lie before the start.`,
+    `The server has prepared XA transactions (${String(prepared.length)}). ` +
+      'If they commit, their rows precede the start position and are never delivered.',
     "Commit or roll them back (xa recover lists them), or use start: 'earliest'.",
   );
 }
@@ -39,8 +40,10 @@ export async function hasPrepared(sql: Session): Promise<boolean | null> {
 function mayNotRecover(cause: unknown): Error {
   return mysqlError(
     'MYSQL_PRIVILEGE',
-    `The user may not see whether XA transactions are prepared and not decided (${cause instanceof Error ? cause.message : String(cause)}): should one commit after this first start, its rows would lie before it.`,
-    "Run: grant xa_recover_admin on *.* to <user>; it may be revoked once the pipeline has started. Or use start: 'earliest', or, where nobody uses XA, mysql({ undecidedXa: 'ignore' }).",
+    `The user may not list prepared XA transactions (${cause instanceof Error ? cause.message : String(cause)}). ` +
+      'If one commits after this first start, its rows are never delivered.',
+    'Run: grant xa_recover_admin on *.* to <user>; You can revoke it once the pipeline has started. ' +
+      "Alternatively use start: 'earliest', or mysql({ undecidedXa: 'ignore' }) if no application uses XA.",
     { cause },
   );
 }

@@ -1,6 +1,6 @@
 import { StrandlineError, type ErrorDetails } from '@strandline/core';
 
-/** Every code that this package raises. Stable: scripts and alerts may match on them. */
+/** The error codes of this package. They are stable, so scripts and alerts may match on them. */
 export type MysqlErrorCode =
   | 'MYSQL_CONFIG'
   | 'MYSQL_UNREACHABLE'
@@ -8,48 +8,48 @@ export type MysqlErrorCode =
   | 'MYSQL_DATABASE_MISSING'
   | 'MYSQL_VERSION'
   | 'MYSQL_PRIVILEGE'
-  /** The binlog is off, or written in a way that rows can't be read from. */
+  /** The binlog is disabled, or its format has no rows. */
   | 'MYSQL_BINLOG_OFF'
   | 'MYSQL_BINLOG_FORMAT'
   | 'MYSQL_ROW_IMAGE'
   | 'MYSQL_ROW_METADATA'
-  /** The settings of the server keep the rows of the table out of its log. */
+  /** Server filters keep the table's rows out of the binlog. */
   | 'MYSQL_NOT_LOGGED'
   | 'MYSQL_TABLE_MISSING'
   | 'MYSQL_TABLE_ENGINE'
   | 'MYSQL_COLUMN_MISSING'
-  /** The table map in the log does not fit the columns that the table has. */
+  /** The table map in the binlog does not match the table's columns. */
   | 'MYSQL_TABLE_CHANGED'
-  /** A change of the outbox was logged as a statement: it has no rows to read. */
+  /** An outbox write was logged as a statement, without rows. */
   | 'MYSQL_STATEMENT'
-  /** The server says that its log lacks events. */
+  /** The binlog has an incident event: the server failed to log some changes. */
   | 'MYSQL_INCIDENT'
-  /** The log from the saved offset on has been purged. */
+  /** The binlog after the saved offset was purged. */
   | 'MYSQL_PURGED'
-  /** The log does not reach back to where a reader beside the owner was to begin. */
+  /** The binlog does not reach back to the start of a replay or tail. */
   | 'MYSQL_HISTORY_GONE'
-  /** The saved offset lies ahead of what the server has. */
+  /** The saved offset is ahead of the server's binlog. */
   | 'MYSQL_POSITION_AHEAD'
   /** Unread transactions were logged in another gtid_mode, and the server does not send them in this one. */
   | 'MYSQL_GTID_MODE'
   | 'MYSQL_POSITION'
   /** The saved offset belongs to another server, or another table. */
   | 'MYSQL_OFFSET_FOREIGN'
-  /** The offset store has nothing for a pipeline that ran before, or may have. */
+  /** The offset store has no offset for a pipeline that may have run before. */
   | 'MYSQL_OFFSET_MISSING'
   /** Another reader uses the same server id. */
   | 'MYSQL_SERVER_ID'
   /** Another process owns the pipeline. */
   | 'MYSQL_LOCK_HELD'
-  /** XA transactions were prepared before the start: their rows can't be read any more. */
+  /** Prepared XA transactions precede the first start, so their rows would not be delivered. */
   | 'MYSQL_XA_PREPARED'
   | 'MYSQL_SNAPSHOT_ORDER'
   | 'MYSQL_SNAPSHOT_FILTER'
-  /** Too much was inserted since the start snapshot was taken to read it on. */
+  /** Too many rows were inserted since the start snapshot began for it to resume. */
   | 'MYSQL_SNAPSHOT_STALE'
-  /** There is no telling which rows are old. */
+  /** Pruning cannot determine the age of rows. */
   | 'MYSQL_PRUNE_TIME'
-  /** Rows have nothing by which one can be told from all others. */
+  /** Pruning needs a primary key. */
   | 'MYSQL_PRUNE_KEY'
   /** The user may not delete rows. */
   | 'MYSQL_PRUNE_PRIVILEGE'

@@ -37,7 +37,7 @@ export function connectError(cause: unknown, target: string): MysqlSourceError {
       return mysqlError(
         'MYSQL_AUTHENTICATION',
         `The server at ${target} refused the login (${message}).`,
-        'Check user, password and the host that the user may come from.',
+        'Check the user name and password, and that the account may connect from this host.',
         { cause },
       );
     case 1049: // ER_BAD_DB_ERROR
@@ -51,15 +51,15 @@ export function connectError(cause: unknown, target: string): MysqlSourceError {
     case 1227: // ER_SPECIFIC_ACCESS_DENIED_ERROR
       return mysqlError(
         'MYSQL_PRIVILEGE',
-        `The user may not do what is needed at ${target} (${message}).`,
+        `The user lacks a required privilege at ${target} (${message}).`,
         'Run: grant replication slave, replication client on *.* to <user>; and grant select on the outbox table (MariaDB 10.5 and newer: also binlog monitor).',
         { cause },
       );
     default:
       return mysqlError(
         'MYSQL_UNREACHABLE',
-        `The server at ${target} can't be reached (${message}${code === undefined ? '' : `, ${code}`}).`,
-        'Check host and port, that the server is up and accepts connections, and the network between.',
+        `The server at ${target} is unreachable (${message}${code === undefined ? '' : `, ${code}`}).`,
+        'Check the host, the port and the network, and that the server is up and accepts connections.',
         { cause, transient: !isHopeless(code) },
       );
   }

@@ -113,7 +113,7 @@ export class Ownership {
     } else if (performance.now() - asked > this.#patience) {
       // If it was this process that stood still, the answer is there and is read before this runs.
       setImmediate(() => {
-        if (this.#askedAt === asked) this.#lose(new Error('Connection lost: no word from the server'));
+        if (this.#askedAt === asked) this.#lose(new Error('Connection lost: no response from the server'));
       });
     }
   }
@@ -123,7 +123,7 @@ export class Ownership {
     clearInterval(this.#timer);
     this.#session.destroy();
     this.#loss.abort(
-      new OwnershipLostError('The connection that holds the lock of this pipeline has ended.', { cause }),
+      new OwnershipLostError("The connection that held the pipeline's lock was closed.", { cause }),
     );
   }
 }

@@ -66,7 +66,7 @@ export class PatientQueries {
       }
     }
     this.#session.destroy();
-    throw new Error('Connection lost: the server is done, and its answer does not come');
+    throw new Error('Connection lost: the server finished the query, but its result did not arrive');
   }
 
   async #isAtWork(): Promise<boolean> {

@@ -53,7 +53,7 @@ export async function checkDomains(
   for (const { domain, origin, sequence } of parseDomains(oldest.executed)) {
     const own = wanted.find((gtid) => gtid.domain === domain);
     if (own === undefined || (own.origin === origin && own.sequence < sequence))
-      throw purged(`the oldest log is ${oldest.at.file}`, watermark);
+      throw purged(`the oldest binlog is ${oldest.at.file}`, watermark);
   }
 }
 

@@ -22,7 +22,7 @@ export function streamError(error: unknown, position: string): Error {
   if (DENIED.has(errnoOf(error))) {
     return mysqlError(
       'MYSQL_PRIVILEGE',
-      `The user may not do what is needed to read the binlog (${message}).`,
+      `The user lacks a privilege needed to read the binlog (${message}).`,
       'Run: grant replication slave, replication client on *.* to <user>; and grant select on the outbox table (MariaDB: also grant binlog monitor).',
       { cause: error, position },
     );
@@ -49,7 +49,7 @@ function refused(message: string, position: string, cause: unknown): Error {
   return mysqlError(
     'MYSQL_STREAM',
     `The server refused to stream its binlog (${message}).`,
-    "See the server's own log at this time for details.",
+    "Check the server's log at this time for the cause.",
     { cause, position },
   );
 }
@@ -58,7 +58,7 @@ function serverIdInUse(message: string, position: string, cause: unknown): Error
   return mysqlError(
     'MYSQL_SERVER_ID',
     `Another reader of the binlog uses the same server id (${message}).`,
-    'Give this pipeline one of its own: mysql({ serverId: … }).',
+    'Give this pipeline a unique id with mysql({ serverId: … }).',
     { cause, position },
   );
 }
@@ -75,7 +75,7 @@ export function wrongGtidMode(mode: 'ON' | 'OFF', position: string, cause?: unkn
 export function positionAhead(detail: string, position: string, cause?: unknown): Error {
   return mysqlError(
     'MYSQL_POSITION_AHEAD',
-    `The position lies ahead of what the server has (${detail}).`,
+    `The position is ahead of the server's binlog (${detail}).`,
     `If this is a replica, let it catch up. Otherwise the server was reset or restored, or a failover lost transactions that were already handled. ${RECOVER}`,
     { cause, position },
   );

@@ -9,36 +9,38 @@ import { changeSetting, switchBinlogOn } from './service.js';
 export const BINLOG_CHECKS: readonly Check<MysqlFacts>[] = [
   {
     check: 'mysql-binlog',
-    why: 'The binlog is what is read.',
+    why: 'The pipeline reads its events from the binlog.',
     judge: ({ server, service }: MysqlFacts): Verdict | null =>
       isOn(server.variables.get('log_bin'))
         ? pass('log_bin ON')
-        : fail('the server writes no binlog', switchBinlogOn(service)),
+        : fail('binary logging is disabled', switchBinlogOn(service)),
   },
   {
     check: 'mysql-binlog-format',
-    why: 'Only ROW has the rows. A session can choose another: what it writes to the outbox stops the pipeline (MYSQL_STATEMENT).',
+    why:
+      'Only ROW format logs the inserted rows. An outbox write from a session ' +
+      'that uses another format stops the pipeline with MYSQL_STATEMENT.',
     judge: (facts: MysqlFacts): Verdict | null => setting(facts, 'binlog_format', 'ROW', fail),
   },
   {
     check: 'mysql-row-image',
-    why: 'With less than FULL, columns that an insert does not name may be missing.',
+    why: 'Unless it is FULL, columns that an insert omits may be missing from the binlog.',
     judge: (facts: MysqlFacts): Verdict | null => setting(facts, 'binlog_row_image', 'FULL', fail),
   },
   {
     check: 'mysql-row-metadata',
-    why: 'With FULL the log names its columns itself; without, a change of the table in the middle of the log can stop the pipeline.',
+    why: 'FULL writes column names to the binlog. Without them, altering the table can stop the pipeline.',
     judge: (facts: MysqlFacts): Verdict | null =>
       setting(facts, 'binlog_row_metadata', 'FULL', facts.config.metadata === 'full' ? fail : warn),
   },
   {
     check: 'mysql-gtid',
-    why: 'Without GTIDs a position is a file and an offset: it holds on this server only, and after a failover the pipeline can not go on.',
+    why: 'Without GTIDs a position is valid on this server only, so the pipeline cannot resume after a failover.',
     judge: gtidVerdict,
   },
   {
     check: 'mysql-binlog-filters',
-    why: 'Changes of a database that binlog-do-db or binlog-ignore-db leaves out are not in the log.',
+    why: 'A database excluded by binlog-do-db or binlog-ignore-db is not written to the binlog.',
     judge: filtersVerdict,
   },
   {
@@ -65,12 +67,12 @@ function setting(
     ? pass(`${name} ${value}`)
     : otherwise(
         `${name} ${value}`,
-        `${remedy}${service === null ? ' Sessions that are open keep the old value.' : ''}`,
+        `${remedy}${service === null ? ' Open sessions keep the old value.' : ''}`,
       );
 }
 
 function gtidVerdict({ server: { flavour, variables }, service }: MysqlFacts): Verdict {
-  if (flavour === 'mariadb') return pass('MariaDB has its GTIDs always');
+  if (flavour === 'mariadb') return pass('MariaDB always has GTIDs');
   const mode = variables.get('gtid_mode') ?? 'OFF';
   if (mode === 'ON') return pass('gtid_mode ON');
   const steps = [
@@ -80,7 +82,7 @@ function gtidVerdict({ server: { flavour, variables }, service }: MysqlFacts): V
   return warn(
     `gtid_mode ${mode}`,
     service === null
-      ? `${steps.join(' ')} -- before the first start of the pipeline: positions of files do not become GTIDs`
+      ? `${steps.join(' ')} -- best before the pipeline's first start`
       : ['enforce_gtid_consistency', 'gtid_mode']
           .map((name) => changeSetting({ service, flavour }, name, 'ON'))
           .join(' '),
@@ -98,7 +100,7 @@ function filtersVerdict({ log, table }: MysqlFacts): Verdict | null {
     only.length > 0
       ? `binlog-do-db names ${only.join(', ')} only, and not ${schema}`
       : `binlog-ignore-db names ${schema}`,
-    'Take the database out of the filter in the configuration of the server, and restart it.',
+    "Change the filter in the server's configuration so that it logs this database, and restart the server.",
   );
 }
 
@@ -106,9 +108,9 @@ function replicaVerdict({ server: { variables }, replication }: MysqlFacts): Ver
   if (['log_replica_updates', 'log_slave_updates'].some((name) => isOn(variables.get(name))))
     return pass('log_replica_updates ON');
   return answerOf(replication).channels === 0
-    ? pass('log_replica_updates OFF, and it replicates from nobody')
+    ? pass('log_replica_updates OFF, and the server is not a replica')
     : fail(
-        'log_replica_updates OFF, and it is a replica',
+        'log_replica_updates OFF, and the server is a replica',
         'Connect to the primary, or start this server with log_replica_updates (log_slave_updates) = ON.',
       );
 }

@@ -11,18 +11,20 @@ const ADVISED = 7 * 86_400;
 export const RETENTION_CHECKS: readonly Check<MysqlFacts>[] = [
   {
     check: 'mysql-binlog-age',
-    why: 'The server deletes its binlog by age, whether it was read or not: a pipeline that is further behind stops with MYSQL_PURGED.',
+    why:
+      'The server deletes old binlog files whether or not they were read. ' +
+      'A pipeline that falls further behind stops with MYSQL_PURGED.',
     judge: ageVerdict,
   },
   {
     check: 'mysql-binlog-size',
-    why: 'A burst of writes can push out of the binlog what was not read.',
+    why: 'With a size limit, a burst of writes can purge binlog files that have not been read.',
     // MariaDB from 11.4 on can delete by size, too.
     judge: ({ server, service }: MysqlFacts): Verdict | null => {
       const size = server.variables.get('max_binlog_total_size');
       if (size === undefined) return null;
       return size === '0'
-        ? pass('no limit by size')
+        ? pass('no size limit')
         : warn(
             `max_binlog_total_size ${size} bytes`,
             changeSetting({ service, flavour: server.flavour }, 'max_binlog_total_size', '0'),
@@ -31,17 +33,19 @@ export const RETENTION_CHECKS: readonly Check<MysqlFacts>[] = [
   },
   {
     check: 'mysql-offset',
-    why: 'The pipeline goes on from its offset: the log must have all that follows.',
+    why: 'The pipeline resumes at its saved offset, so the binlog must contain everything after it.',
     judge: ({ reach, offset, table }: MysqlFacts): Verdict | null => {
       if (offset === null && ('code' in table || !('code' in reach))) return null;
       if ('code' in reach) return fail(`${reach.code}: ${reach.problem}`, reach.remedy);
       answerOf(reach);
-      return pass('the log has all that follows it');
+      return pass('the binlog contains everything after the offset');
     },
   },
   {
     check: 'mysql-start',
-    why: 'A binlog knows nothing of its readers: an offset that is lost looks like a first run, and `start` decides what that means.',
+    why:
+      'The server does not track binlog readers, so a lost offset looks like ' +
+      'a first start. start and firstStart decide what happens then.',
     judge: startVerdict,
   },
 ];
@@ -51,7 +55,7 @@ function ageVerdict({ server, service, keptHours, lag }: MysqlFacts): Verdict {
   const hours = isOfService ? answerOf(keptHours) : null;
   const kept = isOfService ? (hours ?? 0) * 3_600 : keptFor(server.variables);
   const behind = lag === null ? '' : `; the pipeline is ${daysText(lag)} behind`;
-  if (kept === null) return pass(`the binlog is kept until somebody deletes it, so watch the disk${behind}`);
+  if (kept === null) return pass(`the binlog never expires, so monitor disk space${behind}`);
   const found =
     isOfService && hours === null
       ? `'binlog retention hours' is not set: the service deletes its binlog as soon as it can${behind}`
@@ -78,15 +82,17 @@ function startVerdict({ config: { start }, offset }: MysqlFacts): Verdict {
   if (offset !== null) {
     return start === 'now'
       ? warn(
-          "there is an offset, and start: 'now' is left in: should the offset be lost, what commits until the next start is left out",
-          "Take start: 'now' out of mysql({ … }), or replace it with firstStart: 'now'.",
+          "the pipeline has an offset, but start: 'now' is still set: " +
+            'if the offset is lost, events committed before the next start are skipped',
+          "Remove start: 'now' from mysql({ … }), or replace it with firstStart: 'now'.",
         )
-      : pass('there is an offset');
+      : pass('the pipeline has an offset');
   }
   return start === null
     ? fail(
-        'there is no offset, and mysql({ … }) has no start',
-        "For the first start: mysql({ start: 'now' }), 'earliest' or 'snapshot'. If it ran before, put its offset back: strandline offsets import, or offsets set.",
+        'the pipeline has no offset, and neither start nor firstStart is set',
+        "For a new pipeline, set mysql({ firstStart: 'now' }), 'earliest' or 'snapshot'. " +
+          'If it ran before, restore its offset with strandline offsets import or strandline offsets set.',
       )
     : pass(`the first start begins with '${start}'`);
 }

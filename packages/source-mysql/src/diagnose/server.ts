@@ -14,7 +14,7 @@ import type { MysqlFacts } from './facts.js';
 export const SERVER_CHECKS: readonly Check<MysqlFacts>[] = [
   {
     check: 'mysql-version',
-    why: 'The log is read as MySQL 8.0 to 9.x and MariaDB 10.6 to 11.x write it.',
+    why: 'Strandline reads the binlog formats of MySQL 8.0 to 9.x and MariaDB 10.6 to 11.x.',
     judge: ({ server: { flavour, variables }, service }: MysqlFacts): Verdict | null => {
       const version = variables.get('version') ?? '?';
       const name = `${flavour === 'mariadb' ? 'MariaDB' : 'MySQL'} ${version}`;
@@ -25,15 +25,15 @@ export const SERVER_CHECKS: readonly Check<MysqlFacts>[] = [
   },
   {
     check: 'mysql-primary',
-    why: 'Lag and the place where a failover continues are those of the server that takes the writes.',
+    why: "On a replica, events arrive later, and the reported lag and positions are the replica's.",
     judge: ({ server: { variables, host } }: MysqlFacts): Verdict | null => {
       const isReadOnly = ['read_only', 'super_read_only'].some((name) => variables.get(name) === 'ON');
       return isReadOnly
         ? warn(
-            `${host} is read_only: a replica, it seems`,
-            'Connect to the primary (the writer endpoint), unless reading a replica is what you want.',
+            `${host} is read_only, so it is probably a replica`,
+            'Connect to the primary (the writer endpoint), unless you intend to read from a replica.',
           )
-        : pass('it takes writes');
+        : pass('the server accepts writes');
     },
   },
   {
@@ -43,23 +43,25 @@ export const SERVER_CHECKS: readonly Check<MysqlFacts>[] = [
   },
   {
     check: 'mysql-session-limits',
-    why: 'The pipeline sets these for its sessions. A proxy that keeps them to itself lets the server end a session that waits.',
+    why:
+      'The pipeline sets these timeouts for its sessions. ' +
+      'If a proxy ignores them, the server can close a session that is waiting.',
     judge: sessionLimits,
   },
   {
     check: 'mysql-owner',
-    why: 'One process of a pipeline works, the others wait for its lock.',
+    why: "One process holds the pipeline's lock and delivers events. The others stand by.",
     judge: ({ owner: asked }: MysqlFacts): Verdict | null => {
       const owner = answerOf(asked);
-      if (owner === null) return pass('nobody holds the lock of the pipeline');
+      if (owner === null) return pass("the pipeline's lock is free");
       return pass(
-        `connection ${String(owner.connection)}${owner.user === null ? '' : ` of ${owner.user}`} holds the lock of the pipeline`,
+        `connection ${String(owner.connection)}${owner.user === null ? '' : ` of ${owner.user}`} holds the pipeline's lock`,
       );
     },
   },
   {
     check: 'mysql-server-id',
-    why: 'Two readers with one server id throw each other out, again and again.',
+    why: 'Two binlog readers with the same server id keep disconnecting each other.',
     judge: serverIdVerdict,
   },
 ];
@@ -71,10 +73,10 @@ function sessionLimits({ server: { session }, config }: MysqlFacts): Verdict {
     (name) => Number(session.get(name) ?? 0) !== 0 && config.start === 'snapshot',
   );
   const found = [...short, ...ending].map((name) => `${name} ${session.get(name) ?? '?'}`).join(', ');
-  if (found === '') return pass(`none ends a session within silenceTimeout (${String(seconds)} s)`);
+  if (found === '') return pass(`no session timeout is shorter than silenceTimeout (${String(seconds)} s)`);
   return warn(
-    `sessions of the pipeline have ${found}`,
-    `Connect to the server itself, or set them for it: ${[
+    `the pipeline's sessions have ${found}`,
+    `Connect directly to the server, or set the timeouts globally: ${[
       ...short.map((name) => `set global ${name} = 3600;`),
       ...ending.map((name) => `set global ${name} = 0;`),
     ].join(' ')}`,
@@ -86,10 +88,10 @@ function serverIdVerdict({ table, server, replication }: MysqlFacts): Verdict | 
   if ('code' in table) return null;
   const { serverId } = answerOf(table);
   const { replicas } = answerOf(replication);
-  const remedy = `Give this pipeline another one: mysql({ serverId: … }), from 1 to 4294967295.`;
+  const remedy = 'Give this pipeline a unique id from 1 to 4294967295 with mysql({ serverId: … }).';
   if (Number(server.variables.get('server_id')) === serverId)
     return fail(`${String(serverId)} is the id of the server itself`, remedy);
   if (replicas?.includes(serverId) === true)
-    return fail(`a replica of this server has the id ${String(serverId)}, too`, remedy);
-  return pass(`${String(serverId)}, and no replica that has registered has it`);
+    return fail(`a replica of this server also has the id ${String(serverId)}`, remedy);
+  return pass(`${String(serverId)}, which no registered replica uses`);
 }

@@ -36,15 +36,15 @@ export function serviceOf({ host, variables, hasRdsConfiguration }: ServiceMarks
 export function switchBinlogOn(service: Service | null): string {
   switch (service) {
     case 'rds':
-      return 'Enable automated backups: a backup retention period of one day or more switches the binlog on.';
+      return 'Enable automated backups: a backup retention period of at least one day turns the binlog on.';
     case 'aurora':
       return 'Set binlog_format = ROW in the DB cluster parameter group (not the default one), and reboot the writer.';
     case 'cloudsql':
-      return 'gcloud sql instances patch <instance> --enable-bin-log (it restarts the instance, and needs backups)';
+      return 'gcloud sql instances patch <instance> --enable-bin-log (this restarts the instance, and needs backups enabled)';
     case 'azure':
-      return 'It is always on there: connect to the server itself, not to a read replica.';
+      return 'The binlog is always on for the primary. Connect to it instead of a read replica.';
     case null:
-      return 'Start the server with log_bin and a server_id of its own.';
+      return 'Restart the server with log_bin and a unique server_id.';
   }
 }
 
@@ -60,12 +60,12 @@ export function changeSetting(
     case 'aurora':
       return `Set ${name} = ${value} in the DB cluster parameter group (not the default one), and reboot the writer.`;
     case 'cloudsql':
-      return `gcloud sql instances patch <instance> --database-flags=${name}=${value} (beside the flags that are set)`;
+      return `gcloud sql instances patch <instance> --database-flags=${name}=${value} (include the existing flags)`;
     case 'azure':
       return `az mysql flexible-server parameter set --resource-group <group> --server-name <server> --name ${name} --value ${value}`;
     case null:
       return flavour === 'mariadb'
-        ? `set global ${name} = ${value}; -- and the same under [mysqld] in the configuration of the server`
+        ? `set global ${name} = ${value}; -- also add it under [mysqld] in the server's configuration`
         : `set persist ${name} = ${value};`;
   }
 }

@@ -216,8 +216,9 @@ function mutable(flavour: Flavour, text: string): GtidSet | MariadbGtidPosition 
   } catch (cause) {
     throw mysqlError(
       'MYSQL_POSITION',
-      `${JSON.stringify(text)} is not what a ${flavour === 'mysql' ? 'MySQL' : 'MariaDB'} server has executed.`,
-      'If the saved offset holds this, it was written by something else, or with a server of the other kind.',
+      `${JSON.stringify(text)} is not a valid ${flavour === 'mysql' ? 'MySQL' : 'MariaDB'} GTID set.`,
+      'Correct the position. If it came from the saved offset, check ' +
+        'that the pipeline has not switched between MySQL and MariaDB.',
       { cause },
     );
   }

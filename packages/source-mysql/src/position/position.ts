@@ -63,7 +63,8 @@ export function parsePosition(text: Position): MysqlPosition {
   throw mysqlError(
     'MYSQL_POSITION',
     `${JSON.stringify(text)} is not a MySQL position.`,
-    'If the saved offset holds this, it was written by something else.',
+    'Use a position that Strandline printed, for example in `strandline tail`. ' +
+      'If this value came from the saved offset, check that no other source uses the same pipeline name.',
   );
 }
 

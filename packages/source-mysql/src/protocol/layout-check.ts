@@ -94,7 +94,7 @@ export function layoutProblem(
   const index = columns.findIndex((column, at) => !fits(column, layout, at, charsets));
   if (index < 0) return null;
   const { name, type } = columns[index] ?? { name: '?', type: '?' };
-  return `has another type in place ${String(index + 1)} than ${name} ${type}, which the table has there`;
+  return `has a different type for column ${String(index + 1)} than the table, where it is ${name} ${type}`;
 }
 
 function fits(column: ColumnType, layout: LoggedLayout, at: number, charsets: Charsets): boolean {

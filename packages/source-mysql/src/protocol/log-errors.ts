@@ -30,7 +30,8 @@ export function purged(detail: string, position: string, cause?: unknown): Error
   return mysqlError(
     'MYSQL_PURGED',
     `The server's binlog lacks transactions that follow the position (${detail}).${completeUpTo(position)}`,
-    `Connect to a server that still has them, and raise binlog_expire_logs_seconds if they expired. ${RECOVER} To go on without them, run ${setOffset('earliest')}.`,
+    'Connect to a server that still has them, and raise binlog_expire_logs_seconds if ' +
+      `they expired. ${RECOVER} To continue without them, run ${setOffset('earliest')}.`,
     { cause, position },
   );
 }
@@ -46,9 +47,14 @@ export function damaged(at: FilePosition, position: string): Error {
 
 /** An incident event: the server could not log something. */
 export function incident(at: FilePosition, position: string): Error {
-  return mysqlError('MYSQL_INCIDENT', `The server says that its log lacks events, at ${text(at)}.`, RECOVER, {
-    position,
-  });
+  return mysqlError(
+    'MYSQL_INCIDENT',
+    `The binlog has an incident event at ${text(at)}: the server failed to log some changes.`,
+    RECOVER,
+    {
+      position,
+    },
+  );
 }
 
 /** What bytes that are no event make the library, or Node, throw: beside a message also a code, as of a connection. */
@@ -69,8 +75,9 @@ export function faultOf(error: unknown): unknown {
 export function undecodable(cause: unknown): Error {
   return mysqlError(
     'MYSQL_DECODE',
-    `An event of the binlog could not be decoded (${cause instanceof Error ? cause.message : String(cause)}).`,
-    'The stream stopped before its transaction. Name the column type or setting in the message to the maintainers, or map other columns.',
+    `Cannot decode a binlog event (${cause instanceof Error ? cause.message : String(cause)}).`,
+    'The stream stopped before its transaction. Map other columns if the ' +
+      'message names an unsupported type, and report the error as a bug.',
     { cause },
   );
 }
@@ -78,8 +85,9 @@ export function undecodable(cause: unknown): Error {
 export function missingColumnNames(label: string): Error {
   return mysqlError(
     'MYSQL_ROW_METADATA',
-    `A table map of ${label} in the log carries no column names (binlog_row_metadata = MINIMAL).`,
-    "Set binlog_row_metadata = FULL, with which the log describes its rows itself. What was logged before can be read with metadata: 'minimal' if the table has not changed since.",
+    `The binlog has no column names for ${label} (binlog_row_metadata = MINIMAL).`,
+    'Set binlog_row_metadata = FULL. To read rows logged before that, set mysql({ ' +
+      "metadata: 'minimal' }); this works if the table has not been altered since.",
   );
 }
 
@@ -87,7 +95,7 @@ export function missingColumnNames(label: string): Error {
 export function layoutMismatch(problem: string, cause?: unknown): Error {
   return mysqlError(
     'MYSQL_TABLE_CHANGED',
-    `A table map of the outbox in the log ${problem}.`,
+    `The outbox table as recorded in the binlog ${problem}.`,
     `Its rows cannot be decoded with the current columns; binlog_row_metadata = FULL prevents that for later rows. ${RECOVER}`,
     { cause },
   );
@@ -96,8 +104,8 @@ export function layoutMismatch(problem: string, cause?: unknown): Error {
 export function unknownEvent(type: number, at: FilePosition, position: string): Error {
   return mysqlError(
     'MYSQL_DECODE',
-    `The log has an event of the unknown type ${String(type)} at ${text(at)}.`,
-    'The stream stopped before it. The server is newer than this release: look for a newer one.',
+    `The binlog has an event of the unknown type ${String(type)} at ${text(at)}.`,
+    'The stream stopped before it. Upgrade Strandline to a release that supports this server version.',
     { position },
   );
 }
@@ -105,7 +113,7 @@ export function unknownEvent(type: number, at: FilePosition, position: string): 
 export function unproven(at: FilePosition, position: string): Error {
   return mysqlError(
     'MYSQL_DECODE',
-    `A transaction at ${text(at)} has rows of the outbox and no end that could be read.`,
+    `The transaction at ${text(at)} has outbox rows but no readable commit.`,
     'The stream stopped before it. Report it with the output of SHOW BINLOG EVENTS around that position.',
     { position },
   );
@@ -136,7 +144,7 @@ export function replacedByView(label: string): Gap {
 export function partialImage(index: number): Gap {
   return {
     code: 'MYSQL_ROW_IMAGE',
-    problem: `has an outbox row without its column ${String(index + 1)}, which is mapped`,
+    problem: `has an outbox row that lacks the mapped column number ${String(index + 1)}`,
     remedy: 'Set binlog_row_image = FULL, globally and for the sessions that write the outbox.',
   };
 }

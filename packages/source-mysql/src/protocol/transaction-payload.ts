@@ -39,7 +39,7 @@ export function* expandPayload(body: Buffer): Generator<Buffer> {
 function lengthOfEvent(events: Buffer, at: number): number | null {
   if (at + HEADER_LENGTH > events.length) return null;
   const length = events.readUInt32LE(at + 9);
-  if (length < HEADER_LENGTH) throw damaged('has an event of an impossible length');
+  if (length < HEADER_LENGTH) throw damaged('contains an event with an invalid length');
   return at + length > events.length ? null : length;
 }
 
@@ -47,7 +47,7 @@ function fieldsOf(body: Buffer): ReturnType<typeof readFields> {
   try {
     return readFields(body);
   } catch (cause) {
-    throw cause instanceof MysqlSourceError ? cause : damaged('has no head that can be read', cause);
+    throw cause instanceof MysqlSourceError ? cause : damaged('has an unreadable header', cause);
   }
 }
 
@@ -74,7 +74,7 @@ function readFields(body: Buffer): { payload: Buffer; compression: number } {
   }
   const payload = body.subarray(at);
   // One that ends too early may still be whole events, without the last ones.
-  if (size !== null && size !== payload.length) throw damaged('is of another length than it says');
+  if (size !== null && size !== payload.length) throw damaged('does not match its declared length');
   return { payload, compression };
 }
 
@@ -84,14 +84,14 @@ function* inflated(payload: Buffer, compression: number): Generator<Buffer> {
     return;
   }
   if (compression !== COMPRESSION_ZSTD)
-    throw damaged(`is compressed in an unknown way (${String(compression)})`);
+    throw damaged(`uses an unknown compression type (${String(compression)})`);
   const chunks: Uint8Array[] = [];
   const stream = new Decompress((chunk) => chunks.push(chunk));
   for (let at = 0; at < payload.length; at += SLICE) {
     try {
       stream.push(payload.subarray(at, at + SLICE), at + SLICE >= payload.length);
     } catch (cause) {
-      throw damaged('can not be decompressed', cause);
+      throw damaged('cannot be decompressed', cause);
     }
     for (const chunk of chunks.splice(0)) yield Buffer.from(chunk.buffer, chunk.byteOffset, chunk.byteLength);
   }

@@ -81,7 +81,7 @@ export function codecOf(column: ColumnType, charsets: Charsets): Codec {
   const known = CODECS.get(base);
   if (known !== undefined) return known;
   const characters = CHARACTERS.includes(base) || TEXTS.includes(base);
-  if (!characters) throw new Error(`its type ${column.type} is not known`);
+  if (!characters) throw new Error(`its type ${column.type} is not supported`);
   const decode = charsets.decoder(column.charset);
   const literal = CHARACTERS.includes(base) ? mysqlLiteral : null;
   if (decode === null) return { ...TEXT, literal };
@@ -227,5 +227,7 @@ function numberOrString(value: unknown): string {
 
 /** Says the type of it, and nothing of the value. */
 function wrongValue(value: unknown): Error {
-  return new Error(`it came as ${value === undefined ? 'nothing that its type has' : typeof value}`);
+  return new Error(
+    `it was decoded as ${value === undefined ? 'a value that is invalid for its type' : typeof value}`,
+  );
 }

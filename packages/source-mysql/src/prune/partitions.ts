@@ -48,7 +48,7 @@ export class Partitions {
     const prepared = await hasPrepared(this.#sql);
     if (prepared === null) {
       this.#refuse(
-        'grant xa_recover_admin on *.* to the user: it must see whether XA transactions are prepared',
+        'the user cannot list prepared XA transactions. Run: grant xa_recover_admin on *.* to <user>;',
       );
     }
     if (prepared !== false) return [];
@@ -104,10 +104,7 @@ export class Partitions {
     } catch (error) {
       if (LOCKED.has(errnoOf(error))) return 'locked';
       // It is empty, and does no harm. The last one can't be dropped anyhow.
-      this.#log.debug(
-        { partition, reason: (error as Error).message },
-        'an empty partition could not be dropped',
-      );
+      this.#log.debug({ partition, reason: (error as Error).message }, 'cannot drop an empty partition');
       return 'done';
     } finally {
       await this.#sql.run('unlock tables');
@@ -161,7 +158,7 @@ export class Partitions {
   #refuse(reason: string): void {
     if (!this.#refused) {
       const table = this.#table.label;
-      this.#log.warn({ table, reason }, 'partitions can not be dropped: their rows are deleted one by one');
+      this.#log.warn({ table, reason }, 'cannot drop partitions; deleting their rows instead');
     }
     this.#refused = true;
   }

@@ -47,7 +47,7 @@ export function keyOf(indexes: readonly Index[], table: TableFacts): readonly Ke
   }
   throw mysqlError(
     'MYSQL_PRUNE_KEY',
-    `The table ${table.label} has no primary key: rows can't be deleted one by one.`,
+    `Cannot prune the table ${table.label}: it has no primary key.`,
     `Run: alter table ${table.label} add primary key (…);`,
   );
 }

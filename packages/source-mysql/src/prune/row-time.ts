@@ -48,7 +48,7 @@ function ofColumn(name: string, type: string, table: string): AgeTest {
       time: (text) => isoTime(Number(text)),
     };
   }
-  throw noTime(`the column ${name} of ${table} is of the type ${type}`);
+  throw noTime(`the column ${name} of ${table} has the type ${type}`);
 }
 
 function ofId(kind: 'uuidv7' | 'ulid', table: TableFacts, [column, more]: readonly KeyColumn[]): AgeTest {
@@ -60,7 +60,7 @@ function ofId(kind: 'uuidv7' | 'ulid', table: TableFacts, [column, more]: readon
     if (test !== null) return test;
   }
   throw noTime(
-    `the primary key of ${table.label} is no single column of ${kind === 'uuidv7' ? 'the type binary(16), char(36) or uuid' : 'a text type'}`,
+    `the primary key of ${table.label} is not a single column of ${kind === 'uuidv7' ? 'the type binary(16), char(36) or uuid' : 'a text type'}`,
   );
 }
 
@@ -107,8 +107,9 @@ function isoTime(milliseconds: number): string | null {
 function noTime(problem: string): Error {
   return mysqlError(
     'MYSQL_PRUNE_TIME',
-    `It can't be told how old a row is: ${problem}.`,
-    "Name a column of the type timestamp, datetime (taken for UTC) or bigint (milliseconds since 1970) in prune: { createdAt: '…' }; " +
-      "or { createdAt: { id: 'uuidv7' } } or { id: 'ulid' } where the ids have it; or keep: 0, to keep no settled row.",
+    `Pruning cannot determine the age of a row: ${problem}.`,
+    'Set prune.createdAt to a column of type timestamp, datetime (read as UTC) or bigint ' +
+      '(milliseconds since 1970). If the ids contain the time, set it to { id: ' +
+      "'uuidv7' } or { id: 'ulid' }. To delete rows as soon as they are settled, set keep: 0.",
   );
 }

@@ -79,8 +79,9 @@ export async function explainHistory(error: unknown, live: Live): Promise<unknow
 function historyGone(wanted: string, { file, begun }: Begun, cause?: MysqlSourceError): Error {
   return mysqlError(
     'MYSQL_HISTORY_GONE',
-    `The binlog does not reach back ${wanted} any more: its oldest file, ${file}, was begun at ${isoTime(begun)}.`,
-    `Raise binlog_expire_logs_seconds to keep it for longer. What is there yet can be read from 'earliest', or from ${isoTime(begun + 1)} on.`,
+    `The binlog no longer reaches back ${wanted}: its oldest file, ${file}, was created at ${isoTime(begun)}.`,
+    `Read from 'earliest', or from ${isoTime(begun + 1)} or later. ` +
+      'To keep the binlog longer in future, raise binlog_expire_logs_seconds.',
     { cause, position: cause?.position },
   );
 }

@@ -52,16 +52,16 @@ function secondsOf(time: string): number {
   if (!Number.isNaN(milliseconds)) return Math.floor(milliseconds / 1_000);
   throw mysqlError(
     'MYSQL_POSITION',
-    `${JSON.stringify(time)} is no time.`,
-    'Write it as in 2026-07-24T18:00:00Z.',
+    `${JSON.stringify(time)} is not a valid time.`,
+    'Use ISO 8601, such as 2026-07-24T18:00:00Z.',
   );
 }
 
 function inSnapshot(position: Position): Error {
   return mysqlError(
     'MYSQL_HISTORY_GONE',
-    'The position lies in the start snapshot of the pipeline, and the rows of that are not in the log.',
-    "Read from 'earliest', from a time, or from a position behind the snapshot.",
+    'The position is in the start snapshot, which was read from the table and is not in the binlog.',
+    "Read from 'earliest', from a time, or from a position after the snapshot.",
     { position },
   );
 }

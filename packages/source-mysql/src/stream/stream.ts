@@ -126,7 +126,9 @@ export class MysqlStream implements SourceStream {
       this.lost.throwIfAborted();
       if (!isTransient(error)) throw streamError(error, this.offset.watermark);
       // The snapshot went with its session; another one is opened behind what is saved, by whoever owns the pipeline.
-      throw new OwnershipLostError('The session that reads the start snapshot has ended.', { cause: error });
+      throw new OwnershipLostError('The connection that was reading the start snapshot was closed.', {
+        cause: error,
+      });
     }
     this.#inSnapshot = false;
   }

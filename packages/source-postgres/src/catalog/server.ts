@@ -42,7 +42,7 @@ export async function inspectServer(connector: Connector, sql: pg.Client): Promi
     throw postgresError(
       'PG_VERSION',
       `Postgres at ${target} is version ${settings['version_text'] ?? '?'}.`,
-      'Strandline needs 14 or newer.',
+      'Upgrade the server to PostgreSQL 14 or newer.',
     );
   }
   if (settings['in_recovery'] === 'true') {

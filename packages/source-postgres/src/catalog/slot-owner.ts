@@ -84,6 +84,6 @@ function slotInUse(slot: string, holder: string): Error {
   return postgresError(
     'PG_SLOT_IN_USE',
     `The replication slot ${slot} is being read by ${holder}.`,
-    "Stop that program, or give this pipeline a slot of its own: postgres({ slot: '…' }).",
+    "Stop that program, or give this pipeline its own slot with postgres({ slot: '…' }).",
   );
 }

@@ -58,9 +58,9 @@ export async function hasSlot(sql: pg.Client, name: string): Promise<boolean> {
 }
 
 function slotMismatch(slot: Readonly<Record<string, string | null>>): string | null {
-  if (slot['slot_type'] !== 'logical') return 'is a physical one';
+  if (slot['slot_type'] !== 'logical') return 'is a physical slot';
   if (slot['database'] !== slot['here']) return `belongs to the database ${slot['database'] ?? '?'}`;
-  if (slot['plugin'] !== 'pgoutput') return `decodes with ${slot['plugin'] ?? '?'} and not with pgoutput`;
+  if (slot['plugin'] !== 'pgoutput') return `uses the plugin ${slot['plugin'] ?? '?'} instead of pgoutput`;
   if (slot['temporary'] === 'true') return 'is temporary';
   return null;
 }
@@ -76,7 +76,8 @@ export function slotIsTwoPhase(name: string): Error {
 export function slotLost(name: string, reason: string | null, cause?: unknown): Error {
   return postgresError(
     'PG_SLOT_LOST',
-    `The server has invalidated the replication slot ${name}${reason === null ? '' : ` (${reason})`}: the log between the saved offset and now is gone.`,
+    `The server has invalidated the replication slot ${name}${reason === null ? '' : ` (${reason})`} ` +
+      'and removed the WAL after the saved offset.',
     `Raise max_slot_wal_keep_size or idle_replication_slot_timeout. ${REPAIR} ${snapshotRemedy(name)}`,
     { cause },
   );
@@ -85,7 +86,7 @@ export function slotLost(name: string, reason: string | null, cause?: unknown): 
 export function slotMissing(name: string, detail: string, cause?: unknown): Error {
   return postgresError(
     'PG_SLOT_MISSING',
-    `There is no replication slot ${name}${detail}.`,
+    `The replication slot ${name} does not exist${detail}.`,
     `A new slot would skip what was committed since the saved offset. ${REPAIR} ${SNAPSHOT_WITHOUT_SLOT}`,
     { cause },
   );
@@ -170,7 +171,7 @@ export async function createSlotOn(
   const patience = setTimeout(() => {
     log.warn(
       { slot: name },
-      'creating the slot waits for transactions that are open (see pg_stat_activity, backend_xid)',
+      'waiting for open transactions to end before the slot can be created (see backend_xid in pg_stat_activity)',
     );
   }, PATIENCE);
   try {
@@ -179,7 +180,7 @@ export async function createSlotOn(
       unhurried(`CREATE_REPLICATION_SLOT ${quoteName(name)} ${options}`),
     );
     const consistentPoint = parseLsn(rows[0]?.['consistent_point'] ?? '');
-    invariant(consistentPoint !== null, 'the server named no consistent point for the new slot');
+    invariant(consistentPoint !== null, 'the server returned no consistent point for the new slot');
     return { consistentPoint, snapshotName: rows[0]?.['snapshot_name'] ?? null };
   } catch (cause) {
     throw slotCreationError(name, cause);
@@ -194,15 +195,17 @@ export function slotCreationError(name: string, cause: unknown): unknown {
     case '53400':
       return postgresError(
         'PG_SLOT_LIMIT',
-        `The replication slot ${name} can't be created: all of max_replication_slots are in use.`,
-        'Raise max_replication_slots (needs a restart), or drop a slot that nothing reads: select slot_name, active from pg_replication_slots;',
+        `Cannot create the replication slot ${name}: all slots allowed by max_replication_slots are in use.`,
+        'Raise max_replication_slots (needs a restart), or drop an unused slot. ' +
+          'To list them: select slot_name, active from pg_replication_slots;',
         { cause },
       );
     case '42501':
       return postgresError(
         'PG_PRIVILEGE',
         `This user may not create the replication slot ${name}.`,
-        'Run: alter role <user> replication; on managed servers grant the role that carries it, such as rds_replication.',
+        'Run: alter role <user> replication; On a managed server, grant the ' +
+          "provider's replication role instead, such as rds_replication.",
         { cause },
       );
     default:
@@ -213,7 +216,9 @@ export function slotCreationError(name: string, cause: unknown): unknown {
 export function slotAdvanced(name: string, confirmed: Lsn, saved: string): Error {
   return postgresError(
     'PG_SLOT_ADVANCED',
-    `The replication slot ${name} is confirmed up to ${formatLsn(confirmed)}, past the saved offset ${saved}: it was advanced or made anew by someone else, or the offset store was restored from an older state.`,
+    `The replication slot ${name} is confirmed up to ${formatLsn(confirmed)}, ` +
+      `past the saved offset ${saved}. Either the slot was advanced or recreated, ` +
+      'or the offset store was restored from an older state.',
     `The slot no longer holds what was committed between the two. ${REPAIR} ${snapshotRemedy(name)} If all of it was handled (a restored offset store), ${RESUME_AT_SLOT}.`,
     { position: saved },
   );

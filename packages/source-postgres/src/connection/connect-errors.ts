@@ -38,7 +38,8 @@ export function connectError(cause: unknown, target: string): PostgresSourceErro
     return postgresError(
       'PG_POOLER',
       `A connection pooler answers at ${target} (${message}).`,
-      'Logical replication needs a session with the server itself: use the address and port of Postgres, not of PgBouncer or another pooler.',
+      'Logical replication needs a direct connection. ' +
+        'Use the host and port of Postgres itself, not of PgBouncer or another pooler.',
       details,
     );
   }
@@ -48,7 +49,7 @@ export function connectError(cause: unknown, target: string): PostgresSourceErro
       return postgresError(
         'PG_AUTHENTICATION',
         `Postgres at ${target} refused the login (${message}).`,
-        "Check user and password, and that pg_hba.conf lets this user in from here, for replication too ('replication' or the database itself).",
+        'Check the user name and password, and that pg_hba.conf allows this user to connect to the database from this host.',
         details,
       );
     case '3D000':
@@ -61,15 +62,16 @@ export function connectError(cause: unknown, target: string): PostgresSourceErro
     case '42501':
       return postgresError(
         'PG_PRIVILEGE',
-        `The user may not replicate from ${target} (${message}).`,
-        'Run: alter role <user> replication; on managed servers grant the role that carries it, such as rds_replication.',
+        `The user lacks the replication privilege on ${target} (${message}).`,
+        'Run: alter role <user> replication; On a managed server, grant the ' +
+          "provider's replication role instead, such as rds_replication.",
         details,
       );
     default:
       return postgresError(
         'PG_UNREACHABLE',
-        `Postgres at ${target} can't be reached (${message}${code === undefined ? '' : `, ${code}`}).`,
-        'Check host and port, that the server is up and accepts connections, and the network between.',
+        `Postgres at ${target} is unreachable (${message}${code === undefined ? '' : `, ${code}`}).`,
+        'Check the host, the port and the network, and that the server is up and accepts connections.',
         { cause, transient: !isHopeless(cause) },
       );
   }

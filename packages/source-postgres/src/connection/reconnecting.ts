@@ -22,7 +22,7 @@ export async function connectAgain<T>(failure: unknown, options: Reconnecting<T>
     const delay = longest * (0.5 + Math.random() / 2);
     log.warn(
       { reason: error instanceof Error ? error.message : String(error), delay: Math.round(delay) },
-      'lost the connection to Postgres: connecting again',
+      'lost the connection to Postgres; reconnecting',
     );
     try {
       await sleep(delay, undefined, { signal: closing });

@@ -41,7 +41,8 @@ export function checkOwner(
     if (saved[field] === here[field]) continue;
     throw postgresError(
       'PG_OFFSET_FOREIGN',
-      `The saved offset belongs to another ${FIELD_NAMES[field]}: ${String(saved[field])}, and this is ${here[field]}.`,
+      `The saved offset belongs to another ${FIELD_NAMES[field]}: ` +
+        `it was saved for ${String(saved[field])}, but this is ${here[field]}.`,
       foreignRemedy(watermark, hasSlot ? here.slot : null),
       { position: watermark },
     );

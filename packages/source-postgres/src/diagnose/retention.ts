@@ -16,10 +16,10 @@ export const RETENTION_CHECKS: readonly Check<PostgresFacts>[] = [
       const limit = limitBytes(server.settings.get('max_slot_wal_keep_size'));
       if (limit === null)
         return pass(
-          'max_slot_wal_keep_size -1: the slot is kept, so watch the disk while the pipeline is away',
+          'max_slot_wal_keep_size -1: the slot retains WAL without limit, so monitor disk space while the pipeline is down',
         );
       return warn(
-        `max_slot_wal_keep_size ${bytesText(limit)}: a pipeline that is further behind loses its slot`,
+        `max_slot_wal_keep_size ${bytesText(limit)}: a pipeline that falls further behind loses its slot`,
         changeSetting(service, 'max_slot_wal_keep_size', '-1'),
       );
     },
@@ -31,12 +31,12 @@ export const RETENTION_CHECKS: readonly Check<PostgresFacts>[] = [
   },
   {
     check: 'postgres-open-transactions',
-    why: 'The server keeps its log from the oldest open transaction on, a slot can be made only when those before it have ended, and events wait for their own to commit.',
+    why: 'An open transaction makes the server retain WAL, blocks the creation of a slot, and delays its own events.',
     judge: openVerdict,
   },
   {
     check: 'postgres-prepared-transactions',
-    why: 'One that nobody decides holds the log and the making of a slot for ever.',
+    why: 'An abandoned prepared transaction retains WAL and blocks the creation of a slot indefinitely.',
     judge: preparedVerdict,
   },
 ];
@@ -45,14 +45,15 @@ function idleVerdict({ server, service }: PostgresFacts): Verdict {
   // neon.com/docs/guides/logical-replication-neon: unused replication slots.
   if (service === 'neon') {
     return warn(
-      'Neon drops a slot that nobody has read for about 40 hours while another one is read',
-      'Let no pipeline stand still for longer, and drop the slots of those that are given up: select pg_drop_replication_slot(…);',
+      'Neon drops a slot that is inactive for about 40 hours while another slot is active',
+      'Do not leave a pipeline stopped for longer, and drop the slots ' +
+        'of retired pipelines: select pg_drop_replication_slot(…);',
     );
   }
   const seconds = Number(server.settings.get('idle_replication_slot_timeout') ?? 0);
-  if (seconds === 0) return pass('no time-out for a slot that nobody reads');
+  if (seconds === 0) return pass('inactive slots do not time out');
   return warn(
-    `idle_replication_slot_timeout ${String(seconds)} s: a pipeline that is away for so long loses its slot`,
+    `idle_replication_slot_timeout ${String(seconds)} s: a pipeline that is down for this long loses its slot`,
     changeSetting(service, 'idle_replication_slot_timeout', '0'),
   );
 }
@@ -63,23 +64,24 @@ function openVerdict({ transactions, slots, server }: PostgresFacts): Verdict {
   if (oldest?.age !== undefined && oldest.age !== null && oldest.age > LONG) {
     const waits =
       answerOf(slots).ours === null
-        ? 'the first start waits for it to make the slot'
-        : 'it holds the log back';
+        ? 'the first start cannot create the slot until it ends'
+        : 'the server retains WAL until it ends';
     return warn(
       `process ${String(oldest.pid)} has had a transaction open for ${durationText(oldest.age)}: ${waits}`,
-      `select pid, usename, application_name, state, query from pg_stat_activity where pid = ${String(oldest.pid)}; select pg_terminate_backend(${String(oldest.pid)}); -- when it may be given up`,
+      `select pid, usename, application_name, state, query from pg_stat_activity where pid = ${String(oldest.pid)}; ` +
+        `select pg_terminate_backend(${String(oldest.pid)}); -- only if it is safe to abort`,
     );
   }
   if (!server.seesActivity && open.some(({ age }) => age === null)) {
     return warn(
-      'not known: other roles have transactions open, and this one may not see since when',
+      'could not be checked: other roles have open transactions, and this role cannot see their age',
       `grant pg_read_all_stats to ${server.role};`,
     );
   }
   return pass(
     oldest === undefined
       ? 'no transaction is open'
-      : `the oldest open one is ${durationText(oldest.age ?? 0)} old`,
+      : `the oldest open transaction is ${durationText(oldest.age ?? 0)} old`,
   );
 }
 

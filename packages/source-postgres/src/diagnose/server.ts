@@ -16,7 +16,7 @@ import { changeSetting, directAddress, grantReplication, isPoolerHost, logicalLo
 export const SERVER_CHECKS: readonly Check<PostgresFacts>[] = [
   {
     check: 'postgres-version',
-    why: 'Logical messages, publish_via_partition_root and pg_current_snapshot are all there from 14 on.',
+    why: 'Strandline needs logical messages, publish_via_partition_root and pg_current_snapshot, which require PostgreSQL 14.',
     judge: ({ server: { version, versionText }, service }: PostgresFacts): Verdict | null =>
       version >= OLDEST_VERSION
         ? pass(`PostgreSQL ${versionText}${service === null ? '' : ` (${service})`}`)
@@ -28,22 +28,22 @@ export const SERVER_CHECKS: readonly Check<PostgresFacts>[] = [
     judge: ({ server }: PostgresFacts): Verdict | null =>
       server.inRecovery
         ? fail(`${server.host} is a standby in recovery`, 'Connect to the primary (the writer endpoint).')
-        : pass('a primary'),
+        : pass('the server is a primary'),
   },
   {
     check: 'postgres-pooler',
-    why: 'Replication needs a session with the server itself, as long as the pipeline runs.',
+    why: 'Logical replication needs a direct connection to the server for as long as the pipeline runs.',
     judge: ({ server: { host, port }, replication, service }: PostgresFacts): Verdict | null => {
       if (isPoolerHost(host, port))
-        return fail(`${host}:${String(port)} is a pooler`, directAddress(service));
+        return fail(`${host}:${String(port)} is a connection pooler`, directAddress(service));
       if ('code' in replication && replication.code === 'PG_POOLER')
         return fail(replication.problem, directAddress(service));
-      return pass('no pooler in between');
+      return pass('direct connection, no pooler');
     },
   },
   {
     check: 'postgres-wal-level',
-    why: 'Only a logical log says which rows were inserted.',
+    why: 'Inserted rows can be decoded from the WAL only with wal_level = logical.',
     judge: ({ server, service }: PostgresFacts): Verdict | null => {
       const level = server.settings.get('wal_level') ?? '?';
       return level === 'logical'
@@ -53,20 +53,21 @@ export const SERVER_CHECKS: readonly Check<PostgresFacts>[] = [
   },
   {
     check: 'postgres-encoding',
-    why: 'Text goes over the wire as UTF-8: what other encodings hold may have no place in it.',
+    why: 'Strandline reads text as UTF-8, and text in other encodings may not convert.',
     judge: ({ server: { encoding } }: PostgresFacts): Verdict | null =>
       encoding === 'UTF8'
         ? pass('encoding UTF8')
         : warn(
             `encoding ${encoding}`,
             encoding === 'SQL_ASCII'
-              ? "Bytes that are no UTF-8 stop the stream. Move to a database made with: create database … encoding 'UTF8' template template0;"
-              : "The server converts each value. To be rid of that: create database … encoding 'UTF8' template template0;",
+              ? 'Invalid UTF-8 stops the stream. Move to a database created ' +
+                  "with: create database … encoding 'UTF8' template template0;"
+              : "The server converts each value. To avoid that: create database … encoding 'UTF8' template template0;",
           ),
   },
   {
     check: 'postgres-replication',
-    why: 'The log is read over the replication protocol, which takes a right of its own.',
+    why: 'Reading the WAL needs the replication privilege.',
     judge: ({ replication, server: { role }, service }: PostgresFacts): Verdict | null => {
       if (!('code' in replication)) return answered(answerOf(replication).system, role);
       const { code, problem, remedy } = replication;
@@ -81,17 +82,21 @@ export const SERVER_CHECKS: readonly Check<PostgresFacts>[] = [
   },
   {
     check: 'postgres-session-limits',
-    why: 'Limits of the database or the role would end the start snapshot and the sessions of the pipeline, which sets them off for itself.',
+    why:
+      'Timeouts on the database or role would abort the start snapshot and ' +
+      "the pipeline's sessions, so the pipeline disables them for itself.",
     judge: sessionLimits,
   },
   {
     check: 'postgres-wal-sender-timeout',
-    why: 'After so long the server believes that a silent reader is gone, and only then a standby takes over.',
+    why: 'The server disconnects a silent reader after this timeout. A standby process cannot take over before then.',
     judge: walSenderTimeout,
   },
   {
     check: 'postgres-synchronous',
-    why: 'A reader of the log that counts as a synchronous standby has commits wait for their own events: the pipeline refuses to (PG_SYNC_STANDBY).',
+    why:
+      'If the pipeline counted as a synchronous standby, commits would wait ' +
+      'for their own events. It stops with PG_SYNC_STANDBY instead.',
     judge: ({ server, service }: PostgresFacts): Verdict | null => {
       const names = server.settings.get('synchronous_standby_names') ?? '';
       const found = `synchronous_standby_names ${names === '' ? 'is empty' : names}`;
@@ -113,10 +118,11 @@ const LIMITS = [
 
 function sessionLimits({ server: { settings } }: PostgresFacts): Verdict {
   const set = LIMITS.filter((name) => (settings.get(name) ?? '0') !== '0');
-  if (set.length === 0) return pass('sessions of the pipeline have no time limit');
+  if (set.length === 0) return pass("the pipeline's sessions have no timeouts");
   return warn(
-    `sessions of the pipeline have ${set.map((name) => `${name} ${settings.get(name) ?? ''}`).join(', ')}`,
-    'Connect without what takes the startup options away (a proxy, `ignore_startup_parameters = options` of PgBouncer), or give the pipeline a role of its own: ' +
+    `the pipeline's sessions have ${set.map((name) => `${name} ${settings.get(name) ?? ''}`).join(', ')}`,
+    'Bypass the proxy that drops startup options (such as PgBouncer with `ignore_startup_parameters ' +
+      '= options`), or give the pipeline its own role: ' +
       set.map((name) => `alter role <user> set ${name} = 0;`).join(' '),
   );
 }
@@ -125,8 +131,8 @@ function walSenderTimeout({ replication, config }: PostgresFacts): Verdict | nul
   if ('code' in replication) return null;
   const { walSenderTimeout: timeout } = answerOf(replication);
   const remedy =
-    'Leave wal_sender_timeout out of the options of the connection: the pipeline sets it to twice its silenceTimeout.';
-  if (timeout === 0) return warn('wal_sender_timeout 0: a reader that is gone keeps the slot', remedy);
+    'Remove wal_sender_timeout from the connection options. The pipeline sets it to twice its silenceTimeout.';
+  if (timeout === 0) return warn('wal_sender_timeout 0: a dead reader keeps the slot indefinitely', remedy);
   const found = `wal_sender_timeout ${String(timeout)} ms, silenceTimeout ${String(config.silenceTimeout)} ms`;
   return timeout < config.silenceTimeout ? warn(found, remedy) : pass(found);
 }

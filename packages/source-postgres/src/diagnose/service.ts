@@ -52,11 +52,11 @@ export function isPoolerHost(host: string, port: number): boolean {
 export function directAddress(service: Service | null): string {
   switch (service) {
     case 'supabase':
-      return 'Take the direct connection: db.<project-ref>.supabase.co:5432 (over IPv6, or with the IPv4 add-on).';
+      return 'Use the direct connection: db.<project-ref>.supabase.co:5432 (over IPv6, or with the IPv4 add-on).';
     case 'neon':
-      return 'Take the direct connection: the same host without `-pooler`.';
+      return 'Use the direct connection: the same host without `-pooler`.';
     case 'azure':
-      return 'Take port 5432 of the server; 6432 is the built-in PgBouncer.';
+      return 'Use port 5432 of the server; 6432 is the built-in PgBouncer.';
     default:
       return 'Use the address and port of Postgres, not of PgBouncer or another pooler.';
   }
@@ -78,13 +78,19 @@ export function logicalLog(service: Service | null): string {
     case 'aurora':
       return 'Set rds.logical_replication = 1 in the DB cluster parameter group (not the default one), and reboot the writer.';
     case 'cloudsql':
-      return 'Set the flag cloudsql.logical_decoding = on: gcloud sql instances patch <instance> --database-flags=cloudsql.logical_decoding=on (beside the flags that are set; it restarts the instance).';
+      return (
+        'Set the flag cloudsql.logical_decoding = on: gcloud sql instances patch <instance> --database-flags=cloudsql.logical_decoding=on ' +
+        '(include the existing flags; this restarts the instance).'
+      );
     case 'azure':
       return 'Set the server parameter wal_level to logical: az postgres flexible-server parameter set --resource-group <group> --server-name <server> --name wal_level --value logical; and restart the server.';
     case 'neon':
-      return 'Enable logical replication in the settings of the Neon project. It restarts the computes, and can not be undone.';
+      return 'Enable logical replication in the settings of the Neon project. This restarts the computes and cannot be undone.';
     case 'supabase':
-      return 'It is logical by default there: run `npx supabase --experimental --project-ref <project-ref> postgres-config get`, and delete an override of wal_level.';
+      return (
+        'Supabase defaults to logical. Run `npx supabase --experimental --project-ref ' +
+        '<project-ref> postgres-config get`, and delete the override of wal_level.'
+      );
     case null:
       return "alter system set wal_level = 'logical'; and restart the server.";
   }
@@ -98,7 +104,10 @@ export function changeSetting(service: Service | null, name: string, value: stri
     case 'aurora':
       return `Set ${name} = ${value} in the DB cluster parameter group${restart ? ', and reboot the writer' : ''}.`;
     case 'cloudsql':
-      return `Set the flag ${name} = ${value}: gcloud sql instances patch <instance> --database-flags=${name}=${value} (beside the flags that are set).`;
+      return (
+        `Set the flag ${name} = ${value}: gcloud sql instances patch <instance> ` +
+        `--database-flags=${name}=${value} (include the existing flags).`
+      );
     case 'azure':
       return `az postgres flexible-server parameter set --resource-group <group> --server-name <server> --name ${name} --value ${value}${restart ? '; and restart the server' : ''}`;
     case 'supabase':
@@ -122,7 +131,7 @@ export function grantReplication(service: Service | null, role: string): string 
     case 'aurora':
       return `grant rds_replication to ${role};`;
     case 'neon':
-      return 'Make the role in the Neon console, or with its CLI or API, and connect as it: such roles may replicate, roles made in SQL may not.';
+      return 'Create the role in the Neon console, CLI or API, and connect as it. Roles created in SQL cannot replicate.';
     case 'cloudsql':
       return `alter role ${role} with replication; -- as a member of cloudsqlsuperuser`;
     case 'azure':

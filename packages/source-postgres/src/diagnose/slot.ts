@@ -24,11 +24,11 @@ export const SLOT_CHECKS: readonly Check<PostgresFacts>[] = [
   { check: 'postgres-slot', why: LOST, judge: slotVerdict },
   {
     check: 'postgres-slot-kind',
-    why: 'The pipeline reads what pgoutput decodes of its own database, in whole transactions.',
+    why: 'The pipeline needs a permanent logical slot in its own database, with the pgoutput plugin and without two_phase.',
     judge: ofSlot((slot, { slotName, server }) => {
       const problem = kindProblem(slot, server.database);
       return problem === null
-        ? pass('logical, pgoutput, of this database')
+        ? pass('a logical pgoutput slot in this database')
         : fail(
             `${slotName} ${problem}`,
             `Name another slot in postgres({ slot: '…' }); or, if nothing needs this one: select pg_drop_replication_slot('${slotName}');`,
@@ -37,25 +37,26 @@ export const SLOT_CHECKS: readonly Check<PostgresFacts>[] = [
   },
   {
     check: 'postgres-slot-reader',
-    why: 'A slot has one reader. Another program on it moves it past what this pipeline has not read.',
+    why: 'A slot has one reader. Another program would advance it past events that this pipeline has not read.',
     judge: ofSlot(({ reader }, { namePrefix, slotName }) => {
-      if (reader === null) return pass('nobody reads it now');
+      if (reader === null) return pass('the slot is inactive');
       const { pid, name } = reader;
-      if (name?.startsWith(namePrefix) === true) return pass(`this pipeline reads it: ${name}`);
+      if (name?.startsWith(namePrefix) === true) return pass(`this pipeline is reading the slot: ${name}`);
       return fail(
-        `${name === null || name === '' ? 'a session without a name' : name} (pid ${String(pid)}) reads ${slotName}, and is none of this pipeline`,
-        "Stop that program, or give this pipeline a slot of its own: postgres({ slot: '…' }).",
+        `${name === null || name === '' ? 'an unnamed session' : name} (pid ${String(pid)}) ` +
+          `is reading ${slotName}, and does not belong to this pipeline`,
+        "Stop that program, or give this pipeline its own slot with postgres({ slot: '…' }).",
       );
     }),
   },
   {
     check: 'postgres-offset',
-    why: 'The pipeline goes on from its offset: the slot must have all that follows.',
+    why: 'The pipeline resumes at its saved offset, so the slot must retain all WAL after it.',
     judge: offsetVerdict,
   },
   {
     check: 'postgres-slots-free',
-    why: 'The first start makes a slot.',
+    why: 'The first start needs a free replication slot.',
     judge: ({ slots, server, service }: PostgresFacts): Verdict | null => {
       const { used, ours } = answerOf(slots);
       const all = Number(server.settings.get('max_replication_slots') ?? 0);
@@ -67,7 +68,7 @@ export const SLOT_CHECKS: readonly Check<PostgresFacts>[] = [
   },
   {
     check: 'postgres-senders-free',
-    why: 'Each reader of the log takes one, and so does each standby of the server.',
+    why: 'Each pipeline, replay and standby server needs one WAL sender.',
     judge: ({ slots, server, service }: PostgresFacts): Verdict | null => {
       const { senders, ours } = answerOf(slots);
       const all = Number(server.settings.get('max_wal_senders') ?? 0);
@@ -81,7 +82,9 @@ export const SLOT_CHECKS: readonly Check<PostgresFacts>[] = [
   },
   {
     check: 'postgres-slot-failover',
-    why: 'A standby that takes over has the slot only when it is a failover slot (PostgreSQL 17). Without it the pipeline stops with PG_SLOT_MISSING.',
+    why:
+      'Only a failover slot (PostgreSQL 17) survives the promotion of ' +
+      'a standby. Without it the pipeline stops with PG_SLOT_MISSING.',
     judge: failoverVerdict,
   },
   {
@@ -96,14 +99,15 @@ function slotVerdict({ slotName: name, slots, config, offset, service, server }:
   if (ours === null) {
     if (offset !== null) {
       return fail(
-        `there is no slot ${name}, though the pipeline has an offset`,
-        'Start the pipeline: it stops with PG_SLOT_MISSING, which says what can be done. Look first for who dropped the slot.',
+        `the slot ${name} does not exist, although the pipeline has an offset`,
+        'Find out who dropped the slot. Then start the pipeline: ' +
+          'it stops with PG_SLOT_MISSING, which gives the recovery steps.',
       );
     }
     return config.create
-      ? pass(`there is no slot ${name} yet: the first start makes it`)
+      ? pass(`the slot ${name} does not exist yet; the first start creates it`)
       : fail(
-          `there is no slot ${name}, and create is off`,
+          `the slot ${name} does not exist, and create is false`,
           `${createSlotStatement(name, server.version)} -- after the publication`,
         );
   }
@@ -111,17 +115,17 @@ function slotVerdict({ slotName: name, slots, config, offset, service, server }:
   const found = [
     `${name}: wal_status ${status}`,
     ...(invalidation === null ? [] : [`invalidated: ${invalidation}`]),
-    ...(retainedBytes === null ? [] : [`${bytesText(retainedBytes)} kept`]),
-    ...(safeBytes === null ? [] : [`${bytesText(safeBytes)} until it is in danger`]),
+    ...(retainedBytes === null ? [] : [`${bytesText(retainedBytes)} retained`]),
+    ...(safeBytes === null ? [] : [`${bytesText(safeBytes)} left before it can be invalidated`]),
   ].join(', ');
   const noLimit = changeSetting(service, 'max_slot_wal_keep_size', '-1');
   if (status === 'lost' || invalidation !== null) {
     return fail(
       found,
-      `Start the pipeline: it stops with PG_SLOT_LOST, which says what can be done. And: ${noLimit}`,
+      `Start the pipeline: it stops with PG_SLOT_LOST, which gives the recovery steps. To prevent a repeat: ${noLimit}`,
     );
   }
-  if (status === 'unreserved') return fail(found, `At once: ${noLimit}`);
+  if (status === 'unreserved') return fail(found, `Act before the next checkpoint: ${noLimit}`);
   const limit = limitBytes(server.settings.get('max_slot_wal_keep_size'));
   const narrow = safeBytes !== null && limit !== null && safeBytes < limit * NARROW;
   return narrow ? warn(found, noLimit) : pass(found);
@@ -137,12 +141,12 @@ function kindProblem(
   { type, plugin, database, temporary, twoPhase }: SlotState,
   here: string,
 ): string | null {
-  if (type !== 'logical') return 'is a physical one';
+  if (type !== 'logical') return 'is a physical slot';
   if (database !== here) return `belongs to the database ${database ?? '?'}`;
-  if (plugin !== 'pgoutput') return `decodes with ${plugin ?? '?'} and not with pgoutput`;
+  if (plugin !== 'pgoutput') return `uses the plugin ${plugin ?? '?'} instead of pgoutput`;
   if (temporary) return 'is temporary';
   // It would send transactions when they are prepared, and not again when they commit.
-  return twoPhase ? 'was made with two_phase' : null;
+  return twoPhase ? 'was created with two_phase' : null;
 }
 
 function offsetVerdict(facts: PostgresFacts): Verdict | null {
@@ -154,7 +158,7 @@ function offsetVerdict(facts: PostgresFacts): Verdict | null {
   for (const [field, value] of Object.entries(here)) {
     if (identity[field] === value) continue;
     return fail(
-      `it belongs to another ${field}: ${String(identity[field])}, and this is ${String(value)}`,
+      `the offset belongs to another ${field}: it was saved for ${String(identity[field])}, but this is ${String(value)}`,
       foreignRemedy(watermark, answerOf(facts.slots).ours?.database === server.database ? slotName : null),
     );
   }
@@ -165,8 +169,9 @@ function offsetVerdict(facts: PostgresFacts): Verdict | null {
   ) {
     // A new entry in the same publication is what a correct table swap leaves.
     return (identity['publication'] === publication.oid ? warn : fail)(
-      `the publication ${publication.name} was made anew or altered since it was saved`,
-      'Start the pipeline: it resumes if no row was missed, and otherwise stops with PG_PUBLICATION_CHANGED, which says what can be done.',
+      `the publication ${publication.name} was recreated or altered after the offset was saved`,
+      'Start the pipeline: it resumes if no row was missed, and otherwise ' +
+        'stops with PG_PUBLICATION_CHANGED, which gives the recovery steps.',
     );
   }
   const slot = answerOf(facts.slots).ours;
@@ -174,14 +179,15 @@ function offsetVerdict(facts: PostgresFacts): Verdict | null {
   if (slot === null || saved === null) return null;
   // A pipeline that runs saves and then confirms: the slot was asked later than the store.
   if (slot.reader?.name?.startsWith(facts.namePrefix) === true)
-    return pass('the pipeline runs, and moves both');
+    return pass('the running pipeline advances the offset and the slot');
   if (slot.confirmed > saved) {
     return fail(
-      `${slotName} is confirmed ${bytesText(Number(slot.confirmed - saved))} past it: what lies between can't be read any more`,
-      'Start the pipeline: it stops with PG_SLOT_ADVANCED, which says what can be done.',
+      `${slotName} is confirmed ${bytesText(Number(slot.confirmed - saved))} ` +
+        'past the offset, so the events in between can no longer be read',
+      'Start the pipeline: it stops with PG_SLOT_ADVANCED, which gives the recovery steps.',
     );
   }
-  return pass(`${slotName} reaches ${bytesText(Number(saved - slot.confirmed))} further back`);
+  return pass(`${slotName} retains ${bytesText(Number(saved - slot.confirmed))} before the offset`);
 }
 
 function savedLsn(watermark: string, snapshotLsn: string | undefined): bigint | null {
@@ -203,13 +209,14 @@ function failoverVerdict({
   const seen = count === 1 ? 'a standby' : `${String(count)} standbys`;
   if (ours.failover === null) {
     return warn(
-      `there is ${seen}, and PostgreSQL ${server.versionText} does not bring slots along`,
-      'Upgrade to PostgreSQL 17; until then stop writers before a planned failover, and see docs/guides/postgres.md for an unplanned one.',
+      `the server has ${seen}, and PostgreSQL ${server.versionText} does not synchronize slots to standbys`,
+      'Upgrade to PostgreSQL 17. Until then, stop writers before a planned ' +
+        'failover, and see docs/runbooks/failover.md for an unplanned one.',
     );
   }
-  if (ours.failover) return pass(`there is ${seen}, and ${name} is a failover slot`);
+  if (ours.failover) return pass(`the server has ${seen}, and ${name} is a failover slot`);
   return warn(
-    `there is ${seen}, and ${name} is no failover slot`,
+    `the server has ${seen}, and ${name} is not a failover slot`,
     `With the pipeline stopped, over a replication connection: ALTER_REPLICATION_SLOT ${name} ( FAILOVER true ); and on the standbys: ${changeSetting(service, 'sync_replication_slots', 'on')}`,
   );
 }
@@ -235,7 +242,7 @@ function standbySlotsVerdict({ slots, standbys, server, service }: PostgresFacts
   const stalled = listed.filter((slot) => !active.includes(slot));
   if (stalled.length === 0) return pass(`${name} = ${setting}`);
   return fail(
-    `${name} lists ${stalled.join(', ')}, which no standby is reading: the server holds all events back`,
+    `${name} lists ${stalled.join(', ')}, which no standby is reading, so the server withholds all events`,
     `Start the standby, or: ${changeSetting(service, name, listed.filter((slot) => active.includes(slot)).join(', '))}`,
   );
 }

@@ -1,5 +1,5 @@
 export const LOST =
-  'What a slot no longer keeps is gone: the pipeline stops, and the events between must be made up for.';
+  'If the server invalidates or drops the slot, the pipeline stops and the unread events must be recovered from the table.';
 
 export function bytesText(bytes: number): string {
   return `${(bytes / 1_048_576).toFixed(1)} MiB`;

@@ -38,7 +38,8 @@ export function parsePosition(text: Position): PostgresPosition {
     throw postgresError(
       'PG_POSITION',
       `${JSON.stringify(text)} is not a Postgres position.`,
-      'A position looks like 16/B374D848:3. If the saved offset holds this, it was written by something else.',
+      'Write a position such as 16/B374D848:3. If this value came from the saved ' +
+        'offset, check that no other source uses the same pipeline name.',
     );
   }
   return { kind: 'log', lsn, ordinal };

@@ -94,7 +94,7 @@ export class ByteReader {
 
   /** Throws unless all was read: a length that lies by a little leaves something over. */
   end(): void {
-    if (this.#at !== this.#buffer.length) throw protocolError('has more than its last field');
+    if (this.#at !== this.#buffer.length) throw protocolError('has extra bytes after its last field');
   }
 
   #advance(length: number): number {

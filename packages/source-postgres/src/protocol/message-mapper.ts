@@ -30,7 +30,7 @@ export class MessageMapper {
   ): PostgresEvent {
     const object = parseObject(content);
     if (typeof object === 'string') {
-      const remedy = 'Write a JSON object, or use another prefix for what is not an event.';
+      const remedy = 'Write a JSON object, or use another prefix for messages that are not events.';
       return this.undeliverable(content, position, context, ordinal, { problem: object, remedy });
     }
     const text = (name: string): string | null => scalarText(object[name]);

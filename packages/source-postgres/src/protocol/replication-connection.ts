@@ -216,7 +216,7 @@ function undecodable(cause: unknown): Error {
   return postgresError(
     'PG_PROTOCOL',
     'A replication message could not be decoded.',
-    'The stream stopped before it. Check for a proxy between Strandline and the server; the cause says more.',
+    "The stream stopped before it. Check the error's cause, and whether there is a proxy between Strandline and the server.",
     { cause },
   );
 }

@@ -30,7 +30,7 @@ export async function serverLoad(sql: pg.Client, user: string): Promise<ServerLo
   if (rows.some(({ state }) => state === null)) {
     throw postgresError(
       'PG_PRUNE_PRIVILEGE',
-      'There are replicas, and this user may not see how far they are.',
+      'Pruning cannot check replica lag, because this user may not read pg_stat_replication.',
       `Run: grant pg_read_all_stats to ${user};`,
     );
   }

@@ -68,7 +68,7 @@ export class Partitions {
       if (errorCodeOf(error) === undefined) throw error;
       this.#log.warn(
         { partition: name, reason: (error as Error).message },
-        'the partition can not be detached: its rows are deleted one by one',
+        'cannot detach the partition; deleting its rows instead',
       );
       return 'refused';
     }

@@ -28,7 +28,7 @@ export async function findKey(sql: pg.Client, table: TableFacts): Promise<readon
   if (row !== undefined) return row.columns;
   throw postgresError(
     'PG_PRUNE_KEY',
-    `The table ${table.name} has no primary key: rows can't be deleted one by one.`,
+    `Cannot prune the table ${table.name}: it has no primary key.`,
     `Run: alter table ${table.name} add primary key (…);`,
   );
 }

@@ -54,7 +54,7 @@ function ofColumn(name: string, type: string, table: string): AgeTest {
       time: `to_timestamp(${column} / 1000.0)`,
     };
   }
-  throw noTime(`the column ${name} of ${table} is of the type ${type}`);
+  throw noTime(`the column ${name} of ${table} has the type ${type}`);
 }
 
 function ofId(kind: 'uuidv7' | 'ulid', table: TableFacts, [column, more]: readonly KeyColumn[]): AgeTest {
@@ -80,15 +80,16 @@ function ofId(kind: 'uuidv7' | 'ulid', table: TableFacts, [column, more]: readon
     };
   }
   throw noTime(
-    `the primary key of ${table.name} is no single column of ${kind === 'uuidv7' ? 'the type uuid' : 'a text type'}`,
+    `the primary key of ${table.name} is not a single column of ${kind === 'uuidv7' ? 'the type uuid' : 'a text type'}`,
   );
 }
 
 function noTime(problem: string): Error {
   return postgresError(
     'PG_PRUNE_TIME',
-    `It can't be told how old a row is: ${problem}.`,
-    "Name a column of the type timestamptz, timestamp (taken for UTC) or bigint (milliseconds since 1970) in prune: { createdAt: '…' }; " +
-      "or { createdAt: { id: 'uuidv7' } } or { id: 'ulid' } where the ids have it; or keep: 0, to keep no settled row.",
+    `Pruning cannot determine the age of a row: ${problem}.`,
+    'Set prune.createdAt to a column of type timestamptz, timestamp (read as UTC) or bigint ' +
+      '(milliseconds since 1970). If the ids contain the time, set it to { id: ' +
+      "'uuidv7' } or { id: 'ulid' }. To delete rows as soon as they are settled, set keep: 0.",
   );
 }

@@ -2,14 +2,16 @@ import { postgresError } from '../config/errors.js';
 import { formatLsn, type Lsn } from '../position/lsn.js';
 
 const REMEDY =
-  'What was released to the server is gone for good. To replay such a range in future, add history: {} to definePipeline({ … }), or hold the slot back with postgres({ retention: { age, bytes } }). ' +
-  "Rows that are still in the table can be had with a new pipeline and start: 'snapshot'.";
+  'Released WAL cannot be recovered. To replay such a range in future, add history: ' +
+  '{} to definePipeline({ … }), or retain WAL with postgres({ retention: ' +
+  '{ age, bytes } }). To deliver the rows that are still in the table, use a new pipeline ' +
+  "with start: 'snapshot'.";
 
 /** @param from a position or a time */
 export function historyGone(slot: string, reachesBackTo: Lsn, from: string): Error {
   return postgresError(
     'PG_HISTORY_GONE',
-    `The log of the replication slot ${slot} reaches back to ${formatLsn(reachesBackTo)} only, and what follows ${from} was asked for.`,
+    `Cannot read the log from ${from}: the replication slot ${slot} reaches back to ${formatLsn(reachesBackTo)} only.`,
     REMEDY,
   );
 }
@@ -17,15 +19,15 @@ export function historyGone(slot: string, reachesBackTo: Lsn, from: string): Err
 export function noHistory(slot: string, from: string): Error {
   return postgresError(
     'PG_HISTORY_GONE',
-    `There is no replication slot ${slot}: nothing keeps the log, and what follows ${from} was asked for.`,
-    'The slot is made when the pipeline first starts, and the log can be read again from there on.',
+    `Cannot read the log from ${from}: the replication slot ${slot} does not exist.`,
+    'Start the pipeline to create the slot. The log can be read from that point on.',
   );
 }
 
 export function onlyInSnapshot(from: string): Error {
   return postgresError(
     'PG_HISTORY_GONE',
-    `${from} lies in the start snapshot, which was read from the table and not from the log.`,
-    "Read the log from where it begins (earliest); rows that are still in the table can be had with a new pipeline and start: 'snapshot'.",
+    `The position ${from} is in the start snapshot, which was read from the table and is not in the log.`,
+    "Read from earliest instead. To deliver the rows that are still in the table, use a new pipeline with start: 'snapshot'.",
   );
 }

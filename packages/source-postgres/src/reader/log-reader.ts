@@ -111,7 +111,7 @@ export class PostgresLogReader implements LogReader {
     if (live === null) return;
     this.#live = live;
     if (this.#isClosed()) await live.close();
-    else log.info({ slot: request.slot }, 'the reader is connected to Postgres again');
+    else log.info({ slot: request.slot }, 'the log reader reconnected to Postgres');
   }
 
   async #reconnect(): Promise<LiveLog> {

@@ -134,7 +134,7 @@ function parseTime(text: string): bigint {
   throw postgresError(
     'PG_POSITION',
     `${JSON.stringify(text)} is not a time.`,
-    'Write it as ISO 8601 with its offset, such as 2026-11-30T06:20:45Z.',
+    'Use ISO 8601 with a time zone, such as 2026-11-30T06:20:45Z.',
   );
 }
 
@@ -176,7 +176,7 @@ async function checkReach(
   if (reach === 'yes') return true;
   log.warn(
     { time: time.text, begins: logPosition(begins, 0) },
-    'the log has nothing from before that time: whether it reaches back so far can not be told',
+    'the log has no transaction older than the start time, so it may not reach back that far',
   );
   return false;
 }

@@ -44,7 +44,7 @@ export class SlotCopy implements TemporarySlot {
       const query = { text, query_timeout: deadline } as pg.QueryConfig;
       const { rows } = await client.query<{ lsn: string }>(query);
       const begins = parseLsn(rows[0]?.lsn ?? '');
-      invariant(begins !== null, 'the server did not say where the copy of the slot begins');
+      invariant(begins !== null, 'the server returned no start position for the slot copy');
       this.#begins = begins;
     } catch (error) {
       throw copyError(slot, from?.text ?? 'its beginning', error);
@@ -93,8 +93,9 @@ export class FreshSlot implements TemporarySlot {
 function slotLimit(what: string, cause: unknown): Error {
   return postgresError(
     'PG_SLOT_LIMIT',
-    `There is no room for ${what}: all of max_replication_slots are in use.`,
-    'A reader beside the owner needs one more while it reads. Raise max_replication_slots (needs a restart), or drop a slot that nothing reads: select slot_name, active from pg_replication_slots;',
+    `Cannot create ${what}: all slots allowed by max_replication_slots are in use.`,
+    'A replay or tail needs one extra slot while it reads. Raise max_replication_slots (needs a restart), ' +
+      'or drop an unused slot. To list them: select slot_name, active from pg_replication_slots;',
     // Those of other readers go by themselves.
     { cause, transient: true },
   );

@@ -54,7 +54,7 @@ export async function insertedSince(
 function tooMany(slot: string): Error {
   return postgresError(
     'PG_SNAPSHOT_STALE',
-    `Since the start snapshot of the slot ${slot} was taken, more rows were inserted than can be kept in mind to read it on.`,
+    `Cannot resume the start snapshot of the slot ${slot}: too many rows were inserted since it began.`,
     snapshotRemedy(slot),
   );
 }

@@ -44,10 +44,10 @@ export class HeldLog {
     if (yielded && !before) {
       log.warn(
         { ...fields, maxSlotWalKeepSize: facts.serverLimit, safeWalSize: facts.safe },
-        'the log grows faster than retention may hold it: bookmarks and replays reach back less far than it is set to',
+        'WAL is growing faster than the retention setting allows; bookmarks and replays reach back less far than configured',
       );
     }
-    if (before && !yielded) log.info(fields, 'retention holds the log back as far as it is set to again');
+    if (before && !yielded) log.info(fields, 'retained WAL covers the configured retention again');
     return released;
   }
 }

@@ -14,7 +14,7 @@ export function streamError(error: unknown, slot: string, publication: string): 
       if (message.includes('publication')) {
         return postgresError(
           'PG_PUBLICATION_MISSING',
-          `The publication ${publication} did not exist yet at the slot's place in the log (${message}).`,
+          `The publication ${publication} did not exist yet at the slot's position in the WAL (${message}).`,
           `The server cannot decode log from a time when the publication did not exist. ${REPAIR} ${snapshotRemedy(slot)}`,
           { cause: error },
         );
@@ -27,15 +27,16 @@ export function streamError(error: unknown, slot: string, publication: string): 
     case '42501':
       return postgresError(
         'PG_PRIVILEGE',
-        `The server denied reading (${message}).`,
-        "Grant the user what the message names; start: 'snapshot' needs select on the outbox table, and bypassrls where the table has row-level security.",
+        `Postgres denied read access (${message}).`,
+        "Grant the privilege named above. start: 'snapshot' needs select on the " +
+          'outbox table, and bypassrls if the table has row-level security.',
         { cause: error },
       );
     default:
       return postgresError(
         'PG_STREAM',
         `The server refused to stream from the slot ${slot} (${message}).`,
-        "See the server's own log at this time for details.",
+        "Check the server's log at this time for the cause.",
         { cause: error },
       );
   }

@@ -111,7 +111,9 @@ export class PostgresStream implements SourceStream {
     } catch {
       // No answer: the connections are made anew, whatever they look like.
     }
-    live.fail(new Error('Connection terminated: the server does not say that the slot is ours'));
+    live.fail(
+      new Error('Connection terminated: the server did not confirm that this process holds the slot'),
+    );
     return false;
   }
 
@@ -217,7 +219,7 @@ export class PostgresStream implements SourceStream {
     this.#reconnecting = false;
     this.#reconnects += 1;
     if (this.#isClosed()) await live.close();
-    else log.info({ reconnects: this.#reconnects }, 'connected to Postgres again');
+    else log.info({ reconnects: this.#reconnects }, 'reconnected to Postgres');
   }
 
   async #reconnect(): Promise<LiveLog> {

@@ -47,7 +47,7 @@ async function dropSlot({ connector, config, slot }: SessionRequest): Promise<vo
       const drop = exists ? `select pg_drop_replication_slot(${postgresLiteral(slot)}); ` : '';
       throw postgresError(
         'PG_SLOT_MISSING',
-        `The repair needs a new replication slot ${slot}, and create is off.`,
+        `The repair needs a new replication slot ${slot}, and create is false.`,
         `Set create: true for this run. On the same server you can instead run: ${drop}${createSlotStatement(slot, version)} Then repair again.`,
       );
     }
