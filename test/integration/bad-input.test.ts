@@ -335,7 +335,7 @@ describe('the slot', () => {
     await app.sql(`SELECT pg_create_logical_replication_slot('${app.source.slot}', 'test_decoding')`);
     const error = await app.refusal(app.pipeline());
     expect(error).toMatchObject({ code: 'PG_SLOT_MISMATCH' });
-    expect(error.message).toMatch(/decodes with test_decoding and not with pgoutput/);
+    expect(error.message).toMatch(/uses the plugin test_decoding instead of pgoutput/);
   });
 
   test('is a physical one', async () => {
@@ -343,7 +343,7 @@ describe('the slot', () => {
     await app.sql(`SELECT pg_create_physical_replication_slot('${app.source.slot}')`);
     const error = await app.refusal(app.pipeline());
     expect(error).toMatchObject({ code: 'PG_SLOT_MISMATCH' });
-    expect(error.message).toMatch(/is a physical one/);
+    expect(error.message).toMatch(/is a physical slot/);
     await app.sql(`SELECT pg_drop_replication_slot('${app.source.slot}')`);
   });
 
@@ -674,7 +674,7 @@ describe('servers that are set up wrongly', () => {
     const error = await app.refusal(app.pipeline({ url: Object.assign(new URL(app.db.url), { host }).href }));
     expect(error).toMatchObject({ code: 'PG_POOLER' });
     expect(error.message).toContain(host);
-    expect(error.message).toMatch(/address and port of Postgres/);
+    expect(error.message).toMatch(/host and port of Postgres/);
   });
 
   test('the saved offset belongs to another server', async () => {
@@ -683,7 +683,9 @@ describe('servers that are set up wrongly', () => {
     await using other = await App.create(server.url);
     const error = await app.refusal(app.pipeline({ url: other.db.url }));
     expect(error).toMatchObject({ code: 'PG_OFFSET_FOREIGN' });
-    expect(error.message).toMatch(/another server \(system identifier\): \d+, and this is \d+/);
+    expect(error.message).toMatch(
+      /another server \(system identifier\): it was saved for \d+, but this is \d+/,
+    );
   });
 
   test('all replication slots are in use; when one is dropped it starts', async () => {

@@ -191,7 +191,7 @@ describe('the slot', () => {
     const running = await diagnose({ offset: await offsets.load('orders') });
     expect(problems(running)).toEqual({});
     expect(running.get('postgres-slot-reader')?.found).toContain(
-      'this pipeline reads it: strandline/orders/',
+      'this pipeline is reading the slot: strandline/orders/',
     );
     expect(running.get('postgres-offset')?.result).toBe('pass');
     const saved = await offsets.load('orders');
@@ -203,7 +203,7 @@ describe('the slot', () => {
     const behind = await diagnose({ offset: { ...saved, watermark: '0/1:0' } });
     expect(behind.get('postgres-offset')).toMatchObject({
       result: 'fail',
-      found: expect.stringContaining('past it') as string,
+      found: expect.stringContaining('past the offset') as string,
     });
 
     const slot = outbox.db.slot();

@@ -221,7 +221,9 @@ describe('Postgres', () => {
     const before = await diagnosisOf(outbox);
     expect(found(before, 'postgres-slot')).toMatchObject({
       result: 'pass',
-      found: expect.stringMatching(/^\S+: wal_status reserved, .* kept, .* until it is in danger$/) as string,
+      found: expect.stringMatching(
+        /^\S+: wal_status reserved, .* retained, .* left before it can be invalidated$/,
+      ) as string,
     });
     expect(found(before, 'postgres-slot-limit').result).toBe('warn');
 
@@ -250,7 +252,7 @@ describe.each(['mysql', 'mariadb'] as const)('%s', (kind) => {
     const behind = await of(1_000 * DAY);
     expect(behind.found).toContain('the pipeline is 1000.0 d behind');
     // MariaDB keeps it for ever unless it is told.
-    if (behind.result === 'pass') expect(behind.found).toContain('kept until somebody deletes it');
+    if (behind.result === 'pass') expect(behind.found).toContain('never expires');
     else
       expect(behind).toMatchObject({
         result: 'fail',

@@ -351,10 +351,10 @@ describe('a pipeline on a topic of Kafka', () => {
     const pipeline = shop.define();
     const replayed = async (): Promise<number> =>
       (await (await pipeline.replay({ from: { time: '2020-01-01T00:00:00Z' } })).finished).events;
-    expect([await replayed(), shop.log.has('may be gone')]).toEqual([3, false]);
+    expect([await replayed(), shop.log.has('may have been deleted')]).toEqual([3, false]);
     const partitions = [{ partition: 0, offset: 2n }];
     await shop.kafka.admin.deleteRecords({ topics: [{ name: shop.topic, partitions }] });
-    expect([await replayed(), shop.log.has('may be gone')]).toEqual([1, true]);
+    expect([await replayed(), shop.log.has('may have been deleted')]).toEqual([1, true]);
   });
 
   it('gives a handler behind a relay the id, key, type and payload that it gets of the outbox', async () => {

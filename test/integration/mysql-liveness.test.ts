@@ -138,7 +138,7 @@ describe.each([
       await history.untilSucceeded(history.succeeded.size + 200);
       await server.kill();
       // The lock is gone with its connection, and with it the ownership.
-      await waitUntil('it notices', () => log.count('lost the ownership') === kill);
+      await waitUntil('it notices', () => log.count('lost ownership') === kill);
       await server.start();
     }
     await history.untilSucceeded(history.succeeded.size + 200);
@@ -223,7 +223,7 @@ describe.each(['mysql', 'mariadb'] as const)('%s: a connection that is dead with
       await run.history.untilSucceeded(1);
       await waitUntil('it is saved', () => run.pipeline.status().unsaved === 0);
       proxy.freeze(which);
-      await waitUntil('it is lost', () => run.log.has('lost the ownership'));
+      await waitUntil('it is lost', () => run.log.has('lost ownership'));
       expect(run.pipeline.status().epoch).toBe(1);
       await insertMysqlRows(db.pool, rowsOf('k', 'k'));
       await run.history.untilSucceeded(3);

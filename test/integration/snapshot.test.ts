@@ -172,7 +172,7 @@ describe('the rows that are there, and then the stream', () => {
     await app.stop(pipeline);
     expect(app.ids.length).toBe(4_001);
     expect(app.ids.toSorted((a, b) => Number(a) - Number(b)).slice(0, 4_000)).toEqual(ids);
-    expect(app.log.has('connecting again')).toBe(true);
+    expect(app.log.has('; reconnecting')).toBe(true);
   });
 });
 
@@ -512,7 +512,7 @@ describe('several processes that start for the first time at once', () => {
     ]);
     for (const pipeline of pipelines) await app.stop(pipeline);
     expect(app.ids.toSorted((a, b) => Number(a) - Number(b))).toEqual(ids);
-    expect(app.log.has('lost the ownership')).toBe(false);
+    expect(app.log.has('lost ownership')).toBe(false);
   });
 });
 

@@ -131,11 +131,14 @@ export class Backpressure {
     const { halted, held, unsettled, bytes } = executor.counts();
     const { unsaved } = this.#committer;
     if (this.#limit === 'offsets')
-      log.warn({ unsaved }, 'paused: the offset store is away, and no more may be settled unsaved');
+      log.warn(
+        { unsaved },
+        'paused: the offset store is unreachable, and the limit of unsaved events is reached',
+      );
     else if (halted > 0 || held > 0)
       log.warn(
         { halted, held, unsettled, bytes },
-        'paused: the window is full, and keys that are halted or held have places in it',
+        'paused: the window is full, and halted or held keys occupy part of it. Retry or release them',
       );
   };
 }

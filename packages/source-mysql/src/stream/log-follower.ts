@@ -203,7 +203,7 @@ export class LogFollower {
       if (!this.#mayRetry(error)) throw await explain(streamError(error, formatPosition(this.#position)));
       const delay = Math.min(maxDelay, initialDelay * 2 ** attempt) * (0.5 + Math.random() / 2);
       const reason = error instanceof Error ? error.message : String(error);
-      live.log.warn({ reason, delay: Math.round(delay) }, 'lost the dump of the binlog: connecting again');
+      live.log.warn({ reason, delay: Math.round(delay) }, 'lost the binlog connection; reconnecting');
       try {
         await sleep(delay, undefined, { signal: this.#closing.signal });
         await this.#request.confirm?.();

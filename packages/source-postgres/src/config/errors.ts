@@ -1,14 +1,14 @@
 import { StrandlineError, type ErrorDetails } from '@strandline/core';
 
-/** Every code that this package raises. Stable: scripts and alerts may match on them. */
+/** The error codes of this package. They are stable, so scripts and alerts may match on them. */
 export type PostgresErrorCode =
   | 'PG_CONFIG'
-  /** The server can't be reached or does not answer. */
+  /** The server is unreachable or does not answer. */
   | 'PG_UNREACHABLE'
   | 'PG_AUTHENTICATION'
   | 'PG_DATABASE_MISSING'
   | 'PG_VERSION'
-  /** A connection pooler answers where a server is needed. */
+  /** The connection leads to a pooler instead of the server. */
   | 'PG_POOLER'
   | 'PG_WAL_LEVEL'
   /** The server is a hot standby. */
@@ -16,7 +16,7 @@ export type PostgresErrorCode =
   | 'PG_PRIVILEGE'
   | 'PG_TABLE_MISSING'
   | 'PG_TABLE_UNLOGGED'
-  /** Other tables inherit from it: their rows are its rows to a query, and not in the log. */
+  /** Other tables inherit from the outbox, and their rows would not be delivered. */
   | 'PG_TABLE_INHERITED'
   | 'PG_TABLE_CHANGED'
   | 'PG_COLUMN_MISSING'
@@ -27,14 +27,14 @@ export type PostgresErrorCode =
   | 'PG_SLOT_MISMATCH'
   /** The server has invalidated the slot: its log is gone. */
   | 'PG_SLOT_LOST'
-  /** The slot is past the saved offset: somebody else moved it, or made it anew. */
+  /** The slot is past the saved offset: it was advanced or recreated. */
   | 'PG_SLOT_ADVANCED'
   /** Another program reads the slot. */
   | 'PG_SLOT_IN_USE'
   | 'PG_SLOT_LIMIT'
-  /** The log does not reach back to where a reader is to begin, or to go on. */
+  /** The slot does not retain the WAL that a replay or tail needs. */
   | 'PG_HISTORY_GONE'
-  /** The offset store has nothing for a pipeline that ran before. */
+  /** The offset store has no offset for a pipeline that may have run before. */
   | 'PG_OFFSET_MISSING'
   /** The saved offset belongs to another server, database or slot. */
   | 'PG_OFFSET_FOREIGN'
@@ -42,21 +42,21 @@ export type PostgresErrorCode =
   | 'PG_TIMELINE'
   /** The database was restored to a state before the saved offset. */
   | 'PG_RESTORED'
-  /** The slot's connection counts as a synchronous standby: commits would wait for their own handling. */
+  /** The pipeline counts as a synchronous standby, so commits would wait for their own events. */
   | 'PG_SYNC_STANDBY'
   | 'PG_SNAPSHOT_ORDER'
   | 'PG_SNAPSHOT_FILTER'
-  /** Too much was inserted since the start snapshot was taken to read it on. */
+  /** Too many rows were inserted since the start snapshot began for it to resume. */
   | 'PG_SNAPSHOT_STALE'
-  /** There is no telling which rows are old. */
+  /** Pruning cannot determine the age of rows. */
   | 'PG_PRUNE_TIME'
-  /** Rows have nothing by which one can be told from all others. */
+  /** Pruning needs a primary key. */
   | 'PG_PRUNE_KEY'
-  /** To find out which rows are old takes longer than a statement may. */
+  /** The query for old rows exceeded the statement timeout. */
   | 'PG_PRUNE_SLOW'
-  /** There is no table whose rows could be deleted. */
+  /** The source has no outbox table to prune. */
   | 'PG_PRUNE_TABLE'
-  /** The user may not delete rows, or not see how far replicas are. */
+  /** The user may not delete rows, or may not read replica lag. */
   | 'PG_PRUNE_PRIVILEGE'
   /** The server refused a query of the outbox table. */
   | 'PG_QUERY'
@@ -67,7 +67,7 @@ export type PostgresErrorCode =
   | 'PG_MESSAGE'
   | 'PG_PROTOCOL'
   | 'PG_POSITION'
-  /** The server refused the stream for a reason that no retry changes. */
+  /** The server permanently refused the stream. */
   | 'PG_STREAM';
 
 export class PostgresSourceError extends StrandlineError<PostgresErrorCode> {
