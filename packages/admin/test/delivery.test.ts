@@ -67,3 +67,15 @@ describe('/healthz passes, and is degraded', () => {
     expect([codes, body.degraded]).toEqual([[200, 200, 200], false]);
   });
 });
+
+test('keys that overflow or are being retried are not reported as parked', async () => {
+  const { codes, body } = await after((n) => ({
+    succeeded: n,
+    settled: n,
+    parked: 3,
+    releasing: ['a'],
+    overflowing: 2,
+  }));
+  expect(codes).toEqual([200, 200, 200]);
+  expect(body).toMatchObject({ degraded: false, pipelines: [{ parkedKeys: 0, warnings: [] }] });
+});

@@ -17,6 +17,7 @@ export function looked(parts: Partial<PipelineStatus> = {}): PipelineStatus {
     ...{
       stuckTurns: [],
       releasing: [],
+      overflowing: 0,
       fullKeys: [],
       lettersAvailable: true,
       suspecting: false,

@@ -50,6 +50,7 @@ function pipeline(
       },
       ...{
         releasing: 0,
+        overflowing: 0,
         settled: 0,
         rates: null,
         oldest: null,
@@ -165,19 +166,20 @@ describe('what somebody should know first', () => {
         state: 'running',
         ready: false,
         advancing: true,
-        reasons: ['the offset can not be saved'],
+        reasons: ['the offset cannot be saved'],
       },
       look: { parked: 2, parkedKeys: ['1', '2'], fullKeys: ['1'] },
     });
     const concerns = concernsOf(troubled, [strand({})], NOW);
     expect(concerns.map(({ severity }) => severity)).toEqual(['down', 'stands', 'stands', 'stands']);
-    expect(concerns[0]?.what).toBe('The offset can not be saved.');
+    expect(concerns[0]?.what).toBe('The offset cannot be saved.');
     expect(verdictOf(troubled, concerns).tone).toBe('bad');
   });
 
   test.each([
     ['parked keys', { parked: 3 }, 'warn'],
     ['keys that are being released', { parked: 3, releasing: 3 }, 'good'],
+    ['keys that only overflow', { parked: 3, releasing: 1, overflowing: 2 }, 'good'],
     ['hung handlers', { hung: 2, hungFor: 40 }, 'warn'],
     [
       'an open breaker',
@@ -188,6 +190,14 @@ describe('what somebody should know first', () => {
     const troubled = pipeline({ look });
     const concerns = concernsOf(troubled, [], NOW);
     expect([concerns.length, verdictOf(troubled, concerns).tone]).toEqual([1, tone]);
+  });
+
+  test('overflowing keys are counted apart from parked ones', () => {
+    const concerns = concernsOf(pipeline({ look: { parked: 3, overflowing: 2 } }), [], NOW);
+    expect(concerns).toMatchObject([
+      { severity: 'stands', what: expect.stringMatching(/^1 key parked/) as string },
+      { severity: 'notice', what: expect.stringMatching(/^2 keys being delivered/) as string },
+    ]);
   });
 
   test('what a pipeline has failed with', () => {

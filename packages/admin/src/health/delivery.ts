@@ -16,7 +16,7 @@ export interface DeliveryHealth {
 
 /** A config may bring an older copy of the packages, whose status lacks the newer fields. */
 type Status = Omit<PipelineStatus, Newer> & Partial<Pick<PipelineStatus, Newer>>;
-type Newer = 'succeeded' | 'parkedEvents' | 'skippedEvents' | 'hungCalls' | 'breaker';
+type Newer = 'succeeded' | 'parkedEvents' | 'skippedEvents' | 'overflowing' | 'hungCalls' | 'breaker';
 
 /** Tells from a series of statuses whether events are being delivered, as opposed to merely settled. */
 export class DeliveryWatch {
@@ -43,9 +43,9 @@ export class DeliveryWatch {
     now: number,
     limit: number,
   ): DeliveryHealth & { readonly reasons: readonly string[] } {
-    const { owned, succeeded = 0, hungCalls = [] } = status;
+    const { owned, succeeded = 0, overflowing = 0, hungCalls = [] } = status;
     const breaker = owned ? (status.breaker?.state ?? null) : null;
-    const parkedKeys = owned ? Math.max(0, status.parked - status.releasing.length) : 0;
+    const parkedKeys = owned ? Math.max(0, status.parked - status.releasing.length - overflowing) : 0;
     const seconds = (from: number): string => String(Math.round((now - from) / 1_000));
     const reasons: string[] = [];
     const warnings: string[] = [];

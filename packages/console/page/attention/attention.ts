@@ -172,18 +172,37 @@ function ofLetters({ look }: PipelineAnswer): Concern[] {
     severity: 'stands',
     key,
     leadsTo: 'letters',
-    what: 'parked, and at the dead-letter limit: reading is paused',
+    what: 'at the dead-letter limit: its new events keep the offset from advancing',
   }));
-  if (look.parked === 0) return full;
-  const some = look.parkedKeys.length === 1 ? look.parkedKeys[0] : undefined;
-  const what =
-    look.parked === 1
-      ? 'parked: its events are in the dead-letter table'
-      : `${amount(look.parked, 'key')} parked: their events are in the dead-letter table.`;
-  // Keys that are being released are delivering.
-  const keys = look.parked - look.releasing;
-  const severity = keys > 0 ? 'stands' : 'notice';
-  return [...full, { ...NONE, severity, keys, key: some ?? null, what, leadsTo: 'letters' }];
+  const parked = parkedKeys(look);
+  const passing = look.parked - parked;
+  const key = look.parked === 1 ? (look.parkedKeys[0] ?? null) : null;
+  const concerns = [...full];
+  if (parked > 0) {
+    const what =
+      key === null
+        ? `${amount(parked, 'key')} parked, with events waiting in the dead-letter table.`
+        : 'parked: its events are in the dead-letter table';
+    concerns.push({ ...NONE, severity: 'stands', keys: parked, key, what, leadsTo: 'letters' });
+  }
+  if (passing > 0) {
+    const what = `${amount(passing, 'key')} being delivered through the dead-letter table, after an overflow or a retry.`;
+    concerns.push({ ...NONE, severity: 'notice', what, leadsTo: 'letters' });
+  }
+  return concerns;
+}
+
+/** Keys that wait for an operator or a scheduled retry. An older release, which a config may import, reports no overflow. */
+export function parkedKeys({
+  parked,
+  releasing,
+  overflowing = 0,
+}: {
+  readonly parked: number;
+  readonly releasing: number;
+  readonly overflowing?: number;
+}): number {
+  return Math.max(0, parked - releasing - overflowing);
 }
 
 /** How the whole is, in a few words. */

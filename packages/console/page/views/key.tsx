@@ -96,7 +96,7 @@ function Life({ pipeline, answer, letters }: Seen): JSX.Element {
             [
               'State',
               strand === null ? (
-                <StateBadge state={letters > 0 || parked !== null ? 'parked' : 'idle'} />
+                <StateBadge state={letters > 0 || parked !== null ? storedState(answer) : 'idle'} />
               ) : (
                 <StateBadge state={strand.state} />
               ),
@@ -159,4 +159,11 @@ function Life({ pipeline, answer, letters }: Seen): JSX.Element {
       <WaitingEvents pipeline={pipeline} answer={answer} />
     </>
   );
+}
+
+/** A key whose dead letters all overflowed without failing is delivered automatically. */
+function storedState({ letters }: KeyAnswer): string {
+  const waiting = (letters ?? []).filter(({ state }) => state === 'waiting');
+  const overflowed = waiting.every(({ reason, error }) => reason === 'overflow' && error === null);
+  return waiting.length > 0 && overflowed ? 'overflowing' : 'parked';
 }

@@ -32,6 +32,7 @@ export const NO_DETAILS: InstanceDetails = {
   unsaved: 0,
   full: 0,
   releasing: 0,
+  overflowing: 0,
   rates: null,
   oldest: null,
   partial: false,
@@ -74,7 +75,8 @@ export class Observer {
     const { settledBefore } = session.admission;
     const now = performance.now();
     const { state, lagBytes, lagEvents = null, reconnects } = session.stream.status();
-    const { fullKeys, releasing, lettersAvailable, suspecting } = deadLetters?.status() ?? NO_DEAD_LETTERS;
+    const { fullKeys, releasing, overflowing, lettersAvailable, suspecting } =
+      deadLetters?.status() ?? NO_DEAD_LETTERS;
     const hung = session.counters.hung.list();
     return {
       ...executor.counts(),
@@ -94,6 +96,7 @@ export class Observer {
       unsaved: committer.unsaved,
       full: fullKeys.length,
       releasing: releasing.length,
+      overflowing,
       rates: this.#rates.snapshot(executor, now),
       oldest: oldestOf(session),
       turns: this.#turnsOf(session, now),

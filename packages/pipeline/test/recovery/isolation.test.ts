@@ -53,6 +53,22 @@ describe.each(['slow', 'stuck', 'failing', 'held'])('keys that are %s', (trouble
   });
 });
 
+it('reports a key as overflowing until its dead letter fails or it is live again', async () => {
+  const { world, end } = await troubled('held', ['bad1', 'bad2']);
+  const counts = (): number[] => [
+    world.session.executor.counts().parked,
+    world.session.deadLetters?.status().overflowing ?? NaN,
+  ];
+  world.put(['bad1', 'bad2'], 250);
+  world.put(GOOD);
+  await pass(8_000);
+  expect(counts()).toEqual([2, 2]);
+  end();
+  world.behave = ({ key }) => (key === 'bad1' ? Promise.reject(new PermanentError('no')) : undefined);
+  await pass(35_000);
+  expect(counts()).toEqual([1, 0]);
+});
+
 it('moves heads too when they alone fill the window, and keeps their attempts', async () => {
   const bad = keysOf('bad', 300);
   const retry = { attempts: 3, initialDelay: 10_000, jitter: 'none' } as const;
