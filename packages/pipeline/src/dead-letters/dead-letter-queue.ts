@@ -20,6 +20,8 @@ import { DeadLetterTable, type ClaimedTable } from './table.js';
 export interface DeadLetterStatus {
   /** Keys whose dead letters are being redelivered. */
   readonly releasing: readonly string[];
+  /** Keys in `parked`, but not in `releasing`, that need no operator: their events only pass through the table. */
+  readonly overflowing: number;
   /** Parked keys that hold back the log, because the dead-letter table is full. */
   readonly fullKeys: readonly string[];
   /** Whether the dead-letter table is reachable. */
@@ -73,8 +75,10 @@ export class DeadLetterQueue {
   }
 
   status(): DeadLetterStatus {
+    const releasing = this.releaser.keys;
     return {
-      releasing: this.releaser.keys,
+      releasing,
+      overflowing: this.followers.countOverflowing(releasing),
       fullKeys: this.followers.fullKeys,
       lettersAvailable: this.table.available,
       suspecting: this.crashes.active,

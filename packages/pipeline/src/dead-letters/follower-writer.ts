@@ -39,6 +39,11 @@ export class FollowerWriter {
     return this.fullKeys.filter((key) => this.#overflowing.get(key) === false);
   }
 
+  /** The number of overflowing keys, without those in `except`. */
+  countOverflowing(except: readonly string[]): number {
+    return this.#overflowing.size - except.filter((key) => this.#overflowing.has(key)).length;
+  }
+
   /** Starts every write that may start now. */
   pump(): void {
     if (this.#collecting.length > 0 && this.#isWindowTight()) this.#endCollecting();

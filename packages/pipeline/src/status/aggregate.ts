@@ -43,6 +43,7 @@ export function aggregateStatus(
     breaker: known(owned, 'breaker')[0] ?? null,
     stuckTurns: owned.flatMap(({ stuckTurns }) => stuckTurns).sort((a, b) => b.age - a.age),
     releasing: owned.flatMap(({ releasing }) => releasing),
+    ...sumFields(owned, ['overflowing']),
     fullKeys: owned.flatMap(({ fullKeys }) => fullKeys),
     prune: null,
     threads: threads?.status() ?? null,
@@ -58,7 +59,15 @@ export function mergeDetails(all: readonly InstanceDetails[]): InstanceDetails {
   const partitions = known(all, 'partitions');
   return {
     ...common,
-    ...sumFields(all, ['full', 'releasing', 'parkedEvents', 'skippedEvents', 'filtered', 'hung']),
+    ...sumFields(all, [
+      'full',
+      'releasing',
+      'overflowing',
+      'parkedEvents',
+      'skippedEvents',
+      'filtered',
+      'hung',
+    ]),
     succeeded: sumOrNull(all.map(({ succeeded }) => succeeded)),
     hungFor: Math.max(...known(all, 'hungFor')),
     breaker: mergeBreakers(known(all, 'breaker')),

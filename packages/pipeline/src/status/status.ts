@@ -90,6 +90,7 @@ export const NO_COUNTS: ExecutorCounts = {
 
 export const NO_DEAD_LETTERS: DeadLetterStatus = {
   releasing: [],
+  overflowing: 0,
   fullKeys: [],
   lettersAvailable: true,
   suspecting: false,
