@@ -1,3 +1,4 @@
+import type { BatchContext, OutboxEvent } from '@strandline/core';
 import { databaseKinds } from '@strandline/test-kit';
 import { describe, expect, test } from 'vitest';
 import {
@@ -57,6 +58,49 @@ describe.each(databaseKinds)('%s: an inbox of batches', (kind) => {
     await handle(events('1', '2', '3'), context());
     expect(given).toEqual([['1', '2'], ['1'], ['2', '3']]);
     expect(await db.counter('k')).toBe(3);
+  });
+
+  test('commits nothing of a reported event or its followers, even if the effect has applied them', async () => {
+    await using db = await InboxDatabase.create(kind);
+    const { given, effect } = batches(db);
+    const poison = new Set(['a2', 'c1']);
+    const handle = db.batchHandler(async (tx, batch, ctx) => {
+      await effect(tx, batch, ctx);
+      const bad = batch.find(({ id }) => poison.has(id));
+      if (bad !== undefined) ctx.fail({ ...bad }, new Error('no'));
+    });
+    const batch = ['a1', 'a2', 'a3', 'b1', 'c1'].map((id) => outboxEvent(id, { key: id.charAt(0) }));
+    const totals = async (): Promise<number[]> => Promise.all(['a', 'b', 'c'].map((key) => db.counter(key)));
+    const failed: string[] = [];
+    const fail = ({ id }: OutboxEvent): void => void failed.push(id);
+    const ctx: BatchContext = { ...context(), acrossKeys: true, fail };
+    await handle(batch, ctx);
+    expect([failed, given.at(-1), await totals()]).toEqual([
+      ['a2', 'c1'],
+      ['a1', 'b1'],
+      [1, 1, 0],
+    ]);
+    poison.clear();
+    await handle(batch, ctx);
+    expect([given.at(-1), await totals()]).toEqual([
+      ['a2', 'a3', 'c1'],
+      [3, 1, 1],
+    ]);
+  });
+
+  test('does not deadlock on batches that are regrouped after a crash and run at once', async () => {
+    await using db = await InboxDatabase.create(kind);
+    const applied: string[] = [];
+    const effect: TestBatchEffect = (_, batch) => applied.push(...batch.map(({ id }) => id));
+    const [owner, formerOwner] = [db.batchHandler(effect), db.batchHandler(effect)];
+    const ids = Array.from({ length: 2_000 }, (_, n) => String(n));
+    const every = (step: number, from: number): string[] => ids.filter((_, n) => n % step === from);
+    await owner(events(...every(7, 0)), context());
+    await Promise.all([
+      ...[0, 1, 2, 3].map((from) => owner(events(...every(4, from)), context())),
+      ...[0, 1, 2].map((from) => formerOwner(events(...every(3, from).toReversed()), context())),
+    ]);
+    expect(applied.toSorted()).toEqual(ids.toSorted());
   });
 
   test('takes an id that comes twice in it once', async () => {

@@ -1,4 +1,4 @@
-import type { HandlerContext, Logger, OutboxEvent } from '@strandline/core';
+import type { BatchContext, HandlerContext, Logger, OutboxEvent } from '@strandline/core';
 import { batchInbox, inbox, type InboxOptions } from '@strandline/inbox';
 import { testDatabase, testMysqlDatabase, waitUntil, type DatabaseKind } from '@strandline/test-kit';
 import mysql from 'mysql2/promise';
@@ -17,7 +17,7 @@ export interface Tx {
 }
 
 export type TestEffect = (tx: Tx, event: OutboxEvent, ctx: HandlerContext) => unknown;
-export type TestBatchEffect = (tx: Tx, events: readonly OutboxEvent[], ctx: HandlerContext) => unknown;
+export type TestBatchEffect = (tx: Tx, events: readonly OutboxEvent[], ctx: BatchContext) => unknown;
 
 interface Pooled {
   readonly pool: pg.Pool | mysql.Pool;

@@ -339,6 +339,22 @@ describe.each(databaseKinds)('%s: an inbox', (kind) => {
     });
   });
 
+  test("leaves the pool's only connection to the application while events keep coming", async () => {
+    await using db = await InboxDatabase.create(kind);
+    const { pool } = db.open(1);
+    const handle = db.handlerOn(pool, increment(db.isPostgres));
+    await handle(event, context());
+    const application = { hasConnected: false };
+    const connecting = ('getConnection' in pool ? pool.getConnection() : pool.connect()).then((raw) => {
+      application.hasConnected = true;
+      raw.release();
+    });
+    let handled = 1;
+    while (!application.hasConnected) await handle(outboxEvent(String((handled += 1))), context());
+    await connecting;
+    expect(await db.counter('k')).toBe(handled);
+  });
+
   test('gives connections back as they were', async () => {
     await using db = await InboxDatabase.create(kind);
     const { pool } = db.open(1);

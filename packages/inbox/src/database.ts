@@ -10,26 +10,31 @@ export interface Pruning {
   readonly limit: number;
 }
 
-/** Records of another inbox, to be inserted in the same transaction unless they exist. */
+/** Rows of the inbox table. */
 export interface Records {
   readonly inbox: string;
-  readonly digests: readonly Buffer[];
+  /** Lower-case hex, distinct and sorted. Transactions that lock records in the same order cannot deadlock on them. */
+  readonly digests: readonly string[];
 }
 
 /**
- * One connection, for one turn:
+ * One pooled connection, for one transaction at a time:
  *
- *     open ──record──► in the transaction ──commit or rollback──► done ──restore──► as it was ──release──► gone
- *       from anywhere, when it is not known what the connection is at ──destroy──► gone
+ *     idle ──record──► in a transaction ──commit or rollback──► idle ──restore, release──► back in the pool
+ *     any state, when the connection's state is unknown ──destroy──► closed
  */
 export interface Session<Tx> {
-  /** What the effect gets. */
+  /** The connection that the effect receives. */
   readonly tx: Tx;
+  /** Whether a setting of the connection was changed. */
+  readonly needsRestore: boolean;
   /**
-   * Begins the transaction and records the events in it, by their digests: true for those that weren't recorded before.
-   * Waits for other transactions that have recorded one of them and are not decided.
+   * Begins the transaction and inserts the missing rows of `records` and `also`. Waits for open transactions that have
+   * inserted one of them.
+   *
+   * @returns the digests of `records` that already existed
    */
-  record(inbox: string, digests: readonly Buffer[], also?: Records): Promise<readonly boolean[]>;
+  record(records: Records, also?: Records): Promise<readonly string[]>;
   /**
    * @throws `INBOX_ENDED` and `INBOX_ROLLED_BACK` when the transaction is no longer the one that was begun;
    *   `INBOX_COMMIT` when it isn't known whether it has committed.
@@ -61,4 +66,10 @@ export interface Database<Tx> {
 /** A field of a driver's error, whatever that is. */
 export function errorField(error: unknown, field: 'code' | 'errno' | 'severity' | 'sqlState'): unknown {
   return typeof error === 'object' && error !== null ? (error as Record<string, unknown>)[field] : undefined;
+}
+
+export function without(digests: readonly string[], others: readonly string[]): readonly string[] {
+  if (others.length === 0) return digests;
+  const excluded = new Set(others);
+  return digests.filter((digest) => !excluded.has(digest));
 }

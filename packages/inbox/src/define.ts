@@ -1,6 +1,7 @@
-import type { Finding, HandlerContext, HandlerParts, OutboxEvent } from '@strandline/core';
+import type { BatchContext, Finding, HandlerContext, HandlerParts, OutboxEvent } from '@strandline/core';
 import type { Pool as MysqlPool, PoolConnection } from 'mysql2/promise';
 import type { Pool as PostgresPool, PoolClient } from 'pg';
+import { runBatch } from './batch.js';
 import { configError } from './errors.js';
 import { Inbox } from './inbox.js';
 import { MysqlDatabase } from './mysql.js';
@@ -9,21 +10,24 @@ import { isPostgresPool, recognised } from './pools.js';
 import { PostgresDatabase } from './postgres.js';
 import { inboxResources } from './resources.js';
 
-/** What an event does to a database, over a connection that has a transaction open. */
+/** Applies an event with SQL on `tx`, a connection with an open transaction. */
 export type Effect<Tx> = (tx: Tx, event: OutboxEvent, ctx: HandlerContext) => unknown;
 
-/** What the events of a batch do that have not been handled before, in order. Not called when there is none. */
-export type BatchEffect<Tx> = (tx: Tx, events: readonly OutboxEvent[], ctx: HandlerContext) => unknown;
+/** Applies the events of a batch that are not recorded yet, in order. It is not called when there are none. */
+export type BatchEffect<Tx, Context extends HandlerContext = HandlerContext> = (
+  tx: Tx,
+  events: readonly OutboxEvent[],
+  ctx: Context,
+) => unknown;
 
 /**
- * A handler whose effect takes place once per event, however often that is delivered: the record of the event and what
- * the effect does over `tx` are one transaction. An event that is recorded is acknowledged without running; one that
- * another process is just at waits for how that ends.
+ * A handler whose SQL effect happens exactly once for each event: the effect and a record of the event commit in one
+ * transaction. A recorded event is skipped. If another process is handling the event, this one waits for the outcome.
  *
- * Leave the transaction to it: no COMMIT, ROLLBACK or DDL over `tx`, and nothing over it after the effect has ended.
+ * The effect must not run COMMIT, ROLLBACK or DDL on `tx`, nor use `tx` after it returns.
  *
- * @param pool a `Pool` of pg, or of mysql2/promise. It is not closed here.
- * @throws InboxError `INBOX_CONFIG`; the handler rejects with what the effect or the server threw, and with `INBOX_…`.
+ * @param pool a pg or mysql2/promise pool. The inbox does not close it.
+ * @throws InboxError `INBOX_CONFIG`. The handler rejects with errors of the effect or the server, and with `INBOX_…`.
  */
 export function inbox(
   pool: PostgresPool,
@@ -46,25 +50,29 @@ export function inbox<Tx extends PoolClient | PoolConnection>(
   return Object.assign(handle, partsOf(opened, pool, options));
 }
 
-/** The same for a pipeline with `batch`: one transaction per batch, for those of its events that are not recorded yet. */
+/**
+ * `inbox` for a pipeline with `batch`: one transaction for the events of a batch that are not recorded yet. If the effect
+ * calls `ctx.fail`, the transaction is rolled back, and the effect runs again without the failed events and the later
+ * events of their keys.
+ */
 export function batchInbox(
   pool: PostgresPool,
-  effect: BatchEffect<PoolClient>,
+  effect: BatchEffect<PoolClient, BatchContext>,
   options?: InboxOptions,
 ): (events: readonly OutboxEvent[], ctx: HandlerContext) => Promise<void>;
 export function batchInbox(
   pool: MysqlPool,
-  effect: BatchEffect<PoolConnection>,
+  effect: BatchEffect<PoolConnection, BatchContext>,
   options?: InboxOptions,
 ): (events: readonly OutboxEvent[], ctx: HandlerContext) => Promise<void>;
 export function batchInbox<Tx extends PoolClient | PoolConnection>(
   pool: PostgresPool | MysqlPool,
-  effect: BatchEffect<Tx>,
+  effect: BatchEffect<Tx, BatchContext>,
   options: InboxOptions = {},
 ): (events: readonly OutboxEvent[], ctx: HandlerContext) => Promise<void> {
   const opened = open<Tx>(pool, effect, options);
   const handle = (events: readonly OutboxEvent[], ctx: HandlerContext): Promise<void> =>
-    opened.run(events, ctx, (tx, fresh) => effect(tx, fresh, ctx));
+    runBatch(opened, events, ctx, effect);
   return Object.assign(handle, partsOf(opened, pool, options));
 }
 
@@ -82,7 +90,7 @@ function partsOf(
 
 function open<Tx>(pool: unknown, effect: unknown, options: InboxOptions): Inbox<Tx> {
   const valid = validate(options);
-  if (typeof effect !== 'function') throw configError('The effect of an inbox must be a function.');
+  if (typeof effect !== 'function') throw configError('The inbox effect must be a function.');
   const known = recognised(pool);
   // The overloads say which connection belongs to which pool.
   return (isPostgresPool(known)

@@ -22,7 +22,7 @@ export interface InboxFacts {
 export const INBOX_CHECKS: readonly Check<InboxFacts>[] = [
   {
     check: 'inbox-table',
-    why: 'The record of an event and its effect are one transaction: without the table no event is handled.',
+    why: 'No event can be handled without the inbox table.',
     judge: ({ table, ddl, create, look }: InboxFacts): Verdict | null => {
       const make = `${ddl.join('; ')};`;
       switch (look.kind) {
@@ -31,20 +31,24 @@ export const INBOX_CHECKS: readonly Check<InboxFacts>[] = [
         case 'unfit':
           return fail(
             `${table} ${look.problem}`,
-            `Name another one in inbox(…, { table }), or have it as this makes it: ${make}`,
+            `Choose another table with inbox(…, { table }), or recreate it: ${make}`,
           );
         case 'missing':
-          if (!create) return fail(`${table} is not there, and create is off`, make);
-          if (look.mayCreate === 'yes') return pass(`${table} is not there yet: the first event makes it`);
+          if (!create) return fail(`${table} does not exist, and create is false`, make);
+          if (look.mayCreate === 'yes')
+            return pass(`${table} does not exist yet; the first event creates it`);
           return look.mayCreate === 'no'
-            ? fail(`${table} is not there, and this user may not make it`, make)
-            : warn(`${table} is not there yet: the first event makes it, if this user may`, make);
+            ? fail(`${table} does not exist, and this user may not create it`, make)
+            : warn(
+                `${table} does not exist yet; the first event creates it if this user has the privilege`,
+                make,
+              );
       }
     },
   },
   {
     check: 'inbox-privileges',
-    why: 'Events are recorded, looked for and, once they are old, deleted.',
+    why: 'The inbox inserts and reads records, and deletes expired ones.',
     judge: ({ table, look }: InboxFacts): Verdict | null => {
       if (look.kind !== 'there') return null;
       return look.lacking.length === 0

@@ -1,12 +1,10 @@
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import type { OutboxEvent } from '@strandline/core';
 
 /**
- * What an event is recorded by: ids are texts of any length. The table is a part of it, since a pipeline that was given
- * another outbox, whose ids begin anew, has other events. So is the run of a replay, which applies them again.
+ * The stored form of an event's id, as hex. Ids have any length and are unique only within their table. A replay run is
+ * part of the digest because it applies the events again.
  */
-export function digestOf({ table, id }: Pick<OutboxEvent, 'table' | 'id'>, run?: string): Buffer {
-  return createHash('sha256')
-    .update(JSON.stringify(run === undefined ? [table, id] : [table, id, run]))
-    .digest();
+export function digestOf({ table, id }: Pick<OutboxEvent, 'table' | 'id'>, run?: string): string {
+  return hash('sha256', JSON.stringify(run === undefined ? [table, id] : [table, id, run]));
 }

@@ -1,16 +1,14 @@
 import { PermanentError, StrandlineError, type ErrorDetails } from '@strandline/core';
 
 /**
- * The closed set of codes of this package.
+ * The error codes of this package.
  *
- * - `INBOX_CONFIG`: wrong options, or a pool of another kind.
- * - `INBOX_SCHEMA`: the table is missing and can't be made, or is not as it must be. The message has the statements.
- * - `INBOX_COMMIT`: the connection was lost while the transaction committed, so nobody knows whether it did. The next
- *   attempt finds out: by then the record is there, or it isn't.
- * - `INBOX_ROLLED_BACK`: the server had rolled the transaction back, and the effect caught that error and went on.
- *   Nothing of it has taken place.
- * - `INBOX_ENDED`: the effect ended the transaction itself, so what it did may be committed in parts. A
- *   `PermanentError`: to run it again would do the first part twice.
+ * - `INBOX_CONFIG`: an option is invalid, or the pool is not supported.
+ * - `INBOX_SCHEMA`: the table is missing and cannot be created, or has the wrong definition. The message has the DDL.
+ * - `INBOX_COMMIT`: the connection was lost during COMMIT, so the outcome is unknown. The retry finds the record or not.
+ * - `INBOX_ROLLED_BACK`: the server rolled the transaction back, and the effect caught the error and continued.
+ * - `INBOX_ENDED`: the effect ended the transaction itself, so part of its work may be committed. This is a
+ *   `PermanentError`, because a retry could apply that part twice.
  */
 export type InboxErrorCode = 'INBOX_CONFIG' | 'INBOX_SCHEMA' | 'INBOX_COMMIT' | 'INBOX_ROLLED_BACK';
 
@@ -30,22 +28,22 @@ export class InboxEndedError extends PermanentError {
 
   constructor(cause: unknown) {
     super(
-      'The effect of an inbox ended the transaction that it was given, by COMMIT, ROLLBACK or a statement that commits such as CREATE TABLE: what it did may be committed in parts. Leave the transaction to the inbox.',
+      'The inbox effect ended its transaction, so part of its work may be committed. Remove COMMIT, ROLLBACK and statements that commit implicitly, such as CREATE TABLE, from the effect.',
       { cause },
     );
   }
 }
 
 export function configError(problem: string): InboxError {
-  return new InboxError('INBOX_CONFIG', problem, 'Correct the call of inbox(pool, effect, { … }).');
+  return new InboxError('INBOX_CONFIG', problem, 'Correct the arguments of inbox(pool, effect, { … }).');
 }
 
-/** @param ddl what makes the table */
+/** @param ddl the statements that create the table */
 export function schemaError(problem: string, ddl: readonly string[], cause?: unknown): InboxError {
   return new InboxError(
     'INBOX_SCHEMA',
     problem,
-    `Make the table as a user who may, with exactly this: ${ddl.join('; ')};`,
+    `Create the table as a privileged user, with exactly this: ${ddl.join('; ')};`,
     cause === undefined ? {} : { cause },
   );
 }
@@ -53,8 +51,8 @@ export function schemaError(problem: string, ddl: readonly string[], cause?: unk
 export function commitError(cause: unknown): InboxError {
   return new InboxError(
     'INBOX_COMMIT',
-    'The connection was lost while the transaction of an effect and its record was committed.',
-    'The next attempt finds out whether it was: nothing is done twice.',
+    'The connection was lost during COMMIT of an inbox transaction.',
+    'No action is needed: the retry runs the effect only if the transaction did not commit.',
     { cause },
   );
 }
@@ -62,8 +60,8 @@ export function commitError(cause: unknown): InboxError {
 export function rolledBackError(cause: unknown): InboxError {
   return new InboxError(
     'INBOX_ROLLED_BACK',
-    'The server rolled the transaction of an effect back, and the effect caught that error and went on.',
-    'Nothing of it has taken place, and it is tried again. Let such errors pass, or use a savepoint around what may fail.',
+    'The server rolled back the inbox transaction, but the effect caught the error and continued.',
+    'Nothing was committed, and the event will be retried. Rethrow SQL errors, or use a savepoint around statements that may fail.',
     { cause },
   );
 }

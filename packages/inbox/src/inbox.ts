@@ -3,34 +3,31 @@ import type { Database, Session } from './database.js';
 import { diagnoseInbox } from './diagnose.js';
 import { digestOf } from './digest.js';
 import type { ValidOptions } from './options.js';
+import { Pruner } from './pruner.js';
+import { Sessions } from './sessions.js';
 import { unlessAborted } from './unless-aborted.js';
 
-/** Milliseconds between looks for records that are no longer needed. */
-const PRUNING = 60_000;
-/** Records that one look deletes, and two more for each event of its turn, so that it always keeps up. */
-const CHUNK = 1_000;
-
-/** Runs effects and records of events, each turn in one transaction. */
+/** Commits an effect and the records of its events in one transaction. */
 export class Inbox<Tx> {
   readonly #database: Database<Tx>;
-  readonly #options: ValidOptions;
-  #prepared: Promise<void> | null = null;
-  /** Not at the start: what was in flight when the last process ended comes again first. */
-  #pruneAt: number;
-  #pruning = false;
+  readonly #name: string | null;
+  readonly #sessions: Sessions<Tx>;
+  readonly #pruner: Pruner;
+  /** The check of the table while it runs, true once it has passed, and null when it is due. */
+  #prepared: Promise<void> | true | null = null;
   /** The last replay run that skipped a recorded event. */
   #warnedOf: string | null = null;
 
-  constructor(database: Database<Tx>, options: ValidOptions) {
+  constructor(database: Database<Tx>, { name, keep }: ValidOptions) {
     this.#database = database;
-    this.#options = options;
-    this.#pruneAt = performance.now() + this.#interval;
+    this.#name = name;
+    this.#sessions = new Sessions(database);
+    this.#pruner = new Pruner(keep);
   }
 
   /**
-   * Runs the effect for those of the events that are not recorded yet. An error of the effect is passed on as it is, and
-   * so are those of the server, deadlocks and serialisation failures included: whether, when and how often to try again
-   * is for the pipeline's retry policy, since the effect may have done more than SQL.
+   * Runs the effect for the events that are not recorded yet. Errors of the effect and of the server, deadlocks included,
+   * are passed on unchanged: the pipeline's retry policy decides, because the effect may have done more than SQL.
    */
   async run(
     events: readonly OutboxEvent[],
@@ -38,48 +35,51 @@ export class Inbox<Tx> {
     effect: (tx: Tx, events: readonly OutboxEvent[]) => unknown,
   ): Promise<void> {
     const { signal } = ctx;
-    await unlessAborted(signal, () => this.#prepare());
-    const session = await unlessAborted(
+    const sessions = this.#sessions;
+    if (this.#prepared !== true) await unlessAborted(signal, () => this.#prepare());
+    const lease = await unlessAborted(
       signal,
-      () => this.#database.open(),
-      (late) => {
-        late.release();
-      },
+      () => sessions.open(),
+      (late) => void sessions.release(late.session),
     );
+    const { session } = lease;
     const fresh = await this.#record(session, events, ctx);
     try {
       if (fresh.length > 0) await effect(session.tx, fresh);
       await session.commit();
     } catch (error) {
-      await this.#giveUp(session);
+      await sessions.rollBackAndRelease(session);
       throw error;
     }
-    await this.#giveBack(session, () => this.#prune(session, events.length, ctx));
+    if (!this.#pruner.isDue(ctx)) sessions.done(lease);
+    else {
+      const inbox = this.#name ?? ctx.pipeline;
+      await sessions.release(session, () => this.#pruner.prune(session, inbox, events.length, ctx));
+    }
   }
 
-  /** Whether its table is there or can be made. Touches nothing. */
+  /** Checks that the table exists or can be created. Changes nothing. */
   async diagnose(): Promise<readonly Finding[]> {
     return diagnoseInbox(await this.#database.look());
   }
 
+  /** @returns the events that were not recorded before, in order */
   async #record(
     session: Session<Tx>,
     events: readonly OutboxEvent[],
     ctx: HandlerContext,
-  ): Promise<OutboxEvent[]> {
+  ): Promise<readonly OutboxEvent[]> {
     const { signal } = ctx;
     try {
-      const isNew = await unlessAborted(signal, () => this.#insertRecords(session, events, ctx));
+      const fresh = await unlessAborted(signal, () => this.#insertRecords(session, events, ctx));
       signal.throwIfAborted();
-      const known = events.filter((_, index) => isNew[index] !== true);
-      if (known.length > 0)
-        ctx.log.debug({ ids: known.map(({ id }) => id) }, 'handled before: acknowledged without running');
-      return events.filter((_, index) => isNew[index] === true);
+      if (fresh.length < events.length) this.#logSkipped(events, new Set(fresh), ctx);
+      return fresh;
     } catch (error) {
       if (this.#database.isMissingTable(error)) this.#prepared = null;
-      // It may still wait for somebody else's transaction: nothing can be sent behind that.
+      // The insert may still be waiting for another transaction, and no statement can pass it.
       if (signal.aborted) session.destroy();
-      else await this.#giveUp(session);
+      else await this.#sessions.rollBackAndRelease(session);
       throw error;
     }
   }
@@ -89,88 +89,53 @@ export class Inbox<Tx> {
     session: Session<Tx>,
     events: readonly OutboxEvent[],
     ctx: HandlerContext,
-  ): Promise<readonly boolean[]> {
-    const { name } = this.#options;
+  ): Promise<readonly OutboxEvent[]> {
+    const run = this.#name === null ? ctx.replayRun : null;
+    const fresh = byDigest(events, run?.id);
+    // Live events that were waiting during a rebuild must not be applied on top of it.
+    const rebuilds = run?.rebuilds ?? null;
+    const live = rebuilds === null ? undefined : { inbox: rebuilds, digests: sortedKeys(byDigest(events)) };
+    const records = { inbox: this.#name ?? ctx.pipeline, digests: sortedKeys(fresh) };
+    for (const digest of await session.record(records, live)) fresh.delete(digest);
+    return fresh.size === events.length ? events : [...fresh.values()];
+  }
+
+  #logSkipped(events: readonly OutboxEvent[], fresh: ReadonlySet<OutboxEvent>, ctx: HandlerContext): void {
+    const ids = events.filter((event) => !fresh.has(event)).map(({ id }) => id);
+    ctx.log.debug({ ids }, 'Skipped events that the inbox has already recorded.');
     const run = ctx.replayRun ?? null;
-    const digests = (id?: string): Buffer[] => events.map((event) => digestOf(event, id));
-    if (run === null) return session.record(this.#nameFor(ctx), digests());
-    if (name !== null) {
-      const isNew = await session.record(name, digests());
-      if (isNew.includes(false) && this.#warnedOf !== run.id) {
-        this.#warnedOf = run.id;
-        ctx.log.warn(
-          { inbox: name },
-          'This inbox has a name, so the replay skips events that it has recorded. To rebuild, delete its records in onReplayStart.',
-        );
-      }
-      return isNew;
-    }
-    // Live events that were waiting during the rebuild must not be applied on top of it.
-    const live = run.rebuilds === null ? undefined : { inbox: run.rebuilds, digests: digests() };
-    return session.record(ctx.pipeline, digests(run.id), live);
+    if (this.#name === null || run === null || this.#warnedOf === run.id) return;
+    this.#warnedOf = run.id;
+    ctx.log.warn(
+      { inbox: this.#name },
+      'This inbox has a name, so the replay skips events that it has recorded. To rebuild, delete its records in onReplayStart.',
+    );
   }
 
-  async #giveUp(session: Session<Tx>): Promise<void> {
-    try {
-      await session.rollback();
-    } catch {
-      session.destroy();
-      return;
-    }
-    await this.#giveBack(session);
-  }
-
-  /** What fails here is no failure of the turn. A connection that is not what it was goes. */
-  async #giveBack(session: Session<Tx>, before?: () => Promise<void>): Promise<void> {
-    try {
-      await session.restore();
-      await before?.();
-    } catch {
-      session.destroy();
-      return;
-    }
-    session.release();
-  }
-
-  async #prune(session: Session<Tx>, events: number, ctx: HandlerContext): Promise<void> {
-    const { settledBefore } = ctx;
-    if (settledBefore === null || this.#pruning || performance.now() < this.#pruneAt) return;
-    this.#pruning = true;
-    const limit = CHUNK + 2 * events;
-    let deleted = 0;
-    try {
-      const { keep } = this.#options;
-      deleted = await session.prune({ inbox: this.#nameFor(ctx), settledBefore, keep, limit });
-    } catch (error) {
-      ctx.log.warn(
-        { reason: String(error) },
-        'records of the inbox that are no longer needed can not be deleted now',
-      );
-      throw error;
-    } finally {
-      this.#pruning = false;
-      // When there is more, the next turn goes on with it.
-      this.#pruneAt = performance.now() + (deleted < limit ? this.#interval : 0);
-    }
-  }
-
-  /** Once for all turns; again by the next one when it failed. */
+  /** Concurrent calls share one check. After a failure, the next call repeats it. */
   async #prepare(): Promise<void> {
-    this.#prepared ??= this.#database.prepare();
-    const prepared = this.#prepared;
+    if (this.#prepared === true) return;
+    const prepared = (this.#prepared ??= this.#database.prepare());
     try {
       await prepared;
+      if (this.#prepared === prepared) this.#prepared = true;
     } catch (error) {
       if (this.#prepared === prepared) this.#prepared = null;
       throw error;
     }
   }
+}
 
-  #nameFor({ pipeline }: HandlerContext): string {
-    return this.#options.name ?? pipeline;
+/** In the order of `events`. Of two events with one id, the first counts. */
+function byDigest(events: readonly OutboxEvent[], run?: string): Map<string, OutboxEvent> {
+  const found = new Map<string, OutboxEvent>();
+  for (const event of events) {
+    const digest = digestOf(event, run);
+    if (!found.has(digest)) found.set(digest, event);
   }
+  return found;
+}
 
-  get #interval(): number {
-    return Math.min(PRUNING, this.#options.keep / 10);
-  }
+function sortedKeys(map: ReadonlyMap<string, unknown>): string[] {
+  return [...map.keys()].toSorted();
 }

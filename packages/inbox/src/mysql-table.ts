@@ -41,11 +41,10 @@ export async function prepareMysql(
     );
     if (failure !== null && errorField(failure.error, 'sqlState') === undefined) throw failure.error;
     found = await look(pool, table);
-    if (found === undefined)
-      throw schemaError(`The inbox's table ${sql} can't be made.`, ddl, failure?.error);
+    if (found === undefined) throw schemaError(`Cannot create the inbox table ${sql}.`, ddl, failure?.error);
   }
   const problem = found === undefined ? 'is missing' : problemOf(found);
-  if (problem !== null) throw schemaError(`The inbox's table ${sql} ${problem}.`, ddl);
+  if (problem !== null) throw schemaError(`The inbox table ${sql} ${problem}.`, ddl);
 }
 
 /** ER_TABLEACCESS_DENIED_ERROR */
@@ -88,9 +87,10 @@ async function look(
 
 function problemOf(found: readonly unknown[]): string | null {
   const [columns, key, savepoints, engine] = found.map(String);
-  if (!COLUMNS.test(columns ?? '')) return `has the columns ${String(columns)}`;
+  if (!COLUMNS.test(columns ?? ''))
+    return `has the columns ${String(columns)}, not event binary(32), inbox varchar, recorded_at datetime(6)`;
   if (key !== 'event, inbox') return 'lets an event be recorded twice: its primary key is not (inbox, event)';
   return savepoints === 'YES'
     ? null
-    : `is in ${String(engine)}, which has no transactions: what is rolled back would stay recorded`;
+    : `is in ${String(engine)}, which has no transactions: failed events would be recorded as handled`;
 }

@@ -1,24 +1,23 @@
-import { describeConfigIssues } from '@strandline/core';
+import { describeConfigIssues, type Duration } from '@strandline/core';
+import { duration } from '@strandline/core/schemas';
 import { z } from 'zod';
 import { configError } from './errors.js';
 
 export interface InboxOptions {
   /**
-   * Whose records these are; default: the pipeline's name. Inboxes that may meet in one table, such as two effects of
-   * one pipeline, need names of their own; an inbox that outlives its pipeline's name keeps its own. 1 to 50 of a-z,
-   * 0-9, - and _.
+   * The name under which events are recorded: 1 to 50 characters of a-z, 0-9, - and _. Default: the pipeline's name. Two
+   * inboxes of one pipeline need different names.
    */
   readonly name?: string;
-  /** `strandline_inbox`, or `schema.table` (MySQL: `database.table`); exact, not folded to lower case. */
+  /** A table name or `schema.table` (MySQL: `database.table`), case-sensitive. Default `strandline_inbox`. */
   readonly table?: string;
-  /** Default true: the table is made at the first use. False: only checked. */
+  /** Whether to create a missing table on first use. Default true. */
   readonly create?: boolean;
   /**
-   * Milliseconds that a record is kept at least, default one day. It goes when all that committed until so long after
-   * it is settled and saved. It must be longer than a process can stand still (a suspended machine, say) with handlers
-   * in flight and go on, and than the clocks of the two databases differ.
+   * A record is deleted once the saved offset is this far past it. Default one day. It must exceed the longest time that a
+   * process can be suspended with handlers in flight, and the clock difference between the two databases.
    */
-  readonly keep?: number;
+  readonly keep?: Duration;
 }
 
 export interface TableName {
@@ -42,7 +41,7 @@ const DAY = 86_400_000;
 const schema = z.strictObject({
   name: z
     .string()
-    .regex(/^[a-z0-9][a-z0-9_-]{0,49}$/, 'must be 1 to 50 of a-z, 0-9, - and _')
+    .regex(/^[a-z0-9][a-z0-9_-]{0,49}$/, 'must be 1 to 50 characters of a-z, 0-9, - and _')
     .nullable()
     .default(null),
   table: z
@@ -53,12 +52,13 @@ const schema = z.strictObject({
     )
     .default('strandline_inbox'),
   create: z.boolean().default(true),
-  keep: z
-    .number()
-    .int()
-    .min(1_000, 'must be at least 1000 ms')
-    .max(366 * DAY, 'must be a year at most')
-    .default(DAY),
+  keep: duration(
+    z
+      .number()
+      .int()
+      .min(1_000, 'must be at least 1000 ms')
+      .max(366 * DAY, 'must be at most one year'),
+  ).default(DAY),
 });
 
 /** @throws InboxError `INBOX_CONFIG` that names field, value and rule. */

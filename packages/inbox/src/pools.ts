@@ -31,10 +31,10 @@ export function recognised(pool: unknown): PostgresPool | MysqlPool {
     if (isPostgresPool(pool) || isMysqlPool(pool)) return pool;
     if (has(pool, 'function', 'getConnection', 'promise'))
       throw configError(
-        'The pool of an inbox is a mysql2 pool for callbacks: give it pool.promise(), or make it with mysql2/promise.',
+        'The inbox was given a mysql2 callback pool. Pass pool.promise(), or create the pool with mysql2/promise.',
       );
   }
   throw configError(
-    'The pool of an inbox must be a Pool of pg, or one that createPool() of mysql2/promise has made: single connections, clusters and other libraries do not do.',
+    'The inbox needs a pg Pool or a mysql2/promise pool. Single connections, pool clusters and other libraries are not supported.',
   );
 }

@@ -46,11 +46,10 @@ export async function preparePostgres(
     );
     if (failure !== null && errorField(failure.error, 'severity') === undefined) throw failure.error;
     found = await look(pool, table);
-    if (found === undefined)
-      throw schemaError(`The inbox's table ${sql} can't be made.`, ddl, failure?.error);
+    if (found === undefined) throw schemaError(`Cannot create the inbox table ${sql}.`, ddl, failure?.error);
   }
   const problem = found === undefined ? 'is missing' : problemOf(found);
-  if (problem !== null) throw schemaError(`The inbox's table ${sql} ${problem}.`, ddl);
+  if (problem !== null) throw schemaError(`The inbox table ${sql} ${problem}.`, ddl);
 }
 
 /** What is there, and what this user may do. Changes nothing. */
@@ -79,7 +78,7 @@ async function look(pool: Pick<Pool, 'query'>, table: TableName): Promise<Found 
 }
 
 function problemOf({ columns, isUnique, isLogged }: Found): string | null {
-  if (columns !== COLUMNS) return `has the columns ${columns ?? 'of something else'}`;
+  if (columns !== COLUMNS) return `has the columns ${columns ?? 'of another table'}, not ${COLUMNS}`;
   if (!isUnique) return 'lets an event be recorded twice: it has no primary key';
-  return isLogged ? null : 'is unlogged or temporary: a crash of the server would empty it';
+  return isLogged ? null : 'is unlogged or temporary: a server crash would empty it';
 }

@@ -4,6 +4,7 @@ import { errorField, type Database, type Pruning, type Records, type Session } f
 import type { InboxFacts } from './diagnose.js';
 import { commitError, InboxEndedError, rolledBackError } from './errors.js';
 import type { ValidOptions } from './options.js';
+import { PostgresRecords } from './postgres-records.js';
 import { lookPostgres, postgresDdl, preparePostgres } from './postgres-table.js';
 
 const UNDEFINED_TABLE = '42P01';
@@ -19,10 +20,14 @@ const UNDECIDED = /^(08|57P|58|XX|40003)/;
 export class PostgresDatabase implements Database<PoolClient> {
   readonly #pool: Pool;
   readonly #options: ValidOptions;
+  readonly #table: string;
+  readonly #records: PostgresRecords;
 
   constructor(pool: Pool, options: ValidOptions) {
     this.#pool = pool;
     this.#options = options;
+    this.#table = quoteTable(options.table);
+    this.#records = new PostgresRecords(this.#table);
   }
 
   prepare(): Promise<void> {
@@ -30,7 +35,7 @@ export class PostgresDatabase implements Database<PoolClient> {
   }
 
   async open(): Promise<Session<PoolClient>> {
-    return new PostgresSession(await this.#pool.connect(), quoteTable(this.#options.table));
+    return new PostgresSession(await this.#pool.connect(), this.#table, this.#records);
   }
 
   async look(): Promise<InboxFacts> {
@@ -45,40 +50,28 @@ export class PostgresDatabase implements Database<PoolClient> {
 }
 
 class PostgresSession implements Session<PoolClient> {
+  readonly needsRestore = false;
   readonly #table: string;
+  readonly #records: PostgresRecords;
 
   constructor(
     readonly tx: PoolClient,
     table: string,
+    records: PostgresRecords,
   ) {
     this.#table = table;
+    this.#records = records;
     // The pool does not listen while it has lent a client out, and an error that nobody hears ends the process.
     tx.on('error', ignore);
   }
 
-  async record(inbox: string, digests: readonly Buffer[], also?: Records): Promise<readonly boolean[]> {
-    // The savepoint tells at the end whether the transaction is still this one.
-    await this.tx.query('BEGIN; SAVEPOINT strandline_inbox');
-    if (also !== undefined) await this.#insert(also.inbox, also.digests);
-    return this.#insert(inbox, digests);
-  }
-
-  async #insert(inbox: string, digests: readonly Buffer[]): Promise<readonly boolean[]> {
-    const { rows } = await this.tx.query<{ event: string }>(
-      `INSERT INTO ${this.#table} (inbox, event, recorded_at)
-        SELECT $1::text, event, statement_timestamp() FROM unnest($2::bytea[]) WITH ORDINALITY AS given (event, place)
-        ORDER BY place
-        ON CONFLICT (inbox, event) DO NOTHING RETURNING encode(event, 'hex') AS event`,
-      [inbox, digests],
-    );
-    // Of two with one digest the first one is recorded.
-    const recorded = new Set(rows.map(({ event }) => event));
-    return digests.map((digest) => recorded.delete(digest.toString('hex')));
+  record(records: Records, also?: Records): Promise<readonly string[]> {
+    return this.#records.insert(this.tx, records, also);
   }
 
   async commit(): Promise<void> {
     try {
-      // One message: when the first fails, the second is not run.
+      // RELEASE fails if the effect has ended the transaction, and COMMIT is then not run.
       await this.tx.query('RELEASE SAVEPOINT strandline_inbox; COMMIT');
     } catch (error) {
       const code = errorField(error, 'code');

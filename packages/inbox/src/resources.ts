@@ -37,7 +37,7 @@ export async function inboxResources(
     {
       name: `inbox ${name ?? pipelines[0] ?? ''} in ${table}`,
       detail,
-      shared: isNamed ? 'it has a name of its own, which other pipelines may share' : undefined,
+      shared: isNamed ? 'it has an explicit name, which other pipelines may share' : undefined,
       statement: `delete ${rows};`,
       async remove() {
         try {

@@ -11,6 +11,10 @@ describe('the options of an inbox', () => {
     });
   });
 
+  it('take a duration with a unit', () => {
+    expect(validate({ keep: '2h' }).keep).toBe(7_200_000);
+  });
+
   it('name a table, or one in a schema, as it is', () => {
     expect(validate({ table: 'My Inbox' }).table).toEqual({ schema: null, name: 'My Inbox' });
     expect(validate({ table: 'shop.in"box' }).table).toEqual({ schema: 'shop', name: 'in"box' });

@@ -1,0 +1,67 @@
+import type { BatchContext, HandlerContext, OutboxEvent } from '@strandline/core';
+import type { Inbox } from './inbox.js';
+
+/** Rolls back a transaction whose effect has reported a failed event. It never leaves this file. */
+const ROLL_BACK = new Error('The effect reported a failed event.');
+
+/**
+ * Runs a batch in one transaction. If the effect reports failures, the transaction is rolled back and run again without
+ * those events and the later events of their keys. Deleting their records instead would be faster, but would commit
+ * whatever the effect had already done for them.
+ */
+export async function runBatch<Tx>(
+  inbox: Inbox<Tx>,
+  events: readonly OutboxEvent[],
+  ctx: HandlerContext,
+  effect: (tx: Tx, events: readonly OutboxEvent[], ctx: BatchContext) => unknown,
+): Promise<void> {
+  const failed = new Set<string>();
+  const observed = observingFailures(ctx, failed);
+  let remaining = events;
+  const apply = async (tx: Tx, fresh: readonly OutboxEvent[]): Promise<void> => {
+    await effect(tx, fresh, observed);
+    const healthy = withoutFailed(remaining, failed);
+    if (healthy.length === remaining.length) return;
+    remaining = healthy;
+    throw ROLL_BACK;
+  };
+  while (remaining.length > 0) {
+    try {
+      await inbox.run(remaining, ctx, apply);
+      return;
+    } catch (error) {
+      if (error !== ROLL_BACK) throw error;
+    }
+  }
+}
+
+/** `ctx.fail` also takes a copy of an event. */
+function nameOf({ position, id }: OutboxEvent): string {
+  return JSON.stringify([position, id]);
+}
+
+function withoutFailed(events: readonly OutboxEvent[], failed: ReadonlySet<string>): readonly OutboxEvent[] {
+  if (failed.size === 0) return events;
+  const blockedKeys = new Set<string>();
+  return events.filter((event) => {
+    if (failed.has(nameOf(event))) blockedKeys.add(event.key);
+    return !blockedKeys.has(event.key);
+  });
+}
+
+/** The context's members are lazy getters over private fields, so it can be neither spread nor inherited from. */
+function observingFailures(ctx: HandlerContext & Partial<BatchContext>, failed: Set<string>): BatchContext {
+  const fail = (event: OutboxEvent, error: unknown): void => {
+    // A context that a test has built by hand may lack it.
+    if (ctx.fail === undefined) throw error;
+    ctx.fail(event, error);
+    failed.add(nameOf(event));
+  };
+  return new Proxy(ctx as BatchContext, {
+    get(target, name): unknown {
+      if (name === 'fail') return fail;
+      const value: unknown = Reflect.get(target, name);
+      return typeof value === 'function' ? value.bind(target) : value;
+    },
+  });
+}

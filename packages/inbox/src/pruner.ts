@@ -1,0 +1,43 @@
+import type { HandlerContext } from '@strandline/core';
+import type { Session } from './database.js';
+
+/** Milliseconds between checks for expired records. */
+const INTERVAL = 60_000;
+/** Records deleted at a time, plus two for each event of the handler call, so that deletion keeps up. */
+const CHUNK = 1_000;
+
+/** Deletes expired records, one chunk after a handler call. */
+export class Pruner {
+  readonly #keep: number;
+  readonly #interval: number;
+  #dueAt: number;
+
+  /** @param keep milliseconds */
+  constructor(keep: number) {
+    this.#keep = keep;
+    this.#interval = Math.min(INTERVAL, keep / 10);
+    // Not at once: the events that were in flight when the last process ended are delivered again first.
+    this.#dueAt = performance.now() + this.#interval;
+  }
+
+  isDue(ctx: HandlerContext): boolean {
+    return performance.now() >= this.#dueAt && ctx.settledBefore !== null;
+  }
+
+  async prune(session: Session<unknown>, inbox: string, events: number, ctx: HandlerContext): Promise<void> {
+    const { settledBefore } = ctx;
+    if (settledBefore === null || !this.isDue(ctx)) return;
+    this.#dueAt = Infinity;
+    const limit = CHUNK + 2 * events;
+    let deleted = 0;
+    try {
+      deleted = await session.prune({ inbox, settledBefore, keep: this.#keep, limit });
+    } catch (error) {
+      ctx.log.warn({ reason: String(error) }, 'Cannot delete expired inbox records; will try again later.');
+      throw error;
+    } finally {
+      // After a full chunk, the next handler call continues.
+      this.#dueAt = performance.now() + (deleted < limit ? this.#interval : 0);
+    }
+  }
+}
