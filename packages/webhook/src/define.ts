@@ -1,5 +1,5 @@
 import type { HandlerContext, HandlerParts, OutboxEvent } from '@strandline/core';
-import { partsOf } from './batches.js';
+import { BatchDelivery, type BatchSender } from './batch-delivery.js';
 import { diagnose } from './diagnose.js';
 import { messageOf } from './message.js';
 import {
@@ -12,7 +12,7 @@ import {
 import { Sender } from './sender.js';
 import { targetOf } from './target.js';
 
-type WebhookParts = Required<Pick<HandlerParts, 'diagnose' | 'close'>>;
+type WebhookParts = Required<Pick<HandlerParts, 'diagnose' | 'close'>> & Pick<HandlerParts, 'open'>;
 
 export type WebhookHandler = ((event: OutboxEvent, ctx: HandlerContext) => Promise<void>) & WebhookParts;
 
@@ -20,11 +20,10 @@ export type BatchWebhookHandler = ((events: readonly OutboxEvent[], ctx: Handler
   WebhookParts;
 
 /**
- * A handler that posts each event to a service, signed as Standard Webhooks has it. 2xx settles the event; what can come
- * right by itself is retried by the pipeline's policy, and not before the request before has ended; for the rest no retry
- * can help.
+ * A handler that posts each event to a URL, signed according to Standard Webhooks. A 2xx response settles the event.
+ * Temporary failures are retried by the pipeline's policy, after the previous request has ended; others are permanent.
  *
- * @throws WebhookError `WEBHOOK_CONFIG`; the handler rejects with `WEBHOOK_…`.
+ * @throws WebhookError `WEBHOOK_CONFIG`. The handler rejects with `WEBHOOK_…`.
  */
 export function webhook(options: WebhookOptions): WebhookHandler {
   const valid = validate(options);
@@ -38,29 +37,22 @@ export function webhook(options: WebhookOptions): WebhookHandler {
 }
 
 /**
- * The same for a pipeline with `batch`: a JSON array of the events, in as many requests as `max` and `maxBytes` make of
- * them, one after the other. When one fails, the retry begins with it.
+ * `webhook` for a pipeline with `batch`. It posts JSON arrays of events, split by URL, `max` and `maxBytes`, and keeps each
+ * key's order. The receiver can report single events as failed.
  */
 export function webhookBatch(options: BatchWebhookOptions): BatchWebhookHandler {
   const valid = validateBatch(options);
-  const sender = new Sender(valid);
-  /** Of batches of which a later part has failed: they have been taken, and come once more with the rest. */
-  const taken = new WeakSet<OutboxEvent>();
+  const shared: BatchSender = { options: valid, sender: new Sender(valid), accepted: new WeakSet() };
   return Object.assign(
-    async (events: readonly OutboxEvent[], ctx: HandlerContext): Promise<void> => {
-      const rest = events.filter((event) => !taken.has(event));
-      for (const part of partsOf(rest, valid, ctx)) {
-        await sender.post(part.message, part.head, ctx);
-        for (const event of part.events) taken.add(event);
-      }
-      for (const event of events) taken.delete(event);
-    },
-    partsFor(valid, sender),
+    (events: readonly OutboxEvent[], ctx: HandlerContext): Promise<void> =>
+      new BatchDelivery(shared, ctx).send(events),
+    partsFor(valid, shared.sender),
   );
 }
 
 function partsFor(valid: ValidOptions, sender: Sender): WebhookParts {
   return {
+    open: () => sender.open(),
     diagnose: ({ signal }) => diagnose(valid, signal),
     close: () => sender.close(),
   };

@@ -32,41 +32,41 @@ export async function diagnose(options: ValidOptions, signal: AbortSignal): Prom
 const OF_A_RECEIVER: readonly Check<Receiver>[] = [
   {
     check: 'webhook-reachable',
-    why: 'Events wait, or are parked, while the receiver can not be reached.',
+    why: 'Events wait, or are parked, while the receiver is unreachable.',
     judge: ({ url, reached: { failure, expiresIn } }) => {
       if (failure !== null) {
         return fail(
           `${url.origin}: ${failure}`,
-          'Look whether the receiver is up and can be reached from here, and whether its certificate is trusted.',
+          'Check that the receiver is running and reachable from this host, and that its certificate is trusted.',
         );
       }
       const days = expiresIn === null ? null : Math.max(Math.floor(expiresIn / DAY), 0);
       if (days !== null && days < SOON) {
         return warn(
-          `${url.origin}: its certificate expires in ${String(days)} days, and then nothing is delivered`,
-          'Renew the certificate of the receiver.',
+          `${url.origin}: its certificate expires in ${String(days)} days; delivery will then fail`,
+          "Renew the receiver's certificate.",
         );
       }
-      const certified = days === null ? '' : `, certificate good for ${String(days)} days`;
-      return pass(`${url.origin} takes connections${certified}`);
+      const certified = days === null ? '' : `, certificate valid for ${String(days)} days`;
+      return pass(`${url.origin} accepts connections${certified}`);
     },
   },
   {
     check: 'webhook-address',
-    why: 'A receiver at an address that is refused gets nothing; one that others name must be refused a private one.',
+    why: 'With refusePrivateAddresses, a receiver at a private address gets no events.',
     judge: ({ url, reached: { addresses }, options: { refusePrivateAddresses } }) => {
       const refused =
         refusePrivateAddresses && addresses.length > 0 && addresses.every((one) => isPrivateAddress(one));
       const shown = addresses.length === 0 ? 'no address' : addresses.join(', ');
-      const found = `${url.hostname} is at ${shown}; private addresses are ${refusePrivateAddresses ? 'refused' : 'allowed'}`;
+      const found = `${url.hostname} resolves to ${shown}; private addresses are ${refusePrivateAddresses ? 'refused' : 'allowed'}`;
       return refused
-        ? fail(found, 'Leave refusePrivateAddresses out, or name a receiver at a public address.')
+        ? fail(found, 'Remove refusePrivateAddresses, or use a receiver with a public address.')
         : pass(found);
     },
   },
   {
     check: 'webhook-tls',
-    why: 'Who listens on the way could read payloads and headers.',
+    why: 'Without TLS, anyone on the network path can read payloads and headers.',
     judge: ({ url, reached: { addresses }, options: { tls } }) => {
       const { origin, host, hostname, protocol } = url;
       if (protocol === 'http:') {
@@ -74,12 +74,12 @@ const OF_A_RECEIVER: readonly Check<Receiver>[] = [
         const at = isIP(literal) === 0 ? addresses : [literal];
         return at.length > 0 && at.every(isLoopback)
           ? pass(`${origin} is this host`)
-          : warn(`${origin} is not encrypted`, `Name the receiver as https://${host}.`);
+          : warn(`${origin} is not encrypted`, `Use https://${host}.`);
       }
       return tls.rejectUnauthorized === false
         ? warn(
-            `${origin} is encrypted, and tls.insecure takes any certificate`,
-            'Take insecure out, and name who signs the certificate in tls.ca.',
+            `${origin} is encrypted, but tls.insecure accepts any certificate`,
+            'Remove tls.insecure, and set tls.ca to the CA that signed the certificate.',
           )
         : pass(`${origin} is encrypted`);
     },
@@ -89,14 +89,14 @@ const OF_A_RECEIVER: readonly Check<Receiver>[] = [
 const OF_ANY_RECEIVER: readonly Check<ValidOptions>[] = [
   {
     check: 'webhook-address',
-    why: 'Who can write what the rule looks at could have events posted to services inside the network.',
+    why: 'Anyone who controls the input of the url function could send requests to internal services.',
     judge: ({ refusePrivateAddresses }) => {
-      const rule = 'a rule gives the URL of each event, at any origin; private addresses are';
+      const rule = 'the url function may return any origin; private addresses are';
       return refusePrivateAddresses
         ? pass(`${rule} refused`)
         : warn(
             `${rule} allowed`,
-            "webhook({ refusePrivateAddresses: true }), or the receivers in webhook({ origins: ['https://…'] })",
+            "Set webhook({ refusePrivateAddresses: true }), or list the receivers in webhook({ origins: ['https://…'] })",
           );
     },
   },
@@ -105,16 +105,17 @@ const OF_ANY_RECEIVER: readonly Check<ValidOptions>[] = [
 const OF_THE_SENDER: readonly Check<ValidOptions>[] = [
   {
     check: 'webhook-secret',
-    why: 'By the signature a receiver tells our events from what anybody could post to it.',
+    why: 'The signature lets the receiver reject forged requests.',
     judge: ({ signers }) => {
-      const remedy = 'echo "whsec_$(openssl rand -base64 32)", and give it to both sides';
-      if (signers.length === 0) return warn('secret is null: nothing is signed', remedy);
+      const remedy =
+        'Generate a secret with echo "whsec_$(openssl rand -base64 32)", and configure it on both sides.';
+      if (signers.length === 0) return warn('secret is null: requests are not signed', remedy);
       const short = signers.filter(({ length }) => length < SHORTEST_SECRET).length;
       const least = `${String(SHORTEST_SECRET)} bytes`;
       return short === 0
-        ? pass(`${String(signers.length)} of at least ${least}`)
+        ? pass(`${String(signers.length)} configured, each at least ${least} long`)
         : warn(
-            `${String(short)} of ${String(signers.length)} shorter than the ${least} that Standard Webhooks asks for`,
+            `${String(short)} of ${String(signers.length)} secrets are shorter than the ${least} that Standard Webhooks requires`,
             remedy,
           );
     },

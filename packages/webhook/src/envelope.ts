@@ -1,13 +1,29 @@
 import type { OutboxEvent } from '@strandline/core';
 import { WebhookRefusedError } from './errors.js';
+import { envelopeMembers, NOTHING_FORWARDED, type Forwarded } from './forward.js';
 
 /**
  * An event as JSON: `type`, `timestamp` and `data` as Standard Webhooks has them, and what names and orders it. The payload
  * stands in it as the database printed it, so no digit of a number is lost; it is the same text at every attempt.
  */
-export function envelopeOf(event: OutboxEvent, idempotencyKey: string): string {
+export function envelopeOf(
+  event: OutboxEvent,
+  idempotencyKey: string,
+  forwarded: Forwarded = NOTHING_FORWARDED,
+): string {
   const { id, type, key, position, transaction } = event;
-  const fields = { id, idempotencyKey, type, timestamp: transaction.commitTime, key, position };
+  const headers = envelopeMembers(forwarded.headers);
+  const columns = envelopeMembers(forwarded.columns);
+  const fields = {
+    id,
+    idempotencyKey,
+    type,
+    timestamp: transaction.commitTime,
+    key,
+    position,
+    headers,
+    columns,
+  };
   return `${JSON.stringify(fields).slice(0, -1)},"data":${dataOf(event)}}`;
 }
 
@@ -36,8 +52,8 @@ export function checkedJson(text: string, id: string): string {
   } catch {
     throw new WebhookRefusedError(
       'WEBHOOK_PAYLOAD',
-      `The payload of the event ${JSON.stringify(id)} is not JSON.`,
-      'Correct what writes it, or map the column with another payloadFormat.',
+      `The payload of event ${JSON.stringify(id)} is not JSON.`,
+      'Correct the application that writes it, or set another outbox.payloadFormat.',
     );
   }
 }

@@ -1,40 +1,55 @@
 import { PermanentError, StrandlineError, type ErrorDetails } from '@strandline/core';
 
 /**
- * The closed set of codes of this package. None of the messages has the payload, a header, a secret, a URL's path or query, or
- * anything of what the receiver answered but its status: a receiver may send back what it was sent.
+ * The error codes of this package. No message contains a payload, a header value, a secret, a URL's path or query, or any
+ * part of a response except its status.
  *
- * - `WEBHOOK_CONFIG`: wrong options.
- * - `WEBHOOK_URL`: the rule for the URL has given none that can be used.
- * - `WEBHOOK_PAYLOAD`: the payload should be JSON and isn't, or what names the event does not fit into headers.
- * - `WEBHOOK_STATUS`: the receiver answered, and did not take it.
- * - `WEBHOOK_REDIRECT`: the receiver wants the event to go somewhere else.
- * - `WEBHOOK_TIMEOUT`: no connection, or no answer, in time.
- * - `WEBHOOK_CONNECT`: the name is not known, or the connection was refused or broke before there was an answer.
- * - `WEBHOOK_TLS`: the receiver's certificate is not trusted, or the receiver does not trust ours.
- * - `WEBHOOK_PRIVATE_ADDRESS`: the receiver's address is private, and those are refused.
+ * - `WEBHOOK_CONFIG`: an option is invalid.
+ * - `WEBHOOK_URL`: the `url` function returned an invalid or disallowed URL.
+ * - `WEBHOOK_PAYLOAD`: a JSON payload is invalid, or the event's metadata is too large for HTTP headers.
+ * - `WEBHOOK_FORWARD`: a header or column in `forward` cannot be read, or is too large.
+ * - `WEBHOOK_STATUS`: the receiver answered with an error status.
+ * - `WEBHOOK_REJECTED`: the receiver listed the event in a failure report.
+ * - `WEBHOOK_REPORT`: the receiver's failure report is incomplete or malformed.
+ * - `WEBHOOK_REDIRECT`: the receiver answered with a redirect.
+ * - `WEBHOOK_TIMEOUT`: the connection or the response timed out.
+ * - `WEBHOOK_CONNECT`: the host is unknown, or the connection was refused or closed before the response.
+ * - `WEBHOOK_TLS`: one side does not trust the other's certificate.
+ * - `WEBHOOK_PRIVATE_ADDRESS`: the receiver has a private address, and `refusePrivateAddresses` is set.
  */
 export type WebhookErrorCode =
   | 'WEBHOOK_CONFIG'
   | 'WEBHOOK_URL'
   | 'WEBHOOK_PAYLOAD'
+  | 'WEBHOOK_FORWARD'
   | 'WEBHOOK_STATUS'
+  | 'WEBHOOK_REJECTED'
+  | 'WEBHOOK_REPORT'
   | 'WEBHOOK_REDIRECT'
   | 'WEBHOOK_TIMEOUT'
   | 'WEBHOOK_CONNECT'
   | 'WEBHOOK_TLS'
   | 'WEBHOOK_PRIVATE_ADDRESS';
 
-/** It was not delivered, and the next attempt may be; and wrong options. */
+/** A delivery failure that a retry may fix, or an invalid option. */
 export class WebhookError extends StrandlineError<WebhookErrorCode> {
   override readonly name = 'WebhookError';
+  /** The HTTP status, with `WEBHOOK_STATUS` when it is retried. */
+  readonly status: number | undefined;
 
-  constructor(code: WebhookErrorCode, problem: string, remedy: string, details: ErrorDetails = {}) {
+  constructor(
+    code: WebhookErrorCode,
+    problem: string,
+    remedy: string,
+    details: ErrorDetails = {},
+    status?: number,
+  ) {
     super(code, problem, remedy, { transient: code !== 'WEBHOOK_CONFIG', ...details });
+    this.status = status;
   }
 }
 
-/** It was not delivered, and no retry can help: the failure policy applies at once. */
+/** A permanent delivery failure: the failure policy applies at once. */
 export class WebhookRefusedError extends PermanentError {
   readonly code: WebhookErrorCode;
   /** What the operator can do about it. */

@@ -1,8 +1,11 @@
 import type { Dispatcher } from 'undici';
 import type { Answer } from './outcome.js';
+import { REPORT_TYPE } from './report.js';
 
 /** Bytes of an answer that are read, so that its connection can be used again; what says more loses it. */
 const MOST_READ = 64 * 1024;
+/** Bytes of a failure report. */
+const LARGEST_REPORT = 4 * 1024 * 1024;
 /** Milliseconds that the rest of an answer gets after its status. */
 const LONGEST_REST = 1_000;
 
@@ -18,6 +21,8 @@ export interface Exchanged {
   /** Milliseconds from the moment at which a connection is there and the request begins. */
   readonly timeout: number;
   readonly signal: AbortSignal;
+  /** Whether the response may be a failure report. */
+  readonly isBatch: boolean;
 }
 
 /**
@@ -58,6 +63,8 @@ class Exchange implements Dispatcher.DispatchHandler {
   #controller: Dispatcher.DispatchController | null = null;
   #timer: NodeJS.Timeout | undefined;
   #answer: Answer | null = null;
+  /** The chunks of a failure report; null for any other response. */
+  #report: Uint8Array[] | null = null;
   #read = 0;
 
   constructor(request: Exchanged, resolve: (answer: Answer) => void, reject: (reason: unknown) => void) {
@@ -90,8 +97,14 @@ class Exchange implements Dispatcher.DispatchHandler {
   ): void {
     if (status < 200) return; // such as 103; the answer follows
     const retryAfter = [headers['retry-after'] ?? null].flat()[0] ?? null;
-    this.#answer = { status, retryAfter };
     this.#state = 'answered';
+    if (this.#request.isBatch && REPORT_TYPE.test(String(headers['content-type']))) {
+      // The report is part of the answer, so the request's timeout keeps running.
+      this.#answer = { status, retryAfter, report: null };
+      this.#report = [];
+      return;
+    }
+    this.#answer = { status, retryAfter };
     clearTimeout(this.#timer);
     this.#timer = setTimeout(() => {
       this.giveUp(new NoAnswerError());
@@ -100,7 +113,9 @@ class Exchange implements Dispatcher.DispatchHandler {
 
   onResponseData(controller: Dispatcher.DispatchController, chunk: Uint8Array): void {
     this.#read += chunk.length;
-    if (this.#read > MOST_READ) controller.abort(new Error('more than is read'));
+    this.#report?.push(chunk);
+    if (this.#read > (this.#report === null ? MOST_READ : LARGEST_REPORT))
+      controller.abort(new Error('more than is read'));
   }
 
   /**
@@ -108,6 +123,8 @@ class Exchange implements Dispatcher.DispatchHandler {
    * one: so the end is told after that.
    */
   onResponseEnd(): void {
+    if (this.#answer !== null && this.#report !== null && this.#read <= LARGEST_REPORT)
+      this.#answer = { ...this.#answer, report: Buffer.concat(this.#report) };
     queueMicrotask(() => {
       setImmediate(() => {
         this.#end(null);

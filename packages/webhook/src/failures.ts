@@ -14,15 +14,15 @@ export function failureOf(error: unknown, url: URL, timeout: number, details: Er
   if (error instanceof PrivateAddressError) {
     return new WebhookRefusedError(
       'WEBHOOK_PRIVATE_ADDRESS',
-      `${shown} is at ${error.address}, which is not an address of the public internet.`,
-      'Name a public receiver, or leave refusePrivateAddresses out when this one is meant.',
+      `${shown} resolves to ${error.address}, which is not a public address.`,
+      'Use a public receiver, or remove refusePrivateAddresses if this one is intended.',
     );
   }
   if (error instanceof NoAnswerError) {
     return new WebhookError(
       'WEBHOOK_TIMEOUT',
-      `${shown} has not answered within ${String(timeout)} ms, and the connection was closed.`,
-      'A receiver should answer first and work afterwards; or raise timeout.',
+      `${shown} did not answer within ${String(timeout)} ms.`,
+      'Raise timeout, or have the receiver store the event and answer before it does the work.',
       details,
     );
   }
@@ -30,23 +30,23 @@ export function failureOf(error: unknown, url: URL, timeout: number, details: Er
   if (code === 'UND_ERR_CONNECT_TIMEOUT') {
     return new WebhookError(
       'WEBHOOK_TIMEOUT',
-      `There was no connection to ${shown} in time.`,
-      'Look whether the receiver is up and a firewall lets it be reached; or raise connectTimeout.',
+      `Connecting to ${shown} timed out.`,
+      'Check that the receiver is running and that no firewall blocks it, or raise connectTimeout.',
       details,
     );
   }
   if (TLS.test(code)) {
     return new WebhookError(
       'WEBHOOK_TLS',
-      `There is no trusted connection to ${shown} (${code}).`,
-      'Look at the certificate of the receiver; tls.ca names who signs it, tls.cert and tls.key are what it asks of this side.',
+      `The TLS handshake with ${shown} failed (${code}).`,
+      "Check the receiver's certificate. Set tls.ca for a private CA, and tls.cert and tls.key if it requires a client certificate.",
       details,
     );
   }
   return new WebhookError(
     'WEBHOOK_CONNECT',
-    `The connection to ${shown} failed, or broke before there was an answer (${code}).`,
-    'Look whether the receiver is up and can be reached from here.',
+    `The connection to ${shown} failed or was closed before the response (${code}).`,
+    'Check that the receiver is running and reachable from this host.',
     details,
   );
 }

@@ -1,16 +1,18 @@
-/** What RFC 3986 leaves as it is; all else of a text is the %XX of its UTF-8. */
-const PLAIN = /^[\w.~-]*$/;
+/** Everything but the unreserved characters of RFC 3986. */
+const RESERVED = /[^\w.~-]+/gu;
+/** Everything but visible ASCII, and the escape character. */
+const UNSAFE = /[^\x21-\x24\x26-\x7e]+/gu;
 
-/** Any text as a value of a header, the way URLs do it: every language has a function that undoes it. */
+/** Any text as a header value, percent-encoded like a URL component. */
 export function headerText(text: string): string {
-  if (PLAIN.test(text)) return text;
-  let encoded = '';
-  for (const byte of Buffer.from(text, 'utf8')) {
-    const character = String.fromCharCode(byte);
-    encoded +=
-      byte < 0x80 && PLAIN.test(character)
-        ? character
-        : `%${byte.toString(16).toUpperCase().padStart(2, '0')}`;
-  }
-  return encoded;
+  return text.replace(RESERVED, percentEncoded);
+}
+
+/** Encodes only what a header cannot hold, so that `acme/eu` and `a@b.c` arrive unchanged. It decodes like `headerText`. */
+export function readableHeaderText(text: string): string {
+  return text.replace(UNSAFE, percentEncoded);
+}
+
+function percentEncoded(text: string): string {
+  return Buffer.from(text).toString('hex').toUpperCase().replace(/../g, '%$&');
 }

@@ -1,7 +1,8 @@
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import type { HandlerContext, OutboxEvent } from '@strandline/core';
 import { checkedJson, envelopeOf } from './envelope.js';
 import { WebhookRefusedError } from './errors.js';
+import { forwardedOf, httpHeadersOf } from './forward.js';
 import { headerText } from './header-text.js';
 import type { ValidOptions } from './options.js';
 import { traceContext } from './trace-context.js';
@@ -13,6 +14,8 @@ export interface Message {
   readonly id: string;
   readonly headers: Readonly<Record<string, string>>;
   readonly body: Buffer;
+  /** The idempotency keys of a batch, which a failure report may name. */
+  readonly batchKeys?: readonly string[];
 }
 
 const JSON_TYPE = 'application/json';
@@ -25,23 +28,19 @@ const LONGEST_POSITION = 1_024;
 export function messageOf(
   event: OutboxEvent,
   url: URL,
-  options: Pick<ValidOptions, 'body'>,
+  options: Pick<ValidOptions, 'body' | 'forward'>,
   ctx: Pick<HandlerContext, 'idempotencyKeyOf'>,
 ): Message {
   const idempotencyKey = ctx.idempotencyKeyOf(event);
-  const headers = { ...traceContext(headersOf(event)), 'idempotency-key': idempotencyKey };
   const id = messageId([idempotencyKey]);
-  if (options.body === 'payload') {
-    const { type, body } = payloadOf(event);
-    return {
-      url,
-      id,
-      headers: { 'content-type': type, ...headers, ...metadataOf(event, idempotencyKey) },
-      body,
-    };
-  }
-  const body = Buffer.from(envelopeOf(event, idempotencyKey));
-  return { url, id, headers: { 'content-type': JSON_TYPE, ...headers }, body };
+  const forwarded = forwardedOf(event, options.forward);
+  const headers: Record<string, string> = { 'content-type': JSON_TYPE, 'idempotency-key': idempotencyKey };
+  Object.assign(headers, traceContext(headersOf(event)), httpHeadersOf(forwarded, event.id));
+  if (options.body === 'envelope')
+    return { url, id, headers, body: Buffer.from(envelopeOf(event, idempotencyKey, forwarded)) };
+  const { type, body } = payloadOf(event);
+  Object.assign(headers, { 'content-type': type }, metadataOf(event, idempotencyKey));
+  return { url, id, headers, body };
 }
 
 /**
@@ -52,14 +51,15 @@ export function batchMessage(
   events: readonly { readonly envelope: string; readonly idempotencyKey: string }[],
   url: URL,
 ): Message {
-  const id = messageId(events.map(({ idempotencyKey }) => idempotencyKey));
+  const batchKeys = events.map(({ idempotencyKey }) => idempotencyKey);
+  const id = messageId(batchKeys);
   const body = Buffer.from(`[${events.map(({ envelope }) => envelope).join(',')}]`);
-  return { url, id, headers: { 'content-type': JSON_TYPE, 'idempotency-key': id }, body };
+  return { url, id, headers: { 'content-type': JSON_TYPE, 'idempotency-key': id }, body, batchKeys };
 }
 
 /** Standard Webhooks wants no full stop in it, and idempotency keys have them: so it is made of a digest of theirs. */
 function messageId(idempotencyKeys: readonly string[]): string {
-  const digest = createHash('sha256').update(JSON.stringify(idempotencyKeys)).digest('base64url');
+  const digest = hash('sha256', JSON.stringify(idempotencyKeys), 'base64url');
   return `evt_${digest}`;
 }
 
@@ -96,8 +96,8 @@ function metadataOf(
   if (size > MOST_OF_NAMES) {
     throw new WebhookRefusedError(
       'WEBHOOK_PAYLOAD',
-      `Key, type and id of an event, and its idempotency key, take ${String(size)} characters of its headers, and may take ${String(MOST_OF_NAMES)}.`,
-      "Use body: 'envelope', which has them in the body.",
+      `The event's key, type, id and idempotency key need ${String(size)} characters of HTTP headers; the limit is ${String(MOST_OF_NAMES)}.`,
+      "Use body: 'envelope', which sends them in the body.",
     );
   }
   const at = headerText(position);

@@ -1,61 +1,64 @@
-import { describeConfigIssues, type OutboxEvent } from '@strandline/core';
+import { describeConfigIssues, type Duration, type OutboxEvent, type Size } from '@strandline/core';
+import { duration, size } from '@strandline/core/schemas';
 import { z } from 'zod';
 import type { TlsSettings } from './connector.js';
 import { configError } from './errors.js';
+import {
+  forwardSchema,
+  whyNotForwardable,
+  type ForwardedFields,
+  type WebhookForwardOptions,
+} from './forward-options.js';
+import { whyNotHeaderName } from './header-names.js';
 import { isPermanent } from './outcome.js';
 import { signerOf, type Signer } from './secrets.js';
 import { tlsSettings, type WebhookTlsOptions } from './tls.js';
 
 export interface CommonWebhookOptions {
-  /**
-   * Where events are posted to, http or https; or a rule that gives it for each event. Credentials do not belong into it
-   * but into `headers`.
-   */
+  /** An http or https URL, or a function that returns one for each event. Put credentials in `headers`, not in the URL. */
   readonly url: string | ((event: OutboxEvent) => string);
   /**
-   * What signs: `whsec_` and base64 of 24 to 64 random bytes (HMAC-SHA256), or `whsk_` and base64 of an Ed25519 key. With
-   * several there are as many signatures, so that a receiver can change over. `null`: nothing is signed.
+   * The signing secret: `whsec_` and 24 to 64 random bytes in base64 (HMAC-SHA256), or `whsk_` and an Ed25519 key in base64.
+   * A list gives one signature for each secret, for rotation. `null` turns signing off.
    */
   readonly secret: string | readonly string[] | null;
-  /** Further headers of every request, such as `authorization`. */
+  /** Additional headers of every request, such as `authorization`. */
   readonly headers?: Readonly<Record<string, string>>;
-  /** Origins such as `https://hooks.example.com`; a rule that gives another one is refused. Default: any. */
-  readonly origins?: readonly string[];
   /**
-   * True: no connection is made to an address that is not one of the public internet, for receivers that others name.
-   * Default false.
+   * The event's headers and columns to send, such as `{ headers: ['tenant'] }`. They are added to the signed envelope, and
+   * `webhook` also sends them as HTTP headers. Default: none.
    */
+  readonly forward?: WebhookForwardOptions;
+  /** The origins that the `url` function may return, such as `https://hooks.example.com`. Default: any. */
+  readonly origins?: readonly string[];
+  /** Refuses to connect to addresses that are not public. Use it when customers supply the URLs. Default false. */
   readonly refusePrivateAddresses?: boolean;
   readonly tls?: WebhookTlsOptions;
-  /** Connections per origin. Default: as many as there are requests at once, which is the pipeline's `concurrency`. */
+  /** The maximum number of connections for each origin. Default: one for each concurrent request. */
   readonly connections?: number;
-  /** Milliseconds to be connected, TLS included. Default 10,000. */
-  readonly connectTimeout?: number;
-  /** Milliseconds from the connection to the answer. Default 30,000. */
-  readonly timeout?: number;
-  /**
-   * The statuses, or a rule for them, after which no retry can help. Default: 4xx but 408, 409, 421, 425 and 429. 2xx and
-   * 3xx are not asked about.
-   */
+  /** The time allowed for connecting, TLS included. Default 10 s. */
+  readonly connectTimeout?: Duration;
+  /** The time allowed for the response, once connected. Default 30 s. */
+  readonly timeout?: Duration;
+  /** The 4xx and 5xx statuses that are not retried, as a list or a function. Default: 4xx except 408, 409, 421, 425 and 429. */
   readonly permanent?: readonly number[] | ((status: number) => boolean);
-  /** Milliseconds that `Retry-After` can hold a key up for at most. Default 600,000, ten minutes. */
-  readonly maxRetryAfter?: number;
+  /** The longest delay that `Retry-After` can impose. Default 10 minutes. */
+  readonly maxRetryAfter?: Duration;
 }
 
 export interface WebhookOptions extends CommonWebhookOptions {
   /**
-   * `envelope` (default): `{ id, idempotencyKey, type, timestamp, key, position, data }` with the payload in `data`,
-   * every digit of it. `payload`: the payload's own text or bytes, and the rest in headers `strandline-…`, which are not
-   * signed.
+   * `envelope` (default) sends `{ id, idempotencyKey, type, timestamp, key, position, data }`, with the exact payload in
+   * `data`. `payload` sends only the payload, with the metadata in unsigned `strandline-…` headers.
    */
   readonly body?: 'envelope' | 'payload';
 }
 
 export interface BatchWebhookOptions extends CommonWebhookOptions {
-  /** Events of one request, default 100. What the pipeline's `batch` holds more of is posted one after the other. */
+  /** The maximum number of events in a request. A larger batch takes several requests. Default 100. */
   readonly max?: number;
-  /** Bytes of one request, default 1 MiB; an event that is larger goes alone. */
-  readonly maxBytes?: number;
+  /** The maximum size of a request body. A larger event is sent alone. Default 1 MiB. */
+  readonly maxBytes?: Size;
 }
 
 /** Validated, with every default filled in. */
@@ -69,6 +72,7 @@ export interface ValidOptions {
   readonly body: 'envelope' | 'payload';
   /** By names in lower case. */
   readonly headers: Readonly<Record<string, string>>;
+  readonly forward: ForwardedFields;
   readonly refusePrivateAddresses: boolean;
   readonly tls: TlsSettings;
   readonly connections: number | null;
@@ -84,10 +88,6 @@ export interface ValidOptions {
 const LONGEST_TIMEOUT = 2_147_483_647;
 const milliseconds = z.number().int().min(1).max(LONGEST_TIMEOUT);
 const count = z.number().int().min(1).max(1_000_000);
-/** Ours, those that frame a request, and those of a hop. */
-const RESERVED =
-  /^(webhook-.*|strandline-.*|idempotency-key|traceparent|tracestate|host|content-length|transfer-encoding|connection|keep-alive|upgrade|expect|te|trailer|proxy-.*)$/;
-const HEADER_NAME = /^[\w!#$%&'*+.^`|~-]+$/;
 const HEADER_VALUE = /^[\x20-\x7e]*$/;
 
 const SECRETS =
@@ -97,7 +97,7 @@ const SECRETS =
 function whyNotUrl(text: string): string | null {
   const url = URL.canParse(text) ? new URL(text) : null;
   if (url === null || !/^https?:$/.test(url.protocol)) return 'must be an http or https URL';
-  return url.username + url.password === '' ? null : 'must hold no credentials: give them in headers';
+  return url.username + url.password === '' ? null : 'must not contain credentials; put them in headers';
 }
 
 const urlText = z.string().superRefine((text, context) => {
@@ -115,10 +115,9 @@ const headers = z.unknown().transform((value, context): Record<string, string> =
 });
 
 function whyNotHeader([name, value]: [string, unknown]): string | null {
-  if (!HEADER_NAME.test(name)) return 'has a name that no header can have';
-  if (RESERVED.test(name.toLowerCase())) return `must leave ${name} to the webhook`;
-  if (typeof value === 'string' && HEADER_VALUE.test(value)) return null;
-  return `has a value that is not printable ASCII for ${name}; an unset variable of the environment is none`;
+  const reason = whyNotHeaderName(name);
+  if (reason !== null || (typeof value === 'string' && HEADER_VALUE.test(value))) return reason;
+  return `must have a printable ASCII value for ${name}; check for an unset environment variable`;
 }
 
 const secretText = z.string(SECRETS).transform((text, context): Signer => {
@@ -141,19 +140,20 @@ const commonFields = {
     error: SECRETS,
   }),
   headers: headers.default({}),
+  forward: forwardSchema.prefault({}),
   origins: z.array(origin).min(1).optional(),
   refusePrivateAddresses: z.boolean().default(false),
   tls: tlsSettings.default({}),
   connections: count.optional(),
-  connectTimeout: milliseconds.min(100).default(10_000),
-  timeout: milliseconds.default(30_000),
+  connectTimeout: duration(milliseconds.min(100)).default(10_000),
+  timeout: duration(milliseconds).default(30_000),
   permanent: z
     .union([
       z.array(z.number().int().min(400).max(599)).transform(statusIsIn),
       rule<(status: number) => boolean>(),
     ])
     .default(() => isPermanent),
-  maxRetryAfter: z.number().int().min(0).max(LONGEST_TIMEOUT).default(600_000),
+  maxRetryAfter: duration(z.number().int().min(0).max(LONGEST_TIMEOUT)).default(600_000),
 };
 
 const single = z.strictObject({
@@ -164,15 +164,13 @@ const single = z.strictObject({
 const batch = z.strictObject({
   ...commonFields,
   max: count.default(100),
-  maxBytes: z
-    .number()
-    .int()
-    .min(1)
-    .default(1024 * 1024),
+  maxBytes: size(z.number().int().min(1)).default(1024 * 1024),
 });
 
 function whyNotUrlOption({ input }: { input?: unknown }): string {
-  return (typeof input === 'string' ? whyNotUrl(input) : null) ?? 'must be an http or https URL, or a rule';
+  return (
+    (typeof input === 'string' ? whyNotUrl(input) : null) ?? 'must be an http or https URL, or a function'
+  );
 }
 
 function statusIsIn(statuses: readonly number[]): (status: number) => boolean {
@@ -204,8 +202,14 @@ function frozen(
   const url = typeof where === 'string' ? new URL(where) : null;
   const allowed = origins === undefined ? null : new Set(origins);
   if (url !== null && allowed?.has(url.origin) === false) {
-    throw configError('webhook.url is not at one of webhook.origins.');
+    throw configError('The origin of webhook.url is not listed in webhook.origins.');
   }
+  // A batch sends the values in the body only, where any name will do.
+  const conflict = schema === single ? whyNotForwardable(same.forward, same.headers) : null;
+  if (conflict !== null)
+    throw configError(
+      `webhook.forward ${conflict}. Use a map such as { tenant: 'x-tenant' } to choose the header.`,
+    );
   return Object.freeze({
     ...same,
     ...rest,

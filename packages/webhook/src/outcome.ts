@@ -5,6 +5,8 @@ export interface Answer {
   readonly status: number;
   /** The header `Retry-After` as it came. */
   readonly retryAfter: string | null;
+  /** The body of a failure report, or null when it did not arrive completely. Absent from other responses. */
+  readonly report?: Buffer | null;
 }
 
 export interface OutcomeRules {

@@ -24,18 +24,22 @@ export class Pools {
   readonly #options: PoolOptions;
   /** Least recently used first. */
   readonly #kept = new Map<string, Kept>();
-  #undici: Promise<typeof Undici> | null = null;
+  #undici: typeof Undici | null = null;
 
   constructor(options: PoolOptions) {
     this.#options = options;
   }
 
-  /** Resolves or rejects as the work does, which begins in the turn in which it gets the pool. */
+  /** Loads undici, which takes longer than many requests. */
+  async load(): Promise<typeof Undici> {
+    return (this.#undici ??= await import('undici'));
+  }
+
+  /** Runs `work` with the origin's pool, which stays open meanwhile. */
   async use<T>(origin: string, work: (pool: Undici.Pool) => Promise<T>): Promise<T> {
-    this.#undici ??= import('undici');
-    const undici = await this.#undici;
+    const undici = this.#undici ?? (await this.load());
     const kept = this.#kept.get(origin) ?? { pool: this.#open(undici, origin), users: 0 };
-    this.#kept.delete(origin);
+    if (this.#kept.size > 1) this.#kept.delete(origin);
     this.#kept.set(origin, kept);
     kept.users += 1;
     this.#closeOldest();
@@ -56,6 +60,7 @@ export class Pools {
 
   /** What is in use is not closed, so there are as many as are in use at once, if that is more than are kept. */
   #closeOldest(): void {
+    if (this.#kept.size <= MOST_ORIGINS) return;
     for (const [origin, { pool, users }] of this.#kept) {
       if (this.#kept.size <= MOST_ORIGINS) return;
       if (users > 0) continue;

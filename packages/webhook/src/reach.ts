@@ -24,7 +24,7 @@ export async function reach(url: URL, settings: Settings, signal: AbortSignal): 
   try {
     addresses = isIP(host) === 0 ? (await lookup(host, { all: true })).map(({ address }) => address) : [host];
     if (settings.refusePrivateAddresses && addresses.every(isPrivateAddress)) {
-      return { addresses, failure: 'not connected to: its address is private', expiresIn: null };
+      return { addresses, failure: 'not contacted, because its address is private', expiresIn: null };
     }
     return { addresses, failure: null, expiresIn: await connected(host, url, settings, signal) };
   } catch (error) {

@@ -1,4 +1,4 @@
-import { createHmac, createPrivateKey, sign, type KeyObject } from 'node:crypto';
+import { createHmac, createPrivateKey, createSecretKey, sign, type KeyObject } from 'node:crypto';
 
 /** What signs a message: the identifier of its scheme, and how. */
 export interface Signer {
@@ -38,10 +38,11 @@ export function signerOf(secret: string): Signer | null {
 }
 
 function hmacSigner(key: Buffer): Signer {
+  const secretKey = createSecretKey(key);
   return {
     scheme: 'v1',
     length: key.length,
-    sign: (content) => createHmac('sha256', key).update(content).digest('base64'),
+    sign: (content) => createHmac('sha256', secretKey).update(content).digest('base64'),
   };
 }
 

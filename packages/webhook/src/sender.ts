@@ -7,6 +7,7 @@ import type { ValidOptions } from './options.js';
 import { OriginPauses } from './origin-pauses.js';
 import { outcomeOf, type Answer } from './outcome.js';
 import { Pools } from './pools.js';
+import { parseReport, type Report } from './report.js';
 import { shownUrl } from './shown-url.js';
 import { signatureOf } from './signature.js';
 
@@ -28,21 +29,31 @@ export class Sender {
 
   /**
    * @param head the event, or the first one of several
+   * @returns the receiver's failure report for a batch; null when it accepted everything
    * @throws WebhookError, WebhookRefusedError, DeferError while the origin is paused, and the reason of `ctx.signal`.
    */
-  async post(message: Message, head: OutboxEvent, ctx: HandlerContext): Promise<void> {
+  async post(message: Message, head: OutboxEvent, ctx: HandlerContext): Promise<Report | null> {
     const { permanent, maxRetryAfter } = this.#options;
     const paused = this.#pauses.remaining(message.url.origin);
     if (paused > 0) throw new DeferError(paused);
     const details = { position: head.position, key: head.key };
     const answer = await this.#attempt(message, details, ctx);
+    if (answer.report !== undefined) {
+      const report = parseReport(answer.report, message.batchKeys ?? [], message.url, details);
+      // An empty report explains no error status, so the status decides.
+      if (report.size > 0) return report;
+    }
     const outcome = outcomeOf(answer, { permanent, maxRetryAfter }, Date.now());
-    if (outcome.kind === 'settled') return;
+    if (outcome.kind === 'settled') return null;
     if (outcome.kind === 'retry' && outcome.after !== null) {
       if (answer.status === TOO_MANY_REQUESTS) this.#slowDown(message.url, outcome.after, ctx);
       else ctx.retryAfter(outcome.after);
     }
     throw notTaken(outcome.kind, answer.status, message.url, details);
+  }
+
+  async open(): Promise<void> {
+    await this.#pools.load();
   }
 
   /** Ends the connections. With requests under way, of another pipeline that has the same handler, those that are idle. */
@@ -62,11 +73,12 @@ export class Sender {
     const { url, body } = message;
     const { timeout } = this.#options;
     const { signal } = ctx;
+    const isBatch = message.batchKeys !== undefined;
     this.#underWay += 1;
     try {
       return await this.#pools.use(url.origin, (pool) => {
         const headers = this.#headersOf(message, ctx);
-        return exchange(pool, { path: url.pathname + url.search, headers, body, timeout, signal });
+        return exchange(pool, { path: url.pathname + url.search, headers, body, timeout, signal, isBatch });
       });
     } catch (error) {
       throw signal.aborted ? signal.reason : failureOf(error, url, timeout, details);
@@ -79,16 +91,17 @@ export class Sender {
   #headersOf({ id, headers, body }: Message, ctx: HandlerContext): Record<string, string> {
     const timestamp = Math.floor(Date.now() / 1_000);
     const signature = signatureOf(this.#options.signers, id, timestamp, body);
-    return {
-      'user-agent': 'strandline',
-      ...headers,
-      ...this.#options.headers,
-      'strandline-attempt': String(ctx.attempt),
-      ...(ctx.replay ? { 'strandline-replay': 'true' } : {}),
-      'webhook-id': id,
-      'webhook-timestamp': String(timestamp),
-      ...(signature === null ? {} : { 'webhook-signature': signature }),
-    };
+    const all: Record<string, string> = Object.assign(
+      { 'user-agent': 'strandline' },
+      headers,
+      this.#options.headers,
+    );
+    all['strandline-attempt'] = String(ctx.attempt);
+    if (ctx.replay) all['strandline-replay'] = 'true';
+    all['webhook-id'] = id;
+    all['webhook-timestamp'] = String(timestamp);
+    if (signature !== null) all['webhook-signature'] = signature;
+    return all;
   }
 }
 
@@ -100,23 +113,23 @@ function notTaken(
   details: ErrorDetails,
 ): Error {
   const shown = shownUrl(url);
-  const problem = `${shown} has answered ${String(status)}.`;
+  const problem = `${shown} answered ${String(status)}.`;
   switch (kind) {
     case 'redirect':
       return new WebhookRefusedError(
         'WEBHOOK_REDIRECT',
-        `${shown} has answered ${String(status)}, a redirect, and those are not followed.`,
-        'Name the URL that it leads to.',
+        `${shown} answered ${String(status)}. Redirects are not followed.`,
+        "Set url to the redirect's target.",
       );
     case 'permanent':
       return new WebhookRefusedError(
         'WEBHOOK_STATUS',
         problem,
         status === 410
-          ? 'The receiver wants no more events: take this webhook out.'
-          : 'No retry follows after this status; permanent says which ones those are.',
+          ? 'The receiver wants no more events; remove this webhook.'
+          : "This status is not retried. See the receiver's log, or change the permanent option.",
       );
     case 'retry':
-      return new WebhookError('WEBHOOK_STATUS', problem, 'The log of the receiver says more.', details);
+      return new WebhookError('WEBHOOK_STATUS', problem, "See the receiver's log.", details, status);
   }
 }

@@ -18,15 +18,15 @@ export function targetOf(
   if (url === null || !/^https?:$/.test(url.protocol) || url.username + url.password !== '') {
     throw new WebhookRefusedError(
       'WEBHOOK_URL',
-      `The rule for the URL has given no http or https URL without credentials for the event ${JSON.stringify(event.id)}.`,
-      'Correct the function that is given as url.',
+      `The url function did not return an http or https URL without credentials for event ${JSON.stringify(event.id)}.`,
+      'Correct the url function.',
     );
   }
   if (origins?.has(url.origin) === false) {
     throw new WebhookRefusedError(
       'WEBHOOK_URL',
-      `The rule for the URL has given ${shownUrl(url)}, which is not at one of the origins that are allowed.`,
-      'Add its origin to origins, or correct the function that is given as url.',
+      `The url function returned a URL at ${shownUrl(url)}, which is not listed in origins.`,
+      'Add its origin to origins, or correct the url function.',
     );
   }
   return url;

@@ -3,17 +3,17 @@ import { createSecureContext } from 'node:tls';
 import { z } from 'zod';
 import type { TlsSettings } from './connector.js';
 
-/** Texts in PEM, such as `env('HOOK_CA')` reads them from the file that `HOOK_CA_FILE` names. */
+/** Certificates and keys are PEM text. `env('HOOK_CA')` reads the file that `HOOK_CA_FILE` names. */
 export interface WebhookTlsOptions {
-  /** Who may sign the receiver's certificate, instead of those that Node trusts. */
+  /** The certificate authorities to trust instead of Node's. */
   readonly ca?: string | readonly string[];
-  /** This side's own certificate, with those between it and its root, for receivers that ask for one. */
+  /** The client certificate and its chain, for mutual TLS. */
   readonly cert?: string;
   readonly key?: string;
   readonly passphrase?: string;
-  /** Whom the receiver's certificate must be for, when that is not the URL's host. */
+  /** The name to verify in the receiver's certificate. Default: the URL's host. */
   readonly servername?: string;
-  /** True: any certificate is taken, so anybody in between can read and answer. Only for trying things out. */
+  /** Accepts any certificate, which allows interception. For testing only. */
   readonly insecure?: boolean;
 }
 
@@ -29,7 +29,7 @@ const fields = z.strictObject({
 });
 
 const RULE =
-  'must have ca, cert and key as PEM text, passphrase and servername as text, and insecure as true or false; a file is read by env() with a variable whose name ends in _FILE';
+  'must have ca, cert and key as PEM text, passphrase and servername as text, and insecure as true or false; to read a file, use env() with a variable whose name ends in _FILE';
 
 /** One issue for the whole of it, since a message shows what stands in the field that it names. */
 export const tlsSettings = z.unknown().transform((value, context): TlsSettings => {
@@ -58,6 +58,6 @@ function whyNotUsable(
     return null;
   } catch (error) {
     const { code } = error as { code?: unknown };
-    return `has certificates or a key that can not be used (${typeof code === 'string' ? code : 'not readable'})`;
+    return `has an unusable certificate or key (${typeof code === 'string' ? code : 'not readable'})`;
   }
 }

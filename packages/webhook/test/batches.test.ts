@@ -1,14 +1,27 @@
 import { afterEach, describe, expect, it } from 'vitest';
 import { Webhook } from 'standardwebhooks';
-import { partsOf } from '../src/batches.js';
+import { itemOf, roundsOf } from '../src/batches.js';
 import { webhookBatch, type BatchWebhookHandler } from '../src/index.js';
+import { batchMessage, type Message } from '../src/message.js';
 import { context, event, failureOf, SECRET } from './fixtures.js';
 import { TestReceiver } from './test-receiver.js';
 
 const url = new URL('https://hooks.example.com/');
 const ctx = context();
 const events = ['1', '2', '3', '4', '5'].map((id) => event({ id }));
-const one = { url, urlOf: () => url.href, origins: null, max: 100, maxBytes: 1_000_000 };
+const forward = { headers: [], columns: [] };
+const one = { url, urlOf: () => url.href, origins: null, forward, max: 100, maxBytes: 1_000_000 };
+
+function partsOf(given: typeof events, options: typeof one): { events: typeof events; message: Message }[] {
+  const items = given.map((each) => itemOf(each, options, ctx));
+  return roundsOf(items, options)
+    .flat()
+    .map((part) => ({
+      events: part.items.map((item) => item.event),
+      message: batchMessage(part.items, part.url),
+    }));
+}
+
 const idsOf = (parts: ReturnType<typeof partsOf>): string[] =>
   parts.map((part) => part.events.map(({ id }) => id).join('+'));
 
@@ -18,7 +31,7 @@ afterEach(async () => {
 });
 
 describe('a batch is split, in order,', () => {
-  const bytes = Buffer.byteLength(partsOf(events.slice(0, 1), one, ctx)[0]?.message.body ?? '') - 2;
+  const bytes = Buffer.byteLength(partsOf(events.slice(0, 1), one)[0]?.message.body ?? '') - 2;
 
   it.each<[string, Partial<typeof one> | object, string[]]>([
     ['not at all when it fits', {}, ['1+2+3+4+5']],
@@ -34,22 +47,22 @@ describe('a batch is split, in order,', () => {
       ['1+2', '3', '4+5'],
     ],
   ])('%s', (_, options, parts) => {
-    expect(idsOf(partsOf(events, { ...one, ...options }, ctx))).toEqual(parts);
+    expect(idsOf(partsOf(events, { ...one, ...options }))).toEqual(parts);
   });
 
   it('and none is larger than it may be', () => {
     const maxBytes = 3 * bytes;
-    const parts = partsOf(events, { ...one, maxBytes }, ctx);
+    const parts = partsOf(events, { ...one, maxBytes });
     expect(Math.max(...parts.map(({ message }) => message.body.length))).toBeLessThanOrEqual(maxBytes);
   });
 
   it('and is nothing when it is empty', () => {
-    expect(partsOf([], one, ctx)).toEqual([]);
+    expect(partsOf([], one)).toEqual([]);
   });
 });
 
 it('the same events have the same id, others another one', () => {
-  const idOf = (given: typeof events): unknown => partsOf(given, one, ctx)[0]?.message.id;
+  const idOf = (given: typeof events): unknown => partsOf(given, one)[0]?.message.id;
   expect(idOf(events)).toBe(idOf(events.map((given) => ({ ...given }))));
   expect(idOf(events)).not.toBe(idOf(events.slice(1)));
   expect(idOf(events)).not.toBe(idOf(events.toReversed()));

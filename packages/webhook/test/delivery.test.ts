@@ -207,7 +207,7 @@ describe('an answer', () => {
     const handle = hook({ url, headers: { authorization: 'Bearer s3cret' } });
     const failure = await failureOf(handle(event({ payloadText }), context()));
     const said = JSON.stringify([failure, failure.message, failure.stack, failure.cause ?? null]);
-    expect(said).toContain(`127.0.0.1:${String(receiver.port)} has`);
+    expect(said).toContain(`127.0.0.1:${String(receiver.port)} answered`);
     for (const secret of ['4111', 's3cret', 't0ken', SECRET.slice(6, 20)]) expect(said).not.toContain(secret);
   });
 });

@@ -6,8 +6,8 @@ import { context, event } from './fixtures.js';
 
 const url = new URL('https://hooks.example.com/orders');
 const ctx = context();
-const envelope = { body: 'envelope' } as const;
-const payload = { body: 'payload' } as const;
+const envelope = { body: 'envelope', forward: { headers: [], columns: [] } } as const;
+const payload = { body: 'payload', forward: { headers: [], columns: [] } } as const;
 
 describe('an envelope', () => {
   it('has what Standard Webhooks asks for, what names and orders the event, and the payload as it was printed', () => {
@@ -118,7 +118,7 @@ describe('a bare payload', () => {
     ['type', { type: '€'.repeat(1_000) }],
     ['id', { id: '€'.repeat(1_000) }],
   ])('is refused when the %s is longer than headers may be', (_, long) => {
-    expect(() => messageOf(event(long), url, payload, ctx)).toThrow(/take \d{4,} characters/);
+    expect(() => messageOf(event(long), url, payload, ctx)).toThrow(/need \d{4,} characters/);
     expect(() => messageOf(event(long), url, envelope, ctx)).not.toThrow();
   });
 

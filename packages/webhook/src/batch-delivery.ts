@@ -1,0 +1,133 @@
+import { DeferError, type BatchContext, type HandlerContext, type OutboxEvent } from '@strandline/core';
+import { itemOf, roundsOf, type Item, type Part } from './batches.js';
+import { WebhookError, WebhookRefusedError } from './errors.js';
+import { batchMessage } from './message.js';
+import type { ValidOptions } from './options.js';
+import { rejection, type Report } from './report.js';
+import type { Sender } from './sender.js';
+
+/** Requests of one batch that run at once, each to a different URL. */
+const PARALLEL_REQUESTS = 16;
+/** Too many requests, bad gateway, unavailable, gateway timeout. */
+const UNAVAILABLE: ReadonlySet<unknown> = new Set([429, 502, 503, 504]);
+
+/** What the deliveries of one handler share. */
+export interface BatchSender {
+  readonly options: ValidOptions;
+  readonly sender: Sender;
+  /** Events that a receiver accepted in a call that then threw. They come again with the rest, and are not resent. */
+  readonly accepted: WeakSet<OutboxEvent>;
+}
+
+/**
+ * One call of a batch handler. A failure that belongs to known events is reported with `ctx.fail`, and the later events of
+ * their keys are not sent. A failed request that any of its events may have caused is thrown, so that the pipeline splits
+ * the batch and healthy keys spend no attempts.
+ */
+export class BatchDelivery {
+  readonly #shared: BatchSender;
+  readonly #ctx: HandlerContext & Partial<BatchContext>;
+  readonly #blockedKeys = new Set<string>();
+  /** The errors of URLs that get no further request in this call. */
+  readonly #unavailable = new Map<string, unknown>();
+  /** The first event of each key that cannot be sent at all. The key's earlier events are sent. */
+  readonly #invalid = new Map<string, { readonly event: OutboxEvent; readonly error: unknown }>();
+  readonly #thrown: unknown[] = [];
+
+  constructor(shared: BatchSender, ctx: HandlerContext) {
+    this.#shared = shared;
+    this.#ctx = ctx;
+  }
+
+  async send(events: readonly OutboxEvent[]): Promise<void> {
+    const { options, accepted } = this.#shared;
+    const sent: (readonly Item[])[] = [];
+    for (const round of roundsOf(this.#itemsOf(events), options)) {
+      const parts = round.values();
+      const work = async (): Promise<void> => {
+        for (const part of parts) sent.push(await this.#deliver(part));
+      };
+      // Every request ends before the call does, so that a retry never overlaps one.
+      await Promise.all(round.slice(0, PARALLEL_REQUESTS).map(work));
+      if (this.#thrown.length === 0) continue;
+      for (const { event } of sent.flat()) accepted.add(event);
+      throw this.#thrown[0];
+    }
+    for (const { event, error } of this.#invalid.values()) this.#fail(event, error);
+    for (const event of events) accepted.delete(event);
+  }
+
+  #itemsOf(events: readonly OutboxEvent[]): Item[] {
+    const { options, accepted } = this.#shared;
+    const items: Item[] = [];
+    for (const event of events) {
+      if (accepted.has(event) || this.#invalid.has(event.key)) continue;
+      try {
+        items.push(itemOf(event, options, this.#ctx));
+      } catch (error) {
+        if (this.#ctx.acrossKeys !== true) throw error;
+        this.#invalid.set(event.key, { event, error });
+      }
+    }
+    return items;
+  }
+
+  /** Never rejects. @returns the items that the receiver accepted */
+  async #deliver({ url, items: planned }: Part): Promise<readonly Item[]> {
+    const items = this.#unblocked(planned);
+    const [first] = items;
+    if (first === undefined) return [];
+    try {
+      if (this.#unavailable.has(url.href)) throw this.#unavailable.get(url.href);
+      const report = await this.#shared.sender.post(batchMessage(items, url), first.event, this.#ctx);
+      return report === null ? items : this.#withoutReported(items, report);
+    } catch (error) {
+      this.#requestFailed(url, items, error);
+      return [];
+    }
+  }
+
+  #withoutReported(items: readonly Item[], report: Report): readonly Item[] {
+    return items.filter(({ event, url, idempotencyKey }) => {
+      const isPermanent = report.get(idempotencyKey);
+      const { position, key } = event;
+      if (isPermanent !== undefined) this.#fail(event, rejection(url, isPermanent, { position, key }));
+      return !this.#blockedKeys.has(key);
+    });
+  }
+
+  #requestFailed(url: URL, items: readonly Item[], error: unknown): void {
+    const ctx = this.#ctx;
+    // With one URL there is no other destination to protect, and the pipeline recognises an outage by itself.
+    const hasOthers = ctx.acrossKeys === true && this.#shared.options.url === null && !ctx.signal.aborted;
+    const isUnavailable = hasOthers && isFaultOfDestination(error, ctx.attempt);
+    if (isUnavailable) this.#unavailable.set(url.href, error);
+    if (isUnavailable || (hasOthers && items.length === 1))
+      for (const { event } of items) this.#fail(event, error);
+    else this.#thrown.push(error);
+  }
+
+  /** Only a key's first failure counts: its later events are delivered again. */
+  #fail(event: OutboxEvent, error: unknown): void {
+    if (this.#blockedKeys.has(event.key)) return;
+    this.#blockedKeys.add(event.key);
+    if (this.#ctx.fail === undefined) this.#thrown.push(error);
+    else this.#ctx.fail(event, error);
+  }
+
+  #unblocked(items: readonly Item[]): readonly Item[] {
+    const blocked = this.#blockedKeys;
+    return blocked.size === 0 ? items : items.filter(({ event }) => !blocked.has(event.key));
+  }
+}
+
+function isFaultOfDestination(error: unknown, attempt: number): boolean {
+  if (error instanceof DeferError) return true;
+  if (error instanceof WebhookRefusedError) return error.code !== 'WEBHOOK_STATUS';
+  if (!(error instanceof WebhookError)) return false;
+  const { code, status } = error;
+  if (code === 'WEBHOOK_STATUS') return UNAVAILABLE.has(status);
+  // One event can hang or crash a receiver, so a repeated failure of this kind is searched for.
+  if (code === 'WEBHOOK_TIMEOUT' || code === 'WEBHOOK_CONNECT') return attempt === 1;
+  return code === 'WEBHOOK_TLS';
+}
