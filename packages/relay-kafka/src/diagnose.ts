@@ -27,12 +27,12 @@ const OF_THE_CLUSTER: readonly Check<ClusterFacts | { readonly failure: string; 
   [
     {
       check: 'relay-reachable',
-      why: 'Events wait, and the log with them, while no broker can be reached.',
+      why: 'While no broker is reachable, events wait and the log is not read.',
       judge: (looked) =>
         'failure' in looked
           ? fail(looked.failure, looked.remedy)
           : pass(
-              `cluster ${looked.clusterId ?? 'without an id'} with ${String(looked.brokers)} brokers answers`,
+              `cluster ${looked.clusterId ?? 'without an id'} with ${String(looked.brokers)} brokers is reachable`,
             ),
     },
   ];
@@ -40,13 +40,13 @@ const OF_THE_CLUSTER: readonly Check<ClusterFacts | { readonly failure: string; 
 const OF_THE_OPTIONS: readonly Check<ValidOptions>[] = [
   {
     check: 'relay-encrypted',
-    why: 'Who listens on the way could read events and passwords.',
+    why: 'Without TLS, anyone on the network path can read events and passwords.',
     judge: ({ cluster: { tls, brokers, sasl } }) => {
       if (tls !== null) {
         return tls.rejectUnauthorized === false
           ? warn(
-              'encrypted, and any certificate is taken',
-              'Take rejectUnauthorized out, and name who signs in tls.ca.',
+              'encrypted, but any certificate is accepted',
+              'Remove rejectUnauthorized, and set tls.ca to the CA that signed the certificate.',
             )
           : pass('encrypted');
       }
@@ -55,48 +55,46 @@ const OF_THE_OPTIONS: readonly Check<ValidOptions>[] = [
       const plain = sasl === null || sasl.mechanism.startsWith('SCRAM') ? '' : ', the password included';
       return warn(
         `nothing is encrypted${plain}`,
-        'relayKafka({ tls: true }), and the port of the listener that speaks TLS',
+        "Set relayKafka({ tls: true }), and use the port of the brokers' TLS listener.",
       );
     },
   },
   {
     check: 'relay-rule',
-    why: 'An event whose topic is not there fails, and its key is parked or halts.',
+    why: 'An event fails if its topic does not exist.',
     judge: ({ topic }) =>
-      typeof topic === 'string'
-        ? null
-        : pass('a rule gives the topic of each event, so none can be looked at here'),
+      typeof topic === 'string' ? null : pass('the topic depends on the event, so topics were not checked'),
   },
 ];
 
 const OF_A_TOPIC: readonly Check<Topic>[] = [
   {
     check: 'relay-topic',
-    why: 'The relay creates no topic: how many partitions and replicas it has is not to be guessed.',
+    why: 'The relay does not create topics.',
     judge: ({ topic, view }) =>
       view === null
         ? fail(
-            `${topic} is not there, or this user may not see it`,
+            `${topic} does not exist, or this user may not see it`,
             `kafka-topics.sh --create --topic ${topic} --partitions 12 --replication-factor 3 --config min.insync.replicas=2`,
           )
         : pass(`${topic} has ${String(view.partitions.length)} partitions`),
   },
   {
     check: 'relay-privilege',
-    why: 'Without the right to write events are refused.',
+    why: 'Without the WRITE permission, the broker rejects events.',
     judge: ({ topic, view, writable }) => {
       if (view === null) return null;
       return writable
         ? pass(`this user may write to ${topic}`)
         : fail(
             `this user may not write to ${topic}`,
-            'Give it the rights WRITE and DESCRIBE (kafka-acls.sh --producer).',
+            'Grant the user WRITE and DESCRIBE (kafka-acls.sh --producer).',
           );
     },
   },
   {
     check: 'relay-replicas',
-    why: 'What is acknowledged is lost when the brokers that have it are, and the log of the database may be released by then.',
+    why: 'Acknowledged events are lost if every broker that holds them is lost, and the database may have released its log by then.',
     judge: ({ topic, view, settings }) => {
       if (view === null) return null;
       const { minInSync } = answerOf(settings);
@@ -111,26 +109,26 @@ const OF_A_TOPIC: readonly Check<Topic>[] = [
       if (replicas >= SAFE_REPLICAS && minInSync >= SAFE_IN_SYNC && minInSync < replicas) return pass(found);
       return minInSync === replicas && replicas > 1
         ? warn(
-            `${found}: when one is away nothing is taken`,
-            'Have one replica more than min.insync.replicas.',
+            `${found}: writes fail when one replica is down`,
+            'Use one more replica than min.insync.replicas.',
           )
         : warn(
             found,
-            `${String(SAFE_REPLICAS)} replicas (kafka-reassign-partitions.sh), and min.insync.replicas=${String(SAFE_IN_SYNC)}`,
+            `Use ${String(SAFE_REPLICAS)} replicas (kafka-reassign-partitions.sh) and min.insync.replicas=${String(SAFE_IN_SYNC)}.`,
           );
     },
   },
   {
     check: 'relay-message-size',
-    why: 'An event that is larger than the topic takes is refused for good.',
+    why: "An event above the topic's size limit fails permanently.",
     judge: ({ topic, view, settings, options: { maxBatch } }) => {
       if (view === null) return null;
       const { maxMessageBytes } = answerOf(settings);
-      const found = `${topic} takes batches of ${String(maxMessageBytes)} bytes, and up to ${String(maxBatch.bytes)} are sent`;
+      const found = `${topic} accepts batches of ${String(maxMessageBytes)} bytes, and the relay sends up to ${String(maxBatch.bytes)}`;
       return maxMessageBytes < maxBatch.bytes
         ? warn(
             found,
-            `relayKafka({ maxBatch: { bytes: ${String(maxMessageBytes)} } }), which saves the attempts to find out`,
+            `Set relayKafka({ maxBatch: { bytes: ${String(maxMessageBytes)} } }) to avoid rejected batches.`,
           )
         : pass(found);
     },

@@ -1,14 +1,14 @@
 import { PermanentError, StrandlineError, type ErrorDetails } from '@strandline/core';
 
 /**
- * The closed set of codes of this package. None of the messages has the payload or a header in it.
+ * The error codes of this package. No message contains a payload or a header value.
  *
- * - `RELAY_CONFIG`: wrong options.
- * - `RELAY_TOPIC`: the rule for the topic has given no valid name for an event.
- * - `RELAY_RECORD`: the rule for the key or the headers has given what no record can have, or the headers can't be read.
- * - `RELAY_TOO_LARGE`: the record is larger than `maxRequestBytes`, or than the broker takes.
- * - `RELAY_REFUSED`: the broker takes this record never, whatever comes before or after it.
- * - `RELAY_TOPIC_MISSING`: the topic is not there.
+ * - `RELAY_CONFIG`: an option is invalid.
+ * - `RELAY_TOPIC`: the `topic` option gives no valid topic name for the event.
+ * - `RELAY_RECORD`: the `key` or `headers` function returned an invalid value.
+ * - `RELAY_TOO_LARGE`: the record exceeds `maxRequestBytes` or the broker's limit.
+ * - `RELAY_REFUSED`: the broker rejected the record as invalid.
+ * - `RELAY_TOPIC_MISSING`: the topic does not exist.
  * - `RELAY_PRIVILEGE`: the user may not write to the topic.
  */
 export type RelayErrorCode =
@@ -20,7 +20,7 @@ export type RelayErrorCode =
   | 'RELAY_TOPIC_MISSING'
   | 'RELAY_PRIVILEGE';
 
-/** It was not published, and the next attempt may be; and wrong options. */
+/** A failure to publish that a retry may fix, or an invalid option. */
 export class RelayError extends StrandlineError<RelayErrorCode> {
   override readonly name = 'RelayError';
 
@@ -29,7 +29,7 @@ export class RelayError extends StrandlineError<RelayErrorCode> {
   }
 }
 
-/** It was not published, and no retry can help: the failure policy applies at once. */
+/** A permanent failure to publish: the failure policy applies at once. */
 export class RelayRefusedError extends PermanentError {
   readonly code: RelayErrorCode;
   /** What the operator can do about it. */
@@ -49,15 +49,15 @@ export function configError(problem: string): RelayError {
 export function topicMissing(topic: string): RelayError {
   return new RelayError(
     'RELAY_TOPIC_MISSING',
-    `The topic ${topic} is not there.`,
-    'Create it with the partitions and replicas that it should have: the relay creates none.',
+    `The topic ${topic} does not exist.`,
+    'Create it; the relay does not create topics.',
   );
 }
 
 export function notAllowed(topic: string): RelayError {
   return new RelayError(
     'RELAY_PRIVILEGE',
-    `The broker does not let this user write to the topic ${topic}.`,
-    'Give the user the rights WRITE and DESCRIBE on it.',
+    `This user may not write to the topic ${topic}.`,
+    'Grant the user WRITE and DESCRIBE on the topic.',
   );
 }

@@ -41,7 +41,7 @@ function timeOf(commitTime: string): number {
 
 function keyOf(event: OutboxEvent, { keyOf: rule, keyConverter }: LayoutOptions): string {
   const key: unknown = rule === null ? event.key : rule(event);
-  if (typeof key !== 'string') throw notARecord(event, 'The rule for the key has given no text');
+  if (typeof key !== 'string') throw notARecord(event, 'The key function did not return a string');
   return keyConverter === 'json' ? JSON.stringify(key) : key;
 }
 
@@ -73,7 +73,7 @@ function headersOf(event: OutboxEvent, { headersOf: rule }: LayoutOptions): Head
 
 function withRule(ours: Headers, given: unknown, event: OutboxEvent): Headers {
   if (typeof given !== 'object' || given === null) {
-    throw notARecord(event, 'The rule for the headers has given no object');
+    throw notARecord(event, 'The headers function did not return an object');
   }
   const headers: Headers = [];
   for (let at = 0; at < ours.length; at += 2) {
@@ -85,7 +85,7 @@ function withRule(ours: Headers, given: unknown, event: OutboxEvent): Headers {
     if (typeof value !== 'string' && !(value instanceof Uint8Array)) {
       throw notARecord(
         event,
-        `The rule for the headers has given neither text nor bytes for ${JSON.stringify(name)}`,
+        `The headers function returned neither a string nor bytes for ${JSON.stringify(name)}`,
       );
     }
     headers.push(name, value);
@@ -96,7 +96,7 @@ function withRule(ours: Headers, given: unknown, event: OutboxEvent): Headers {
 function notARecord({ id }: OutboxEvent, problem: string): RelayRefusedError {
   return new RelayRefusedError(
     'RELAY_RECORD',
-    `${problem}; the event is ${JSON.stringify(id)}.`,
-    'Correct the function that is given to relayKafka({ … }).',
+    `${problem} (event ${JSON.stringify(id)}).`,
+    'Correct the function in relayKafka({ … }).',
   );
 }

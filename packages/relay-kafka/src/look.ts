@@ -58,7 +58,7 @@ export async function lookAt(
     const { remedy } = error as { readonly remedy?: unknown };
     return {
       failure: readThrown(error).message,
-      remedy: typeof remedy === 'string' ? remedy : 'Look at the log of the broker.',
+      remedy: typeof remedy === 'string' ? remedy : "See the broker's log.",
     };
   } finally {
     cluster.close();
@@ -78,8 +78,8 @@ async function settingsOf(cluster: Cluster, topic: string): Promise<TopicFacts['
   const error = brokerError(result?.errorCode ?? 0);
   if (result === undefined || error !== null) {
     return {
-      unasked: `the broker does not tell the settings of ${topic} (${error?.name ?? 'no answer'})`,
-      remedy: `Give the user the right DESCRIBE_CONFIGS on the topic ${topic}.`,
+      unasked: `cannot read the settings of ${topic} (${error?.name ?? 'no answer'})`,
+      remedy: `Grant the user DESCRIBE_CONFIGS on the topic ${topic}.`,
     };
   }
   const valueOf = (wanted: string): number =>

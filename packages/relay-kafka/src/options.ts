@@ -1,5 +1,6 @@
 import * as zlib from 'node:zlib';
-import { describeConfigIssues, type OutboxEvent } from '@strandline/core';
+import { describeConfigIssues, type Duration, type OutboxEvent, type Size } from '@strandline/core';
+import { duration, size } from '@strandline/core/schemas';
 import { clusterFields, type ClusterConfig, type ClusterOptions } from '@strandline/kafka-kit';
 import { z } from 'zod';
 import { configError } from './errors.js';
@@ -7,54 +8,48 @@ import { topicRule, whyNotTopicRule, type TopicRule } from './topic-rule.js';
 import type { Bytes } from './wire/record.js';
 import type { Compression } from './wire/record-batch.js';
 
-/** How Kafka Connect would write it: by its StringConverter, or by its JsonConverter without schemas. */
+/** The Kafka Connect converter to match: StringConverter, or JsonConverter without schemas. */
 export type Converter = 'string' | 'json';
 
-/** Further headers of a record; null leaves one of ours out. */
+/** Returns additional record headers. Null removes a default header. */
 export type HeadersRule = (event: OutboxEvent) => Readonly<Record<string, Bytes | null>>;
 
-/** `brokers`, `clientId`, `tls`, `sasl` and time-outs as for every Kafka part, and what becomes of an event. */
+/** The connection options of every Kafka client, and how events become records. */
 export interface RelayKafkaOptions extends ClusterOptions {
   /**
-   * Where events go: a topic, `{ byType: 'events.${type}' }`, `{ byAggregate: 'outbox.event.${aggregate}' }` (the column
-   * `aggregatetype`, or `column`, which the source must have in `outbox.columns`), or a function. Default: by aggregate, as
+   * A topic name, `{ byType: 'events.${type}' }`, `{ byAggregate: 'outbox.event.${aggregate}' }`, or a function. The aggregate
+   * is the column `aggregatetype`, or `column`, which must be in the source's `outbox.columns`. Default: by aggregate, like
    * Debezium's outbox event router.
    */
   readonly topic?: TopicRule;
   /**
-   * What the record's key is, and with it the partition. Default: the event's key. Order holds per key of the event as long as
-   * all its records have one key.
+   * The record key, which decides the partition. Default: the event's key. A business key stays in order only if all its
+   * events have the same record key and topic.
    */
   readonly key?: (event: OutboxEvent) => string;
-  /** Beside `id`, `position`, `eventType`, `traceparent` and `tracestate`; those of the same name replace ours. */
+  /** Headers to add to, or to replace, `id`, `position`, `eventType`, `traceparent` and `tracestate`. */
   readonly headers?: HeadersRule;
-  /**
-   * How the key is written: `string` (default) as Kafka Connect's StringConverter, `json` as its JsonConverter without schemas
-   * writes a text: in quotes.
-   */
+  /** `string` (default) writes the key as it is; `json` writes it as a JSON string. */
   readonly keyConverter?: Converter;
-  /**
-   * How the payload is written: `string` (default) as the database has it (bytes as they are), `json` as a JSON text, which is what
-   * JsonConverter without schemas makes of a payload that is not expanded.
-   */
+  /** `string` (default) writes the payload as the database stores it; `json` writes it as a JSON string. */
   readonly valueConverter?: Converter;
-  /** True: a payload that is NULL or blank becomes a tombstone. Default false: NULL does, since it has no other form. */
+  /** Whether a blank payload becomes a tombstone. Default false. NULL also does with the `string` converter. */
   readonly tombstoneOnEmptyPayload?: boolean;
-  /** The record's time: when the event committed (default), or when it is sent. */
+  /** The record's timestamp: the commit time (default), or the time of sending. */
   readonly timestamp?: 'commit' | 'send';
   /**
-   * The name by which the cluster knows who publishes for this pipeline: when another process takes over, what the former one still
-   * has under way is refused. Default `strandline-<pipeline>`; the user needs WRITE on it. `false`: no name, and no such refusal.
+   * Lets the brokers refuse a former owner's requests after a takeover. The user needs WRITE on this id. Default
+   * `strandline-<pipeline>`; `false` turns fencing off.
    */
   readonly transactionalId?: string | false;
   /** Default `none`. `zstd` needs Node 22.15. */
   readonly compression?: Compression;
-  /** Milliseconds to wait for more events before they are sent. Default 0: what comes while a request is under way goes together. */
-  readonly linger?: number;
-  /** Of one batch, which is what a broker's `message.max.bytes` is about. Default 10,000 events, 1,000,000 bytes before compression. */
-  readonly maxBatch?: { readonly events?: number; readonly bytes?: number };
-  /** Bytes of one request, default 8 MiB; an event that is larger is refused. */
-  readonly maxRequestBytes?: number;
+  /** How long to wait for more events before sending. Default 0: events that arrive during a request share the next one. */
+  readonly linger?: Duration;
+  /** The limits of one partition's record batch, before compression. Default 10,000 events and 1,000,000 bytes. */
+  readonly maxBatch?: { readonly events?: number; readonly bytes?: Size };
+  /** The maximum size of a request. A larger event fails permanently. Default 8 MiB. */
+  readonly maxRequestBytes?: Size;
 }
 
 /** Validated, with every default filled in. */
@@ -122,11 +117,11 @@ const schema = z.strictObject({
     .enum(['none', 'gzip', 'snappy', 'lz4', 'zstd'])
     .default('none')
     .refine((name) => name !== 'zstd' || hasZstd(), { error: 'needs Node 22.15 or newer' }),
-  linger: z.number().int().min(0).max(60_000).default(0),
+  linger: duration(z.number().int().min(0).max(60_000)).default(0),
   maxBatch: z
-    .strictObject({ events: count.default(10_000), bytes: count.default(BATCH_BYTES) })
+    .strictObject({ events: count.default(10_000), bytes: size(count).default(BATCH_BYTES) })
     .default({ events: 10_000, bytes: BATCH_BYTES }),
-  maxRequestBytes: count.max(MOST_REQUEST_BYTES).default(8 * MEBIBYTE),
+  maxRequestBytes: size(count.max(MOST_REQUEST_BYTES)).default(8 * MEBIBYTE),
 });
 
 /** @throws RelayError `RELAY_CONFIG` that names field and rule, and no secret. */

@@ -1,38 +1,39 @@
-import type { HandlerContext, HandlerParts, OutboxEvent } from '@strandline/core';
+import type { BatchContext, HandlerContext, HandlerParts, OutboxEvent } from '@strandline/core';
 import { loadTracing, tracingIsNew } from './active-trace.js';
+import { publishBatch } from './batch.js';
+import { measuredRecord } from './measured-record.js';
 import { validate, type RelayKafkaOptions } from './options.js';
-import { measuredRecord, partsOf } from './parts.js';
 import type { Producer } from './producer/producer.js';
 import type { ProducerStatus } from './producer/status.js';
 
-/** Keys that a pipeline runs at once unless its user says how many: its events wait for answers together, and cost little meanwhile. */
+/** The default `concurrency`. An event that waits for the broker costs little, and fewer would make round trips the limit. */
 const AT_ONCE = 1_000;
 
-/** What a relay does at the moment. */
+/** The state of one pipeline's producer. */
 export interface RelayStatus extends ProducerStatus {
   readonly pipeline: string;
 }
 
-/** A handler, for events one by one and for those of `batch` alike. */
+/** A handler for single events and for batches. */
 export type KafkaRelay = ((
   given: OutboxEvent | readonly OutboxEvent[],
   ctx: HandlerContext,
 ) => Promise<void>) &
   Required<Omit<HandlerParts, 'resources'>> & {
-    /** Of each pipeline that it has published for since it was closed last. */
+    /** One entry for each pipeline that has published through this relay since it was last closed. */
     status(): readonly RelayStatus[];
   };
 
 /**
- * A handler that publishes each event to Kafka, keyed by its business key, and is done when all replicas in sync have it. What the
- * broker certainly has not taken fails; what it may have taken is sent again, by the same sequence number, until that is known.
+ * A handler that publishes each event to Kafka with its business key, and settles it when all in-sync replicas have it. An
+ * event fails only if it was certainly not written. When the outcome is unknown, it is resent idempotently.
  *
- * @throws RelayError `RELAY_CONFIG`; the handler rejects with `RELAY_…`.
+ * @throws RelayError `RELAY_CONFIG`. The handler rejects with `RELAY_…`.
  */
 export function relayKafka(options: RelayKafkaOptions): KafkaRelay {
   const valid = validate(options);
   const producers = new Map<string, Producer>();
-  /** Of batches of which a later event has failed: these are written. */
+  /** Published events of a one-key batch that then threw. They come again with the rest, and are not resent. */
   const written = new WeakSet<OutboxEvent>();
   let library: { readonly Producer: typeof Producer } | null = null;
 
@@ -51,19 +52,23 @@ export function relayKafka(options: RelayKafkaOptions): KafkaRelay {
     return producer;
   };
 
-  const publishBatch = async (
+  const handleBatch = async (
     producer: Producer,
     batch: readonly OutboxEvent[],
-    ctx: HandlerContext,
+    ctx: HandlerContext & Partial<BatchContext>,
   ): Promise<void> => {
+    if (ctx.acrossKeys === true && ctx.fail !== undefined) {
+      const failures = await publishBatch(producer, valid, ctx, batch);
+      if (failures.length > 0) ctx.signal.throwIfAborted();
+      for (const { event, error } of failures) ctx.fail(event, error);
+      return;
+    }
     const left = batch.filter((event) => !written.has(event));
-    for (const { topic, key, records, events } of partsOf(left, valid)) {
-      const progress = { written: 0 };
-      try {
-        await producer.send(topic, key, records, ctx, progress);
-      } finally {
-        for (const event of events.slice(0, progress.written)) written.add(event);
-      }
+    const failures = await publishBatch(producer, valid, ctx, left);
+    const [failure] = failures.toSorted((a, b) => left.indexOf(a.event) - left.indexOf(b.event));
+    if (failure !== undefined) {
+      for (const event of left.slice(0, left.indexOf(failure.event))) written.add(event);
+      throw failure.error;
     }
     for (const event of batch) written.delete(event);
   };
@@ -77,14 +82,10 @@ export function relayKafka(options: RelayKafkaOptions): KafkaRelay {
   const handle = (given: OutboxEvent | readonly OutboxEvent[], ctx: HandlerContext): Promise<void> => {
     if (library === null || tracingIsNew()) return load().then(() => handle(given, ctx));
     const producer = producerFor(ctx, library);
-    if (isBatch(given)) return publishBatch(producer, given, ctx);
-    try {
-      const record = measuredRecord(given, valid);
-      return producer.send(valid.topicOf(given), record.key, [record], ctx);
-    } catch (error) {
-      // oxlint-disable-next-line typescript/prefer-promise-reject-errors -- what a rule throws is passed on
-      return Promise.reject(error);
-    }
+    if (isBatch(given)) return handleBatch(producer, given, ctx);
+    return new Promise((resolve, reject) => {
+      producer.submit(valid.topicOf(given), [measuredRecord(given, valid)], ctx, resolve, reject);
+    });
   };
 
   return Object.assign(handle, {

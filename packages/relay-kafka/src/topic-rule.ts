@@ -2,8 +2,8 @@ import type { OutboxEvent } from '@strandline/core';
 import { RelayRefusedError } from './errors.js';
 
 /**
- * Which topic an event goes to: one for all, one for each type, one for each kind of aggregate (a column of the outbox, which must
- * be in `outbox.columns`), or what a function says.
+ * The topic of an event: a fixed name, a template with the event's type, a template with its aggregate type (a column, which
+ * must be in `outbox.columns`), or a function.
  */
 export type TopicRule =
   | string
@@ -17,7 +17,7 @@ export const AGGREGATE_COLUMN = 'aggregatetype';
 const TYPE = '${type}';
 const AGGREGATE = '${aggregate}';
 const TOPIC = /^[a-zA-Z0-9._-]{1,249}$/;
-const REMEDY = 'Correct topic of relayKafka({ … }), or what writes the event.';
+const REMEDY = 'Correct the topic option of relayKafka({ … }), or the application that writes the event.';
 
 /** What a topic can be called: by the broker's rule, `.` and `..` are none either. */
 export function isTopicName(name: string): boolean {
@@ -30,12 +30,12 @@ export function whyNotTopicRule(rule: TopicRule): string | null {
   if (typeof rule === 'string') {
     if (isTopicName(rule)) return null;
     return rule.includes('${')
-      ? `must be a name; a rule is { byType: '…${TYPE}' } or { byAggregate: '…${AGGREGATE}' }`
-      : 'must be 1 to 249 of a-z, A-Z, 0-9, ., - and _';
+      ? `must be a topic name; for a template use { byType: '…${TYPE}' } or { byAggregate: '…${AGGREGATE}' }`
+      : 'must be 1 to 249 characters of a-z, A-Z, 0-9, ., - and _';
   }
   const [template, part] = 'byType' in rule ? [rule.byType, TYPE] : ([rule.byAggregate, AGGREGATE] as const);
   const fits = template.split(part).length === 2 && isTopicName(template.replace(part, 'x'));
-  return fits ? null : `must be a name of a topic with ${part} in it once`;
+  return fits ? null : `must be a topic name that contains ${part} once`;
 }
 
 /**
@@ -70,10 +70,11 @@ export function topicRule(rule: TopicRule): (event: OutboxEvent) => string {
 
 function checked(name: unknown, { id }: OutboxEvent): string {
   if (typeof name === 'string' && isTopicName(name)) return name;
-  const shown = typeof name === 'string' ? JSON.stringify(name.slice(0, 260)) : 'no text';
+  const shown =
+    typeof name === 'string' ? JSON.stringify(name.slice(0, 260)) : 'a value that is not a string';
   throw new RelayRefusedError(
     'RELAY_TOPIC',
-    `The rule for the topic has given ${shown} for the event ${JSON.stringify(id)}; a topic is 1 to 249 of a-z, A-Z, 0-9, ., - and _.`,
+    `The topic option gave ${shown} for event ${JSON.stringify(id)}; a topic name has 1 to 249 characters of a-z, A-Z, 0-9, ., - and _.`,
     REMEDY,
   );
 }
@@ -81,7 +82,7 @@ function checked(name: unknown, { id }: OutboxEvent): string {
 function nothingToRouteBy({ id }: OutboxEvent, why: string): RelayRefusedError {
   return new RelayRefusedError(
     'RELAY_TOPIC',
-    `There is no topic for the event ${JSON.stringify(id)}: ${why}.`,
+    `Cannot choose a topic for event ${JSON.stringify(id)}: ${why}.`,
     REMEDY,
   );
 }

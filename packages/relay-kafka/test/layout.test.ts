@@ -1,7 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { recordOf } from '../src/layout.js';
 import { validate, type RelayKafkaOptions } from '../src/options.js';
-import { partsOf } from '../src/parts.js';
 import { event } from './fixtures.js';
 
 const TRACE = '00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01';
@@ -71,29 +70,5 @@ describe('a record', () => {
     expect(() => record({}, options)).toThrow(
       expect.objectContaining({ name: 'PermanentError', code: 'RELAY_RECORD' }),
     );
-  });
-});
-
-describe('the events of one call', () => {
-  const options = validate({ brokers: 'kafka', topic: { byType: 'events.${type}' }, maxRequestBytes: 500 });
-
-  test('are together as long as topic and key are the same, and stay in order', () => {
-    const types = ['a', 'a', 'b', 'a'];
-    const parts = partsOf(
-      types.map((type, at) => event({ id: String(at), type })),
-      options,
-    );
-    expect(parts.map(({ topic, events }) => [topic, events.map(({ id }) => id)])).toEqual([
-      ['events.a', ['0', '1']],
-      ['events.b', ['2']],
-      ['events.a', ['3']],
-    ]);
-  });
-
-  test('fail before one is sent when one of them is too large', () => {
-    const large = event({ payloadText: JSON.stringify('secret'.repeat(100)) });
-    const failing = (): unknown => partsOf([event(), large], options);
-    expect(failing).toThrow(expect.objectContaining({ name: 'PermanentError', code: 'RELAY_TOO_LARGE' }));
-    expect(failing).not.toThrow(/secret/);
   });
 });

@@ -66,8 +66,8 @@ test.each<readonly [string, unknown, RegExp]>([
     { brokers, topic: 'my orders' },
     /relayKafka\.topic is "my orders": must be 1 to 249/,
   ],
-  ['a rule as a name', { brokers, topic: 'events.${type}' }, /a rule is \{ byType/],
-  ['a rule without its part', { brokers, topic: { byType: 'events' } }, /with \$\{type\} in it once/],
+  ['a rule as a name', { brokers, topic: 'events.${type}' }, /for a template use \{ byType/],
+  ['a rule without its part', { brokers, topic: { byType: 'events' } }, /contains \$\{type\} once/],
   ['a compression that is none', { brokers, compression: 'brotli' }, /relayKafka\.compression/],
   ['a password in the wrong place', { brokers, sasl: 'hunter2' }, /^(?!.*hunter2).*relayKafka\.sasl/],
 ])('%s is refused by name', (_, options, message) => {

@@ -95,7 +95,7 @@ describe('a batch', () => {
   });
 });
 
-/** By its reader: what its writer makes of numbers above 2^31 is wrong (`test/traps.md`). */
+/** By its reader: what its writer makes of numbers above 2^31 is wrong (`docs/reference/kafka.md`). */
 test('varints are read by the library as they were written', () => {
   const numbers = fc.oneof(fc.integer(), fc.integer({ min: -(2 ** 51), max: 2 ** 51 }));
   fc.assert(

@@ -66,8 +66,8 @@ function identityOf(
     default:
       throw kafkaError(
         'KAFKA_PROTOCOL',
-        `No producer id was given (${error.name}).`,
-        'It is asked for again; the log of the brokers says more.',
+        `The broker did not assign a producer id (${error.name}).`,
+        "The request is retried. See the brokers' log.",
         { transient: true },
       );
   }

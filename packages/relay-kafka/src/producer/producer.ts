@@ -11,7 +11,7 @@ import type { Identity, PartitionQueue } from './partition-queue.js';
 import { Fenced, nextIdentity } from './producer-id.js';
 import { reasonFor } from './reasons.js';
 import { requestsOf, type Request } from './requests.js';
-import { Run, type Crowd, type Progress, type Turn } from './run.js';
+import { Run, type Crowd, type OnFailure, type Turn } from './run.js';
 import type { ProducerStatus } from './status.js';
 import { Sweeper } from './sweeper.js';
 import { Timers } from './timers.js';
@@ -83,24 +83,29 @@ export class Producer {
   }
 
   /**
-   * Resolves when all replicas in sync have the records. They have one key, and are written in order.
-   *
-   * @param progress counts those that are written, for who wants to know it when it fails
-   * @throws RelayError, RelayRefusedError, and the reason of the turn's signal.
+   * Writes records that have one key, in order. `resolve` is called when all in-sync replicas have them. `reject` gets a
+   * RelayError, a RelayRefusedError, or the reason of the turn's signal.
    */
-  send(
+  submit(
     topic: string,
-    key: string,
     records: readonly MeasuredRecord[],
     turn: Turn,
-    progress?: Progress,
-  ): Promise<void> {
+    resolve: () => void,
+    reject: OnFailure,
+  ): void {
     const known = this.#topics.of(topic);
-    if (known !== null) return this.#enqueue(known, key, records, turn, progress);
-    return this.#learn(topic, records.length, turn).then((queues) => {
-      turn.signal.throwIfAborted();
-      return this.#enqueue(queues, key, records, turn, progress);
-    });
+    if (known !== null) {
+      this.#enqueue(known, records, turn, resolve, reject);
+      return;
+    }
+    this.#learn(topic, records.length, turn)
+      .then((queues) => {
+        turn.signal.throwIfAborted();
+        this.#enqueue(queues, records, turn, resolve, reject);
+      })
+      .catch((error: unknown) => {
+        reject(error, 0);
+      });
   }
 
   /** Nobody waits for anything. */
@@ -133,18 +138,16 @@ export class Producer {
 
   #enqueue(
     queues: TopicQueues,
-    key: string,
     records: readonly MeasuredRecord[],
     turn: Turn,
-    progress?: Progress,
-  ): Promise<void> {
-    const queue = queues[partitionOf(key, queues.length)];
+    resolve: () => void,
+    reject: OnFailure,
+  ): void {
+    const queue = queues[partitionOf(records[0]?.key ?? '', queues.length)];
     invariant(queue !== undefined, 'A topic that is known has partitions.');
-    return new Promise((resolve, reject) => {
-      queue.add(new Run(records, turn, this.#sweeper.sweeps, this.#crowd, resolve, reject, progress));
-      this.#sweeper.start();
-      this.#proceed(queue);
-    });
+    queue.add(new Run(records, turn, this.#sweeper.sweeps, this.#crowd, resolve, reject));
+    this.#sweeper.start();
+    this.#proceed(queue);
   }
 
   async #learn(topic: string, records: number, turn: Turn): Promise<TopicQueues> {

@@ -7,13 +7,13 @@ export function reasonFor(topic: string, code: string, what: 'too-large' | 'inva
   if (what === 'too-large') {
     return new RelayRefusedError(
       'RELAY_TOO_LARGE',
-      `The record is larger than the broker takes for the topic ${topic} (${code}).`,
-      'Raise max.message.bytes of the topic and what its consumers fetch, or write smaller payloads.',
+      `The record exceeds the size limit of the topic ${topic} (${code}).`,
+      "Raise the topic's max.message.bytes and its consumers' fetch size, or write smaller payloads.",
     );
   }
   return new RelayRefusedError(
     'RELAY_REFUSED',
-    `The broker does not take ${what === 'invalid' ? 'this record' : 'records'} for the topic ${topic} (${code}).`,
-    'Look at the settings of the topic: a compacted one takes no record without a key, message.timestamp.… bounds times, and a compression must be one that the brokers know.',
+    `The broker rejected ${what === 'invalid' ? 'this record' : 'records'} for the topic ${topic} (${code}).`,
+    "Check the topic's settings: compaction requires a key, message.timestamp.* limits timestamps, and the brokers must support the compression.",
   );
 }

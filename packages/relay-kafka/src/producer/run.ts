@@ -12,10 +12,8 @@ export interface Crowd {
   size: number;
 }
 
-/** How many records of a run are written, the first ones: what of it is known when it has failed. */
-export interface Progress {
-  written: number;
-}
+/** @param written how many of the run's records, the first ones, were written before it failed */
+export type OnFailure = (error: unknown, written: number) => void;
 
 /**
  * Consecutive records of one key for one partition, from one call of the handler. They are written in order; the first that can't
@@ -28,8 +26,7 @@ export class Run {
   readonly since: number;
   readonly #crowd: Crowd;
   readonly #resolve: () => void;
-  readonly #reject: (error: unknown) => void;
-  readonly #progress: Progress | null;
+  readonly #reject: OnFailure;
   #left: number;
   #isOver = false;
 
@@ -40,8 +37,7 @@ export class Run {
     since: number,
     crowd: Crowd,
     resolve: () => void,
-    reject: (error: unknown) => void,
-    progress: Progress | null = null,
+    reject: OnFailure,
   ) {
     this.records = records;
     this.turn = turn;
@@ -50,7 +46,6 @@ export class Run {
     this.#crowd = crowd;
     this.#resolve = resolve;
     this.#reject = reject;
-    this.#progress = progress;
     crowd.size += 1;
   }
 
@@ -60,7 +55,6 @@ export class Run {
   }
 
   written(): void {
-    if (this.#progress !== null) this.#progress.written += 1;
     this.#left -= 1;
     if (this.#left > 0 || this.#isOver) return;
     this.#end();
@@ -70,7 +64,7 @@ export class Run {
   fail(error: unknown): void {
     if (this.#isOver) return;
     this.#end();
-    this.#reject(error);
+    this.#reject(error, this.records.length - this.#left);
   }
 
   #end(): void {

@@ -2,6 +2,6 @@
 export interface ProducerStatus {
   /** Records that are not acknowledged yet. */
   readonly waiting: number;
-  /** Why they wait, and since when (Unix milliseconds); null while the brokers take them. */
+  /** The error that delays them, and when it began (Unix milliseconds). Null while the brokers accept records. */
   readonly trouble: { readonly code: string; readonly since: number } | null;
 }

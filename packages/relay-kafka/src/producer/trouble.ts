@@ -30,10 +30,7 @@ export class Trouble {
     this.#code = code ?? 'UNKNOWN';
     this.#since = Date.now();
     this.#log = log;
-    log.warn(
-      { code: this.#code, reason: message },
-      'Kafka does not take events: they wait, and are sent again until it does',
-    );
+    log.warn({ code: this.#code, reason: message }, 'Kafka is not accepting events; retrying until it does.');
   }
 
   /** Another one publishes in this producer's place: more is to be known of that than of what failed before. */
@@ -45,7 +42,7 @@ export class Trouble {
     this.#log = log;
     log.warn(
       { code: this.#code },
-      'another process publishes for this pipeline: what is under way here is refused, and waits to be given up',
+      'Another process is publishing for this pipeline; the brokers refuse the pending events of this one.',
     );
   }
 
@@ -54,7 +51,7 @@ export class Trouble {
     const { code, since } = this;
     const log = this.#log;
     this.#clear();
-    log?.info({ code, lasted: Date.now() - since }, 'Kafka takes events again');
+    log?.info({ code, lasted: Date.now() - since }, 'Kafka is accepting events again.');
   }
 
   /** Nobody waits for it any more. */
