@@ -129,6 +129,8 @@ export class TcpProxy implements AsyncDisposable {
     }
     this.#accepted += 1;
     const server = connect(Number(this.#target.port || 5432), this.#target.hostname);
+    // Nagle's algorithm would add tens of milliseconds to the chosen delay.
+    if (this.#delayMs > 0) for (const socket of [client, server]) socket.setNoDelay();
     const pair: Pair = { client, server, isReplication: false, frozen: this.#frozenFromNowOn, wires: [] };
     this.#pairs.add(pair);
     let chunksLeft = this.#chunksOfNext();

@@ -12,6 +12,7 @@ import { grouped } from '../report/format.js';
 import { ratios } from '../report/statistics.js';
 import { speed } from '../workloads/figures.js';
 import { measureWorkload, type Lane } from '../workloads/measure.js';
+import type { Variant, Workload } from '../workloads/workload.js';
 import { relayed } from '../workloads/workloads.js';
 import type { Stage } from './stage.js';
 
@@ -26,18 +27,24 @@ export async function relayKafka(stage: Stage): Promise<Findings> {
   await using server = await startKafka({ exclusive: true });
   await using part = await testKafka(server.brokers);
   const topic = await part.topic(PARTITIONS);
-  const workload = relayed({ brokers: server.brokers, topic });
+  const destination = { brokers: server.brokers, topic };
+  const single = relayed(destination);
+  const inBatches: Variant = {
+    label: 'relayed in batches across keys',
+    settings: { handler: 'relay-batch', kafka: destination },
+  };
+  const workload: Workload = { ...single, variants: [...single.variants, inBatches] };
   const rows = stage.rows * workload.log.share;
   stage.progress('relayed: warming the broker up');
   await startJob('flooding', {
     ...{ database: stage.database.name, url: '', reader: 'warm_up', rows: WARM_UP, keys: 5_000 },
     ...{ kafka: { brokers: server.brokers, topic: await part.topic(PARTITIONS) }, concurrency: 1_000 },
   }).result;
-  const [broker, idle, relay] = await measureWorkload(stage, workload);
-  if (broker === undefined || idle === undefined || relay === undefined)
-    throw new Error('All three lanes are measured.');
+  const [broker, idle, relay, batched] = await measureWorkload(stage, workload);
+  if (broker === undefined || idle === undefined || relay === undefined || batched === undefined)
+    throw new Error('All four lanes are measured.');
   stage.progress('relayed: looking at the topic');
-  const consumed = await readBack(part, topic, [broker, relay]);
+  const consumed = await readBack(part, topic, [broker, relay, batched]);
   const of = (lane: Lane): number[] => ratios(relay.readings.map(speed), lane.readings.map(speed));
   return {
     benchmark: 'relay-kafka',
@@ -53,6 +60,13 @@ export async function relayKafka(stage: Stage): Promise<Findings> {
         unit: 'ratio',
         rounds: ratios(relay.readings.map(speed), slower(broker, idle)),
         goal: goalOf('relayed', stage.database.name),
+      },
+      ...figuresOf(batched),
+      {
+        name: '  of that with a handler that does nothing',
+        unit: 'ratio',
+        rounds: ratios(batched.readings.map(speed), idle.readings.map(speed)),
+        goal: goalOf('relayedInBatches', stage.database.name),
       },
       ...consumed,
     ],

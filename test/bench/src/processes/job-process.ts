@@ -11,6 +11,7 @@ import { readWithStrandline } from '../readers/strandline.js';
 import { readThreaded } from '../readers/threaded.js';
 import { readWithTrouble } from '../readers/troubled.js';
 import { runVerify } from '../readers/verifying.js';
+import { runLane } from '../real-work/run-lane.js';
 import { writePaced } from '../writer/paced-writer.js';
 import type { Order, Report } from './jobs.js';
 
@@ -30,6 +31,8 @@ function carryOut(order: Order): Promise<unknown> {
   switch (order.job) {
     case 'strandline':
       return readWithStrandline(order.settings, ready);
+    case 'realWork':
+      return runLane(order.settings);
     case 'threaded':
       return readThreaded(order.settings, ready);
     case 'troubled':

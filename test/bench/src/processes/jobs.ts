@@ -10,12 +10,14 @@ import type { StrandlineReading, StrandlineSettings } from '../readers/strandlin
 import type { ThreadedSettings } from '../readers/threaded.js';
 import type { TroubledSettings } from '../readers/troubled.js';
 import type { Verification, VerifyingSettings } from '../readers/verifying.js';
+import type { RealWorkSettings } from '../real-work/lane.js';
 import type { WriterSettings, Writing } from '../writer/paced-writer.js';
 
 /** What a process can be started for, with what it is told and what it answers. */
 export interface Jobs {
   readonly strandline: { readonly settings: StrandlineSettings; readonly result: StrandlineReading };
   readonly recording: { readonly settings: RecordingSettings; readonly result: Reading };
+  readonly realWork: { readonly settings: RealWorkSettings; readonly result: Reading };
   readonly threaded: { readonly settings: ThreadedSettings; readonly result: Reading };
   readonly troubled: { readonly settings: TroubledSettings; readonly result: Reading };
   readonly releasing: { readonly settings: ReleasingSettings; readonly result: ReleasingReading };

@@ -16,8 +16,9 @@ import { Waits, type WaitSettings } from './waits.js';
  * - `payload`: `async`, and has the payload parsed.
  * - `waiting`: takes the time that `wait` says.
  * - `relay`: publishes to Kafka.
+ * - `relay-batch`: publishes batches across keys to Kafka.
  */
-export type HandlerKind = 'async' | 'plain' | 'batch' | 'payload' | 'waiting' | 'relay';
+export type HandlerKind = 'async' | 'plain' | 'batch' | 'payload' | 'waiting' | 'relay' | 'relay-batch';
 
 export interface StrandlineSettings extends ReaderSettings {
   readonly offsets: OffsetsSettings;
@@ -128,6 +129,18 @@ function pipelineFor(
           see(event);
         },
       });
+    case 'relay-batch': {
+      const relay = relayKafka(settings.kafka ?? { brokers: [] });
+      const handle = async (events: readonly OutboxEvent[], ctx: HandlerContext): Promise<void> => {
+        await relay(events, ctx);
+        for (const event of events) see(event);
+      };
+      return definePipeline({
+        ...common,
+        batch: { across: 'keys' },
+        handle: Object.assign(handle, { open: relay.open, close: relay.close }),
+      });
+    }
     case 'relay': {
       const relay = relayKafka(settings.kafka ?? { brokers: [] });
       const handle = async (event: OutboxEvent, ctx: HandlerContext): Promise<void> => {

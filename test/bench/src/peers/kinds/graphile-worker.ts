@@ -29,8 +29,8 @@ const CHUNK = 20_000;
  * one job of each queue at most, and one that isn't full is followed by a pause: with few keys the queue is shorter.
  * https://worker.graphile.org/docs/performance
  */
-const workerFor = (keys: number): Readonly<Record<string, unknown>> => ({
-  concurrentJobs: 24,
+const workerFor = (keys: number, concurrentJobs = 24): Readonly<Record<string, unknown>> => ({
+  concurrentJobs,
   maxPoolSize: 25,
   localQueue: { size: Math.min(2_000, Math.floor(keys / 2)) },
   completeJobBatchDelay: 0,
@@ -77,7 +77,7 @@ export const graphileWorker: PeerKind = {
       `${withoutTrigger('graphile_worker_add')}; drop schema if exists graphile_worker cascade`,
     );
   },
-  consume: async ({ url }, handle, { keys }) => {
+  consume: async ({ url }, handle, { keys, concurrency }) => {
     const worker = (await importPackage(PACKAGE)) as GraphileWorker;
     await unlockTheDead(url);
     return worker.run({
@@ -86,7 +86,7 @@ export const graphileWorker: PeerKind = {
       crontab: '',
       logger: quiet(worker),
       taskList: { [TASK]: (payload) => handle(payload as PeerRow) },
-      preset: { worker: workerFor(keys) },
+      preset: { worker: workerFor(keys, concurrency) },
     });
   },
 };

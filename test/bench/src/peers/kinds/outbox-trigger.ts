@@ -15,5 +15,5 @@ export function withoutTrigger(name: string): string {
 
 /** A row as `PeerRow` has it, in SQL. */
 export function rowJson(row: string): string {
-  return `json_build_object('id', ${row}.id::text, 'key', ${row}.key::text, 'payload', coalesce(${row}.payload, ''))`;
+  return `json_build_object('id', ${row}.id::text, 'key', ${row}.key::text, 'payload', coalesce(${row}.payload::text, ''))`;
 }

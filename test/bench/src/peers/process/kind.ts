@@ -14,6 +14,8 @@ export interface Consumption {
 export interface ConsumeOptions {
   /** Keys that have rows at once, about: a batch with one row per key can't be larger. */
   readonly keys: number;
+  /** Jobs that run at once, for a peer that calls the handler for each job. Default: the peer's tuned value. */
+  readonly concurrency?: number;
 }
 
 /** A peer that runs in a Node process: what it does in its database beforehand, and what it does in the process. */

@@ -1,0 +1,28 @@
+import type { OffsetsSettings } from '../readers/pipeline-parts.js';
+import type { ReaderSettings } from '../readers/reading.js';
+import type { Poison } from './poison.js';
+
+/** The handler of a whole pipeline, with default settings. */
+export type PipelineLane =
+  | { readonly kind: 'no-op' | 'inbox' }
+  | { readonly kind: 'batchInbox'; readonly poison?: Poison }
+  | { readonly kind: 'webhook' | 'webhookBatch'; readonly receiver: string };
+
+/** The same SQL with no log and no pipeline. */
+export type BareLane = { readonly kind: 'bulk'; readonly connections: number } | { readonly kind: 'loop' };
+
+export interface QueueLane {
+  readonly kind: 'queue';
+  readonly queue: 'graphile-worker' | 'pg-boss';
+}
+
+/** One way to do the work of a backlog. */
+export type Lane = PipelineLane | BareLane | QueueLane;
+
+export interface RealWorkSettings extends ReaderSettings {
+  readonly offsets: OffsetsSettings;
+  readonly lane: Lane;
+}
+
+/** Events in one statement: the default size of a batch across keys. */
+export const BATCH = 500;

@@ -1,0 +1,99 @@
+import pg from 'pg';
+import { readerOf, written, type Stage } from '../benchmarks/stage.js';
+import type { Backlog } from '../databases/bench-database.js';
+import { KINDS } from '../peers/process/kinds.js';
+import { startJob } from '../processes/start-job.js';
+import { check, FaultError } from '../readers/check.js';
+import type { Reading } from '../readers/reading.js';
+import { connectEffects, type EffectsDatabase } from './effects-database.js';
+import type { Lane, QueueLane } from './lane.js';
+import { isPoison } from './poison.js';
+import type { Receiver } from './receiver.js';
+
+const EVENTS_PER_KEY = 4;
+
+export interface Comparison<Name extends string> {
+  /** The name of its database. */
+  readonly name: string;
+  readonly rows: number;
+  readonly lanes: Readonly<Record<Name, Lane>>;
+  /** Of the webhook lanes. */
+  readonly receiver?: Receiver;
+  /** Gives the URL by which the lanes reach the database. Default: directly. */
+  readonly route?: (url: string) => Promise<string>;
+}
+
+/** Runs every lane on one backlog in every round, each round beginning with the next lane, and checks order and totals. */
+export async function compare<Name extends string>(
+  stage: Stage,
+  { name, rows, lanes, receiver, route }: Comparison<Name>,
+): Promise<Record<Name, Reading[]>> {
+  const keys = Math.ceil(rows / EVENTS_PER_KEY);
+  await using backlog = await written(stage, {
+    name,
+    rows,
+    keys,
+    skew: 'own',
+    perTransaction: 10,
+    payload: 'json',
+  });
+  await using effects = connectEffects(backlog.url);
+  const url = (await route?.(backlog.url)) ?? backlog.url;
+  const names = Object.keys(lanes) as Name[];
+  const readings = Object.fromEntries(names.map((each) => [each, [] as Reading[]])) as Record<
+    Name,
+    Reading[]
+  >;
+  for (let round = 0; round < stage.rounds; round += 1) {
+    const first = round % names.length;
+    for (const laneName of [...names.slice(first), ...names.slice(0, first)]) {
+      stage.progress(`${name}, round ${String(round + 1)}: ${laneName}`);
+      const lane = lanes[laneName];
+      await effects.reset();
+      const reading = await backlog.withReader((reader) => {
+        const settings = { ...readerOf(stage, backlog, reader), url, lane, offsets: stage.offsets };
+        const run = (): Promise<Reading> => startJob('realWork', settings).result;
+        return lane.kind === 'queue' ? withJobs(lane, backlog.url, reader, run) : run();
+      });
+      check(`${name}, ${laneName}`, reading, backlog.rowsPerKey);
+      if ('receiver' in lane) receiver?.check(backlog.rowsPerKey);
+      else if (lane.kind !== 'no-op') await checkTotals(effects, backlog, 'poison' in lane);
+      readings[laneName].push(reading);
+    }
+  }
+  return readings;
+}
+
+async function checkTotals(effects: EffectsDatabase, backlog: Backlog, hasPoison: boolean): Promise<void> {
+  const { rows, keys } = backlog.options;
+  const missing = Int32Array.from(backlog.rowsPerKey);
+  const subtract = (key: number, count: number): void => {
+    missing[key] = (missing[key] ?? 0) - count;
+  };
+  for (let id = 1; hasPoison && id <= rows; id += 1) if (isPoison(id)) subtract((id - 1) % keys, 1);
+  for (const { k, n } of await effects.query('select k, n from totals')) subtract(Number(k), Number(n));
+  const wrong = missing.filter((count) => count !== 0).length;
+  if (wrong > 0) throw new FaultError(`${String(wrong)} keys have the wrong total.`);
+}
+
+/** Loads the backlog into a job queue for the duration of `run`. */
+async function withJobs<T>(
+  { queue }: QueueLane,
+  url: string,
+  name: string,
+  run: () => Promise<T>,
+): Promise<T> {
+  const kind = KINDS[queue];
+  const place = { url, name, slot: null };
+  const sql = new pg.Client({ connectionString: url });
+  await sql.connect();
+  try {
+    await kind.install(sql, place);
+    await kind.load(sql, place);
+    const result = await run();
+    await kind.uninstall(sql, place);
+    return result;
+  } finally {
+    await sql.end();
+  }
+}

@@ -1,0 +1,90 @@
+import { definePipeline, webhook, webhookBatch, type OutboxEvent, type Pipeline } from 'strandline';
+import { DRIVERS } from '../databases/drivers.js';
+import { ordinalOf } from '../databases/payload.js';
+import { lettersAt, offsetsFor, QUIET, SILENT } from '../readers/pipeline-parts.js';
+import type { ReadingRecord } from '../readers/reading-record.js';
+import type { EffectsDatabase, Handle } from './effects-database.js';
+import type { PipelineLane, RealWorkSettings } from './lane.js';
+import { decidedOf, isPoison, selectionFor } from './poison.js';
+
+const SECRET = `whsec_${Buffer.alloc(32, 7).toString('base64')}`;
+const ACROSS_KEYS = { across: 'keys' } as const;
+
+export async function runPipeline(
+  lane: PipelineLane,
+  settings: RealWorkSettings,
+  effects: EffectsDatabase,
+  record: ReadingRecord,
+): Promise<void> {
+  const streaming = DRIVERS[settings.database].whenStreaming();
+  await using pipeline = pipelineFor(lane, settings, effects, (event) => {
+    record.see(Number(event.key), ordinalOf(event.payloadText ?? ''));
+  });
+  await pipeline.start();
+  await Promise.race([streaming, pipeline.finished]);
+  record.start();
+  await Promise.race([record.allSeen, pipeline.finished]);
+}
+
+function pipelineFor(
+  lane: PipelineLane,
+  settings: RealWorkSettings,
+  effects: EffectsDatabase,
+  see: (event: OutboxEvent) => void,
+): Pipeline {
+  const common = {
+    name: settings.reader,
+    source: DRIVERS[settings.database].source(settings, 'committed'),
+    offsets: offsetsFor(settings.offsets),
+    deadLetters: lettersAt(settings.url),
+    log: QUIET,
+  };
+  const single = (handle: Handle<OutboxEvent>): Pipeline =>
+    definePipeline({ ...common, handle: followedBy(handle, see) });
+  const seeAll = (events: readonly OutboxEvent[]): void => {
+    for (const event of events) see(event);
+  };
+  const batched = (handle: Handle<readonly OutboxEvent[]>): Pipeline =>
+    definePipeline({ ...common, batch: ACROSS_KEYS, handle: followedBy(handle, seeAll) });
+  switch (lane.kind) {
+    case 'no-op':
+      return single(() => Promise.resolve());
+    case 'inbox':
+      return single(effects.inbox());
+    case 'webhook':
+      return single(webhook({ url: lane.receiver, secret: SECRET }));
+    case 'webhookBatch':
+      return batched(webhookBatch({ url: lane.receiver, secret: SECRET }));
+    case 'batchInbox': {
+      const handle = effects.batchInbox(selectionFor(lane.poison));
+      if (lane.poison === undefined) return batched(handle);
+      const options = { batch: ACROSS_KEYS, onFailure: 'skip', log: SILENT } as const;
+      return definePipeline({ ...common, ...options, handle: withPoison(handle, seeAll) });
+    }
+  }
+}
+
+function followedBy<Input>(handle: Handle<Input>, see: (input: Input) => void): Handle<Input> {
+  const followed: Handle<Input> = async (input, ctx) => {
+    await handle(input, ctx);
+    see(input);
+  };
+  // With the handler's `open` and `close`.
+  return Object.assign(followed, handle);
+}
+
+/** A poison event counts as seen when it is reported, or fails alone. The pipeline then stores it as a dead letter. */
+function withPoison(
+  handle: Handle<readonly OutboxEvent[]>,
+  see: (events: readonly OutboxEvent[]) => void,
+): Handle<readonly OutboxEvent[]> {
+  return async (events, ctx) => {
+    try {
+      await handle(events, ctx);
+    } catch (error) {
+      if (events.length === 1 && isPoison(Number(events[0]?.id))) see(events);
+      throw error;
+    }
+    see(decidedOf(events));
+  };
+}
