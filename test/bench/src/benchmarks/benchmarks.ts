@@ -1,3 +1,11 @@
+import {
+  batchInboxPart,
+  batchMemoryPart,
+  delayPart,
+  inboxPart,
+  queuesPart,
+  webhookPart,
+} from '../real-work/parts.js';
 import { DRAINS, HANDLERS, KEYS } from '../workloads/workloads.js';
 import type { Benchmark } from './benchmark.js';
 import { draining } from './drain.js';
@@ -23,6 +31,36 @@ import { verify } from './verify.js';
 
 /** All that a run does, in this order. */
 export const BENCHMARKS = {
+  'batch-inbox': {
+    about: 'exactly-once batches beside bulk SQL, and with 0.1% poison events, with fsync on',
+    minutes: 5,
+    run: batchInboxPart,
+  },
+  inbox: {
+    about: 'one transaction for each event beside a bare loop, with fsync on',
+    minutes: 2,
+    run: inboxPart,
+  },
+  webhook: {
+    about: 'batched webhooks beside one request for each event',
+    minutes: 2,
+    run: webhookPart,
+  },
+  delay: {
+    about: 'batchInbox and inbox with 2 ms of network delay to the database',
+    minutes: 3,
+    run: delayPart,
+  },
+  queues: {
+    about: 'graphile-worker and pg-boss with the same SQL effect in batches (Postgres)',
+    minutes: 3,
+    run: queuesPart,
+  },
+  'batch-memory': {
+    about: 'the peak memory of exactly-once batches at ten times the backlog',
+    minutes: 1,
+    run: batchMemoryPart,
+  },
   drain: {
     about: 'a backlog, by the size of transactions and payloads, beside the bare library and the server',
     minutes: 4,
