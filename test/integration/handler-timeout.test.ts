@@ -39,7 +39,7 @@ describe('a handler that takes too long', () => {
     expect(shop.log.lines).toContainEqual(
       expect.objectContaining({
         level: 'warn',
-        message: expect.stringContaining('takes too long') as string,
+        message: expect.stringContaining('exceeded handlerTimeout') as string,
         fields: expect.objectContaining({ key: 'a', id: a1, position: stuck?.position }) as object,
       }),
     );

@@ -204,7 +204,7 @@ describe.each(['mysql', 'mariadb'] as const)('a stock %s, set up by init', (kind
     app.options.metadata = 'minimal';
     await app.start();
     await app.sql(row(1), 'alter table outbox add note text first', row(2));
-    expect((await app.failure('MYSQL_TABLE_CHANGED')).remedy).toMatch(/^Start again/);
+    expect((await app.failure('MYSQL_TABLE_CHANGED')).remedy).toMatch(/^Restart the pipeline/);
     await app.start();
     await app.delivered(1, 2);
     await app.stop();
@@ -612,7 +612,7 @@ describe.each(['mysql', 'mariadb'] as const)('a replica of %s', (kind) => {
     await app.stop();
     await app.insert(2, 3);
     await replica.catchUp();
-    expect(await app.heldBack()).toContain('it has to come to');
+    expect(await app.heldBack()).toContain('it has not reached');
     await app.start();
     await app.delivered(1, 100, 2, 3);
     await app.stop();

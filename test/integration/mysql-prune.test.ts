@@ -132,7 +132,7 @@ describe.each(['mysql', 'mariadb'] as const)('settled rows are deleted on %s, an
     const release = stage.hold('reads');
     const source = mysql({ url: db.url, start: 'snapshot', outbox: OUTBOX, serverId: db.serverId() });
     const reads = await stage.start('reads', source, { keep: 0, ...OFTEN });
-    const why = 'it is reading the rows that were there when it started';
+    const why = 'its start snapshot is not finished';
     await untilFigures(
       'both hold back',
       reads,

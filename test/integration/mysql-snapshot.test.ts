@@ -153,7 +153,7 @@ describe.each(['mysql', 'mariadb'] as const)('completeness: a start snapshot of 
     await using pipeline = snapshotPipeline({ db, log, handle: ({ id }) => void handled.push(id) });
     const started = pipeline.start();
     // MySQL's lock on the outbox waits for it; MariaDB needs no lock.
-    if (kind === 'mysql') await waitUntil('it waits', () => log.has('waits for a transaction'));
+    if (kind === 'mysql') await waitUntil('it waits', () => log.has('is waiting for an open transaction'));
     else await waitUntil('the snapshot is read', () => handled.length === 2);
     await late.commit();
     late.release();
@@ -360,7 +360,7 @@ describe.each(['mysql', 'mariadb'] as const)('completeness: a start snapshot of 
     const handled: string[] = [];
     await using pipeline = snapshotPipeline({ db, log, handle: ({ id }) => void handled.push(id) });
     const started = pipeline.start();
-    if (kind === 'mysql') await waitUntil('it waits', () => log.has('waits for a transaction'));
+    if (kind === 'mysql') await waitUntil('it waits', () => log.has('is waiting for an open transaction'));
     else await started;
     // The transaction stays open, so a lock that waited for it would block these inserts for good.
     await db.pool.query('insert into orders values (1)');
@@ -374,7 +374,7 @@ describe.each(['mysql', 'mariadb'] as const)('completeness: a start snapshot of 
     await started;
     await waitUntil('all are handled', () => handled.length === 4);
     expect([...handled].sort()).toEqual(['1', '2', '3', '4']);
-    expect(log.has('waits for a transaction')).toBe(kind === 'mysql');
+    expect(log.has('is waiting for an open transaction')).toBe(kind === 'mysql');
   });
 });
 

@@ -142,7 +142,7 @@ describe('settled rows are deleted, and no others', () => {
       const { heldBack: now = [] } = fast.status().prune ?? {};
       return now.length === 1 && now[0]?.who === 'pipeline still' && now[0];
     });
-    expect(heldBack.find(({ who }) => who === 'pipeline still')?.why).toMatch(/^it has to come to /);
+    expect(heldBack.find(({ who }) => who === 'pipeline still')?.why).toMatch(/^it has not reached /);
     expect(await idsIn(db)).toEqual(ids);
 
     await stage.define('still', sourceOf(db, 'still')).offset.reset(() => Promise.resolve());
@@ -163,7 +163,7 @@ describe('settled rows are deleted, and no others', () => {
     const release = stage.hold('reads');
     await stage.start('reads', sourceOf(db, 'reads', { start: 'snapshot' }));
     const fast = await stage.start('fast', sourceOf(db, 'fast'), { keep: 0, ...OFTEN });
-    const why = 'it is reading the rows that were there when it started';
+    const why = 'its start snapshot is not finished';
     await untilFigures('the snapshot holds back', fast, ({ heldBack }) =>
       heldBack.some((one) => one.who === 'pipeline reads' && one.why === why),
     );
@@ -176,7 +176,7 @@ describe('settled rows are deleted, and no others', () => {
       'the old offset holds back, and nothing else',
       fast,
       ({ heldBack: [one, more] }) =>
-        one?.who === 'pipeline old' && one.why.includes('which table it reads') && more === undefined,
+        one?.who === 'pipeline old' && one.why.includes('does not name its table') && more === undefined,
     );
     expect(await idsIn(db)).toEqual(ids);
     stage.storage.delete('old');

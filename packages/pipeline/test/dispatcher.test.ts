@@ -159,7 +159,7 @@ describe('a handler that returns a promise', () => {
     );
     setup.admit('a').dispatcher.pump();
     await until('it is settled by the next attempt', () => setup.executor.progress.watermark === position(1));
-    expect(setup.kept.said('trying again')).toMatchObject([{ fields: { err: { message: 'no' } } }]);
+    expect(setup.kept.said('failed; retrying')).toMatchObject([{ fields: { err: { message: 'no' } } }]);
   });
 
   it('no more of them run at once than the concurrency allows', async () => {
@@ -200,7 +200,7 @@ describe('a handler that fails', () => {
     await until('all is settled', () => setup.executor.progress.watermark === position(3));
     expect(calls.filter((call) => !call.startsWith('3'))).toEqual(['1/1', '1/2', '1/3', '2/1']);
     expect(calls[1]).toBe('3/1');
-    expect(setup.kept.said('trying again')).toMatchObject([
+    expect(setup.kept.said('failed; retrying')).toMatchObject([
       { level: 'warn', fields: { key: 'a', position: position(1), attempt: 1, err: { message: 'no' } } },
       { level: 'warn', fields: { key: 'a', position: position(1), attempt: 2, err: { message: 'no' } } },
     ]);

@@ -241,7 +241,7 @@ describe('what ends a dump', () => {
     ['ECONNRESET', withCode('ECONNRESET')],
     ['PROTOCOL_CONNECTION_LOST', withCode('PROTOCOL_CONNECTION_LOST')],
     ['an error of the server', Object.assign(withCode('ER_SERVER_SHUTDOWN'), { errno: 1053 })],
-    ['silence', new Error('Connection lost: no word from the server for 30000 ms')],
+    ['silence', new Error('Connection lost: no response from the server for 30000 ms')],
   ])('or a connection that may come again: %s', (_, error) => {
     expect(faultOf(error)).toBe(error);
   });

@@ -40,33 +40,33 @@ describe('a pipeline has settled', () => {
     `${server};binlog.000002:50:7;${String(ordinal)};${gtid};${executed};`;
   it.each([
     ['all behind the last transaction', mysqlPlace, at(WHOLE, `${A}:10`, `${A}:1-9`), null],
-    ['not with a row of the last one', mysqlPlace, at(1, `${A}:10`, `${A}:1-9`), 'has to come to'],
+    ['not with a row of the last one', mysqlPlace, at(1, `${A}:10`, `${A}:1-9`), 'has not reached'],
     ['with a row of the next one', mysqlPlace, at(1, `${A}:11`, `${A}:1-10`), null],
-    ['not with a hole', mysqlPlace, at(WHOLE, `${A}:10`, `${A}:1-8`), 'has to come to'],
-    ['not ahead of the log', mysqlPlace, at(WHOLE, `${A}:13`, `${A}:1-12`), 'ahead of the log'],
-    ['not in the start snapshot', mysqlPlace, 'snapshot:start', 'reading the rows'],
+    ['not with a hole', mysqlPlace, at(WHOLE, `${A}:10`, `${A}:1-8`), 'has not reached'],
+    ['not ahead of the log', mysqlPlace, at(WHOLE, `${A}:13`, `${A}:1-12`), 'past the end of the binlog'],
+    ['not in the start snapshot', mysqlPlace, 'snapshot:start', 'snapshot is not finished'],
     ['on a replica', mysqlPlace, at(WHOLE, `${A}:10`, `${A}:1-9`, B), null],
-    ['not on a replica that is behind', mysqlPlace, at(WHOLE, `${A}:9`, `${A}:1-8`, B), 'has to come to'],
+    ['not on a replica that is behind', mysqlPlace, at(WHOLE, `${A}:9`, `${A}:1-8`, B), 'has not reached'],
     ['what it has to, on a server with nothing in common', mysqlPlace, at(1, `${B}:2`, `${B}:1`, B), null],
-    ['not where its place tells nothing', mysqlPlace, at(0, '', '', B), 'has to come to'],
+    ['not where its place tells nothing', mysqlPlace, at(0, '', '', B), 'has not reached'],
     [
       'not on a server that another one of its domain took over from',
       mariadbPlace,
       at(WHOLE, '0-9-8', '0-9-7', B),
-      'has to come to',
+      'has not reached',
     ],
     [
       'not ahead of a server of its domain',
       mariadbPlace,
       at(WHOLE, '0-9-12', '0-9-11', B),
-      'ahead of the log',
+      'past the end of the binlog',
     ],
     ['what it has to, in another domain', mariadbPlace, at(WHOLE, '7-1-8', '7-1-7', B), null],
     ['all on MariaDB', mariadbPlace, at(WHOLE, '0-1-10', '0-1-9'), null],
-    ['not with a row of the last one on MariaDB', mariadbPlace, at(1, '0-1-10', '0-1-9'), 'has to come to'],
+    ['not with a row of the last one on MariaDB', mariadbPlace, at(1, '0-1-10', '0-1-9'), 'has not reached'],
     ['in files: at the end', filesPlace, `${A};binlog.000002:100;0;;;`, null],
-    ['in files: not before', filesPlace, `${A};binlog.000002:99;${String(WHOLE)};;;`, 'has to come to'],
-    ['in files: not ahead', filesPlace, `${A};binlog.000003:4;0;;;`, 'ahead of the log'],
+    ['in files: not before', filesPlace, `${A};binlog.000002:99;${String(WHOLE)};;;`, 'has not reached'],
+    ['in files: not ahead', filesPlace, `${A};binlog.000003:4;0;;;`, 'past the end of the binlog'],
   ])('%s', (_, here, watermark, expected) => {
     const server = watermark.startsWith(B) ? B : A;
     const executed = here.flavour === 'mariadb' ? ['0-1-10', '0-1-11'] : [`${A}:1-10`, `${A}:1-12`];
@@ -88,7 +88,9 @@ describe('a pipeline has settled', () => {
     const offset = { identity: { ...identity, server: B }, watermark: at(WHOLE, `${B}:2`, `${B}:1`, B) };
     const now = place(`${A}:1-12`);
     expect(notSettled(now, offset, mysqlPlace, now, false)).toBeNull();
-    expect(notSettled(now, offset, mysqlPlace, now, true)).toMatch(/another topology.*Start it afresh/);
+    expect(notSettled(now, offset, mysqlPlace, now, true)).toMatch(
+      /another replication topology.*Reset its offset/,
+    );
   });
 
   it('and its file is compared with that of its server', () => {

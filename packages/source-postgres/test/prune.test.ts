@@ -48,13 +48,17 @@ describe('a pipeline has settled what lies before 0/100', () => {
     ['at the end', at('0/100:0'), null],
     ['in a transaction that commits there', at('0/100:1'), null],
     ['behind it', at('0/1FF:3'), null],
-    ['not in one that commits before', at('0/FF:9'), 'it has to come to 0/100:0'],
-    ['not in the start snapshot', at('snapshot:["9"]'), 'reading the rows'],
-    ['not before the first row of that', at('snapshot:start'), 'reading the rows'],
-    ['not ahead of the log', at('0/201:0'), 'lies ahead of the log'],
+    ['not in one that commits before', at('0/FF:9'), 'it has not reached 0/100:0'],
+    ['not in the start snapshot', at('snapshot:["9"]'), 'snapshot is not finished'],
+    ['not before the first row of that', at('snapshot:start'), 'snapshot is not finished'],
+    ['not ahead of the log', at('0/201:0'), 'past the end of the WAL'],
     ['not before the server restarted', at('0/150:0', { serverStart: 'earlier' }), 'server restarted'],
     ['not on another timeline', at('0/150:0', { timeline: '2' }), 'timeline 2'],
-    ['not when it does not say of which table', at('0/150:0', { table: undefined }), 'which table'],
+    [
+      'not when it does not say of which table',
+      at('0/150:0', { table: undefined }),
+      'does not name its table',
+    ],
   ])('%s', (_, offset, expected) => {
     const [held] = pipelinesBehind('0/100:0', [{ pipeline: 'p', offset }], now);
     if (expected === null) expect(held).toBeUndefined();

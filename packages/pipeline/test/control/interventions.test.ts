@@ -44,7 +44,7 @@ describe('retry', () => {
     await world.untilState('b', 'backoff');
     for (const [key, message] of [
       ['a', 'running'],
-      ['c', 'no live events'],
+      ['c', 'no pending events'],
     ] as const)
       await expect(control.retry(key)).rejects.toThrow(message);
     await expect(control.retry('b', { position: 'p9' })).rejects.toMatchObject({
