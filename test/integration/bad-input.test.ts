@@ -136,8 +136,8 @@ describe('rights', () => {
 
 describe('the outbox table', () => {
   test.each([
-    ['is missing', { table: 'outbux' }, /There is no table "outbux"/],
-    ['is in another schema', { table: 'shop.outbox' }, /There is no table "shop\.outbox"/],
+    ['is missing', { table: 'outbux' }, /The table "outbux" does not exist/],
+    ['is in another schema', { table: 'shop.outbox' }, /The table "shop\.outbox" does not exist/],
     ['is written in other letters', { table: 'Outbox' }, /case counts/],
     ['is a view', { table: 'outbox_view' }, /"outbox_view" is not a table/],
     ['is an index', { table: 'outbox_pkey' }, /"outbox_pkey" is not a table/],
@@ -473,7 +473,7 @@ describe('the saved offset', () => {
     expect(app.ids.slice(1)).toEqual(ids);
     expect(app.log.lines).toContainEqual({
       level: 'warn',
-      message: 'no saved offset, but the slot is there: resuming where the slot stands',
+      message: "the slot exists but there is no saved offset; resuming at the slot's position",
       fields: expect.objectContaining({ slot: app.source.slot }) as unknown,
     });
     await app.stop(pipeline);
@@ -525,7 +525,7 @@ describe('while the pipeline runs', () => {
     await app.sql(`INSERT INTO events (key) VALUES ('d')`);
     const error = await app.failure(pipeline);
     expect(error).toMatchObject({ code: 'PG_TABLE_CHANGED' });
-    expect(error.message).toContain('public.outbox is called public.events now');
+    expect(error.message).toContain('public.outbox was renamed to public.events');
     await app.sql(`INSERT INTO events (key) VALUES ('e')`);
     expect(await app.refusal(app.pipeline()), 'under the old name').toMatchObject({
       code: 'PG_TABLE_MISSING',

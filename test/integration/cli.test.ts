@@ -227,7 +227,7 @@ describe('what can not start', () => {
     expect(await command.exitCode()).toBe(1);
     expect(command.message).toMatch(
       new RegExp(
-        `^strandline: PG_UNREACHABLE \\(pipeline orders\\)\n {2}Postgres at 127\\.0\\.0\\.1:${String(port)}/shop can't be reached .*\n {2}Check host and port.*\n$`,
+        `^strandline: PG_UNREACHABLE \\(pipeline orders\\)\n {2}Postgres at 127\\.0\\.0\\.1:${String(port)}/shop is unreachable .*\n {2}Check the host, the port.*\n$`,
       ),
     );
   });

@@ -567,7 +567,7 @@ describe('the order in which the rows are read', () => {
     const outbox = { ...app.source.outbox, snapshotOrder: ['created_at'] };
     const failed = await app.failure(await app.start({ start: 'snapshot', outbox }));
     expect(failed).toMatchObject({ code: 'PG_SNAPSHOT_ORDER' });
-    expect(failed.message).toMatch(/NULL in one of the columns created_at, id/);
+    expect(failed.message).toMatch(/NULL in a column that orders the snapshot \(created_at, id\)/);
     await app.sql('UPDATE outbox SET created_at = now() WHERE created_at IS NULL');
     const pipeline = await app.start({ start: 'snapshot', outbox });
     await waitUntil('all are handled', () => new Set(app.ids).size === 3);

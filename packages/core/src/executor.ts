@@ -41,11 +41,11 @@ export type FailureDecision =
 
 /** Counts for status and metrics. */
 export interface ExecutorCounts extends StrandCounts {
-  /** Events admitted and not settled. */
+  /** Events that were admitted and are not settled yet. */
   readonly unsettled: number;
-  /** Their size in bytes. */
+  /** The size of the unsettled events, in bytes. */
   readonly bytes: number;
-  /** Keys whose events are stored instead of handled. */
+  /** Keys whose events go to the dead-letter table. */
   readonly parked: number;
   /** Events settled since the start. */
   readonly settled: number;
@@ -72,7 +72,7 @@ export class Executor {
   #batch: number;
 
   constructor(options: ExecutorOptions) {
-    invariant(options.concurrency >= 1, 'an executor without concurrency would never run anything');
+    invariant(options.concurrency >= 1, 'concurrency must be at least 1');
     invariant(options.batch >= 1, 'a call without events would never settle its head');
     this.#options = options;
     this.#batch = options.batch;

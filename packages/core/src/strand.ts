@@ -26,18 +26,16 @@ export class Entry extends Mark {
 }
 
 /**
- * What a strand is doing:
+ * The state of a strand:
  *
- *     ready ──take──► running ──succeed──► ready, or gone when empty
- *       ▲                │  └─markStuck─► stuck ──succeed, fail──► as if it were running
- *       │           fail, defer
- *       │                ├──► backoff ──its time comes, tryNow──► ready
- *       │                └──► exhausted ──skip, narrow──► ready, or gone when empty
- *       │                         └─────halt──► halted ──tryAfresh──► ready
- *       └── admit (a new strand starts ready)
- *
- * While an operator holds its key a strand is `held` wherever it would be ready or in backoff, and ready again when the
- * key is released. `giveUp` makes what is ready, held, in backoff or halted exhausted.
+ * - `ready`: queued for a handler call.
+ * - `running`: its handler is running. On success it becomes `ready`, or is removed if it is empty.
+ * - `stuck`: its handler has timed out and is still running.
+ * - `backoff`: its first event failed or was deferred. It becomes `ready` after the delay.
+ * - `exhausted`: it is out of retries, or an operator parked or skipped it, and the failure policy is being
+ * applied.
+ * - `halted`: stopped by the failure policy until it is retried.
+ * - `held`: an operator holds its key; otherwise it would be `ready` or in `backoff`.
  */
 export type StrandState = 'ready' | 'running' | 'stuck' | 'backoff' | 'exhausted' | 'halted' | 'held';
 

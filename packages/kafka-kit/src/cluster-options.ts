@@ -49,7 +49,7 @@ const BROKER = /^(?:\[(?<v6>[0-9a-fA-F:.]+(?:%[\w.-]+)?)\]|(?<host>[^\s:,@/[\]]+
 
 const secret = z.custom<Secret>(
   (value) => typeof value === 'function' || (typeof value === 'string' && value !== ''),
-  'must be a text or a function that returns one',
+  'must be a string or a function that returns one',
 );
 
 const sasl = z.discriminatedUnion('mechanism', [

@@ -49,7 +49,11 @@ describe('threads', () => {
   });
 
   it.each([
-    ['a function', { handle: () => undefined }, "pipeline.handle is a function: can't cross to a thread"],
+    [
+      'a function',
+      { handle: () => undefined },
+      'pipeline.handle is a function: must be a module URL when threads is set',
+    ],
     ['a named function', { handlers: { x: () => undefined } }, 'pipeline.handlers.x is a function'],
     ['a module from elsewhere', { handle: new URL('https://example.org/x.js') }, 'must be a file: URL'],
     ['a module without threads', { threads: undefined }, 'pipeline.handle is an object: needs threads'],

@@ -10,7 +10,10 @@ export type RecordField = string | { readonly path: string | JsonPath };
 
 type ParsedField = string | { readonly path: JsonPath };
 
-/** Where in a record the parts of an event are. The key is the record's key, since that chose the partition. */
+/**
+ * Where an event's fields are in a record. The event's key is always the record's key, which determines the
+ * partition.
+ */
 export interface RecordOptions {
   /** The event's id, which handlers deduplicate on; default: the header `id`. A record without it has topic, partition and offset as its id. */
   readonly id?: RecordField;
@@ -25,42 +28,47 @@ export interface KafkaOptions extends ClusterOptions {
   /** The consumer group. Default `strandline-<pipeline>`. */
   readonly group?: string;
   /**
-   * How the group assigns partitions: `consumer` is Kafka's newer protocol (KIP-848, Kafka 4.0), in which the broker does, and
-   * `classic` the one before, in which the members do, one partition at a time and without a stop of the others. Default `auto`:
-   * `consumer` where the brokers know it.
+   * How partitions are assigned. With `consumer` (KIP-848, Kafka 4.0) the broker assigns them. With `classic`
+   * the members do, cooperatively, so that other partitions keep running. Default `auto`: `consumer` if the
+   * brokers support it.
    */
   readonly groupProtocol?: 'auto' | 'consumer' | 'classic';
   /**
-   * A name of this process that no other member of the group has and that it keeps over restarts (static membership): while it
-   * is away for less than the session's time-out its partitions wait for it. Default: none, others take over at once.
+   * A unique name that this process keeps across restarts (static membership). Its partitions are not
+   * reassigned during an outage shorter than the session timeout. Default: none, so other processes take over
+   * immediately.
    */
   readonly instanceId?: string;
   readonly record?: RecordOptions;
   /**
-   * Where a pipeline that never ran before starts: with all that the topic has (`earliest`, default), or with what is produced
-   * from `now` on.
+   * Where a new pipeline starts: at the oldest record (`earliest`, default), or at the end of the topic
+   * (`now`).
    */
   readonly start?: 'earliest' | 'now';
-  /** `committed` (default): no records of transactions that are open or were aborted. `uncommitted`: all. */
+  /** `committed` (default) excludes records of open and aborted transactions. `uncommitted` includes them. */
   readonly isolation?: 'committed' | 'uncommitted';
   /** A record without a key: stop with an error (`reject`, default), or give it a strand of its own (`unordered`). */
   readonly nullKey?: 'reject' | 'unordered';
   /**
-   * Milliseconds without a word from the group's coordinator after which this process is given up (it lets go a tenth before): the
-   * broker's `group.consumer.session.timeout.ms` or less. In the classic protocol the broker takes this one as its own, within
-   * `group.min.session.timeout.ms` and `group.max.session.timeout.ms`. Default 45,000, as that of Kafka.
+   * How long this process may go without contact with the group coordinator. It releases its partitions at
+   * 90% of this time. It must not exceed the broker's `group.consumer.session.timeout.ms`, or in the classic
+   * protocol must lie between `group.min.session.timeout.ms` and `group.max.session.timeout.ms`. Default 45
+   * s.
    */
   readonly sessionTimeout?: Duration;
   /**
-   * In the classic protocol: milliseconds that each member has to join again when another one comes or goes. Default 60,000. It is
-   * no limit for draining: in both protocols a partition stays until its handlers have ended.
+   * Classic protocol only: the time for each member to rejoin in a rebalance. Default 60 s. It does not limit
+   * draining: a partition is kept until its handlers have ended.
    */
   readonly rebalanceTimeout?: Duration;
-  /** Most bytes of one partition in one answer. Default 1 MiB; a larger record comes alone. */
+  /** The most bytes fetched per partition and request. A larger record is fetched alone. Default 1 MiB. */
   readonly fetchBytes?: Size;
-  /** Bytes that are held of each partition, read and not handed over. Default 4 MiB; above it is not read on. */
+  /** The read-ahead buffer of each partition. Fetching pauses when it is full. Default 4 MiB. */
   readonly bufferBytes?: Size;
-  /** Bytes of the completed set that are kept in the commit's metadata; default 4,096, as the broker's `offset.metadata.max.bytes`. */
+  /**
+   * The most bytes of settled ranges saved in the commit metadata. Default 4,096, like the broker's
+   * `offset.metadata.max.bytes`.
+   */
   readonly metadataBytes?: Size;
 }
 

@@ -95,7 +95,7 @@ export class RecordMapper {
     if (record.key === null && this.#config.nullKey !== 'unordered') {
       return markUndeliverable(event, kafkaSourceError, {
         code: 'KAFKA_NULL_KEY',
-        problem: `The record ${id} of ${topic} at ${event.position} has no key, so there is no telling which events it must stay in order with.`,
+        problem: `The record ${id} of ${topic} at ${event.position} has no key, so it cannot be ordered.`,
         remedy: "Set nullKey: 'unordered' to run records without a key in any order.",
       });
     }
@@ -111,7 +111,7 @@ export class RecordMapper {
     return markUndeliverable(event, kafkaSourceError, {
       code: 'KAFKA_RECORD',
       problem: `The value of the record ${id} of ${topic} at ${event.position} is not UTF-8, so it cannot be read as ${mapping.payloadFormat}.`,
-      remedy: "Set record.payloadFormat to 'bytes' to have values as they are.",
+      remedy: "Set record.payloadFormat to 'bytes' to receive the raw value.",
     });
   }
 }

@@ -11,7 +11,7 @@ type KeyFunction = (row: OutboxRow) => string | null;
 /** One column, several, or a function of the row. A key of several columns is the JSON array of their texts. */
 export type OutboxKey = string | readonly string[] | KeyFunction;
 
-/** Which table is the outbox, and which of its columns means what. */
+/** The outbox table, and how its columns map to event fields. */
 export interface OutboxTableOptions {
   /** The table layout of a known framework. Options given here override it. */
   readonly preset?: OutboxPreset;
@@ -36,8 +36,8 @@ export interface OutboxTableOptions {
   /** More columns for `event.columns`. */
   readonly columns?: readonly string[];
   /**
-   * The order in which `start: 'snapshot'` reads the rows that are already there; the id when it is an integer.
-   * The table does not know the commit order of old rows, so name the columns that come closest.
+   * The columns by which `start: 'snapshot'` orders the existing rows. Default: the id, if it is an integer.
+   * A table does not record commit order, so choose the columns that approximate it best.
    */
   readonly snapshotOrder?: readonly string[];
   /**

@@ -4,8 +4,8 @@ import { parsePostgresOptions, type PostgresOptions } from './config/config.js';
 import { keyMappingOf } from './config/key-mapping.js';
 
 /**
- * An outbox table (or logical messages) of a Postgres database, read from its logical replication stream.
- * Throws `PG_CONFIG` for wrong options.
+ * Creates a source that reads an outbox table, or logical messages, from Postgres logical replication. Throws
+ * `PG_CONFIG` for invalid options.
  */
 export function postgres(options: PostgresOptions): Source {
   const config = parsePostgresOptions(options);

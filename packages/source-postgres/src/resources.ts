@@ -90,7 +90,8 @@ function slotResource(connector: Connector, slot: Slot, heir: string | undefined
     );
   }
   const statement = `select pg_drop_replication_slot(${postgresLiteral(name)});`;
-  const foreign = plugin === 'pgoutput' ? undefined : `it decodes with ${plugin}, so another program made it`;
+  const foreign =
+    plugin === 'pgoutput' ? undefined : `it uses the plugin ${plugin}, so another program created it`;
   return {
     name: `replication slot ${name}`,
     detail: retained === null ? undefined : `retains ${retained} of WAL`,

@@ -151,7 +151,7 @@ describe('a wrong field gives one message with the field, its value and the rule
     ['publication', '', '""', />=1|at least|too small/i],
     ['publication', 'x'.repeat(64), `"${'x'.repeat(64)}"`, /63/],
     ['create', 'yes', '"yes"', /boolean/],
-    ['retention', {}, 'an object', /must say how many bytes, or what age in milliseconds/],
+    ['retention', {}, 'an object', /must set bytes, age or both/],
     ['retention', '1d', '"1d"', /object/],
     ['retention.bytes', 0, '0', />0|positive|too small/i],
     ['retention.age', 1.5, '1.5', /int/],

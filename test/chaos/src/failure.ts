@@ -51,7 +51,7 @@ function tailOf(log: string): string {
   const lines = log
     .trimEnd()
     .split('\n')
-    .filter((line) => !line.includes('handler failed: trying again'));
+    .filter((line) => !line.includes('handler failed; retrying'));
   return lines
     .slice(-LINES)
     .map((line) => line.slice(0, WIDTH))

@@ -20,7 +20,7 @@ import type { HistoryOptions } from './history.js';
 import type { PruneOptions } from './prune.js';
 import type { ThreadsOptions } from './threads.js';
 
-/** Handles one event. A returned promise is awaited; a throw or a rejection is retried by the policy. */
+/** Handles one event. A returned promise is awaited. If it throws or rejects, the retry policy applies. */
 export type Handler = (event: OutboxEvent, ctx: HandlerContext) => unknown;
 
 /** Handles a batch, in which each key's events are in order. A `BatchHandler<BatchContext>` can report single failed events. */
@@ -30,9 +30,8 @@ export type BatchHandler<Context extends HandlerContext = HandlerContext> = (
 ) => unknown;
 
 /**
- * How keys come into log lines: as they are, as a hash, or not at all. A hash tells which lines are about one key, and
- * whoever has a key can find its lines; keys that can be guessed, such as small numbers, need a secret of your own for
- * it, the same in all processes.
+ * How keys appear in log lines: unchanged, hashed or omitted. A hash still correlates the lines of one key.
+ * If keys can be guessed, such as small numbers, hash them with your own secret, the same in all processes.
  */
 export type LogKeys = 'plain' | 'hashed' | 'none' | { readonly secret: string };
 
@@ -49,9 +48,12 @@ export interface RetryOptions extends Partial<Omit<RetryPolicy, 'maxElapsed' | '
 }
 
 export interface ParkingOptions {
-  /** Letters of one key (default 100,000), and of all (default 1,000,000); at the limit the key halts. */
+  /**
+   * The most dead letters per key (default 100,000) and in total (default 1,000,000). At a limit the key
+   * halts.
+   */
   readonly limits: LetterLimits;
-  /** Milliseconds between looks for keys that somebody released. Default 1,000. */
+  /** How often to poll for released keys. Default 1 s. */
   readonly poll: Duration;
   /**
    * Keys that are out of retries are tried again after `initialDelay`, doubling up to `maxDelay`; null for never. Default:
@@ -68,30 +70,30 @@ export interface ParkingOptions {
   readonly acceptKeyMapping?: string | undefined;
 }
 
-/** What `onReplayStart` is told. */
+/** The argument of `onReplayStart`. */
 export interface ReplayStart {
   /** The replay's name. */
   readonly replay: string;
-  /** Events after this position are going to be replayed, … */
+  /** The replay begins after this position. */
   readonly from: Position;
-  /** … up to this one, inclusive. */
+  /** The replay ends at this position, inclusive. */
   readonly to: Position;
   /** Set if only the events of this key are replayed. The other keys' part of a projection must then be kept. */
   readonly key?: string | undefined;
   /** Set if only the events of this type are replayed. */
   readonly type?: string | undefined;
-  /** Aborts when the replay is stopped meanwhile. */
+  /** Aborts when the replay is stopped. */
   readonly signal: AbortSignal;
   readonly log: Logger;
 }
 
 interface CommonOptions {
   /**
-   * Names the offset, and by default slot and publication: 1 to 50 of a-z, 0-9, - and _. It must not change
-   * between runs.
+   * 1 to 50 of a-z, 0-9, - and _. It names the offset, and by default the slot and publication, so it must
+   * not change between runs.
    */
   readonly name: string;
-  /** A log, or one in partitions that all processes of the pipeline share. */
+  /** Where events come from: `postgres()`, `mysql()`, `kafka()` or your own source. */
   readonly source: Source | PartitionedSource;
   readonly offsets: OffsetStore;
   /**
@@ -100,7 +102,10 @@ interface CommonOptions {
    * had. It runs on the main thread. Default: all events.
    */
   readonly filter?: FilterOption;
-  /** How many keys run at once in this process. Default: what `handle` brings along, such as 1,000 of `relayKafka`; else 32, for each of `threads`. */
+  /**
+   * How many keys run at once in this process. Default: the handler's own default, such as 1,000 for
+   * `relayKafka`; otherwise 32, multiplied by the number of `threads`.
+   */
   readonly concurrency?: number;
   /**
    * Default: 10 attempts, from 100 ms up to 30 s, doubling, full jitter, for every error but a `PermanentError`.
@@ -114,54 +119,66 @@ interface CommonOptions {
   /** The most handler calls per second in this process, including retries, dead letters and replays. Default: no limit. */
   readonly rateLimit?: number;
   /**
-   * What becomes of an event that no retry could help. `park` (default with `deadLetters`): it and the later events
-   * of its key go to the dead-letter table, in order, until somebody releases the key. `skip`: it alone goes there.
-   * `halt` (default without): its key stands still and holds the log, until `control.retry` or a restart. Left unset,
-   * keys are also tried again by `parking.schedule`.
+   * What happens to an event that is out of retries.
+   *
+   * - `park` (default with `deadLetters`): it and the later events of its key wait in the dead-letter table,
+   * in order, until the key is released.
+   * - `skip`: only this event goes to the dead-letter table, and the key continues.
+   * - `halt` (default without `deadLetters`): the key stops and holds back the offset, until `control.retry`
+   * or a restart.
+   *
+   * If unset, keys are also retried according to `parking.schedule`.
    */
   readonly onFailure?: FailurePolicy;
   /** Where parked and skipped events are kept, such as `deadLetters({ postgres: { url } })`. */
   readonly deadLetters?: DeadLetterStore;
-  /** Limits of the dead-letter table, and when parked keys are tried again by themselves. */
+  /** Limits of the dead-letter table, and the schedule for retrying parked keys. */
   readonly parking?: Partial<ParkingOptions>;
   /**
-   * Milliseconds after which `ctx.signal` of a handler aborts. Its key waits until the handler has really ended, and
-   * is in `status().stuckKeys` meanwhile; other keys go on. Default: none.
+   * Aborts a handler's `ctx.signal` after this time. Its key waits until the call has ended, and is listed in
+   * `status().stuckKeys` meanwhile; other keys continue. Default: no limit.
    */
   readonly handlerTimeout?: Duration;
-  /** How many events of one key the window may hold. Default: as many as it holds in all. */
+  /** The most events of one key in the window. Default: the whole window. */
   readonly maxPerKey?: number;
   /**
-   * What follows when a key has so many: `pause` (default) reads no more of the log until it has fewer, `park` has
-   * the rest stored in the dead-letter table and handled from there, in order, and the other keys don't notice.
-   * With `deadLetters`, slow, failing and held keys overflow automatically, unless `maxPerKey` or `'pause'` is set.
+   * What happens at `maxPerKey`. `pause` (default) stops reading the log until the key has fewer events.
+   * `park` stores its further events in the dead-letter table and handles them from there in order, so other
+   * keys continue. With `deadLetters`, slow, failing and held keys overflow automatically, unless `maxPerKey`
+   * or `'pause'` is set.
    */
   readonly overflow?: 'pause' | 'park';
   /**
-   * How much may be admitted and not settled: events (default 10,000) and their bytes (default 64 MiB). When it
-   * is full the log is paused; `status().paused` says so.
+   * The limit on unsettled events (default 10,000) and their size (default 64 MiB). At the limit, reading
+   * pauses and `status().paused` says why.
    */
   readonly window?: { readonly events?: number; readonly bytes?: Size };
-  /** Milliseconds between commits of the offset, default 100: what a crash may deliver again. */
+  /**
+   * How often the offset is saved. Events settled since the last save are redelivered after a crash. Default
+   * 100 ms.
+   */
   readonly commitInterval?: Duration;
-  /** Milliseconds that handlers in flight get to end when the pipeline stops, default 30,000; then `ctx.signal` aborts. */
+  /** How long shutdown waits for running handlers before it aborts `ctx.signal`. Default 30 s. */
   readonly drainTimeout?: Duration;
   /**
-   * Awaited before the first event of a new replay is handled, so that a projection can empty itself; not when a replay
-   * that was interrupted goes on. Called again when the process ends before anything of the replay was saved. When it
-   * throws, the replay does not start.
+   * Awaited before the first event of a new replay, for example to empty a projection. It is not called when
+   * a replay resumes, unless the process ended before the replay saved any progress. If it throws, the replay
+   * does not start.
    */
   onReplayStart?(start: ReplayStart): unknown;
   /** Records every event, for replays beyond the log and for `verify`. Needs `deadLetters`. Default: off. */
   readonly history?: HistoryOptions;
-  /** Deletes rows of the outbox that every pipeline on it has settled. Default: none are deleted. */
+  /** Deletes outbox rows that every pipeline on the table has settled. Default: off. */
   readonly prune?: PruneOptions;
-  /** A pino logger, or anything with its methods. Default: pino to stderr, its level from LOG_LEVEL or info. */
+  /**
+   * A pino logger, or an object with the same methods. Default: pino on stderr, at the level in LOG_LEVEL or
+   * info.
+   */
   readonly log?: Logger;
   /**
-   * How keys come into log lines, those of `ctx.log` among them: `plain` (default), `hashed`, `{ secret }` (hashed with a
-   * secret of yours, which keys that can be guessed need), or `none`. Texts of errors are searched for the key that they
-   * are about.
+   * How keys appear in log lines, including those of `ctx.log`: `plain` (default), `hashed`, `{ secret }`
+   * (hashed with your secret, for keys that can be guessed) or `none`. The key is also replaced in error
+   * messages.
    */
   readonly logKeys?: LogKeys;
 }
@@ -169,7 +186,7 @@ interface CommonOptions {
 export interface PipelineOptions extends CommonOptions {
   readonly threads?: undefined;
   readonly batch?: undefined;
-  /** Further handlers, by the names by which a replay chooses one. */
+  /** Named alternative handlers that a replay can select. */
   readonly handlers?: Readonly<Record<string, Handler>>;
   handle(event: OutboxEvent, ctx: HandlerContext): unknown;
 }
@@ -178,20 +195,22 @@ export interface BatchPipelineOptions extends CommonOptions {
   readonly threads?: undefined;
   /** Passes an array of events to the handler: of one key (`{ max }`), or of many (`{ across: 'keys' }`). */
   readonly batch: BatchOptions;
-  /** Further handlers, by the names by which a replay chooses one. */
+  /** Named alternative handlers that a replay can select. */
   readonly handlers?: Readonly<Record<string, BatchHandler<BatchContext>>>;
   handle(events: readonly OutboxEvent[], ctx: BatchContext): unknown;
 }
 
-/** A function can't cross to a thread: handlers are modules here, each with its handler as the default export. */
+/** Options of a pipeline whose handlers run in threads. Each handler is the default export of a module. */
 export interface ThreadedPipelineOptions extends CommonOptions {
-  /** Runs handlers in worker threads: so many, or with what else there is to say of them. Keys go to threads by their hash. */
+  /**
+   * Runs handlers in worker threads: their number, or detailed options. Keys are assigned to threads by hash.
+   */
   readonly threads: number | ThreadsOptions;
   /** Passes an array of events to the handlers: of one key (`{ max }`), or of many keys of one thread (`{ across: 'keys' }`). */
   readonly batch?: BatchOptions;
-  /** Further handlers, by the names by which a replay chooses one. */
+  /** Named alternative handlers that a replay can select. */
   readonly handlers?: Readonly<Record<string, URL>>;
-  /** Such as `new URL('./handler.js', import.meta.url)`. */
+  /** The handler's module, such as `new URL('./handler.js', import.meta.url)`. */
   readonly handle: URL;
 }
 

@@ -8,8 +8,9 @@ export interface PruneOptions {
   /** The minimum age of a deleted row, by the server's clock. With 0, a row is deleted once every pipeline has settled it. */
   readonly keep: Duration;
   /**
-   * The column that says when a row was written, default `created_at`: timestamptz, timestamp or datetime (taken for UTC),
-   * or bigint (milliseconds since 1970); or `{ id: 'uuidv7' }` or `{ id: 'ulid' }` where the primary key has the time in it.
+   * The column with a row's creation time, default `created_at`: timestamptz, timestamp or datetime (read as
+   * UTC), or bigint (milliseconds since 1970). Use `{ id: 'uuidv7' }` or `{ id: 'ulid' }` if the primary key
+   * contains the time.
    */
   readonly createdAt?: RowTime;
   /** The interval between rounds, default 1 minute. A round deletes every eligible row. */

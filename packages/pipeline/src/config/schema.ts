@@ -146,11 +146,11 @@ const schema = z
   })
   .refine((config) => config.deadLetters !== undefined || (config.onFailure ?? 'halt') === 'halt', {
     path: ['onFailure'],
-    error: 'needs deadLetters: a place for the events',
+    error: 'needs deadLetters: deadLetters({ … }) to store the events',
   })
   .refine((config) => config.deadLetters !== undefined || config.overflow === 'pause', {
     path: ['overflow'],
-    error: 'needs deadLetters: a place for the events',
+    error: 'needs deadLetters: deadLetters({ … }) to store the events',
   })
   .superRefine(({ threads, handle, handlers }, ctx) => {
     const look = (handler: Handler | URL, path: string[]): void => {
@@ -163,9 +163,13 @@ const schema = z
 
 /** A thread loads modules from files, and takes no functions. */
 function handlerFault(handler: Handler | URL, isThreaded: boolean): string | null {
-  if (!isThreaded) return handler instanceof URL ? 'needs threads: without them it must be a function' : null;
+  if (!isThreaded)
+    return handler instanceof URL ? 'needs threads when it is a module URL; otherwise pass a function' : null;
   if (!(handler instanceof URL))
-    return "can't cross to a thread: with threads it must be the URL of a module whose default export is the handler, such as new URL('./handler.js', import.meta.url)";
+    return (
+      "must be a module URL when threads is set, such as new URL('./handler.js', " +
+      'import.meta.url), with the handler as its default export'
+    );
   return handler.protocol === 'file:' ? null : 'must be a file: URL';
 }
 

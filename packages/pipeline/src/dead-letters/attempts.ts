@@ -110,7 +110,7 @@ export class Attempts {
       attempt: round.calls,
       err: errorFields(error),
     };
-    log[excused ? 'debug' : 'warn'](fields, 'handler failed: trying again');
+    log[excused ? 'debug' : 'warn'](fields, 'handler failed; retrying');
     return Math.max(delay, ctx.notBefore);
   }
 }

@@ -104,7 +104,7 @@ export class Redelivery {
       const result = await table.write(async (store, fence) => store.skipFailed?.(fence, letter, failure));
       if (result !== 'stored') return false;
       release.done(letter);
-      log.error(fields, 'handler failed for good: this event is skipped and kept in the dead-letter table');
+      log.error(fields, 'handler failed permanently: the event is skipped and kept in the dead-letter table');
       return true;
     }
     const retryAt = schedule.failed(key, error);
@@ -112,7 +112,7 @@ export class Redelivery {
     followers.headParked(key);
     log.error(
       { ...fields, retryAt },
-      'a released letter failed for good: its key is parked again, at the same place',
+      'a retried dead letter failed permanently; its key is parked again at the same event',
     );
     return false;
   }

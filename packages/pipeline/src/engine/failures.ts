@@ -29,7 +29,7 @@ export function timeOut(context: SessionContext, event: OutboxEvent, ctx: TurnCo
   emit('strandline:stuck:begin', () => ({ ...context.labels, ...call }));
   context.log.warn(
     { ...call, handlerTimeout },
-    'handler takes too long: its signal is aborted, and its key waits until it has ended',
+    'handler exceeded handlerTimeout; its signal is aborted, and its key waits until the call ends',
   );
   const error = new HandlerTimeoutError(handlerTimeout);
   context.gate.timedOut(event, ctx, error);

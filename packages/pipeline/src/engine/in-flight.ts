@@ -13,13 +13,13 @@ const HUNG_SWEEP_INTERVAL = 1_000;
 
 /** A handler call that has exceeded `handlerTimeout`. */
 export interface StuckTurn {
-  /** Of the event, or of the first one of its batch. */
+  /** The id of the event, or of the first event of a batch. */
   readonly key: string;
   /** Of the event, or of the first one of its batch. */
   readonly id: string;
   readonly position: string;
   readonly attempt: number;
-  /** Milliseconds since it was called, at least. */
+  /** A lower bound on the milliseconds since the call began. */
   readonly age: number;
 }
 
@@ -153,7 +153,7 @@ export class InFlight {
       const late = Math.round(performance.now() - stuckAt);
       const succeeded = !threw && value !== NOT_CALLED;
       reportTimeoutEnd(this.#context, strand.head.event, ctx);
-      this.#context.log.info({ key, position, late, succeeded }, 'a handler that took too long has ended');
+      this.#context.log.info({ key, position, late, succeeded }, 'a timed-out handler call has ended');
     }
     this.#ended(strand, batch, ctx, value, threw);
   };

@@ -9,9 +9,9 @@ import type { SessionContext } from './session-context.js';
 export type OnExhausted = (strand: Strand, error: unknown) => void;
 
 const RETRY_MESSAGES = {
-  retry: 'handler failed: trying again',
+  retry: 'handler failed; retrying',
   held: 'handler failed: its key is held, and will be retried when the hold is released',
-  narrowed: 'a batch is out of retries: its events will be tried one by one',
+  narrowed: 'a batch failed permanently; retrying its events one at a time',
 };
 
 /** Applies the outcome of a handler call to one strand, and wakes the strands that are in backoff. */

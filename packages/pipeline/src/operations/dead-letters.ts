@@ -28,45 +28,41 @@ const MERGE_CHUNK = 20;
 const PAGE_BYTES = 8 * 1024 * 1024;
 
 export interface LetterPage {
-  /** The number of the last letter of the page before; null for the first page. */
+  /** The id of the last dead letter on the previous page; null for the first page. */
   readonly after?: string | null;
-  /** Default 100. A page may be shorter; the end is an empty one. */
+  /** Default 100. A page may be shorter; an empty page is the end. */
   readonly limit?: number;
 }
 
 /**
- * The dead letters of one pipeline, for an operator: from any process that has the pipeline's definition, whether the
- * pipeline runs there, elsewhere or not at all. A pipeline that runs works off what is released here, without a
- * restart; each change is one transaction. The connection is made at the first use.
+ * Manages a pipeline's dead letters from any process that has its definition. A running pipeline picks up
+ * released keys without a restart. Each change is one transaction, and the connection is opened on first use.
  *
- * Errors: those of the dead-letter store, and `PIPELINE_STATE` after the pipeline was stopped here.
+ * Throws the dead-letter store's errors, and `PIPELINE_STATE` after the pipeline was stopped in this process.
  */
 export interface PipelineDesk {
-  /** Letters in the order in which they were stored. */
+  /** Lists dead letters in the order in which they were stored. */
   list(filter?: LetterQuery, page?: LetterPage): Promise<readonly DeadLetter[]>;
-  /** By its number in the table. */
+  /** Returns the dead letter with this id, or null. */
   show(id: string): Promise<DeadLetter | null>;
   counts(): Promise<LetterCounts>;
   /** The number of keys that wait for an operator or a scheduled retry. Keys that are released or overflowing do not count. */
   parkedKeys(): Promise<number>;
   /**
-   * Releases the keys of the letters that fit, all when there is no filter; those that were skipped wait again, behind
-   * what their keys have. Tells the keys.
+   * Releases the keys of the matching dead letters, or all keys without a filter, and returns the keys.
+   * Skipped dead letters wait again, after the other dead letters of their key.
    */
   retry(filter?: LetterQuery): Promise<readonly string[]>;
   /**
-   * Leaves the head of a key out, and releases the key. Tells the letter; null when none waits, or another one than
-   * `letter` is the head by now.
+   * Skips the first waiting dead letter of a key, releases the key, and returns the dead letter. Returns null
+   * if none waits, or if `letter` is given and is not the id of the first one.
    */
   skip(key: string, letter?: string): Promise<DeadLetter | null>;
-  /** Gives up all letters of a key that wait or were skipped, and releases it. Tells how many. */
+  /** Discards all waiting and skipped dead letters of a key, releases the key, and returns their number. */
   discard(key: string): Promise<number>;
-  /**
-   * Letters key by key, each key's in its order. What is kept in memory meanwhile is their numbers, not the letters,
-   * which are read twice.
-   */
+  /** Yields dead letters grouped by key, in order. It reads the table twice, and keeps only ids in memory. */
   export(filter?: LetterQuery): AsyncIterable<DeadLetter>;
-  /** Whether the table can take letters, and has any that somebody should look at. Touches nothing. */
+  /** Checks that the table accepts dead letters, and whether any need attention. Changes nothing. */
   diagnose(): Promise<readonly Finding[]>;
   /** Reports pending SQL migrations and, with `apply`, runs them, as a start does. Null if the store has no schema. */
   migrate(options?: { readonly apply?: boolean }): Promise<MigrationReport | null>;
@@ -161,8 +157,8 @@ export class DeadLetterOperations implements PipelineDesk {
     if (this.#closed) {
       throw pipelineError(
         'PIPELINE_STATE',
-        `The pipeline ${this.#context.name} was stopped here, and its dead letters were closed with it.`,
-        'Define the pipeline again to ask for them.',
+        `The pipeline ${this.#context.name} was stopped in this process, and its dead-letter store is closed.`,
+        'Call definePipeline() again to access its dead letters.',
       );
     }
     this.#client ??= this.#store.desk();

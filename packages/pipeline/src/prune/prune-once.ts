@@ -6,20 +6,20 @@ import { pipelineError } from '../support/errors.js';
 import type { PruneFigures } from './figures.js';
 import { Pruning, type PruneOutcome, type PruneSurvey } from './pruning.js';
 
-/** One round, by hand. What is left out is as in the pipeline's own `prune`. */
+/** Options for one manual round. Omitted ones come from the pipeline's `prune`. */
 export interface PruneRequest extends Partial<PruneOptions> {
-  /** Deletes nothing, and counts what it would. */
+  /** Counts the rows without deleting them. */
   readonly dryRun?: boolean;
-  /** Milliseconds to wait for who has not settled what is to go, default 10,000. */
+  /** How long to wait for other readers to settle the old rows. Default 10 s. */
   readonly patience?: Duration;
   readonly signal?: AbortSignal;
 }
 
 export interface PruneReport {
-  /** `elsewhere`: another pruner of this outbox is at work. */
+  /** `elsewhere` means that another process is pruning this outbox. */
   readonly outcome: PruneOutcome;
   readonly figures: PruneFigures;
-  /** Of a dry run: what would go. */
+  /** What a dry run would delete; otherwise null. */
   readonly survey: PruneSurvey | null;
 }
 
@@ -35,8 +35,8 @@ export async function pruneOnce(
 ): Promise<PruneReport> {
   const { name, source, offsets, deadLetters, history } = config;
   if (config.partitioned !== undefined) {
-    const problem = `The source ${source.name} can't delete rows of its outbox.`;
-    throw pipelineError('PIPELINE_CONFIG', problem, 'Its own retention does that.');
+    const problem = `The source ${source.name} does not support pruning.`;
+    throw pipelineError('PIPELINE_CONFIG', problem, "Use the source's own retention settings instead.");
   }
   const pruning = new Pruning({
     pipeline: name,
@@ -60,6 +60,7 @@ export async function pruneOnce(
 }
 
 function merged(configured: PruneConfig | undefined, options: Partial<PruneOptions>): PruneConfig {
-  const remedy = 'Say for how long rows are kept: prune: { keep } in definePipeline({ … }), or keep here.';
+  const remedy =
+    'Set how long rows are kept, with prune: { keep } in definePipeline({ … }) or with keep (--keep) in this request.';
   return validated(pruneSchema, { ...configured, ...options }, 'prune', 'PIPELINE_CONFIG', remedy);
 }

@@ -69,7 +69,7 @@ export class Handling implements ReplayWork {
       if (!(error instanceof StrandlineError)) throw error;
       log.warn(
         { err: errorFields(error) },
-        'the offset of the finished replay is still there: the same replay, asked for again, ends at once and removes it',
+        'cannot remove the offset of the finished replay; running the same replay again only removes it',
       );
     }
   }
@@ -126,12 +126,13 @@ export class Handling implements ReplayWork {
     const { position, id } = head.event;
     this.#options.log.error(
       { key, position, attempt, err: errorFields(cause) },
-      'handler failed for good: the replay stops',
+      'handler failed permanently; stopping the replay',
     );
     return pipelineError(
       'REPLAY_FAILED',
-      `The handler failed for good for event ${id}, after ${String(attempt)} ${attempt === 1 ? 'call' : 'calls'}: ${describe(cause)}.`,
-      'The replay has stopped there. Correct the cause and start the same replay again: it goes on with this event.',
+      `The handler failed permanently for event ${id}, after ${String(attempt)} ` +
+        `${attempt === 1 ? 'call' : 'calls'}: ${describe(cause)}.`,
+      'Fix the cause and start the same replay again. It resumes at this event.',
       { cause, key, position },
     );
   }
@@ -139,8 +140,8 @@ export class Handling implements ReplayWork {
   #taken(cause: OwnershipLostError): Error {
     return pipelineError(
       'REPLAY_TAKEN',
-      `Another process has gone on with the replay ${this.#options.request.name}.`,
-      'Nothing is lost: look there.',
+      `Another process has taken over the replay ${this.#options.request.name}.`,
+      'No event is lost. Follow the replay in that process.',
       { cause },
     );
   }
@@ -148,5 +149,5 @@ export class Handling implements ReplayWork {
 
 /** An error of a handler by its name alone: its message may hold a payload, and is in the log. */
 function describe(error: unknown): string {
-  return error instanceof Error ? error.name : `a value that is no error was thrown (${typeof error})`;
+  return error instanceof Error ? error.name : `the thrown value is not an Error (${typeof error})`;
 }

@@ -18,30 +18,39 @@ const DEFAULT_WAIT = 5_000;
 
 export interface InterventionOptions {
   /**
-   * Milliseconds to wait for the key's handler to end, when it runs, and for the dead-letter table; meanwhile the key
-   * starts no further turn. Default 5,000.
+   * How long to wait for the key's running handler and for the dead-letter table. The key starts no new call
+   * meanwhile. Default 5 s.
    */
   readonly wait?: Duration;
-  /** The position of the head that is meant: when it is another one by now, nothing is done. */
+  /** The expected position of the key's first event. If another event is first by now, nothing is changed. */
   readonly position?: string;
 }
 
-/** What was done to a key. */
+/** The result of retrying, parking or skipping a key. */
 export interface Intervention {
   readonly key: string;
-  /** Where the head lies that it was done to. */
+  /** The position of the affected event. */
   readonly position: string;
-  /** `under way`: the dead-letter table has not answered yet; it is done when it does, and the key holds meanwhile. */
+  /**
+   * `under way`: the dead-letter table has not answered yet. The key waits, and the command completes when it
+   * does.
+   */
   readonly outcome: 'done' | 'under way';
 }
 
 /** Why a key in this state is not retried. */
 const NOT_RETRIED: Readonly<Record<Exclude<StrandState, 'backoff' | 'halted'>, readonly [string, string]>> = {
-  ready: ['waits for its turn already', 'There is nothing to retry.'],
-  running: ['has its handler running', 'Wait until it has ended.'],
-  stuck: ['has a handler running that takes too long', 'It has to end first: see that it heeds ctx.signal.'],
-  exhausted: ['is being stored in the dead-letter table', 'Look at that table, and retry its letters.'],
-  held: ['is held', 'Release it: its head is tried at once then.'],
+  ready: ['is already queued to run', 'There is nothing to retry.'],
+  running: ['has a running handler', 'Wait for the handler to finish.'],
+  stuck: [
+    'has a handler that timed out and is still running',
+    'Wait for the handler to end, and make sure that it observes ctx.signal.',
+  ],
+  exhausted: [
+    'is being stored in the dead-letter table',
+    'Wait until it is stored, then run strandline dead-letters retry.',
+  ],
+  held: ['is held', 'Release the key, which retries its first event immediately.'],
 };
 
 /** Operator commands on the head of a live strand. None of them touches an event whose handler is running. */
@@ -73,7 +82,7 @@ export class Interventions {
       executor.failures.tryAfresh(strand);
     } else executor.failures.tryNow(strand);
     history.add(key, { what: 'retried', position, attempt });
-    log.info({ key, position, attempt }, 'an operator has the head of this key tried now');
+    log.info({ key, position, attempt }, "retrying the first event of this key at an operator's request");
     this.#context.advance();
     return { key, position, outcome: 'done' };
   }
@@ -114,7 +123,11 @@ export class Interventions {
 
   #restore(strand: Strand): void {
     if (this.#heads?.restore(strand) !== false) return;
-    throw wrongState(strand.key, 'is stored in part', 'Park it: the rest is stored when the table has room.');
+    throw wrongState(
+      strand.key,
+      'is partly stored in the dead-letter table',
+      'Park the key. Its remaining events are stored when the table has capacity.',
+    );
   }
 
   /** Throws `PIPELINE_KEY_BUSY` at the deadline. */
@@ -141,7 +154,7 @@ export class Interventions {
       throw wrongState(
         key,
         'is parked',
-        'Its events are in the dead-letter table: retry, skip or discard there.',
+        'Its events are in the dead-letter table. Use strandline dead-letters retry, skip or discard.',
       );
     if (strand === undefined || (position !== undefined && strand.head.event.position !== position))
       throw unknownEvent(key, position);
@@ -154,11 +167,15 @@ function named(key: string): string {
 }
 
 export function unknownEvent(key: string, position?: string): PipelineError {
-  const what = position === undefined ? 'no live events here' : 'another event at its head, or none';
+  const what =
+    position === undefined
+      ? 'no pending events in this process'
+      : 'no pending event at that position at the head of its queue';
   return pipelineError(
     'PIPELINE_KEY_UNKNOWN',
     `${named(key)} has ${what}.`,
-    'What it had is handled, or the log has not brought it yet: look again. Of a log in partitions another process may have it.',
+    'Its events were already handled or have not been read yet; ' +
+      'refresh and try again. With a partitioned source, another process may own the key.',
     { key, position },
   );
 }
@@ -175,8 +192,8 @@ function notRetried(key: string, state: keyof typeof NOT_RETRIED): PipelineError
 function busy(key: string): PipelineError {
   return pipelineError(
     'PIPELINE_KEY_BUSY',
-    `${named(key)} has a handler running that has not ended in time. Nothing was changed.`,
-    'Hold the key, so that it starts nothing more, and ask again when its handler has ended.',
+    `${named(key)} has a running handler that did not finish in time. Nothing was changed.`,
+    'Hold the key so that no new call starts, and try again when the handler has ended.',
     { key, transient: true },
   );
 }
@@ -184,8 +201,8 @@ function busy(key: string): PipelineError {
 function noLetters(key: string, how: 'park' | 'skip'): PipelineError {
   return pipelineError(
     'PIPELINE_NO_LETTERS',
-    `${named(key)} can't be ${how === 'park' ? 'parked' : 'skipped'}: without a dead-letter table the event would be lost.`,
-    'Hold the key, or give the pipeline deadLetters and restart it.',
+    `${named(key)} cannot be ${how === 'park' ? 'parked' : 'skipped'}: without a dead-letter table the event would be lost.`,
+    'Hold the key instead, or add deadLetters to the config and restart the pipeline.',
     { key },
   );
 }
@@ -193,8 +210,8 @@ function noLetters(key: string, how: 'park' | 'skip'): PipelineError {
 function tableFull(key: string, position: string): PipelineError {
   return pipelineError(
     'PIPELINE_LETTERS_FULL',
-    `The dead-letter table has no room for ${JSON.stringify(key.slice(0, 200))}, or does not take the event.`,
-    'Release or discard letters, or raise parking.limits. The event waits in the pipeline as before.',
+    `The dead-letter table is full or rejected the event of key ${JSON.stringify(key.slice(0, 200))}.`,
+    'Retry or discard dead letters, or raise parking.limits. The event is still pending in the pipeline.',
     { key, position },
   );
 }

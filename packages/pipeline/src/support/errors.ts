@@ -1,59 +1,59 @@
 import { PermanentError, readThrown, StrandlineError, type ErrorDetails } from '@strandline/core';
 
-/** Every code that this package raises. */
+/** The error codes of this package. They are stable, so scripts and alerts may match on them. */
 export type PipelineErrorCode =
   | 'PIPELINE_CONFIG'
-  /** `start()` on a pipeline that was started or stopped before, or asking for dead letters after `stop()`. */
+  /** The call is not valid in the pipeline's state, such as a second `start()`. */
   | 'PIPELINE_STATE'
-  /** The offset can't be changed while the pipeline runs somewhere. */
+  /** The offset cannot be changed while the pipeline is running. */
   | 'PIPELINE_RUNNING'
   /** `destroy` could not remove something. It can be repeated. */
   | 'PIPELINE_DESTROY'
-  /** There is no offset, or none that was replaced. */
+  /** There is no offset, or no change to undo. */
   | 'PIPELINE_NO_OFFSET'
-  /** The offset was changed by somebody else between looking and doing. */
+  /** Another process changed the offset during the command. */
   | 'PIPELINE_OFFSET_MOVED'
-  /** A position that the log no longer reaches, or not yet. */
+  /** The position is invalid or outside the log. */
   | 'PIPELINE_POSITION'
-  /** A text that is no exported offset of this pipeline. */
+  /** The text is not an offset export of this pipeline. */
   | 'PIPELINE_IMPORT'
-  /** The key has no events here, or the event that is meant is not here (any more). */
+  /** The key or event is not pending in this process. */
   | 'PIPELINE_KEY_UNKNOWN'
-  /** What the key is doing does not allow it. */
+  /** The key's state does not allow the command. */
   | 'PIPELINE_KEY_STATE'
-  /** The key's handler runs, and has not ended in time: nothing was changed. */
+  /** The key's handler did not finish in time. Nothing was changed. */
   | 'PIPELINE_KEY_BUSY'
-  /** Another process works on the pipeline, or none does: live keys are there. */
+  /** This process does not own the pipeline, so it has no live keys. */
   | 'PIPELINE_NOT_OWNER'
-  /** Without `deadLetters` there is no place for what is parked or skipped. */
+  /** Parking and skipping need `deadLetters`. */
   | 'PIPELINE_NO_LETTERS'
-  /** The dead-letter table has no room, or does not take the event. */
+  /** The dead-letter table is full, or rejected the event. */
   | 'PIPELINE_LETTERS_FULL'
   /** The key mapping has changed while dead letters wait under the old keys. */
   | 'PIPELINE_KEY_MAPPING'
-  /** A key, a name or a note is too long, or too many keys are held; or wrong options of a look. */
+  /** A key, name or note is too long, too many keys are held, or a query is invalid. */
   | 'PIPELINE_CONTROL'
-  /** Others have changed the controls again and again meanwhile. */
+  /** Concurrent changes kept the pause or a hold from being saved. */
   | 'PIPELINE_CONTROLS_MOVED'
   /** The pipeline's offset belongs to another source than the config's. */
   | 'PIPELINE_IDENTITY'
-  /** A bookmark's name can't be, or is in use. */
+  /** The bookmark name is invalid or taken. */
   | 'PIPELINE_BOOKMARK'
-  /** Asked of a batch what only an event has. */
+  /** A batch handler read a property that only a single event has. */
   | 'PIPELINE_BATCH'
   /** The pipeline's `filter` returned something other than a boolean. */
   | 'PIPELINE_FILTER'
-  /** The reason of a signal: the handler takes longer than `handlerTimeout`. */
+  /** The abort reason when a handler exceeds `handlerTimeout`. */
   | 'HANDLER_TIMEOUT'
-  /** The process ended while the handler of this event ran, again and again. */
+  /** The process crashed repeatedly while handling this event. */
   | 'HANDLER_CRASH'
-  /** A module of handlers can't be loaded in a thread, or exports no function. */
+  /** The handler module cannot be loaded in a thread, or exports no function. */
   | 'THREAD_MODULE'
-  /** The handler of this event has ended its thread. */
+  /** The thread exited while handling this event. */
   | 'THREAD_DIED'
-  /** The handler of this event has kept its thread's event loop from turning. */
+  /** The handler blocked its thread's event loop. */
   | 'THREAD_HUNG'
-  /** The handler of this event went on after its signal had aborted, and its thread was ended. */
+  /** The handler ignored its abort signal, and its thread was terminated. */
   | 'THREAD_UNHEEDING'
   /** A write to the history was committed after it had timed out. Transient. */
   | 'HISTORY_CHANGED'
@@ -61,28 +61,28 @@ export type PipelineErrorCode =
   | 'REPLAY_INCOMPLETE'
   /** The pipeline lacks what `verify` compares: history, an outbox table, or an offset in the log. */
   | 'VERIFY_UNAVAILABLE'
-  /** A repair would give up a log that still exists, and nobody confirmed it. */
+  /** A repair would discard a log that still exists, and was not confirmed. */
   | 'VERIFY_CONFIRMATION'
   /** The offset is in a repair whose list of rows is gone. */
   | 'VERIFY_PLAN_LOST'
   | 'VERIFY_TEMPORARY_FILES'
-  /** Wrong options of a replay or a tail. */
+  /** The options of a replay or tail are invalid. */
   | 'REPLAY_CONFIG'
-  /** There is no bookmark by that name. */
+  /** The bookmark does not exist. */
   | 'REPLAY_BOOKMARK'
-  /** The end of a replay lies before its start, or ahead of the log. */
+  /** The replay ends before its start, or past the end of the log. */
   | 'REPLAY_RANGE'
-  /** An interrupted replay of that name is about something else. */
+  /** An interrupted replay with this name has other options. */
   | 'REPLAY_UNFINISHED'
-  /** The offset by that name is a pipeline's, not a replay's. */
+  /** The name belongs to a pipeline's offset. */
   | 'REPLAY_NAME'
-  /** A replay of that name runs already, or another process has gone on with it. */
+  /** A replay with this name is already running, or another process took it over. */
   | 'REPLAY_TAKEN'
   /** Live handlers of the replayed keys did not end in time. */
   | 'REPLAY_BUSY'
   /** `onReplayStart` has failed: nothing was replayed. */
   | 'REPLAY_HOOK'
-  /** A handler failed for good: the replay has stopped there. */
+  /** A handler failed permanently, which stopped the replay. */
   | 'REPLAY_FAILED';
 
 export class PipelineError extends StrandlineError<PipelineErrorCode> {
@@ -104,8 +104,9 @@ export class HandlerTimeoutError extends StrandlineError<'HANDLER_TIMEOUT'> {
   constructor(milliseconds: number) {
     super(
       'HANDLER_TIMEOUT',
-      `The handler has not ended within ${String(milliseconds)} ms.`,
-      'Pass ctx.signal on to what it waits for. Its key waits until it has ended.',
+      `The handler did not finish within ${String(milliseconds)} ms.`,
+      'Pass ctx.signal to the operations that the handler awaits, ' +
+        'or raise handlerTimeout. The key waits until the call ends.',
     );
   }
 }
@@ -115,7 +116,8 @@ export class HandlerCrashError extends PermanentError {
   readonly code = 'HANDLER_CRASH';
   constructor(times: number) {
     super(
-      `The process has ended ${String(times)} times in a row at the same place of the log, the last time while this event ran alone.`,
+      `The process crashed ${String(times)} times in a row at the same ` +
+        'position, the last time while only this event was running.',
     );
   }
 }
@@ -126,11 +128,11 @@ export function threadModuleError(
   { error, exitCode }: { readonly error: unknown; readonly exitCode: number },
 ): PipelineError {
   const { message } = readThrown(error);
-  const why = message === '' ? `its thread has ended with code ${String(exitCode)}` : message;
+  const why = message === '' ? `its thread exited with code ${String(exitCode)}` : message;
   return pipelineError(
     'THREAD_MODULE',
-    `The handlers' module ${module} can't be used in a thread: ${why}.`,
-    'Export the handler by default from a module that this Node can load.',
+    `Cannot load the handler module ${module} in a thread: ${why}.`,
+    'Make the handler the default export of a module that this Node version can load.',
     { cause: error ?? undefined },
   );
 }
@@ -149,23 +151,23 @@ export function threadEndedError({
   if (why === 'hung') {
     return pipelineError(
       'THREAD_HUNG',
-      "The handler has kept its thread's event loop from turning for longer than threads.hangTimeout.",
-      'Its thread was replaced. Look for a loop that does not end, or raise the limit.',
+      "The handler blocked its thread's event loop for longer than threads.hangTimeout.",
+      'The thread was replaced. Look for an infinite loop, or raise the limit.',
       details,
     );
   }
   if (why === 'unheeding') {
     return pipelineError(
       'THREAD_UNHEEDING',
-      'The handler went on after its signal had aborted for longer than threads.abortTimeout.',
-      'Its thread was replaced. Pass ctx.signal on to what the handler waits for.',
+      'The handler kept running for longer than threads.abortTimeout after its signal was aborted.',
+      'The thread was replaced. Pass ctx.signal to the operations that the handler awaits.',
       details,
     );
   }
   return pipelineError(
     'THREAD_DIED',
-    `The handler's thread has ended while it ran, with code ${String(exitCode)}.`,
-    'Its thread was replaced. Look for what is thrown outside of a promise that somebody awaits, for process.exit, and for memory.',
+    `The handler's thread exited with code ${String(exitCode)} during the call.`,
+    'The thread was replaced. Look for an uncaught exception, an unhandled rejection, process.exit() or an exhausted heap.',
     details,
   );
 }

@@ -2,44 +2,44 @@ import type { CommitResult, Executor, LetterReason } from '@strandline/core';
 import { HungCalls } from './hung-calls.js';
 import type { PauseReason } from './states.js';
 
-/** Why an event was stored in the dead-letter table, and whether it holds its key there. */
+/** Why an event was stored in the dead-letter table. */
 export type StoredReason = LetterReason | 'skipped';
 
 /**
- * What a pipeline has done in this process, over all its terms of ownership. Replays are not in it. Every number grows
- * and never falls.
+ * A pipeline's counters in this process, over all its ownership sessions, excluding replays. They never
+ * decrease.
  */
 export interface Totals {
-  /** Events that the log has brought and that were not settled before. */
+  /** Events read from the log that were not already settled. */
   readonly admitted: number;
   /** Events that were settled: handled, or stored in the dead-letter table. */
   readonly settled: number;
   /** Events whose handler succeeded, live or from the dead-letter table. */
   readonly succeeded: number;
-  /** Events that the log has brought again, and that were known to be settled. */
+  /** Redelivered events that were already settled. */
   readonly duplicates: number;
   /** Events that `filter` rejected as they were read. They count neither as admitted nor as settled. */
   readonly filtered: number;
-  /** Turns that failed and were going to be tried again. */
+  /** Handler calls that failed and were scheduled for a retry. */
   readonly retries: number;
-  /** Turns that failed for good. */
+  /** Handler calls that failed permanently. */
   readonly exhausted: number;
-  /** Turns that took longer than `handlerTimeout`. */
+  /** Handler calls that exceeded `handlerTimeout`. */
   readonly timeouts: number;
   readonly lettersStored: Readonly<Record<StoredReason, number>>;
-  /** Letters of released keys that were handled. */
+  /** Dead letters that were handled after their key was released. */
   readonly lettersHandled: number;
   readonly commits: Readonly<Record<CommitResult | 'failed', number>>;
-  /** Seconds in which the log was not read on, by why. */
+  /** Seconds for which reading was paused, by reason. */
   readonly paused: Readonly<Record<PauseReason, number>>;
-  /** Terms of ownership that have begun, and those that another process has ended. */
+  /** Ownership sessions that have begun. */
   readonly ownershipsGained: number;
   readonly ownershipsLost: number;
-  /** How often the source has connected again. */
+  /** Reconnections of the source. */
   readonly reconnects: number;
 }
 
-/** What became of the events of one session. */
+/** The outcomes of one session's events. */
 export interface Outcomes {
   /** Events whose handler succeeded, live or from the dead-letter table. */
   readonly succeeded: number;

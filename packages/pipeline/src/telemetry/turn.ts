@@ -88,8 +88,8 @@ export interface Timing {
   /** Seconds from the handler's call to its end, however it ended. */
   readonly duration: number;
   /**
-   * Seconds from the commit of the event, or of the first one of its batch, to the handler's call, by the clocks of the
-   * outbox's server and of this machine; null unless it is the first attempt at a live event.
+   * Seconds from the commit of the event (the first one, in a batch) to the handler call. It compares the
+   * source's clock with this machine's. Null except on the first attempt at a live event.
    */
   readonly sinceCommit: number | null;
 }

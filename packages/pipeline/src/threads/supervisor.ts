@@ -195,8 +195,8 @@ export class Supervisor {
         ...(end.error === null ? {} : { err: errorFields(end.error) }),
       },
       why === 'not-loaded'
-        ? 'a thread can not load its handlers: its keys wait, and it is tried again'
-        : 'a thread of handlers has ended: it is replaced, and what it had is handled again, in order',
+        ? 'a thread cannot load the handler module; its keys wait while it is retried'
+        : 'a handler thread exited; replacing it and redelivering its events in order',
     );
     lost(why, number);
     this.#resting = setTimeout(() => {

@@ -70,8 +70,8 @@ export class Charsets {
     this.#wanted.add(name);
     throw mysqlError(
       'MYSQL_TABLE_CHANGED',
-      `A column in the log has the charset ${name}, which the table does not have.`,
-      'The charset is read from the server, and the log is read again.',
+      `A column in the binlog has the charset ${name}, which no column of the table had at start-up.`,
+      'The pipeline reloads the charset and reconnects automatically.',
       { transient: true },
     );
   }
@@ -118,8 +118,8 @@ async function readCodes(sql: Session, charset: string): Promise<Codes> {
   if (width === 0 || !/^\w+$/.test(charset)) {
     throw mysqlError(
       'MYSQL_DECODE',
-      `The server does not know the charset ${charset}.`,
-      'Map other columns.',
+      `The server does not support the charset ${charset}.`,
+      'Map a column with another charset, or convert the column to utf8mb4.',
     );
   }
   const codes = new Map<number, string>();
@@ -166,7 +166,7 @@ function tableDecoder(codes: Codes): TextDecoder {
         found = codes.get(code);
       }
       if (found === undefined)
-        throw new Error(`it has the code 0x${code.toString(16)}, which is not assigned`);
+        throw new Error(`it contains the unassigned character code 0x${code.toString(16)}`);
       text += found;
     }
     return text;

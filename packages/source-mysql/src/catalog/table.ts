@@ -71,8 +71,8 @@ export async function findTable(sql: Session, outbox: OutboxTable): Promise<Tabl
 export function noDatabase(table: string): Error {
   return mysqlError(
     'MYSQL_TABLE_MISSING',
-    `The connection names no database to find the table ${JSON.stringify(table)} in.`,
-    'Name it in the URL (mysql://host/database), or write outbox.table as database.table.',
+    `Cannot find the table ${JSON.stringify(table)}: the connection names no database.`,
+    'Add the database to the URL (mysql://host/database), or write outbox.table as database.table.',
   );
 }
 
@@ -93,7 +93,8 @@ export async function describeTable(
     throw mysqlError(
       'MYSQL_TABLE_MISSING',
       table === undefined
-        ? `There is no table ${JSON.stringify(name)} in the database ${JSON.stringify(schema)}, or this user may not see it.`
+        ? `The table ${JSON.stringify(name)} does not exist in the database ` +
+            `${JSON.stringify(schema)}, or this user may not see it.`
         : `${JSON.stringify(name)} is not a table.`,
       'Create it, grant select on it, or correct outbox.table. A name that contains a dot needs double quotes.',
     );
@@ -101,7 +102,8 @@ export async function describeTable(
   if (table['engine'] !== 'InnoDB') {
     throw mysqlError(
       'MYSQL_TABLE_ENGINE',
-      `The table ${schema}.${name} has the engine ${table['engine'] ?? '?'}: its rows do not commit or roll back with the business data.`,
+      `The table ${schema}.${name} uses the engine ${table['engine'] ?? '?'}, ` +
+        'so its rows do not commit or roll back with the business data.',
       `Run: alter table ${/^\w+$/.test(schema + name) ? `${schema}.${name}` : backquoteTable({ schema, name })} engine = InnoDB;`,
     );
   }

@@ -18,7 +18,7 @@ import { mysqlError } from './errors.js';
 export interface MysqlOptions extends ReaderOptions {
   /** `mysql://user:password@host:port/database`. */
   readonly url?: string;
-  /** Instead of `url`: what mysql2 takes. */
+  /** mysql2 connection options, instead of `url`. */
   readonly connection?: ConnectionOptions;
   readonly outbox?: OutboxTableOptions;
   /**
@@ -47,8 +47,8 @@ export interface MysqlOptions extends ReaderOptions {
   /** The replica id of this reader; by default derived from the pipeline's name. */
   readonly serverId?: number;
   /**
-   * `full` (default) requires binlog_row_metadata = FULL, with which the log names its columns itself.
-   * `minimal` reads the names from the table as it is today and checks the layout at each table map.
+   * `full` (default) requires binlog_row_metadata = FULL, which puts column names in the binlog. `minimal`
+   * reads them from the current table definition, and checks it against each table map.
    */
   readonly metadata?: 'full' | 'minimal';
   /**

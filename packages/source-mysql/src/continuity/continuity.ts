@@ -77,7 +77,7 @@ async function checkFile(check: Check): Promise<boolean> {
   }
   // A position inside a transaction points at its first byte.
   if (at.offset + Math.sign(position.ordinal) > size)
-    throw positionAhead(`its ${at.file} ends at byte ${String(size)}`, watermark);
+    throw positionAhead(`its file ${at.file} ends at byte ${String(size)}`, watermark);
   if (begunOf === undefined) return true;
   if (at.begun === undefined) {
     await checkExecutedAt(check);
@@ -86,7 +86,7 @@ async function checkFile(check: Check): Promise<boolean> {
   const begun = (await begunOf(at.file)) ?? at.begun;
   if (begun === at.begun) return true;
   throw positionAhead(
-    `its ${at.file} was begun at ${isoTime(begun)}, that of the offset at ${isoTime(at.begun)}`,
+    `its file ${at.file} was created at ${isoTime(begun)}, but the offset refers to one created at ${isoTime(at.begun)}`,
     watermark,
   );
 }
@@ -95,9 +95,9 @@ async function checkWasPurged({ sql, facts, files, position, watermark }: Check)
   const { at, executed } = position;
   const last = files.names.at(-1) ?? '';
   if (compareFiles({ file: last, offset: Infinity }, at) < 0)
-    throw positionAhead(`its last log is ${last}, the offset is in ${at.file}`, watermark);
+    throw positionAhead(`its newest binlog is ${last}, but the offset is in ${at.file}`, watermark);
   if (facts.gtids && executed !== '' && (await readLogStart(sql, facts)).executed === '')
-    throw positionAhead(`its log was reset after ${at.file}`, watermark);
+    throw positionAhead(`its binlog was reset after ${at.file}`, watermark);
 }
 
 /** For a position without the creation time of its file. MariaDB can say what was executed at that offset instead. */
@@ -105,7 +105,7 @@ async function checkExecutedAt({ sql, facts, position: { at, executed }, waterma
   if (facts.flavour !== 'mariadb') return;
   const found = await mariadbPosition(sql, at);
   if (parseExecuted('mariadb', found).text === parseExecuted('mariadb', executed).text) return;
-  throw positionAhead(`its ${at.file} holds other transactions`, watermark);
+  throw positionAhead(`its file ${at.file} contains different transactions`, watermark);
 }
 
 async function resumeAt(check: Check, sameLog: boolean): Promise<LogPlace> {
@@ -121,10 +121,10 @@ async function resumeAt(check: Check, sameLog: boolean): Promise<LogPlace> {
   if (facts.gtids && place.executed !== '') {
     await checkGtidSet(sql, facts, place.executed, watermark);
   } else if (!sameServer) {
-    const owner = `the server ${position.server}, and this is ${facts.server}`;
-    throw foreign(`${owner}; without GTIDs positions mean nothing here`, watermark);
+    const owner = `the server ${position.server}, but this is ${facts.server}`;
+    throw foreign(`${owner}; without GTIDs, a position is valid on one server only`, watermark);
   } else if (!hasFile) {
-    throw purged(`the oldest log is ${files.names[0] ?? ''}`, watermark);
+    throw purged(`the oldest binlog is ${files.names[0] ?? ''}`, watermark);
   }
   return sameServer ? inCurrentMode(sql, facts, files, place, watermark) : place;
 }

@@ -36,7 +36,8 @@ export function checkIdentity(
     );
   }
   throw foreign(
-    `another ${field === 'flavour' ? 'kind of server' : field}: ${String(saved[field])}, and this is ${here[field]}`,
+    `another ${field === 'flavour' ? 'kind of server' : field}: ` +
+      `it was saved for ${String(saved[field])}, but this is ${here[field]}`,
     watermark,
     field === 'table'
       ? `If the table was renamed${'outboxes' in here ? ', or the outbox option added or removed,' : ''} and all rows from before that have been handled, run ${setOffset(watermark)}. `

@@ -71,7 +71,7 @@ export async function checkCoverage(
     if (filters.length === 0 || filters.length < channels.length || mayBeLocal) return filters;
     throw refuse(
       table,
-      `it is a replica whose ${filters.join(' and ')} leaves the table out`,
+      `it is a replica whose ${filters.join(' and ')} excludes the table`,
       'Connect to the primary, or to a replica that never had this filter.',
     );
   });
@@ -85,7 +85,10 @@ export async function checkCoverage(
 
 function warningOf(filters: readonly string[], isHidden: boolean): string | null {
   if (filters.length > 0)
-    return `The replication filter ${filters.join(' and ')} leaves the outbox out: rows inserted on that channel's source are not delivered.`;
+    return (
+      `The replication filter ${filters.join(' and ')} excludes the outbox: ` +
+      "rows inserted on that channel's source are not delivered."
+    );
   return isHidden
     ? 'Only the default replication connection is checked for filters. To check all, run: grant replica monitor on *.* to <user>;'
     : null;

@@ -133,6 +133,6 @@ function unasked(
     return { unasked: message, remedy: `grant select on mysql.rds_configuration to ${user};` };
   return {
     unasked: message,
-    remedy: 'Look at the load of the server, and at the network between; then ask again.',
+    remedy: "Check the server's load and the network, and run strandline doctor again.",
   };
 }

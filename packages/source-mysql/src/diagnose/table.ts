@@ -13,7 +13,7 @@ function ofTable(
 export const TABLE_CHECKS: readonly Check<MysqlFacts>[] = [
   {
     check: 'mysql-table',
-    why: 'Its inserts are the events, and they must commit and roll back with the business data.',
+    why: 'Outbox inserts must commit and roll back with the business data, which needs InnoDB.',
     judge: ({ table, server }: MysqlFacts): Verdict | null => {
       if (!('code' in table)) return pass(`${answerOf(table).label}, InnoDB`);
       const { code, problem, remedy } = table;
@@ -23,16 +23,16 @@ export const TABLE_CHECKS: readonly Check<MysqlFacts>[] = [
   },
   {
     check: 'mysql-columns',
-    why: 'Mapped columns must be there, in a type and a character set that can be read.',
+    why: 'Every mapped column must exist, with a supported type and character set.',
     judge: ofTable(({ columns }) =>
       columns === null
-        ? pass('every mapped column is there and can be read')
+        ? pass('every mapped column exists and can be read')
         : fail(`${columns.code}: ${columns.problem}`, columns.remedy),
     ),
   },
   {
     check: 'mysql-id',
-    why: 'Handlers deduplicate on event.id: two events of one id look like one that came twice.',
+    why: 'Handlers deduplicate on event.id, so two events with the same id look like a redelivery.',
     judge: ofTable(idVerdict),
   },
   {
@@ -57,10 +57,7 @@ function idVerdict({ uniqueKeys, sqlName }: TableState, { config: { outbox } }: 
   }
   return uniqueKeys.some((key) => key.length === 1 && isSame(key[0], outbox.id))
     ? pass(`${outbox.id} is unique`)
-    : warn(
-        `nothing keeps two rows from having one ${outbox.id}`,
-        `alter table ${sqlName} add unique (\`${outbox.id}\`);`,
-      );
+    : warn(`${outbox.id} has no unique constraint`, `alter table ${sqlName} add unique (\`${outbox.id}\`);`);
 }
 
 function keyVerdict({ nullable }: TableState, { config: { outbox, nullKey } }: MysqlFacts): Verdict | null {
@@ -82,23 +79,23 @@ function keyVerdict({ nullable }: TableState, { config: { outbox, nullKey } }: M
 export const PRIVILEGE_CHECKS: readonly Check<MysqlFacts>[] = [
   {
     check: 'mysql-replication-slave',
-    why: 'Who asks for the log needs it.',
+    why: 'Streaming the binlog needs this privilege.',
     judge: (facts: MysqlFacts): Verdict | null => granted(facts, ['REPLICATION SLAVE']),
   },
   {
     check: 'mysql-replication-client',
-    why: 'Where the log stands and how far it reaches is told to who has it.',
+    why: 'Reading the binlog position and listing binlog files need this privilege.',
     // MariaDB calls it BINLOG MONITOR from 10.5 on.
     judge: (facts: MysqlFacts): Verdict | null => granted(facts, ['REPLICATION CLIENT', 'BINLOG MONITOR']),
   },
   {
     check: 'mysql-undecided-xa',
-    why: 'Rows of an XA transaction that was prepared before the first start and commits later lie before the start: they would be lost.',
+    why: 'An XA transaction that is prepared before the first start and commits after it would never be delivered.',
     judge: xaVerdict,
   },
   {
     check: 'mysql-lock-tables',
-    why: "start: 'snapshot' locks the table for a moment.",
+    why: "start: 'snapshot' locks the table briefly.",
     judge: ofTable(({ schema }, facts) => {
       if (facts.config.start !== 'snapshot' || facts.offset !== null) return null;
       return granted(facts, ['LOCK TABLES'], schema);
@@ -117,16 +114,13 @@ function granted(
   const [name] = names;
   const on = schema === undefined ? '*.*' : `\`${schema}\`.*`;
   const remedy = `grant ${name.toLowerCase()} on ${on} to ${server.user};`;
-  return lacking(grants, `${server.user} has no ${name.toLowerCase()}`, remedy);
+  return lacking(grants, `${server.user} lacks ${name.toLowerCase()}`, remedy);
 }
 
 /** A role that is granted and not active may carry it, and does not help until it is active. */
 function lacking({ hasRoles }: Grants, found: string, remedy: string): Verdict {
   return hasRoles
-    ? fail(
-        `${found}, unless a role carries it that is not active`,
-        `${remedy} -- or: set default role all to <user>;`,
-      )
+    ? fail(`${found}, unless an inactive role grants it`, `${remedy} -- or: set default role all to <user>;`)
     : fail(found, remedy);
 }
 
@@ -134,9 +128,9 @@ function xaVerdict({ config, offset, prepared }: MysqlFacts): Verdict | null {
   const asks = offset === null && config.undecidedXa === 'refuse' && config.start !== 'earliest';
   if (!asks || config.start === null) return null;
   const count = answerOf(prepared);
-  if (count === 0) return pass('no XA transaction is undecided');
+  if (count === 0) return pass('no prepared XA transactions');
   return fail(
-    `${String(count)} XA transactions are prepared and not decided`,
+    `prepared XA transactions waiting for commit or rollback: ${String(count)}`,
     'xa recover; -- and for each: xa commit …; or xa rollback …;',
   );
 }

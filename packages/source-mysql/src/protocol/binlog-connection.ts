@@ -177,7 +177,9 @@ export class BinlogConnection {
     if (this.#paused && this.#hasBegun) return;
     const silence = now - this.#heardAt;
     if (silence < silenceTimeout) return;
-    this.fail(new Error(`Connection lost: no word from the server for ${String(Math.round(silence))} ms`));
+    this.fail(
+      new Error(`Connection lost: no response from the server for ${String(Math.round(silence))} ms`),
+    );
   }
 
   /** A dump that was requested and has not begun may be waiting for its predecessor. */
@@ -216,7 +218,7 @@ export class BinlogConnection {
       if (error !== null && error !== undefined) this.fail(error);
     });
     connection.on('end', () => {
-      this.fail(new Error('Connection lost: the server ended the dump'));
+      this.fail(new Error('Connection lost: the server ended the binlog stream'));
     });
     this.#takeOverFlow(connection);
     this.#interceptPackets(connection, new EventFilter(this.#raw.tableMap, wants));
@@ -278,7 +280,7 @@ export class BinlogConnection {
       if (!dumping) handlePacket(packet);
       else if (marker === 0) this.#read(packet, reader);
       else if (marker === EOF_MARKER && packet.end - packet.offset < EOF_LENGTH)
-        this.fail(new Error('Connection lost: the server ended the dump'));
+        this.fail(new Error('Connection lost: the server ended the binlog stream'));
       else handle(packet);
     };
   }

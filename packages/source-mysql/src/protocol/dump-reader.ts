@@ -163,7 +163,8 @@ function isOverrun({ offset, end }: RawPacket): boolean {
 function overrun(): Error {
   return mysqlError(
     'MYSQL_DECODE',
-    'An event of the binlog is shorter than what it says of itself.',
-    'The stream stopped before its transaction. The log is damaged, on the disk of the server or on the way: see whether a replica can read it.',
+    'A binlog event is shorter than its declared length.',
+    'The stream stopped before its transaction. Start again, in case it was damaged ' +
+      'in transit. If the file is damaged, connect to another server of the topology.',
   );
 }

@@ -52,7 +52,8 @@ export async function scanLayouts(live: Live, start: LogPlace, signal: AbortSign
     const before = await readLogEnd(sql, facts);
     const now = await findTable(sql, outbox);
     const end = await readLogEnd(sql, facts);
-    if (JSON.stringify(now.columns) !== JSON.stringify(table.columns)) throw changed(table, 'at its start');
+    if (JSON.stringify(now.columns) !== JSON.stringify(table.columns))
+      throw changed(table, 'while the stream was starting');
     const isAtEnd = facts.gtids ? start.executed === end.executed : compareFiles(start.at, end.at) >= 0;
     if (!isAtEnd) await lookThrough(live, start, before.at, end.at, signal);
     return end;
@@ -114,7 +115,8 @@ async function lookThrough(
 export function changed({ label }: TableFacts, where: string): Error {
   return mysqlError(
     'MYSQL_TABLE_CHANGED',
-    `The table ${label} was changed ${where}, and the log has no column names to read its rows by.`,
-    `Start again to read on with the current columns. If the error recurs, unread rows precede the change and cannot be decoded; binlog_row_metadata = FULL prevents that. ${RECOVER}`,
+    `The table ${label} was altered ${where}, and the binlog has no column names to decode its rows with.`,
+    'Restart the pipeline to use the current columns. If the error recurs, unread rows precede ' +
+      `the change and cannot be decoded; binlog_row_metadata = FULL prevents that. ${RECOVER}`,
   );
 }

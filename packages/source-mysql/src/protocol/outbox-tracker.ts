@@ -85,7 +85,7 @@ export class OutboxTracker {
       case 'attach':
         if (this.isOutbox(effect.target))
           this.#warn(
-            'A partition or tablespace of the outbox was replaced; rows that it brought are not events.',
+            'A partition or tablespace of the outbox was replaced; the rows that came with it are not delivered.',
           );
         return;
       default:

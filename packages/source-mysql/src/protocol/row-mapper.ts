@@ -121,7 +121,9 @@ export class RowMapper {
       const event = this.#read(orRaw(read), row, context, ordinal);
       return markUndeliverable(event, mysqlError, {
         code: 'MYSQL_DECODE',
-        problem: `The column ${error.column} of ${this.#table} can't be read in the row ${event.id} at ${event.position}: ${messageOf(error.cause)}.`,
+        problem:
+          `Cannot read the column ${error.column} of ${this.#table} in the ` +
+          `row ${event.id} at ${event.position}: ${messageOf(error.cause)}.`,
         remedy: UNREADABLE_REMEDY,
         cause: error.cause,
       });
@@ -242,7 +244,8 @@ function columnIndex(columns: readonly ColumnType[], name: string, table: string
   if (index >= 0) return index;
   throw mysqlError(
     'MYSQL_COLUMN_MISSING',
-    `The table ${table} has no column ${JSON.stringify(name)}; it has ${columns.map((other) => other.name).join(', ')}.`,
+    `The table ${table} has no column ${JSON.stringify(name)}; ` +
+      `its columns are ${columns.map((other) => other.name).join(', ')}.`,
     'Correct the name in outbox: { … }, or add the column.',
   );
 }
@@ -264,7 +267,7 @@ function mappedColumn(
 function undecodable(table: string, column: string, cause: unknown): Error {
   return mysqlError(
     'MYSQL_DECODE',
-    `The column ${column} of ${table} can't be read: ${messageOf(cause)}.`,
+    `Cannot read the column ${column} of ${table}: ${messageOf(cause)}.`,
     `No later event was delivered. ${UNREADABLE_REMEDY}`,
     { cause },
   );

@@ -51,8 +51,9 @@ export function refuseUnknownTypes(map: TableMapEvent, label: string, columns: r
     columns.length === codes.length ? (columns[index]?.name ?? '?') : `number ${String(index + 1)}`;
   throw mysqlError(
     'MYSQL_DECODE',
-    `The column ${column} of ${label} has a type that can't be read from the log (code ${String(codes[index])}): where the next column starts is not known.`,
-    'Move that column to a table of its own; the other columns of its rows are lost to the log otherwise.',
+    `The column ${column} of ${label} has an unsupported binlog type (code ` +
+      `${String(codes[index])}), so the columns after it cannot be decoded.`,
+    'Move that column to a separate table. Rows that contain it cannot be read from the binlog.',
   );
 }
 

@@ -44,7 +44,7 @@ export function notSettled(
   named: boolean,
 ): string | null {
   const position = parseLogPosition(watermark);
-  if (position === null) return 'it is reading the rows that were there when it started';
+  if (position === null) return 'its start snapshot is not finished';
   const settled = settledBy(position);
   const isLocal = position.server === here.server;
   if (!here.gtids || (isLocal && settled === '')) return notSettledInFiles(end, position, now);
@@ -57,12 +57,15 @@ export function notSettled(
     return named ? FOREIGN : null;
   if (!parseExecuted(here.flavour, now.executed).covers(settled)) return AHEAD;
   if (parseExecuted(here.flavour, settled).covers(end.executed)) return null;
-  return `it has to come to ${end.at.file}:${String(end.at.offset)}`;
+  return `it has not reached ${end.at.file}:${String(end.at.offset)} yet`;
 }
 
 const FOREIGN =
-  'its offset is of another topology: this server has not executed one transaction of its origins. Start it afresh on this server';
-const AHEAD = 'its offset lies ahead of the log: it is of another server, or of one whose log was reset';
+  'its offset belongs to another replication topology: ' +
+  'this server has executed none of its transactions. Reset its offset and start ' +
+  'it on this server';
+const AHEAD =
+  'its offset is past the end of the binlog, so it belongs to another server or predates a binlog reset';
 
 /** Whether the position is of a server that shares no history with this one. */
 export function isUnrelated(position: LogPosition, here: OutboxPlace, now: LogPlace): boolean {
@@ -98,7 +101,7 @@ function notSettledInFiles(end: LogPlace, { at }: LogPosition, now: LogPlace): s
   if (compareFiles(at, now.at) > 0) return AHEAD;
   // The place of a transaction is its start: what is before that is settled.
   if (compareFiles(at, end.at) >= 0) return null;
-  return `it has to come to ${end.at.file}:${String(end.at.offset)}`;
+  return `it has not reached ${end.at.file}:${String(end.at.offset)} yet`;
 }
 
 /** The file of this server that a watermark lies in, and when it was begun; null where neither is to be compared. */

@@ -167,7 +167,7 @@ class MysqlPruner extends SqlPruner implements OutboxPruner {
       if (relation === 'other' || wanted === null) continue;
       const why =
         relation === 'unknown'
-          ? 'its offset does not say which table it reads'
+          ? 'its offset does not name its table'
           : await this.#notSettled(wanted, offset, now, named.includes(pipeline));
       if (why !== null) heldBack.push({ who: `pipeline ${pipeline}`, at: offset.watermark, why });
     }
@@ -200,7 +200,7 @@ class MysqlPruner extends SqlPruner implements OutboxPruner {
     const saved = fileOf(offset.watermark, this.#place.server);
     if (saved === null || (await this.#begunOf(saved.file)) === saved.begun)
       return this.#gapAfter(offset, now);
-    return `its offset lies in ${saved.file}, which this server does not have any more`;
+    return `its offset is in ${saved.file}, which this server no longer has`;
   }
 
   /** An offset at the end of the log proves nothing if rows of the table can be missing from that log. */

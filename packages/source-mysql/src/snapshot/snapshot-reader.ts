@@ -158,8 +158,8 @@ export class SnapshotReader {
       const { table, order } = this.#request;
       throw mysqlError(
         'MYSQL_SNAPSHOT_ORDER',
-        `A row of ${table.label} has NULL in one of the columns ${order.join(', ')} that order the snapshot.`,
-        'Name columns without NULL in outbox: { snapshotOrder: [ … ] }.',
+        `A row of ${table.label} has NULL in a column that orders the snapshot (${order.join(', ')}).`,
+        'Set outbox.snapshotOrder to columns that are never NULL.',
       );
     });
   }
@@ -181,7 +181,7 @@ export async function snapshotOrder(
   if (outbox.snapshotOrder === undefined && !isSerial(type)) {
     throw mysqlError(
       'MYSQL_SNAPSHOT_ORDER',
-      `The id ${outbox.id} of ${table.label} is of type ${type}, whose order says nothing about the order of insertion.`,
+      `The id ${outbox.id} of ${table.label} is of type ${type}, which does not sort in insertion order.`,
       "Name the columns by which start: 'snapshot' orders the existing rows: outbox: { snapshotOrder: ['created_at'] }.",
     );
   }
@@ -221,7 +221,8 @@ async function uniqueIndexes(
 function noUniqueOrder(table: TableFacts, order: readonly string[]): never {
   throw mysqlError(
     'MYSQL_SNAPSHOT_ORDER',
-    `The table ${table.label} has no unique index within ${order.join(', ')}, and no primary key: rows that compare equal could be left out.`,
+    `The table ${table.label} has no primary key and no unique index within ` +
+      `${order.join(', ')}, so the snapshot could skip rows that sort equally.`,
     'Make the id the primary key.',
   );
 }
@@ -232,15 +233,15 @@ function orderColumn(table: TableFacts, name: string): OrderColumn {
     throw mysqlError(
       'MYSQL_COLUMN_MISSING',
       `The table ${table.label} has no column ${JSON.stringify(name)} to order the snapshot by.`,
-      'Correct outbox: { snapshotOrder: [ … ] }.',
+      'Correct outbox.snapshotOrder.',
     );
   }
   const codec = codecOf(column, table.charsets);
   if (codec.literal === null) {
     throw mysqlError(
       'MYSQL_SNAPSHOT_ORDER',
-      `The column ${column.name} of ${table.label} is of type ${column.type}, which can't be read on in its order.`,
-      'Name columns of numbers, dates, or short texts in outbox: { snapshotOrder: [ … ] }.',
+      `The column ${column.name} of ${table.label} is of type ${column.type}, which cannot order a snapshot.`,
+      'Set outbox.snapshotOrder to numeric, date or short text columns.',
     );
   }
   return { sqlName: quoteName(column.name), codec, literal: codec.literal };

@@ -81,7 +81,7 @@ async function lockTables(
     }
     log.warn(
       { table: labelsOf(tables), attempt: attempt + 1 },
-      'the start snapshot waits for a transaction that has written the outbox and has not ended',
+      'the start snapshot is waiting for an open transaction that has written to the outbox',
     );
     await sleep(LOCK_PAUSE, undefined, { signal });
   }
@@ -95,7 +95,8 @@ function mayNotLock(tables: readonly TableFacts[], cause: unknown): Error {
   const schemas = [...new Set(tables.map(({ schema }) => schema))];
   return mysqlError(
     'MYSQL_PRIVILEGE',
-    `The user may not lock ${labelsOf(tables)} (${cause instanceof Error ? cause.message : String(cause)}), which start: 'snapshot' does for a moment.`,
+    `The user may not lock ${labelsOf(tables)} (${cause instanceof Error ? cause.message : String(cause)}). ` +
+      "start: 'snapshot' needs a brief table lock.",
     `Run: ${schemas.map((schema) => `grant lock tables on ${backquoteName(schema)}.* to <user>;`).join(' ')}`,
     { cause },
   );

@@ -189,7 +189,7 @@ async function firstSnapshot(live: Live, identity: MysqlIdentity, open: OpenRequ
       throw new StartOverError('another process made the first offset');
     live.log.info(
       { position: extra['snapshotAt'] },
-      'first start of this pipeline: reading the rows that are there',
+      'first start of this pipeline; reading the existing rows',
     );
     const { sql } = sessions;
     const snapshot = new SnapshotPhase({ live, sql, tables, offset, from, streamed: new Set() });
@@ -262,8 +262,11 @@ async function withSnapshot(
 function offsetMissing(pipeline: string): Error {
   return mysqlError(
     'MYSQL_OFFSET_MISSING',
-    `There is no saved offset of the pipeline ${pipeline}, and a binlog can't tell whether it ever ran.`,
-    `If it never did, say where it begins: mysql({ firstStart: 'now' }), 'earliest' or 'snapshot'; start: 'now' needs no write access, but must be removed afterwards. If it did, put its offset back (strandline offsets import), or run ${setOffset('earliest')} to deliver everything in the binlog again.`,
+    `The pipeline ${pipeline} has no saved offset, and the server does not record whether it ran before.`,
+    "For a new pipeline, set mysql({ firstStart: 'now' }), 'earliest' or 'snapshot'; " +
+      "start: 'now' needs no write access, but must be removed afterwards. " +
+      `If it ran before, restore its offset (strandline offsets import), or run ${setOffset('earliest')} ` +
+      'to deliver everything in the binlog again.',
   );
 }
 
@@ -282,7 +285,7 @@ function snapshotOrigin({ identity, watermark }: Offset): LogPosition {
   if (match === null) {
     throw mysqlError(
       'MYSQL_OFFSET_MISSING',
-      'The saved offset stands in a start snapshot and does not say where in the log that was taken.',
+      "The saved offset is in a start snapshot, but lacks the snapshot's binlog position.",
       RESNAPSHOT,
       { position: watermark },
     );

@@ -69,7 +69,7 @@ export async function findOutboxTable(sql: pg.Client, outbox: OutboxTable): Prom
   const [found] = await describeTables(sql, condition, () => outbox);
   if (found !== undefined) return found.table;
   throw tableMissing(
-    `There is no table ${JSON.stringify(outbox.table)} in this database, or it is not on the search path.`,
+    `The table ${JSON.stringify(outbox.table)} does not exist in this database, or is not on the search path.`,
   );
 }
 
@@ -123,14 +123,14 @@ function checkLogged({ kind, persistence, unlogged, child }: TableRow, name: str
   if (persistence !== 'p') {
     throw postgresError(
       'PG_TABLE_UNLOGGED',
-      `The table ${name} is ${persistence === 'u' ? 'unlogged' : 'temporary'}: its rows never reach the log.`,
+      `The table ${name} is ${persistence === 'u' ? 'unlogged' : 'temporary'}, so its rows are not written to the WAL.`,
       `Run: alter table ${/^[a-z_][a-z\d_]*\.[a-z_][a-z\d_]*$/.test(name) ? name : sqlName} set logged;`,
     );
   }
   if (unlogged !== null) {
     throw postgresError(
       'PG_TABLE_UNLOGGED',
-      `The partition ${unlogged} of ${name} is unlogged or foreign: its rows never reach the log.`,
+      `The partition ${unlogged} of ${name} is unlogged or foreign, so its rows are not written to the WAL.`,
       `Run: alter table ${unlogged} set logged; or detach it. Rows that it already holds are delivered only by start: 'snapshot'.`,
     );
   }
@@ -161,8 +161,8 @@ function tableMissing(problem: string): Error {
 export function tableRenamed(name: string, today: string, position: string): Error {
   return postgresError(
     'PG_TABLE_CHANGED',
-    `The outbox table ${name} is called ${today} now.`,
-    'Its rows are in the stream under either name: name it in outbox: { table } as it is called now, or give it the old name back.',
+    `The outbox table ${name} was renamed to ${today}.`,
+    'Set outbox.table to the new name, or rename the table back. No rows were lost.',
     { position },
   );
 }

@@ -70,7 +70,7 @@ export async function checkPublication(
 
 function checkMember(name: string, member: Member, { table, outbox }: MappedTable, filtered: boolean): void {
   if (member.filter !== null && !filtered)
-    throw mismatch(name, `filters the rows of ${table.name}: rows that it leaves out would be lost`);
+    throw mismatch(name, `filters the rows of ${table.name}, so the excluded rows would be lost`);
   const mapped = mappedColumns(outbox);
   const missing = table.columns.filter(
     (column) => mapped.includes(column.name) && member.columns?.includes(column.name) === false,
@@ -88,7 +88,7 @@ export function publishGeneratedStatement(name: string): string {
 function mismatch(
   name: string,
   problem: string,
-  remedy = "Alter it, or let Strandline create one of its own: name another in postgres({ publication: '…' }).",
+  remedy = "Alter the publication, or set an unused name in postgres({ publication: '…' }) to have Strandline create one.",
 ): Error {
   return postgresError('PG_PUBLICATION_MISMATCH', `The publication ${name} ${problem}.`, remedy);
 }
@@ -152,7 +152,7 @@ export async function tryToPublish(
 export function publicationMissing(name: string, tables: readonly MappedTable[], cause?: unknown): Error {
   return postgresError(
     'PG_PUBLICATION_MISSING',
-    `There is no publication ${name}${cause === undefined ? '' : ', and this user may not create it'}.`,
+    `The publication ${name} does not exist${cause === undefined ? '' : ', and this user may not create it'}.`,
     `Run as the table's owner, before the slot is created: ${createPublicationStatement(name, tables)};`,
     { cause },
   );

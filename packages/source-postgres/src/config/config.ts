@@ -16,7 +16,7 @@ import { z } from 'zod';
 import type pg from 'pg';
 import { postgresError } from './errors.js';
 
-/** What the `pg` client takes: host, port, user, password, database, ssl, … */
+/** Options of the `pg` client: host, port, user, password, database, ssl and so on. */
 export type ConnectionConfig = pg.ClientConfig;
 
 /**
@@ -38,23 +38,27 @@ export interface OutboxMessageOptions {
 }
 
 /**
- * How long settled log is kept, for bookmarks and replays: at least one of the two. The server's disk must have room for
- * twice as much, since it lets go of its log in steps, and a restart reads through what is kept before it delivers.
+ * How much settled WAL is retained for bookmarks and replays. Set at least one limit. The server needs disk
+ * space for twice as much, because it releases WAL in steps. A restart reads through the retained WAL before
+ * it delivers events.
  */
 export interface RetentionOptions {
   /**
-   * At most so many bytes of log between what is released and its end, whatever the age; counted every two seconds. Without
-   * an age, so many are kept.
+   * The most WAL to retain, whatever its age; checked every two seconds. Without `age`, this much is
+   * retained.
    */
   readonly bytes?: Size;
-  /** Milliseconds for which a saved offset is held back; a restart counts anew. */
+  /** How long settled WAL is retained. The time restarts when the pipeline does. */
   readonly age?: Duration;
 }
 
 export interface PostgresOptions extends ReaderOptions {
-  /** `postgres://user:password@host:port/database`, to the server itself and not to a pooler. It may list several hosts. */
+  /**
+   * `postgres://user:password@host:port/database`. It must be a direct connection, not a pooler, and may list
+   * several hosts.
+   */
   readonly url?: string;
-  /** Instead of `url`: what the `pg` client takes. */
+  /** Options of the `pg` client, instead of `url`. */
   readonly connection?: ConnectionConfig;
   readonly outbox?: OutboxTableOptions;
   /**
@@ -64,8 +68,8 @@ export interface PostgresOptions extends ReaderOptions {
   readonly outboxes?: OutboxesOptions | readonly OutboxesOptions[];
   readonly messages?: OutboxMessageOptions;
   /**
-   * Where a pipeline that never ran before starts: with what commits from `now` on (default), or with the rows
-   * that are in the table already (`snapshot`) and then what commits.
+   * Where a new pipeline starts: with new commits (`now`, default), or with the table's existing rows and
+   * then new commits (`snapshot`).
    */
   readonly start?: 'now' | 'snapshot';
   /** Default `strandline_<pipeline>`. */
@@ -75,8 +79,8 @@ export interface PostgresOptions extends ReaderOptions {
   /** Create the publication and the slot on the first start (default), or only check them. */
   readonly create?: boolean;
   /**
-   * The publication has a row filter on purpose: other pipelines, with publications and slots of their own, handle the rows
-   * that it leaves out. Default: a filter is refused, since such rows are lost otherwise. Not with `start: 'snapshot'`.
+   * Accepts a publication with a row filter, when other pipelines handle the excluded rows. By default a
+   * filter is rejected, because those rows would be lost. It cannot be combined with `start: 'snapshot'`.
    */
   readonly filtered?: boolean;
   /** Keeps settled log for bookmarks and replays; by default nothing is kept. */
@@ -124,10 +128,7 @@ const retentionSchema = z
     bytes: size(z.number().int().positive().max(Number.MAX_SAFE_INTEGER)).nullable().default(null),
     age: duration(z.number().int().positive().max(Number.MAX_SAFE_INTEGER)).nullable().default(null),
   })
-  .refine(
-    ({ bytes, age }) => bytes !== null || age !== null,
-    'must say how many bytes, or what age in milliseconds',
-  );
+  .refine(({ bytes, age }) => bytes !== null || age !== null, 'must set bytes, age or both');
 
 const schema = z
   .strictObject({

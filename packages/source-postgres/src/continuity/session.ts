@@ -168,7 +168,10 @@ async function ensurePublication(
     );
   }
   if (saved !== null)
-    throw slotMissing(request.slot, `, nor its publication ${name}, though the pipeline has an offset`);
+    throw slotMissing(
+      request.slot,
+      `, and neither does its publication ${name}, although the pipeline has an offset`,
+    );
   if (!config.create) throw publicationMissing(name, tables);
   const hasPattern = set?.entries.some(({ pattern }) => pattern.table === null) === true;
   await createPublication(sql, name, tables, hasPattern);

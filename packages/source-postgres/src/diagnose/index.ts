@@ -108,7 +108,7 @@ function behindPooler({ config }: SessionRequest, error: StrandlineError): Findi
     check: 'postgres-pooler',
     result: 'fail',
     found: error.message.slice(0, error.message.length - error.remedy.length).trim(),
-    why: 'Replication needs a session with the server itself, as long as the pipeline runs.',
+    why: 'Logical replication needs a direct connection to the server for as long as the pipeline runs.',
     remedy: directAddress(serviceOfHost(host)),
   };
 }

@@ -21,7 +21,7 @@ export const PUBLICATION_CHECKS: readonly Check<PostgresFacts>[] = [
   },
   {
     check: 'postgres-publication-inserts',
-    why: 'Inserts are the events.',
+    why: 'Only published inserts become events.',
     judge: ofPublication(({ name, inserts, updates, deletes, truncates }) => {
       if (inserts) return pass('inserts are published');
       const kinds = [
@@ -38,24 +38,25 @@ export const PUBLICATION_CHECKS: readonly Check<PostgresFacts>[] = [
   },
   {
     check: 'postgres-publication-table',
-    why: 'Rows of a table that is not in it are not in the stream.',
+    why: 'Rows of a table outside the publication are not streamed.',
     judge: ofPublication(tableInPublication),
   },
   {
     check: 'postgres-publication-rows',
-    why: 'Rows that a filter leaves out are lost.',
+    why: 'Rows excluded by a row filter are never delivered.',
     judge: ofPublication((publication, table, { config }) => {
       const filter = publication.entry?.filter ?? null;
       if (table === null || publication.entry === null) return null;
-      if (filter !== null && config.filtered) return pass(`filters the rows, on purpose: ${filter}`);
+      if (filter !== null && config.filtered)
+        return pass(`the row filter is allowed by the config: ${filter}`);
       return filter === null
-        ? pass('no filter on the rows')
+        ? pass('no row filter')
         : fail(`${publication.name} filters the rows: ${filter}`, addedAnew(publication, table));
     }),
   },
   {
     check: 'postgres-publication-columns',
-    why: 'Columns that its list leaves out are not in the stream.',
+    why: "Columns missing from the publication's column list are not streamed.",
     judge: ofPublication((publication, table, { config }) => {
       const { outbox } = config;
       if (table === null || outbox === null || publication.entry === null) return null;
@@ -85,15 +86,16 @@ function publicationVerdict(facts: PostgresFacts): Verdict {
   const hasRun = offset !== null || ('answer' in facts.slots && facts.slots.answer.ours !== null);
   if (hasRun) {
     return fail(
-      `there is no publication ${name}, though the pipeline has run`,
+      `the publication ${name} does not exist, although the pipeline has run`,
       'Find out who dropped it: a new one does not cover the log that the slot has retained. Start the pipeline: it stops with an error that lists the ways to recover.',
     );
   }
-  if (!config.create) return fail(`there is no publication ${name}, and create is off`, create);
+  if (!config.create) return fail(`the publication ${name} does not exist, and create is false`, create);
   const isAllowed = server.isSuperuser || (server.mayCreate && (table?.isOwner ?? true));
-  if (isAllowed) return pass(`there is no publication ${name} yet: the first start makes it`);
+  if (isAllowed) return pass(`the publication ${name} does not exist yet; the first start creates it`);
   return fail(
-    `there is no publication ${name}, and ${server.role} may not make it: that takes CREATE on the database and ownership of the table`,
+    `the publication ${name} does not exist, and ${server.role} may not create ` +
+      'it: that needs CREATE on the database and ownership of the table',
     `${create} -- as the owner of the table, before the first start`,
   );
 }
@@ -101,7 +103,7 @@ function publicationVerdict(facts: PostgresFacts): Verdict {
 function tableInPublication(publication: PublicationState, table: TableState | null): Verdict | null {
   if (table === null) return null;
   const { name, entry, viaRoot } = publication;
-  if (entry !== null) return pass(`${table.name} is in it`);
+  if (entry !== null) return pass(`${table.name} is in the publication`);
   return table.kind === 'partitioned' && !viaRoot
     ? fail(
         `${name} publishes the partitions of ${table.name} under their own names`,

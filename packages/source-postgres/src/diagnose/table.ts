@@ -24,12 +24,12 @@ function ofTable(judge: (outbox: Outbox) => Verdict | null): (facts: PostgresFac
 export const TABLE_CHECKS: readonly Check<PostgresFacts>[] = [
   {
     check: 'postgres-table',
-    why: 'Its inserts are the events: the log must have all of them, under its name.',
+    why: "Every insert into the outbox must be written to the WAL under the table's own name.",
     judge: (facts: PostgresFacts): Verdict | null => tableVerdict(facts),
   },
   {
     check: 'postgres-columns',
-    why: 'The pipeline stops with PG_COLUMN_MISSING where one is not in the log.',
+    why: 'The pipeline stops with PG_COLUMN_MISSING if a mapped column is not in the stream.',
     judge: ofTable(columnsVerdict),
   },
   {
@@ -39,7 +39,7 @@ export const TABLE_CHECKS: readonly Check<PostgresFacts>[] = [
   },
   {
     check: 'postgres-id',
-    why: 'Handlers deduplicate on event.id: two events of one id look like one that came twice.',
+    why: 'Handlers deduplicate on event.id, so two events with the same id look like a redelivery.',
     judge: ofTable(idVerdict),
   },
   {
@@ -49,12 +49,14 @@ export const TABLE_CHECKS: readonly Check<PostgresFacts>[] = [
   },
   {
     check: 'postgres-select',
-    why: "start: 'snapshot' reads the rows that are there.",
+    why: "start: 'snapshot' reads the existing rows of the table.",
     judge: ofTable(selectVerdict),
   },
   {
     check: 'postgres-replica-identity',
-    why: 'A table without replica identity that some publication publishes updates or deletes of refuses them: the clean-up of the outbox fails.',
+    why:
+      'Postgres rejects updates and deletes on a table without a replica identity ' +
+      'if any publication publishes them, so outbox clean-up fails.',
     judge: ofTable(identityVerdict),
   },
 ];
@@ -63,9 +65,10 @@ function tableVerdict({ table: asked, config }: PostgresFacts): Verdict | null {
   if (asked === null || config.outbox === null) return null;
   const table = answerOf(asked);
   const given = JSON.stringify(config.outbox.table);
-  const remedy = 'Create it, or correct outbox.table: names are exact, and schema.table names the schema.';
+  const remedy =
+    'Create the table, or correct outbox.table. Names are case-sensitive; write schema.table to name the schema.';
   if (table === 'missing')
-    return fail(`there is no table ${given} in this database, or it is not on the search path`, remedy);
+    return fail(`the table ${given} does not exist in this database, or is not on the search path`, remedy);
   if (table.kind === 'other') return fail(`${given} is not a table`, remedy);
   if (table.unlogged.length > 0) {
     return fail(
@@ -75,7 +78,7 @@ function tableVerdict({ table: asked, config }: PostgresFacts): Verdict | null {
   }
   if (table.hasChildren) {
     return fail(
-      `other tables inherit from ${table.name}: the log has their rows under their names`,
+      `other tables inherit from ${table.name}, and their rows are logged under their own names`,
       `Make it a partitioned table, or end the inheritance: alter table <child> no inherit ${table.sqlName};`,
     );
   }
@@ -89,7 +92,7 @@ function columnsVerdict({ facts, table, outbox }: Outbox): Verdict {
   if (missing.length > 0) {
     return fail(
       `${table.name} has no column ${missing.join(', ')}`,
-      `Correct the outbox options; it has ${[...columns.keys()].join(', ')}.`,
+      `Correct the outbox options. The table's columns are ${[...columns.keys()].join(', ')}.`,
     );
   }
   const generated = mapped.filter((name) => columns.get(name)?.isGenerated === true);
@@ -101,7 +104,7 @@ function columnsVerdict({ facts, table, outbox }: Outbox): Verdict {
     );
   }
   return fail(
-    `generated, so the log does not have it: ${generated.join(', ')}`,
+    `generated columns are not in the stream: ${generated.join(', ')}`,
     generated
       .map((name) => `alter table ${table.sqlName} alter column ${quoteName(name)} drop expression;`)
       .join(' '),
@@ -132,9 +135,9 @@ function idVerdict({ table, outbox }: Outbox): Verdict {
   if (table.uniqueKeys.some((key) => key.length === 1 && key[0] === id)) return pass(`${id} is unique`);
   // A unique key of a partitioned table must have the columns of the partitioning in it.
   if (table.kind === 'partitioned' && table.uniqueKeys.some((key) => key.includes(id)))
-    return pass(`${id} is unique together with what the table is partitioned by`);
+    return pass(`${id} is unique together with the partition key`);
   return warn(
-    `nothing keeps two rows from having one ${id}`,
+    `${id} has no unique constraint`,
     `alter table ${table.sqlName} add unique (${quoteName(id)});`,
   );
 }
@@ -174,16 +177,17 @@ function selectVerdict({ facts: { config, offset, server }, table }: Outbox): Ve
 
 function identityVerdict({ facts, table }: Outbox): Verdict {
   const [first] = table.withoutIdentity;
-  if (first === undefined) return pass(`${table.name} has one`);
+  if (first === undefined) return pass(`${table.name} has a replica identity`);
   const publications = answerOf(facts.publications).filter(({ updates, deletes }) => updates || deletes);
-  if (publications.length === 0) return pass(`${first} has none, and no publication needs it`);
+  if (publications.length === 0)
+    return pass(`${first} has no replica identity, and no publication needs one`);
   const names = publications.map(({ name }) => name).join(', ');
   const kinds = [
     ...(publications.some(({ updates }) => updates) ? ['updates'] : []),
     ...(publications.some(({ deletes }) => deletes) ? ['deletes'] : []),
   ];
   return fail(
-    `${first} has none, and the publication ${names} publishes its ${kinds.join(' and ')}`,
+    `${first} has no replica identity, and the publication ${names} publishes its ${kinds.join(' and ')}`,
     table.withoutIdentity.map((name) => `alter table ${name} replica identity full;`).join(' '),
   );
 }

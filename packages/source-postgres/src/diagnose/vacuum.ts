@@ -13,7 +13,7 @@ const MANY = 1;
 export const VACUUM_CHECKS: readonly Check<PostgresFacts>[] = [
   {
     check: 'postgres-outbox-vacuum',
-    why: 'What is deleted stays in the table, and every index, until it is vacuumed: a queue-like table gets slow and large without it.',
+    why: 'Deleted rows stay in the table and its indexes until they are vacuumed. Without vacuum, an outbox grows large and slow.',
     judge: ({ vacuum }: PostgresFacts): Verdict | null => {
       const state = answerOf(vacuum);
       return state === null ? null : vacuumVerdict(state);
@@ -58,7 +58,7 @@ function vacuumVerdict({ table, live, dead, vacuumedAt, off, scaleFactor }: Vacu
   const bloated = dead > FEW && dead > live * MANY;
   const vacuumed = vacuumedAt === null ? 'never vacuumed' : `last vacuumed ${vacuumedAt}`;
   const found =
-    `${table}: ${String(dead)} dead rows, ${String(live)} live ones, ${vacuumed}` +
+    `${table}: ${String(dead)} dead rows, ${String(live)} live rows, ${vacuumed}` +
     (off === null ? `, scale factor ${String(scaleFactor)}` : `; autovacuum is off for the ${off}`);
   if (off !== null) return warn(found, ON[off](table));
   return bloated ? warn(found, often(table)) : pass(found);

@@ -218,9 +218,9 @@ export class Decoder implements PgoutputVisitor {
     };
     if (this.#handedOver(context)) return;
     const event = messages.undeliverable(content, logPosition(context.commitLsn, 1), context, 1, {
-      problem: 'was written outside of a transaction',
+      problem: 'was written outside a transaction',
       remedy:
-        'Write it with pg_logical_emit_message(true, …): only then does it commit or roll back with the business data.',
+        'Write it with pg_logical_emit_message(true, …), so that it commits or rolls back with the business data.',
     });
     this.#hand(event, context);
   }

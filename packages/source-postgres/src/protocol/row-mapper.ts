@@ -207,7 +207,8 @@ function columnIndex(columns: readonly RelationColumn[], name: string, table: st
   if (index >= 0) return index;
   throw postgresError(
     'PG_COLUMN_MISSING',
-    `The table ${table} has no published column ${JSON.stringify(name)}; it has ${columns.map((column) => column.name).join(', ')}.`,
+    `The table ${table} has no published column ${JSON.stringify(name)}; ` +
+      `its columns are ${columns.map((column) => column.name).join(', ')}.`,
     'Correct the name in outbox: { … }, or add the column. A generated column must be stored, and needs Postgres 18 and a publication with publish_generated_columns = stored.',
   );
 }

@@ -61,19 +61,19 @@ export function pipelinesBehind(
 
 function notSettled(end: Position, { identity, watermark }: Offset, now: LogNow): string | null {
   if (identity['table'] === undefined)
-    return 'its offset does not say which table it reads: it was saved by an older release. Start it once with this one';
+    return 'its offset was saved by an older release and does not name its table. Start it once with this release';
   const settled = parsePosition(watermark);
   const wanted = parsePosition(end);
-  if (settled.kind !== 'log') return 'it is reading the rows that were there when it started';
+  if (settled.kind !== 'log') return 'its start snapshot is not finished';
   if (Number(identity['timeline']) !== now.timeline)
-    return `it was last at work on timeline ${String(identity['timeline'])}, and the server is on ${String(now.timeline)}`;
+    return `its offset is on timeline ${String(identity['timeline'])}, and the server is on timeline ${String(now.timeline)}`;
   if (settled.lsn > now.end)
-    return `its offset lies ahead of the log, which ends at ${formatLsn(now.end)}: it is of another server, or of a restored one`;
+    return `its offset is past the end of the WAL (${formatLsn(now.end)}), so it belongs to another server or predates a restore`;
   // A pipeline saves the start time only after its continuity check. A restored log can grow past an older offset.
   if ((identity['serverStart'] ?? now.serverStart) !== now.serverStart)
     return 'it has not checked its offset against the log since the server restarted';
   // Of a transaction whose commit record begins there nothing need be settled: what counts begins before.
-  if (wanted.kind !== 'log' || settled.lsn < wanted.lsn) return `it has to come to ${end}`;
+  if (wanted.kind !== 'log' || settled.lsn < wanted.lsn) return `it has not reached ${end} yet`;
   return null;
 }
 
@@ -83,8 +83,9 @@ export function slotsBehind(end: Position, slots: readonly OtherSlot[]): readonl
   return slots.flatMap(({ name, confirmed, lost }) => {
     if (!lost && confirmed !== null && wanted.kind === 'log' && confirmed >= wanted.lsn) return [];
     const why = lost
-      ? 'the server has invalidated it: drop it, or name it in prune.ignoreSlots'
-      : `it is no slot of a pipeline in this offset store, and has to come to ${end}; name it in prune.ignoreSlots if its reader needs no rows`;
+      ? 'the server has invalidated it. Drop it, or list it in prune.ignoreSlots'
+      : `it belongs to no pipeline in this offset store, and has not reached ${end} ` +
+        'yet. List it in prune.ignoreSlots if its reader does not need the rows';
     return [{ who: `slot ${name}`, at: confirmed === null ? null : formatLsn(confirmed), why }];
   });
 }

@@ -53,7 +53,7 @@ export async function openPruner(
   if (mappingsOf(config).length === 0) {
     throw postgresError(
       'PG_PRUNE_TABLE',
-      'The pipeline reads messages and no table: there are no rows to delete.',
+      'Cannot prune: the pipeline reads logical messages and has no outbox table.',
       'Remove the prune option: the server discards messages together with its log.',
     );
   }

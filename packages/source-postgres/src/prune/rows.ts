@@ -138,10 +138,10 @@ export class Rows implements PrunableRows {
     const index = `create index concurrently on ${table.sqlName} (${quoteName(age.column ?? '')});`;
     return postgresError(
       'PG_PRUNE_SLOW',
-      `To find old rows of ${table.name} took longer than a statement may.`,
+      `The query for old rows of ${table.name} exceeded the statement timeout.`,
       byAge || age.column === null
-        ? `Run: vacuum ${table.sqlName}; dead rows are in the way. Look at the server's load, too.`
-        : `Run: ${index} It finds them without reading the others.`,
+        ? `Dead rows are the likely cause. Check the server's load, and run: vacuum ${table.sqlName};`
+        : `The query needs an index. Run: ${index}`,
       { cause },
     );
   }

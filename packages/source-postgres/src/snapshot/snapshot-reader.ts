@@ -162,8 +162,8 @@ export class SnapshotReader {
     if (values.every((value) => value !== null)) return rowPosition(this.#request.outbox, values);
     throw postgresError(
       'PG_SNAPSHOT_ORDER',
-      `A row of ${this.#request.table.name} has NULL in one of the columns ${orderColumns.join(', ')} that order the snapshot.`,
-      'Name columns without NULL in outbox: { snapshotOrder: [ … ] }.',
+      `A row of ${this.#request.table.name} has NULL in a column that orders the snapshot (${orderColumns.join(', ')}).`,
+      'Set outbox.snapshotOrder to columns that are never NULL.',
     );
   }
 
@@ -196,7 +196,7 @@ export function snapshotOrderColumns(table: TableFacts, outbox: OutboxTable): re
   if (SERIAL_TYPES.has(type)) return [outbox.id];
   throw postgresError(
     'PG_SNAPSHOT_ORDER',
-    `The id ${outbox.id} of ${table.name} is of type ${type}, whose order says nothing about the order of insertion.`,
+    `The id ${outbox.id} of ${table.name} is of type ${type}, which does not sort in insertion order.`,
     "Name the columns by which start: 'snapshot' orders the existing rows: outbox: { snapshotOrder: ['created_at'] }.",
   );
 }
@@ -216,7 +216,8 @@ function refuseMissing({ name, columns }: TableFacts, column: string): void {
   if (columns.some((known) => known.name === column)) return;
   throw postgresError(
     'PG_SNAPSHOT_ORDER',
-    `The table ${name} has no column ${JSON.stringify(column)} to order the snapshot by; it has ${columns.map((known) => known.name).join(', ')}.`,
+    `The table ${name} has no column ${JSON.stringify(column)} to order the snapshot ` +
+      `by; its columns are ${columns.map((known) => known.name).join(', ')}.`,
     'Correct the name in outbox: { snapshotOrder: [ … ] }. Generated columns cannot be used.',
   );
 }

@@ -301,9 +301,9 @@ export class LiveLog {
     void this.#measure();
     if (this.#paused || this.#replication.silence < this.#options.request.config.silenceTimeout) return;
     const silence = Math.round(this.#replication.silence);
-    this.#log.warn({ silence }, 'no word from the server: giving this connection up');
+    this.#log.warn({ silence }, 'no response from Postgres; closing the connection');
     this.#replication.fail(
-      new Error(`Connection terminated: no word from the server for ${String(silence)} ms`),
+      new Error(`Connection terminated: no response from the server for ${String(silence)} ms`),
     );
   }
 

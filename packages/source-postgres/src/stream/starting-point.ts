@@ -59,7 +59,7 @@ export async function startingPoint(
   // The first start ended before the snapshot was taken: nothing was handed out yet.
   if (saved.watermark === SNAPSHOT_START && snapshot === null) return firstRun(session, request, open, saved);
   if (slot === null)
-    throw slotMissing(request.slot, `, though the pipeline has an offset (${saved.watermark})`);
+    throw slotMissing(request.slot, `, although the pipeline has an offset (${saved.watermark})`);
   const reading = inSnapshot(saved.watermark);
   const lsn = reading ? parseLsn(snapshot?.snapshotLsn ?? '') : logPoint(saved.watermark).lsn;
   if (lsn === null || slot.confirmed > lsn) throw slotAdvanced(request.slot, slot.confirmed, saved.watermark);
@@ -78,14 +78,17 @@ function withoutOffset({ config, slot: name, log }: SessionRequest, slot: SlotFa
   if (config.start === 'snapshot') {
     throw postgresError(
       'PG_OFFSET_MISSING',
-      `The replication slot ${name} is there, but the offset store has nothing for this pipeline: it can't be known whether its start snapshot was finished.`,
-      `If it was, set start: 'now': the pipeline then resumes where the slot stands (${formatLsn(slot.confirmed)}). If not, drop the slot (select pg_drop_replication_slot(${postgresLiteral(name)});) to take the snapshot again.`,
+      `The replication slot ${name} exists, but the pipeline has no saved ` +
+        'offset, so it is unknown whether its start snapshot finished.',
+      `If it finished, set start: 'now' to resume at the slot's position (${formatLsn(slot.confirmed)}). ` +
+        `If not, drop the slot (select pg_drop_replication_slot(${postgresLiteral(name)});) ` +
+        'to take the snapshot again.',
     );
   }
   const watermark = logPosition(slot.confirmed, 0);
   log.warn(
     { slot: name, position: watermark },
-    'no saved offset, but the slot is there: resuming where the slot stands',
+    "the slot exists but there is no saved offset; resuming at the slot's position",
   );
   return resuming(null, slot.confirmed, { identity: {}, position: watermark, lsn: slot.confirmed });
 }
@@ -100,7 +103,7 @@ async function firstRun(
   if (!request.config.create) {
     throw slotMissing(
       request.slot,
-      `, and create is off. Create it (${createSlotStatement(request.slot, session.server.version)}), or set create: true`,
+      `, and create is false. Create it (${createSlotStatement(request.slot, session.server.version)}), or set create: true`,
     );
   }
   await lockCreation(sql, request.slot, open.signal);
@@ -190,7 +193,7 @@ async function firstRunFromSnapshot(
     const offset = await open.claim(seed);
     request.log.info(
       { slot: request.slot, consistentPoint: formatLsn(slot.consistentPoint) },
-      'created the replication slot: reading the rows that are there',
+      'created the replication slot; reading the existing rows',
     );
     return {
       offset,
