@@ -28,7 +28,7 @@ const QUEUE = table('outbox_mails', {
 
 const SURVEY: Survey = {
   ...{ flavour: 'postgres', version: '18.4', schema: 'public', database: 'shop', user: 'postgres' },
-  ...{ tableCount: 2, tables: [RAILS, QUEUE], notes: [] },
+  ...{ tableCount: 2, tables: [RAILS, QUEUE], matches: [], notes: [] },
 };
 
 const OPTIONS: InitOptions = {
@@ -85,25 +85,31 @@ describe('the conversation', () => {
     expect([offsets, webhook]).toEqual([{ directory: './offsets' }, null]);
     expect(asker.asked).toEqual([
       'Which table is the outbox?',
-      'What must stay in order? Events with the same …',
-      'Where does it save how far it is?',
-      'What happens with an event?',
-      'A name for the pipeline',
+      'Which field is the key? Events with the same key stay in order.',
+      'Where should the pipeline save its progress?',
+      'How should events be handled?',
+      'Pipeline name',
     ]);
   });
 
   test('takes another table, another key, Redis and a URL', async () => {
     const asker = new ScriptedAsker(
-      ...['another table', 'outbox_mails', 'something else', 'user_id, order_id'],
-      ...['in Redis', '', 'it is sent to a URL', 'https://hook.example/in', 'mails'],
+      ...['another table', 'outbox_mails', 'another field', 'user_id, order_id'],
+      ...['in Redis', '', 'with a webhook', 'https://hook.example/in', 'mails'],
     );
     const decision = await decide(SURVEY, OPTIONS, asker);
     expect(decision).toMatchObject({
       offsets: { redis: 'redis://localhost:6379' },
-      ...{ webhook: 'https://hook.example/in', textPayload: true },
+      webhook: 'https://hook.example/in',
       choice: {
         name: 'mails',
-        mapping: { id: 'id', key: ['user_id', 'order_id'], type: 'name', payload: 'body' },
+        mapping: {
+          id: 'id',
+          key: ['user_id', 'order_id'],
+          type: 'name',
+          payload: 'body',
+          payloadFormat: 'auto',
+        },
       },
     });
   });
@@ -117,7 +123,7 @@ describe('the conversation', () => {
 
   test('asks nothing that a flag says', async () => {
     const flags = {
-      table: 'outbox_mails',
+      table: ['outbox_mails'],
       key: ['order_id'],
       redis: 'redis://r',
       webhook: 'https://h/',
@@ -143,9 +149,23 @@ describe('without a terminal', () => {
       'CLI_INIT_MISSING',
       '--table',
     ],
-    ['no sure key', {}, { table: 'outbox_mails' }, 'CLI_INIT_MISSING', 'It may be order_id, or user_id'],
-    ['a table that is not there', {}, { table: 'Outbox_Events' }, 'SETUP_TABLE', 'public.outbox_events'],
+    ['no sure key', {}, { table: ['outbox_mails'] }, 'CLI_INIT_MISSING', '--key order_id'],
+    ['a table that is not there', {}, { table: ['Outbox_Events'] }, 'SETUP_TABLE', 'public.outbox_events'],
     ['a column that is not there', {}, { key: ['aggregateId'] }, 'SETUP_COLUMN', 'aggregate_id'],
+    [
+      'tables with different columns',
+      {},
+      { table: ['outbox_*'] },
+      'SETUP_TABLE',
+      'one mapping for all tables',
+    ],
+    [
+      'a path that no sample row has',
+      { tables: [{ ...RAILS, sample: [{ id: '1', payload: '{"orderId":1}' }] }] },
+      { key: ['payload.orderID'] },
+      'SETUP_COLUMN',
+      'payload.orderID',
+    ],
     ['a name with a capital', {}, { name: 'Shop' }, 'SETUP_CHOICE', '--name'],
     ['a role with a quote', {}, { role: "o'x" }, 'SETUP_CHOICE', '--role'],
     ['a start that Postgres has not', {}, { start: 'earliest' }, 'SETUP_CHOICE', '--start'],

@@ -1,15 +1,18 @@
+import { TablePattern } from '@strandline/source-kit';
 import type { TableName } from './facts.js';
+import type { MappedField } from './field.js';
 
 export type Start = 'now' | 'snapshot' | 'earliest';
 
 /** Which column means what: the `outbox` of a source. */
 export interface Mapping {
-  readonly id: string;
-  /** One column or several. */
-  readonly key: readonly string[];
-  readonly type: string | null;
-  readonly payload: string | null;
-  readonly headers: string | null;
+  readonly id: MappedField;
+  /** One field or several. */
+  readonly key: readonly MappedField[];
+  readonly type: MappedField | null;
+  readonly payload: MappedField | null;
+  readonly payloadFormat?: 'json' | 'auto';
+  readonly headers: MappedField | null;
 }
 
 /** Where the pipeline saves how far it is. */
@@ -20,6 +23,12 @@ export interface Choice {
   /** The pipeline's name. */
   readonly name: string;
   readonly table: TableName;
+  /** For several tables with the layout of `table`: qualified names and patterns, and the tables that match now. */
+  readonly several?:
+    | { readonly patterns: readonly string[]; readonly matches: readonly TableName[] }
+    | undefined;
+  /** Mapped columns that need more than `select` on the table. */
+  readonly reads?: { readonly largeObjects: boolean; readonly generatedColumns: boolean } | undefined;
   /** The table is to be made. */
   readonly create: boolean;
   readonly mapping: Mapping;
@@ -30,6 +39,18 @@ export interface Choice {
   /** The user that the pipeline logs in as. */
   readonly role: string;
   readonly deadLetters: boolean;
+}
+
+/** Every table that the pipeline reads at its first start. */
+export function tablesOf({ table, several }: Choice): readonly TableName[] {
+  return several?.matches ?? [table];
+}
+
+/** The patterns that can also match tables that are created later. */
+export function wildcardsOf({ table, several }: Choice): readonly TablePattern[] {
+  return (several?.patterns ?? [])
+    .map((text) => new TablePattern(text, table.schema))
+    .filter((pattern) => pattern.table === null);
 }
 
 /** The names of slot and publication, by the rule of the source. */

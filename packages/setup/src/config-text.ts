@@ -1,6 +1,8 @@
+import { formatJsonPath, formatTableName } from '@strandline/source-kit';
 import type { Choice, OffsetsChoice } from './choice.js';
 import { DEAD_LETTER_SCHEMA } from './dead-letter-schema.js';
 import type { Flavour } from './facts.js';
+import type { MappedField } from './field.js';
 import type { KeyChoice } from './guess/key.js';
 
 export interface ConfigRequest {
@@ -11,8 +13,6 @@ export interface ConfigRequest {
   readonly webhook: boolean;
   /** What the comment at the key says: what it means, and what it could be instead. */
   readonly key: Pick<KeyChoice, 'why'> & { readonly alternatives: readonly KeyChoice[] };
-  /** The payload's text may be JSON, and its column does not say so. */
-  readonly textPayload: boolean;
   /** The application deletes outbox rows, so the history has to keep their payloads. */
   readonly deletesRows?: boolean;
 }
@@ -29,16 +29,16 @@ export function configText(request: ConfigRequest): string {
   ].toSorted();
   return `import { ${names.join(', ')} } from 'strandline';
 
-// From the variable, or from the file that DATABASE_URL_FILE names: no secret is in this file.
+// Read from DATABASE_URL, or from the file that DATABASE_URL_FILE names.
 const url = env('DATABASE_URL');
 
 export default definePipeline({
-  // Names the saved offset${source === 'postgres' ? ', the slot and the publication' : ''}: it must not change once the pipeline has run.
+  // Identifies the saved offset${source === 'postgres' ? ', the slot and the publication' : ''}. Do not change it after the first run.
   name: ${text(choice.name)},
 
   source: ${source}({
     url,
-    outbox: {
+    ${choice.several === undefined ? 'outbox' : 'outboxes'}: {
 ${outboxLines(request)}
     },
 ${startLines(request)}
@@ -46,40 +46,45 @@ ${startLines(request)}
 
 ${offsetsLines(request.offsets)}
 ${letterLines(request, source)}
-  // Milliseconds after which a handler's ctx.signal aborts, and the call stops counting against the concurrency.
+  // After this many milliseconds ctx.signal aborts, and the call no longer counts against the concurrency limit.
   handlerTimeout: 60_000,
 ${handleLines(request.webhook)}
 });
 `;
 }
 
-function outboxLines({ choice, key, textPayload }: ConfigRequest): string {
-  const { table, mapping, snapshotWhere, snapshotOrder } = choice;
-  const [only = '', ...more] = mapping.key;
+const PAYLOAD_FORMATS = {
+  json: '// event.payload is the parsed JSON in this column.',
+  auto: '// event.payload is parsed if the row holds JSON, and is the text or the bytes otherwise.',
+};
+
+function outboxLines({ choice, key }: ConfigRequest): string {
+  const { table, several, mapping, snapshotWhere, snapshotOrder } = choice;
+  const { type, payload, payloadFormat, headers } = mapping;
   return [
-    `table: ${text(`${table.schema}.${table.name}`)},`,
-    '// The same at every redelivery: what a handler deduplicates on.',
-    `id: ${text(mapping.id)},`,
-    '// What is handled in order, one event at a time; events of different keys run in parallel.',
-    `// ${capital(comment(key.why))}.`,
-    ...key.alternatives.map(({ columns, why }) => `// Or ${keyText(columns)}: ${comment(why)}.`),
-    `key: ${more.length === 0 ? text(only) : keyText(mapping.key)},`,
-    ...(mapping.type === null ? [] : [`type: ${text(mapping.type)},`]),
-    ...(mapping.payload === null ? [] : [`payload: ${text(mapping.payload)},`]),
-    ...(textPayload && mapping.payload !== null
-      ? ["// payloadFormat: 'json', // when the text in that column is JSON: event.payload is then parsed"]
-      : []),
-    ...(mapping.headers === null ? [] : [`headers: ${text(mapping.headers)},`]),
+    `table: ${listText(several?.patterns ?? [formatTableName(table)])},`,
+    '// Stays the same when an event is redelivered, so handlers can deduplicate on it.',
+    `id: ${fieldText(mapping.id)},`,
+    '// Events with the same key are handled in order. Different keys run in parallel.',
+    `// This key ${comment(key.why)}.`,
+    ...key.alternatives.map(({ columns, why }) => `// Alternative: ${listText(columns)} ${comment(why)}.`),
+    `key: ${listText(mapping.key)},`,
+    ...(type === null ? [] : [`type: ${fieldText(type)},`]),
+    ...(payload === null ? [] : [`payload: ${fieldText(payload)},`]),
+    ...(payloadFormat === undefined
+      ? []
+      : [PAYLOAD_FORMATS[payloadFormat], `payloadFormat: ${text(payloadFormat)},`]),
+    ...(headers === null ? [] : [`headers: ${fieldText(headers)},`]),
     ...(snapshotWhere === undefined
       ? []
       : [
-          '// Of the existing rows, the first start delivers only these.',
+          '// The first start delivers only the existing rows that match this condition.',
           `snapshotWhere: ${text(snapshotWhere)},`,
         ]),
     ...(snapshotOrder === undefined
       ? []
       : [
-          '// Their commit order is unknown; this order is used.',
+          '// Existing rows are delivered in this order, because their commit order is unknown.',
           `snapshotOrder: [${snapshotOrder.map(text).join(', ')}],`,
         ]),
   ]
@@ -88,9 +93,9 @@ function outboxLines({ choice, key, textPayload }: ConfigRequest): string {
 }
 
 const STARTS: Readonly<Record<Choice['start'], string>> = {
-  now: 'The first start begins with what commits from then on.',
-  snapshot: 'The first start delivers the rows that are in the table, then what commits.',
-  earliest: 'The first start begins with the oldest of the binlog that is still there.',
+  now: 'The first start skips existing rows and delivers new ones.',
+  snapshot: 'The first start delivers the existing rows, then new ones.',
+  earliest: 'The first start begins at the oldest binlog that the server still has.',
 };
 
 function startLines({ flavour, choice: { start } }: ConfigRequest): string {
@@ -99,7 +104,7 @@ function startLines({ flavour, choice: { start } }: ConfigRequest): string {
     ...(flavour === 'postgres'
       ? [`start: ${text(start)},`]
       : [
-          '// It is recorded in the table strandline_starts; from then on a missing offset is an error.',
+          '// That start is recorded in the table strandline_starts. After it, a missing offset is an error.',
           `firstStart: ${text(start)},`,
         ]),
   ]
@@ -108,16 +113,17 @@ function startLines({ flavour, choice: { start } }: ConfigRequest): string {
 }
 
 function offsetsLines(offsets: OffsetsChoice): string {
-  if ('redis' in offsets) return `  // How far it is.\n  offsets: redisOffsets({ url: env('REDIS_URL') }),`;
-  return `  // How far it is, in a folder that must outlive the process; or redisOffsets({ url: env('REDIS_URL') }).
+  if ('redis' in offsets)
+    return `  // Saves the pipeline's progress.\n  offsets: redisOffsets({ url: env('REDIS_URL') }),`;
+  return `  // Saves the pipeline's progress. The directory must be persistent; for several hosts, use redisOffsets.
   offsets: fileOffsets({ directory: ${text(offsets.directory)} }),`;
 }
 
 function letterLines({ choice, deletesRows = false }: ConfigRequest, source: 'postgres' | 'mysql'): string {
   if (!choice.deadLetters)
-    return '  // Without deadLetters an event that fails for good halts its key, and holds the log.';
+    return '  // Without deadLetters, an event that keeps failing halts its key and holds back the log.';
   const schema = source === 'postgres' ? `, schema: ${text(DEAD_LETTER_SCHEMA)}` : '';
-  return `  // Where an event that fails for good waits, with all that follows of its key, while other keys go on.
+  return `  // Stores an event that keeps failing, and the later events of its key. Other keys continue.
   deadLetters: deadLetters({ ${source}: { url }${schema} }),
   // Records each event in that database for 7 days, for replay and verify: at most 200 bytes an event, plus any payloads.
   // Without payloads a replay reads the outbox rows, so set payloads: true if rows are deleted or updated sooner.
@@ -126,16 +132,24 @@ function letterLines({ choice, deletesRows = false }: ConfigRequest, source: 'po
 
 function handleLines(webhook: boolean): string {
   if (webhook)
-    return `  // Each event is a request; what is not answered with 2xx is tried again.
+    return `  // Sends each event in a signed request, and retries failed requests.
   handle: webhook({ url: env('WEBHOOK_URL'), secret: env('WEBHOOK_SECRET') }),`;
-  return `  // Your code. What it throws is tried again, and the key waits. event.payload is the row's; ctx.log knows the key.
+  return `  // Your code goes here. If it throws, the event is retried and later events of its key wait.
   handle(event, ctx) {
     ctx.log.info({ id: event.id, type: event.type }, 'handled');
   },`;
 }
 
-function keyText(columns: readonly string[]): string {
-  return columns.length === 1 ? text(columns[0] ?? '') : `[${columns.map(text).join(', ')}]`;
+/** One item by itself, several as a list. */
+function listText(fields: readonly MappedField[]): string {
+  const items = fields.map(fieldText).join(', ');
+  return fields.length === 1 ? items : `[${items}]`;
+}
+
+function fieldText(field: MappedField): string {
+  if (typeof field === 'string') return text(field);
+  const selector = field.path === undefined ? "as: 'uuid'" : `path: ${text(formatJsonPath(field.path))}`;
+  return `{ column: ${text(field.column)}, ${selector} }`;
 }
 
 /** A string of TypeScript. */
@@ -151,8 +165,4 @@ function text(value: string): string {
 /** Names of columns are somebody else's text, and must not end the comment. */
 function comment(words: string): string {
   return words.replaceAll(/[\u0000-\u001f\u007f-\u009f\u2028\u2029]/g, ' ');
-}
-
-function capital(words: string): string {
-  return words.charAt(0).toUpperCase() + words.slice(1);
 }

@@ -1,5 +1,6 @@
+import { TablePattern } from '@strandline/source-kit';
 import type { Choice } from './choice.js';
-import type { Survey, TableName } from './facts.js';
+import type { Survey, TableFacts, TableName } from './facts.js';
 import type { Step } from './steps.js';
 
 /** What `init` asks of a server. Each call has a connection of its own, since people think in between. */
@@ -7,9 +8,11 @@ export interface Database {
   /**
    * The server and its tables, read-only.
    *
-   * @param table looked at in any case, whatever it is called: `table`, or `schema.table`
+   * @param tables names or patterns to inspect, however unlike an outbox they are
    */
-  survey(table: string | null): Promise<Survey>;
+  survey(tables: readonly string[]): Promise<Survey>;
+  /** The table with some of its rows. A user who may not read them gets a null sample and no error. */
+  sample(table: TableFacts): Promise<TableFacts>;
   /** What is missing for a choice, in the order in which it is to be done; read-only. */
   missing(choice: Choice): Promise<readonly Step[]>;
   /** Whether a user of that name is there. */
@@ -23,8 +26,8 @@ export interface Database {
   run(steps: readonly Step[], password: string | null, done: (step: Step) => void): Promise<void>;
 }
 
-/** `table`, or `schema.table`; exact names. */
-export function tableNameOf(text: string, schema: string): TableName {
-  const dot = text.indexOf('.');
-  return dot < 0 ? { schema, name: text } : { schema: text.slice(0, dot), name: text.slice(dot + 1) };
+/** Tests tables against a name or a pattern. In the default schema, a name with a dot also matches without quotes. */
+export function tableMatcher(text: string, defaultSchema: string): (table: TableName) => boolean {
+  const pattern = new TablePattern(text, defaultSchema);
+  return (table) => pattern.matches(table) || (table.schema === defaultSchema && table.name === text);
 }

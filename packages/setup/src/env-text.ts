@@ -4,7 +4,8 @@ export interface Variable {
   readonly value: string;
 }
 
-const ASSIGNED = (name: string): RegExp => new RegExp(`^\\s*(?:export\\s+)?${name}\\s*=\\s*(.*?)\\s*$`, 'm');
+const ASSIGNED = (name: string): RegExp =>
+  new RegExp(`^\\s*(?:export\\s+)?${name}[ \\t]*=[ \\t]*(.*?)\\s*$`, 'm');
 
 /** What a variable is set to in the text of an env file, without quotes; null when it is not. */
 export function valueIn(text: string, name: string): string | null {

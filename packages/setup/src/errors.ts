@@ -3,21 +3,21 @@ import type { ConnectionError } from '@strandline/sql-kit';
 
 /** Every code that this package raises. */
 export type SetupErrorCode =
-  /** The connection string can't be read, or names no database. */
+  /** The connection string is invalid, or names no user or database. */
   | 'SETUP_URL'
-  /** The server can't be reached, or does not answer in time. */
+  /** The server is unreachable or does not answer in time. */
   | 'SETUP_UNREACHABLE'
-  /** The server lets this user not in, or not into this database. */
+  /** The server refused the login. */
   | 'SETUP_LOGIN'
-  /** The server can't serve a pipeline: a standby, too old. */
+  /** The server cannot serve a pipeline, because it is a standby or too old. */
   | 'SETUP_SERVER'
-  /** There is no such table, or its rows can't be events. */
+  /** No table matches the name, or the tables do not share the mapped columns. */
   | 'SETUP_TABLE'
-  /** The table has no such column. */
+  /** The table has no such column, or no sample row has the JSON path. */
   | 'SETUP_COLUMN'
-  /** What was asked for does not go together with this server, or is no name. */
+  /** A flag has an invalid value, or does not apply to this server. */
   | 'SETUP_CHOICE'
-  /** The server refused a statement of the plan: those before it have run. */
+  /** The server refused a setup statement. Earlier statements have run. */
   | 'SETUP_STATEMENT';
 
 export class SetupError extends StrandlineError<SetupErrorCode> {

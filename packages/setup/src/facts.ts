@@ -3,18 +3,29 @@ export type Flavour = 'postgres' | 'mysql' | 'mariadb';
 
 export interface ColumnFacts {
   readonly name: string;
-  /** As the server prints it, in lower case: `character varying(255)`, `bigint unsigned`, `jsonb`. */
+  /** As the server prints it, in lower case: `character varying(255)`, `bigint unsigned`, `jsonb`. A domain has its base type. */
   readonly type: string;
   readonly nullable: boolean;
+  /** The server numbers it: serial, identity or auto_increment. */
+  readonly isSerial?: boolean;
+  /** A stored generated column of Postgres, which the publication must include explicitly. */
+  readonly isGenerated?: boolean;
 }
+
+/** Cells by column name, in the text that the sources see. */
+export type SampleRow = Readonly<Record<string, string | null>>;
 
 /** A table as the catalog has it. */
 export interface TableFacts {
   readonly schema: string;
   readonly name: string;
-  /** In order; those that the log does not have (generated ones of Postgres) are left out. */
+  /** In order; those that the log does not have (generated ones before Postgres 18) are left out. */
   readonly columns: readonly ColumnFacts[];
   readonly primaryKey: readonly string[];
+  /** The columns of each unique index. */
+  readonly uniqueKeys?: readonly (readonly string[])[];
+  /** Absent until the table is sampled; null if its rows could not be read. */
+  readonly sample?: readonly SampleRow[] | null;
   /** By estimate; null when the server has none. */
   readonly rows: number | null;
   /** Rows written since the statistics began; null where the server does not count them. */
@@ -40,6 +51,8 @@ export interface Survey {
   /** Of all that are there; `tables` are those that were looked at, at most `TABLES_LOOKED_AT`. */
   readonly tableCount: number;
   readonly tables: readonly TableFacts[];
+  /** All tables that the requested names and patterns match, including those beyond `tables`. */
+  readonly matches: readonly TableName[];
   /** What somebody should know before the pipeline runs. */
   readonly notes: readonly string[];
 }

@@ -7,20 +7,25 @@ export {
   type Start,
 } from './choice.js';
 export { configText, type ConfigRequest } from './config-text.js';
-export { tableNameOf, type Database } from './database.js';
+export { tableMatcher, type Database } from './database.js';
 export { shellText, valueIn, withIgnored, withVariables, type Variable } from './env-text.js';
 export { SetupError, setupError, type SetupErrorCode } from './errors.js';
 export type { ColumnFacts, Flavour, Survey, TableFacts, TableName } from './facts.js';
 export {
   isKeySure,
   isPayloadSure,
+  isTableSure,
   outboxesAmong,
   readAsOutbox,
   surest,
   type Candidate,
 } from './guess/guess.js';
-export type { KeyChoice, KeyGuess } from './guess/key.js';
-export { kindOf } from './guess/words.js';
+export { fieldLabel, fieldOf, parseField, type MappedField } from './field.js';
+export { keyLabel, type KeyChoice, type KeyGuess } from './guess/key.js';
+export { payloadMapping } from './guess/payload-format.js';
+export { previewOf, sampleValues, type Preview } from './preview.js';
+export { withSamples } from './sample.js';
+export { tableText } from './table-text.js';
 export { openDatabase } from './open-database.js';
 export { OUTBOX_MAPPING, outboxTableIn } from './outbox-table.js';
 export { newPassword, newWebhookSecret } from './password.js';

@@ -21,9 +21,9 @@ export function outboxTableSteps(flavour: Flavour, { schema, name }: TableName):
   return [
     statement(
       `${table};`,
-      'The outbox. The application inserts into it, in the transaction of what the event tells of; it needs insert on it.',
+      'The outbox. The application inserts an event in the same transaction as its change, and needs insert on this table.',
     ),
-    ...rest.map((sql) => statement(`${sql};`, 'For deleting rows by their age.')),
+    ...rest.map((sql) => statement(`${sql};`, 'Lets pruning find old rows.')),
   ];
 }
 

@@ -1,4 +1,4 @@
-import { parseUrl, withHosts } from '@strandline/sql-kit';
+import { canonicalUrl, parseUrl, withHosts } from '@strandline/sql-kit';
 import { setupError } from './errors.js';
 
 /** Which client library speaks to it. */
@@ -18,7 +18,6 @@ const PROTOCOLS: Readonly<Record<string, Protocol>> = {
   'postgres:': 'postgres',
   'postgresql:': 'postgres',
   'mysql:': 'mysql',
-  'mariadb:': 'mysql',
 };
 
 const SHAPE =
@@ -30,12 +29,12 @@ const SHAPE =
  * @param password for a string that has none, such as that of PGPASSWORD
  */
 export function placeOf(text: string, password?: string): ConnectionTarget {
-  const { url, hosts } = parse(text);
+  const { url, hosts } = parse(canonicalUrl(text));
   const protocol = PROTOCOLS[url.protocol];
   if (protocol === undefined)
     throw setupError(
       'SETUP_URL',
-      `The connection string begins with ${url.protocol}//, which is no database that Strandline reads.`,
+      `The connection string begins with ${url.protocol}//, but Strandline reads only Postgres, MySQL and MariaDB.`,
       SHAPE,
     );
   // The sources and the dead letters know one name each.
@@ -69,7 +68,7 @@ export function urlOf(place: ConnectionTarget, role: string, password: string | 
 
 /** The user and password of a URL, empty where it has none. Throws `SETUP_URL`. */
 export function loginOf(text: string): { readonly user: string; readonly password: string } {
-  const { username, password } = parse(text).url;
+  const { username, password } = parse(canonicalUrl(text)).url;
   return { user: decoded(username), password: decoded(password) };
 }
 
@@ -103,7 +102,7 @@ function parse(text: string): ReturnType<typeof parseUrl> {
     return parseUrl(text);
   } catch {
     // The cause would show the text, and with it the password.
-    throw setupError('SETUP_URL', 'The connection string can not be read.', SHAPE);
+    throw setupError('SETUP_URL', 'The connection string is not a valid URL.', SHAPE);
   }
 }
 
@@ -111,6 +110,10 @@ function decoded(text: string): string {
   try {
     return decodeURIComponent(text);
   } catch {
-    throw setupError('SETUP_URL', 'The connection string has a % that is no percent-encoding.', SHAPE);
+    throw setupError(
+      'SETUP_URL',
+      'The connection string contains a % that does not start a percent-encoded character.',
+      SHAPE,
+    );
   }
 }

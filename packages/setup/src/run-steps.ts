@@ -25,7 +25,7 @@ export async function runSteps(
       throw setupError(
         'SETUP_STATEMENT',
         `The server refused: ${step.text} (${reasonOf(cause, password, quoted)}).`,
-        'What is listed before it was done. Run it as a user that may, then call init again: it leaves out what is there.',
+        'Earlier statements succeeded. Run this one as a privileged user, then run init again to continue.',
         // A server quotes the statement in its error, and with it the password.
         hasPassword(step) ? {} : { cause },
       );

@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import { isKeySure, outboxesAmong, readAsOutbox, surest } from '../src/guess/guess.js';
+import { fieldLabel } from '../src/field.js';
+import { outboxesAmong, readAsOutbox, surest } from '../src/guess/guess.js';
 import { likeliest, nameScore } from '../src/guess/table-names.js';
 import { BESIDE, LAYOUTS, table } from './layouts.js';
 
@@ -17,10 +18,13 @@ const EXPECTED: readonly Expected[] = [
   ['rails', ['id', ['aggregate_id'], 'event_type', 'payload']],
   ['railsMessages', ['id', ['order_id'], 'event_type', 'data']],
   ['camel', ['messageId', ['tenantId', 'orderId'], 'eventType', 'body']],
-  ['massTransit', ['SequenceNumber', null, 'MessageType', 'Body']],
-  ['nServiceBus', ['MessageId', null, null, 'Operations']],
+  ['massTransit', ['SequenceNumber', null, 'MessageType', 'Body'], 'Headers'],
+  [
+    'nServiceBus',
+    ['MessageId', null, 'Operations[0].Headers["NServiceBus.EnclosedMessageTypes"]', 'Operations'],
+  ],
   ['modulith', ['id', null, 'event_type', 'serialized_event']],
-  ['axon', ['global_index', ['aggregate_identifier'], 'type', 'payload']],
+  ['axon', ['global_index', ['aggregate_identifier'], 'payload_type', 'payload']],
   ['laravel', ['id', ['aggregate_id'], 'event', 'payload']],
   ['django', ['id', ['aggregate_id'], 'event_type', 'payload'], 'headers'],
   ['djangoPattern', ['id', null, 'destination', 'body'], 'headers'],
@@ -38,9 +42,9 @@ describe('a layout in use', () => {
     expect(first?.table.name).toBe(LAYOUTS[layout].name);
     expect(others.filter(({ score }) => score >= (first?.score ?? 0))).toEqual([]);
     const { id, key, type, payload, headers: found } = readAsOutbox(LAYOUTS[layout]);
-    const sure = key !== null && isKeySure({ key } as never) ? key.columns : null;
-    expect([id?.column, sure, type?.column ?? null, payload?.column]).toEqual(columns);
-    expect(found?.column).toBe(headers);
+    const sure = key?.isSure === true ? key.columns : null;
+    expect([id?.field, sure, type && fieldLabel(type.field), payload?.field]).toEqual(columns);
+    expect(found?.field).toBe(headers);
   });
 
   test.each(['debezium', 'rails', 'camel', 'laravel', 'django', 'ecto', 'kafka', 'prisma', 'upper'] as const)(
@@ -71,7 +75,7 @@ describe('a layout in use', () => {
     for (const write of spellings) {
       const { score, key, type, payload } = readAsOutbox(spell(write));
       expect(score).toBeGreaterThan(90);
-      expect([key?.columns, type?.column, payload?.column]).toEqual([
+      expect([key?.columns, type?.field, payload?.field]).toEqual([
         [write('aggregate_id')],
         write('event_type'),
         write('payload'),
@@ -87,7 +91,7 @@ describe('the key', () => {
   test('is the aggregate, whatever its type, and the narrower one is told', () => {
     expect(readAsOutbox(LAYOUTS.rails).key).toMatchObject({
       columns: ['aggregate_id'],
-      why: 'everything about one aggregate in order, whatever its aggregate_type',
+      why: 'orders the events of each aggregate',
       alternatives: [{ columns: ['aggregate_type', 'aggregate_id'] }],
     });
   });
@@ -108,7 +112,7 @@ describe('the key', () => {
     const two = keyOf('order_id bigint; customer_id bigint');
     expect(two).toMatchObject({ columns: ['order_id'], alternatives: [{ columns: ['customer_id'] }] });
     const among = [two, keyOf('correlation_id uuid'), keyOf('owner_id bigint; trace_id text')];
-    expect(among.map((key) => key !== null && key.weight >= 70)).toEqual([false, false, false]);
+    expect(among.map((key) => key?.isSure === true)).toEqual([false, false, false]);
   });
 
   test('is no document, no time and no flag', () => {
@@ -117,7 +121,7 @@ describe('the key', () => {
 
   test('names its topic where it is a plain key', () => {
     expect(readAsOutbox(LAYOUTS.kafka).key?.alternatives).toEqual([
-      { columns: ['topic', 'key'], why: expect.stringContaining('each topic by itself') as string },
+      { columns: ['topic', 'key'], why: expect.stringContaining('each topic separately') as string },
     ]);
   });
 });

@@ -92,7 +92,7 @@ describe('the plan for MySQL and MariaDB', () => {
       expect.stringMatching(/^\[mysqld\]\nlog_bin = binlog\n[\s\S]*a restart\]$/),
     ]);
     expect(texts(server({}, { gtid_mode: 'OFF' }), there)).toEqual([
-      expect.stringMatching(/gtid_mode = 'ON';[\s\S]*\[whoever knows the replicas/),
+      expect.stringMatching(/gtid_mode = 'ON';[\s\S]*\[the same steps on every replica/),
     ]);
   });
 

@@ -147,7 +147,7 @@ describe('the plan for Postgres', () => {
 
   test('drops no slot by itself', () => {
     const [drop, create] = texts({}, { ...ALL, publication: null, slot: true });
-    expect(drop).toMatch(/^select pg_drop_replication_slot\('strandline_shop_outbox'\); \[somebody/);
+    expect(drop).toMatch(/^select pg_drop_replication_slot\('strandline_shop_outbox'\); \[a check/);
     expect(create).toMatch(/^create publication .*;$/);
   });
 

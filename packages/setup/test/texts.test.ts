@@ -27,11 +27,15 @@ const REQUEST: ConfigRequest = {
     choice: CHOICE,
     offsets: { directory: './offsets' },
     webhook: false,
-    textPayload: false,
   },
   key: {
-    why: 'everything about one aggregate in order',
-    alternatives: [{ columns: ['aggregate_type', 'aggregate_id'], why: 'each aggregate_type by itself' }],
+    why: 'orders the events of each aggregate',
+    alternatives: [
+      {
+        columns: ['aggregate_type', 'aggregate_id'],
+        why: 'orders the events of each aggregate_type separately',
+      },
+    ],
   },
 };
 
@@ -44,40 +48,40 @@ describe('the config', () => {
     expect(configText(REQUEST))
       .toBe(`import { deadLetters, definePipeline, env, fileOffsets, postgres } from 'strandline';
 
-// From the variable, or from the file that DATABASE_URL_FILE names: no secret is in this file.
+// Read from DATABASE_URL, or from the file that DATABASE_URL_FILE names.
 const url = env('DATABASE_URL');
 
 export default definePipeline({
-  // Names the saved offset, the slot and the publication: it must not change once the pipeline has run.
+  // Identifies the saved offset, the slot and the publication. Do not change it after the first run.
   name: 'shop-outbox',
 
   source: postgres({
     url,
     outbox: {
       table: 'public.outbox_events',
-      // The same at every redelivery: what a handler deduplicates on.
+      // Stays the same when an event is redelivered, so handlers can deduplicate on it.
       id: 'id',
-      // What is handled in order, one event at a time; events of different keys run in parallel.
-      // Everything about one aggregate in order.
-      // Or ['aggregate_type', 'aggregate_id']: each aggregate_type by itself.
+      // Events with the same key are handled in order. Different keys run in parallel.
+      // This key orders the events of each aggregate.
+      // Alternative: ['aggregate_type', 'aggregate_id'] orders the events of each aggregate_type separately.
       key: 'aggregate_id',
       type: 'event_type',
       payload: 'payload',
     },
-    // The first start begins with what commits from then on.
+    // The first start skips existing rows and delivers new ones.
     start: 'now',
   }),
 
-  // How far it is, in a folder that must outlive the process; or redisOffsets({ url: env('REDIS_URL') }).
+  // Saves the pipeline's progress. The directory must be persistent; for several hosts, use redisOffsets.
   offsets: fileOffsets({ directory: './offsets' }),
-  // Where an event that fails for good waits, with all that follows of its key, while other keys go on.
+  // Stores an event that keeps failing, and the later events of its key. Other keys continue.
   deadLetters: deadLetters({ postgres: { url }, schema: 'strandline' }),
   // Records each event in that database for 7 days, for replay and verify: at most 200 bytes an event, plus any payloads.
   // Without payloads a replay reads the outbox rows, so set payloads: true if rows are deleted or updated sooner.
   history: { retention: 7 * 24 * 3_600_000, payloads: false },
-  // Milliseconds after which a handler's ctx.signal aborts, and the call stops counting against the concurrency.
+  // After this many milliseconds ctx.signal aborts, and the call no longer counts against the concurrency limit.
   handlerTimeout: 60_000,
-  // Your code. What it throws is tried again, and the key waits. event.payload is the row's; ctx.log knows the key.
+  // Your code goes here. If it throws, the event is retried and later events of its key wait.
   handle(event, ctx) {
     ctx.log.info({ id: event.id, type: event.type }, 'handled');
   },
@@ -88,7 +92,21 @@ export default definePipeline({
   test.each([
     ['a webhook, Redis', { webhook: true, offsets: { redis: 'redis://:hunter2@r' } }],
     ['MySQL, no dead letters', { flavour: 'mysql', choice: { ...CHOICE, deadLetters: false } }],
-    ['a text payload', { textPayload: true }],
+    [
+      'JSON paths and several tables',
+      {
+        choice: {
+          ...CHOICE,
+          several: { patterns: ['a.*', 'b.c'], matches: [] },
+          mapping: {
+            ...CHOICE.mapping,
+            id: { column: 'id', as: 'uuid' },
+            key: [{ column: 'payload', path: ["it's", 0] }],
+            payloadFormat: 'auto',
+          },
+        },
+      },
+    ],
     [
       'names of another mind',
       {
@@ -139,6 +157,8 @@ describe('connection strings', () => {
       'postgres://app:p%40ss@db/shop?sslmode=require',
       'db:5432/shop',
     ],
+    ['jdbc:mysql://db/shop?user=app&password=x', 'mysql', 'mysql://app:x@db/shop', 'db:3306/shop'],
+    ['postgresql+psycopg://app:x@db/shop', 'postgres', 'postgres://app:x@db/shop', 'db:5432/shop'],
     ['mariadb://app:x@db:3307/shop', 'mysql', 'mysql://app:x@db:3307/shop', 'db:3307/shop'],
   ])('%s is read', (text, protocol, url, target) => {
     expect(placeOf(text)).toEqual({ protocol, url, user: 'app', target });

@@ -10,10 +10,10 @@ export async function askPlace(given: string | undefined, asker: Asker | null): 
   if (asker === null)
     throw cliError(
       'CLI_INIT_MISSING',
-      'It is not said which database.',
+      'No database URL was given.',
       'Give --url postgres://user@host:5432/database (or mysql://…), or set DATABASE_URL.',
     );
-  const url = await asker.text('The database, as postgres://user@host:5432/database or mysql://…', {
+  const url = await asker.text('Database URL, such as postgres://user@host:5432/database or mysql://…', {
     check: (text) => {
       try {
         placeOf(text);
@@ -24,7 +24,7 @@ export async function askPlace(given: string | undefined, asker: Asker | null): 
     },
   });
   if (loginOf(url).password !== '') return placeOf(url);
-  const password = await asker.text('Its password', { secret: true });
+  const password = await asker.text('Password', { secret: true });
   return placeOf(url, password);
 }
 

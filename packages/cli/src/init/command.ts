@@ -6,14 +6,17 @@ import { init } from './init.js';
 import { withInitOptions, type InitOptions } from './options.js';
 
 const HELP = `
-It looks at the database and its tables, proposes which one is the outbox and what its columns mean, writes the config, and
-prints what the server still lacks. On a terminal it asks what it can't tell; elsewhere a flag has to say it. The password
-may be in --url, in DATABASE_URL (or DATABASE_URL_FILE), or in PGPASSWORD or MYSQL_PWD; it is in no output and in no config.
+Finds the outbox, proposes a mapping from its columns, constraints and sample rows, previews the keys and types, writes the
+config, and lists the statements that the server needs. On a terminal it asks; otherwise it stops at anything uncertain and
+prints the flag to add. The password can come from --url, DATABASE_URL, DATABASE_URL_FILE, PGPASSWORD or MYSQL_PWD, and is
+never printed or written to the config.
+
+A <field> is a column (order_id), a JSON path in a column (payload.order.id), or a binary column shown as a UUID (id:uuid).
 
 Exit codes:
-  0    the config is there; with --apply, what this user may run was run
-  1    the server can't be reached or refused something, or a file can't be written
-  2    wrong arguments, or one is missing: the message names the flag
+  0    the config exists; with --apply, the statements that this user may run have run
+  1    the server is unreachable or refused a statement, or a file cannot be written
+  2    invalid or missing arguments; the message names the flag
 `;
 
 /** Errors that say: these arguments will not do. */
@@ -24,7 +27,7 @@ const USAGE: ReadonlySet<string> = new Set([
 /** Adds `init`. */
 export function addInit(program: Command, streams: Streams, ended: (exitCode: number) => void): void {
   withInitOptions(program.command('init'))
-    .description('find the outbox of a database, write the config, and tell what the server lacks')
+    .description('find the outbox, write a config and set up the database')
     .addHelpText('after', HELP)
     .action(async (options: InitOptions) => {
       // Every write is awaited, and fails by itself.

@@ -1,125 +1,89 @@
 import {
-  isKeySure,
+  fieldOf,
   isPayloadSure,
-  kindOf,
+  isTableSure,
+  payloadMapping,
   setupError,
+  tableText,
   type Candidate,
-  type KeyChoice,
   type Mapping,
+  type MappedField,
+  type TableFacts,
 } from '@strandline/setup';
 import { cliError } from '../errors.js';
 import type { Asker } from './asker.js';
+import { decideKey, type DecidedKey } from './decide-key.js';
+import { givenField } from './given-field.js';
 import type { InitOptions } from './options.js';
 
-type MappingOptions = Pick<InitOptions, 'id' | 'key' | 'type' | 'payload' | 'headers'>;
+type MappingOptions = Pick<InitOptions, 'table' | 'id' | 'key' | 'type' | 'payload' | 'headers'>;
 
 export interface DecidedMapping {
   readonly mapping: Mapping;
-  readonly key: { readonly why: string; readonly alternatives: readonly KeyChoice[] };
-  readonly textPayload: boolean;
+  readonly key: Omit<DecidedKey, 'columns'>;
 }
 
-/** Throws `SETUP_COLUMN` for one that is not there, and `CLI_INIT_MISSING` when nobody can be asked. */
+/** Throws `SETUP_COLUMN` for a field that the table lacks, and `CLI_INIT_MISSING` if it would have to ask and cannot. */
 export async function decideMapping(
   candidate: Candidate,
   options: MappingOptions,
   asker: Asker | null,
 ): Promise<DecidedMapping> {
-  const has = (name: string): boolean => candidate.table.columns.some((column) => column.name === name);
-  const check = (name: string): string => {
-    if (has(name)) return name;
-    throw setupError(
-      'SETUP_COLUMN',
-      `The table ${candidate.table.name} has no column ${JSON.stringify(name)} that the log has.`,
-      `It has ${candidate.table.columns.map((column) => column.name).join(', ')} (names are exact: case counts).`,
-    );
+  const { table } = candidate;
+  const given = (role: 'id' | 'type' | 'payload' | 'headers'): MappedField | undefined => {
+    const text = options[role];
+    return text === undefined ? undefined : givenField(table, text, role);
   };
-  const ask = async (what: string, flag: string): Promise<string> => {
-    if (asker === null) throw unsure(candidate, what, flag);
-    return asker.choose(`Which column is the ${what}?`, columnAnswers(candidate));
+  const id = given('id') ?? candidate.id?.field ?? (await askColumn(table, 'id', asker));
+  const key = await decideKey(
+    candidate,
+    options.key,
+    asker,
+    options.table !== undefined || isTableSure(candidate),
+  );
+  const guessed = isPayloadSure(candidate) ? candidate.payload?.field : undefined;
+  const payload = given('payload') ?? guessed ?? (await askColumn(table, 'payload', asker));
+  const mapping = {
+    id,
+    key: key.columns,
+    type: given('type') ?? candidate.type?.field ?? null,
+    ...payloadMapping(table, payload),
+    headers: given('headers') ?? candidate.headers?.field ?? null,
   };
-  const id = check(options.id ?? candidate.id?.column ?? (await ask('id of the event', '--id')));
-  const key = await decideKey(candidate, options.key, asker, check);
-  const guessed = isPayloadSure(candidate) ? candidate.payload?.column : undefined;
-  const payload = check(options.payload ?? guessed ?? (await ask('payload', '--payload')));
-  const type = optional(options.type, candidate.type?.column, check);
-  const headers = optional(options.headers, candidate.headers?.column, check);
-  return {
-    mapping: { id, key: key.columns, type, payload, headers },
-    key,
-    textPayload: isText(candidate, payload),
-  };
+  return { mapping, key };
 }
 
-function optional(
-  given: string | undefined,
-  guessed: string | undefined,
-  check: (name: string) => string,
-): string | null {
-  if (given !== undefined) return check(given);
-  return guessed ?? null;
-}
-
-async function decideKey(
-  candidate: Candidate,
-  given: readonly string[] | undefined,
-  asker: Asker | null,
-  check: (name: string) => string,
-): Promise<KeyChoice & { readonly alternatives: readonly KeyChoice[] }> {
-  const { key } = candidate;
-  if (given !== undefined) {
-    const columns = given.map(check);
-    const known = [...(key === null ? [] : [key]), ...(key?.alternatives ?? [])].find(
-      (one) => one.columns.join('\0') === columns.join('\0'),
-    );
-    return {
-      columns,
-      why: known?.why ?? `Events with the same ${columns.join(' and ')} in order`,
-      alternatives: [],
-    };
-  }
-  if (asker === null) {
-    if (key !== null && isKeySure(candidate)) return key;
-    throw unsure(candidate, 'key, which decides what is in order', '--key');
-  }
-  const choices = key === null ? [] : [key, ...key.alternatives];
-  const answer = await asker.choose<KeyChoice | null>('What must stay in order? Events with the same …', [
-    ...choices.map((choice) => ({ value: choice, label: choice.columns.join(' + '), hint: choice.why })),
-    { value: null, label: 'something else', hint: 'one column, or several' },
-  ]);
-  if (answer !== null) return { ...answer, alternatives: choices.filter((choice) => choice !== answer) };
-  const has = (name: string): boolean => candidate.table.columns.some((column) => column.name === name);
-  const text = await asker.text('The columns of the key, separated by commas', {
-    check: (text) =>
-      namesIn(text).length > 0 && namesIn(text).every(has) ? null : 'There is no such column.',
-  });
-  return decideKey(candidate, namesIn(text), asker, check);
-}
-
-function namesIn(text: string): string[] {
-  return text
-    .split(',')
-    .map((name) => name.trim())
-    .filter((name) => name !== '');
-}
-
-function unsure({ table, key }: Candidate, what: string, flag: string): Error {
-  const proposals =
-    flag === '--key' && key !== null
-      ? ` It may be ${[key, ...key.alternatives].map(({ columns }) => columns.join(' + ')).join(', or ')}.`
-      : '';
-  return cliError(
-    'CLI_INIT_MISSING',
-    `It is not certain which column of ${table.schema}.${table.name} is the ${what}.${proposals}`,
-    `Name it with ${flag}: ${table.columns.map(({ name }) => name).join(', ')}.`,
+/** The columns that a mapping reads. */
+export function mappedColumns({ id, key, type, payload, headers }: Mapping): string[] {
+  return [id, ...key, type, payload, headers].flatMap((field) =>
+    field === null ? [] : [fieldOf(field).column],
   );
 }
 
-function columnAnswers({ table }: Candidate): { value: string; label: string; hint: string }[] {
-  return table.columns.map(({ name, type }) => ({ value: name, label: name, hint: type }));
+/** Throws `SETUP_TABLE` unless one mapping fits all the tables. */
+export function checkSameColumns(tables: readonly TableFacts[], mapping: Mapping): void {
+  for (const table of tables) {
+    const missing = mappedColumns(mapping).find(
+      (column) => !table.columns.some(({ name }) => name === column),
+    );
+    if (missing === undefined) continue;
+    throw setupError(
+      'SETUP_TABLE',
+      `The table ${tableText(table)} has no column ${JSON.stringify(missing)}, and init writes one mapping for all tables.`,
+      'Name only tables with the same columns. Add the others to outboxes in the config, each with its own mapping.',
+    );
+  }
 }
 
-function isText({ table }: Candidate, payload: string): boolean {
-  const column = table.columns.find(({ name }) => name === payload);
-  return column !== undefined && kindOf(column.type) === 'text';
+function askColumn(table: TableFacts, role: 'id' | 'payload', asker: Asker | null): Promise<string> {
+  const what = role === 'id' ? 'unique id of an event' : 'payload';
+  if (asker === null) {
+    throw cliError(
+      'CLI_INIT_MISSING',
+      `Cannot tell which column of ${tableText(table)} is the ${what}.`,
+      `Run init again with --${role} and one of ${table.columns.map(({ name }) => name).join(', ')}.`,
+    );
+  }
+  const answers = table.columns.map(({ name, type }) => ({ value: name, label: name, hint: type }));
+  return asker.choose(`Which column is the ${what}?`, answers);
 }

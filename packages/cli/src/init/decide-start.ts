@@ -1,4 +1,12 @@
-import { guessSnapshotOrder, setupError, type Choice, type TableFacts } from '@strandline/setup';
+import {
+  fieldLabel,
+  fieldOf,
+  guessSnapshotOrder,
+  setupError,
+  type Choice,
+  type MappedField,
+  type TableFacts,
+} from '@strandline/setup';
 import type { InitOptions } from './options.js';
 
 /**
@@ -9,7 +17,7 @@ import type { InitOptions } from './options.js';
 export function decideStart(
   { start, snapshotWhere, snapshotOrder }: InitOptions,
   table: TableFacts | null,
-  id: string,
+  id: MappedField,
 ): Pick<Choice, 'start' | 'snapshotWhere' | 'snapshotOrder'> {
   if (start !== 'snapshot') {
     if (snapshotWhere === undefined && snapshotOrder === undefined) return { start };
@@ -38,8 +46,8 @@ export function decideStart(
   if (order === null)
     throw setupError(
       'SETUP_CHOICE',
-      `The id ${id} is not an integer and no column holds the creation time, so the order of the existing rows is unknown.`,
-      `Name the column that comes closest with --snapshot-order; --snapshot-order ${id} accepts an arbitrary order.`,
+      `The id ${fieldLabel(id)} is not an integer and no column holds the creation time, so the order of the existing rows is unknown.`,
+      `Name the column that comes closest with --snapshot-order; --snapshot-order ${table.primaryKey[0] ?? fieldOf(id).column} accepts an arbitrary order.`,
     );
   return { start, snapshotWhere, snapshotOrder: order.length === 0 ? undefined : order };
 }

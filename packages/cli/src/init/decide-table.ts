@@ -1,11 +1,14 @@
 import {
+  keyLabel,
   outboxesAmong,
   outboxTableIn,
-  readAsOutbox,
   setupError,
+  shellText,
   surest,
-  tableNameOf,
+  tableMatcher,
+  tableText,
   type Candidate,
+  type Choice,
   type Survey,
   type TableFacts,
   type TableName,
@@ -14,87 +17,98 @@ import { cliError } from '../errors.js';
 import type { Asker } from './asker.js';
 import type { InitOptions } from './options.js';
 
-/** Which table it is: one that is there, as it was read, or one to be made. */
+/** An existing table, or the name of one to create. */
 export type ChosenTable =
-  | { readonly make: TableName; readonly candidate: null }
-  | { readonly make: null; readonly candidate: Candidate };
+  | { readonly create: TableName; readonly table: null }
+  | { readonly create: null; readonly table: TableFacts; readonly several?: Choice['several'] };
 
 const SHOWN = 5;
 
-/** Throws `SETUP_TABLE` for one that is not there, and `CLI_INIT_MISSING` when nobody can be asked. */
+/** Throws `SETUP_TABLE` if a named table does not exist, and `CLI_INIT_MISSING` if it would have to ask and cannot. */
 export async function decideTable(
   survey: Survey,
   options: Pick<InitOptions, 'table' | 'createTable'>,
   asker: Asker | null,
 ): Promise<ChosenTable> {
-  if (options.createTable === true) return { make: outboxTableIn(survey.schema), candidate: null };
+  if (options.createTable === true) return { create: outboxTableIn(survey.schema), table: null };
   if (options.table !== undefined) return named(survey, options.table);
   const candidates = outboxesAmong(survey.tables);
   if (asker !== null) return ask(survey, candidates, asker);
   const sure = surest(candidates);
-  if (sure !== null) return chosen(sure.table);
+  if (sure !== null) return { create: null, table: sure.table };
+  if (candidates.length === 0) {
+    throw cliError(
+      'CLI_INIT_MISSING',
+      `None of the ${String(survey.tableCount)} tables of ${survey.database} looks like an outbox.`,
+      'Name the table with --table, or create one with --create-table.',
+    );
+  }
   throw cliError(
     'CLI_INIT_MISSING',
-    candidates.length === 0
-      ? `None of the ${String(survey.tableCount)} tables of ${survey.database} looks like an outbox.`
-      : `It is not certain which table is the outbox: ${candidates.slice(0, SHOWN).map(shown).join(', ')}.`,
-    'Name it with --table, or have one made with --create-table.',
+    'Several tables could be the outbox.',
+    [
+      'Run init again with one of these flags:',
+      ...candidates
+        .slice(0, SHOWN)
+        .map((one) => `  --table ${shellText(tableText(one.table))}  (${hintOf(one)})`),
+      "To read several tables, repeat --table or give a pattern such as 'tenant_*.outbox'.",
+    ].join('\n'),
   );
 }
 
-function named(survey: Survey, text: string): ChosenTable {
-  const { schema, name } = tableNameOf(text, survey.schema);
-  const table = survey.tables.find((one) => one.schema === schema && one.name === name);
-  if (table !== undefined) return chosen(table);
-  const alike = outboxesAmong(survey.tables).slice(0, SHOWN);
-  throw setupError(
+function named(survey: Survey, texts: readonly string[]): ChosenTable {
+  const matched = texts.map((text) => {
+    const tables = [...survey.tables, ...survey.matches].filter(tableMatcher(text, survey.schema));
+    const [first] = tables;
+    if (first === undefined) throw noSuchTable(survey, text);
+    const pattern = tableText({ schema: survey.schema, pattern: text });
+    return { tables, pattern: text.includes('*') ? pattern : tableText(first) };
+  });
+  const matches = new Map(
+    matched.flatMap(({ tables }) => tables.map((one) => [tableText(one), one] as const)),
+  );
+  // The largest table has the best sample.
+  const [table] = survey.tables
+    .filter((one) => matches.has(tableText(one)))
+    .toSorted((a, b) => (b.rows ?? 0) - (a.rows ?? 0));
+  if (table === undefined) throw noSuchTable(survey, texts.join(', '));
+  const patterns = [...new Set(matched.map(({ pattern }) => pattern))];
+  if (patterns.length === 1 && patterns[0] === tableText(table)) return { create: null, table };
+  const names = [...matches.values()].map(({ schema, name }) => ({ schema, name }));
+  return { create: null, table, several: { patterns, matches: names } };
+}
+
+function noSuchTable(survey: Survey, text: string): Error {
+  const alike = outboxesAmong(survey.tables)
+    .slice(0, SHOWN)
+    .map(({ table }) => tableText(table));
+  return setupError(
     'SETUP_TABLE',
-    `There is no table ${JSON.stringify(`${schema}.${name}`)}, or this user may not see it.`,
-    alike.length === 0
-      ? 'Correct --table (names are exact: case counts).'
-      : `Correct --table (names are exact: case counts). What looks like an outbox: ${alike.map(shown).join(', ')}.`,
+    `No table matches ${JSON.stringify(text)}, or this user cannot see it.`,
+    `Correct --table; names are case-sensitive.${alike.length === 0 ? '' : ` Likely outboxes: ${alike.join(', ')}.`}`,
   );
 }
 
 async function ask(survey: Survey, candidates: readonly Candidate[], asker: Asker): Promise<ChosenTable> {
-  const answer = await asker.choose<Candidate | 'another' | 'make'>('Which table is the outbox?', [
-    ...candidates.slice(0, SHOWN).map((candidate) => ({
-      value: candidate,
-      label: `${candidate.table.schema}.${candidate.table.name}`,
-      hint: hintOf(candidate),
-    })),
-    { value: 'another', label: 'another table', hint: 'by its name' },
-    { value: 'make', label: 'there is none yet', hint: 'the statement that makes strandline_outbox' },
+  const answer = await asker.choose<Candidate | 'another' | 'create'>('Which table is the outbox?', [
+    ...candidates
+      .slice(0, SHOWN)
+      .map((one) => ({ value: one, label: tableText(one.table), hint: hintOf(one) })),
+    { value: 'another', label: 'another table', hint: 'enter its name' },
+    { value: 'create', label: 'create a new one', hint: 'strandline_outbox' },
   ]);
-  if (answer === 'make') return { make: outboxTableIn(survey.schema), candidate: null };
-  if (answer !== 'another') return chosen(answer.table);
-  const has = (text: string): TableFacts | undefined => {
-    const { schema, name } = tableNameOf(text, survey.schema);
-    return survey.tables.find((one) => one.schema === schema && one.name === name);
-  };
-  const text = await asker.text('Its name, or schema.name', {
-    check: (text) => (has(text) === undefined ? 'There is no such table: names are exact.' : null),
+  if (answer === 'create') return { create: outboxTableIn(survey.schema), table: null };
+  if (answer !== 'another') return { create: null, table: answer.table };
+  const text = await asker.text('Table name, or schema.table', {
+    check: (name) =>
+      !name.includes('*') && survey.tables.some(tableMatcher(name, survey.schema))
+        ? null
+        : 'Not among the inspected tables. Names are case-sensitive; --table takes any table or pattern.',
   });
-  return named(survey, text);
+  return named(survey, [text]);
 }
 
-/** Throws `SETUP_TABLE` for a name that the config can't write. */
-function chosen(table: TableFacts): ChosenTable {
-  if (table.name.includes('.') || table.schema.includes('.'))
-    throw setupError(
-      'SETUP_TABLE',
-      `The table ${JSON.stringify(table.name)} in ${JSON.stringify(table.schema)} has a dot in its name.`,
-      'Rename it: outbox.table tells schema and table apart by the dot.',
-    );
-  return { make: null, candidate: readAsOutbox(table) };
-}
-
-function shown({ table: { schema, name }, score }: Candidate): string {
-  return `${schema}.${name} (${String(score)} of 100)`;
-}
-
-function hintOf({ table, score, id, key, payload }: Candidate): string {
-  const columns = [id?.column, key?.columns.join('+'), payload?.column].filter((name) => name !== undefined);
+function hintOf({ table, score, key }: Candidate): string {
   const rows = table.rows === null ? '' : `, about ${String(table.rows)} rows`;
-  return `${String(score)} of 100: ${columns.join(', ')}${rows}`;
+  return `score ${String(score)} of 100${rows}${key === null ? '' : `, key ${keyLabel(key.columns)}`}`;
 }

@@ -2,86 +2,118 @@ import {
   OUTBOX_MAPPING,
   PIPELINE_NAME,
   pipelineNameOf,
+  readAsOutbox,
   setupError,
+  tableText,
   type Candidate,
   type Choice,
-  type KeyChoice,
+  type Database,
+  type Mapping,
   type OffsetsChoice,
   type Survey,
+  type TableFacts,
 } from '@strandline/setup';
 import type { Asker } from './asker.js';
-import { decideMapping } from './decide-mapping.js';
+import { checkSameColumns, decideMapping, mappedColumns, type DecidedMapping } from './decide-mapping.js';
 import { decideStart } from './decide-start.js';
 import { decideTable } from './decide-table.js';
 import { DEFAULT_OFFSETS, type InitOptions } from './options.js';
 
-/** All that the flags, the guesses and the answers have come to. */
+/** The result of the flags, the guesses and the answers. */
 export interface Decision {
   readonly choice: Choice;
   readonly offsets: OffsetsChoice;
   readonly webhook: string | null;
-  readonly key: { readonly why: string; readonly alternatives: readonly KeyChoice[] };
-  readonly textPayload: boolean;
-  /** The table as it was read; null for one that is to be made. */
+  readonly key: DecidedMapping['key'];
+  /** Null for a table that is still to be created. */
   readonly candidate: Candidate | null;
+  /** Every inspected table that the pipeline reads. */
+  readonly tables: readonly TableFacts[];
 }
 
-/** What a flag says counts, then what is sure, then who can be asked. */
-export async function decide(survey: Survey, options: InitOptions, asker: Asker | null): Promise<Decision> {
+const NEW_TABLE: DecidedMapping = {
+  mapping: OUTBOX_MAPPING,
+  key: { why: 'orders the events with the same value in the column key', alternatives: [] },
+};
+
+/**
+ * A flag comes first, then a sure guess, then a question.
+ *
+ * @param sample reads rows of a table that the survey did not sample
+ */
+export async function decide(
+  survey: Survey,
+  options: InitOptions,
+  asker: Asker | null,
+  sample: Database['sample'] = (table) => Promise.resolve(table),
+): Promise<Decision> {
   checkChoice(survey, options);
-  const { make, candidate } = await decideTable(survey, options, asker);
-  const columns =
-    candidate === null
-      ? {
-          mapping: OUTBOX_MAPPING,
-          key: { why: 'Events with the same key in order', alternatives: [] },
-          textPayload: false,
-        }
-      : await decideMapping(candidate, options, asker);
-  const table = make ?? { schema: candidate.table.schema, name: candidate.table.name };
-  const proposed = pipelineNameOf(survey.database, table.name);
+  const chosen = await decideTable(survey, options, asker);
+  const { schema, name } = chosen.create ?? chosen.table;
+  const several = chosen.create === null ? chosen.several : undefined;
+  const facts =
+    chosen.table !== null && chosen.table.sample === undefined ? await sample(chosen.table) : chosen.table;
+  const candidate = facts === null ? null : readAsOutbox(facts);
+  const { mapping, key } = candidate === null ? NEW_TABLE : await decideMapping(candidate, options, asker);
+  const matches = new Set(several?.matches.map(tableText));
+  const tables = survey.tables.filter((table) => table === chosen.table || matches.has(tableText(table)));
+  checkSameColumns(tables, mapping);
+  const start = decideStart(options, facts, mapping.id);
+  const proposed = pipelineNameOf(survey.database, name);
   return {
     offsets: await decideOffsets(options, asker),
     webhook: await decideWebhook(options, asker),
     choice: {
       name:
         options.name ??
-        (await asker?.text('A name for the pipeline', { initial: proposed, check: checkName })) ??
+        (await asker?.text('Pipeline name', { initial: proposed, check: checkName })) ??
         proposed,
-      table,
-      create: make !== null,
-      mapping: columns.mapping,
-      ...decideStart(options, candidate?.table ?? null, columns.mapping.id),
+      table: { schema, name },
+      several,
+      reads: specialReads(tables, mapping),
+      create: chosen.create !== null,
+      mapping,
+      ...start,
       role: options.role,
       deadLetters: options.deadLetters,
     },
-    key: columns.key,
-    textPayload: columns.textPayload,
+    key,
     candidate,
+    tables,
   };
 }
 
+function specialReads(tables: readonly TableFacts[], mapping: Mapping): Choice['reads'] {
+  const names = mappedColumns(mapping);
+  const columns = tables.flatMap((table) => table.columns.filter(({ name }) => names.includes(name)));
+  const largeObjects = columns.some(({ type }) => type === 'oid');
+  const generatedColumns = columns.some(({ isGenerated }) => isGenerated === true);
+  return largeObjects || generatedColumns ? { largeObjects, generatedColumns } : undefined;
+}
+
 function checkName(name: string): string | null {
-  return PIPELINE_NAME.test(name) ? null : 'It must be 1 to 50 of a-z, 0-9, - and _.';
+  return PIPELINE_NAME.test(name)
+    ? null
+    : 'Use 1 to 50 characters from a-z, 0-9, - and _, starting with a letter or digit.';
 }
 
 function checkChoice({ flavour }: Survey, { start, role, name }: InitOptions): void {
   if (start === 'earliest' && flavour === 'postgres')
     throw setupError(
       'SETUP_CHOICE',
-      '--start earliest needs a log that is there without a reader: Postgres keeps none.',
-      'Use --start snapshot for the rows that are there, or --start now.',
+      '--start earliest is not available on Postgres, which keeps no log until a slot exists.',
+      'Use --start snapshot to deliver the existing rows, or --start now.',
     );
   if (!/^[^\u0000-\u001f\u007f'"\\`]{1,32}$/.test(role))
     throw setupError(
       'SETUP_CHOICE',
-      `--role ${JSON.stringify(role)} is no name of a user.`,
+      `--role ${JSON.stringify(role)} is not a valid user name.`,
       'Use 1 to 32 characters without quotes and backslashes.',
     );
   if (name !== undefined && checkName(name) !== null)
     throw setupError(
       'SETUP_CHOICE',
-      `--name ${JSON.stringify(name)} is no name of a pipeline.`,
+      `--name ${JSON.stringify(name)} is not a valid pipeline name.`,
       checkName(name) ?? '',
     );
 }
@@ -90,28 +122,28 @@ async function decideOffsets(options: InitOptions, asker: Asker | null): Promise
   if (options.redis !== undefined) return { redis: options.redis };
   if (options.offsetsDirectory !== undefined || asker === null)
     return { directory: options.offsetsDirectory ?? DEFAULT_OFFSETS };
-  const inRedis = await asker.choose('Where does it save how far it is?', [
-    { value: false, label: 'in files', hint: `${DEFAULT_OFFSETS}: to try it, or with a disk that stays` },
-    { value: true, label: 'in Redis', hint: 'for several machines' },
+  const inRedis = await asker.choose('Where should the pipeline save its progress?', [
+    { value: false, label: 'in files', hint: `${DEFAULT_OFFSETS}, for one host with a persistent disk` },
+    { value: true, label: 'in Redis', hint: 'for several hosts' },
   ]);
   if (!inRedis) return { directory: DEFAULT_OFFSETS };
   return {
-    redis: await asker.text('The URL of Redis', { initial: 'redis://localhost:6379', check: checkRedis }),
+    redis: await asker.text('Redis URL', { initial: 'redis://localhost:6379', check: checkRedis }),
   };
 }
 
 function checkRedis(text: string): string | null {
-  return /^rediss?:\/\//.test(text) ? null : 'It must look like redis://host:6379.';
+  return /^rediss?:\/\//.test(text) ? null : 'Enter a URL such as redis://host:6379.';
 }
 
 async function decideWebhook(options: InitOptions, asker: Asker | null): Promise<string | null> {
   if (options.webhook !== undefined || asker === null) return options.webhook ?? null;
-  const delivers = await asker.choose('What happens with an event?', [
-    { value: false, label: 'code of yours', hint: 'the config gets a handler to fill in' },
-    { value: true, label: 'it is sent to a URL', hint: 'signed, with retries' },
+  const delivers = await asker.choose('How should events be handled?', [
+    { value: false, label: 'with my own code', hint: 'the config gets a handler to fill in' },
+    { value: true, label: 'with a webhook', hint: 'signed, with retries' },
   ]);
   if (!delivers) return null;
-  return asker.text('The URL', {
-    check: (text) => (/^https?:\/\//.test(text) ? null : 'It must begin with https:// or http://.'),
+  return asker.text('Webhook URL', {
+    check: (text) => (/^https?:\/\//.test(text) ? null : 'The URL must start with https:// or http://.'),
   });
 }

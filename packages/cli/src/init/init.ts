@@ -4,11 +4,15 @@ import {
   hasPassword,
   openDatabase,
   outboxesAmong,
+  previewOf,
+  tableText,
   valueIn,
+  withSamples,
   type Database,
   type ConnectionTarget,
   type Step,
   type Survey,
+  type TableFacts,
 } from '@strandline/setup';
 import { inkFor } from '../ink.js';
 import { tell, type Streams } from '../streams.js';
@@ -34,8 +38,12 @@ export async function init(
 ): Promise<void> {
   const place = await askPlace(options.url, asker);
   const database = await openDatabase(place);
-  const survey = await database.survey(options.table ?? null);
-  const decision = await decide(survey, options, asker);
+  const sample = (table: TableFacts): Promise<TableFacts> => database.sample(table);
+  const found = await database.survey(options.table ?? []);
+  // Rows help to choose the table. If a flag has chosen it, no other table is read.
+  const isChosen = options.table !== undefined || options.createTable === true;
+  const survey = isChosen ? found : await withSamples(found, sample);
+  const decision = await decide(survey, options, asker, sample);
   const steps = await stepsFor(database, decision);
   const ink = inkFor(streams.stdout);
   const say = (text: string): Promise<void> =>
@@ -80,12 +88,12 @@ function defaultEnvFile(role: string, makesPassword: boolean): string | null {
 }
 
 /** What the table itself needs comes first: without it nothing of it is in the log. */
-async function stepsFor(database: Database, { choice, candidate }: Decision): Promise<readonly Step[]> {
-  const obstacle = candidate?.table.obstacle ?? null;
-  const first: Step[] =
+async function stepsFor(database: Database, { choice, tables }: Decision): Promise<readonly Step[]> {
+  const first = tables.flatMap(({ obstacle }): Step[] =>
     obstacle === null
       ? []
-      : [{ text: obstacle.sql, why: obstacle.what, by: 'somebody who knows the table, which it may lock' }];
+      : [{ text: obstacle.sql, why: obstacle.what, by: 'a time at which the table can be locked' }],
+  );
   return [...first, ...(await database.missing(choice))];
 }
 
@@ -128,7 +136,7 @@ interface Planned {
 }
 
 function reportOf({ options, place, survey, decision, steps }: Planned): InitReport {
-  const { choice, offsets, webhook, key, textPayload, candidate } = decision;
+  const { choice, offsets, webhook, key, candidate, tables } = decision;
   const { flavour, version, user, tableCount } = survey;
   const deletesRows = (candidate?.table.writes?.deleted ?? 0) > 0;
   const text = configText({
@@ -137,7 +145,6 @@ function reportOf({ options, place, survey, decision, steps }: Planned): InitRep
     offsets,
     webhook: webhook !== null,
     key,
-    textPayload,
     deletesRows,
   });
   return {
@@ -145,9 +152,10 @@ function reportOf({ options, place, survey, decision, steps }: Planned): InitRep
     notes: survey.notes,
     pipeline: choice.name,
     outbox: outboxReport(decision),
+    preview: candidate === null ? null : previewOf(candidate.table, choice.mapping),
     others: outboxesAmong(survey.tables)
-      .filter(({ table }) => table !== candidate?.table)
-      .map(({ table, score }) => ({ table: `${table.schema}.${table.name}`, score })),
+      .filter(({ table }) => !tables.includes(table))
+      .map(({ table, score }) => ({ table: tableText(table), score })),
     history: choice.deadLetters ? { payloads: deletesRows } : null,
     config: { file: options.out, result: 'dry run', text },
     steps,
@@ -165,6 +173,15 @@ interface Finished {
   readonly steps: readonly ReportedStep[];
 }
 
+/** The environment takes precedence over `--dotenv`, so the administrator's URL would stay in use. */
+function unsetCommands(envText: string): string[] {
+  const own = valueIn(envText, 'DATABASE_URL');
+  const names = ['DATABASE_URL', 'DATABASE_URL_FILE'].filter(
+    (name) => ![undefined, own].includes(process.env[name]),
+  );
+  return own === null || names.length === 0 ? [] : [`unset ${names.join(' ')}`];
+}
+
 function finished({ planned, files, variables, options, steps }: Finished): InitReport {
   const text = files.envFile === null ? '' : textOf(path.resolve(files.envFile.file));
   const toSet = variables.shown.filter(({ name }) => valueIn(text, name) === null);
@@ -174,6 +191,6 @@ function finished({ planned, files, variables, options, steps }: Finished): Init
     steps,
     envFile: files.envFile,
     variables: toSet,
-    next: nextCommands(options.out, files.envFile?.file ?? null, toSet),
+    next: [...unsetCommands(text), ...nextCommands(options.out, files.envFile?.file ?? null, toSet)],
   };
 }

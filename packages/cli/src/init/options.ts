@@ -4,7 +4,7 @@ import type { Start } from '@strandline/setup';
 /** The flags of `init`, as commander hands them over. */
 export interface InitOptions {
   readonly url?: string;
-  readonly table?: string;
+  readonly table?: readonly string[];
   readonly createTable?: true;
   readonly id?: string;
   readonly key?: readonly string[];
@@ -37,19 +37,33 @@ export const DEFAULT_OFFSETS = './offsets';
 export function withInitOptions(command: Command): Command {
   const several = (value: string, before: readonly string[] = []): readonly string[] => [...before, value];
   return command
-    .option('--url <url>', 'the database, as a user that may look around; default: DATABASE_URL')
-    .addOption(new Option('--table <name>', 'the outbox: table, or schema.table').conflicts('createTable'))
-    .option('--create-table', 'there is no outbox yet: the statement that makes strandline_outbox')
-    .option('--id <column>', 'what tells one event from the other')
-    .option('--key <column>', 'what is in order; again for a key of several columns', several)
-    .option('--type <column>', 'the kind of event')
-    .option('--payload <column>', 'what the event says')
-    .option('--headers <column>', 'a column with a JSON object')
-    .option('--name <pipeline>', "the pipeline; default: from the database's and the table's name")
+    .option(
+      '--url <url>',
+      'database URL of a user that can inspect and set up the server (default: DATABASE_URL)',
+    )
+    .addOption(
+      new Option(
+        '--table <name>',
+        "outbox table, or a pattern such as 'tenant_*.outbox'; repeat it for several tables",
+      )
+        .argParser(several)
+        .conflicts('createTable'),
+    )
+    .option('--create-table', 'create the table strandline_outbox instead of using an existing one')
+    .option('--id <field>', 'unique id of an event')
+    .option(
+      '--key <field>',
+      'events with the same key are handled in order; repeat it for a composite key',
+      several,
+    )
+    .option('--type <field>', 'event type')
+    .option('--payload <field>', 'event payload')
+    .option('--headers <field>', 'JSON object with the headers')
+    .option('--name <pipeline>', 'pipeline name (default: from the database and table names)')
     .addOption(new Option('--redis <url>', 'save offsets in Redis').conflicts('offsetsDirectory'))
     .option('--offsets-directory <dir>', `save offsets in files (default: ${DEFAULT_OFFSETS})`)
-    .option('--webhook <url>', 'deliver to this URL; by default the config has a handler to fill in')
-    .option('--no-dead-letters', 'no tables for what can not be handled')
+    .option('--webhook <url>', 'deliver to this URL (default: a handler to fill in)')
+    .option('--no-dead-letters', 'configure no dead-letter or history tables')
     .addOption(
       new Option('--start <where>', 'where the first start begins')
         .choices(['now', 'snapshot', 'earliest'])
@@ -62,15 +76,15 @@ export function withInitOptions(command: Command): Command {
       ).implies({ start: 'snapshot' }),
     )
     .option('--snapshot-order <column>', 'the order of the snapshot; repeat it for several columns', several)
-    .option('--role <name>', 'the user that the pipeline logs in as', DEFAULT_ROLE)
-    .option('--out <file>', 'the config to write', 'strandline.config.ts')
-    .option('--force', 'overwrite a config that is there')
+    .option('--role <name>', 'database user that the pipeline connects as', DEFAULT_ROLE)
+    .option('--out <file>', 'config file to write', 'strandline.config.ts')
+    .option('--force', 'overwrite an existing config')
     .option(
       '--variables <file>',
-      `write the variables there, with mode 0600 (default: ${DEFAULT_ENV_FILE}, when a password is made)`,
+      `env file for the secrets, mode 0600 (default: ${DEFAULT_ENV_FILE} if a password is generated)`,
     )
-    .option('--apply', 'run the statements that this user may run; never restarts a server')
-    .addOption(new Option('--dry-run', 'write nothing, run nothing').conflicts('apply'))
-    .option('--json', 'answer in JSON, and ask nothing')
-    .option('--verbose', 'errors come with their stacks');
+    .option('--apply', 'run the setup statements that this user is allowed to run; never restarts the server')
+    .addOption(new Option('--dry-run', 'write no files and run no statements').conflicts('apply'))
+    .option('--json', 'print JSON and ask no questions')
+    .option('--verbose', 'print stack traces with errors');
 }

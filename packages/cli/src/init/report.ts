@@ -1,6 +1,10 @@
 import {
+  fieldLabel,
   isKeySure,
+  keyLabel,
   shellText,
+  tableText,
+  type Preview,
   type Step,
   type Survey,
   type TableFacts,
@@ -22,7 +26,10 @@ export interface InitReport {
   readonly pipeline: string;
   readonly outbox: {
     readonly table: string;
-    /** Null for one that is to be made. */
+    /** For several tables: their names and patterns, and how many tables match. `table` is the one that was sampled. */
+    readonly several: { readonly patterns: readonly string[]; readonly matches: number } | null;
+    readonly framework: string | null;
+    /** Null for a table that is still to be created. */
     readonly score: number | null;
     readonly rows: number | null;
     /** Rows written since the server's statistics began; null where it does not count them. */
@@ -37,6 +44,8 @@ export interface InitReport {
     readonly headers: string | null;
     readonly unneeded: readonly string[];
   };
+  /** Null for a table that is still to be created. */
+  readonly preview: Preview | null;
   readonly others: readonly { readonly table: string; readonly score: number }[];
   /** Null when the config has no SQL store to record in. */
   readonly history: { readonly payloads: boolean } | null;
@@ -56,18 +65,26 @@ export function outboxReport(decision: Decision): InitReport['outbox'] {
   const { choice, candidate, key } = decision;
   const { id, type, payload, headers } = choice.mapping;
   return {
-    table: `${choice.table.schema}.${choice.table.name}`,
+    table: tableText(choice.table),
+    several:
+      choice.several === undefined
+        ? null
+        : { patterns: choice.several.patterns, matches: choice.several.matches.length },
+    framework: candidate?.framework ?? null,
     score: candidate?.score ?? null,
     rows: candidate?.table.rows ?? null,
     writes: candidate?.table.writes ?? null,
-    id,
-    key: choice.mapping.key,
-    keyIsSure: candidate !== null && isKeySure(candidate),
+    id: fieldLabel(id),
+    key: choice.mapping.key.map(fieldLabel),
+    keyIsSure:
+      candidate !== null &&
+      isKeySure(candidate) &&
+      keyLabel(candidate.key?.columns ?? []) === keyLabel(choice.mapping.key),
     keyWhy: key.why,
-    alternatives: key.alternatives.map(({ columns, why }) => ({ columns, why })),
-    type,
-    payload,
-    headers,
+    alternatives: key.alternatives.map(({ columns, why }) => ({ columns: columns.map(fieldLabel), why })),
+    type: type && fieldLabel(type),
+    payload: payload && fieldLabel(payload),
+    headers: headers && fieldLabel(headers),
     unneeded: candidate?.unneeded ?? [],
   };
 }

@@ -50,5 +50,5 @@ export function terminalAsker({ stdin, stdout, stderr }: Streams): Asker | null 
 }
 
 function cancelled(): Error {
-  return cliError('CLI_CANCELLED', 'Nothing was changed: the question was not answered.', 'Call it again.');
+  return cliError('CLI_CANCELLED', 'Cancelled. Nothing was changed.', 'Run init again to start over.');
 }

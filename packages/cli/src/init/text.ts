@@ -1,4 +1,4 @@
-import { hasPassword, PASSWORD } from '@strandline/setup';
+import { hasPassword, PASSWORD, type Preview } from '@strandline/setup';
 import type { Ansis } from 'ansis';
 import { amount, printable, printableLines, table } from '../text.js';
 import type { InitReport, ReportedStep } from './report.js';
@@ -7,15 +7,24 @@ const NAMES = { postgres: 'Postgres', mysql: 'MySQL', mariadb: 'MariaDB' } as co
 const WIDTH = 100;
 
 /** What was found: the server, the outbox, and what each column was taken for. */
-export function foundText({ server, outbox, others, notes, history }: InitReport, ink: Ansis): string {
-  const score = outbox.score === null ? 'to be made' : `${String(outbox.score)} of 100`;
+export function foundText(
+  { server, outbox, preview, others, notes, history }: InitReport,
+  ink: Ansis,
+): string {
+  const score = outbox.score === null ? 'to be created' : `score ${String(outbox.score)} of 100`;
   const rows = outbox.rows === null || outbox.rows === 0 ? '' : `, about ${amount(outbox.rows, 'row')}`;
   const inserted = outbox.writes?.inserted ?? 0;
   const writes = inserted === 0 ? '' : `, ${amount(inserted, 'insert')} counted`;
-  const title = `${ink.bold('Outbox')}  ${printable(outbox.table)} (${score}${rows}${writes})\n`;
+  const framework = outbox.framework === null ? '' : `${outbox.framework}, `;
+  const { several } = outbox;
+  const name =
+    several === null
+      ? outbox.table
+      : `${several.patterns.join(', ')}: ${amount(several.matches, 'table')}, mapped like ${outbox.table}`;
+  const title = `${ink.bold('Outbox')}  ${printable(name)} (${framework}${score}${rows}${writes})\n`;
   const columns = table(
     [
-      ['  id', outbox.id, 'the same at every redelivery'],
+      ['  id', outbox.id, ''],
       ['  key', outbox.key.join(' + '), outbox.keyWhy],
       ...outbox.alternatives.map(({ columns, why }) => ['', `or ${columns.join(' + ')}`, why]),
       ...(outbox.type === null ? [] : [['  type', outbox.type, '']]),
@@ -32,15 +41,38 @@ export function foundText({ server, outbox, others, notes, history }: InitReport
     ...(outbox.unneeded.length === 0
       ? []
       : [
-          `  Not needed: ${printable(outbox.unneeded.join(', '))}. Strandline reads the log: it marks no row.\n`,
+          `  Not used: ${printable(outbox.unneeded.join(', '))}. Strandline reads the log and never updates rows.\n`,
         ]),
     ...(others.length === 0
       ? []
       : [
-          `  Also like one: ${printable(others.map(({ table: name, score: of }) => `${name} (${String(of)})`).join(', '))}; --table chooses.\n`,
+          `  Other candidates: ${printable(others.map(({ table: name, score: of }) => `${name} (${String(of)})`).join(', '))}. Choose one with --table.\n`,
         ]),
+    ...(preview === null ? [] : [previewText(preview, ink)]),
     ...(history === null ? [] : [historyText(history, ink)]),
   ].join('');
+}
+
+const TYPES_SHOWN = 8;
+const LONGEST_VALUE = 60;
+
+function previewText({ rows, distinctKeys, types, events, warnings }: Preview, ink: Ansis): string {
+  const shown = (value: string | null): string =>
+    printable(
+      value !== null && value.length > LONGEST_VALUE
+        ? `${value.slice(0, LONGEST_VALUE)}…`
+        : (value ?? '(none)'),
+    );
+  const notes = warnings.map((warning) => `  ${ink.yellow('note')}  ${printable(warning)}\n`).join('');
+  if (rows === 0) return notes;
+  const counts = `${amount(rows, 'sample row')}, ${amount(distinctKeys, 'key')}, ${amount(types.length, 'type')}`;
+  const lines = events.map(({ id, key, type }) => [`  ${shown(id)}`, shown(key), shown(type)]);
+  const others = types.filter((type) => !events.some((event) => event.type === type));
+  const more =
+    others.length === 0
+      ? ''
+      : `  Other types: ${others.slice(0, TYPES_SHOWN).map(shown).join(', ')}${others.length > TYPES_SHOWN ? ', …' : ''}\n`;
+  return `\n${ink.bold('Preview')}  ${counts}\n${table([['  id', 'key', 'type'], ...lines])}${more}${notes}`;
 }
 
 function historyText({ payloads }: { readonly payloads: boolean }, ink: Ansis): string {
@@ -56,34 +88,39 @@ export function stepsText(steps: readonly ReportedStep[], ink: Ansis): string {
   const here = steps.filter(({ by }) => by === null);
   const elsewhere = steps.filter(({ by }) => by !== null);
   const isDone = here.length > 0 && here.every(({ done }) => done);
-  if (steps.length === 0) return `\nThe server has what the pipeline needs.\n`;
+  if (steps.length === 0) return `\nThe server needs no changes.\n`;
   return [
     ...(here.length === 0
       ? []
       : [
-          `\n${ink.bold(isDone ? 'Done, in this order' : 'To run, in this order: --apply does it')}\n`,
-          ...here.map((step) => stepText(step, ink)),
+          `\n${ink.bold(isDone ? 'Statements that were run' : 'Statements to run (--apply runs them)')}\n`,
+          ...here.map((step, index) => stepText(step, here[index - 1], ink)),
         ]),
     ...(elsewhere.length === 0
       ? []
-      : [`\n${ink.bold('Left to you')}\n`, ...elsewhere.map((step) => stepText(step, ink))]),
+      : [
+          `\n${ink.bold('Manual steps')}\n`,
+          ...elsewhere.map((step, index) => stepText(step, elsewhere[index - 1], ink)),
+        ]),
   ].join('');
 }
 
-function stepText({ text, why, by }: ReportedStep, ink: Ansis): string {
-  const comment = by === null ? why : `${why} It takes ${by}.`;
+function stepText({ text, why, by }: ReportedStep, previous: ReportedStep | undefined, ink: Ansis): string {
+  const comment = by === null ? why : `${why} Requires ${by}.`;
   return [
-    ...wrapped(printable(comment)).map((line) => ink.dim(`  -- ${line}\n`)),
+    ...(why === previous?.why && by === previous.by ? [] : wrapped(printable(comment))).map((line) =>
+      ink.dim(`  -- ${line}\n`),
+    ),
     ...printableLines(text).map((line) => `  ${line}\n`),
   ].join('');
 }
 
 const RESULTS: Readonly<Record<InitReport['config']['result'], string>> = {
-  written: 'is written.',
-  overwritten: 'is overwritten.',
-  same: 'is there already, just like this.',
-  kept: 'is there already and says something else: it is left as it is (--force overwrites it).',
-  'dry run': 'would be:',
+  written: 'was written.',
+  overwritten: 'was overwritten.',
+  same: 'is up to date.',
+  kept: 'exists with different content and was not changed. Use --force to overwrite it.',
+  'dry run': 'would contain:',
 };
 
 export function filesText({ config, envFile }: InitReport, ink: Ansis): string {
@@ -91,7 +128,7 @@ export function filesText({ config, envFile }: InitReport, ink: Ansis): string {
   const env =
     envFile === null
       ? ''
-      : `${ink.bold(printable(envFile.file))} ${envFile.result === 'same' ? 'has its variables already.' : 'has the secrets, for its owner alone (0600); .gitignore names it.'}\n`;
+      : `${ink.bold(printable(envFile.file))} ${envFile.result === 'same' ? 'is up to date.' : 'holds the secrets. It has mode 0600 and is listed in .gitignore.'}\n`;
   return `\n${ink.bold(printable(config.file))} ${RESULTS[config.result]}\n${dry}${env}`;
 }
 
@@ -99,8 +136,8 @@ export function filesText({ config, envFile }: InitReport, ink: Ansis): string {
 export function passwordText({ steps, envFile }: InitReport, isWritten: boolean): string {
   if (!steps.some((step) => !step.done && hasPassword(step))) return '';
   return isWritten && envFile !== null
-    ? `${PASSWORD} stands for the one in DATABASE_URL of ${printable(envFile.file)}.\n`
-    : `Put a password of your own in the place of ${PASSWORD}, there and in DATABASE_URL.\n`;
+    ? `Replace ${PASSWORD} with the password in DATABASE_URL of ${printable(envFile.file)}.\n`
+    : `Replace ${PASSWORD} with a password of your choice, in the statement and in DATABASE_URL.\n`;
 }
 
 export function nextText({ next }: InitReport, ink: Ansis): string {

@@ -45,8 +45,8 @@ export function variablesOf(request: VariablesRequest): Variables {
   if (isNew && written !== null && userOf(written) !== role)
     throw cliError(
       'CLI_INIT_FILE',
-      `${file?.name ?? ''} has a DATABASE_URL already, of another user than ${role}.`,
-      'Name another file with --variables: the pipeline has a login of its own.',
+      `${file?.name ?? ''} already sets DATABASE_URL for a user other than ${role}.`,
+      'Name another file with --variables, because the pipeline connects as its own user.',
     );
   const password = isNew && file !== null ? (passwordOf(written) ?? newPassword()) : null;
   const known: Variable[] = [];
@@ -105,7 +105,7 @@ export function textOf(file: string): string {
     return readFileSync(file, 'utf8');
   } catch (cause) {
     if ((cause as { code?: unknown }).code === 'ENOENT') return '';
-    throw cliError('CLI_INIT_FILE', `${file} can not be read.`, 'Let this user read it, or name another.', {
+    throw cliError('CLI_INIT_FILE', `Cannot read ${file}.`, 'Check its permissions, or name another file.', {
       cause,
     });
   }

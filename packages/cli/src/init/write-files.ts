@@ -60,8 +60,8 @@ function trying(file: string, work: () => void): void {
   } catch (cause) {
     throw cliError(
       'CLI_INIT_FILE',
-      `${file} can not be written.`,
-      'Let this user write there, or name another place.',
+      `Cannot write ${file}.`,
+      'Check that the directory exists and is writable, or name another file.',
       {
         cause,
       },

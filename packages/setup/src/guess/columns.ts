@@ -1,37 +1,127 @@
-import type { TableFacts } from '../facts.js';
-import { best, byName, type Guessed, type Seen } from './guessed.js';
-import { HEADERS, ID, PAYLOAD, TYPE } from './vocabulary.js';
+import { isDocument, isJsonDocument, utf8Text } from '@strandline/source-kit';
+import { fieldLabel, fieldOf, type MappedField } from '../field.js';
+import {
+  best,
+  contentOf,
+  holdsDocuments,
+  spreadOf,
+  weightIn,
+  type Guessed,
+  type Seen,
+  type SeenColumn,
+} from './guessed.js';
+import type { KnownLayout } from './known-layouts.js';
+import { COMPOUND_PAYLOAD, COMPOUND_TYPE, HEADERS, ID, NO_TYPE_VALUE, PAYLOAD, TYPE } from './vocabulary.js';
+import { plain } from './words.js';
 
-/** What tells one row from the other: the primary key, or the part of it that is called like it. */
-export function guessId({ primaryKey }: TableFacts, columns: readonly Seen[]): Guessed | null {
-  const [only, ...others] = primaryKey;
-  return best(
-    columns
-      .filter(({ kind }) => ['integer', 'uuid', 'text', 'bytes', 'number', 'other'].includes(kind))
-      .map(({ name, plain, column: { type, nullable } }) => {
-        const named = Object.hasOwn(ID, plain) ? (ID[plain] ?? 0) : 0;
-        if (name === only && others.length === 0)
-          return { column: name, weight: Math.max(85, named), why: `${type}, the primary key` };
-        const why = primaryKey.includes(name) ? `${type}, of the primary key` : type;
-        return { column: name, weight: nullable ? 0 : named, why };
-      }),
-  );
+/** The primary key, or else a field that every row has and that no two rows share. */
+export function guessId(primaryKey: readonly string[], fields: readonly Seen[]): Guessed | null {
+  const weigh = (seen: Seen): number => {
+    const { name, path, kind, column, isUnique } = seen;
+    const { rows, distinct } = spreadOf(seen);
+    const named = weightIn(ID, seen);
+    if (!['integer', 'uuid', 'text', 'bytes', 'number', 'other'].includes(kind)) return 0;
+    if (path.length === 0 && primaryKey.length === 1 && primaryKey[0] === name) return 85;
+    if (distinct < rows) return 0;
+    // A bare `id` in a payload is usually that of the business object.
+    if (path.length > 0) return /^(event|message)/.test(seen.plain) ? named - 30 : 0;
+    if (column.nullable) return 0;
+    return Math.max(
+      named + (isUnique && named > 0 ? 5 : 0),
+      column.isSerial === true ? 50 : 0,
+      isUnique ? 48 : 0,
+    );
+  };
+  return best(fields.map((seen) => ({ field: seen.field, weight: weigh(seen) })));
 }
 
-export function guessType(columns: readonly Seen[]): Guessed | null {
-  return best(byName(columns, TYPE, ['text', 'integer', 'other']));
+export function guessType(fields: readonly Seen[], layout: KnownLayout | null): Guessed | null {
+  const known = layout === null ? null : confirmed(layout.type, fields);
+  // Several layouts have only a path, and a variant of their table may have a real type column.
+  const isColumn = typeof known === 'string';
+  const guesses = fields.map((seen) => ({ field: seen.field, weight: typeWeight(seen) }));
+  return best(known === null ? guesses : [{ field: known, weight: isColumn ? 200 : 80 }, ...guesses]);
 }
 
-export function guessPayload(columns: readonly Seen[]): Guessed | null {
-  const named = best(byName(columns, PAYLOAD, ['json', 'text', 'bytes']));
-  if (named !== null) return named;
-  const documents = columns.filter(({ kind, plain }) => kind === 'json' && !Object.hasOwn(HEADERS, plain));
-  const [only] = documents;
-  if (only === undefined || documents.length > 1) return null;
-  return { column: only.name, weight: 65, why: `${only.column.type}, the only document of the row` };
+function typeWeight(seen: Seen): number {
+  const { rows, filled, distinct } = spreadOf(seen);
+  const named = weightIn(TYPE, seen) || (COMPOUND_TYPE.test(seen.plain) ? 90 : 0);
+  if (named === 0 || !['text', 'integer', 'other'].includes(seen.kind) || (rows > 0 && filled === 0))
+    return 0;
+  if (rows > 0 && seen.values.every((value) => value === null || NO_TYPE_VALUE.test(value))) return 0;
+  const varies = distinct > 1 ? 12 : 0;
+  if (seen.path.length === 0) return named + varies;
+  if (filled < rows * 0.9) return 0;
+  const parents = [seen.column.name, ...seen.path.slice(0, -1)];
+  if (parents.some((name) => Object.hasOwn(HEADERS, plain(String(name))))) return named - 10 + varies;
+  // In a payload, `name` or a nested `type` describes the business object.
+  if (named >= 90) return named - 10 - seen.path.length + varies;
+  return seen.path.length === 1 && named >= 60 ? named - 20 + varies : 0;
 }
 
-/** Of JSON only: what the headers are read from must be an object, and a text may be anything. */
-export function guessHeaders(columns: readonly Seen[]): Guessed | null {
-  return best(byName(columns, HEADERS, ['json']));
+/** A field of a known layout, unless the sample shows that the rows lack it. */
+export function confirmed(field: MappedField, fields: readonly Seen[]): MappedField | null {
+  const seen = fields.find((one) => fieldLabel(one.field) === fieldLabel(field));
+  if (seen === undefined) return fields.some(({ values }) => values.length > 0) ? null : field;
+  const { rows, filled } = spreadOf(seen);
+  return filled >= rows / 2 ? field : null;
+}
+
+export function guessPayload(columns: readonly SeenColumn[], layout: KnownLayout | null): Guessed | null {
+  if (layout !== null) return { field: layout.payload, weight: 95 };
+  const documents = columns.filter((seen) => holdsDocuments(seen) && weightIn(HEADERS, seen) === 0);
+  const weigh = (seen: SeenColumn): number => {
+    const { rows, filled } = spreadOf(seen);
+    const named = weightIn(PAYLOAD, seen) || (COMPOUND_PAYLOAD.test(seen.plain) ? 66 : 0);
+    if (!['json', 'text', 'bytes'].includes(seen.kind)) return 0;
+    if (rows > 0 && filled === 0) return named - 30;
+    if (documents.includes(seen)) return Math.max(named > 0 ? named + 5 : 0, documents.length === 1 ? 65 : 0);
+    // A short `event` or `message` beside a document is its name or a description.
+    const isName = rows > 0 && weightIn(TYPE, seen) > 0;
+    return isName || documents.some((other) => weightIn(PAYLOAD, other) > 0) ? named - 25 : named;
+  };
+  return best(columns.map((seen) => ({ field: seen.name, weight: weigh(seen) })));
+}
+
+/** A text or binary column qualifies only with evidence, because headers that are not JSON fail the event. */
+export function guessHeaders(
+  columns: readonly SeenColumn[],
+  payload: MappedField | null,
+  layout: KnownLayout | null,
+): Guessed | null {
+  const known = layout?.headers ?? null;
+  const guesses = columns.flatMap((seen): Guessed[] => {
+    const present = seen.documents.filter((_, row) => seen.values[row] !== null);
+    if (present.includes(null)) return [];
+    const isKnown = known !== null && fieldOf(known).column === seen.name;
+    if (isKnown && typeof known !== 'string') return [{ field: known, weight: 100 }];
+    if (payload !== null && seen.name === fieldOf(payload).column) return headersIn(seen);
+    if (!isKnown && !holdsDocuments(seen)) return [];
+    const field = isPlainJson(seen) ? seen.name : { column: seen.name, path: [] };
+    return [{ field, weight: isKnown ? 100 : weightIn(HEADERS, seen) }];
+  });
+  return best(guesses);
+}
+
+/** Headers in an envelope around the payload. */
+function headersIn({ name: column, documents }: SeenColumn): Guessed[] {
+  return Object.keys(documents[0] ?? {})
+    .filter((name) => weightIn(HEADERS, { plain: plain(name) }) >= 80)
+    .filter((name) =>
+      documents.every((document) => isDocument((document as Record<string, unknown> | null)?.[name])),
+    )
+    .map((name) => ({ field: { column, path: [name] }, weight: 50 }));
+}
+
+/** Whether every value of the sample is a JSON object or array without further encoding. */
+export function isPlainJson(seen: SeenColumn): boolean {
+  return textsOf(seen).every(isJsonDocument);
+}
+
+/** The sample's values as text, without NULLs. Bytes that are not UTF-8 give an empty text. */
+export function textsOf({ values, column }: SeenColumn): string[] {
+  return values
+    .filter((cell) => cell !== null)
+    .map((cell) => contentOf(cell, column))
+    .map((content) => (typeof content === 'string' ? content : (utf8Text(content) ?? '')));
 }

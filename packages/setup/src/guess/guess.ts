@@ -1,49 +1,58 @@
 import type { TableFacts } from '../facts.js';
+import { fieldLabel } from '../field.js';
 import { guessHeaders, guessId, guessPayload, guessType } from './columns.js';
-import { seen, type Guessed } from './guessed.js';
+import { holdsDocuments, seenColumns, type Guessed, type Seen } from './guessed.js';
+import { jsonFields } from './json-fields.js';
 import { guessKey, type KeyGuess } from './key.js';
-import { nameScore } from './table-names.js';
+import { knownLayout } from './known-layouts.js';
+import { nameScore, OUTBOX_NAME_SCORE } from './table-names.js';
 import { QUEUE } from './vocabulary.js';
 
 /** A table read as an outbox. */
 export interface Candidate {
   readonly table: TableFacts;
-  /** From 0 to 100: the name makes 40 of it, the payload and the key 20 each, the id and the type 10 each. */
+  /** From 0 to 100: the name gives up to 40, the payload and the key 20 each, the id and the type 10 each. */
   readonly score: number;
+  /** The framework whose table it is, if that is known. */
+  readonly framework: string | null;
   readonly id: Guessed | null;
   readonly key: KeyGuess | null;
   readonly type: Guessed | null;
   readonly payload: Guessed | null;
   readonly headers: Guessed | null;
-  /** Columns of a work queue, which nothing here needs. */
+  /** Columns of a polling relay, which Strandline does not use. */
   readonly unneeded: readonly string[];
 }
 
-/** A table with less is not worth a word. */
-const LOOKS_LIKE = 50;
-/** The best one is taken unasked when it has so much, and so much more than the next. */
-const SURE = { score: 65, ahead: 8, key: 70, payload: 65 };
+/** A table with this score is a candidate whatever its name. */
+const PLAUSIBLE_SCORE = 50;
+const SURE = { score: 65, lead: 8, leadIfUnused: 25, payload: 65 };
 
-/** Reads a table as an outbox, by names and types alone. */
+/** Reads a table as an outbox, from its names, types, constraints and sample rows. */
 export function readAsOutbox(table: TableFacts): Candidate {
-  const columns = seen(table);
-  const id = guessId(table, columns);
-  const type = guessType(columns);
-  const payload = guessPayload(columns.filter(({ name }) => name !== type?.column));
-  const headers = guessHeaders(columns.filter(({ name }) => name !== payload?.column));
-  const key = guessKey(
-    columns.filter(({ name }) => name !== payload?.column),
-    id?.column ?? null,
-  );
-  const weights = 0.1 * of(id) + 0.2 * of(key) + 0.1 * of(type) + 0.2 * of(payload);
+  const layout = knownLayout(table);
+  const columns = seenColumns(table);
+  const payload = guessPayload(columns, layout);
+  const scalars = columns.filter((seen) => seen.name !== payload?.field && !holdsDocuments(seen));
+  const fields = [...scalars, ...columns.flatMap(jsonFields)];
+  const find = (guess: Guessed | null): Seen | undefined =>
+    fields.find(({ field }) => guess !== null && fieldLabel(field) === fieldLabel(guess.field));
+  const id = guessId(table.primaryKey, fields);
+  const type = guessType(fields, layout);
+  const key = guessKey(fields, { table, id: find(id), type: find(type) }, layout?.key ?? null);
+  const weights = 0.1 * weightOf(id) + 0.2 * weightOf(key) + 0.1 * weightOf(type) + 0.2 * weightOf(payload);
+  const named = nameScore(table.name);
+  // A job queue is only the outbox when the database has no better one.
+  const isOutboxLayout = layout !== null && named >= 0 && table.name !== 'jobs';
   return {
     table,
-    score: Math.round(nameScore(table.name) + weights),
+    score: Math.round((isOutboxLayout ? OUTBOX_NAME_SCORE : named) + weights),
+    framework: layout?.framework ?? null,
     id,
     key,
     type,
     payload,
-    headers,
+    headers: guessHeaders(columns, payload?.field ?? null, layout),
     unneeded: columns.filter(({ plain }) => QUEUE.has(plain)).map(({ name }) => name),
   };
 }
@@ -52,25 +61,49 @@ export function readAsOutbox(table: TableFacts): Candidate {
 export function outboxesAmong(tables: readonly TableFacts[]): Candidate[] {
   return tables
     .map(readAsOutbox)
-    .filter(({ score, id, payload }) => score >= LOOKS_LIKE && id !== null && payload !== null)
-    .toSorted((a, b) => b.score - a.score);
+    .filter(isPlausible)
+    .toSorted((a, b) => b.score - a.score || Number(isUsed(b)) - Number(isUsed(a)));
 }
 
-/** The one that is taken unasked; null when none is sure, or two are. */
+function isPlausible({ table, score, type, payload }: Candidate): boolean {
+  const named = nameScore(table.name);
+  if (payload === null)
+    return named === OUTBOX_NAME_SCORE && table.columns.some(({ type }) => /text|json|blob|bytea/.test(type));
+  return score >= PLAUSIBLE_SCORE || named > 0 || (named === 0 && weightOf(type) >= 90);
+}
+
+/** The table that is used without a question; null if there is none, or if another one is about as likely. */
 export function surest([first, second]: readonly Candidate[]): Candidate | null {
-  if (first === undefined || first.score < SURE.score) return null;
-  return first.score - (second?.score ?? 0) >= SURE.ahead ? first : null;
+  if (first === undefined || second === undefined) return first ?? null;
+  const lead = first.score - second.score;
+  if (isUsed(first) && !isUsed(second) && first.score >= SURE.score && !isNamedOutbox(second)) return first;
+  // Relays empty their outbox, so an empty table with that name is not suspicious.
+  const isSuspicious = !isUsed(first) && isUsed(second) && !isNamedOutbox(first);
+  return lead >= (isSuspicious ? SURE.leadIfUnused : SURE.lead) ? first : null;
 }
 
-/** Whether the key may be taken unasked: it decides the order, so a wrong one is worse than a question. */
+function isUsed({ table }: Candidate): boolean {
+  return (table.sample?.length ?? 0) > 0 || (table.writes?.inserted ?? 0) > 0;
+}
+
+function isNamedOutbox({ table }: Candidate): boolean {
+  return nameScore(table.name) === OUTBOX_NAME_SCORE;
+}
+
+/** Whether the table is so clearly an outbox that nobody needs to confirm it. */
+export function isTableSure({ score }: Candidate): boolean {
+  return score >= SURE.score;
+}
+
+/** The key decides the order, so a wrong one is worse than a question. */
 export function isKeySure({ key }: Candidate): boolean {
-  return key !== null && key.weight >= SURE.key;
+  return key?.isSure === true;
 }
 
 export function isPayloadSure({ payload }: Candidate): boolean {
-  return payload !== null && payload.weight >= SURE.payload;
+  return weightOf(payload) >= SURE.payload;
 }
 
-function of(guess: { readonly weight: number } | null): number {
-  return guess?.weight ?? 0;
+function weightOf(guess: { readonly weight: number } | null): number {
+  return Math.min(100, guess?.weight ?? 0);
 }

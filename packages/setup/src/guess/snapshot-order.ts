@@ -1,14 +1,18 @@
 import type { TableFacts } from '../facts.js';
-import { seen } from './guessed.js';
+import type { MappedField } from '../field.js';
+import { seenColumns } from './guessed.js';
+import { knownLayout } from './known-layouts.js';
 
-const CREATION_TIME = /^(date)?(creat|insert|occurr|added)|^(timestamp|ts)$/;
+const CREATION_TIME = /^(date)?(creat|insert|occurr|added|recorded)|^(timestamp|ts)$/;
 
 /** The columns to read existing rows by. Empty if the id gives the order; null if no column does. */
-export function guessSnapshotOrder(table: TableFacts, id: string): readonly string[] | null {
-  const columns = seen(table);
+export function guessSnapshotOrder(table: TableFacts, id: MappedField): readonly string[] | null {
+  const columns = seenColumns(table);
   if (columns.some(({ name, kind }) => name === id && kind === 'integer')) return [];
+  const serial = columns.find(({ column }) => column.isSerial === true);
   const time = columns.find(
     ({ plain, kind }) => (kind === 'time' || kind === 'integer') && CREATION_TIME.test(plain),
   );
-  return time === undefined ? null : [time.name];
+  const name = serial?.name ?? knownLayout(table)?.snapshotOrder[0] ?? time?.name;
+  return name === undefined ? null : [name];
 }

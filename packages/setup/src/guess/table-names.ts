@@ -1,17 +1,22 @@
 import { plain } from './words.js';
 
+export const OUTBOX_NAME_SCORE = 40;
+
 /** How much a table's name alone speaks for an outbox: of 40. The first that fits counts. */
 const NAMES: readonly (readonly [RegExp, number])[] = [
-  [/outbox/, 40],
-  [/eventpublication|domainevent|integrationevent|outgoing(message|event|envelope)|eventoutgoing/, 33],
+  [/outbox/, OUTBOX_NAME_SCORE],
+  [
+    /eventpublication|domainevent|integrationevent|outgoing(message|event|envelope)|eventoutgoing|domainmessage/,
+    33,
+  ],
   [/event(log|store|s|entry|queue|bus)?$|evententries$/, 22],
-  [/messages?$|envelopes?$|publications?$|notifications?$|event/, 16],
-  [/queue|jobs?$|message/, 8],
+  [/messages?$|envelopes?$|publications?$|published$|event/, 16],
+  [/queue|jobs?$|notifications?$|message/, 8],
 ];
 
 /** What is beside an outbox, or was one. */
 const OTHERS =
-  /inbox|deadletter|parkedkeys|letterowners|outboxstate|migration|archive|archived|backup|history|audit|old$|tmp|temp$|^strandlineinbox/;
+  /inbox|incoming|received|failed|snapshot|deadletter|parkedkeys|letterowners|outboxstate|migration|archive|archived|backup|history|audit|old$|tmp|temp$|^strandlineinbox/;
 
 /** How much a table's name speaks for an outbox, from -20 to 40. Pure, and cheap: it sorts all names of a server. */
 export function nameScore(name: string): number {

@@ -27,6 +27,8 @@ export const KEY: Names = {
   aggregateidentifier: 95,
   aggregaterootid: 95,
   aggregatekey: 95,
+  eventaggregateid: 95,
+  recordkey: 90,
   key: 90,
   partitionkey: 95,
   messagekey: 90,
@@ -47,11 +49,17 @@ export const KEY: Names = {
   groupkey: 75,
   shardkey: 75,
   aggregate: 60,
+  streamuuid: 90,
   stream: 60,
   streamname: 75,
   correlationid: 45,
   conversationid: 40,
   sagaid: 60,
+  splitkey: 65,
+  segment: 55,
+  partitionid: 55,
+  subject: 30,
+  topic: 10,
 };
 
 /** A key's name that stands beside what kind of thing it names. */
@@ -71,9 +79,35 @@ export const NO_KEY: readonly string[] = [
   ...['createdby', 'causationid', 'requestid', 'traceid', 'spanid', 'ownerid', 'lockid', 'jobid', 'batchid'],
   ...['inboxmessageid', 'inboxconsumerid', 'outboxid', 'messageid', 'eventid', 'initiatorid', 'listenerid'],
   ...['consumerid', 'workerid', 'transactionid', 'externalid', 'contenttypeid', 'sourceid', 'nodeid'],
-  ...['correlationid', 'conversationid', 'sessionid', 'uuid', 'uid', 'guid', 'valid', 'paid', 'grid', 'bid'],
+  ...[
+    'handlerid',
+    'instanceid',
+    'workflowid',
+    'sessionid',
+    'uuid',
+    'uid',
+    'guid',
+    'valid',
+    'paid',
+    'grid',
+    'bid',
+  ],
   ...['sequencenumber', 'versionnumber', 'rownumber', 'phonenumber', 'linenumber', 'idempotencykey'],
 ];
+
+/** Ids of who caused an event or of how it travels, which are rarely what it is about. */
+export const RARELY_KEY =
+  /^(user|actor|author|sender|recipient|operator|creator|createdby|client)|(message|event|type|status|state|schema|topic|destination|producer|publisher|service|app|application|lease|claim|lock|tx|parent|worker|process|server|host|shard|queue|channel|endpoint|subscriber|subscription|command|operation|run|relay|dispatcher)(id|uuid|guid|identifier)$/;
+
+/** Compound names that `TYPE` and `PAYLOAD` do not list, such as `EventTypeName` and `serialized_body`. */
+export const COMPOUND_TYPE = /(event|message|msg|notification)(type|class|name|kind)(name)?$/;
+export const COMPOUND_PAYLOAD = /(?<!meta|meta\w+|header\w*|error|trace\w*)(payload|body|content|data|json)$/;
+
+/** Identifies one event, and so cannot group related ones. */
+export const DEDUPLICATION = /dedup|idempot|unique/;
+
+/** Values of a column that names a format or a category, and not the type of an event. */
+export const NO_TYPE_VALUE = /^(MT_[A-Z]+|json|avro|protobuf|xml|(application|text)\/.*)$/i;
 
 export const TYPE: Names = {
   eventtype: 95,
@@ -83,7 +117,15 @@ export const TYPE: Names = {
   messagename: 90,
   eventclass: 85,
   kind: 80,
-  payloadtype: 80,
+  payloadtype: 86,
+  recordtype: 72,
+  typename: 85,
+  detailtype: 90,
+  worker: 75,
+  jobclass: 80,
+  taskname: 75,
+  displayname: 60,
+  channel: 45,
   eventkind: 85,
   action: 60,
   operation: 55,
@@ -119,6 +161,11 @@ export const PAYLOAD: Names = {
   datajson: 90,
   event: 75,
   msg: 75,
+  eventproperties: 90,
+  serializedmessage: 90,
+  serializeddata: 90,
+  envelope: 80,
+  invocation: 75,
   operations: 60,
   attributes: 55,
   arguments: 55,
@@ -135,6 +182,8 @@ export const HEADERS: Names = {
   eventmetadata: 85,
   meta: 80,
   messagemetadata: 85,
+  headerbag: 90,
+  context: 50,
   properties: 60,
   props: 60,
 };

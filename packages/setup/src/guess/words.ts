@@ -15,11 +15,16 @@ const KINDS: readonly (readonly [RegExp, Kind])[] = [
     /^(character|varchar|char|n?varchar|text|tinytext|mediumtext|longtext|citext|bpchar|enum|set|name)\b/,
     'text',
   ],
-  [/^(bytea|blob|tinyblob|mediumblob|longblob|binary|varbinary)\b/, 'bytes'],
+  [/^(bytea|blob|tinyblob|mediumblob|longblob|binary|varbinary|oid)\b/, 'bytes'],
   [/^(smallint|integer|bigint|int|tinyint|mediumint|int2|int4|int8)\b/, 'integer'],
   [/^(timestamp|date|time)/, 'time'],
   [/^(numeric|decimal|real|double|float|money)/, 'number'],
 ];
+
+/** Whether the server prints its values in hexadecimal. An `oid` stands for the content of a large object. */
+export function isBinary(type: string): boolean {
+  return kindOf(type) === 'bytes' || type === 'binary(16)';
+}
 
 export function kindOf(type: string): Kind {
   return KINDS.find(([pattern]) => pattern.test(type))?.[1] ?? 'other';

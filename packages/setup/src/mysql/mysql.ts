@@ -1,13 +1,14 @@
 import { mysqlLiteral, quoteTable } from '@strandline/sql-kit';
 import type { Choice } from '../choice.js';
-import { tableNameOf, type Database } from '../database.js';
-import type { Survey } from '../facts.js';
+import type { Database } from '../database.js';
+import type { Survey, TableFacts } from '../facts.js';
 import type { ConnectionTarget } from '../place.js';
 import { runSteps } from '../run-steps.js';
 import { checkSnapshotFilter } from '../snapshot-filter.js';
 import type { Step } from '../steps.js';
 import { hostsOf, readNeeds } from './needs.js';
 import { plan } from './plan.js';
+import { readSample } from './sample.js';
 import { serverFacts } from './server-facts.js';
 import { changing, errnoOf, looking } from './session.js';
 import { readTables } from './tables.js';
@@ -22,13 +23,29 @@ export class MysqlDatabase implements Database {
     this.#place = place;
   }
 
-  survey(table: string | null): Promise<Survey> {
+  survey(named: readonly string[]): Promise<Survey> {
     return looking(this.#place, async (session) => {
       const { flavour, version, database, user } = await serverFacts(session, this.#place.target);
-      const named = table === null ? null : tableNameOf(table, database);
-      const { count, tables } = await readTables(session, database, named);
-      return { flavour, version, database, user, schema: database, tableCount: count, tables, notes: [] };
+      const { count, tables, matches } = await readTables(session, database, named);
+      return {
+        flavour,
+        version,
+        database,
+        user,
+        schema: database,
+        tableCount: count,
+        tables,
+        matches,
+        notes: [],
+      };
     });
+  }
+
+  async sample(table: TableFacts): Promise<TableFacts> {
+    return {
+      ...table,
+      sample: await looking(this.#place, (session) => readSample(session, table)).catch(() => null),
+    };
   }
 
   async missing(choice: Choice): Promise<readonly Step[]> {

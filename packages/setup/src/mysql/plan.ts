@@ -1,6 +1,7 @@
 import { backquoteName, backquoteTable } from '@strandline/sql-kit';
-import type { Choice } from '../choice.js';
+import { tablesOf, wildcardsOf, type Choice } from '../choice.js';
 import { DEAD_LETTER_TABLES } from '../dead-letter-schema.js';
+import type { TableName } from '../facts.js';
 import { outboxTableSteps } from '../outbox-table.js';
 import { PASSWORD, statement, type Step } from '../steps.js';
 import { lacking, type Grants } from './grants.js';
@@ -8,7 +9,7 @@ import type { Needs } from './needs.js';
 import type { ServerFacts } from './server-facts.js';
 
 const NO_GRANTS: Grants = { on: new Map(), mayGrant: false };
-const FOR_SESSIONS = 'Sessions that are open keep the old value.';
+const FOR_SESSIONS = 'Open sessions keep the old value.';
 
 /** What is missing, in the order in which it is to be done. Pure; what is there already is left out. */
 export function plan(server: ServerFacts, needs: Needs, choice: Choice): Step[] {
@@ -27,13 +28,9 @@ function tableSteps({ flavour }: ServerFacts, { hasTable }: Needs, { create, tab
 }
 
 const SETTINGS: readonly (readonly [name: string, value: string, why: string])[] = [
-  ['binlog_format', 'ROW', 'As statements, the log does not say which rows were inserted.'],
-  ['binlog_row_image', 'FULL', 'Partial rows leave columns out.'],
-  [
-    'binlog_row_metadata',
-    'FULL',
-    'The log then names its columns itself, so that a changed table is no matter.',
-  ],
+  ['binlog_format', 'ROW', 'A statement-based binlog does not contain the inserted rows.'],
+  ['binlog_row_image', 'FULL', 'A partial row image omits columns.'],
+  ['binlog_row_metadata', 'FULL', 'With column names in the binlog, schema changes are safe.'],
 ];
 
 function logSteps({ flavour, variables, grants }: ServerFacts): Step[] {
@@ -51,7 +48,7 @@ function logSteps({ flavour, variables, grants }: ServerFacts): Step[] {
           'server_id = 1',
           ...SETTINGS.map(([name, value]) => `${name} = ${value}`),
         ].join('\n'),
-        'The server writes no log. The server_id must be one that no other server of the replication has.',
+        'The binlog is off. Use a server_id that no other server in the replication topology has.',
         'the configuration of the server, and a restart',
       ),
     ];
@@ -79,7 +76,7 @@ function logSteps({ flavour, variables, grants }: ServerFacts): Step[] {
       : [
           statement(
             ['[mysqld]', ...wrong.map(([name, value]) => `${name} = ${value}`)].join('\n'),
-            'So that it stays after a restart.',
+            'Keeps the settings after a restart.',
             'the configuration of the server',
           ),
         ]),
@@ -102,8 +99,8 @@ function gtidSteps({ flavour, variables }: ServerFacts): Step[] {
         "set persist gtid_mode = 'ON_PERMISSIVE';",
         "set persist gtid_mode = 'ON';",
       ].join('\n'),
-      'Advised, not needed: without GTIDs a saved position holds on this one server only.',
-      'whoever knows the replicas: read on enabling GTIDs online first',
+      'Optional: without GTIDs, a saved position is valid on this server only.',
+      'the same steps on every replica; read the MySQL manual on enabling GTIDs online first',
     ),
   ];
 }
@@ -118,81 +115,94 @@ function userSteps(server: ServerFacts, { account, isThere }: Needs): Step[] {
     statement(
       `create user ${account} identified by '${PASSWORD}';`,
       isThere === null
-        ? 'The pipeline logs in as this user. Whether it is there can not be seen by this user.'
-        : 'The pipeline logs in as this user, which may read the log and the outbox, and nothing else.',
+        ? 'The pipeline connects as this user. The current user cannot see whether it exists.'
+        : 'The pipeline connects as this user.',
       isThere === false && mayMakeUsers(server) ? null : 'a user that may create users',
     ),
   ];
 }
 
 function grantSteps(server: ServerFacts, needs: Needs, choice: Choice): Step[] {
-  const { table, start, deadLetters } = choice;
+  const { table, several, start, deadLetters } = choice;
+  const wildcards = wildcardsOf(choice);
+  const listed = tablesOf(choice).filter((one) => !wildcards.some((pattern) => pattern.matches(one)));
+  // Grants have wildcards for databases only, written as in LIKE with a backslash as the escape.
+  const patterns = wildcards.map(({ like }) =>
+    like.schema.replaceAll(/!(.)/g, (_, next: string) => (next === '!' ? next : `\\${next}`)),
+  );
+  const databases = new Set([...patterns, ...listed.map(({ schema }) => schema.replaceAll(/[_%]/g, '\\$&'))]);
   const grants = needs.grants ?? NO_GRANTS;
   const isMysql = server.flavour === 'mysql';
   const by = needs.isThere !== null && mayMakeUsers(server) ? null : 'a user that may grant it';
-  const grant = (
-    privileges: readonly string[],
-    place: { readonly schema: string; readonly name: string } | 'everywhere',
-    why: string,
-  ): Step[] => {
+  const grant = (privileges: readonly string[], scope: Scope, why: string): Step[] => {
+    const { place, on } = describeScope(scope);
     const missing = lacking(grants, privileges, place);
     if (missing.length === 0) return [];
-    const on =
-      place === 'everywhere'
-        ? '*.*'
-        : place.name === '*'
-          ? wholeDatabase(place.schema)
-          : backquoteTable(place);
     return [statement(`grant ${missing.join(', ')} on ${on} to ${needs.account};`, why, by)];
   };
   return [
     ...grant(
       ['replication slave', 'replication client'],
       'everywhere',
-      'To read the log, and to know where it ends.',
+      'Lets the user read the binlog and its current position.',
     ),
-    ...grant(['select'], table, 'For the rows that are there at the first start, and to check the columns.'),
+    ...listed.flatMap((one) =>
+      grant(
+        ['select'],
+        one,
+        'Lets the user check the columns and read rows for snapshots, replay and verify.',
+      ),
+    ),
+    ...[...new Set(patterns)].flatMap((pattern) =>
+      grant(
+        ['select'],
+        { databases: pattern },
+        'Lets the user read every table of these databases, including outboxes that are created later.',
+      ),
+    ),
     ...grant(
       ['create', 'select', 'insert'],
-      { schema: table.schema, name: 'strandline_starts' },
-      'To record the first start, so that a lost offset is not taken for one.',
+      { schema: several === undefined ? table.schema : server.database, name: 'strandline_starts' },
+      'Records the first start, so that a lost offset is not mistaken for a new pipeline.',
     ),
     ...(isMysql
       ? []
       : grant(
           ['replica monitor'],
           'everywhere',
-          'To check that no replication filter leaves the outbox out.',
+          'Lets the user check that no replication filter excludes the outbox.',
         )),
     ...(isMysql && start !== 'earliest'
       ? grant(
           ['xa_recover_admin'],
           'everywhere',
-          'For the first start, which must see whether XA transactions are undecided; it may be revoked afterwards.',
+          'The first start checks for prepared XA transactions. You can revoke this afterwards.',
         )
       : []),
     ...(isMysql && start === 'snapshot'
-      ? grant(
-          ['lock tables'],
-          { schema: table.schema, name: '*' },
-          'For the start snapshot, which holds the table for a moment.',
+      ? [...databases].flatMap((pattern) =>
+          grant(['lock tables'], { databases: pattern }, 'The start snapshot locks the table briefly.'),
         )
       : []),
     ...(deadLetters
-      ? DEAD_LETTER_TABLES.flatMap((name, index) =>
+      ? DEAD_LETTER_TABLES.flatMap((name) =>
           grant(
             ['create', 'select', 'insert', 'update', 'delete'],
             { schema: server.database, name },
-            index === 0
-              ? 'For the dead letters: what can not be handled waits there, in order. The pipeline makes the tables itself.'
-              : 'The same.',
+            'For dead letters, history and pipeline state. The pipeline creates these tables itself.',
           ),
         )
       : []),
   ];
 }
 
-/** In the name of a whole database `_` and `%` stand for any letters. */
-function wholeDatabase(database: string): string {
-  return `${backquoteName(database.replaceAll(/[_%]/g, '\\$&'))}.*`;
+/** In `databases`, `_` and `%` are wildcards unless a backslash escapes them. */
+type Scope = TableName | { readonly databases: string } | 'everywhere';
+
+/** The scope as `lacking` takes it, and as a grant statement writes it. */
+function describeScope(scope: Scope): { place: TableName | 'everywhere'; on: string } {
+  if (scope === 'everywhere') return { place: scope, on: '*.*' };
+  if (!('databases' in scope)) return { place: scope, on: backquoteTable(scope) };
+  const schema = scope.databases.replaceAll(/\\([_%])/g, '$1');
+  return { place: { schema, name: '*' }, on: `${backquoteName(scope.databases)}.*` };
 }

@@ -102,18 +102,20 @@ function connectError(cause: unknown, target: string): Error {
     return setupError(
       'SETUP_LOGIN',
       `The server at ${target} refused the login (${message}).`,
-      'Check user, password and database, and the host that the user may come from.',
+      'Check the user, password and database, and that the account accepts connections from this host.',
       { cause },
     );
   return setupError(
     'SETUP_UNREACHABLE',
-    `The server at ${target} can't be reached, or did not answer in time (${message}).`,
-    'Check host and port, that the server is up, and the network between.',
+    `The server at ${target} is unreachable or did not answer in time (${message}).`,
+    'Check the host, the port and the network, and that the server is running.',
     { cause },
   );
 }
 
 function withValues(sql: string, values: readonly string[]): string {
+  // Names in a statement without values may contain a question mark.
+  if (values.length === 0) return sql;
   let index = 0;
   return sql.replaceAll('?', () => mysqlLiteral(values[index++] ?? ''));
 }

@@ -1,14 +1,15 @@
 import { quoteName, quoteTable } from '@strandline/sql-kit';
-import { serverNameOf, type Choice } from '../choice.js';
+import type { Choice } from '../choice.js';
 import { DEAD_LETTER_SCHEMA } from '../dead-letter-schema.js';
 import { outboxTableSteps } from '../outbox-table.js';
 import { PASSWORD, statement, type Step } from '../steps.js';
-import type { Needs } from './needs.js';
+import { tableNeeds, type Needs, type TableNeeds } from './needs.js';
+import { publicationSteps } from './publication-steps.js';
 import type { Room, ServerFacts, Service } from './server-facts.js';
 
 const SUPERUSER = 'a superuser';
 const RESTART = 'a restart of the server';
-const ROLE_FIRST = 'the role: run it once that is made';
+const ROLE_FIRST = 'the role to exist first';
 
 /** What is missing, in the order in which it is to be done. Pure; what is there already is left out. */
 export function plan(server: ServerFacts, needs: Needs, choice: Choice): Step[] {
@@ -36,13 +37,13 @@ const LOGICAL_BY_SERVICE: Readonly<Record<Service, readonly [text: string, by: s
 
 function logSteps({ walLevel, walLevelPending, isSuperuser, service }: ServerFacts): Step[] {
   if (walLevel === 'logical') return [];
-  const why = `The log says only what a replica needs (wal_level = ${walLevel}), and not which rows were inserted.`;
+  const why = `Logical replication needs wal_level = logical; it is ${walLevel}.`;
   if (service !== null) {
     const [text, by] = LOGICAL_BY_SERVICE[service];
     return [statement(text, why, by)];
   }
   const set = statement("alter system set wal_level = 'logical';", why, isSuperuser ? null : SUPERUSER);
-  const restart = statement('-- restart Postgres', 'wal_level is read at the start of the server.', RESTART);
+  const restart = statement('-- restart Postgres', 'Postgres reads wal_level only at startup.', RESTART);
   return walLevelPending === true ? [restart] : [set, restart];
 }
 
@@ -54,7 +55,7 @@ function roomSteps({ slots, senders, isSuperuser, service }: ServerFacts, { slot
       : [
           statement(
             `alter system set ${setting} = ${String(Math.max(used + needed, 10))};`,
-            `${String(used)} of ${String(max)} are in use. It takes effect with a restart.`,
+            `${String(used)} of ${String(max)} are in use. The change takes effect after a restart.`,
             isSuperuser && service === null ? null : SUPERUSER,
           ),
         ];
@@ -69,7 +70,7 @@ function roleSteps(server: ServerFacts, { role: found }: Needs, { role }: Choice
     steps.push(
       statement(
         `create role ${name} with login${replicates} password '${PASSWORD}';`,
-        'The pipeline logs in as this role, which may read the log and the outbox, and nothing else.',
+        'The pipeline connects as this role.',
         mayMakeRole(server) ? null : 'a superuser, or a role that may create roles and replicate',
       ),
     );
@@ -82,7 +83,7 @@ function roleSteps(server: ServerFacts, { role: found }: Needs, { role }: Choice
       steps.push(
         statement(
           `alter role ${name} with ${lacks.join(' ')};`,
-          'The pipeline logs in as this role, and reads the log by the replication protocol.',
+          'The pipeline connects as this role and uses logical replication.',
           mayMakeRole(server) ? null : SUPERUSER,
         ),
       );
@@ -91,7 +92,7 @@ function roleSteps(server: ServerFacts, { role: found }: Needs, { role }: Choice
     steps.push(
       statement(
         `grant rds_replication to ${name};`,
-        'On this service a role carries the right to replicate.',
+        'On Amazon RDS, this role grants replication.',
         server.mayCreateRoles ? null : SUPERUSER,
       ),
     );
@@ -111,40 +112,58 @@ function mayMakeRole({
   return service !== null || (versionNumber >= 160_000 && mayReplicate);
 }
 
-function grantSteps(server: ServerFacts, needs: Needs, { role, table, start }: Choice): Step[] {
+function grantSteps(server: ServerFacts, needs: Needs, { role, table, start, reads }: Choice): Step[] {
   const name = quoteName(role);
   // A grant to a role that this session can't make is for whoever makes it.
   const unmade = needs.role === null && !mayMakeRole(server) ? ROLE_FIRST : null;
-  const by = unmade ?? (needs.table?.isOwned === false ? "the table's owner" : null);
+  const by = (one: TableNeeds): string | null =>
+    unmade ?? (one.table?.isOwned === false ? "the table's owner" : null);
+  const tables = tableNeeds(needs, table);
+  const schemas = new Map(tables.filter((one) => !one.mayUseSchema).map((one) => [one.name.schema, one]));
   return [
     ...(needs.mayConnect
       ? []
       : [
           statement(
             `grant connect on database ${quoteName(server.database)} to ${name};`,
-            'In this database not everybody may connect.',
+            'Lets the role connect to this database.',
             unmade,
           ),
         ]),
-    ...(needs.mayUseSchema
-      ? []
-      : [
-          statement(`grant usage on schema ${quoteName(table.schema)} to ${name};`, 'To find the table.', by),
-        ]),
-    ...(needs.table?.maySelect === true
-      ? []
-      : [
+    ...[...schemas].map(([schema, one]) =>
+      statement(
+        `grant usage on schema ${quoteName(schema)} to ${name};`,
+        'Lets the role find the outbox.',
+        by(one),
+      ),
+    ),
+    ...tables
+      .filter((one) => one.table?.maySelect !== true)
+      .map((one) =>
+        statement(
+          `grant select on ${quoteTable(one.name)} to ${name};`,
+          'Lets the role read rows for snapshots, replay and verify.',
+          by(one),
+        ),
+      ),
+    ...(reads?.largeObjects === true && needs.mayReadLargeObjects !== true
+      ? [
           statement(
-            `grant select on ${quoteTable(table)} to ${name};`,
-            'For the rows that are there at the first start, and to check the columns.',
-            by,
+            `grant select on pg_catalog.pg_largeobject to ${name};`,
+            'A mapped column refers to large objects. This lets the role read every large object of the database.',
+            server.isSuperuser
+              ? null
+              : `${SUPERUSER}; on a managed server, grant the role that owns the objects instead`,
           ),
-        ]),
-    ...(needs.table?.rowSecurity === true && start === 'snapshot' && needs.role?.seesAllRows !== true
+        ]
+      : []),
+    ...(tables.some((one) => one.table?.rowSecurity === true) &&
+    start === 'snapshot' &&
+    needs.role?.seesAllRows !== true
       ? [
           statement(
             `alter role ${name} bypassrls;`,
-            'The table has row-level security: without it the start snapshot would miss rows.',
+            'Row-level security would hide rows from the start snapshot.',
             server.isSuperuser ? null : SUPERUSER,
           ),
         ]
@@ -162,7 +181,7 @@ function letterSteps(server: ServerFacts, needs: Needs, { role, deadLetters }: C
       ? [
           statement(
             `create schema ${schema};`,
-            'For the dead letters: what can not be handled waits there, in order.',
+            'Holds dead letters, history and pipeline state.',
             server.mayCreateInDatabase ? null : 'the owner of the database',
           ),
         ]
@@ -172,7 +191,7 @@ function letterSteps(server: ServerFacts, needs: Needs, { role, deadLetters }: C
       : [
           statement(
             `grant usage, create on schema ${schema} to ${quoteName(role)};`,
-            'The pipeline makes its tables there at the first start.',
+            'The pipeline creates its tables there on the first start.',
             server.mayCreateInDatabase ? by : 'the owner of the schema',
           ),
         ]),
@@ -181,60 +200,7 @@ function letterSteps(server: ServerFacts, needs: Needs, { role, deadLetters }: C
       : [
           statement(
             `grant select, insert, update, delete on all tables in schema ${schema} to ${quoteName(role)};`,
-            'The tables for dead letters are there already, and belong to another role.',
-            by,
-          ),
-        ]),
-  ];
-}
-
-/** The publication comes before the slot, which the pipeline makes: what a slot has kept without one can't be read. */
-function publicationSteps(server: ServerFacts, needs: Needs, { name, table }: Choice): Step[] {
-  const publication = quoteName(serverNameOf(name));
-  const by =
-    needs.table?.isOwned === false
-      ? "the table's owner"
-      : server.mayCreateInDatabase
-        ? null
-        : 'a role that owns the table and may create in the database';
-  if (needs.publication === null)
-    return [
-      ...(needs.slot
-        ? [
-            statement(
-              `select pg_drop_replication_slot('${serverNameOf(name)}');`,
-              'A slot of that name is there without its publication: it can not be read. Drop it if nothing needs it, or choose another name for the pipeline.',
-              'somebody who knows that nothing needs it',
-            ),
-          ]
-        : []),
-      statement(
-        `create publication ${publication} for table ${quoteTable(table)} with (publish = 'insert', publish_via_partition_root = true);`,
-        "Only the table's owner can make it. It names what the log is read for: the inserts of this table.",
-        by,
-      ),
-    ];
-  const { inserts, viaRoot, hasTable } = needs.publication;
-  const missing = [
-    ...(inserts ? [] : ["publish = 'insert'"]),
-    ...(viaRoot ? [] : ['publish_via_partition_root = true']),
-  ];
-  return [
-    ...(missing.length === 0
-      ? []
-      : [
-          statement(
-            `alter publication ${publication} set (${missing.join(', ')});`,
-            'The publication is there, and does not publish what the pipeline reads.',
-            by,
-          ),
-        ]),
-    ...(hasTable
-      ? []
-      : [
-          statement(
-            `alter publication ${publication} add table ${quoteTable(table)};`,
-            'The publication is there without the table.',
+            'The dead-letter tables exist and belong to another role.',
             by,
           ),
         ]),

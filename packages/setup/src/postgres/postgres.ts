@@ -1,20 +1,21 @@
 import { codeOf, postgresLiteral, quoteTable } from '@strandline/sql-kit';
 import type { Choice } from '../choice.js';
-import { tableNameOf, type Database } from '../database.js';
-import type { Survey } from '../facts.js';
+import { tableMatcher, type Database } from '../database.js';
+import type { Survey, TableFacts } from '../facts.js';
 import type { ConnectionTarget } from '../place.js';
 import { runSteps } from '../run-steps.js';
 import { checkSnapshotFilter } from '../snapshot-filter.js';
 import type { Step } from '../steps.js';
 import { readNeeds } from './needs.js';
 import { plan } from './plan.js';
+import { readSample } from './sample.js';
 import { scramVerifier } from './scram.js';
 import { serverFacts } from './server-facts.js';
 import { changing, looking } from './session.js';
 import { readTables } from './tables.js';
 
 const POOLER =
-  'A connection pooler stands between. The pipeline must reach Postgres itself: put its own address and port into DATABASE_URL.';
+  'This URL leads to a connection pooler. Replication needs a direct connection, so put the host and port of Postgres itself in DATABASE_URL.';
 
 export class PostgresDatabase implements Database {
   readonly #place: ConnectionTarget;
@@ -23,11 +24,13 @@ export class PostgresDatabase implements Database {
     this.#place = place;
   }
 
-  survey(table: string | null): Promise<Survey> {
+  survey(named: readonly string[]): Promise<Survey> {
     return looking(this.#place, async (session) => {
       const facts = await serverFacts(session, this.#place.target);
-      const named = table === null ? null : tableNameOf(table, facts.schema);
-      const { count, tables } = await readTables(session, named);
+      const matchers = named.map((text) => tableMatcher(text, facts.schema));
+      const { count, tables, matches } = await readTables(session, (table) =>
+        matchers.some((is) => is(table)),
+      );
       return {
         flavour: 'postgres',
         version: facts.version,
@@ -36,9 +39,17 @@ export class PostgresDatabase implements Database {
         user: facts.user,
         tableCount: count,
         tables,
+        matches,
         notes: facts.pooler ? [POOLER] : [],
       };
     });
+  }
+
+  async sample(table: TableFacts): Promise<TableFacts> {
+    return {
+      ...table,
+      sample: await looking(this.#place, (session) => readSample(session, table)).catch(() => null),
+    };
   }
 
   async missing(choice: Choice): Promise<readonly Step[]> {

@@ -95,13 +95,13 @@ function connectError(cause: unknown, target: string): Error {
     return setupError(
       'SETUP_LOGIN',
       `Postgres at ${target} refused the login (${messageOf(cause)}).`,
-      'Check user, password and database, and that pg_hba.conf lets this user in from here.',
+      'Check the user, password and database, and that pg_hba.conf allows this user from this host.',
       details,
     );
   return setupError(
     'SETUP_UNREACHABLE',
-    `Postgres at ${target} can't be reached, or did not answer in time (${messageOf(cause)}).`,
-    'Check host and port, that the server is up, and the network between.',
+    `Postgres at ${target} is unreachable or did not answer in time (${messageOf(cause)}).`,
+    'Check the host, the port and the network, and that the server is running.',
     details,
   );
 }

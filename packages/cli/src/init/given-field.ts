@@ -1,0 +1,39 @@
+import {
+  fieldLabel,
+  fieldOf,
+  parseField,
+  sampleValues,
+  setupError,
+  type MappedField,
+  type TableFacts,
+} from '@strandline/setup';
+
+type Role = Parameters<typeof sampleValues>[2];
+
+/** The field that a flag or an answer names. Throws `SETUP_COLUMN` unless the table has it. */
+export function givenField(table: TableFacts, text: string, role: Role): MappedField {
+  const field = parseField(text, table);
+  if (field === null) {
+    throw setupError(
+      'SETUP_COLUMN',
+      `The table ${table.name} has no column ${JSON.stringify(text)}.`,
+      `Give --${role} one of ${table.columns.map(({ name }) => name).join(', ')}, or a JSON path such as column.member. Names are case-sensitive.`,
+    );
+  }
+  const { column, path, as } = fieldOf(field);
+  if (as !== undefined && (role === 'payload' || role === 'headers'))
+    throw setupError('SETUP_COLUMN', `--${role} cannot be shown as a UUID.`, 'Remove :uuid from it.');
+  const hasValues = table.sample?.some((row) => row[column] !== null) === true;
+  if (
+    path !== undefined &&
+    hasValues &&
+    !sampleValues(table, field, role).some((value) => typeof value === 'string')
+  ) {
+    throw setupError(
+      'SETUP_COLUMN',
+      `No sample row of ${table.name} has a usable value at ${fieldLabel(field)}.`,
+      `Correct the path in --${role}; member names are case-sensitive. An id, key or type must be a string or a number.`,
+    );
+  }
+  return field;
+}

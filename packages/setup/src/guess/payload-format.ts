@@ -1,0 +1,23 @@
+import { isJsonDocument } from '@strandline/source-kit';
+import type { Mapping } from '../choice.js';
+import type { TableFacts } from '../facts.js';
+import type { MappedField } from '../field.js';
+import { textsOf } from './columns.js';
+import { seenColumns } from './guessed.js';
+
+/** How to map a payload so that handlers receive parsed JSON wherever the rows hold JSON. */
+export function payloadMapping(
+  table: TableFacts,
+  payload: MappedField,
+): Pick<Mapping, 'payload' | 'payloadFormat'> {
+  const seen = seenColumns(table).find(({ name }) => name === payload);
+  if (seen === undefined) return { payload };
+  const texts = textsOf(seen);
+  // An ORM that is given JSON text for a JSON column encodes it a second time.
+  const isEncodedTwice = texts.every((text) => text.startsWith('"')) && !seen.documents.includes(null);
+  if (texts.length > 0 && isEncodedTwice) return { payload: { column: seen.name, path: [] } };
+  if (seen.kind !== 'text' && seen.kind !== 'bytes') return { payload };
+  const json = texts.filter(isJsonDocument).length;
+  if (texts.length > 0 && json === 0) return { payload };
+  return { payload, payloadFormat: texts.length > 0 && json === texts.length ? 'json' : 'auto' };
+}

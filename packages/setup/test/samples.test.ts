@@ -1,0 +1,229 @@
+import { describe, expect, test } from 'vitest';
+import type { SampleRow, TableFacts } from '../src/facts.js';
+import { fieldLabel, parseField } from '../src/field.js';
+import { outboxesAmong, readAsOutbox, surest } from '../src/guess/guess.js';
+import { keyLabel } from '../src/guess/key.js';
+import { payloadMapping } from '../src/guess/payload-format.js';
+import { previewOf } from '../src/preview.js';
+import { BESIDE, table } from './layouts.js';
+
+interface Event {
+  readonly id: string;
+  readonly order: string;
+  readonly type: string;
+  readonly json: string;
+}
+
+const EVENTS: readonly Event[] = [
+  ['7', 'OrderPlaced'],
+  ['8', 'OrderPlaced'],
+  ['7', 'OrderPaid'],
+].map(([order = '', type = ''], n) => ({
+  id: `00000000-0000-4000-8000-00000000000${String(n)}`,
+  order,
+  type,
+  json: JSON.stringify({ customerId: 'c1', orderId: order, name: `Gift ${String(n)}` }),
+}));
+
+const hex = (text: string): string => `0x${Buffer.from(text).toString('hex')}`;
+
+/** The first column gets the event's id, and columns that `row` leaves out are NULL. */
+function sampled(
+  name: string,
+  columns: string,
+  row: (event: Event) => SampleRow,
+  facts: Partial<TableFacts> = {},
+): TableFacts {
+  const empty = table(name, columns, facts);
+  const nulls = Object.fromEntries(empty.columns.map((column) => [column.name, null]));
+  return {
+    ...empty,
+    sample: EVENTS.map((event) => ({ ...nulls, [empty.columns[0]?.name ?? '']: event.id, ...row(event) })),
+  };
+}
+
+/** The expected key, with `?` if it needs an answer, then the type and the payload. */
+const LAYOUTS: readonly (readonly [expected: string, table: TableFacts])[] = [
+  [
+    'body.orderId? message_type body',
+    sampled(
+      'wolverine_outgoing_envelopes',
+      'id uuid; owner_id integer; destination text; body bytea; message_type text',
+      (e) => ({
+        owner_id: '1',
+        destination: 'rabbitmq://orders',
+        body: hex(`\u0001\0\0\0header9\0\0\0${e.json}`),
+        message_type: e.type,
+      }),
+    ),
+  ],
+  [
+    'Body.orderId? Topic Body',
+    sampled(
+      'Outbox',
+      'MessageId text; Topic text; MessageType text; PartitionKey text null; HeaderBag text; Body text',
+      (e) => ({
+        Topic: e.type,
+        MessageType: 'MT_EVENT',
+        PartitionKey: '',
+        HeaderBag: '{}',
+        Body: e.json,
+      }),
+    ),
+  ],
+  [
+    'record_key record_type payload',
+    sampled(
+      'outbox_record',
+      'id text; record_key text; record_type text; payload text; partition_no integer; handler_id text',
+      (e) => ({
+        record_key: e.order,
+        record_type: e.type,
+        payload: e.json,
+        partition_no: '3',
+        handler_id: 'h',
+      }),
+    ),
+  ],
+  [
+    'invocation.a[0].v? invocation.m invocation',
+    sampled(
+      'TXNO_OUTBOX',
+      'id text; invocation text; uniqueRequestId text null; topic text; version integer',
+      (e) => ({
+        invocation: JSON.stringify({ c: 'Orders', m: e.type, a: [{ t: 'String', v: e.order }] }),
+        topic: '*',
+        version: '0',
+      }),
+    ),
+  ],
+  [
+    'payload.data.command.orderId? payload.displayName payload',
+    sampled('jobs', 'id bigint; queue text; payload longtext; reserved_at int null', (e) => ({
+      queue: 'default',
+      payload: JSON.stringify({
+        displayName: e.type,
+        data: { command: `O:3:"Job":1:{s:7:"orderId";i:${e.order};}` },
+      }),
+    })),
+  ],
+  [
+    'args.orderId? worker args',
+    sampled('oban_jobs', 'id bigint; queue text; worker text; args jsonb; meta jsonb', (e) => ({
+      queue: 'default',
+      worker: e.type,
+      args: e.json,
+      meta: '{}',
+    })),
+  ],
+  [
+    'payload.headers.__aggregate_root_id payload.headers.__event_type payload',
+    sampled('outbox_messages', 'id bigint; consumed tinyint(1); payload text', (e) => ({
+      payload: `{"headers":{"__event_type":"${e.type}","__aggregate_root_id":"${e.order}"},"payload":${e.json}}`,
+    })),
+  ],
+  [
+    'metadata._aggregate_id event_name payload',
+    sampled(
+      '_4228e4a00331b5d5e751db0481828e22a2c3c8ef',
+      'no bigint; event_id uuid; event_name text; payload json; metadata jsonb',
+      (e) => ({
+        event_id: e.id,
+        event_name: e.type,
+        payload: e.json,
+        metadata: `{"_aggregate_id":"${e.order}"}`,
+      }),
+    ),
+  ],
+  [
+    'payload.orderId? type payload',
+    sampled('outbox', 'id uuid; user_id bigint; message_key text; type text; payload jsonb', (e) => ({
+      user_id: '1',
+      message_key: `${e.type}:${e.order}`,
+      type: e.type,
+      payload: e.json,
+    })),
+  ],
+  [
+    'payload.orderId? type payload',
+    sampled(
+      'outbox',
+      'id uuid; aggregate_id text; type text; payload jsonb',
+      (e) => ({
+        aggregate_id: e.id.slice(-3),
+        type: e.type,
+        payload: e.json,
+      }),
+      { uniqueKeys: [['aggregate_id']] },
+    ),
+  ],
+  ['payload.orderId? - payload', sampled('outbox', 'id uuid; payload jsonb', (e) => ({ payload: e.json }))],
+  [
+    'cart event_type data',
+    table('events', 'id bigint; cart text; version integer; event_type text; data jsonb', {
+      uniqueKeys: [['cart', 'version']],
+    }),
+  ],
+  [
+    'producer_id? EventTypeName serialized_body',
+    table('outbox', 'id uuid; producer_id text; EventTypeName text; serialized_body text'),
+  ],
+  [
+    'PartitionKey? Topic Body',
+    table(
+      'Outbox',
+      'MessageId text; Topic text; MessageType text; PartitionKey text null; HeaderBag text; Body text',
+    ),
+  ],
+];
+
+describe('constraints and sample rows', () => {
+  test.each(LAYOUTS)('give %s', (expected, facts) => {
+    expect(surest(outboxesAmong([...BESIDE, facts]))?.table).toBe(facts);
+    const { key, type, payload } = readAsOutbox(facts);
+    const others = [type, payload].map((guess) => (guess === null ? '-' : fieldLabel(guess.field)));
+    expect(`${keyLabel(key?.columns ?? [])}${key?.isSure === true ? '' : '?'} ${others.join(' ')}`).toBe(
+      expected,
+    );
+  });
+
+  test('decide how the payload is parsed', () => {
+    const of = (type: string, cell: (event: Event) => string) =>
+      payloadMapping(
+        sampled('outbox', `id uuid; body ${type}`, (event) => ({ body: cell(event) })),
+        'body',
+      );
+    expect(of('bytea', ({ json }) => hex(json)).payloadFormat).toBe('json');
+    expect(of('text', ({ json, order }) => (order === '7' ? json : 'text')).payloadFormat).toBe('auto');
+    expect(of('text', () => '<xml/>')).toEqual({ payload: 'body' });
+    expect(of('jsonb', ({ json }) => JSON.stringify(json))).toEqual({
+      payload: { column: 'body', path: [] },
+    });
+  });
+
+  test('are previewed, with a warning for rows without a key', () => {
+    const facts = sampled('outbox', 'id uuid; type text; body text', (e) => ({
+      type: e.type,
+      body: e.order === '8' ? '{}' : e.json,
+    }));
+    const key = [{ column: 'body', path: ['orderId'] }];
+    expect(previewOf(facts, { id: 'id', key, type: 'type', payload: 'body', headers: null })).toMatchObject({
+      distinctKeys: 1,
+      types: ['OrderPlaced', 'OrderPaid'],
+      events: [{ key: '7' }, { key: null }, { key: '7' }],
+      warnings: [expect.stringContaining('1 of 3 sample rows have no key')],
+    });
+  });
+});
+
+test.each([
+  ['a.b', 'a.b'],
+  ['a.b.c', { column: 'a.b', path: ['c'] }],
+  ['a -> x.y', { column: 'a', path: ['x', 'y'] }],
+  ['a[0]["x.y"]', { column: 'a', path: [0, 'x.y'] }],
+  ['a.$', { column: 'a', path: [] }],
+  ['a:uuid', { column: 'a', as: 'uuid' }],
+  ['ab', null],
+])('the flag value %s is parsed', (text, field) => {
+  expect(parseField(text, table('t', 'a json; a.b json'))).toEqual(field);
+});
