@@ -20,7 +20,7 @@ const LAYERS: Readonly<Record<string, string>> = {
   pipeline:
     '* routing api operations verify replay runners repair status prune partitions session history dead-letters threads engine state telemetry config support',
   'relay-kafka': '* producer wire errors.ts',
-  setup: 'open-database.ts mysql postgres config-text.ts guess *',
+  setup: 'open-database.ts mysql postgres config-text.ts sample.ts preview.ts guess *',
   'source-kafka':
     '* diagnose offsets log group record-event.ts wire identity.ts position.ts config.ts errors.ts',
   'sql-kit': 'migrations connect url *',

@@ -258,7 +258,7 @@ describe('strandline init', () => {
     );
     const unsure = await strandline('init');
     expect(unsure).toMatchObject({ code: 2, stderr: expect.stringMatching(/--key[\s\S]*/) as string });
-    expect(unsure.stderr).toContain('It may be order_id, or customer_id');
+    expect(unsure.stderr).toMatch(/--key order_id .*\n.*--key customer_id /);
     const wrong = await strandline('init', '--key', 'order');
     expect(wrong).toMatchObject({
       code: 2,
