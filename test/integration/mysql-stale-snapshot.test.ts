@@ -5,7 +5,7 @@ import { parseMysqlOptions } from '../../packages/source-mysql/src/config/config
 import { createConnector, withSession } from '../../packages/source-mysql/src/connection/connection.js';
 import { insertedBetween } from '../../packages/source-mysql/src/snapshot/inserted-between.js';
 import { inspectServer, readLogEnd } from '../../packages/source-mysql/src/catalog/server.js';
-import { findTable } from '../../packages/source-mysql/src/catalog/table.js';
+import { findSourceTables } from '../../packages/source-mysql/src/catalog/source-tables.js';
 import { bothKinds } from './mysql-follower.js';
 
 describe.each(bothKinds)('what was inserted while a start snapshot was under way: %s', (kind) => {
@@ -17,9 +17,9 @@ describe.each(bothKinds)('what was inserted while a start snapshot was under way
     await db.pool.query(`CREATE TABLE outbox (id ${type} PRIMARY KEY, \`key\` varchar(9) NOT NULL)`);
     const config = parseMysqlOptions({ url: db.url, outbox: { table: 'outbox', id: 'id', key: 'key' } });
     const connector = createConnector(config.connection, config, new AbortController().signal);
-    const { facts, table } = await withSession(connector, async (sql) => ({
+    const { facts, tables } = await withSession(connector, async (sql) => ({
       facts: await inspectServer(connector, sql, config.metadata),
-      table: await findTable(sql, config.outbox),
+      tables: await findSourceTables(sql, config),
     }));
     const place = (): ReturnType<typeof readLogEnd> =>
       withSession(connector, (sql) => readLogEnd(sql, facts));
@@ -30,7 +30,7 @@ describe.each(bothKinds)('what was inserted while a start snapshot was under way
       connector,
       config,
       facts,
-      table,
+      ...tables,
       serverId: db.serverId(),
       log: new TestLog(),
       warnOnce: (): void => undefined,

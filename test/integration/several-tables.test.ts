@@ -206,6 +206,18 @@ describe('tenants on Postgres, with a role that may not alter the publication', 
     expect(stage.ids).toEqual(['b:1', 'b:2']);
   });
 
+  test("doctor's remedy has new tenants published from their first row", async () => {
+    await using stage = await TenantStage.create('postgres');
+    const { url } = await restricted(stage);
+    await stage.start({ url });
+    const finding = (await stage.diagnose()).find(({ check }) => check === 'postgres-outboxes');
+    await stage.sql(/begin; .*/.exec(finding?.remedy ?? '')?.[0] ?? 'no remedy');
+    await stage.addTenants('b');
+    await stage.insert('b:1', 'a:1');
+    await stage.untilHandled('a:1');
+    expect(stage.ids).toEqual(['b:1', 'a:1']);
+  });
+
   test('one that is written first stops the pipeline, and a repair delivers its rows', async () => {
     await using stage = await TenantStage.create('postgres');
     const { url, publish } = await restricted(stage);

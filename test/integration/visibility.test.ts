@@ -42,6 +42,7 @@ test('MySQL without GTIDs: a row counts as committed exactly when its transactio
   await withSession(connector, async (sql) => {
     // Server defaults that would show uncommitted rows, or keep an old snapshot.
     await sql.run("set session autocommit = 0, session transaction_isolation = 'READ-UNCOMMITTED'");
+    assert(config.outbox !== null);
     const table = await findTable(sql, config.outbox);
     assert(table.indexedId !== undefined);
     const probe = new RowProbe(sql, table, table.indexedId);

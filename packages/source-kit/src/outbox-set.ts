@@ -1,4 +1,4 @@
-import type { SourceIdentity } from '@strandline/core';
+import type { Logger, SourceIdentity } from '@strandline/core';
 import type { OutboxTable } from './outbox-options.js';
 import { formatTableName, tableLabel, type QualifiedTable } from './table-name.js';
 import { TablePattern } from './table-pattern.js';
@@ -26,6 +26,11 @@ export class OutboxSet<Outbox extends OutboxTable = OutboxTable> {
     this.#single = single;
   }
 
+  /** Whether tables that do not exist yet can match. */
+  get hasPattern(): boolean {
+    return this.entries.some(({ pattern }) => pattern.table === null);
+  }
+
   /** The first entry that matches. */
   entryOf(table: QualifiedTable): OutboxEntry<Outbox> | undefined {
     if (this.#single?.matches(table) === true) return undefined;
@@ -46,6 +51,26 @@ export class OutboxSet<Outbox extends OutboxTable = OutboxTable> {
       .map(({ pattern }) => pattern)
       .filter((pattern) => !tables.some((table) => pattern.matches(table)))
       .filter(({ table }) => table === null || this.#single?.matches(table) !== true);
+  }
+
+  /**
+   * Checks the entries that were added since the offset was saved, so that a typing error is refused. The tables of the
+   * other entries may have been dropped, or be in the middle of a migration.
+   *
+   * @param checks `columns` throws if a table does not fit its mapping; `missing` makes the error for a name
+   */
+  checkNewEntries<Table extends { readonly qualified: QualifiedTable }>(
+    tables: readonly Table[],
+    saved: SourceIdentity,
+    checks: { readonly log: Logger; columns(table: Table): unknown; missing(name: string): Error },
+  ): void {
+    const known = new Set(savedPatterns(saved).map(({ text }) => text));
+    for (const { text, table } of this.unmatched(tables.map(({ qualified }) => qualified))) {
+      if (table !== null && !known.has(text)) throw checks.missing(text);
+      checks.log.warn({ table: text }, 'no table matches this entry of outboxes');
+    }
+    for (const table of tables)
+      if (!known.has(this.entryOf(table.qualified)?.pattern.text ?? '')) checks.columns(table);
   }
 }
 

@@ -28,9 +28,10 @@ import { diagnose } from './diagnose/index.js';
 import { inspectLog } from './diagnose/inspect.js';
 import { LiveLog } from './stream/live-log.js';
 import { createPending } from './stream/pending.js';
-import { logPoint, logPosition, readBound } from './position/position.js';
+import { logPosition, readBound } from './position/position.js';
 import { openPruner } from './prune/pruner.js';
 import { findResources } from './resources.js';
+import { beforeFork, isAnother, rewound } from './stream/claimed-offset.js';
 import { HeldLog } from './stream/held-log.js';
 import { openLogReader } from './reader/open-reader.js';
 import { openSession, type SessionRequest } from './continuity/session.js';
@@ -104,7 +105,10 @@ export class PostgresSource implements Source {
     return this.#look(open, (request) =>
       SqlOutboxReader.open({
         connect: () => connectOutbox(request),
-        explain: (error) => explain(error, request, (refused) => queryError(refused, names.join(', '))),
+        explain: (error) =>
+          explain(error, request, (refused) =>
+            queryError(refused, names.join(', '), this.#config.outboxes.length > 0),
+          ),
         signal: open.signal,
       }),
     );
@@ -231,40 +235,6 @@ function heldLog({ config, slot, log }: SessionRequest, lsn: Lsn, confirmed: Lsn
 function snapshotPhase(request: SessionRequest, offset: Offset): SnapshotPhase | null {
   const identity = snapshotIdentityOf(offset);
   return identity && new SnapshotPhase(request, offset, identity);
-}
-
-/**
- * Whether the offset moved since it was loaded and checked. A former owner that has lost its connection to Postgres, but
- * not the one to the store, goes on saving until the claim.
- */
-function isAnother(claimed: Offset, { offset, from }: StartingPoint): boolean {
-  if (claimed.watermark !== from.position || claimed.completed.at(-1)?.last !== from.furthest) return true;
-  // In the start snapshot only the ranges of the loaded offset have a rank.
-  return inSnapshot(claimed.watermark) && claimed.revision !== offset?.revision;
-}
-
-/** The offset without the idle progress that a failover discarded. */
-function beforeFork(offset: Offset, fork: Lsn): Offset {
-  return {
-    ...offset,
-    watermark: readBound(offset.watermark) > fork ? logPosition(fork, 0) : offset.watermark,
-    completed: offset.completed.filter(({ last }) => readBound(last) <= fork),
-  };
-}
-
-/** The offset at the start of its transaction, without completed ranges. Their events are delivered again. */
-function rewound(offset: Offset): Offset {
-  const { watermark } = offset;
-  // The stream adds the present ones, if there are any.
-  const identity = Object.fromEntries(
-    Object.entries(offset.identity).filter(([field]) => !field.startsWith('outboxes')),
-  );
-  return {
-    ...offset,
-    identity,
-    watermark: inSnapshot(watermark) ? watermark : logPosition(logPoint(watermark).lsn, 0),
-    completed: [],
-  };
 }
 
 function explain(

@@ -37,6 +37,7 @@ async function read(sql: pg.Client): Promise<string[]> {
       name: 'public.outbox',
       sqlName: '"public"."outbox"',
       partitioned: false,
+      primaryKey: [],
       layout: [],
       columns: [column('id', 'bigint'), column('key', 'text'), column('payload', 'text')],
     },

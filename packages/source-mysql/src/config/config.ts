@@ -15,7 +15,8 @@ import type { ConnectionOptions } from 'mysql2';
 import { z } from 'zod';
 import { mysqlError } from './errors.js';
 
-export interface MysqlOptions extends ReaderOptions {
+/** The options of `mysql()`. Give `outbox`, `outboxes` or both. */
+export interface MysqlSourceOptions extends ReaderOptions {
   /** `mysql://user:password@host:port/database`. */
   readonly url?: string;
   /** mysql2 connection options, instead of `url`. */
@@ -57,6 +58,11 @@ export interface MysqlOptions extends ReaderOptions {
    * the user may not list them (`xa_recover_admin` on MySQL). `ignore` skips the check, for servers that do not use XA.
    */
   readonly undecidedXa?: 'refuse' | 'ignore';
+}
+
+/** The options of a source that has an `outbox`. */
+export interface MysqlOptions extends MysqlSourceOptions {
+  readonly outbox: OutboxTableOptions;
 }
 
 export interface MysqlOutbox extends OutboxTable {
@@ -129,7 +135,7 @@ const schema = z
   );
 
 /** Validates the options and fills in the defaults; throws `MYSQL_CONFIG` with field, value and rule. */
-export function parseMysqlOptions(options: MysqlOptions): MysqlConfig {
+export function parseMysqlOptions(options: MysqlSourceOptions): MysqlConfig {
   const result = schema.safeParse(options);
   if (!result.success) {
     throw mysqlError(

@@ -18,26 +18,19 @@ import {
   type PrunedTable,
 } from '@strandline/source-kit';
 import type { MysqlConfig } from '../config/config.js';
-import { errnoOf } from '../connection/connect-errors.js';
 import { derivedServerId, queryRows, randomServerId, type Connector } from '../connection/connection.js';
-import { mysqlError, MysqlSourceError } from '../config/errors.js';
+import { MysqlSourceError } from '../config/errors.js';
 import { checkContinuity } from '../continuity/continuity.js';
 import { readBegun } from '../protocol/file-begun.js';
-import { RowMapper } from '../protocol/row-mapper.js';
-import { lockName } from '../connection/lock.js';
 import type { LogPlace } from '../position/log-place.js';
 import { parseLogPosition, placePosition } from '../position/position.js';
 import { inspectServer, type ServerFacts } from '../catalog/server.js';
 import type { Session } from '../connection/session.js';
 import { anchorOf, findSourceTables, tablesOf, type SourceTables } from '../catalog/source-tables.js';
-import type { MappedTable, TableFacts } from '../catalog/table.js';
 import { fileOf, isUnrelated, notSettled, relationOf, type OutboxPlace } from './held-back.js';
 import { Load } from './load.js';
 import { logEnd } from './log-end.js';
-import { Partitions } from './partitions.js';
-import { findIndexes, keyOf } from './row-key.js';
-import { ageTest } from './row-time.js';
-import { Rows, tableName } from './rows.js';
+import { checkRight, prunedTable, tryLock } from './pruned-table.js';
 
 /** Whoever uses a row, or the table, is waited for a second. Rows of others need no gaps locked around ours. */
 const SESSION = [
@@ -45,9 +38,6 @@ const SESSION = [
   'set session innodb_lock_wait_timeout = 1',
   'set session lock_wait_timeout = 1',
 ] as const;
-
-/** Names of pipelines have no slash. */
-const LOCK = 'prune/';
 
 /** Opens a session of its own; null while other sessions prune all of the tables. */
 export async function openPruner(
@@ -86,25 +76,6 @@ export async function openPruner(
     sql.destroy();
     throw error;
   }
-}
-
-async function prunedTable(
-  sql: Session,
-  { table, outbox }: MappedTable,
-  config: MysqlConfig,
-  asked: PrunerRequest,
-): Promise<PrunedTable> {
-  const indexes = await findIndexes(sql, table);
-  const key = keyOf(indexes, table);
-  const age = ageTest(asked, table, key);
-  const byAge = age.column !== null && indexes.some(({ columns }) => columns[0] === age.column);
-  const { id, fields } = new RowMapper(outbox, table.label, table.columns, config.nullKey, table.charsets);
-  return {
-    label: table.label,
-    idPrefix: outbox.idPrefix,
-    rows: new Rows({ sql, table, key, id, fields, age, byAge }),
-    partitions: new Partitions(sql, table, age, asked.log),
-  };
 }
 
 interface Parts extends PrunableTable {
@@ -228,33 +199,4 @@ class MysqlPruner extends SqlPruner implements OutboxPruner {
     this.#begun.set(file, begun);
     return begun;
   }
-}
-
-/** Deletes nothing, and is refused where the user may not delete. */
-async function checkRight(sql: Session, table: TableFacts): Promise<void> {
-  try {
-    await sql.run(`delete from ${tableName(table)} where false`);
-  } catch (cause) {
-    // ER_TABLEACCESS_DENIED_ERROR
-    if (errnoOf(cause) !== 1142) throw cause;
-    const [row] = await queryRows(sql, 'select current_user() as account');
-    throw mysqlError(
-      'MYSQL_PRUNE_PRIVILEGE',
-      `This user may not delete rows of ${table.label}.`,
-      `Run: grant delete on ${table.label} to ${accountOf(row?.['account'] ?? '')};`,
-      { cause },
-    );
-  }
-}
-
-/** `'shop'@'%'` */
-function accountOf(account: string): string {
-  const at = account.lastIndexOf('@');
-  return `'${account.slice(0, at)}'@'${account.slice(at + 1)}'`;
-}
-
-/** Goes with the session. */
-async function tryLock(sql: Session, table: TableFacts): Promise<boolean> {
-  const [row] = await queryRows(sql, 'select get_lock(?, 0) as locked', [lockName(table.label, LOCK)]);
-  return Number(row?.['locked']) === 1;
 }

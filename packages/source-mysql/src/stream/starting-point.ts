@@ -1,6 +1,6 @@
 import { isRenumbered, SNAPSHOT_START } from '@strandline/source-kit';
 import type { Offset, OffsetSeed, OpenRequest, SourceIdentity } from '@strandline/core';
-import { anchorOf, tablesOf } from '../catalog/source-tables.js';
+import { tablesOf } from '../catalog/source-tables.js';
 import { checkNewEntries } from './check-tables.js';
 import { isTransient } from '../connection/connect-errors.js';
 import { begunOf, checkBeforeDump, connectLog, type ConnectedLog } from './connect-log.js';
@@ -10,10 +10,10 @@ import { checkSnapshotFilter } from '../snapshot/check-filter.js';
 import { insertedBetween } from '../snapshot/inserted-between.js';
 import type { LiveLogOptions } from '../protocol/live-log-options.js';
 import { positionAt, type LogPlace } from '../position/log-place.js';
-import { RESNAPSHOT, setOffset } from '../config/remedies.js';
+import { RESNAPSHOT } from '../config/remedies.js';
 import { withSession } from '../connection/connection.js';
 import { checkCoverage } from '../continuity/log-coverage.js';
-import { offsetLost, StartRecord } from '../continuity/start-record.js';
+import { offsetMissing, onlyOnce, recordLate } from './first-start.js';
 import { formatPosition, parseLogPosition, WHOLE, type LogPosition } from '../position/position.js';
 import { readLogEnd, readLogStart } from '../catalog/server.js';
 import type { Session } from '../connection/session.js';
@@ -57,41 +57,6 @@ export async function startingPoint(
   }
   if (firstStart !== undefined) await recordLate(live, open.pipeline);
   return saved === null ? firstRun(live, identity, open, start) : resume(live, identity, saved, open);
-}
-
-/** Throws if the pipeline has started before. The returned request records the start when it claims the offset. */
-async function onlyOnce(live: Live, open: OpenRequest): Promise<OpenRequest> {
-  const { connector } = live;
-  const table = anchorOf(live);
-  const { pipeline } = open;
-  const startedAt = await withSession(connector, (sql) => new StartRecord(sql, table, pipeline).startedAt());
-  if (startedAt !== null) throw offsetLost(pipeline, startedAt);
-  const claim = (seed: OffsetSeed): Promise<Offset> =>
-    withSession(connector, async (sql) => {
-      const record = new StartRecord(sql, table, pipeline);
-      await record.prepare();
-      const offset = await open.claim(seed);
-      await record.commit();
-      return offset;
-    });
-  return { ...open, claim };
-}
-
-/** For a pipeline that got its offset in another way. It knows where to start, so a refusal does not stop it. */
-async function recordLate(live: Live, pipeline: string): Promise<void> {
-  const { connector, warnOnce } = live;
-  const table = anchorOf(live);
-  try {
-    await withSession(connector, async (sql) => {
-      const record = new StartRecord(sql, table, pipeline);
-      if ((await record.startedAt()) !== null) return;
-      await record.prepare();
-      await record.commit();
-    });
-  } catch (error) {
-    if (isTransient(error) || !(error instanceof Error)) throw error;
-    warnOnce(error.message);
-  }
 }
 
 async function resume(
@@ -257,17 +222,6 @@ async function withSnapshot(
     signal.removeEventListener('abort', abort);
     locker.destroy();
   }
-}
-
-function offsetMissing(pipeline: string): Error {
-  return mysqlError(
-    'MYSQL_OFFSET_MISSING',
-    `The pipeline ${pipeline} has no saved offset, and the server does not record whether it ran before.`,
-    "For a new pipeline, set mysql({ firstStart: 'now' }), 'earliest' or 'snapshot'; " +
-      "start: 'now' needs no write access, but must be removed afterwards. " +
-      `If it ran before, restore its offset (strandline offsets import), or run ${setOffset('earliest')} ` +
-      'to deliver everything in the binlog again.',
-  );
 }
 
 function snapshotIdentity({ server, at, executed }: LogPosition): SourceIdentity {

@@ -2,6 +2,7 @@ import { OutboxSet, TablePattern, type OutboxTable, type QualifiedTable } from '
 import { postgresLiteral } from '@strandline/sql-kit';
 import type pg from 'pg';
 import type { PostgresConfig } from '../config/config.js';
+import { despiteDrops } from './concurrent-drop.js';
 import { describeTables, findOutboxTable, type MappedTable, type TableFacts } from './outbox-table.js';
 
 /** A table that matches `outboxes`. */
@@ -49,7 +50,8 @@ export function matching({ entries }: OutboxSet): string {
 
 /** Finds and checks the tables that match now. */
 export async function findMatches(sql: pg.Client, set: OutboxSet): Promise<MatchedTable[]> {
-  const found = await describeTables(sql, { text: matching(set), values: [] }, (name) => set.mappingOf(name));
+  const condition = { text: matching(set), values: [] };
+  const found = await despiteDrops(() => describeTables(sql, condition, (name) => set.mappingOf(name)));
   return found.sort((a, b) => (a.table.name < b.table.name ? -1 : 1));
 }
 

@@ -3,6 +3,7 @@ import type pg from 'pg';
 import { errorCodeOf } from '../connection/connect-errors.js';
 import { unhurried } from '../connection/connection.js';
 import { postgresError } from '../config/errors.js';
+import { despiteDrops } from './concurrent-drop.js';
 import { mappedColumns, type MappedTable } from './outbox-table.js';
 
 export { mappedColumns };
@@ -50,10 +51,9 @@ export async function checkPublication(
   if (publication === undefined) return false;
   if (!publication.publishesInsert) throw mismatch(name, 'does not publish inserts');
   if (tables.length === 0) return true;
-  const { rows } = await sql.query<Member>(findMembers(version), [
-    name,
-    tables.map(({ table }) => table.name),
-  ]);
+  const { rows } = await despiteDrops(() =>
+    sql.query<Member>(findMembers(version), [name, tables.map(({ table }) => table.name)]),
+  );
   const members = new Map(rows.map((member) => [member.name, member]));
   for (const { table, outbox } of tables) {
     const member = members.get(table.name);

@@ -1,5 +1,5 @@
 import type { SourceIdentity } from '@strandline/core';
-import { listTables, savedPatterns, type OutboxSet } from '@strandline/source-kit';
+import { listTables, type OutboxSet } from '@strandline/source-kit';
 import type pg from 'pg';
 import { findMatches, type MatchedTable } from '../catalog/outboxes.js';
 import { OutboxesCoverage } from '../catalog/outboxes-coverage.js';
@@ -63,28 +63,20 @@ export async function readOutboxes(
   return state;
 }
 
-/**
- * Checks the entries that were added to `outboxes` since the offset was saved, so that a typing error is refused. The
- * tables of the other entries may have been dropped, or be in the middle of a migration.
- */
+/** Throws if a new entry of `outboxes` names a table that is missing or does not fit its mapping. */
 export function checkNewEntries(
   { set, tables }: Pick<OutboxesState, 'set' | 'tables'>,
   saved: SourceIdentity,
   { config, log }: SessionRequest,
 ): void {
-  const known = new Set(savedPatterns(saved).map(({ text }) => text));
-  for (const { text, table } of set.unmatched(tables.map(({ qualified }) => qualified))) {
-    if (table !== null && !known.has(text)) {
-      throw postgresError(
+  set.checkNewEntries(tables, saved, {
+    log,
+    columns: ({ table, outbox }) => new RowMapper(outbox, table.name, table.columns, config.nullKey),
+    missing: (name) =>
+      postgresError(
         'PG_TABLE_MISSING',
-        `There is no table ${text} in this database.`,
+        `There is no table ${name} in this database.`,
         'Create it, or correct its name in outboxes. Names are case-sensitive, and a partition is read through its root table.',
-      );
-    }
-    log.warn({ table: text }, 'no table matches this entry of outboxes');
-  }
-  for (const { table, outbox, qualified } of tables) {
-    const isNew = !known.has(set.entryOf(qualified)?.pattern.text ?? '');
-    if (isNew) new RowMapper(outbox, table.name, table.columns, config.nullKey);
-  }
+      ),
+  });
 }

@@ -173,8 +173,7 @@ async function ensurePublication(
       `, and neither does its publication ${name}, although the pipeline has an offset`,
     );
   if (!config.create) throw publicationMissing(name, tables);
-  const hasPattern = set?.entries.some(({ pattern }) => pattern.table === null) === true;
-  await createPublication(sql, name, tables, hasPattern);
+  await createPublication(sql, name, tables, set?.hasPattern === true);
   request.log.info({ publication: name }, 'created the publication');
 }
 

@@ -68,11 +68,10 @@ async function judge(
     );
   }
   const summary = `${String(tables.length)} tables match and fit their mappings`;
-  if (set.entries.every(({ pattern }) => pattern.table !== null) || (found?.allTables ?? isSuperuser))
-    return pass(summary);
+  if (!set.hasPattern || (found?.allTables ?? isSuperuser)) return pass(summary);
   return warn(
     `${summary}, but a new one is not published automatically`,
-    `In the transaction that creates a tenant, run: alter publication ${quoteName(publication)} add table <table>; Or use this publication from the first start, which needs a superuser: ${createPublicationStatement(publication, tables, true)};`,
+    `In the transaction that creates a tenant, run: alter publication ${quoteName(publication)} add table <table>; Or publish all tables, as a superuser: begin; drop publication if exists ${quoteName(publication)}; ${createPublicationStatement(publication, tables, true)}; commit;`,
   );
 }
 

@@ -167,12 +167,12 @@ function candidateOf({ name, typeName }: TableFacts['columns'][number]): OrderCa
 }
 
 /** Explains why the server refused a query of the table, for a reason that no retry changes. */
-export function queryError(cause: Error, table: string): Error {
+export function queryError(cause: Error, table: string, isSeveral: boolean): Error {
   if (errorCodeOf(cause) === '42501') {
     return postgresError(
       'PG_PRIVILEGE',
       `The server denied reading the table ${table} (${cause.message}).`,
-      `Run: grant select on ${table} to <user>; With row-level security, also: alter role <user> bypassrls;`,
+      `${isSeveral ? 'Run the grant statements that `strandline doctor` prints.' : `Run: grant select on ${table} to <user>;`} With row-level security, also: alter role <user> bypassrls;`,
       { cause },
     );
   }

@@ -1,0 +1,65 @@
+import type { PrunerRequest } from '@strandline/core';
+import type { PrunedTable } from '@strandline/source-kit';
+import type { MappedTable, TableFacts } from '../catalog/table.js';
+import type { MysqlConfig } from '../config/config.js';
+import { mysqlError } from '../config/errors.js';
+import { errnoOf } from '../connection/connect-errors.js';
+import { queryRows } from '../connection/connection.js';
+import { lockName } from '../connection/lock.js';
+import type { Session } from '../connection/session.js';
+import { RowMapper } from '../protocol/row-mapper.js';
+import { Partitions } from './partitions.js';
+import { findIndexes, keyOf } from './row-key.js';
+import { ageTest } from './row-time.js';
+import { Rows, tableName } from './rows.js';
+
+/** Names of pipelines have no slash. */
+const LOCK = 'prune/';
+
+export async function prunedTable(
+  sql: Session,
+  { table, outbox }: MappedTable,
+  config: MysqlConfig,
+  asked: PrunerRequest,
+): Promise<PrunedTable> {
+  const indexes = await findIndexes(sql, table);
+  const key = keyOf(indexes, table);
+  const age = ageTest(asked, table, key);
+  const byAge = age.column !== null && indexes.some(({ columns }) => columns[0] === age.column);
+  const { id, fields } = new RowMapper(outbox, table.label, table.columns, config.nullKey, table.charsets);
+  return {
+    label: table.label,
+    idPrefix: outbox.idPrefix,
+    rows: new Rows({ sql, table, key, id, fields, age, byAge }),
+    partitions: new Partitions(sql, table, age, asked.log),
+  };
+}
+
+/** Deletes nothing, and is refused where the user may not delete. */
+export async function checkRight(sql: Session, table: TableFacts): Promise<void> {
+  try {
+    await sql.run(`delete from ${tableName(table)} where false`);
+  } catch (cause) {
+    // ER_TABLEACCESS_DENIED_ERROR
+    if (errnoOf(cause) !== 1142) throw cause;
+    const [row] = await queryRows(sql, 'select current_user() as account');
+    throw mysqlError(
+      'MYSQL_PRUNE_PRIVILEGE',
+      `This user may not delete rows of ${table.label}.`,
+      `Run: grant delete on ${table.label} to ${accountOf(row?.['account'] ?? '')};`,
+      { cause },
+    );
+  }
+}
+
+/** `'shop'@'%'` */
+function accountOf(account: string): string {
+  const at = account.lastIndexOf('@');
+  return `'${account.slice(0, at)}'@'${account.slice(at + 1)}'`;
+}
+
+/** Goes with the session. */
+export async function tryLock(sql: Session, table: TableFacts): Promise<boolean> {
+  const [row] = await queryRows(sql, 'select get_lock(?, 0) as locked', [lockName(table.label, LOCK)]);
+  return Number(row?.['locked']) === 1;
+}

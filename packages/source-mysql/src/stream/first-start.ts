@@ -1,0 +1,56 @@
+import type { Offset, OffsetSeed, OpenRequest } from '@strandline/core';
+import { anchorOf } from '../catalog/source-tables.js';
+import { mysqlError } from '../config/errors.js';
+import { setOffset } from '../config/remedies.js';
+import { isTransient } from '../connection/connect-errors.js';
+import { withSession } from '../connection/connection.js';
+import { offsetLost, StartRecord } from '../continuity/start-record.js';
+import type { LiveLogOptions } from '../protocol/live-log-options.js';
+
+type Live = Omit<LiveLogOptions, 'start'>;
+
+/** Throws if the pipeline has started before. The returned request records the start when it claims the offset. */
+export async function onlyOnce(live: Live, open: OpenRequest): Promise<OpenRequest> {
+  const { connector } = live;
+  const table = anchorOf(live);
+  const { pipeline } = open;
+  const startedAt = await withSession(connector, (sql) => new StartRecord(sql, table, pipeline).startedAt());
+  if (startedAt !== null) throw offsetLost(pipeline, startedAt);
+  const claim = (seed: OffsetSeed): Promise<Offset> =>
+    withSession(connector, async (sql) => {
+      const record = new StartRecord(sql, table, pipeline);
+      await record.prepare();
+      const offset = await open.claim(seed);
+      await record.commit();
+      return offset;
+    });
+  return { ...open, claim };
+}
+
+/** For a pipeline that got its offset in another way. It knows where to start, so a refusal does not stop it. */
+export async function recordLate(live: Live, pipeline: string): Promise<void> {
+  const { connector, warnOnce } = live;
+  const table = anchorOf(live);
+  try {
+    await withSession(connector, async (sql) => {
+      const record = new StartRecord(sql, table, pipeline);
+      if ((await record.startedAt()) !== null) return;
+      await record.prepare();
+      await record.commit();
+    });
+  } catch (error) {
+    if (isTransient(error) || !(error instanceof Error)) throw error;
+    warnOnce(error.message);
+  }
+}
+
+export function offsetMissing(pipeline: string): Error {
+  return mysqlError(
+    'MYSQL_OFFSET_MISSING',
+    `The pipeline ${pipeline} has no saved offset, and the server does not record whether it ran before.`,
+    "For a new pipeline, set mysql({ firstStart: 'now' }), 'earliest' or 'snapshot'; " +
+      "start: 'now' needs no write access, but must be removed afterwards. " +
+      `If it ran before, restore its offset (strandline offsets import), or run ${setOffset('earliest')} ` +
+      'to deliver everything in the binlog again.',
+  );
+}
