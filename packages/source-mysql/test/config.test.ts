@@ -73,7 +73,7 @@ describe('defaults', () => {
 
   it('a function as key stays that function', () => {
     const key = (): string => 'k';
-    expect(parseMysqlOptions({ url: URL_TEXT, outbox: { ...OUTBOX, key } }).outbox.key).toBe(key);
+    expect(parseMysqlOptions({ url: URL_TEXT, outbox: { ...OUTBOX, key } }).outbox?.key).toBe(key);
   });
 });
 

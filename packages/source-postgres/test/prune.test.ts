@@ -79,7 +79,12 @@ describe('a pipeline has settled what lies before 0/100', () => {
 
 describe('a look that takes longer than a statement may', () => {
   const table = {
-    ...{ oid: 1, name: 'public.outbox', sqlName: '"public"."outbox"', partitioned: false, layout: [] },
+    oid: 1,
+    name: 'public.outbox',
+    sqlName: '"public"."outbox"',
+    partitioned: false,
+    layout: [],
+    primaryKey: [],
     columns: [{ name: 'created_at', typeOid: 1184, typeName: 'timestamp with time zone' }],
   };
   const age = ageTest({ createdAt: null, keep: 1 }, table, []);

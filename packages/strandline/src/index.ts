@@ -143,7 +143,12 @@ export type {
   OutboxesOptions,
   OutboxTableOptions,
 } from '@strandline/source-kit';
-export { mysql, MysqlSourceError, type MysqlOptions } from '@strandline/source-mysql';
+export {
+  mysql,
+  MysqlSourceError,
+  type MysqlOptions,
+  type MysqlSourceOptions,
+} from '@strandline/source-mysql';
 export {
   postgres,
   PostgresSourceError,
