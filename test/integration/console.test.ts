@@ -29,7 +29,7 @@ describe.each(['postgres', 'mysql'] as const)('the console on %s', (kind) => {
     await concern.getByText('TypeError: the carrier answered 503 after 3 s').waitFor(SOON);
     await concern.getByText(/failing for .+, 3 attempts/).waitFor();
     await concern
-      .getByText(/Blocks 2 later events of this key and the last .+ of the log.+ Next retry in/)
+      .getByText(/Blocks 2 later events of this key and the offset .+ behind.+ Next retry in/)
       .waitFor();
     expect(await concern.getByRole('button').allTextContents()).toEqual(['Retry now', 'Park']);
 

@@ -96,7 +96,7 @@ describe('what somebody should know first', () => {
     );
     expect(concern).toMatchObject({
       ...{ severity: 'stands', key: '42', what: 'failing for 1 min, 4 attempts', why: 'TypeError: not yet' },
-      holdsUp: '2 later events of this key and the last 1 min of the log (5 unsettled events)',
+      holdsUp: '2 later events of this key and the offset (1 min behind, 5 unsettled events)',
       leadsTo: 'key',
     });
   });

@@ -80,6 +80,11 @@ test('what became of an error is told word by word, and of a long one as a whole
     { text: '2', kind: 'added' },
     { text: ' failed', kind: 'same' },
   ]);
+  expect(changesBetween('host timed out', 'host returned 503')).toEqual([
+    { text: 'host ', kind: 'same' },
+    { text: 'timed out', kind: 'removed' },
+    { text: 'returned 503', kind: 'added' },
+  ]);
   expect(changesBetween('a', 'a')).toEqual([{ text: 'a', kind: 'same' }]);
   expect(changesBetween('x'.repeat(5_000), 'y').map(({ kind }) => kind)).toEqual(['removed', 'added']);
 });

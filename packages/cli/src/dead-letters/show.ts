@@ -38,7 +38,7 @@ function describe({ event, failure, ...letter }: LetterRecord): string {
     ['state', letter.state],
     ['reason', letter.reason],
     ['parked at', letter.parkedAt],
-    ['number in key', String(letter.place)],
+    ['sequence', String(letter.place)],
     ['key', shortKey(event.key)],
     ['event', event.id],
     ['type', event.type],

@@ -161,7 +161,7 @@ export function holdsUpText({ holdsUp: { behind, watermark } }: StrandAnswer): s
     ...(behind > 0 ? [`${amount(behind, 'later event')} of this key`] : []),
     ...(watermark === null
       ? []
-      : [`the last ${span(watermark.spans)} of the log (${amount(watermark.unsettled, 'unsettled event')})`]),
+      : [`the offset (${span(watermark.spans)} behind, ${amount(watermark.unsettled, 'unsettled event')})`]),
   ];
   return texts.length === 0 ? null : texts.join(' and ');
 }

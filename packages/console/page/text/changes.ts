@@ -17,8 +17,24 @@ export function changesBetween(before: string, after: string): Change[] {
       { text: after, kind: 'added' },
     ];
   }
-  return diffWordsWithSpace(before, after).map(({ value, added, removed }) => ({
-    text: value,
-    kind: added ? 'added' : removed ? 'removed' : 'same',
-  }));
+  const changes: Change[] = [];
+  let [removed, added] = ['', ''];
+  const endPhrase = (): void => {
+    if (removed !== '') changes.push({ text: removed, kind: 'removed' });
+    if (added !== '') changes.push({ text: added, kind: 'added' });
+    [removed, added] = ['', ''];
+  };
+  for (const part of diffWordsWithSpace(before, after)) {
+    // A space that both texts share would interleave the words of the old and the new phrase.
+    const continuesPhrase = part.value.trim() === '' && removed !== '' && added !== '';
+    if (part.added || part.removed || continuesPhrase) {
+      if (!part.added) removed += part.value;
+      if (!part.removed) added += part.value;
+    } else {
+      endPhrase();
+      changes.push({ text: part.value, kind: 'same' });
+    }
+  }
+  endPhrase();
+  return changes;
 }

@@ -228,8 +228,8 @@ function Matter({ strand }: { readonly strand: StrandAnswer }): JSX.Element | nu
           <Foreign text={`${lastError.code ?? lastError.name}: ${lastError.message.slice(0, 160)}`} />
         </span>
       )}
-      {nextTryAt !== null && <span class="dim"> next retry {due(nextTryAt, now.peek())}</span>}
-      {holdsUp !== null && <span class="dim"> blocks {holdsUp}</span>}
+      {nextTryAt !== null && <span class="dim"> · next retry {due(nextTryAt, now.peek())}</span>}
+      {holdsUp !== null && <span class="dim"> · blocks {holdsUp}</span>}
     </>
   );
 }

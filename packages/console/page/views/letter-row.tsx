@@ -96,7 +96,7 @@ function Opened({
     <div class="letter">
       <Facts
         facts={[
-          ['Dead letter', `${id}, number ${count(place)} of its key`],
+          ['Dead letter', `${id} (sequence number ${count(place)})`],
           ['State', <StateBadge state={state} />],
           ['Event', <Foreign text={event.id} />],
           ['Table', <Foreign text={event.table} />],

@@ -56,7 +56,7 @@ export function ReplayForm({
               ['bookmark', 'a bookmark'],
               ['time', 'a time'],
               ['position', 'a position'],
-              ['earliest', 'the earliest available event'],
+              ['earliest', 'the earliest event'],
             ]}
             onChange={setFrom}
           />
@@ -71,7 +71,7 @@ export function ReplayForm({
             label="Up to"
             value={to}
             options={[
-              ['now', 'the current end of the log'],
+              ['now', 'the end of the log'],
               ['bookmark', 'a bookmark'],
               ['time', 'a time'],
               ['position', 'a position'],

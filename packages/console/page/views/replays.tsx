@@ -60,7 +60,7 @@ export function ReplaysView({ pipeline }: { readonly pipeline: PipelineAnswer })
                   <th>Name</th>
                   <th>Created</th>
                   <th class="number">Log since</th>
-                  <th>Still in log</th>
+                  <th>Usable</th>
                   <th class="wide">Position</th>
                   <th>
                     <span class="unseen">Actions</span>
@@ -79,7 +79,7 @@ export function ReplaysView({ pipeline }: { readonly pipeline: PipelineAnswer })
                     <td class="number" data-label="Log since">
                       {bytes(bookmark.bytes)}
                     </td>
-                    <td data-label="Still in log">
+                    <td data-label="Usable">
                       {bookmark.reachable === null ? '–' : bookmark.reachable ? 'yes' : 'no'}
                     </td>
                     <td data-label="Position" class="wide position">
@@ -156,8 +156,8 @@ function ReplayRow({
         value={state === 'completed' ? 1 : (progress ?? 0)}
       />
       <p class="dim">
-        {percent(state === 'completed' ? 1 : progress)}, {count(events)} events, {count(skipped)} skipped,{' '}
-        {count(retries)} retried, {rate(speed)}/s
+        {percent(state === 'completed' ? 1 : progress)}, {count(events)} events, {count(skipped)} filtered
+        out, {count(retries)} retried, {rate(speed)}/s
         {remaining !== null && state === 'running' && `, ${span(remaining)} remaining`}, {span(duration)}
         {state === 'running' && ' so far'}
       </p>
