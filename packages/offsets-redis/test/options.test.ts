@@ -59,8 +59,8 @@ it('what the URL of the first node of a cluster says holds for all that are foun
 describe('a wrong option is named, with its rule', () => {
   const cases: readonly (readonly [field: string, options: unknown, says: RegExp])[] = [
     ['nothing', undefined, /expected object/],
-    ['no server', {}, /exactly one way where Redis is/],
-    ['two servers', { url, connection: { sentinels: [{ host: 's' }], name: 'm' } }, /exactly one way/],
+    ['no server', {}, /exactly one of url/],
+    ['two servers', { url, connection: { sentinels: [{ host: 's' }], name: 'm' } }, /exactly one of/],
     ['an unknown option', { url, keyPrefx: 'x' }, /keyPrefx/],
     ['a commandTimeout of 0', { url, commandTimeout: 0 }, /commandTimeout is 0: must be at least 1 ms/],
     [
@@ -85,14 +85,14 @@ describe('a wrong option is named, with its rule', () => {
     [
       'an offline queue',
       { url, connection: { enableOfflineQueue: true } },
-      /enableOfflineQueue .*can not be set/,
+      /enableOfflineQueue .*cannot be set/,
     ],
     [
       'resending',
       { url, connection: { autoResendUnfulfilledCommands: true } },
       /autoResendUnfulfilledCommands/,
     ],
-    ['a second prefix', { url, connection: { keyPrefix: 'x' } }, /connection\.keyPrefix .*can not be set/],
+    ['a second prefix', { url, connection: { keyPrefix: 'x' } }, /connection\.keyPrefix .*cannot be set/],
     ['reading replicas', { cluster: { nodes: ['n:1'], options: { scaleReads: 'slave' } } }, /scaleReads/],
     ['no URL', { url: 'localhost:6379' }, /redisOffsets\.url must start with redis/],
     ['garbage for a URL', { url: '::' }, /redisOffsets\.url must be a URL like redis/],

@@ -88,7 +88,7 @@ test.each([
 ])('%s is refused, and told where it is', async (_, payload, problem) => {
   const error = await refusal(payload);
   expect(error).toMatchObject({ code: 'OUTBOX_PAYLOAD', key: 'k' });
-  expect(String(error)).toContain(`In the event with key "k" ${problem}`);
+  expect(String(error)).toContain(`Cannot write the event with key "k": ${problem}`);
   expect(String(error)).not.toContain('secret');
 });
 
@@ -99,7 +99,7 @@ describe('size', () => {
     const error = await refusal(payload, { limits: { payload: 21 } });
     expect(error).toMatchObject({ code: 'OUTBOX_PAYLOAD_TOO_LARGE', size: 22, limit: 21, key: 'k' });
     expect(String(error)).toContain(
-      'The payload of the event with key "k" has 22 bytes, and 21 at most are allowed.',
+      'The payload of the event with key "k" has 22 bytes, but the limit is 21.',
     );
     expect(String(error)).not.toContain('ü');
   });
