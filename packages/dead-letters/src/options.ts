@@ -81,14 +81,14 @@ const schema = z
       .string()
       // The longest name of ours after it has 32 characters, and Postgres cuts names at 63.
       .regex(/^[a-z_][a-z0-9_]{0,30}$/, {
-        error: 'must be 1 to 31 of a-z, 0-9 and _, and begin with no digit',
+        error: 'must be 1 to 31 characters of a-z, 0-9 and _, and not start with a digit',
       })
       .default('strandline_'),
     connectTimeout: duration(milliseconds).default(5_000),
     statementTimeout: duration(milliseconds).default(10_000),
   })
   .refine(({ postgres, mysql }) => (postgres === undefined) !== (mysql === undefined), {
-    error: 'say where the table is: either postgres or mysql',
+    error: 'must have either postgres or mysql',
   });
 
 /** @throws LettersError `LETTERS_CONFIG` that names field, value and rule; never a credential. */

@@ -27,7 +27,7 @@ function passedOn<T extends object>(reserved: readonly string[]) {
         context.addIssue({
           code: 'custom',
           path: [name],
-          message: 'is decided by the offset store and can not be set',
+          message: 'is managed by the offset store and cannot be set',
         });
       }
     });
@@ -48,7 +48,7 @@ const schema = z
     keyPrefix: z
       .string({ error: 'must be a string' })
       // Braces would end the hash tag early, or let two pipelines meet in one key.
-      .regex(/^[^{}\s]+$/, { error: 'must not be empty, and must hold no braces and no white space' })
+      .regex(/^[^{}\s]+$/, { error: 'must not be empty or contain braces or whitespace' })
       .default('strandline'),
     connectTimeout: duration(milliseconds).default(5_000),
     commandTimeout: duration(milliseconds).default(2_000),
@@ -64,7 +64,7 @@ const schema = z
     const ways = [isServer, connection.sentinels !== undefined, cluster !== undefined];
     if (ways.filter(Boolean).length !== 1) {
       const message =
-        'must say in exactly one way where Redis is: url, connection.host, connection.path, connection.sentinels or cluster.nodes';
+        'must have exactly one of url, connection.host, connection.path, connection.sentinels or cluster.nodes';
       context.addIssue({ code: 'custom', path: [], message });
     }
     if (cluster !== undefined && replicas !== undefined) {
@@ -72,7 +72,7 @@ const schema = z
       context.addIssue({
         code: 'custom',
         path: ['replicas'],
-        message: 'can not be used together with cluster',
+        message: 'cannot be used together with cluster',
       });
     }
   });

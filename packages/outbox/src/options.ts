@@ -4,11 +4,11 @@ import { tableName, type TableName } from './dialect.js';
 import { configError } from './errors.js';
 import type { GivenTrace } from './trace-context.js';
 
-/** Which column of a table of the application's own is what. What is not named is not written. */
+/** Maps event fields to the columns of an existing table. A field without a column is not written. */
 export interface OutboxColumns {
-  /** Left out when the server makes the ids, such as those of an identity column. */
+  /** Omit it if the database generates ids, as with an identity column. */
   readonly id?: string;
-  /** One column, or several, which take a part of the key each. */
+  /** One column, or one for each part of a composite key. */
   readonly key: string | readonly string[];
   readonly type?: string;
   readonly payload?: string;
@@ -22,28 +22,28 @@ type Size = number | `${number}${'' | ' '}${'B' | 'kB' | `${'K' | 'M' | 'G'}${'B
 export interface EventLimits {
   /** Bytes, default 1 MiB. */
   readonly payload?: Size;
-  /** Bytes of their JSON, default 64 KiB. */
+  /** Bytes of JSON, default 64 KiB. */
   readonly headers?: Size;
-  /** Characters, default 255: what the column takes on MySQL. */
+  /** Characters, default 255, the width of the column on MySQL. */
   readonly key?: number;
   /** Characters, default 255. */
   readonly type?: number;
 }
 
-/** How a payload is given: as a value that is made JSON, as a text, or as bytes. */
+/** How payloads are passed: as a value to serialize as JSON, as a string, or as bytes. */
 export type PayloadFormat = 'json' | 'text' | 'bytes';
 
 export interface InsertOptions {
-  /** Default `strandline_outbox`; or `schema.table` (MySQL: `database.table`). Exact, not folded to lower case. */
+  /** A table name or `schema.table` (MySQL: `database.table`), case-sensitive. Default `strandline_outbox`. */
   readonly table?: string;
-  /** Default: those of the table that `outboxDdl` makes. */
+  /** Default: the columns that `outboxDdl` creates. */
   readonly columns?: OutboxColumns;
-  /** Default `json`. A `text` in a JSON column must be JSON itself: that is how numbers of any length get there. */
+  /** Default `json`. With `text` and a JSON column, pass valid JSON; this preserves numbers of any length. */
   readonly payloadFormat?: PayloadFormat;
   readonly limits?: EventLimits;
   /**
-   * For the headers `traceparent` and `tracestate`. Default: those of OpenTelemetry's active span, if the application
-   * has registered an SDK. False for none. Headers of an event that has a `traceparent` already are left as they are.
+   * The `traceparent` and `tracestate` headers to add, or false for none. Default: those of the active OpenTelemetry
+   * span, if an SDK is registered. An event that already has a `traceparent` header keeps it.
    */
   readonly trace?: GivenTrace | false;
 }

@@ -12,14 +12,14 @@ type Limits = ValidOptions['limits'];
 export function typeText(type: string, limits: Limits, key: string): string {
   if (typeof type !== 'string' || type === '' || !isStorable(type))
     throw eventError(
-      `The type of ${eventOf(key)} is not a text that can be stored.`,
-      `It must be a string that is not empty, with ${STORABLE}.`,
+      `The type of ${eventOf(key)} is invalid.`,
+      `It must be a non-empty string with ${STORABLE}.`,
       key,
     );
   if (!isLongerThan(type, limits.type)) return type;
   throw eventError(
-    `The type of ${eventOf(key)} has ${String(type.length)} characters, and ${String(limits.type)} at most are allowed.`,
-    'Use a shorter one, or raise limits.type if the column takes more.',
+    `The type of ${eventOf(key)} has ${String(type.length)} characters, but the limit is ${String(limits.type)}.`,
+    'Use a shorter type, or raise limits.type if the column is wide enough.',
     key,
   );
 }
@@ -36,8 +36,8 @@ export function payloadParam(payload: Payload, format: PayloadFormat, limits: Li
   if (size <= limits.payload) return param;
   throw new OutboxError(
     'OUTBOX_PAYLOAD_TOO_LARGE',
-    `The payload of ${eventOf(key)} has ${String(size)} bytes, and ${String(limits.payload)} at most are allowed.`,
-    'Store what is large elsewhere and write where it lies, or raise limits.payload.',
+    `The payload of ${eventOf(key)} has ${String(size)} bytes, but the limit is ${String(limits.payload)}.`,
+    'Store large data elsewhere and send a reference to it, or raise limits.payload.',
     { key, size, limit: limits.payload },
   );
 }
@@ -47,7 +47,7 @@ function payloadIn(payload: Payload, format: PayloadFormat, key: string): string
   const wrong = (rule: string): OutboxError =>
     new OutboxError(
       'OUTBOX_PAYLOAD',
-      `The payload of ${eventOf(key)} is not what payloadFormat: '${format}' says.`,
+      `The payload of ${eventOf(key)} does not match payloadFormat: '${format}'.`,
       rule,
       { key },
     );
@@ -73,7 +73,11 @@ export function headersText(
 ): string | null {
   if (headers === undefined && trace === null) return null;
   if (headers !== undefined && !isObject(headers))
-    throw eventError(`The headers of ${eventOf(key)} are no object.`, 'Give an object, or none.', key);
+    throw eventError(
+      `The headers of ${eventOf(key)} are not an object.`,
+      'Pass an object, or omit them.',
+      key,
+    );
   const all =
     trace === null || Object.hasOwn(headers ?? {}, 'traceparent') ? headers : { ...headers, ...trace };
   const text = jsonOf(all, 'headers', 'OUTBOX_EVENT', key);
@@ -81,8 +85,8 @@ export function headersText(
   if (size <= limits.headers) return text;
   throw new OutboxError(
     'OUTBOX_EVENT',
-    `The headers of ${eventOf(key)} have ${String(size)} bytes, and ${String(limits.headers)} at most are allowed.`,
-    'Put what is large into the payload, or raise limits.headers.',
+    `The headers of ${eventOf(key)} have ${String(size)} bytes, but the limit is ${String(limits.headers)}.`,
+    'Move large values to the payload, or raise limits.headers.',
     { key, size, limit: limits.headers },
   );
 }
@@ -98,8 +102,8 @@ function jsonOf(value: unknown, root: string, code: 'OUTBOX_PAYLOAD' | 'OUTBOX_E
     if (!(error instanceof NotJson)) throw error;
     throw new OutboxError(
       code,
-      `In ${eventOf(key)} ${error.path} ${error.reason}: it would be lost or changed.`,
-      'Leave it out, or write it as a value that JSON has, such as a text.',
+      `Cannot write ${eventOf(key)}: ${error.path} ${error.reason}.`,
+      'Remove the value, or convert it to a JSON type such as a string.',
       { key },
     );
   }

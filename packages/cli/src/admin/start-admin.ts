@@ -8,16 +8,16 @@ import { createLog, parseLevel } from '../log.js';
 
 export interface AdminSettings {
   readonly pipelines: readonly Pipeline[];
-  /** `9464`, `127.0.0.1:9464`, `0.0.0.0:9464`, …: a port alone is one of this machine only. */
+  /** Where to listen: `9464` (loopback only), `127.0.0.1:9464` or `0.0.0.0:9464`. */
   readonly address: Address | string;
   /** Default: JSON lines on stderr, as `strandline run` writes them. */
   readonly log?: Logger;
   /**
-   * What the console and the API ask for; without one they are served to this machine alone. Default: what
-   * `STRANDLINE_ADMIN_TOKEN` holds, or the file that `STRANDLINE_ADMIN_TOKEN_FILE` names.
+   * The bearer token for the console and API. Without one, they are served only on a loopback address. Default: the
+   * value of `STRANDLINE_ADMIN_TOKEN`, or the contents of the file named by `STRANDLINE_ADMIN_TOKEN_FILE`.
    */
   readonly token?: string;
-  /** Nothing can be changed. */
+  /** Rejects requests that change state. Default false. */
   readonly readOnly?: boolean;
   /** `/healthz` fails after this long with pending work and no progress. Default 1 minute. */
   readonly stalledAfter?: Duration;
@@ -25,15 +25,15 @@ export interface AdminSettings {
 
 export interface Admin extends AsyncDisposable {
   readonly url: string;
-  /** Whether console and API are served there: beyond this machine only with a token. */
+  /** Whether the console and API are served. On a non-loopback address they require a token. */
   readonly hasConsole: boolean;
-  /** Idempotent. */
+  /** Stops the server. Safe to call more than once. */
   stop(): Promise<void>;
 }
 
 /**
- * Serves console, API, metrics and health of pipelines of this process. To be called before they start: times are recorded
- * from then on. Throws `ADMIN_ADDRESS`, `ADMIN_LISTEN`.
+ * Serves the console, API, metrics and health checks for pipelines in this process. Call it before starting them, so
+ * that all latencies are recorded. Throws `ADMIN_CONFIG` or `ADMIN_LISTEN`.
  */
 export async function startAdmin({ address, stalledAfter, ...settings }: AdminSettings): Promise<Admin> {
   const { pipelines } = settings;
