@@ -57,6 +57,12 @@ test.each([
     'a Kafka relay',
     CONFIG.replace(/webhook:.*/, "relayKafka: { brokers: '127.0.0.1:9092', topic: { byType: e.${type} } }"),
   ],
+  ['batches across keys', `${CONFIG}batch: { across: keys, maxBytes: 1MB, linger: 5ms }`],
+  [
+    'a JSON path',
+    CONFIG.replace('preset: strandline', 'table: t, id: id, key: { column: body, path: order.id }'),
+  ],
+  ['several tables', CONFIG.replace('outbox: {', "outboxes: { table: 'tenant_*.outbox',")],
 ])('loads a pipeline with %s', async (_, text) => {
   expect(await load(text)).toEqual({ names: ['orders'], error: '' });
 });

@@ -1,3 +1,4 @@
+import { MemoryDeadLetters } from '@strandline/test-kit';
 import { definePipeline, memoryOffsets, type OutboxEvent, type PipelineOptions } from 'strandline';
 import { memorySource, runPipeline, testContext } from 'strandline/testing';
 import { expect, test, vi } from 'vitest';
@@ -66,6 +67,35 @@ test('an event that the filter rejects on a retry is not delivered', async () =>
   const handle = vi.fn<PipelineOptions['handle']>();
   expect(await runPipeline({ filter, handle }, [{}])).toMatchObject({ failed: [], blocked: [] });
   expect(handle).not.toHaveBeenCalled();
+});
+
+test('a dead letter passes through the filter when it is retried', async () => {
+  let isCorrected = false;
+  const seen: OutboxEvent[] = [];
+  const filter = ({ type }: OutboxEvent): boolean => {
+    if (type === 'drop' && !isCorrected) throw new Error('broken');
+    return type === 'keep';
+  };
+  await using pipeline = definePipeline({
+    name: 'a',
+    source: memorySource(EVENTS),
+    offsets: memoryOffsets(),
+    deadLetters: new MemoryDeadLetters().store(),
+    retry: { attempts: 1 },
+    log,
+    filter,
+    handle: (event: OutboxEvent) => seen.push(event),
+  });
+  await pipeline.start();
+  await waitFor(() => {
+    expect(pipeline.status().parkedEvents).toBe(3);
+  });
+  isCorrected = true;
+  await pipeline.deadLetters?.retry();
+  await waitFor(() => {
+    expect(pipeline.totals().lettersHandled).toBe(3);
+  });
+  expect(ids(seen)).toBe('1 3');
 });
 
 test('an async filter is refused', async () => {

@@ -43,6 +43,20 @@ test('runPipeline ends when many keys fail and more than a default window is blo
   expect(blocked).toHaveLength(10_480);
 });
 
+test('runPipeline gives each event that a batch has reported its own error', async () => {
+  const { failed, handled } = await runPipeline(
+    {
+      batch: { across: 'keys' },
+      handle(events, ctx) {
+        for (const event of events) if (event.key !== 'c') ctx.fail(event, new PermanentError(event.key));
+      },
+    },
+    [{ key: 'a' }, { key: 'b' }, { key: 'c' }],
+  );
+  expect(failed.map(({ error }) => error)).toMatchObject([{ message: 'a' }, { message: 'b' }]);
+  expect(handled).toMatchObject([{ key: 'c' }]);
+});
+
 test('a standby takes over a memory source at the saved offset', async () => {
   const source = memorySource([{}]);
   const storage = new Map<string, never>();

@@ -2,10 +2,11 @@ import { readFileSync } from 'node:fs';
 import { decodeTextFile } from '@strandline/core';
 import { isScalar, LineCounter, parseDocument, visit } from 'yaml';
 import { cliError } from '../errors.js';
-import { FieldErrors, invalidYaml } from './errors.js';
+import { FieldErrors, fieldName, invalidYaml } from './errors.js';
 import { References, type FieldPath } from './references.js';
 
-const SECRET_FIELD = /password|passphrase|secret|token|headers|sasl|tls|ssl/i;
+/** Matches the names of fields that hold a credential. */
+const SECRET_FIELD = /password|passphrase|secret|token|webhook\.headers|(tls|ssl)\.(key|pfx)/i;
 
 export interface YamlConfig {
   /** The document as plain data, with its environment references resolved. */
@@ -26,9 +27,8 @@ export function readYaml(file: string): YamlConfig {
       const named = fields.map(([name, item]): [string, unknown] => [references.unmarked(name), item]);
       return Object.fromEntries(named.map(([name, item]) => [name, resolve(item, [...path, name])]));
     }
-    const isSecret = path.some((field) => SECRET_FIELD.test(String(field)));
     if (typeof value !== 'string') return value;
-    if (isSecret && !secrets.has(value)) secrets.set(value, '<hidden>');
+    if (SECRET_FIELD.test(fieldName(path)) && !secrets.has(value)) secrets.set(value, '<hidden>');
     return errors.at(path, 'env', () => references.resolve(value, path));
   };
   return { data: resolve(parse(file, references.markedText), []), errors };

@@ -4,8 +4,8 @@ import type { FieldPath } from './references.js';
 
 export const YAML_REMEDY = 'Correct the file. Its fields are described in docs/reference/yaml.md.';
 
-/** A shorter value is only hidden where it is quoted: it would also match parts of words. */
-const SHORTEST_BARE_SECRET = 8;
+/** A short value or a plain word, such as `postgres`, is hidden only where it is quoted: messages have such words too. */
+const ORDINARY = /^(.{0,7}|[a-z]{0,15})$/is;
 
 /** `pipelines[0].source.postgres` */
 export function fieldName(path: FieldPath): string {
@@ -55,7 +55,7 @@ export class FieldErrors {
       return [...this.#secrets].find(([secret]) => JSON.stringify(secret).startsWith(start))?.[1] ?? quoted;
     });
     for (const [secret, shown] of [...this.#secrets].toSorted(([a], [b]) => b.length - a.length))
-      if (secret.length >= SHORTEST_BARE_SECRET) redacted = redacted.split(secret).join(shown);
+      if (!ORDINARY.test(secret)) redacted = redacted.split(secret).join(shown);
     return withoutCredentials(redacted);
   }
 }

@@ -1,10 +1,10 @@
-import { withoutEventText, type HandlerContext, type OutboxEvent } from '@strandline/core';
+import { withoutEventText, type BatchContext, type HandlerContext, type OutboxEvent } from '@strandline/core';
 import { combinedParts } from './parts.js';
 import { RouteTable } from './route-table.js';
 import type { RouteOptions, Router, Routes } from './types.js';
 
-/** A context that a test has built may lack `fail`. */
-type Context = HandlerContext & { fail?(event: OutboxEvent, error: unknown): void };
+/** Only the context of a batch has `fail`. */
+type Context = HandlerContext & Partial<Pick<BatchContext, 'fail'>>;
 
 /**
  * A handler that calls the route of each event's type, with the payload validated by that route's schema. An invalid payload

@@ -1,7 +1,7 @@
 import {
   requireDuration,
+  type BatchContext,
   type Duration,
-  type HandlerContext,
   type Logger,
   type OutboxEvent,
   type RetryAfterOptions,
@@ -15,9 +15,7 @@ export interface TestContextOptions extends Partial<Omit<TestContext, 'retries' 
 }
 
 /** A context for handlers of single events and of batches. It records what the handler reports. */
-export interface TestContext extends HandlerContext {
-  readonly acrossKeys: boolean;
-  fail(event: OutboxEvent, error: unknown): void;
+export interface TestContext extends BatchContext {
   /** The calls of `retryAfter`, with delays in milliseconds. */
   readonly retries: readonly ({ readonly delay: number } & RetryAfterOptions)[];
   /** The calls of `fail`. */

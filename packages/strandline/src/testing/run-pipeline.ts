@@ -1,8 +1,14 @@
 import { randomUUID } from 'node:crypto';
-import type { Offset, OutboxEvent } from '@strandline/core';
+import type { BatchContext, Offset, OutboxEvent } from '@strandline/core';
 import { pause } from '@strandline/core/timing';
 import { memoryOffsets } from '@strandline/offsets-local';
-import { definePipeline, listen, type Pipeline, type Turn } from '@strandline/pipeline';
+import {
+  definePipeline,
+  listen,
+  type BatchPipelineOptions,
+  type Pipeline,
+  type Turn,
+} from '@strandline/pipeline';
 import { SILENT_LOG } from './context.js';
 import type { TestEventOptions } from './event.js';
 import { memorySource } from './memory-source.js';
@@ -44,6 +50,13 @@ const POLL_INTERVAL = 2;
  * the options say otherwise, retries have no delay, the circuit breaker is off and nothing is logged. A handler's failure
  * does not reject: check `failed`.
  */
+export function runPipeline(
+  options: WithoutSupplied<BatchPipelineOptions>,
+  events: readonly TestEventOptions[],
+): Promise<RunResult>;
+/** Runs a real pipeline over the given events, in memory. A handler's failure does not reject: check `failed`. */
+// oxlint-disable-next-line typescript/unified-signatures -- in a union, an inline batch handler's parameters get no types
+export function runPipeline(options: RunOptions, events: readonly TestEventOptions[]): Promise<RunResult>;
 export async function runPipeline(
   options: RunOptions,
   events: readonly TestEventOptions[],
@@ -52,10 +65,14 @@ export async function runPipeline(
   const source = memorySource();
   const log = events.flatMap((event) => source.append(event));
   const storage = new Map<string, Offset>();
+  /** By position: the error of the event's latest call, or null. */
+  const calls = new Map<string, unknown>();
+  /** The same for `ctx.fail`, since a call has only one error. */
+  const reported = new Map<string, unknown>();
   const pipeline = definePipeline({
     log: SILENT_LOG,
     breaker: false,
-    ...options,
+    ...withReportsIn(reported, options),
     name,
     retry: { initialDelay: 0, ...options.retry },
     source,
@@ -64,11 +81,12 @@ export async function runPipeline(
     // Blocked events stay in the window, and must not keep the rest from being read.
     window: { events: log.length + 1_000, bytes: Number.MAX_SAFE_INTEGER },
   });
-  /** By position: the error of the event's latest call, or null. */
-  const calls = new Map<string, unknown>();
   const record = (turn: Turn): void => {
     if (turn.pipeline !== name) return;
-    for (const { position } of turn.batch ?? [turn.event]) calls.set(position, turn.error);
+    for (const { position } of turn.batch ?? [turn.event]) {
+      calls.set(position, reported.get(position) ?? turn.error);
+      reported.delete(position);
+    }
   };
   const stopListening = listen('strandline:turn:end', record);
   try {
@@ -79,6 +97,21 @@ export async function runPipeline(
     stopListening();
   }
   return resultOf(log, storage.get(name), calls);
+}
+
+function withReportsIn(reported: Map<string, unknown>, options: RunOptions): RunOptions {
+  if (options.batch === undefined || options.threads !== undefined) return options;
+  const given = options.handle;
+  const handle = (events: readonly OutboxEvent[], ctx: BatchContext): unknown => {
+    const report = ctx.fail.bind(ctx);
+    ctx.fail = (event, error): void => {
+      report(event, error);
+      reported.set(event.position, error);
+    };
+    return given(events, ctx);
+  };
+  // A ready-made handler's parts are its properties.
+  return { ...options, handle: Object.assign(handle, given) };
 }
 
 function isIdle(pipeline: Pipeline, events: number): boolean {
