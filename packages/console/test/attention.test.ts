@@ -26,6 +26,7 @@ function pipeline(
       succeeded: 9,
       parkedEvents: 0,
       skippedEvents: 0,
+      filtered: 0,
       hung: 0,
       hungFor: 0,
       breaker: null,

@@ -53,7 +53,7 @@ export function context(overrides: Partial<HandlerContext> = {}): TestContext {
     },
     idempotencyKeyOf: ({ table, id }) => `shop/${table}/${id}`,
     settledBefore: null,
-    retryAfter: (milliseconds, options) => {
+    retryAfter: (milliseconds: number, options) => {
       waits.push(milliseconds);
       rateLimited.push(options?.rateLimited);
     },
