@@ -8,9 +8,10 @@ import type { StrandTable } from './strand-table.js';
 
 /**
  * After this many calls have thrown with no success in between, each call carries one event. Such calls tell an outage
- * from a poison event at once, where bisection would first take every batch apart.
+ * from a poison event at once, where bisection would first take every batch apart. About half of a search's calls throw,
+ * so a much smaller number would often be reached by chance.
  */
-const SUSPECTED_OUTAGE = 4;
+const SUSPECTED_OUTAGE = 12;
 
 interface ExecutorParts {
   readonly strands: StrandTable;
@@ -37,6 +38,8 @@ export class CrossKeyBatches {
   readonly #random: () => number;
   /** The remaining suspects of each search that has no call in flight. Their strands stay `running`. */
   readonly #searches: (readonly BatchPart[])[] = [];
+  /** Calls of searches that are in flight and not overdue. */
+  readonly #searchCalls = new Set<Batch>();
   #halvings = 0;
   #consecutiveThrows = 0;
 
@@ -49,18 +52,23 @@ export class CrossKeyBatches {
 
   get canTake(): boolean {
     const { slots, holds, strands } = this.#executor;
-    return slots.hasFree && !holds.paused && (this.isSearching || strands.hasReady);
+    return slots.hasFree && !holds.paused && (this.hasWaitingSearch || strands.hasReady);
   }
 
   /** Whether a search waits for its next call. */
-  get isSearching(): boolean {
+  get hasWaitingSearch(): boolean {
     return this.#searches.length > 0;
+  }
+
+  /** Whether keys are waiting for a search, through no fault of their own. */
+  get isSearching(): boolean {
+    return this.hasWaitingSearch || this.#searchCalls.size > 0;
   }
 
   /** Whether the next batch is a fresh one that more events would make larger. */
   get canGrow(): boolean {
     const { strands, progress } = this.#executor;
-    if (this.isSearching || !strands.hasReady || !isFresh(strands.firstReady)) return false;
+    if (this.hasWaitingSearch || !strands.hasReady || !isFresh(strands.firstReady)) return false;
     if (progress.unsettled < this.#size && progress.bytes < this.#limits.maxBytes) return true;
     return !selectBatch(strands.firstReady, this.#size, this.#limits).isFull;
   }
@@ -78,7 +86,9 @@ export class CrossKeyBatches {
     if (suspects !== undefined) {
       this.#searches.shift();
       const size = this.#suspectsOutage ? 1 : Math.ceil(sizeOf(suspects) / 2);
-      return new Batch('search', ...splitParts(suspects, size));
+      const batch = new Batch('search', ...splitParts(suspects, size));
+      this.#searchCalls.add(batch);
+      return batch;
     }
     const first = probe === null ? strands.firstReady : strands.startProbe(probe, this.#random());
     const kind = isFresh(first) ? 'fresh' : 'retry';
@@ -125,6 +135,7 @@ export class CrossKeyBatches {
   /** The call takes too long. Its own keys wait for it, but no others do. If it has timed out, it gives up its slot. */
   overdue(batch: Batch, hasTimedOut: boolean): void {
     const { slots, strands } = this.#executor;
+    this.#searchCalls.delete(batch);
     this.#releaseUntested(batch);
     if (!hasTimedOut || !slots.markStuck()) return;
     batch.isStuck = true;
@@ -162,6 +173,7 @@ export class CrossKeyBatches {
   #endCall(batch: Batch, result: 'succeeded' | 'threw' | 'neutral'): void {
     const { slots, strands } = this.#executor;
     slots.release(batch.isStuck);
+    this.#searchCalls.delete(batch);
     if (batch.isStuck) for (const strand of batch.strands) strands.move(strand, 'running');
     if (result === 'succeeded') {
       this.#consecutiveThrows = 0;

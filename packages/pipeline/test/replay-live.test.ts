@@ -3,7 +3,7 @@ import { memoryOffsets } from '@strandline/offsets-local';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { definePipeline } from '../src/api/define-pipeline.js';
 import type { Pipeline } from '../src/api/pipeline.js';
-import type { Handler, PipelineOptions } from '../src/config/options.js';
+import type { BatchHandler, Handler, PipelineOptions } from '../src/config/options.js';
 import type { ReplayOptions } from '../src/replay/options.js';
 import type { Replay } from '../src/replay/replay.js';
 import { event, gate, keptLog, position, STEADY, type Gate } from './fixtures.js';
@@ -133,6 +133,21 @@ describe.each(['the owner', 'another process'])('a replay through the live handl
     await pass(4);
     expect(cluster.of('a')).toEqual(['a4', 'replay a1', 'replay a3', 'replay a4']);
     expect(cluster.of('b')).toEqual(['replay b2', 'b5']);
+  });
+
+  it('waits for every key of a running batch across keys', async () => {
+    const handle: BatchHandler = async (events, ctx) => {
+      for (const one of events) await cluster.handle(one, ctx);
+    };
+    const options = { batch: { across: 'keys' }, handle } as unknown as Partial<PipelineOptions>;
+    const [, replayer] = await processes(options);
+    const slow = cluster.block('b4');
+    await cluster.insert('b');
+    await replayOn(replayer);
+    expect(cluster.of('b')).toEqual([]);
+    slow.open();
+    await pass(4);
+    expect(cluster.of('b')).toEqual(['b4', 'replay b2', 'replay b4']);
   });
 
   it('runs onReplayStart only when no live handler runs, and gives up on one that hangs', async () => {

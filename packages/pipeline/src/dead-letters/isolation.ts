@@ -83,7 +83,9 @@ export class Isolation {
       return;
     }
     const isSaturated =
-      strands.hasReady || executor.slots.running + this.#parts.permits.taken >= config.concurrency;
+      strands.hasReady ||
+      executor.batches?.isSearching === true ||
+      executor.slots.running + this.#parts.permits.taken >= config.concurrency;
     const slow = this.#slowKeys
       .check(isSaturated && !isOutage)
       .filter(({ strand }) => !this.#parts.catchUp.isAhead(strand.key));

@@ -51,6 +51,7 @@ export class SlowKeys {
     const slow: SlowKey[] = [];
     this.#checks += 1;
     for (const strand of executor.strands.values()) {
+      if (isSaturated && this.#needsOneBatch(strand)) continue;
       const since = this.#observations.get(strand);
       if (since !== undefined) {
         const elapsed = (this.#checks - since.check) * CHECK_EVERY;
@@ -66,6 +67,13 @@ export class SlowKeys {
     return slow;
   }
 
+  /** Across keys, such a key only waits for its call like any other, however many events it has. */
+  #needsOneBatch({ state, length, inFlight }: Strand): boolean {
+    const { batches } = this.#context.executor;
+    if (batches === null) return false;
+    return state === 'ready' ? length <= batches.max : state === 'running' && length === inFlight;
+  }
+
   #ifSlow(
     strand: Strand,
     elapsed: number,
@@ -73,7 +81,7 @@ export class SlowKeys {
     handledByAll: number,
     isSaturated: boolean,
   ): SlowKey | null {
-    const { progress } = this.#context.executor;
+    const { progress, batches } = this.#context.executor;
     const perEvent = elapsed / (handled + 1);
     if (strand.state === 'exhausted') return null;
     if (perEvent < SLOW_EVENT && perEvent * strand.length < SLOW_QUEUE) return null;
@@ -82,6 +90,8 @@ export class SlowKeys {
     // A key that waits for something other than a handler gains nothing from a free one.
     if (!isSaturated || (handled === 0 && BLOCKED.has(strand.state))) return key;
     const share = Math.max(strand.length / progress.unsettled, bytes / progress.bytes);
-    return share * (handledByAll + 1) >= DISPROPORTION * (handled + 1) ? key : null;
+    // The key's next call may be just ahead.
+    const nextCall = batches?.max ?? 1;
+    return share * (handledByAll + 1) >= DISPROPORTION * (handled + nextCall) ? key : null;
   }
 }

@@ -39,7 +39,9 @@ export class Dispatcher {
     this.#handle = handle as AnyHandler;
     this.#outcomes = new Outcomes(context, exhausted, dispatch);
     this.#batchOutcomes = new BatchOutcomes(context, this.#outcomes);
-    this.#linger = new Linger(config.batch?.across && config.batch.linger, dispatch);
+    // A replay reads a backlog, and its last batch would wait for events that never come.
+    const linger = labels.replay === null ? config.batch?.across && config.batch.linger : undefined;
+    this.#linger = new Linger(linger, dispatch);
     this.#watch = new TurnWatch(labels, labels.replay === null ? 'live' : 'replay', scope.acrossKeys);
     this.inFlight = new InFlight(context, (strand, batch, ctx, value, threw) => {
       this.#settle(strand, batch, ctx, value, threw);
@@ -86,7 +88,10 @@ export class Dispatcher {
       }
       if (!(batches === null ? this.#startStrand(wall) : this.#startBatch(batches, wall))) break;
     }
-    if (batches?.isSearching === true && (!this.#taking || executor.holds.paused || this.gate.isPaused)) {
+    if (
+      batches?.hasWaitingSearch === true &&
+      (!this.#taking || executor.holds.paused || this.gate.isPaused)
+    ) {
       batches.cancelSearches();
       signals.settled();
     }

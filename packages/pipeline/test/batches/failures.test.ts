@@ -66,11 +66,11 @@ describe.each(STYLES)('a handler that %s', (style) => {
     let isDown = true;
     const world = await started(failing(style, () => (isDown ? new Error('unreachable') : null)));
     world.put(keysOf('k', 5_000), 3);
-    await pass(30);
+    await pass(40);
     expect(world.openings).toBe(1);
-    expect(world.batches.length).toBeLessThanOrEqual(32);
+    expect(world.batches.length).toBeLessThanOrEqual(40);
     await pass(10_000);
-    expect(world.batches.length).toBeLessThan(60);
+    expect(world.batches.length).toBeLessThan(70);
     isDown = false;
     const before = world.batches.length;
     await pass(15_000);
