@@ -7,7 +7,7 @@ import { check, FaultError } from '../readers/check.js';
 import type { Reading } from '../readers/reading.js';
 import { connectEffects, type EffectsDatabase } from './effects-database.js';
 import type { Lane, QueueLane } from './lane.js';
-import { isPoison } from './poison.js';
+import { isPoisonRow } from './poison.js';
 import type { Receiver } from './receiver.js';
 
 const EVENTS_PER_KEY = 4;
@@ -70,7 +70,7 @@ async function checkTotals(effects: EffectsDatabase, backlog: Backlog, hasPoison
   const subtract = (key: number, count: number): void => {
     missing[key] = (missing[key] ?? 0) - count;
   };
-  for (let id = 1; hasPoison && id <= rows; id += 1) if (isPoison(id)) subtract((id - 1) % keys, 1);
+  for (let row = 1; hasPoison && row <= rows; row += 1) if (isPoisonRow(row)) subtract((row - 1) % keys, 1);
   for (const { k, n } of await effects.query('select k, n from totals')) subtract(Number(k), Number(n));
   const wrong = missing.filter((count) => count !== 0).length;
   if (wrong > 0) throw new FaultError(`${String(wrong)} keys have the wrong total.`);

@@ -56,10 +56,10 @@ function pipelineFor(
     case 'webhookBatch':
       return batched(webhookBatch({ url: lane.receiver, secret: SECRET }));
     case 'batchInbox': {
-      const handle = effects.batchInbox(selectionFor(lane.poison));
+      const handle = effects.batchInbox(selectionFor(lane.poison, settings.keys));
       if (lane.poison === undefined) return batched(handle);
       const options = { batch: ACROSS_KEYS, onFailure: 'skip', log: SILENT } as const;
-      return definePipeline({ ...common, ...options, handle: withPoison(handle, seeAll) });
+      return definePipeline({ ...common, ...options, handle: withPoison(handle, settings.keys, seeAll) });
     }
   }
 }
@@ -76,15 +76,16 @@ function followedBy<Input>(handle: Handle<Input>, see: (input: Input) => void): 
 /** A poison event counts as seen when it is reported, or fails alone. The pipeline then stores it as a dead letter. */
 function withPoison(
   handle: Handle<readonly OutboxEvent[]>,
+  keys: number,
   see: (events: readonly OutboxEvent[]) => void,
 ): Handle<readonly OutboxEvent[]> {
   return async (events, ctx) => {
     try {
       await handle(events, ctx);
     } catch (error) {
-      if (events.length === 1 && isPoison(Number(events[0]?.id))) see(events);
+      if (events.length === 1 && events.every((event) => isPoison(event, keys))) see(events);
       throw error;
     }
-    see(decidedOf(events));
+    see(decidedOf(events, keys));
   };
 }
