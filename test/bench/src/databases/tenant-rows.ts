@@ -7,6 +7,7 @@ import { PAYLOAD_START, payloadEnd } from './payload.js';
 import { PUBLICATION } from './postgres/outbox.js';
 import { stagedRows } from './staged-rows.js';
 
+const TRANSACTIONS_A_REQUEST = 200;
 const MAPPING = { id: 'id', key: 'key', type: 'type', payload: 'payload' };
 
 /** The source options for the table `outbox`, or for the tables that `writeTenantRows` creates. */
@@ -48,14 +49,19 @@ export async function writeTenantRows(
   const tables = tenants === 0 ? ['outbox'] : created;
   const end = payloadEnd(options.payloadBytes);
   let transaction = 0;
+  const statements: string[] = [];
   for (const { keys, ordinals } of stagedRows(rows, options, options.perTransaction)) {
     const values = keys.map(
       (key, index) => `(${String(key)}, 'order.moved', '${PAYLOAD_START}${String(ordinals[index])}${end}')`,
     );
     const table = tables[transaction % tables.length] ?? '';
-    await writer.run(`insert into ${table} (${writer.key}, type, payload) values ${values.join()}`);
+    statements.push(
+      `begin; insert into ${table} (${writer.key}, type, payload) values ${values.join()}; commit`,
+    );
     transaction += 1;
+    if (statements.length === TRANSACTIONS_A_REQUEST) await writer.run(statements.splice(0).join(';'));
   }
+  if (statements.length > 0) await writer.run(statements.join(';'));
   const all = tables.map((table) => `select ${writer.key} as k from ${table}`).join(' union all ');
   const counts = await writer.run(`select k as "key", count(*) as "rows" from (${all}) t group by k`);
   return rowsPerKeyOf(
@@ -87,7 +93,7 @@ async function postgresWriter(url: string): Promise<Writer> {
 }
 
 async function mysqlWriter(url: string, kind: 'mysql' | 'mariadb'): Promise<Writer> {
-  const sql = await mysql.createConnection({ uri: url });
+  const sql = await mysql.createConnection({ uri: url, multipleStatements: true });
   return {
     key: '`key`',
     async prepare(tables) {
