@@ -138,7 +138,7 @@ describe('the outbox table', () => {
   test.each([
     ['is missing', { table: 'outbux' }, /The table "outbux" does not exist/],
     ['is in another schema', { table: 'shop.outbox' }, /The table "shop\.outbox" does not exist/],
-    ['is written in other letters', { table: 'Outbox' }, /case counts/],
+    ['is written in other letters', { table: 'Outbox' }, /case-sensitive/],
     ['is a view', { table: 'outbox_view' }, /"outbox_view" is not a table/],
     ['is an index', { table: 'outbox_pkey' }, /"outbox_pkey" is not a table/],
   ])('%s', async (_, outbox, message) => {
@@ -433,7 +433,7 @@ describe('the saved offset', () => {
     await runBefore(app);
     const error = await app.refusal(app.pipeline({ slot: app.db.slot('another') }));
     expect(error).toMatchObject({ code: 'PG_OFFSET_FOREIGN', position: app.storage.get('app')?.watermark });
-    expect(error.message).toContain(`another replication slot: ${app.source.slot}`);
+    expect(error.message).toContain(`another replication slot: it was saved for ${app.source.slot}`);
   });
 
   test('belongs to another database', async () => {
@@ -443,7 +443,7 @@ describe('the saved offset', () => {
     await using other = await App.unprepared();
     const error = await app.refusal(app.pipeline({ url: other.db.url }));
     expect(error).toMatchObject({ code: 'PG_OFFSET_FOREIGN' });
-    expect(error.message).toContain(`another database: ${app.db.name}`);
+    expect(error.message).toContain(`another database: it was saved for ${app.db.name}`);
     // A pipeline that ran before makes nothing: least of all where it does not belong.
     const { rows } = await other.db.pool.query('SELECT pubname FROM pg_publication');
     expect(rows).toEqual([]);
@@ -627,7 +627,7 @@ describe('while the pipeline runs', () => {
     [
       'outside of a transaction',
       `SELECT pg_logical_emit_message(false, 'app', '{"key":"b"}')`,
-      /outside of a transaction/,
+      /outside a transaction/,
     ],
     ['that is no JSON object', `SELECT pg_logical_emit_message(true, 'app', 'b')`, /is not JSON/],
   ])('a message comes %s: what came before is delivered, and nothing behind it', async (_, sql, problem) => {

@@ -104,7 +104,8 @@ interface CommonOptions {
   readonly filter?: FilterOption;
   /**
    * How many keys run at once in this process. Default: the handler's own default, such as 1,000 for
-   * `relayKafka`; otherwise 32, multiplied by the number of `threads`.
+   * `relayKafka`; otherwise 32, multiplied by the number of `threads`. With batches across keys it counts
+   * batches, and defaults to 8, or 2 per thread if that is more.
    */
   readonly concurrency?: number;
   /**
