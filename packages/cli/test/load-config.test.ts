@@ -24,7 +24,7 @@ describe('a config is looked for', () => {
       expect.objectContaining({
         code: 'CLI_CONFIG_MISSING',
         message: expect.stringMatching(
-          /There is no config in .*: neither strandline\.config\.ts nor /,
+          /There is no config in .*\. Looked for strandline\.config\.ts, .*strandline\.yaml/,
         ) as string,
       }),
     );
@@ -38,7 +38,7 @@ describe('a config is looked for', () => {
       expect(() => findConfig(missing, temp.folder)).toThrow(
         expect.objectContaining({
           code: 'CLI_CONFIG_MISSING',
-          message: expect.stringContaining(`no file ${path.join(temp.folder, missing)}.`) as string,
+          message: expect.stringContaining(`${path.join(temp.folder, missing)} does not exist.`) as string,
         }),
       );
     }
