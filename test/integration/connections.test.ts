@@ -115,7 +115,7 @@ async function start(url: string, source = sourceAt(url)): Promise<Running> {
 }
 
 async function survey(url: string): Promise<unknown> {
-  return (await openDatabase(placeOf(url))).survey('outbox');
+  return (await openDatabase(placeOf(url))).survey(['outbox']);
 }
 
 /** The source, the dead-letter table and init all accept the URL. */

@@ -42,7 +42,7 @@ async function shop(kind: DatabaseKind, mapping: OutboxTableOptions) {
   };
   const source = (isPostgres ? postgres : mysql)({ url: db.url, outbox, start: 'snapshot' });
   const events: OutboxEvent[] = [];
-  const name = uniqueName('paths');
+  const name = uniqueName();
   const log = new TestLog();
   const pipeline = definePipeline({
     name,

@@ -21,7 +21,7 @@ export {
   type Candidate,
 } from './guess/guess.js';
 export { fieldLabel, fieldOf, parseField, type MappedField } from './field.js';
-export { keyLabel, type KeyChoice, type KeyGuess } from './guess/key.js';
+export { keyHint, keyLabel, type KeyChoice, type KeyGuess } from './guess/key.js';
 export { payloadMapping } from './guess/payload-format.js';
 export { previewOf, sampleValues, type Preview } from './preview.js';
 export { withSamples } from './sample.js';

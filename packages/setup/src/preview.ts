@@ -76,11 +76,8 @@ function warningsOf(
     (columns) => columns.length > 0 && columns.every((name) => key.some((part) => isWholeColumn(part, name))),
   );
   const checks: readonly (readonly [boolean, string])[] = [
-    [
-      sample === null,
-      'This user could not read sample rows, so the mapping is based on names and constraints.',
-    ],
-    [sample?.length === 0, 'The table has no rows to check the mapping against.'],
+    [sample === null, 'Sample rows could not be read, so the mapping is based on names and constraints.'],
+    [sample?.length === 0, 'There are no sample rows to check the mapping against.'],
     [distinctIds < rows, 'Some sample rows have no id or share one. Choose another with --id.'],
     [isUnique, `The key ${keyLabel(key)} is unique, so no two events are ordered.`],
     [

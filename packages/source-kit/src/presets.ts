@@ -129,7 +129,9 @@ export function withPreset(
   outbox: Readonly<Record<string, unknown>>,
   isMysql: boolean,
 ): Record<string, unknown> | null {
-  const { preset, ...given } = outbox;
+  const { preset, ...given }: Record<string, unknown> = outbox;
+  // YAML has no undefined, so null removes the preset's headers.
+  if (given['headers'] === null) given['headers'] = undefined;
   if (preset === undefined) return given;
   if (typeof preset !== 'string' || !Object.hasOwn(PRESETS, preset)) return null;
   const { mysqlTable, ...defaults } = PRESETS[preset as OutboxPreset];

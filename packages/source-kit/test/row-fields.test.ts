@@ -129,3 +129,7 @@ test('16 bytes are shown as a UUID on request only', () => {
 test.each(Object.keys(PRESETS))('the preset %s needs at most a table and a key', (preset) => {
   expect(schema.parse({ preset, table: 't', key: 'k' }).payload).toBeTypeOf('string');
 });
+
+test("null removes a preset's headers", () => {
+  expect(schema.parse({ preset: 'axon', headers: null }).headers).toBeUndefined();
+});

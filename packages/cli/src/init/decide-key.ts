@@ -1,5 +1,6 @@
 import {
   fieldLabel,
+  keyHint,
   keyLabel,
   SetupError,
   shellText,
@@ -32,7 +33,7 @@ export async function decideKey(
   const answer = await asker.choose<KeyChoice | null>(
     'Which field is the key? Events with the same key stay in order.',
     [
-      ...choices.map((choice) => ({ value: choice, label: keyLabel(choice.columns), hint: choice.why })),
+      ...choices.map((choice) => ({ value: choice, label: keyLabel(choice.columns), hint: keyHint(choice) })),
       { value: null, label: 'another field', hint: 'columns or JSON paths' },
     ],
   );
@@ -84,9 +85,9 @@ function examplePath({ payload }: Candidate): string {
 
 function unsureKey(candidate: Candidate, isConfirmed: boolean): Error {
   const { table } = candidate;
-  const choices = choicesOf(candidate).map(({ columns, why }) => ({
-    flags: columns.map((field) => `--key ${shellText(fieldLabel(field))}`).join(' '),
-    why,
+  const choices = choicesOf(candidate).map((choice) => ({
+    flags: choice.columns.map((field) => `--key ${shellText(fieldLabel(field))}`).join(' '),
+    why: keyHint(choice),
   }));
   const width = Math.max(0, ...choices.map(({ flags }) => flags.length));
   const columns = table.columns.map(({ name }) => name).join(', ');

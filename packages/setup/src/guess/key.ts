@@ -8,6 +8,8 @@ export interface KeyChoice {
   readonly columns: readonly MappedField[];
   /** Which events it keeps in order. */
   readonly why: string;
+  /** How its values repeat in the sample. The config leaves this out, so that new rows do not change it. */
+  readonly spread?: string;
 }
 
 export interface KeyGuess extends KeyChoice {
@@ -59,11 +61,17 @@ export function keyLabel(fields: readonly MappedField[]): string {
   return fields.map(fieldLabel).join(' + ');
 }
 
+/** Describes a key in a question. */
+export function keyHint({ why, spread }: Pick<KeyChoice, 'why' | 'spread'>): string {
+  return spread === undefined ? why : `${why} (${spread})`;
+}
+
 function choiceOf(seen: Seen): KeyChoice {
   const { rows, filled, distinct } = spreadOf(seen);
   const missing = filled < rows ? `, missing in ${String(rows - filled)}` : '';
-  const spread = rows < 2 ? '' : ` (${String(distinct)} distinct in ${String(rows)} sample rows${missing})`;
-  return { columns: [seen.field], why: `orders the events of each ${nounOf(seen.name)}${spread}` };
+  const choice = { columns: [seen.field], why: `orders the events of each ${nounOf(seen.name)}` };
+  if (rows < 2) return choice;
+  return { ...choice, spread: `${String(distinct)} distinct in ${String(rows)} sample rows${missing}` };
 }
 
 /** Whether a column names the kind of the key's object: aggregate_type for aggregate_id, topic for a plain key. */
