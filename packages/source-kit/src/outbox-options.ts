@@ -31,8 +31,8 @@ export interface OutboxTableOptions {
    * object or array, and `text` leaves the server's text unparsed.
    */
   readonly payloadFormat?: 'json' | 'text' | 'auto';
-  /** A field that holds a JSON object. */
-  readonly headers?: OutboxField;
+  /** A field that holds a JSON object. Null removes the preset's. */
+  readonly headers?: OutboxField | null;
   /** More columns for `event.columns`. */
   readonly columns?: readonly string[];
   /**

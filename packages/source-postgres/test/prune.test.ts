@@ -95,7 +95,15 @@ describe('a look that takes longer than a statement may', () => {
     [false, 'create index concurrently on "public"."outbox" ("created_at");'],
     [true, 'vacuum "public"."outbox";'],
   ])('says what helps; with an index: %s', async (byAge, remedy) => {
-    const rows = new Rows({ sql, table, key: [{ name: 'id', type: 'bigint' }], id: 'id', age, byAge });
+    const rows = new Rows({
+      sql,
+      table,
+      key: [{ name: 'id', type: 'bigint' }],
+      id: 'id',
+      idOf: String,
+      age,
+      byAge,
+    });
     await expect(byAge ? rows.byAge(5, 10) : rows.byKey(5, null, 10)).rejects.toMatchObject({
       code: 'PG_PRUNE_SLOW',
       remedy: expect.stringContaining(remedy) as string,
