@@ -13,7 +13,7 @@ describe('a time that is typed', () => {
     expect(parseDuration(text)).toBe(milliseconds);
   });
 
-  test.each(['10', '', 'm', '-1m', '10 m', '10M', '10min', '1e3s', '10m5s'])('%j is refused', (text) => {
+  test.each(['10', '', 'm', '-1m', '10 MB', '10M', '10mo', '1e3s', '10m5s'])('%j is refused', (text) => {
     expect(() => parseDuration(text)).toThrow('Use a number with ms, s, m, h or d, such as 10m.');
   });
 });
