@@ -74,7 +74,7 @@ export function nextCommands(ink: Ansis): string {
     ['npm start -- --kafka', 'the same demo through Kafka, in four processes'],
     ['npm start -- --seconds 60', 'let the shop run longer'],
     ['REDIS_URL=redis://127.0.0.1:6379 npm start', 'keep the offsets in Redis'],
-    ['test the guarantees on real servers', 'see the promises proven on real servers'],
+    ['npm test', 'test the guarantees on real servers'],
   ] as const;
   return [
     'Try next:',

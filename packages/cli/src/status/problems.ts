@@ -46,7 +46,7 @@ export function problemsOf(report: Known): string[] {
     ...(parkedKeys === null || parkedKeys === 0
       ? []
       : [
-          `${amount(parkedKeys, 'key')} parked: their events are not delivered. See strandline dead-letters list, then strandline retry-all`,
+          `${amount(parkedKeys, 'key')} parked: parked events are not delivered. See strandline dead-letters list, then strandline retry-all`,
         ]),
     ...(owner === null ? ownerless(report) : owners.flatMap(problemsOfOwner)),
     ...unowned(report),
