@@ -1,8 +1,10 @@
+import { mkdirSync } from 'node:fs';
 import path from 'node:path';
 import { NpmPackages } from '@strandline/test-kit';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { packTarballs } from '../../infra/release/src/index.ts';
 import { expectFirstPipeline } from './package/first-pipeline.js';
+import { expectManualWorks, followInstalling } from './package/getting-started.js';
 import { INSTALL_TIMEOUT, Project, root, version } from './package/project.js';
 
 /** Compiles only while the types are real: an unresolved import would turn them into `any`. */
@@ -28,19 +30,20 @@ const tool = async (name: string): Promise<string> =>
 
 let project: Project;
 let tarballs: string[];
-let lookups: string[];
+let lookups: string;
 
 beforeAll(async () => {
   project = new Project();
-  tarballs = packTarballs(root, project.path);
-  [lookups] = await Promise.all([project.npmInstall(tarballs), tools.install()]);
+  mkdirSync(project.file('clone/release'), { recursive: true });
+  tarballs = packTarballs(root, project.file('clone/release'));
+  [lookups] = await Promise.all([followInstalling(project, project.file('clone')), tools.install()]);
 }, INSTALL_TIMEOUT);
 afterAll(() => project[Symbol.asyncDispose]());
 
 describe('the tarballs', { timeout: INSTALL_TIMEOUT }, () => {
   test('ask the registry for none of our names', () => {
-    expect(lookups.join()).toContain('mysql2');
-    expect(lookups.join()).not.toContain('strandline');
+    expect(lookups).toContain('mysql2');
+    expect(lookups).not.toContain('strandline');
   });
 
   test.each(['strandline', '@strandline/outbox'])('%s has its README and LICENSE', (name) => {
@@ -51,6 +54,10 @@ describe('the tarballs', { timeout: INSTALL_TIMEOUT }, () => {
   test('deliver a Postgres outbox in order, with Redis offsets, the console and threads', async () => {
     expect((await project.run(project.strandline, ['--version'])).stdout).toBe(`${version}\n`);
     await expectFirstPipeline(project);
+  });
+
+  test('work as the manual says, from first steps to a replay and a dropped slot', async () => {
+    await expectManualWorks(project);
   });
 
   test('give require and import the same classes', async () => {
