@@ -113,7 +113,7 @@ test('Postgres: malformed and non-transactional messages are dead-lettered one a
     await run(
       `begin; ${emit('{"id":1,"key":"a"}')} ${emit('oops')} ${emit('{"id":2,"key":"a"}')} ${emit('stray', false)} commit`,
     );
-    for (const problem of ['outside of a transaction', 'is not JSON']) {
+    for (const problem of ['outside a transaction', 'is not JSON']) {
       const error = await app.runUntilError();
       expect(error.message).toContain(problem);
       expect((await app.follow(error, 'dead-letter')).code).toBe(0);
