@@ -14,16 +14,17 @@ export interface Setup {
   readonly behaviour: HandlerBehaviour;
 }
 
-/** Of the three databases that a seed can be run on, one keeps its offsets in files. */
+/** Of the three databases that a seed can be run on, one keeps its offsets in files, and another has batches across keys. */
 export function drawSetup(random: Random, seed: number, database: DatabaseName): Setup {
   const offsets = seed % DATABASES.length === DATABASES.indexOf(database) ? 'file' : 'redis';
+  const acrossKeys = (seed + 1) % DATABASES.length === DATABASES.indexOf(database);
   const letters = random.chance(0.6);
   return {
     database,
     offsets,
     seats: random.chance(0.3) ? 3 : 2,
     letters,
-    behaviour: drawBehaviour(random, letters),
+    behaviour: { ...drawBehaviour(random, letters), acrossKeys },
   };
 }
 

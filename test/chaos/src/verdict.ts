@@ -58,6 +58,7 @@ async function judgementOf(
   return judge(rows, entries, {
     ended: endsOf(terms, entries),
     paused: new Map(terms.map(({ run, life: { cuts } }) => [run, cuts])),
+    acrossKeys: setup.behaviour.acrossKeys,
     broken: new Set(setup.letters ? await database.idsWith(BROKEN) : []),
   });
 }

@@ -57,7 +57,7 @@ const counting =
 const handle = counting?.handle ?? handler.handle;
 const relay = options.relay === undefined ? null : relayKafka(options.relay);
 
-const pipeline = definePipeline({
+const common = {
   name: options.name,
   source: sourceOf(options.source),
   offsets: offsetStore(options.offsets),
@@ -65,13 +65,19 @@ const pipeline = definePipeline({
   ...(options.letters === undefined
     ? {}
     : { deadLetters: await kill.watching(deadLetters(options.letters)) }),
-  handle:
-    relay ??
-    ((event, ctx) => {
-      observe();
-      return handle(event, ctx);
-    }),
-});
+};
+const pipeline =
+  options.behaviour?.acrossKeys === true
+    ? definePipeline({ ...common, batch: { across: 'keys' }, handle: handler.handleAcrossKeys })
+    : definePipeline({
+        ...common,
+        handle:
+          relay ??
+          ((event, ctx) => {
+            observe();
+            return handle(event, ctx);
+          }),
+      });
 
 // A test that ends, however it ends, closes the channel: no process of it stays behind.
 process.on('disconnect', () => process.exit(1));

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { PermanentError, type OutboxEvent } from '@strandline/core';
+import { PermanentError, type BatchContext, type OutboxEvent } from '@strandline/core';
 import { recorded, type Recorder } from './history.js';
 import { testRandom } from './seed.js';
 
@@ -19,6 +19,8 @@ export interface HandlerBehaviour {
   readonly hold?: readonly string[];
   /** Payloads of events that fail for good. */
   readonly broken?: readonly string[];
+  /** A pipeline process uses batches across keys, with `handleAcrossKeys`. */
+  readonly acrossKeys?: boolean;
 }
 
 /** The slice of a handler's context that is looked at. */
@@ -79,6 +81,32 @@ export class ScriptedHandler {
       this.#work(events, attempt),
     );
 
+  /** Records each key as a call of its own. Half of the batches fail as a whole, and the others report the failed events. */
+  readonly handleAcrossKeys = async (events: readonly OutboxEvent[], ctx: BatchContext): Promise<void> => {
+    const byKey = new Map<string, OutboxEvent[]>();
+    for (const event of events) byKey.set(event.key, [...(byKey.get(event.key) ?? []), event]);
+    const groups = [...byKey.values()];
+    const { attempt } = ctx;
+    const run = this.#run(events[0]?.position ?? '');
+    if (testRandom() < 0.5) {
+      await Promise.all(groups.map((group) => this.#handleReporting(group, ctx)));
+      return;
+    }
+    const all = allEnded(groups.map((group) => this.#work(group, attempt)));
+    await allEnded(groups.map((group) => recorded(this.#record, { run, attempt, events: group }, () => all)));
+  };
+
+  /** Handles one key's events up to the first broken one. */
+  async #handleReporting(events: readonly OutboxEvent[], ctx: BatchContext): Promise<void> {
+    const broken = events.findIndex(({ payloadText }) => this.#broken.has(payloadText ?? ''));
+    const tried = broken < 0 ? events : events.slice(0, Math.max(1, broken));
+    const [failed, error] = await this.handleBatch(tried, ctx).then(
+      () => [events[tried.length], new ScriptedFailure('this event was not tried')] as const,
+      (thrown: unknown) => [events[0], thrown] as const,
+    );
+    if (failed !== undefined) ctx.fail(failed, error);
+  }
+
   async #work(events: readonly OutboxEvent[], attempt: number): Promise<void> {
     const key = events[0]?.key ?? '';
     const { delay = 0, delays = {}, jitter = false, failFirst = {}, failRate = 0 } = this.#behaviour;
@@ -98,4 +126,10 @@ export class ScriptedHandler {
       this.#waiting.set(key, [...(this.#waiting.get(key) ?? []), resolve]);
     });
   }
+}
+
+/** Like `Promise.all`, but rejects only after all have ended. */
+async function allEnded(work: readonly Promise<void>[]): Promise<void> {
+  await Promise.allSettled(work);
+  await Promise.all(work);
 }

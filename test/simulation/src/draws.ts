@@ -10,7 +10,9 @@ export type Purpose =
   | 'letters'
   | 'letters time'
   | 'lost request'
-  | 'restart';
+  | 'restart'
+  | 'culprit'
+  | 'report';
 
 const PURPOSES: readonly Purpose[] = [
   'handler',
@@ -24,6 +26,8 @@ const PURPOSES: readonly Purpose[] = [
   'letters time',
   'lost request',
   'restart',
+  'culprit',
+  'report',
 ];
 
 /**

@@ -262,7 +262,7 @@ export const mutations: readonly Mutation[] = [
   {
     name: 'a key goes on after its turn though it is held',
     file: 'core/strand-table.js',
-    line: 'this.requeue(strand);',
+    line: "this.move(strand, this.#isHeld(strand.key) ? 'held' : 'ready');",
     becomes: "this.move(strand, 'ready');",
   },
   {
@@ -301,5 +301,60 @@ export const mutations: readonly Mutation[] = [
     line: 'if (!(await this.#giveUp(first, outcome, release)))',
     becomes: 'if (!(await this.#giveUp(first, outcome, release)) && false)',
     seed: 464,
+  },
+  {
+    name: 'a batch takes a key that stays in the ready queue',
+    file: 'core/strand-table.js',
+    line: 'this.#ready.remove(parts);',
+    becomes: 'this.#ready.remove(parts.slice(0, 1));',
+  },
+  {
+    name: 'a batch ignores its byte limit',
+    file: 'core/batch-selection.js',
+    line: 'if (bytes > maxBytes && size + count > 0)',
+    becomes: 'if (false)',
+  },
+  {
+    name: 'a retry is batched with healthy keys',
+    file: 'core/batch-selection.js',
+    line: 'strand.attempt > 0 !== isRetry',
+    becomes: 'false',
+  },
+  {
+    name: 'a split batch spends an attempt',
+    file: 'core/cross-key-batches.js',
+    line: 'this.#searches.push(batch.parts);',
+    becomes: 'for (const strand of batch.strands) strand.attempt += 1; this.#searches.push(batch.parts);',
+  },
+  {
+    name: 'a successful half settles the other half of its last key',
+    file: 'core/cross-key-batches.js',
+    line: 'strands.settleFirst(strand, strand.inFlight);',
+    becomes: 'strands.settleFirst(strand, strand.inFlight + 1);',
+  },
+  {
+    name: 'the untested half of a batch is forgotten',
+    file: 'core/cross-key-batches.js',
+    line: 'this.#putBack(batch.untested.filter(({ strand }) => strand !== last));',
+    becomes: '',
+  },
+  {
+    name: 'a reported event is settled',
+    file: 'pipeline/engine/batch-outcomes.js',
+    line: 'if (failure === undefined) {',
+    becomes: 'if (true) {',
+  },
+  {
+    name: 'a batch that reports and throws settles its other events',
+    file: 'pipeline/engine/batch-outcomes.js',
+    line: 'this.#afterThrow(result, ctx, unblamed !== undefined);',
+    becomes: 'this.#afterReturn(result, ctx);',
+  },
+  {
+    name: 'a reported dead letter counts as handled',
+    file: 'pipeline/dead-letters/letter-caller.js',
+    line: 'if (called && ctx instanceof BatchCallContext && ctx.hasFailures)',
+    becomes: 'if (false)',
+    seed: 2098,
   },
 ];

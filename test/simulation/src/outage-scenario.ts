@@ -1,4 +1,5 @@
 import { Random } from '@strandline/test-kit/random';
+import { withBatching } from './batch-scenario.js';
 import { drawScenario, type PlannedFault, type Scenario } from './scenario.js';
 
 /** One seed in this many has an outage. */
@@ -10,9 +11,9 @@ const OUTAGES = [30, 600, 3_000];
 /** The scenario of a seed. */
 export function scenarioOf(seed: number): Scenario {
   const base = drawScenario(seed);
-  if (seed % OUTAGE_EVERY !== OUTAGE_AT) return base;
+  if (seed % OUTAGE_EVERY !== OUTAGE_AT) return withBatching(base);
   const random = new Random(seed ^ 0x5eed);
-  return random.pick([plainOutage, poisonKeys, mixedFaults, mixedFaults])(base, random);
+  return withBatching(random.pick([plainOutage, poisonKeys, mixedFaults, mixedFaults])(base, random));
 }
 
 /** Every key fails for a while, and little else goes wrong. */

@@ -64,6 +64,15 @@ export interface Scenario {
   readonly ownEnd: boolean;
   readonly options: ScenarioOptions;
   readonly unattended?: Unattended;
+  readonly batching?: Batching;
+}
+
+/** Batch features beyond `options.batch`, which is the size. */
+export interface Batching {
+  /** Null for per-key batches. */
+  readonly acrossKeys: { readonly maxBytes: number; readonly linger?: number } | null;
+  /** The share of failing calls that name the failed events with `ctx.fail`. Some of them throw as well. */
+  readonly reports: number;
 }
 
 /**

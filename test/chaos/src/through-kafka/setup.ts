@@ -20,10 +20,12 @@ export const RELAYS = 2;
 /** Processes that share the topic's partitions. */
 export const CONSUMERS = 3;
 export const PARTITIONS = 6;
+/** One seed in this many has consumers with batches across keys. */
+const ACROSS_KEYS_EVERY = 3;
 
 export function drawKafkaPlan(seed: number, minutes: number, database: DatabaseName): KafkaPlan {
   const random = new Random(seed * DATABASES.length + DATABASES.indexOf(database));
-  const behaviour = drawBehaviour(random.branch());
+  const behaviour = { ...drawBehaviour(random.branch()), acrossKeys: seed % ACROSS_KEYS_EVERY === 0 };
   return {
     ...{ seed, minutes, database, behaviour },
     load: random.branch(),

@@ -45,6 +45,7 @@ export class KafkaStage implements KafkaWorld, AsyncDisposable {
   readonly #relayed: FileHistory;
   readonly relays: Crew;
   readonly consumers: Crew;
+  readonly behaviour: KafkaPlan['behaviour'];
 
   static async open(plan: KafkaPlan, timeline: Timeline): Promise<KafkaStage> {
     const opened: AsyncDisposable[] = [];
@@ -77,6 +78,7 @@ export class KafkaStage implements KafkaWorld, AsyncDisposable {
     const { timeline, directory } = parts;
     this.#parts = parts;
     this.#opened = opened;
+    this.behaviour = parts.plan.behaviour;
     this.history = new FileHistory(path.join(directory, 'history.jsonl'));
     this.#relayed = new FileHistory(path.join(directory, 'relayed.jsonl'));
     const offsetLost = (): Promise<void> => Promise.resolve();

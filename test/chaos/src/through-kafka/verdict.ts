@@ -106,6 +106,7 @@ function judgePartitions(
       .map((entry) => ({ ...entry, ids: entry.positions }));
     const terms = termsOf(stage.consumers.lives, calls);
     return judge(rows, calls, {
+      acrossKeys: stage.behaviour.acrossKeys,
       ended: endsOf(terms, calls),
       paused: new Map(terms.map(({ run, life: { cuts } }) => [run, cuts])),
     });

@@ -23,6 +23,7 @@ export function checkCall(room: Room, state: TermOfKey, call: CallEntry): Placed
     if (row?.position !== undefined && row.position !== place)
       stray([id], `${id} lies at ${row.position} and is called with ${position}`);
   }
+  if (room.options.acrossKeys === true) return [...rows.values()];
   const before = state.failed.get(call.ids[0] ?? '');
   if (before === undefined) {
     if (call.attempt !== 1)

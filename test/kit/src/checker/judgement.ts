@@ -51,6 +51,8 @@ export interface JudgeOptions {
    * attempt 1 on, when somebody has released it.
    */
   readonly broken?: ReadonlySet<string>;
+  /** Batches are across keys: a failed call may come again with other events, and need not spend an attempt. */
+  readonly acrossKeys?: boolean | undefined;
   /** Ids that an operator left out. They may have been tried, and need not succeed. */
   readonly leftOut?: ReadonlySet<string>;
   /** What of an event's position is known of a committed row. */

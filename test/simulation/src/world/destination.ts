@@ -1,4 +1,5 @@
 import type { Unattended } from '../scenario.js';
+import type { Row } from './log.js';
 
 /** The longest delay between probes with the simulation's retry policy, in milliseconds. */
 const PROBE_EVERY = 60;
@@ -18,12 +19,12 @@ export class Destination {
     this.poisonKeys = new Set(plan?.poisonKeys);
   }
 
-  /** The error of a call for this key that starts now, or null. */
-  refusal(key: string): Error | null {
-    if (this.poisonKeys.has(key)) return new Error('poison');
-    if (this.outages === 0) return null;
-    this.#refused += 1;
-    return new Error('unreachable');
+  /** The rows that fail in a call that starts now, with their errors. */
+  refusals(rows: readonly Row[]): Map<Row, Error> {
+    const isDown = this.outages > 0;
+    if (isDown) this.#refused += 1;
+    const refused = rows.filter(({ event }) => isDown || this.poisonKeys.has(event.key));
+    return new Map(refused.map((row) => [row, new Error(isDown ? 'unreachable' : 'poison')]));
   }
 
   /** What is wrong at the end of an outage of all keys, or null. */

@@ -1,7 +1,24 @@
-import { DeferError, PermanentError, type HandlerContext, type OutboxEvent } from '@strandline/core';
+import {
+  DeferError,
+  PermanentError,
+  type BatchContext,
+  type HandlerContext,
+  type OutboxEvent,
+} from '@strandline/core';
+import { byKey, succeededOf, SUCCESS, type CallResult } from './call-result.js';
 import type { Row } from './log.js';
 import type { Member } from './member.js';
 import type { World } from './world.js';
+
+/** One handler call. */
+interface Call {
+  readonly events: readonly OutboxEvent[];
+  readonly rows: readonly Row[];
+  readonly ctx: HandlerContext;
+}
+
+/** The share of the calls with reported failures that also throw. */
+const REPORT_AND_THROW = 0.3;
 
 /** The handler of one process: it does what is drawn for each call, and says what it does. */
 export class Handlers {
@@ -9,6 +26,10 @@ export class Handlers {
   readonly #member: Member;
   /** What the window allows; and as much again for what an earlier owner had settled in front of letters, and not saved. */
   readonly #mostUnsettled: number;
+  /** Keys that have failed by themselves, and so may spend attempts. */
+  readonly #blamed = new Set<string>();
+  /** For each row, the keys of the last batch that threw with it. They may be waiting for its next call. */
+  readonly #suspects = new Map<Row, readonly string[]>();
 
   constructor(world: World, member: Member) {
     this.#world = world;
@@ -20,39 +41,67 @@ export class Handlers {
   readonly handle = (event: OutboxEvent, ctx: HandlerContext): unknown => this.handleBatch([event], ctx);
 
   readonly handleBatch = (events: readonly OutboxEvent[], ctx: HandlerContext): unknown => {
-    const { log, promises } = this.#world;
+    const { log, promises, scenario } = this.#world;
     // What a dead process would have done in the same moment.
     if (this.#member.isDead) return new Promise(() => undefined);
     const rows = events.map((event) => log.rowOf(event));
     const [head] = rows;
     const nth = head === undefined ? 0 : promises.startsOf(head);
-    promises.started(this.#member, this.#member.mayNotStart, rows);
+    const groups = scenario.batching?.acrossKeys && head !== undefined ? byKey(rows).values() : [rows];
+    for (const group of groups) promises.started(this.#member, this.#member.mayNotStart, group);
     promises.holds(this.#member.pipeline.status().unsettled, this.#mostUnsettled);
-    return this.#work(rows, nth, ctx);
+    this.#checkBatch(rows, ctx.attempt);
+    return this.#work({ events, rows, ctx }, nth);
   };
 
-  #work(rows: readonly Row[], nth: number, ctx: HandlerContext): unknown {
+  #checkBatch(rows: readonly Row[], attempt: number): void {
+    const { promises, scenario } = this.#world;
+    const max = Math.min(scenario.options.batch, scenario.batching?.acrossKeys?.maxBytes ?? Infinity);
+    if (rows.length > max) promises.broken ??= `a batch has ${String(rows.length)} events`;
+    const healthy = attempt > 1 ? rows.find(({ event }) => !this.#blamed.has(event.key)) : undefined;
+    if (healthy !== undefined)
+      promises.broken ??= `the healthy key ${healthy.event.key} has spent an attempt`;
+  }
+
+  #work(call: Call, nth: number): unknown {
     const { destination, draws, scenario, isQuiet } = this.#world;
     const { temper, poison } = scenario;
-    const n = rows[0]?.n ?? 0;
+    const n = call.rows[0]?.n ?? 0;
     const drawn = draws.unit('handler', n, nth);
-    const key = rows[0]?.event.key ?? '';
-    const failure = destination.refusal(key) ?? (isQuiet ? null : this.#failure(key, drawn, ctx));
-    if (!isQuiet && rows.some((row) => row.n === poison)) {
-      destination.needOperator.add(key);
+    const result = this.#drawResult(call, drawn, nth);
+    const fatal = isQuiet ? undefined : call.rows.find((row) => row.n === poison);
+    if (fatal !== undefined) {
+      destination.needOperator.add(fatal.event.key);
       this.#world.die(this.#member);
       return new Promise(() => undefined);
     }
     const style = draws.unit('handler time', n, nth);
-    if (!isQuiet && style > 1 - temper.hangs) return this.#hang(rows, ctx, drawn < 0.5);
-    if (style < temper.answersAtOnce) return this.#endNow(rows, failure);
+    if (!isQuiet && style > 1 - temper.hangs) return this.#hang(call, drawn < 0.5);
+    if (style < temper.answersAtOnce) return this.#endNow(call, result);
     return new Promise((resolve, reject) => {
       this.#world.clock.answer(this.#member, style * temper.longest, () => {
-        this.#end(rows, failure === null);
-        if (failure === null) resolve(undefined);
-        else reject(failure);
+        this.#end(call, result);
+        if (result.thrown === null) resolve(undefined);
+        else reject(result.thrown);
       });
     });
+  }
+
+  #drawResult({ rows, ctx }: Call, drawn: number, nth: number): CallResult {
+    const { destination, draws, scenario, isQuiet } = this.#world;
+    const n = rows[0]?.n ?? 0;
+    const failures = destination.refusals(rows);
+    const culprit = rows[Math.floor(draws.unit('culprit', n, nth) * rows.length)];
+    if (failures.size === 0 && !isQuiet && culprit !== undefined) {
+      const error = this.#failure(culprit.event.key, drawn, ctx);
+      if (error !== null) failures.set(culprit, error);
+    }
+    const [error] = failures.values();
+    if (error === undefined) return SUCCESS;
+    const reports = scenario.batching?.reports ?? 0;
+    const style = draws.unit('report', n, nth);
+    if (style >= reports) return { ...SUCCESS, thrown: error };
+    return { reported: failures, thrown: style < reports * REPORT_AND_THROW ? error : null };
   }
 
   #failure(key: string, drawn: number, ctx: HandlerContext): Error | null {
@@ -69,34 +118,51 @@ export class Handlers {
     return new Error('too many requests');
   }
 
-  #endNow(rows: readonly Row[], failure: Error | null): unknown {
-    this.#end(rows, failure === null);
-    if (failure !== null) throw failure;
+  #endNow(call: Call, result: CallResult): unknown {
+    this.#end(call, result);
+    if (result.thrown !== null) throw result.thrown;
     return undefined;
   }
 
   /** It ends when its signal aborts, if it heeds that, or when the faults are over. */
-  #hang(rows: readonly Row[], { signal }: HandlerContext, heeds: boolean): Promise<void> {
-    const key = rows[0]?.event.key ?? '';
+  #hang(call: Call, heeds: boolean): Promise<void> {
     const { hung } = this.#world;
-    const entry = { member: this.#member, key, end: (): void => undefined };
+    const keys = call.rows.flatMap((row) => this.#suspects.get(row) ?? [row.event.key]);
+    const entry = { member: this.#member, keys, end: (): void => undefined };
     hung.add(entry);
     return new Promise((resolve, reject) => {
       entry.end = () => {
         if (!hung.delete(entry)) return;
-        this.#end(rows, true);
+        this.#end(call, SUCCESS);
         resolve();
       };
       if (!heeds) return;
-      signal.addEventListener('abort', () => {
+      call.ctx.signal.addEventListener('abort', () => {
         if (!hung.delete(entry)) return;
-        this.#end(rows, false);
-        reject(new Error('aborted'));
+        const thrown = new Error('aborted');
+        this.#end(call, { ...SUCCESS, thrown });
+        reject(thrown);
       });
     });
   }
 
-  #end(rows: readonly Row[], succeeded: boolean): void {
-    this.#world.promises.ended(this.#member, rows, succeeded);
+  #end({ events, rows, ctx }: Call, result: CallResult): void {
+    const groups = byKey(rows);
+    for (const [index, row] of rows.entries()) {
+      const event = events[index];
+      const error = result.reported.get(row);
+      if (event !== undefined && error !== undefined) (ctx as BatchContext).fail(event, error);
+      if (error !== undefined || (result.thrown !== null && groups.size === 1))
+        this.#blamed.add(row.event.key);
+      if (result.thrown !== null) this.#suspects.set(row, [...groups.keys()]);
+    }
+    for (const group of groups.values()) {
+      const succeeded = succeededOf(group, result);
+      this.#world.promises.ended(
+        this.#member,
+        succeeded.length > 0 ? succeeded : group,
+        succeeded.length > 0,
+      );
+    }
   }
 }

@@ -20,6 +20,7 @@ const silent: Logger = { debug: ignore, info: ignore, warn: ignore, error: ignor
 
 /** The name of every simulated pipeline. */
 export const PIPELINE = 'simulated';
+export const PARKING_CONCURRENCY = 2;
 
 /** One life of one process of the crew. */
 export class Member implements Machine {
@@ -62,7 +63,7 @@ export class Member implements Machine {
 
 /** What all processes of a scenario are told; each has its own ends of what they share. */
 export function configOf(world: World): PipelineConfig {
-  const { options, unattended } = world.scenario;
+  const { options, unattended, batching } = world.scenario;
   const nobody = new Member(world, 0, 0, null);
   const common = {
     name: PIPELINE,
@@ -84,7 +85,7 @@ export function configOf(world: World): PipelineConfig {
     log: silent,
     parking: {
       poll: 50,
-      concurrency: 2,
+      concurrency: PARKING_CONCURRENCY,
       schedule: options.schedule ? { initialDelay: 40, maxDelay: 160 } : null,
     },
   };
@@ -97,7 +98,9 @@ export function configOf(world: World): PipelineConfig {
     breaker: { keys: unattended.breakerKeys },
     rateLimit: unattended.rateLimit,
   };
-  const drawn = { ...common, ...defaults, batch: options.batch === 1 ? undefined : { max: options.batch } };
+  const across = batching?.acrossKeys && { across: 'keys', ...batching.acrossKeys };
+  const batch = options.batch === 1 ? undefined : { max: options.batch, ...across };
+  const drawn = { ...common, ...defaults, batch };
   return parsePipelineOptions(drawn as PipelineOptions);
 }
 

@@ -9,7 +9,7 @@ import { Draws } from '../draws.js';
 import type { PlannedFault, Scenario } from '../scenario.js';
 import { Destination } from './destination.js';
 import { Log } from './log.js';
-import { configOf, Member, PIPELINE } from './member.js';
+import { configOf, Member, PARKING_CONCURRENCY, PIPELINE } from './member.js';
 import { Server } from './server.js';
 import { UnfinishedWork } from './unfinished-work.js';
 
@@ -44,7 +44,11 @@ export class World {
   readonly letters: MemoryDeadLetters;
   readonly unfinishedLetters = new UnfinishedWork();
   /** Handlers that do not end. */
-  readonly hung = new Set<{ readonly member: Member; readonly key: string; readonly end: () => void }>();
+  readonly hung = new Set<{
+    readonly member: Member;
+    readonly keys: readonly string[];
+    readonly end: () => void;
+  }>();
   offsetsAway = 0;
   lettersAway = 0;
   isQuiet = false;
@@ -377,8 +381,10 @@ export class World {
   /** Nothing waits but keys whose handlers hang, if there are places and room for others. */
   async #isolated(): Promise<void> {
     const { concurrency, window, maxPerKey, overflow, onFailure } = this.scenario.options;
-    const stuck = new Set([...this.hung].map(({ key }) => key));
+    const stuck = new Set([...this.hung].flatMap(({ keys }) => keys));
     if (stuck.size === 0 || stuck.size >= concurrency || window < this.log.rows.length) return;
+    // Hung calls for dead letters may hold every permit of the release.
+    if (this.promises.seen.parked > 0 && stuck.size >= PARKING_CONCURRENCY) return;
     if ((maxPerKey < Infinity && overflow === 'pause') || onFailure === 'halt') return;
     // A former owner waits for its handlers before it does anything else, and suspects run one at a time. It may be found
     // to be one meanwhile.
