@@ -29,8 +29,9 @@ export class Entry extends Mark {
  * The state of a strand:
  *
  * - `ready`: queued for a handler call.
- * - `running`: its handler is running. On success it becomes `ready`, or is removed if it is empty.
- * - `stuck`: its handler has timed out and is still running.
+ * - `running`: its handler is running, or it waits while its failed batch is split. On success it becomes `ready`, or is
+ *   removed if it is empty.
+ * - `stuck`: its handler has timed out and is still running. When a batch across keys ends, it is `running` again.
  * - `backoff`: its first event failed or was deferred. It becomes `ready` after the delay.
  * - `exhausted`: it is out of retries, or an operator parked or skipped it, and the failure policy is being
  * applied.

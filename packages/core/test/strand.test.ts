@@ -31,6 +31,7 @@ const ALLOWED = new Set([
   'running → backoff',
   'running → stuck',
   'running → exhausted',
+  'stuck → running',
   'stuck → ready',
   'stuck → backoff',
   'stuck → exhausted',
