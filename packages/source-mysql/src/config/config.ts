@@ -21,7 +21,7 @@ export interface MysqlSourceOptions extends ReaderOptions {
   readonly url?: string;
   /** mysql2 connection options, instead of `url`. */
   readonly connection?: ConnectionOptions;
-  readonly outbox?: OutboxTableOptions;
+  readonly outbox?: OutboxTableOptions | undefined;
   /**
    * Several tables on one binlog connection, in commit order: one mapping or a list, each for a table, a list of tables
    * or a pattern such as `tenant_*.outbox`. Their `event.id` is `database.table:id`. It can be given beside `outbox`.

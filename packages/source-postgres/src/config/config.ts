@@ -60,7 +60,7 @@ export interface PostgresOptions extends ReaderOptions {
   readonly url?: string;
   /** Options of the `pg` client, instead of `url`. */
   readonly connection?: ConnectionConfig;
-  readonly outbox?: OutboxTableOptions;
+  readonly outbox?: OutboxTableOptions | undefined;
   /**
    * Several tables on one slot, in commit order: one mapping or a list, each for a table, a list of tables or a pattern
    * such as `tenant_*.outbox`. Their `event.id` is `schema.table:id`. It can be given beside `outbox`.
