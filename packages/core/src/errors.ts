@@ -61,7 +61,7 @@ export class InvariantError extends StrandlineError<'INVARIANT'> {
     super(
       'INVARIANT',
       problem,
-      'This is a bug in Strandline: please report it, and restart the process. The saved offset is intact.',
+      'This is a bug in Strandline: restart the process and report the bug. The saved offset is intact.',
     );
   }
 }

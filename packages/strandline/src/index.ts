@@ -165,6 +165,7 @@ export {
   type BatchWebhookHandler,
   type BatchWebhookOptions,
   type WebhookErrorCode,
+  type WebhookForwardOptions,
   type WebhookHandler,
   type WebhookOptions,
   type WebhookTlsOptions,
