@@ -94,9 +94,10 @@ export function movedTable(saved: SourceIdentity, now: SourceIdentity): string |
 }
 
 /**
- * Whether `outboxes` has changed since the offset was saved. A position counts the outbox rows of its transaction, so a
- * saved position inside a transaction may now denote another row.
+ * Whether `outboxes`, or the `outbox` beside it, has changed since the offset was saved. A position counts the outbox rows
+ * of its transaction, so a saved position inside a transaction may now denote another row.
  */
 export function isRenumbered(saved: SourceIdentity, now: SourceIdentity): boolean {
-  return saved['outboxes'] !== now['outboxes'];
+  if (saved['outboxes'] !== now['outboxes']) return true;
+  return now['outboxes'] !== undefined && saved['table'] !== now['table'];
 }

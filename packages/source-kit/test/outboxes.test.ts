@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { combinePruning, type PrunedTable } from '../src/combined-pruning.js';
 import { CombinedSession, type TableQueries } from '../src/combined-session.js';
 import { outboxSchema, type OutboxTable } from '../src/outbox-options.js';
-import { movedTable, OutboxSet } from '../src/outbox-set.js';
+import { isRenumbered, movedTable, OutboxSet } from '../src/outbox-set.js';
 import { outboxesSchema, tableKeyMappings } from '../src/outboxes-options.js';
 import { rowPosition, rowValues, unreadTables } from '../src/snapshot-tables.js';
 import { TablePattern } from '../src/table-pattern.js';
@@ -55,6 +55,14 @@ it('the first matching entry maps a table, and none maps the table of outbox', (
   expect(movedTable({ table: 't_b.outbox' }, grown)).toBeNull();
   expect(movedTable(grown, { ...grown, table: '' })).toBe('t_b.outbox');
   expect(movedTable({ ...grown, table: '' }, grown)).toBe('t_b.outbox');
+});
+
+it('rows are renumbered when outbox is added or removed beside outboxes', () => {
+  const both = { table: 'shop.outbox', outboxes: '["t_*.outbox"]' };
+  const several = { ...both, table: '' };
+  expect([isRenumbered(both, several), isRenumbered(several, both)]).toEqual([true, true]);
+  expect(isRenumbered(both, both)).toBe(false);
+  expect(isRenumbered({ table: 'shop.outbox' }, { table: 'shop.renamed' })).toBe(false);
 });
 
 it('a snapshot resumes in the table of its watermark, or in the next one', () => {
