@@ -16,7 +16,7 @@ export function route<Schemas>(routes: Routes<Schemas>, options: RouteOptions): 
   const table = new RouteTable('route', routes, options);
   const router: Router = async (input, ctx: Context) => {
     const dispatch = (event: OutboxEvent): Promise<void> =>
-      table.dispatch(event, (handle, typed) => handle(typed, ctx));
+      table.dispatch(event, (handle, typed) => handle(typed, event === input ? ctx : contextOf(event, ctx)));
     if ('key' in input) return dispatch(input);
     const failedKeys = new Set<string>();
     for (const event of input) {
@@ -46,7 +46,9 @@ export function routeEffect<Schemas, Tx>(
   const table = new RouteTable('routeEffect', routes, options);
   return async (tx, input, ctx: Context) => {
     const dispatch = (event: OutboxEvent): Promise<void> =>
-      table.dispatch(event, (handle, typed) => handle(tx, typed, ctx));
+      table.dispatch(event, (handle, typed) =>
+        handle(tx, typed, event === input ? ctx : contextOf(event, ctx)),
+      );
     if ('key' in input) return dispatch(input);
     for (const event of input) {
       ctx.signal.throwIfAborted();
@@ -59,4 +61,18 @@ export function routeEffect<Schemas, Tx>(
       }
     }
   };
+}
+
+/**
+ * The context of a batch for the route of one event, which has an idempotency key. Its members are lazy getters over
+ * private fields, so it cannot be copied.
+ */
+function contextOf(event: OutboxEvent, ctx: Context): Context {
+  return new Proxy(ctx, {
+    get(target, name): unknown {
+      if (name === 'idempotencyKey') return target.idempotencyKeyOf(event);
+      const value: unknown = Reflect.get(target, name);
+      return typeof value === 'function' ? value.bind(target) : value;
+    },
+  });
 }
