@@ -19,7 +19,8 @@ export async function runBatch<Tx>(
   const observed = observingFailures(ctx, failed);
   let remaining = events;
   const apply = async (tx: Tx, fresh: readonly OutboxEvent[]): Promise<void> => {
-    await effect(tx, fresh, observed);
+    // A copy, because an effect may sort or empty its array, and `remaining` must keep each key's order.
+    await effect(tx, [...fresh], observed);
     const healthy = withoutFailed(remaining, failed);
     if (healthy.length === remaining.length) return;
     remaining = healthy;
