@@ -1,4 +1,12 @@
-import type { BatchContext, HandlerContext, Logger, OutboxEvent } from '@strandline/core';
+import {
+  isPermanent,
+  readThrown,
+  withoutEventText,
+  type BatchContext,
+  type HandlerContext,
+  type Logger,
+  type OutboxEvent,
+} from '@strandline/core';
 import { pipelineError } from '../support/errors.js';
 import { TurnContext, type HandlerScope } from './handler-context.js';
 import { eventsIn } from './handlers.js';
@@ -18,6 +26,8 @@ export class BatchCallContext extends TurnContext implements BatchContext {
   readonly #scope: HandlerScope;
   readonly #errors = new Map<OutboxEvent, unknown>();
   #members: ReadonlySet<OutboxEvent> | null = null;
+  /** By the message of a SyntaxError: its replacement, or null if it quotes no event. */
+  #replacements: Map<string, Error | null> | null = null;
   #hasEnded = false;
 
   constructor(head: OutboxEvent, events: readonly OutboxEvent[], attempt: number, scope: HandlerScope) {
@@ -51,7 +61,7 @@ export class BatchCallContext extends TurnContext implements BatchContext {
         { key: member.key, position: member.position },
         'ctx.fail was called after the handler had ended, and has no effect. Await all work before returning',
       );
-    else if (!this.#errors.has(member)) this.#errors.set(member, error);
+    else if (!this.#errors.has(member)) this.#errors.set(member, this.#withoutOthersText(member, error));
   };
 
   get hasFailures(): boolean {
@@ -78,6 +88,18 @@ export class BatchCallContext extends TurnContext implements BatchContext {
       if (this.#errors.has(event)) failedKeys.add(event.key);
       return !failedKeys.has(event.key);
     });
+  }
+
+  /** A parser's error quotes one event, and may be reported for all. For the others, its replacement is not permanent. */
+  #withoutOthersText(event: OutboxEvent, error: unknown): unknown {
+    const { name, message } = readThrown(error);
+    if (name !== 'SyntaxError' || isPermanent(withoutEventText(error, [event]))) return error;
+    this.#replacements ??= new Map();
+    if (!this.#replacements.has(message)) {
+      const replaced = withoutEventText(error, this.events);
+      this.#replacements.set(message, replaced === error ? null : new Error(readThrown(replaced).message));
+    }
+    return this.#replacements.get(message) ?? error;
   }
 
   /** A wrapper may have given the handler copies of the events. */
