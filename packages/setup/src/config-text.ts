@@ -148,7 +148,8 @@ function listText(fields: readonly MappedField[]): string {
 
 function fieldText(field: MappedField): string {
   if (typeof field === 'string') return text(field);
-  const selector = field.path === undefined ? "as: 'uuid'" : `path: ${text(formatJsonPath(field.path))}`;
+  const selector =
+    field.as === undefined ? `path: ${text(formatJsonPath(field.path ?? []))}` : `as: ${text(field.as)}`;
   return `{ column: ${text(field.column)}, ${selector} }`;
 }
 

@@ -8,7 +8,7 @@ export function fieldOf(field: MappedField): Field {
   return typeof field === 'string' ? { column: field } : field;
 }
 
-/** The field as a flag takes it: `order_id`, `payload.order.id` or `id:uuid`. */
+/** The field as a flag takes it: `order_id`, `payload.order.id`, `id:uuid` or `key:text`. */
 export function fieldLabel(field: MappedField): string {
   const { column, as, path } = fieldOf(field);
   return as === undefined ? describeField({ column, path }) : `${column}:${as}`;
@@ -22,6 +22,7 @@ export function parseField(text: string, { columns }: TableFacts): MappedField |
     const rest = text.slice(column.length);
     if (rest === '') return column;
     if (rest === ':uuid') return { column, as: 'uuid' };
+    if (rest === ':text') return { column, as: 'text' };
     const steps = rest.replaceAll(/\s*->>?\s*(\[)?/g, (_, bracket?: string) => bracket ?? '.');
     const path = /^[.[]/.test(steps) ? parseJsonPath(steps.replace(/^\./, '')) : null;
     if (path !== null) return { column, path };

@@ -175,6 +175,85 @@ const LAYOUTS: readonly (readonly [expected: string, table: TableFacts])[] = [
       'MessageId text; Topic text; MessageType text; PartitionKey text null; HeaderBag text; Body text',
     ),
   ],
+  [
+    'key:text type:text value',
+    sampled('outbox', 'id uuid; key bytea; type varbinary(40); value bytea', (e) => ({
+      key: hex(e.order),
+      type: hex(e.type),
+      value: hex(e.json),
+    })),
+  ],
+  [
+    'kafka_key kafka_topic kafka_value',
+    table(
+      'outbox',
+      'id bigint; kafka_topic text; kafka_key text; kafka_value text; kafka_header_keys text[]',
+    ),
+  ],
+  [
+    'obx_agg_id obx_evt_type obx_payload',
+    table('outbox', 'obx_id bigint; obx_agg_id text; obx_evt_type text; obx_payload text'),
+  ],
+  [
+    'event.subject? event.type event',
+    sampled('outbox', 'id bigint; topic text; event jsonb', (e) => ({
+      topic: 'orders',
+      event: JSON.stringify({ id: `e${e.id}`, subject: e.order, type: e.type, data: {} }),
+    })),
+  ],
+  [
+    'entity_id action payload',
+    sampled('outbox', 'id uuid; type text; entity_id text; action text; payload jsonb', (e) => ({
+      type: 'Order',
+      entity_id: e.order,
+      action: e.type,
+      payload: e.json,
+    })),
+  ],
+  [
+    'aggregate_id name body',
+    table('outbox', 'id bigint; topic text; name text; aggregate_id text; body json'),
+  ],
+  [
+    'payload.orderId? label payload',
+    sampled('outbox', 'id uuid; key text; status text; label text; payload jsonb', (e) => ({
+      key: 'orders',
+      status: 'not_published',
+      label: e.type,
+      payload: e.json,
+    })),
+  ],
+  [
+    'tenant_id? event_type payload',
+    table('outbox', 'id uuid; tenant_id text; message_key text; event_type text; payload jsonb', {
+      uniqueKeys: [['tenant_id', 'message_key']],
+    }),
+  ],
+  [
+    'event_key? event_type payload',
+    table('outbox', 'id uuid; event_key text; event_type text; payload jsonb'),
+  ],
+  [
+    'uuid type payload',
+    table('events', 'id integer; uuid char(36); playhead integer; type text; payload text', {
+      uniqueKeys: [['uuid', 'playhead']],
+    }),
+  ],
+  [
+    'message.orderId? message.type message',
+    sampled('q_orders', 'msg_id bigint; read_ct integer; vt timestamp; message jsonb', (e) => ({
+      message: JSON.stringify({ type: e.type, orderId: e.order }),
+    })),
+  ],
+  [
+    'value.order.id? headers.__TypeId__ value',
+    sampled('outbox', 'id uuid; topic text; value jsonb; headers jsonb', (e) => ({
+      topic: 'orders',
+      value: JSON.stringify({ item: { id: `i${e.order}` }, order: { id: e.order } }),
+      headers: JSON.stringify({ __TypeId__: `shop.${e.type}` }),
+    })),
+  ],
+  ['row_id op new_data', table('outbox', 'id bigint; row_id text; op text; old_data jsonb; new_data jsonb')],
 ];
 
 describe('constraints and sample rows', () => {
@@ -199,6 +278,18 @@ describe('constraints and sample rows', () => {
     expect(of('jsonb', ({ json }) => JSON.stringify(json))).toEqual({
       payload: { column: 'body', path: [] },
     });
+    for (const cell of ['---\n:id: 7\n', '\u0001\0\0{"id":7}', btoa('{"id":7}')])
+      expect(of('bytea', () => hex(cell))).toEqual({ payload: { column: 'body', path: [] } });
+    expect(of('text', () => 'O:1:"A":0:{}')).toEqual({ payload: 'body' });
+  });
+
+  test('do not confirm a key that contains the type, however few they are', () => {
+    const facts = sampled('outbox', 'id uuid; message_key text; type text; payload jsonb', (e) => ({
+      message_key: `${e.type}:${e.order}`,
+      type: e.type,
+      payload: '{}',
+    }));
+    expect(readAsOutbox({ ...facts, sample: facts.sample?.slice(0, 1) ?? [] }).key?.isSure).toBe(false);
   });
 
   test('are previewed, with a warning for rows without a key', () => {

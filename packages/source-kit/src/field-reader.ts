@@ -32,7 +32,10 @@ export class ColumnReader {
   /** For a key, an id or a type. */
   scalar(field: Field, role: 'id' | 'key' | 'type'): FieldReader {
     const { path, as } = field;
-    if (path === undefined) return as === 'uuid' && this.#isBinary ? uuidText : unchanged;
+    if (path === undefined) {
+      if (as === 'text') return this.#decoded(() => true);
+      return as === 'uuid' && this.#isBinary ? uuidText : unchanged;
+    }
     return (cell) => {
       if (cell === null) return null;
       if (this.#document(cell, 'double') === null) return notJson(field, role);

@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { formatJsonPath, parseJsonPath, type JsonPath } from './json-path.js';
 
-/** A value inside a column, or a binary column shown as a UUID. */
+/** A value inside a column, or a binary column shown as a UUID or as text. */
 export interface ColumnField {
   readonly column: string;
   /**
@@ -9,8 +9,8 @@ export interface ColumnField {
    * It also descends into JSON that is stored as a string or as base64.
    */
   readonly path?: string | JsonPath | undefined;
-  /** Shows a 16-byte binary value as a UUID instead of in hexadecimal. */
-  readonly as?: 'uuid' | undefined;
+  /** Shows a binary value as a UUID or, for a key or a type, as UTF-8 text, instead of in hexadecimal. */
+  readonly as?: 'uuid' | 'text' | undefined;
 }
 
 /** Where a part of an event comes from: a column name, or `{ column, path }`. */
@@ -19,7 +19,7 @@ export type OutboxField = string | ColumnField;
 /** How a value is taken from its column. Empty for the column's own text. */
 export interface Selector {
   readonly path?: JsonPath | undefined;
-  readonly as?: 'uuid' | undefined;
+  readonly as?: 'uuid' | 'text' | undefined;
 }
 
 /** A validated `OutboxField`. */
@@ -37,16 +37,13 @@ export const jsonPathSchema: z.ZodType<JsonPath> = z.preprocess(
 export function fieldSchema(column: z.ZodType<string>): z.ZodType<Field> {
   const object = z
     .strictObject(
-      { column, path: jsonPathSchema.optional(), as: z.literal('uuid').optional() },
+      { column, path: jsonPathSchema.optional(), as: z.enum(['uuid', 'text']).optional() },
       {
         error: ({ code }) =>
           code === 'invalid_type' ? 'must be a string that names a column, or { column, path }' : undefined,
       },
     )
-    .refine(
-      ({ path, as }) => path === undefined || as === undefined,
-      "must have a path or as: 'uuid', not both",
-    );
+    .refine(({ path, as }) => path === undefined || as === undefined, 'must have a path or `as`, not both');
   return eitherSchema((field) =>
     typeof field === 'string' ? column.transform((name) => ({ column: name })) : object,
   );

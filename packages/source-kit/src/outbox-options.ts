@@ -106,14 +106,14 @@ export function outboxSchema(limits: OutboxLimits): z.ZodType<OutboxTable> {
   const field = fieldSchema(column);
   const content = field.refine(
     ({ as }) => as === undefined,
-    "cannot have as: 'uuid', which is for an id, key or type",
+    'cannot have `as`, which is for an id, key or type',
   );
   const keyRule = `must be a column, a list of up to ${String(limits.keyColumns)} columns, or a function of the row; a column may also be { column, path }`;
   const keyList = z.array(field).min(1, 'must have at least one column').max(limits.keyColumns, keyRule);
   const keyFunction = z.custom<KeyFunction>((value) => typeof value === 'function', keyRule);
   const columns = z.strictObject({
     table: tableNameSchema(limits),
-    id: field,
+    id: field.refine(({ as }) => as !== 'text', "cannot have as: 'text', which is for a key or type"),
     key: eitherSchema<ParsedOptions['key']>((key) => {
       if (Array.isArray(key)) return keyList;
       return typeof key === 'string' || (typeof key === 'object' && key !== null) ? field : keyFunction;

@@ -117,6 +117,13 @@ describe('a payload', () => {
   });
 });
 
+test('a binary key is shown as text on request, unless it is not UTF-8', () => {
+  const blob = { column: 'blob', as: 'text' };
+  const [read] = fields({ key: blob }).key;
+  expect([hex('Zoë'), '0xff00', null].map((cell) => read?.(cell))).toEqual(['Zoë', '0xff00', null]);
+  expect(() => outbox({ id: blob })).toThrow(/is for a key or type/);
+});
+
 test('16 bytes are shown as a UUID on request only', () => {
   const cell = '0x00112233445566778899aabbccddeeff';
   expect(fields({ id: 'blob' }).id(cell)).toBe(cell);

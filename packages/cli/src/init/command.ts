@@ -11,7 +11,7 @@ config, and lists the statements that the server needs. On a terminal it asks; o
 prints the flag to add. The password can come from --url, DATABASE_URL, DATABASE_URL_FILE, PGPASSWORD or MYSQL_PWD, and is
 never printed or written to the config.
 
-A <field> is a column (order_id), a JSON path in a column (payload.order.id), or a binary column shown as a UUID (id:uuid).
+A <field> is a column (order_id), a JSON path in a column (payload.order.id), or a binary column shown as a UUID or text (id:uuid, key:text).
 
 Exit codes:
   0    the config exists; with --apply, the statements that this user may run have run

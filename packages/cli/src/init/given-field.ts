@@ -21,8 +21,8 @@ export function givenField(table: TableFacts, text: string, role: Role): MappedF
     );
   }
   const { column, path, as } = fieldOf(field);
-  if (as !== undefined && (role === 'payload' || role === 'headers'))
-    throw setupError('SETUP_COLUMN', `--${role} cannot be shown as a UUID.`, 'Remove :uuid from it.');
+  if (as !== undefined && (role === 'payload' || role === 'headers' || (role === 'id' && as === 'text')))
+    throw setupError('SETUP_COLUMN', `--${role} does not take :${as}.`, `Remove :${as} from it.`);
   const hasValues = table.sample?.some((row) => row[column] !== null) === true;
   if (
     path !== undefined &&

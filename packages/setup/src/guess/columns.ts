@@ -1,9 +1,11 @@
 import { isDocument, isJsonDocument, utf8Text } from '@strandline/source-kit';
-import { fieldLabel, fieldOf, type MappedField } from '../field.js';
+import type { TableFacts } from '../facts.js';
+import { fieldOf, type MappedField } from '../field.js';
 import {
   best,
   contentOf,
   holdsDocuments,
+  isVersioned,
   spreadOf,
   weightIn,
   type Guessed,
@@ -11,18 +13,19 @@ import {
   type SeenColumn,
 } from './guessed.js';
 import type { KnownLayout } from './known-layouts.js';
-import { COMPOUND_PAYLOAD, COMPOUND_TYPE, HEADERS, ID, NO_TYPE_VALUE, PAYLOAD, TYPE } from './vocabulary.js';
+import { COMPOUND_PAYLOAD, HEADERS, ID, PAYLOAD, TYPE } from './vocabulary.js';
 import { plain } from './words.js';
 
 /** The primary key, or else a field that every row has and that no two rows share. */
-export function guessId(primaryKey: readonly string[], fields: readonly Seen[]): Guessed | null {
+export function guessId(table: TableFacts, fields: readonly Seen[]): Guessed | null {
+  const { primaryKey } = table;
   const weigh = (seen: Seen): number => {
     const { name, path, kind, column, isUnique } = seen;
     const { rows, distinct } = spreadOf(seen);
     const named = weightIn(ID, seen);
     if (!['integer', 'uuid', 'text', 'bytes', 'number', 'other'].includes(kind)) return 0;
     if (path.length === 0 && primaryKey.length === 1 && primaryKey[0] === name) return 85;
-    if (distinct < rows) return 0;
+    if (distinct < rows || (!isUnique && isVersioned(seen, table))) return 0;
     // A bare `id` in a payload is usually that of the business object.
     if (path.length > 0) return /^(event|message)/.test(seen.plain) ? named - 30 : 0;
     if (column.nullable) return 0;
@@ -32,39 +35,9 @@ export function guessId(primaryKey: readonly string[], fields: readonly Seen[]):
       isUnique ? 48 : 0,
     );
   };
-  return best(fields.map((seen) => ({ field: seen.field, weight: weigh(seen) })));
-}
-
-export function guessType(fields: readonly Seen[], layout: KnownLayout | null): Guessed | null {
-  const known = layout === null ? null : confirmed(layout.type, fields);
-  // Several layouts have only a path, and a variant of their table may have a real type column.
-  const isColumn = typeof known === 'string';
-  const guesses = fields.map((seen) => ({ field: seen.field, weight: typeWeight(seen) }));
-  return best(known === null ? guesses : [{ field: known, weight: isColumn ? 200 : 80 }, ...guesses]);
-}
-
-function typeWeight(seen: Seen): number {
-  const { rows, filled, distinct } = spreadOf(seen);
-  const named = weightIn(TYPE, seen) || (COMPOUND_TYPE.test(seen.plain) ? 90 : 0);
-  if (named === 0 || !['text', 'integer', 'other'].includes(seen.kind) || (rows > 0 && filled === 0))
-    return 0;
-  if (rows > 0 && seen.values.every((value) => value === null || NO_TYPE_VALUE.test(value))) return 0;
-  const varies = distinct > 1 ? 12 : 0;
-  if (seen.path.length === 0) return named + varies;
-  if (filled < rows * 0.9) return 0;
-  const parents = [seen.column.name, ...seen.path.slice(0, -1)];
-  if (parents.some((name) => Object.hasOwn(HEADERS, plain(String(name))))) return named - 10 + varies;
-  // In a payload, `name` or a nested `type` describes the business object.
-  if (named >= 90) return named - 10 - seen.path.length + varies;
-  return seen.path.length === 1 && named >= 60 ? named - 20 + varies : 0;
-}
-
-/** A field of a known layout, unless the sample shows that the rows lack it. */
-export function confirmed(field: MappedField, fields: readonly Seen[]): MappedField | null {
-  const seen = fields.find((one) => fieldLabel(one.field) === fieldLabel(field));
-  if (seen === undefined) return fields.some(({ values }) => values.length > 0) ? null : field;
-  const { rows, filled } = spreadOf(seen);
-  return filled >= rows / 2 ? field : null;
+  // Rows are looked up by their id, which works for bytes only in hexadecimal or as a UUID.
+  const idField = ({ field, name }: Seen): MappedField => (fieldOf(field).as === 'text' ? name : field);
+  return best(fields.map((seen) => ({ field: idField(seen), weight: weigh(seen) })));
 }
 
 export function guessPayload(columns: readonly SeenColumn[], layout: KnownLayout | null): Guessed | null {
@@ -76,6 +49,8 @@ export function guessPayload(columns: readonly SeenColumn[], layout: KnownLayout
     if (!['json', 'text', 'bytes'].includes(seen.kind)) return 0;
     if (rows > 0 && filled === 0) return named - 30;
     if (documents.includes(seen)) return Math.max(named > 0 ? named + 5 : 0, documents.length === 1 ? 65 : 0);
+    // Enough to have the table sampled.
+    if (named === 0 && seen.kind === 'bytes') return 1;
     // A short `event` or `message` beside a document is its name or a description.
     const isName = rows > 0 && weightIn(TYPE, seen) > 0;
     return isName || documents.some((other) => weightIn(PAYLOAD, other) > 0) ? named - 25 : named;

@@ -1,7 +1,7 @@
 import type { TableFacts } from '../facts.js';
-import { fieldLabel } from '../field.js';
-import { guessHeaders, guessId, guessPayload, guessType } from './columns.js';
-import { holdsDocuments, seenColumns, type Guessed, type Seen } from './guessed.js';
+import { guessHeaders, guessId, guessPayload } from './columns.js';
+import { guessType } from './event-type.js';
+import { asScalar, holdsDocuments, seenAt, seenColumns, type Guessed, type Seen } from './guessed.js';
 import { jsonFields } from './json-fields.js';
 import { guessKey, type KeyGuess } from './key.js';
 import { knownLayout } from './known-layouts.js';
@@ -34,10 +34,10 @@ export function readAsOutbox(table: TableFacts): Candidate {
   const columns = seenColumns(table);
   const payload = guessPayload(columns, layout);
   const scalars = columns.filter((seen) => seen.name !== payload?.field && !holdsDocuments(seen));
-  const fields = [...scalars, ...columns.flatMap(jsonFields)];
+  const fields = [...scalars.map(asScalar), ...columns.flatMap(jsonFields)];
   const find = (guess: Guessed | null): Seen | undefined =>
-    fields.find(({ field }) => guess !== null && fieldLabel(field) === fieldLabel(guess.field));
-  const id = guessId(table.primaryKey, fields);
+    guess === null ? undefined : seenAt(guess.field, fields);
+  const id = guessId(table, fields);
   const type = guessType(fields, layout);
   const key = guessKey(fields, { table, id: find(id), type: find(type) }, layout?.key ?? null);
   const weights = 0.1 * weightOf(id) + 0.2 * weightOf(key) + 0.1 * weightOf(type) + 0.2 * weightOf(payload);

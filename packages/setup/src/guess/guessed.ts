@@ -1,7 +1,9 @@
-import { openDocument, type JsonPath } from '@strandline/source-kit';
+import { isDeepStrictEqual } from 'node:util';
+import { openDocument, utf8Text, type JsonPath } from '@strandline/source-kit';
 import type { ColumnFacts, TableFacts } from '../facts.js';
-import type { MappedField } from '../field.js';
-import { isBinary, kindOf, plain, type Kind } from './words.js';
+import { fieldOf, type MappedField } from '../field.js';
+import { EVENT_WORD } from './vocabulary.js';
+import { fieldName, isBinary, kindOf, plain, sharedPrefix, wordsOf, type Kind } from './words.js';
 
 /** A field that may have a role, with the confidence from 0 to 100. */
 export interface Guessed {
@@ -32,17 +34,18 @@ export interface SeenColumn extends Seen {
 
 export function seenColumns(table: TableFacts): SeenColumn[] {
   const uniqueKeys = [table.primaryKey, ...(table.uniqueKeys ?? [])];
+  const prefix = sharedPrefix(table.columns.map(({ name }) => name));
   return table.columns.map((column) => {
     const { name, type } = column;
     const values = (table.sample ?? []).map((row) => row[name] ?? null);
     const kind = kindOf(type);
     const mayHoldDocuments = kind === 'json' || kind === 'text' || kind === 'bytes';
     return {
-      field: type === 'binary(16)' ? { column: name, as: 'uuid' } : name,
+      field: name,
       column,
       path: [],
       name,
-      plain: plain(name),
+      plain: fieldName(name, prefix),
       kind,
       isUnique: uniqueKeys.some((key) => key.length === 1 && key[0] === name),
       values,
@@ -51,6 +54,54 @@ export function seenColumns(table: TableFacts): SeenColumn[] {
       ),
     };
   });
+}
+
+/** A column as an id, key or type. Bytes are shown as text or as a UUID, unless the sample is neither. */
+export function asScalar(seen: SeenColumn): Seen {
+  const { name, column, values } = seen;
+  if (!isBinary(column.type) || column.type === 'oid') return seen;
+  const bytes = values.map((cell) => (cell === null ? null : Buffer.from(cell.slice(2), 'hex')));
+  const filled = bytes.filter((value) => value !== null);
+  const isText =
+    filled.length === 0
+      ? !column.type.endsWith('(16)')
+      : filled.every((value) => /^\P{Cc}*$/u.test(utf8Text(value) ?? '\0'));
+  if (isText && !column.type.startsWith('binary')) {
+    const texts = bytes.map((value) => value?.toString() ?? null);
+    return { ...seen, field: { column: name, as: 'text' }, kind: 'text', values: texts };
+  }
+  const isUuid =
+    filled.length === 0 ? column.type.endsWith('(16)') : filled.every(({ length }) => length === 16);
+  return isUuid ? { ...seen, field: { column: name, as: 'uuid' }, kind: 'uuid' } : seen;
+}
+
+/** Whether most sample values say that something happened, as `OrderPlaced` and `order.paid.v1` do. */
+export function namesEvents({ values }: Pick<Seen, 'values'>, leastWords = 1): boolean {
+  const isEventName = (value: string): boolean => {
+    const words = wordsOf(value).filter((word) => !/^v\d+$/.test(word));
+    return !/\s/.test(value) && words.length >= leastWords && EVENT_WORD.test(words.at(-1) ?? '');
+  };
+  return values.filter((value) => value !== null && isEventName(value)).length > values.length / 2;
+}
+
+/** The one among `fields` that a mapping reads, however it shows the value. */
+export function seenAt(mapped: MappedField, fields: readonly Seen[]): Seen | undefined {
+  const { column, path = [] } = fieldOf(mapped);
+  return fields.find((seen) => seen.column.name === column && isDeepStrictEqual(seen.path, path));
+}
+
+/** The first column of a unique key such as (stream, version), by which event stores order their events. */
+export function isVersioned(
+  { name, path, plain: plainName }: Seen,
+  { primaryKey, uniqueKeys = [] }: TableFacts,
+): boolean {
+  const isPair = ([first, second = '', third]: readonly string[]): boolean =>
+    first === name &&
+    third === undefined &&
+    /^(\w*version|sequence\w*|seq\w*|revision|playhead)$/.test(plain(second));
+  return (
+    path.length === 0 && !['topic', 'queue'].includes(plainName) && [primaryKey, ...uniqueKeys].some(isPair)
+  );
 }
 
 export function contentOf(cell: string, { type }: ColumnFacts): string | Buffer {

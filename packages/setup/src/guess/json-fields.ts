@@ -1,6 +1,7 @@
 import { isDocument, openDocument, scalarText, type JsonPath } from '@strandline/source-kit';
 import type { Seen, SeenColumn } from './guessed.js';
-import { plain } from './words.js';
+import { HEADERS, PAYLOAD } from './vocabulary.js';
+import { fieldName, plain } from './words.js';
 
 /** Limits of the search in one column. */
 const LIMITS = { depth: 6, arrayItems: 2, paths: 500 };
@@ -33,12 +34,15 @@ export function jsonFields({ column, documents }: SeenColumn): Seen[] {
     .map(({ path, values }) => {
       const name = nameOf(path) ?? column.name;
       const field = { column: column.name, path };
-      return { field, column, path, name, plain: plain(name), kind: 'text', isUnique: false, values };
+      return { field, column, path, name, plain: fieldName(name), kind: 'text', isUnique: false, values };
     });
 }
 
-/** Value objects wrap an id, as in `orderId.value`. */
+/** Value objects wrap an id, as in `orderId.value`, and `order.id` is the id of an order. */
 function nameOf(path: JsonPath): string | undefined {
   const names = path.filter((step) => typeof step === 'string');
-  return names.findLast((name) => plain(name) !== 'value') ?? names.at(-1);
+  const [name = names.at(-1), parent] = names.filter((step) => plain(step) !== 'value').toReversed();
+  if (name === undefined || parent === undefined || plain(name) !== 'id') return name;
+  const isEnvelope = [PAYLOAD, HEADERS].some((envelopes) => Object.hasOwn(envelopes, plain(parent)));
+  return isEnvelope ? name : `${parent}_id`;
 }

@@ -1,5 +1,6 @@
+import { isDeepStrictEqual } from 'node:util';
 import type { TableFacts } from '../facts.js';
-import { spreadOf, weightIn, type Seen } from './guessed.js';
+import { isVersioned, namesEvents, spreadOf, weightIn, type Seen } from './guessed.js';
 import { DEDUPLICATION, ID, KEY, NO_KEY, RARELY_KEY, TENANT } from './vocabulary.js';
 import { plain, type Kind } from './words.js';
 
@@ -34,7 +35,7 @@ export function keyCandidates(fields: readonly Seen[], evidence: KeyEvidence): K
   const businessIds = usable.filter(isBusinessId);
   const candidates = usable.map((seen) => {
     const named = Math.max(nameWeight(seen, businessIds), isVersioned(seen, evidence.table) ? 88 : 0);
-    const isSure = named >= SURE_WEIGHT && isConfirmed(seen);
+    const isSure = named >= SURE_WEIGHT && isConfirmed(seen, usable, evidence);
     // A sure candidate always outranks the others, and the sample only orders those.
     return {
       seen,
@@ -49,12 +50,13 @@ export function isTenant({ plain: name }: Seen): boolean {
   return TENANT.includes(name);
 }
 
-function isUsable(seen: Seen, { id, type }: KeyEvidence): boolean {
+function isUsable(seen: Seen, { table, id, type }: KeyEvidence): boolean {
   if (seen === id || seen === type) return false;
   const { rows, filled } = spreadOf(seen);
-  if (!KEY_KINDS.includes(seen.kind) || seen.isUnique || DEDUPLICATION.test(seen.plain)) return false;
+  if (!KEY_KINDS.includes(seen.kind) || isUniquePerTenant(seen, table) || DEDUPLICATION.test(seen.plain))
+    return false;
   const isTechnical = seen.column.isSerial === true || NO_KEY.includes(seen.plain) || weightIn(ID, seen) > 0;
-  if (seen.path.length === 0 && isTechnical) return false;
+  if (seen.path.length === 0 && isTechnical && !isVersioned(seen, table)) return false;
   const repeatsType = seen.values.every((value, row) => value === type?.values[row]);
   // Small serial ids can equal a business id by chance.
   const repeatsId = seen.values.every((value, row) => value === id?.values[row] && (value?.length ?? 0) > 8);
@@ -84,33 +86,46 @@ function nameWeight(seen: Seen, businessIds: readonly Seen[]): number {
   return seen.path.length === 0 && isOnly && !seen.column.nullable ? 78 : 50 - Math.min(seen.path.length, 4);
 }
 
-/** The first column of a unique key such as (stream, version), by which event stores order their events. */
-function isVersioned(
-  { name, path, plain: plainName }: Seen,
-  { primaryKey, uniqueKeys = [] }: TableFacts,
-): boolean {
-  const isPair = ([first, second = '', third]: readonly string[]): boolean =>
-    first === name &&
-    third === undefined &&
-    /^(\w*version|sequence\w*|seq\w*|revision|playhead)$/.test(plain(second));
-  return (
-    path.length === 0 && !['topic', 'queue'].includes(plainName) && [primaryKey, ...uniqueKeys].some(isPair)
-  );
+/** Whether a constraint allows each value only once, in the table or for each tenant. */
+function isUniquePerTenant({ name, path }: Seen, { primaryKey, uniqueKeys = [] }: TableFacts): boolean {
+  const isOnly = (columns: readonly string[]): boolean =>
+    columns.includes(name) && columns.every((column) => column === name || TENANT.includes(plain(column)));
+  return path.length === 0 && [primaryKey, ...uniqueKeys].some(isOnly);
 }
 
 /** Whether every row will have the field, and related rows will share its value. */
-function isConfirmed(seen: Seen): boolean {
+function isConfirmed(seen: Seen, usable: readonly Seen[], { type }: KeyEvidence): boolean {
   const { rows, filled, distinct } = spreadOf(seen);
   if (filled < rows) return false;
   if (AGGREGATE.test(seen.plain)) return true;
+  // `event_key` is as often a deduplication key or the name of the event.
+  const isAmbiguous = seen.plain === 'eventkey';
   // Frameworks have optional key columns that most applications leave empty.
-  if (rows === 0) return !seen.column.nullable || seen.plain === 'key';
-  return rows < TELLING_ROWS || distinct < rows;
+  if (rows === 0) return !isAmbiguous && (!seen.column.nullable || seen.plain === 'key');
+  if (variesWithType(seen, type)) return false;
+  if (distinct > 1 && distinct < rows) return true;
+  if (rows >= TELLING_ROWS && distinct === rows) return false;
+  // The sample is too small or has one value, such as a routing key. Then a copy of an id in the JSON decides.
+  const businessIds = usable.filter(
+    (other) => other.path.length > 0 && other !== seen && isBusinessId(other),
+  );
+  if (businessIds.some(({ values }) => isDeepStrictEqual(values, seen.values))) return true;
+  return !isAmbiguous && (ORDERING.test(seen.plain) || businessIds.length === 0);
+}
+
+/** Whether the values name or contain the event's type, so that the events of one object would not share one. */
+function variesWithType(seen: Seen, type: Seen | undefined): boolean {
+  const containsType = (value: string | null, row: number): boolean => {
+    const name = type?.values[row] ?? '';
+    return /\p{L}{2}/u.test(name) && value?.includes(name) === true;
+  };
+  return namesEvents(seen) || seen.values.every(containsType);
 }
 
 function sampleWeight(seen: Seen, { type }: KeyEvidence): number {
   const { rows, filled, distinct } = spreadOf(seen);
   if (rows === 0) return 0;
+  if (variesWithType(seen, type)) return -25;
   const repeats = distinct > 1 && distinct < filled;
   const isExtreme = (distinct === 1 || distinct === filled) && filled >= TELLING_ROWS;
   // `orderId` beside the type `OrderPlaced`.

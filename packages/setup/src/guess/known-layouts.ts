@@ -64,6 +64,7 @@ const LAYOUTS: readonly (readonly [
       payload: 'Operations',
     },
   ],
+  ['PGMQ', /^q/, { id: 'msg_id', type: at('message', 'type'), payload: 'message' }, 'read_ct', 'vt'],
   [
     'Rails Event Store outbox',
     /^eventstoreoutbox$/,

@@ -1,4 +1,4 @@
-import { isJsonDocument } from '@strandline/source-kit';
+import { isJsonDocument, isPhpSerialized } from '@strandline/source-kit';
 import type { Mapping } from '../choice.js';
 import type { TableFacts } from '../facts.js';
 import type { MappedField } from '../field.js';
@@ -13,9 +13,11 @@ export function payloadMapping(
   const seen = seenColumns(table).find(({ name }) => name === payload);
   if (seen === undefined) return { payload };
   const texts = textsOf(seen);
-  // An ORM that is given JSON text for a JSON column encodes it a second time.
-  const isEncodedTwice = texts.every((text) => text.startsWith('"')) && !seen.documents.includes(null);
-  if (texts.length > 0 && isEncodedTwice) return { payload: { column: seen.name, path: [] } };
+  // JSON in a JSON string, in base64 or after a binary header, or YAML. PHP objects have no faithful JSON form.
+  const isEncoded =
+    seen.documents.filter((document) => document !== null).length === texts.length &&
+    !texts.some((text) => isJsonDocument(text) || isPhpSerialized(text));
+  if (texts.length > 0 && isEncoded) return { payload: { column: seen.name, path: [] } };
   if (seen.kind !== 'text' && seen.kind !== 'bytes') return { payload };
   const json = texts.filter(isJsonDocument).length;
   if (texts.length > 0 && json === 0) return { payload };

@@ -58,7 +58,7 @@ export const KEY: Names = {
   splitkey: 65,
   segment: 55,
   partitionid: 55,
-  subject: 30,
+  subject: 45,
   topic: 10,
 };
 
@@ -101,13 +101,18 @@ export const RARELY_KEY =
 
 /** Compound names that `TYPE` and `PAYLOAD` do not list, such as `EventTypeName` and `serialized_body`. */
 export const COMPOUND_TYPE = /(event|message|msg|notification)(type|class|name|kind)(name)?$/;
-export const COMPOUND_PAYLOAD = /(?<!meta|meta\w+|header\w*|error|trace\w*)(payload|body|content|data|json)$/;
+export const COMPOUND_PAYLOAD =
+  /(?<!old|before|previous|meta|meta\w+|header\w*|error|trace\w*)(payload|body|content|data|json)$/;
 
 /** Identifies one event, and so cannot group related ones. */
 export const DEDUPLICATION = /dedup|idempot|unique/;
 
 /** Values of a column that names a format or a category, and not the type of an event. */
 export const NO_TYPE_VALUE = /^(MT_[A-Z]+|json|avro|protobuf|xml|(application|text)\/.*)$/i;
+
+/** The last word of an event's name. */
+export const EVENT_WORD =
+  /^(\p{L}{2,}ed|paid|sent|sold|made|done|won|lost|left|held|set|reset|taken|withdrawn|event|create|insert|update|delete)$/u;
 
 export const TYPE: Names = {
   eventtype: 95,
@@ -129,6 +134,7 @@ export const TYPE: Names = {
   eventkind: 85,
   action: 60,
   operation: 55,
+  op: 55,
   class: 60,
   classname: 65,
   name: 55,
@@ -160,7 +166,6 @@ export const PAYLOAD: Names = {
   jsonpayload: 95,
   datajson: 90,
   event: 75,
-  msg: 75,
   eventproperties: 90,
   serializedmessage: 90,
   serializeddata: 90,
@@ -168,9 +173,10 @@ export const PAYLOAD: Names = {
   invocation: 75,
   operations: 60,
   attributes: 55,
-  arguments: 55,
-  args: 55,
+  arguments: 60,
+  args: 60,
   document: 60,
+  blob: 65,
 };
 
 export const HEADERS: Names = {
