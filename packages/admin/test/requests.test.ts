@@ -144,6 +144,7 @@ describe('an address', () => {
     '/pipelines/orders/letters?after=abc',
     '/pipelines/orders/letters?after=99999999999999999999',
     '/pipelines/orders/letters?olderThan=1e300',
+    '/pipelines/orders/letters?olderThan=soon',
   ])('%s is wrong', async (path) => {
     const response = await fetch(`${await serving()}/api/v1${path}`);
     expect([response.status, await response.json()]).toMatchObject([400, { code: 'ADMIN_REQUEST' }]);
@@ -297,4 +298,20 @@ test('what nothing answers to is told in time, and written down when it ends', a
       entries: [{ outcome: 'done' }],
     });
   });
+});
+
+test('olderThan is milliseconds or a duration', async () => {
+  const asked: unknown[] = [];
+  const record = (filter: unknown): Promise<never[]> => {
+    asked.push(filter);
+    return Promise.resolve([]);
+  };
+  const url = await serving(
+    pipelineThat({ deadLetters: { list: record, retry: record, counts: () => ({}) } }),
+  );
+  for (const olderThan of ['10m', 600_000]) {
+    await (await fetch(`${url}/api/v1/pipelines/orders/letters?olderThan=${String(olderThan)}`)).text();
+    await post(url, '/letters/retry', JSON.stringify({ olderThan }));
+  }
+  expect(asked).toEqual(Array.from({ length: 4 }, () => ({ olderThan: 600_000 })));
 });

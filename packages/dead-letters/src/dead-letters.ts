@@ -1,6 +1,7 @@
-import type { DeadLetterDesk, DeadLetterStore } from '@strandline/core';
+import type { DeadLetter, DeadLetterDesk, DeadLetterStore } from '@strandline/core';
 import { Database } from './database.js';
 import { SqlDeadLetterDesk } from './desk.js';
+import type { DurationFilter } from './filter.js';
 import type { FeatureGroup } from './group-access.js';
 import { HISTORY_GROUP } from './history/schema.js';
 import { ID_LIST_GROUP } from './id-lists/sql-id-lists.js';
@@ -8,6 +9,16 @@ import { KEY_MAPPING_GROUP } from './key-mappings.js';
 import { validate, type DeadLettersOptions, type ValidOptions } from './options.js';
 import { STATE_GROUP } from './state/tables.js';
 import { SqlDeadLetters } from './store.js';
+
+/** A `DeadLetterDesk` that takes `olderThan` with a unit. */
+interface DurationDesk extends DeadLetterDesk {
+  list(
+    pipeline: string,
+    filter: DurationFilter,
+    page: { readonly after: string | null; readonly limit: number },
+  ): Promise<readonly DeadLetter[]>;
+  retry(pipeline: string, filter: DurationFilter): Promise<readonly string[]>;
+}
 
 /** Every group of tables beside the dead letters. */
 const GROUPS: readonly FeatureGroup[] = [STATE_GROUP, HISTORY_GROUP, ID_LIST_GROUP, KEY_MAPPING_GROUP];
@@ -28,7 +39,7 @@ export function deadLetters(options: DeadLettersOptions): DeadLetterStore {
  *
  * @throws LettersError `LETTERS_CONFIG` for invalid options.
  */
-export function deadLetterDesk(options: DeadLettersOptions): DeadLetterDesk {
+export function deadLetterDesk(options: DeadLettersOptions): DurationDesk {
   return openDesk(validate(options));
 }
 

@@ -1,6 +1,9 @@
-import type { LetterFilter } from '@strandline/core';
+import { requireDuration, type Duration, type LetterFilter } from '@strandline/core';
 import type { Dialect, Value } from './dialect.js';
 import { hashOf, toStored } from './text.js';
+
+/** A `LetterFilter` whose `olderThan` may have a unit. */
+export type DurationFilter = Omit<LetterFilter, 'olderThan'> & { readonly olderThan?: Duration };
 
 export interface Conditions {
   readonly sql: string;
@@ -10,7 +13,7 @@ export interface Conditions {
 /** Conditions on the letters `l`, each with `and` before it. */
 export function conditionsOf(
   pipeline: string,
-  { key, type, error, olderThan, state }: LetterFilter,
+  { key, type, error, olderThan, state }: DurationFilter,
   dialect: Dialect,
 ): Conditions {
   const parts: string[] = [];
@@ -26,7 +29,8 @@ export function conditionsOf(
     const part = toStored(error);
     add(`(${columns.map((column) => `position(? in ${column}) > 0`).join(' or ')})`, part, part, part);
   }
-  if (olderThan !== undefined) add('l.parked_at <= ?', new Date(Date.now() - olderThan).toISOString());
+  if (olderThan !== undefined)
+    add('l.parked_at <= ?', new Date(Date.now() - requireDuration(olderThan, 'olderThan')).toISOString());
   if (state !== undefined) add('l.state = ?', state);
   return { sql: parts.join(''), values };
 }

@@ -1,4 +1,4 @@
-import type { DeadLetter } from '@strandline/core';
+import { millisecondsOf, type DeadLetter } from '@strandline/core';
 import type { Pipeline, PipelineDesk } from '@strandline/pipeline';
 import { adminError } from '../errors.js';
 import { change, keyText, look, z, type Api, type ApiParts } from './parts.js';
@@ -11,6 +11,9 @@ const SHOWN = 16 * 1_024;
 const OLDEST = 1e12;
 /** Digits that a letter's number has at most. */
 const NUMBER = /^\d{1,18}$/;
+
+const age = z.number('must be milliseconds or a duration such as 10m').min(0).max(OLDEST);
+const AGE = { description: 'Minimum time since it was stored: milliseconds, or a duration such as 10m' };
 
 const tag = 'letters';
 const filter = {
@@ -36,7 +39,10 @@ export function addLetters(api: Api, parts: ApiParts): void {
     action: 'letters.retry',
     body: {
       ...filter,
-      olderThan: z.number().min(0).max(OLDEST).optional(),
+      olderThan: z
+        .union([age, z.string().transform(millisecondsOf).pipe(age)])
+        .optional()
+        .openapi(AGE),
       all: z.literal(true).optional(),
     },
     answer: z.object({ keys: z.array(z.string()) }),
@@ -84,12 +90,12 @@ function addLooks(api: Api, parts: ApiParts): void {
     summary: 'List dead letters, oldest first',
     query: {
       ...filter,
-      olderThan: z.coerce
-        .number()
-        .min(0)
-        .max(OLDEST)
+      olderThan: z
+        .string()
+        .transform((text) => (Number.isNaN(Number(text)) ? millisecondsOf(text) : Number(text)))
+        .pipe(age)
         .optional()
-        .openapi({ description: 'Minimum time since it was stored, in milliseconds' }),
+        .openapi(AGE),
       after: z.string().regex(NUMBER).optional().openapi({ description: 'The last id of the previous page' }),
       limit: z.coerce.number().int().min(1).max(1_000).optional(),
     },
