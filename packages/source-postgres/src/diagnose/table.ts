@@ -87,7 +87,7 @@ function tableVerdict({ table: asked, config }: PostgresFacts): Verdict | null {
 
 function columnsVerdict({ facts, table, outbox }: Outbox): Verdict {
   const columns = new Map(table.columns.map((column) => [column.name, column]));
-  const mapped = mappedColumns(outbox);
+  const mapped = [...new Set(mappedColumns(outbox))];
   const missing = mapped.filter((name) => !columns.has(name));
   if (missing.length > 0) {
     return fail(
