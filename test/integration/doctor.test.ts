@@ -173,7 +173,11 @@ describe('Redis', () => {
 describe('Postgres', () => {
   test('a slot that is not made yet passes, unless the pipeline has run before', async () => {
     await using outbox = await testOutbox('postgres');
-    expect(new Set(Object.values(results(await diagnosisOf(outbox))))).toEqual(new Set(['pass']));
+    const problems = (await diagnosisOf(outbox)).filter(
+      // Other tests have transactions open on the same server.
+      ({ check, result }) => result !== 'pass' && check !== 'postgres-open-transactions',
+    );
+    expect(problems).toEqual([]);
     const offset = {
       ...{ identity: {}, watermark: '0/1:0', completed: [], epoch: 1, revision: 1 },
       savedAt: '2026-01-01T00:00:00.000Z',

@@ -179,7 +179,7 @@ describe.each(servers)('reading beside the owner: %s', (_, kind, settings) => {
       expect(error).toMatchObject({ code: 'MYSQL_HISTORY_GONE' });
       expect(error.message).toContain(file);
       expect(error.message).toContain('binlog_expire_logs_seconds');
-      const [earliest = ''] = /[\d-]+T[\d:.]+Z(?= on)/.exec(error.message) ?? [];
+      const [earliest = ''] = /[\d-]+T[\d:.]+Z(?= or later)/.exec(error.message) ?? [];
       for (const from of [{ time: earliest }, 'earliest' as const]) {
         await using reader = await BesideOwner.start(db.url, from);
         await reader.untilEvents(1);
