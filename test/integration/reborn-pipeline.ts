@@ -75,7 +75,7 @@ export class RebornPipeline implements AsyncDisposable {
 
   /** Looks until something holds, whatever ends meanwhile, unless a process ends by itself. */
   until(what: string, look: () => Promise<boolean> | boolean): Promise<unknown> {
-    return waitUntil(what, async () => {
+    const attempt = async (): Promise<boolean> => {
       if (this.#fault !== null) throw this.#fault;
       const { run } = this.#life;
       try {
@@ -84,7 +84,9 @@ export class RebornPipeline implements AsyncDisposable {
         if (this.#life.run === run) throw error;
         return false;
       }
-    }).catch((error: unknown) => {
+    };
+    // Each restart gets the whole deadline: starting a process is the slow part.
+    return waitUntil(what, attempt, { progress: () => this.#life.run }).catch((error: unknown) => {
       throw new Error(`${String(error)} Kills were planted in\n${this.planted}`, { cause: error });
     });
   }

@@ -14,6 +14,8 @@ import type { KafkaWorld } from './world.js';
 
 /** After the end of all load and faults everything that committed is handled within this time. */
 const QUIET_END = 120_000;
+/** Events that are delivered before the first fault. */
+const WARM_UP = 100;
 const LOOK = 500;
 
 export interface KafkaOutcome extends Pick<KafkaVerdict, 'faults' | 'logs'> {
@@ -58,6 +60,8 @@ async function torment(plan: KafkaPlan, stage: KafkaStage, timeline: Timeline): 
   const over = new AbortController();
   const writers = new Writers(() => stage.database.open(), plan.load);
   try {
+    // On a slow machine the faults could otherwise be over before the first event has arrived.
+    await stage.history.untilSucceeded(WARM_UP, QUIET_END);
     await Promise.all([
       new Striker<KafkaWorld>(stage, timeline).strikeAll(plan.strikes, over.signal),
       sleep(plan.minutes * 60_000),
