@@ -526,7 +526,7 @@ describe('a tableless outbox', () => {
       publication,
       outbox: undefined,
       messages: { prefix: 'shop' },
-    } as never);
+    });
     await pipeline.start();
     const emit = (content: string, prefix = 'shop'): string =>
       `SELECT pg_logical_emit_message(true, '${prefix}', '${content}')`;
