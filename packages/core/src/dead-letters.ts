@@ -1,3 +1,4 @@
+import type { CheckpointStore } from './checkpoint.js';
 import type { OutboxEvent } from './event.js';
 import type { FailureHistory } from './failure-history.js';
 import type { Finding } from './finding.js';
@@ -238,6 +239,8 @@ export interface DeadLetterStore {
   reposition?(pipeline: string, ids: readonly string[], position: string): Promise<void>;
   /** The record of key mappings. The first call makes `migrate` and `diagnose` cover its table. */
   keyMappings?(): KeyMappingStore;
+  /** With it, a write of the owner is also `fenced` once the database has lost one of that owner's earlier writes. */
+  readonly checkpoints?: CheckpointStore;
   /** Where the pipeline keeps its pause, holds and instance reports. Closed with this store. */
   state?(): StateStore;
   /** Opens an admin client for the same table. It has its own connections, and the caller closes it. */

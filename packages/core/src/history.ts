@@ -28,6 +28,8 @@ export interface HistoryEntry {
   readonly transaction: Transaction;
   /** CRC-32 of the payload text. It reveals a row that was updated, or whose id was reused. */
   readonly checksum: number;
+  /** The pipeline's `filter` dropped the event, so no handler got it. Absent otherwise. */
+  readonly filtered?: true;
   /** Null unless payloads are kept. */
   readonly content: EventContent | null;
 }

@@ -1,5 +1,6 @@
 export type { Batch } from './batch.js';
 export type { Bookmark, BookmarkStore } from './bookmarks.js';
+export type { CheckpointStore, StoredCheckpoint, StoredOwner } from './checkpoint.js';
 export { CircuitBreaker, FailingHead, type BreakerPolicy } from './circuit-breaker.js';
 export { describeConfigIssues, type ConfigIssue } from './config-issues.js';
 export { NO_CONTROLS, type Controls, type ControlStore, type HeldKey, type Order } from './controls.js';
@@ -70,7 +71,7 @@ export type {
 } from './history.js';
 export { isPermanent, withoutEventText } from './invalid-json.js';
 export type { IdListStore } from './id-lists.js';
-export type { GapKind, LogRecovery } from './log-recovery.js';
+export type { GapKind, LogRecovery, LogRelation } from './log-recovery.js';
 export type { Logger } from './logger.js';
 export { differingFields, type IdentityMismatch, type IdentityRequest } from './identity-check.js';
 export type { ControlRecord, MergePoint, StateStore } from './state-store.js';

@@ -50,6 +50,8 @@ export interface LogState {
   readonly head: Position;
   /** The position after which everything can be read; null when nothing can. */
   readonly earliest: Position | null;
+  /** True if nothing was ever removed from the log. Absent if that is unknown. */
+  readonly isWhole?: boolean;
   /**
    * The bytes of log that the server retains for this pipeline, or its whole log if it does not track
    * readers.

@@ -1,4 +1,5 @@
 import type { OffsetSeed } from './offset.js';
+import type { Position } from './position.js';
 
 /**
  * Why a log does not continue an offset.
@@ -8,10 +9,21 @@ import type { OffsetSeed } from './offset.js';
  */
 export type GapKind = 'lost' | 'unusable';
 
+/** How a log relates to the one that a position was read from, whether or not that part is still retained. */
+export type LogRelation =
+  /** Everything that was read is in this log's past. */
+  | { readonly kind: 'same' }
+  /** A failover or a restore discarded what followed `at`. Earlier positions are valid; later ones may be used again. */
+  | { readonly kind: 'forked'; readonly at: Position }
+  /** Another cluster, a reset binlog, or a restore to an unknown point: no position is known to be valid. */
+  | { readonly kind: 'unrelated' };
+
 /** What `verify` needs from a source to continue after a gap. */
 export interface LogRecovery {
   /** For an error of this source's `reader`; null if it is not about a gap. */
   gapOf(error: unknown): GapKind | null;
+  /** Changes nothing, and needs neither the slot nor a free one. Absent if the source's log is never replaced. */
+  relate?(saved: OffsetSeed): Promise<LogRelation>;
   /**
    * Gives up the old log and returns a position from which everything that commits later can be read. On Postgres this
    * replaces the slot. No process may own the log meanwhile.

@@ -1,0 +1,35 @@
+import type { LetterFence } from './dead-letters.js';
+import type { OffsetSeed } from './offset.js';
+
+/**
+ * A copy of the offset's watermark in the pipeline's SQL store. It is written after the dead letters, history entries and
+ * inbox effects of the events that it covers, so a database that still has the checkpoint has those too.
+ */
+export interface StoredCheckpoint extends OffsetSeed {
+  /** The epoch and revision of the commit that wrote it, as `7.1042`. Offsets name their checkpoint by it. */
+  readonly id: string;
+  /** The checkpoint that the saved offset named when this one was written. */
+  readonly follows: string | null;
+}
+
+/** What a SQL store knows of a pipeline that has run. */
+export interface StoredOwner {
+  readonly pipeline: string;
+  /** The highest epoch that has claimed the store. */
+  readonly epoch: number;
+  /** Null if that owner's release wrote none. */
+  readonly checkpoint: StoredCheckpoint | null;
+}
+
+/** Errors are those of the dead-letter store. Reading creates no tables. */
+export interface CheckpointStore {
+  /** Null if the pipeline has never claimed the store. */
+  load(pipeline: string): Promise<StoredOwner | null>;
+  /** Every pipeline and partition that has claimed the store, wherever its offset is. */
+  list(): Promise<readonly StoredOwner[]>;
+  /**
+   * Call it after `DeadLetterStore.claim`. It is also `fenced` if the database may have lost writes since that claim: it
+   * lacks an acknowledged one, or is another server.
+   */
+  save(fence: LetterFence, checkpoint: StoredCheckpoint): Promise<'stored' | 'fenced'>;
+}
