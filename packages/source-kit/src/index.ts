@@ -2,6 +2,7 @@ export { Asking, QUESTION_LIMIT, unlessUnasked, type Explain } from './asking.js
 export { isDocument, isJsonDocument, openDocument, scalarText, utf8Text } from './document.js';
 export { isPhpSerialized } from './php-serialized.js';
 export { ColumnReader, uuidDigits, type FieldReader, type FieldValue } from './field-reader.js';
+export { HighestIds, type HighestId } from './highest-ids.js';
 export { IdSet, type Ids } from './id-set.js';
 export { leastUlid, leastUuid } from './id-times.js';
 export { insertionOrder, type OrderCandidate } from './insertion-order.js';
