@@ -3,6 +3,7 @@ import { databaseKinds, waitUntil } from '@strandline/test-kit';
 import { expect, test } from 'vitest';
 import type { SessionContext } from '../../packages/pipeline/src/engine/session-context.js';
 import { Expiry } from '../../packages/pipeline/src/history/expiry.js';
+import { checksumOf } from '../../packages/pipeline/src/history/entries.js';
 import { OwnedHistory } from '../../packages/pipeline/src/history/owned-history.js';
 import { HistoryStage } from './history-stage.js';
 
@@ -38,3 +39,27 @@ test.each(databaseKinds)(
     expect((await store.state('shop'))?.spans[0]).toMatchObject({ id: 1, after: '1', through: '2' });
   },
 );
+
+test.each(databaseKinds)('expiry keeps checksums, and notes the first deleted row on %s', async (kind) => {
+  await using stage = await HistoryStage.create(kind);
+  const database = stage.store();
+  await stage.start({ deadLetters: database, history: { retention: 1_000 } });
+  const store = database.history?.('required') ?? expect.fail('The store has no history.');
+  const deletedAt = async (): Promise<string | undefined> =>
+    (await database.idLists?.().notes(stage.name))?.get('deleted');
+  const remembered = async (): Promise<unknown[]> => {
+    const found: unknown[] = [];
+    for await (const page of store.rememberedChecksums(stage.name)) found.push(...page);
+    return found;
+  };
+  await stage.untilHandled(await stage.insert('a'));
+  await waitUntil('the entry has expired', async () => (await remembered()).length === 1);
+  expect(await remembered()).toEqual(
+    stage.handled.map((event) => ({ id: event.id, checksum: checksumOf(event) })),
+  );
+  expect(await deletedAt()).toBeUndefined();
+
+  await stage.sql('delete from outbox');
+  await waitUntil('the id is forgotten', async () => (await remembered()).length === 0);
+  expect(await deletedAt()).toMatch(/^\d{4}-/);
+});

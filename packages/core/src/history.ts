@@ -26,7 +26,7 @@ export interface HistoryEntry {
   readonly position: Position;
   readonly table: string;
   readonly transaction: Transaction;
-  /** CRC-32 of the payload text. It reveals a row that was updated, or whose id was reused. */
+  /** CRC-32 of the payload text and the type. It reveals a row that was updated, or whose id was reused. */
   readonly checksum: number;
   /** The pipeline's `filter` dropped the event, so no handler got it. Absent otherwise. */
   readonly filtered?: true;
@@ -161,6 +161,10 @@ export interface HistoryStore {
   hold(pipeline: string, hold: HistoryHold): Promise<void>;
   /** Remembered ids, in a stable order. `after` is the last id of the previous page. */
   remembered(pipeline: string, after: string | null, limit: number): Promise<readonly string[]>;
+  /** All remembered ids in pages, each with the checksum of its latest expired entry. Null if an earlier release expired it. */
+  rememberedChecksums(
+    pipeline: string,
+  ): AsyncIterable<readonly { readonly id: string; readonly checksum: number | null }[]>;
   /** Deletes remembered ids, once their rows are gone. */
   forget(fence: HistoryFence, ids: readonly string[]): Promise<'stored' | 'fenced'>;
 }

@@ -3,7 +3,7 @@ import { toStored } from '../text.js';
 import { justAfter } from './entry-codec.js';
 import { cutoffOf } from './holds.js';
 import { IdMarks } from './id-marks.js';
-import { idsIn } from './read.js';
+import { entriesIn, idsIn } from './read.js';
 import type { Scope } from './scope.js';
 import { findSegments } from './segments.js';
 import { deleteExpiredSpans } from './spans.js';
@@ -24,7 +24,11 @@ export async function expire(
   const { session, pipeline } = scope;
   const [current] = await findSegments(scope, 'id = ?', [segment.id]);
   if (current?.last !== segment.last) return;
-  await new IdMarks(scope, 'remembered').add(remember);
+  const entries = await entriesIn(scope, [current], undefined, false);
+  const remembered = new IdMarks(scope, 'remembered');
+  // Segments expire in order, so of the entries with one id the latest supplies the checksum.
+  await remembered.remove(remember);
+  await remembered.add(remember, new Map(entries.map(({ id, checksum }) => [id, checksum])));
   await session.run(`delete from ${scope.entries} where segment = ?`, [segment.id]);
   await session.run(`delete from ${scope.segments} where id = ?`, [segment.id]);
   await session.run(`update ${scope.spans} set after_position = ?, since = ? where pipeline = ? and id = ?`, [

@@ -1,12 +1,17 @@
 import { chunksOf } from '../chunks.js';
 import { marks } from '../insert.js';
 import { hashOf } from '../text.js';
-import { ByteWriter } from './bytes.js';
-import { readId } from './entry-codec.js';
+import { ByteReader, ByteWriter } from './bytes.js';
 import type { Scope } from './scope.js';
 
 /** Ids for each statement. */
 export const ID_CHUNK = 1_000;
+
+/** The column `event_id`: the id, and then optionally a checksum, which earlier releases ignore. */
+export interface IdMark {
+  readonly id: string;
+  readonly checksum: number | null;
+}
 
 /** A set of one pipeline's event ids: those that are pending, or those that are remembered after their entries expired. */
 export class IdMarks {
@@ -19,13 +24,16 @@ export class IdMarks {
     this.#set = [scope.pipeline, Number(kind === 'pending')];
   }
 
-  async add(ids: readonly string[]): Promise<void> {
+  /** An id that is in the set already keeps its checksum. */
+  async add(ids: readonly string[], checksums?: ReadonlyMap<string, number>): Promise<void> {
     const { session, namespace, ids: table } = this.#scope;
     for (const chunk of chunksOf(ids, ID_CHUNK)) {
       const out = new ByteWriter();
       const values = chunk.flatMap((id) => {
         const from = out.length;
         out.identifier(id);
+        const checksum = checksums?.get(id);
+        if (checksum !== undefined) out.uint32(checksum);
         return [...this.#set, wideHash(id), out.bytes.subarray(from)];
       });
       const columns = ['pipeline', 'pending', 'id_hash', 'event_id'];
@@ -42,35 +50,42 @@ export class IdMarks {
   }
 
   /** Those of at most `ID_CHUNK` ids that are in the set. */
-  among(ids: readonly string[]): Promise<string[]> {
-    return this.#select(`id_hash in (${marks(ids.length)})`, ids.map(wideHash));
+  async among(ids: readonly string[]): Promise<string[]> {
+    return idsOf(await this.#select(`id_hash in (${marks(ids.length)})`, ids.map(wideHash)));
   }
 
-  page(after: string | null, limit: number): Promise<string[]> {
+  page(after: string | null, limit: number): Promise<IdMark[]> {
     return this.#select('id_hash > ? order by id_hash limit ?', [
       after === null ? '-1' : wideHash(after),
       limit,
     ]);
   }
 
-  async *pages(): AsyncGenerator<string[]> {
+  async *pages(): AsyncGenerator<IdMark[]> {
     for (let after: string | null = null; ;) {
-      const page = await this.page(after, 10 * ID_CHUNK);
-      after = page.at(-1) ?? null;
+      const page: IdMark[] = await this.page(after, 10 * ID_CHUNK);
+      after = page.at(-1)?.id ?? null;
       if (after === null) return;
       yield page;
     }
   }
 
-  async #select(condition: string, values: readonly (string | number)[]): Promise<string[]> {
+  async #select(condition: string, values: readonly (string | number)[]): Promise<IdMark[]> {
     const sql = `select event_id ${this.#where(condition)}`;
     const { rows } = await this.#scope.session.run(sql, [...this.#set, ...values]);
-    return rows.map((row) => readId(row['event_id'] as Buffer));
+    return rows.map((row) => {
+      const input = new ByteReader(row['event_id'] as Buffer);
+      return { id: input.text(), checksum: input.isDone ? null : input.uint32() };
+    });
   }
 
   #where(condition: string): string {
     return `from ${this.#scope.ids} where pipeline = ? and pending = ? and ${condition}`;
   }
+}
+
+export function idsOf(page: readonly { readonly id: string }[]): string[] {
+  return page.map(({ id }) => id);
 }
 
 /** 63 bits, as decimal text. Unlike the hash of an entry, it has to be unique. */

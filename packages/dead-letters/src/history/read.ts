@@ -91,7 +91,7 @@ async function segmentsOfKey(
   return { last: ids.at(-1), segments: [...(await segmentsById(scope, ids)).values()] };
 }
 
-async function entriesIn(
+export async function entriesIn(
   scope: Scope,
   segments: readonly Segment[],
   key: string | undefined,

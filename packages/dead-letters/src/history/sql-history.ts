@@ -17,7 +17,7 @@ import { hashOf, toStored } from '../text.js';
 import { append } from './append.js';
 import { expire, expiredSegment } from './expiry.js';
 import { saveHold } from './holds.js';
-import { IdMarks } from './id-marks.js';
+import { IdMarks, idsOf, type IdMark } from './id-marks.js';
 import { idsIn, lookUp, newestOfKey, readSpan } from './read.js';
 import { OWNERS } from './schema.js';
 import { Scope } from './scope.js';
@@ -113,13 +113,14 @@ export class SqlHistory implements HistoryStore {
         yield (await idsIn(scope, segment.id)).filter(isSettled);
     }
     // Last, because expiry moves ids from the entries to here.
-    for await (const page of new IdMarks(scope, 'remembered').pages()) yield page.filter(isSettled);
+    for await (const page of new IdMarks(scope, 'remembered').pages()) yield idsOf(page).filter(isSettled);
   }
 
   async pendingIds(pipeline: string): Promise<readonly string[]> {
     const scope = await this.#scope(pipeline);
     const pages: string[][] = [];
-    if (scope !== null) for await (const page of new IdMarks(scope, 'pending').pages()) pages.push(page);
+    if (scope !== null)
+      for await (const page of new IdMarks(scope, 'pending').pages()) pages.push(idsOf(page));
     return pages.flat();
   }
 
@@ -144,7 +145,12 @@ export class SqlHistory implements HistoryStore {
 
   async remembered(pipeline: string, after: string | null, limit: number): Promise<readonly string[]> {
     const scope = await this.#scope(pipeline);
-    return scope === null ? [] : new IdMarks(scope, 'remembered').page(after, limit);
+    return scope === null ? [] : idsOf(await new IdMarks(scope, 'remembered').page(after, limit));
+  }
+
+  async *rememberedChecksums(pipeline: string): AsyncGenerator<readonly IdMark[]> {
+    const scope = await this.#scope(pipeline);
+    if (scope !== null) yield* new IdMarks(scope, 'remembered').pages();
   }
 
   forget(fence: HistoryFence, ids: readonly string[]): Promise<'stored' | 'fenced'> {

@@ -12,6 +12,12 @@ export function contentOf(event: OutboxEvent): EventContent {
   return { type, payloadText, payloadFormat, headersText, columns, bytes };
 }
 
-export function checksumOf({ payloadText }: OutboxEvent): number {
-  return crc32(payloadText ?? '');
+export function checksumOf({ payloadText, type }: OutboxEvent): number {
+  const ofPayload = crc32(payloadText ?? '');
+  return type === null ? ofPayload : crc32(type, ofPayload);
+}
+
+/** Whether an entry with this checksum may be of this event. Earlier releases left the type out. */
+export function hasChecksum(event: OutboxEvent, checksum: number): boolean {
+  return checksumOf(event) === checksum || crc32(event.payloadText ?? '') === checksum;
 }

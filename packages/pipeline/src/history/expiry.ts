@@ -12,6 +12,9 @@ const GRACE = 2_000;
 /** Remembered ids that are checked at once, and at least in each round. */
 const SWEEP_PAGE = 2_000;
 
+/** The id list whose note says when the history first lost all trace of an event, because its row was deleted. */
+export const DELETED_LIST = 'deleted';
+
 /**
  * Deletes entries that are past the retention. The id of a row that is still in the outbox is remembered until the row is
  * gone, so that pruning and `verify` can tell a row that was read long ago from one that was never read.
@@ -25,6 +28,7 @@ export class Expiry {
   #outbox: OutboxReader | null | undefined;
   /** Where the sweep of remembered ids continues. */
   #sweptTo: string | null = null;
+  #hasNotedDeletion = false;
 
   constructor(context: SessionContext, owned: OwnedHistory) {
     this.#context = context;
@@ -69,6 +73,7 @@ export class Expiry {
       const segment = await store.expired(fence.pipeline);
       if (segment === null) break;
       const existing = await this.#existing(segment.ids);
+      if (new Set(existing).size < new Set(segment.ids).size) await this.#noteDeletion();
       // After a repair, or an offset that was moved back, the span that ends the log is not the newest.
       const open = logSpans(this.#owned.spans, (a, b) => this.#context.stream.compare(a, b)).at(-1);
       if ((await store.expire(fence, segment, existing, open?.id)) === 'fenced') break;
@@ -83,10 +88,24 @@ export class Expiry {
       const ids = await store.remembered(fence.pipeline, this.#sweptTo, SWEEP_PAGE);
       const existing = new Set(await this.#existing(ids));
       const gone = ids.filter((id) => !existing.has(id));
-      if (gone.length > 0) await store.forget(fence, gone);
+      if (gone.length > 0) {
+        await this.#noteDeletion();
+        await store.forget(fence, gone);
+      }
       this.#sweptTo = ids[SWEEP_PAGE - 1] ?? null;
       if (this.#sweptTo === null) return;
     }
+  }
+
+  /** Call it before the ids are dropped. From then on, the table and the history together no longer have every event. */
+  async #noteDeletion(): Promise<void> {
+    const { name, source, deadLetters } = this.#context.config;
+    const lists = source.outbox === undefined ? undefined : deadLetters?.idLists?.();
+    if (lists === undefined || this.#hasNotedDeletion) return;
+    await lists.prepare();
+    if (!(await lists.notes(name)).has(DELETED_LIST))
+      await lists.setNote(name, DELETED_LIST, new Date().toISOString());
+    this.#hasNotedDeletion = true;
   }
 
   async #existing(ids: readonly string[]): Promise<readonly string[]> {

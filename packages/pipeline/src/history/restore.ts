@@ -6,7 +6,7 @@ import {
   type OutboxReader,
   type Source,
 } from '@strandline/core';
-import { checksumOf, contentOf } from './entries.js';
+import { contentOf, hasChecksum } from './entries.js';
 
 /** Rows that are read at once. */
 const ROWS = 500;
@@ -56,7 +56,7 @@ export class Restorer {
       if (content === null) {
         const row = rows[next++] ?? null;
         if (row === null) return { events, failed: { entry, why: outbox === null ? 'no table' : 'deleted' } };
-        if (checksumOf(row) !== entry.checksum) return { events, failed: { entry, why: 'changed' } };
+        if (!hasChecksum(row, entry.checksum)) return { events, failed: { entry, why: 'changed' } };
         content = contentOf(row);
       }
       events.push(restoreEvent({ ...entry, ...content }));
