@@ -11,6 +11,8 @@ export const exitCodes = Object.freeze({
   usage: 2,
   /** A replay was interrupted, and saved how far it came: the same command goes on. */
   interrupted: 3,
+  /** The command ran, but cannot tell whether its result is complete. */
+  unknown: 5,
 });
 
 export const exitCodesHelp = `

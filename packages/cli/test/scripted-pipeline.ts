@@ -74,6 +74,10 @@ export class ScriptedPipeline implements Pipeline {
     return Promise.reject(new Error('this test repairs nothing'));
   }
 
+  previewReplay(): Promise<never> {
+    return Promise.reject(new Error('this test replays nothing'));
+  }
+
   replay(): Promise<never> {
     return Promise.reject(new Error('this test replays nothing'));
   }

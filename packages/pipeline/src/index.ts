@@ -57,6 +57,7 @@ export type { PauseKind, PrunePause } from './prune/throttle.js';
 export type { PruneReport, PruneRequest } from './prune/prune-once.js';
 export type { PruneOutcome, PruneSurvey } from './prune/pruning.js';
 export type { EventFilter, LogTarget as LogPlace, ReplayOptions } from './replay/options.js';
+export type { ReplayPreview } from './replay/preview.js';
 export type { Replay, ReplayState, ReplayStatus, ReplaySummary } from './replay/replay.js';
 export type {
   LogGap,

@@ -93,6 +93,7 @@ export {
   type Replay,
   type ReplayOptions,
   type ReplayStart,
+  type ReplayPreview,
   type ReplayStatus,
   type ReplaySummary,
   type RouteOptions,

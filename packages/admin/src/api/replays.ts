@@ -37,6 +37,8 @@ export function addReplays(api: Api, parts: ApiParts): void {
       as: z.string().max(50).optional(),
       restart: z.boolean().optional(),
       dryRun: z.boolean().optional(),
+      allowIncomplete: z.boolean().optional(),
+      fromTable: z.boolean().optional(),
     },
     answer: replaySchema.extend({ times: timesSchema }),
     described: 'The running replay',

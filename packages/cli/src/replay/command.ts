@@ -11,7 +11,7 @@ import { replayable } from '../replayable.js';
 import { untilStopped } from '../signals.js';
 import type { Streams } from '../streams.js';
 import { parseFrom, parseTo, type ReplayCommandOptions } from './options.js';
-import { replay } from './replay.js';
+import { replay, type ReplayOutcome } from './replay.js';
 
 const HELP = `
 Delivers past events again, in order per key. The live pipeline may be running or stopped. A replay has its own name
@@ -28,6 +28,7 @@ Exit codes:
   1    failed
   2    invalid arguments or config, or not confirmed
   3    interrupted; run the same command to resume
+  5    completed, but the history does not cover the range; --allow-incomplete accepts that
 `;
 
 /** Adds `replay`. */
@@ -43,6 +44,11 @@ export function addReplay(program: Command, streams: Streams, ended: (exitCode: 
     .option('--handler <name>', "use this entry of the pipeline's handlers option")
     .option('--as <name>', 'the name of the replay (default: <pipeline>-replay)')
     .option('--restart', 'discard an interrupted replay of the same name, and start over')
+    .option(
+      '--from-table',
+      'with --from earliest: begin with the outbox rows that are older than the history',
+    )
+    .option('--allow-incomplete', 'replay even if the range lacks events')
     .option('--dry-run', 'count the events without calling a handler')
     .addHelpText('after', HELP)
     .action(async (options: ReplayCommandOptions) => {
@@ -62,9 +68,9 @@ async function run(options: ReplayCommandOptions, streams: Streams): Promise<num
   endAtCrash();
   // Whoever reads the progress may go away before the end.
   streams.stderr.on?.('error', () => undefined);
-  const outcome: { ended?: 'completed' | 'interrupted' } = {};
+  const outcome: { ended?: ReplayOutcome } = {};
   const code = await atPipeline(options, streams, replayable, async (pipeline) => {
     outcome.ended = await replay(pipeline, options, streams, untilStopped());
   });
-  return outcome.ended === 'interrupted' ? exitCodes.interrupted : code;
+  return outcome.ended === undefined || outcome.ended === 'completed' ? code : exitCodes[outcome.ended];
 }

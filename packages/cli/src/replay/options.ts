@@ -18,6 +18,8 @@ export interface ReplayCommandOptions extends PipelineOptions {
   readonly as?: string;
   readonly restart?: true;
   readonly dryRun?: true;
+  readonly allowIncomplete?: true;
+  readonly fromTable?: true;
   readonly yes?: true;
 }
 
@@ -35,7 +37,7 @@ export function parseTo(text: string): Typed<LogPlace | 'now'> {
 
 /** What was typed, with nothing in it that was not. */
 export function replayOptionsOf(options: ReplayCommandOptions): ReplayOptions {
-  const { from, to, key, type, handler, as, restart, dryRun } = options;
+  const { from, to, key, type, handler, as, restart, dryRun, allowIncomplete, fromTable } = options;
   return {
     from: from.place,
     ...(to === undefined ? {} : { to: to.place }),
@@ -45,6 +47,8 @@ export function replayOptionsOf(options: ReplayCommandOptions): ReplayOptions {
     ...(as === undefined ? {} : { as }),
     ...(restart === undefined ? {} : { restart }),
     ...(dryRun === undefined ? {} : { dryRun }),
+    ...(allowIncomplete === undefined ? {} : { allowIncomplete }),
+    ...(fromTable === undefined ? {} : { fromTable }),
   };
 }
 
@@ -62,6 +66,8 @@ export function commandOf(options: ReplayCommandOptions): string {
     ['--as', as],
   ];
   const flags: readonly (readonly [string, true | undefined])[] = [
+    ['--from-table', options.fromTable],
+    ['--allow-incomplete', options.allowIncomplete],
     ['--json', json],
     ['--yes', yes],
   ];

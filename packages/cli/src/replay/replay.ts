@@ -5,11 +5,15 @@ import { withWholeKey } from '../resolve-key.js';
 import { written, type Streams } from '../streams.js';
 import { json } from '../text.js';
 import { commandOf, replayOptionsOf, type ReplayCommandOptions } from './options.js';
+import { previewedText, previewText } from './preview.js';
 import { ProgressLine, tellBeside } from './progress.js';
 import { summaryText } from './summary.js';
 
+/** `unknown`: it completed a range that the history does not cover, and the operator had not accepted that. */
+export type ReplayOutcome = 'completed' | 'interrupted' | 'unknown';
+
 /**
- * Replays until it is done or told to stop, and resolves with which of the two it was. Progress and what to do next go to
+ * Replays until it is done or told to stop, and resolves with how it ended. Progress and what to do next go to
  * stderr, the summary to stdout, also when it rejects.
  */
 export async function replay(
@@ -17,14 +21,17 @@ export async function replay(
   options: ReplayCommandOptions,
   streams: Streams,
   stop: AbortSignal,
-): Promise<'completed' | 'interrupted'> {
+): Promise<ReplayOutcome> {
   const { from, to } = options;
   const asked = replayOptionsOf(await withWholeKey(pipeline, options));
   const range = {
     from: await resolvePlace(from.place, pipeline, streams),
     to: await resolvePlace(to?.place ?? 'now', pipeline, streams),
   };
+  let previewed = '';
   if (options.dryRun !== true) {
+    previewed = await previewedText(pipeline, { ...asked, ...range });
+    streams.stderr.write(previewed);
     const held = asked.key === undefined ? 'all keys' : 'this key';
     const warning =
       asked.handler === undefined ? `Live events of ${held} will wait until the replay has finished. ` : '';
@@ -49,6 +56,8 @@ export async function replay(
     tellHowToGoOn(options, streams);
     return 'interrupted';
   }
+  const actual = previewText(running.status());
+  if (actual !== previewed) streams.stderr.write(actual);
   return finish(running, options, streams);
 }
 
@@ -56,7 +65,7 @@ async function finish(
   running: Replay,
   options: ReplayCommandOptions,
   streams: Streams,
-): Promise<'completed' | 'interrupted'> {
+): Promise<ReplayOutcome> {
   const progress = new ProgressLine(() => running.status(), streams.stderr);
   let summary: ReplaySummary;
   try {
@@ -69,7 +78,10 @@ async function finish(
   }
   progress.end();
   await tell(summary, options, streams);
-  if (summary.state === 'completed') return 'completed';
+  if (summary.state === 'completed')
+    return summary.hasHistory && !summary.complete && options.allowIncomplete !== true
+      ? 'unknown'
+      : 'completed';
   tellHowToGoOn(options, streams);
   return 'interrupted';
 }

@@ -1,5 +1,6 @@
 import type { Counted, ReplaySummary } from '@strandline/pipeline';
 import { amount, printable, table } from '../text.js';
+import { previewText } from './preview.js';
 import { rateText, timeText } from './progress.js';
 
 /** What is told of a replay at its end. */
@@ -17,7 +18,7 @@ export function summaryText(summary: ReplaySummary): string {
     ...(state === 'completed' ? [] : [['completed up to', summary.position]]),
   ]);
   const lists = dryRun ? list('KEY', summary.topKeys) + list('TYPE', summary.topTypes) : '';
-  return `${name}: ${state}: ${counts.join('; ')}\n${places}${lists}`;
+  return `${name}: ${state}: ${counts.join('; ')}\n${places}${previewText(summary)}${lists}`;
 }
 
 /** The most frequent first. */

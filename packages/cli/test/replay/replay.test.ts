@@ -71,6 +71,43 @@ describe('strandline replay', () => {
     expect(pipeline.asked).toBeNull();
   });
 
+  const incomplete = {
+    ...SUMMARY,
+    complete: false,
+    omissions: ['Old events have expired.'],
+    tableOrder: 'id',
+  };
+  const WARNING =
+    'Warning: this replay is incomplete.\n  Old events have expired.\nOrder of the rows from the table: id\n';
+
+  test('warns of omissions before it asks', async () => {
+    const pipeline = new ReplayedPipeline();
+    pipeline.summary = incomplete;
+    const { streams, wrote } = keptStreams('no\n');
+    await expect(replay(pipeline.asPipeline, { from: all.from }, streams, never)).rejects.toThrow(
+      'Cancelled',
+    );
+    expect(wrote.stderr.slice(0, WARNING.length)).toBe(WARNING);
+  });
+
+  test.for([
+    { hasHistory: true, flags: {}, outcome: 'unknown' },
+    { hasHistory: true, flags: { dryRun: true }, outcome: 'unknown' },
+    { hasHistory: true, flags: { allowIncomplete: true, fromTable: true }, outcome: 'completed' },
+    { hasHistory: false, flags: {}, outcome: 'completed' },
+  ] as const)('with omissions ends as $outcome: history $hasHistory, $flags', async (row) => {
+    const pipeline = new ReplayedPipeline();
+    pipeline.summary = { ...incomplete, hasHistory: row.hasHistory };
+    const { streams, wrote } = keptStreams();
+    const done = replay(pipeline.asPipeline, { ...all, ...row.flags }, streams, never);
+    await pipeline.started;
+    pipeline.completes();
+    expect(await done).toBe(row.outcome);
+    expect(pipeline.asked).toMatchObject(row.flags);
+    expect(wrote.stderr).toBe(WARNING);
+    expect(wrote.stdout).toContain(WARNING);
+  });
+
   test('that is interrupted stops the pipeline, and tells the command that goes on', async () => {
     const pipeline = new ReplayedPipeline();
     const { streams, wrote } = keptStreams();

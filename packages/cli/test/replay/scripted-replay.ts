@@ -8,6 +8,10 @@ export const SUMMARY: ReplaySummary = {
   dryRun: false,
   from: '16/A:0',
   to: '16/B:0',
+  complete: true,
+  omissions: [],
+  tableOrder: null,
+  hasHistory: true,
   position: '16/B:0',
   events: 1_200,
   skipped: 0,
@@ -33,6 +37,10 @@ export class ReplayedPipeline {
   readonly started = new Promise<void>((resolve) => {
     this.#started = resolve;
   });
+
+  previewReplay(): Promise<ReplaySummary> {
+    return Promise.resolve(this.summary);
+  }
 
   replay(options: ReplayOptions): Promise<Replay> {
     this.asked = options;

@@ -29,6 +29,7 @@ import { receiptsOf } from '../replay/hold-receipts.js';
 import { partitionedOpener } from '../replay/open-partitioned.js';
 import { openWork } from '../replay/open-work.js';
 import type { ReplayOptions } from '../replay/options.js';
+import type { ReplayPreview } from '../replay/preview.js';
 import type { Replay } from '../replay/replay.js';
 import { Replays } from '../replay/replays.js';
 import { tail, type TailOptions } from '../replay/tail.js';
@@ -196,6 +197,10 @@ class PipelineFacade implements Pipeline {
 
   replay(options: ReplayOptions): Promise<Replay> {
     return this.#replays.start(options);
+  }
+
+  previewReplay(options: ReplayOptions): Promise<ReplayPreview> {
+    return this.#replays.preview(options);
   }
 
   tail(options: TailOptions = {}): AsyncIterable<OutboxEvent> {

@@ -18,6 +18,7 @@ import type { OffsetDesk } from '../operations/offsets.js';
 import type { RetriedKeys } from '../operations/retry-all.js';
 import type { PruneReport, PruneRequest } from '../prune/prune-once.js';
 import type { ReplayOptions } from '../replay/options.js';
+import type { ReplayPreview } from '../replay/preview.js';
 import type { Replay } from '../replay/replay.js';
 import type { TailOptions } from '../replay/tail.js';
 import type { InstanceDetails } from '../status/instance-details.js';
@@ -78,6 +79,8 @@ export interface Pipeline extends AsyncDisposable {
    * reach back far enough.
    */
   replay(options: ReplayOptions): Promise<Replay>;
+  /** Says whether a new replay with these options would be complete. It changes nothing, and throws what a dry run throws. */
+  previewReplay(options: ReplayOptions): Promise<ReplayPreview>;
   /**
    * Yields committed events in commit order from any position, and changes nothing. It ends when its signal
    * aborts or the pipeline stops. Throws `REPLAY_CONFIG`, `REPLAY_BOOKMARK` and the source's errors.

@@ -74,6 +74,12 @@ export interface ParkingOptions {
 export interface ReplayStart {
   /** The replay's name. */
   readonly replay: string;
+  /** The entry of `handlers` that the replay calls; null for the pipeline's own handler and for a function. */
+  readonly handler: string | null;
+  /** Whether the replay calls the pipeline's own handler, however it was chosen. */
+  readonly isLive: boolean;
+  /** False if the range lacks events, or may lack some. A projection that is emptied now will lack them too. */
+  readonly complete: boolean;
   /** The replay begins after this position. */
   readonly from: Position;
   /** The replay ends at this position, inclusive. */

@@ -20,6 +20,8 @@ const noteSchema = z.object({
   to: endSchema,
   type: z.string().optional(),
   handler: z.string().optional(),
+  allowIncomplete: z.boolean().default(false),
+  fromTable: z.boolean().default(false),
   /** Whether the pipeline's owner finishes the replay if its process disappears. */
   automatic: z.boolean(),
   /** The replay has taken its turn among those of the same keys. Later ones wait for it. */

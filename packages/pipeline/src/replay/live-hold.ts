@@ -66,12 +66,13 @@ export class LiveHold {
 
   constructor(options: LiveHoldOptions) {
     const { live, request, storesKey, automatic, log } = options;
-    const { name, from, to, filter, handlerName } = request;
+    const { name, from, to, filter, handlerName, allowIncomplete, fromTable } = request;
     const by = `${REPLAY_PROCESS}${randomUUID().slice(0, 8)} on ${hostname()}`;
     this.#options = options;
     this.#key = storesKey ? filter.key : undefined;
     this.#isResumable = this.#key === filter.key;
-    const note = { from, to, type: filter.type, handler: handlerName === '' ? undefined : handlerName };
+    const handler = handlerName === '' ? undefined : handlerName;
+    const note = { from, to, type: filter.type, handler, allowIncomplete, fromTable };
     this.#entry = {
       key: entryKey(name, this.#key),
       by,

@@ -66,6 +66,8 @@ function aggregate(partitions: ReadonlyMap<number, OpenedWork>): OpenedWork {
     range: { after: joined(({ range }) => range.after), until: joined(({ range }) => range.until) },
     start: joined(({ start }) => start),
     isNew: [...partitions.values()].every(({ isNew }) => isNew),
+    omissions: [...new Set([...partitions.values()].flatMap(({ omissions }) => omissions))],
+    tableOrder: null,
     reader: new AggregateReader(mapValues(partitions, ({ reader }) => reader)),
     work: (tally) => new PartitionedWork(mapValues(partitions, (opened) => opened.work(tally))),
   };

@@ -14,6 +14,10 @@ export interface OpenedWork {
   readonly start: Position;
   /** Nothing of it was saved before. */
   readonly isNew: boolean;
+  /** Sentences that say which events the range lacks. Empty if it is complete. */
+  readonly omissions: readonly string[];
+  /** The order in which rows of the table are replayed; null if none are. */
+  readonly tableOrder: string | null;
   readonly reader: LogReader;
   /** @param tally is told what is handled, or counted */
   work(tally: Tally): ReplayWork;
@@ -30,6 +34,8 @@ export const openWork: OpenWork = async (replay) => {
     reader,
     range,
     isNew,
+    omissions: [],
+    tableOrder: null,
     start: offset?.watermark ?? range.after,
     work: (tally) => {
       if (offset === null) return new Counting(reader, range, filter, tally);

@@ -44,6 +44,10 @@ export interface ReplayOptions extends EventFilter {
   readonly restart?: boolean;
   /** Only counts: no handler is called, and nothing is saved. */
   readonly dryRun?: boolean;
+  /** Runs `onReplayStart` and the replay even if the range lacks events. */
+  readonly allowIncomplete?: boolean;
+  /** Begins with the outbox rows that are older than the history. Only from `earliest` to `now`. */
+  readonly fromTable?: boolean;
 }
 
 /** Validated. */
@@ -59,6 +63,8 @@ export interface ReplayRequest {
   readonly isLive: boolean;
   readonly restart: boolean;
   readonly dryRun: boolean;
+  readonly allowIncomplete: boolean;
+  readonly fromTable: boolean;
 }
 
 const text = z.string().min(1, 'must not be empty');
@@ -99,12 +105,21 @@ const schema = z.strictObject({
   as: pipelineName.optional(),
   restart: z.boolean().default(false),
   dryRun: z.boolean().default(false),
+  allowIncomplete: z.boolean().default(false),
+  fromTable: z.boolean().default(false),
 });
 
 /** Throws `REPLAY_CONFIG` with field, value and rule. */
 export function parseReplayOptions(options: ReplayOptions, config: PipelineConfig): ReplayRequest {
   const remedy = 'Correct the replay options.';
   const { key, type, handler, as, ...rest } = validated(schema, options, 'replay', 'REPLAY_CONFIG', remedy);
+  if (rest.fromTable && (rest.from !== 'earliest' || rest.to !== 'now')) {
+    throw pipelineError(
+      'REPLAY_CONFIG',
+      'fromTable (--from-table) needs the whole range, because rows of the table have no position in the log.',
+      'Replay from earliest to now (--from earliest, without --to).',
+    );
+  }
   return {
     ...rest,
     filter: { key, type },

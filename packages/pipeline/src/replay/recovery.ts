@@ -65,10 +65,11 @@ export class ReplayRecovery {
   async #takeOver({ entry, replay, key }: ReplayHold): Promise<void> {
     const note = noteOf(entry);
     if (note === null || !(await this.#setAutomatic(entry.key, false))) return;
-    const { from, to, type, handler } = note;
+    const { from, to, type, handler, allowIncomplete, fromTable } = note;
+    const options = { as: replay, from, to, key, type, allowIncomplete, fromTable };
     this.#log.warn({ replay }, 'The process of an unfinished replay is gone; finishing the replay here.');
     try {
-      await this.#resume({ as: replay, from, to, key, type, ...(handler === undefined ? {} : { handler }) });
+      await this.#resume({ ...options, ...(handler === undefined ? {} : { handler }) });
     } catch (error) {
       if (isRetryable(error) || this.#closed) await this.#setAutomatic(entry.key, true);
       throw error;

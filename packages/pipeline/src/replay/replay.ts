@@ -1,6 +1,7 @@
 import type { Logger, LogReader, Position } from '@strandline/core';
 import { errorFields } from '../support/error-fields.js';
 import type { ReplayRequest } from './options.js';
+import type { ReplayPreview } from './preview.js';
 import type { ReplayRange } from './range.js';
 import type { Counted, Tally } from './tally.js';
 
@@ -11,7 +12,7 @@ import type { Counted, Tally } from './tally.js';
 export type ReplayState = 'running' | 'completed' | 'interrupted' | 'failed';
 
 /** A replay's status. Its counts cover this process only, and restart at zero when a replay resumes. */
-export interface ReplayStatus {
+export interface ReplayStatus extends ReplayPreview {
   readonly name: string;
   readonly state: ReplayState;
   readonly dryRun: boolean;
@@ -65,6 +66,7 @@ export interface Replay extends AsyncDisposable {
 
 export interface RunningReplayOptions {
   readonly request: ReplayRequest;
+  readonly preview: ReplayPreview;
   readonly reader: Pick<LogReader, 'bytesBetween'>;
   readonly range: Pick<ReplayRange, 'after' | 'until'>;
   /** Where it starts here: further on than the range when it goes on. */
@@ -112,7 +114,7 @@ export class RunningReplay implements Replay {
   }
 
   status(): ReplayStatus {
-    const { request, range, work, tally } = this.#options;
+    const { request, preview, range, work, tally } = this.#options;
     const duration = (this.#endedAt ?? performance.now()) - this.#startedAt;
     const progress = this.#progress();
     return {
@@ -121,6 +123,7 @@ export class RunningReplay implements Replay {
       dryRun: request.dryRun,
       from: range.after,
       to: range.until,
+      ...preview,
       position: work.position,
       events: tally.events,
       skipped: work.skipped,

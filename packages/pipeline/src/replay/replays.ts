@@ -8,6 +8,7 @@ import type { LivePipeline } from './hold-store.js';
 import { LiveHold } from './live-hold.js';
 import type { OpenedWork, OpenWork } from './open-work.js';
 import { parseReplayOptions, type ReplayOptions, type ReplayRequest } from './options.js';
+import { previewOf, type ReplayPreview } from './preview.js';
 import { ReplayRecovery } from './recovery.js';
 import { RunningReplay, type Replay } from './replay.js';
 import { Tally } from './tally.js';
@@ -80,6 +81,21 @@ export class Replays {
     }
   }
 
+  /** Opens the range as a dry run does, and reads no event. */
+  async preview(options: ReplayOptions): Promise<ReplayPreview> {
+    const request = { ...parseReplayOptions(options, this.#config), dryRun: true, allowIncomplete: true };
+    if (this.#isClosing()) throw this.#closed();
+    const log = this.#log.child({ replay: request.name });
+    const closed = this.#openWork({ config: this.#config, request, signal: this.#closing.signal, log }).then(
+      async (opened) => {
+        await opened.reader.close();
+        return previewOf(opened, this.#config);
+      },
+    );
+    this.#tasks.add(closed.catch(() => undefined));
+    return closed;
+  }
+
   /** Whether the caller is a handler of one of them, before its first await. */
   get insideHandler(): boolean {
     return [...this.#running.values()].some((replay) => replay?.insideHandler === true);
@@ -125,10 +141,13 @@ export class Replays {
     const tally = new Tally();
     const { reader, range, start } = opened;
     log.info({ from: start, to: range.until, dryRun: request.dryRun }, 'replaying');
+    const preview = previewOf(opened, this.#config);
+    if (!preview.complete)
+      log.info({ omissions: preview.omissions }, 'the range of the replay is incomplete');
     const work = opened.work(tally);
     const run = (stopping: AbortSignal): Promise<void> =>
       hold === null ? work.run() : runHeld(work, hold, { stopping, isDeployment, log });
-    return new RunningReplay({ request, reader, range, start, work, run, tally, log });
+    return new RunningReplay({ request, preview, reader, range, start, work, run, tally, log });
   }
 
   async #holdFor(request: ReplayRequest, isRecovery: boolean, log: Logger): Promise<LiveHold> {
@@ -154,8 +173,8 @@ export class Replays {
 
   /** Whoever replays into something may want to empty it first. */
   async #tellStart(
-    { name, dryRun, filter }: ReplayRequest,
-    { range, isNew }: OpenedWork,
+    { name, dryRun, filter, handlerName, isLive }: ReplayRequest,
+    { range, isNew, omissions }: OpenedWork,
     hold: LiveHold | null,
     log: Logger,
   ): Promise<void> {
@@ -163,8 +182,16 @@ export class Replays {
     const { signal } = this.#closing;
     if (onReplayStart === undefined || dryRun || !isNew) return;
     await hold?.quiet();
+    const start = {
+      replay: name,
+      handler: handlerName === '' ? null : handlerName,
+      isLive,
+      from: range.after,
+      to: range.until,
+      complete: omissions.length === 0,
+    };
     const told = new Promise((resolve) => {
-      resolve(onReplayStart({ replay: name, from: range.after, to: range.until, ...filter, signal, log }));
+      resolve(onReplayStart({ ...start, ...filter, signal, log }));
     });
     try {
       await Promise.race([told, aborted(signal)]);
