@@ -2,6 +2,7 @@ import type { CrashRecord, LetterFence, ParkedKey } from '@strandline/core';
 import { CHUNK } from './chunks.js';
 import type { Session } from './dialect.js';
 import { stateOf } from './key-row.js';
+import { toProgressColumn } from './owner-progress.js';
 import { fencedOwner, lockOwner, type Owner } from './owner-row.js';
 import { integerOf, textOf, textOrNull } from './row.js';
 import type { Tables } from './tables.js';
@@ -13,7 +14,7 @@ export async function claim(
   tables: Tables,
   fence: LetterFence,
   watermark: string,
-): Promise<{ keys: ParkedKey[]; crashes: CrashRecord } | 'fenced'> {
+): Promise<{ owner: Owner; keys: ParkedKey[]; crashes: CrashRecord } | 'fenced'> {
   const owner =
     (await lockOwner(session, tables, fence.pipeline)) ?? (await insertOwner(session, tables, fence));
   if (owner.epoch > fence.epoch) return 'fenced';
@@ -22,21 +23,29 @@ export async function claim(
     await session.run(
       `update ${tables.owners} set epoch = ?, running = 1, watermark = ?, crashes = ?, crash_suspect = ?,
         suspect = null where id = ?`,
-      [taken.epoch, toStored(watermark), taken.crashes, toStoredOrNull(taken.crashSuspect), owner.id],
+      [
+        taken.epoch,
+        toProgressColumn(taken.progress),
+        taken.crashes,
+        toStoredOrNull(taken.crashSuspect),
+        owner.id,
+      ],
     );
     // What became live or was given up while nobody looked: to the new owner these keys were never parked.
     await session.run(`delete from ${tables.keys} where pipeline = ? and waiting = 0`, [owner.id]);
   }
   return {
+    owner: taken,
     keys: await parkedKeys(session, tables, owner.id),
     crashes: { unclean: taken.crashes > 0, inARow: taken.crashes, suspect: taken.crashSuspect },
   };
 }
 
 function takenBy(owner: Owner, epoch: number, watermark: string): Owner {
-  const stoodStill = owner.watermark === watermark;
+  const stoodStill = owner.progress.claimedAt === watermark;
   const crashes = owner.running ? (stoodStill ? owner.crashes : 0) + 1 : 0;
-  return { ...owner, epoch, crashes, crashSuspect: owner.running ? owner.suspect : null };
+  const progress = { ...owner.progress, claimedAt: watermark };
+  return { ...owner, epoch, progress, crashes, crashSuspect: owner.running ? owner.suspect : null };
 }
 
 async function insertOwner(session: Session, tables: Tables, { pipeline }: LetterFence): Promise<Owner> {

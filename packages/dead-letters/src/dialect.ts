@@ -61,6 +61,8 @@ export interface Dialect {
   link(signal: AbortSignal): Promise<Link>;
   /** Begins a transaction that is durable once it has committed. */
   readonly begin: string;
+  /** An expression whose value changes when another server takes over. */
+  readonly server: string;
   quoteName(name: string): string;
   /** The statements that make the tables where they are missing, in an order in which the last one makes the set whole. */
   ddl(tables: TableNames): readonly string[];

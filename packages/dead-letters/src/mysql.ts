@@ -41,6 +41,7 @@ const WORD = 'varchar(30) character set ascii collate ascii_bin';
 export class Mysql implements Dialect {
   readonly name: string;
   readonly begin = 'start transaction read write';
+  readonly server = '@@server_id';
   readonly kind = 'mysql';
   readonly textType = TEXT;
   readonly quoteName = backquoteName;

@@ -1,6 +1,7 @@
 import type { LetterFence } from '@strandline/core';
 import type { Session } from './dialect.js';
 import { LettersError } from './errors.js';
+import { progressOf, type OwnerProgress } from './owner-progress.js';
 import { integerOf, textOrNull } from './row.js';
 import type { Tables } from './tables.js';
 import { VERSION } from './tables.js';
@@ -16,9 +17,10 @@ export interface Owner {
   readonly epoch: number;
   /** The owner of that epoch has not stopped in order. */
   readonly running: boolean;
-  /** Where everything was settled when it was claimed. */
-  readonly watermark: string | null;
-  /** How many owners in a row, up to the one before, have not stopped in order at that watermark. */
+  readonly progress: OwnerProgress;
+  /** Differs after a failover of the database. */
+  readonly server: string;
+  /** How many owners in a row, up to the one before, have not stopped in order at one watermark. */
   readonly crashes: number;
   /** What the owner before ran alone when it ended. */
   readonly crashSuspect: string | null;
@@ -37,12 +39,13 @@ export interface Owner {
  */
 export async function lockOwner(
   session: Session,
-  { owners, name }: Tables,
+  { owners, name, dialect }: Tables,
   pipeline: string,
 ): Promise<Owner | null> {
-  const { rows } = await session.run(`select * from ${owners} where pipeline_hash = ? for update`, [
-    hashOf(pipeline),
-  ]);
+  const { rows } = await session.run(
+    `select o.*, ${dialect.server} as server from ${owners} o where pipeline_hash = ? for update`,
+    [hashOf(pipeline)],
+  );
   const [row] = rows;
   if (row === undefined) return null;
   const version = integerOf(row, 'version');
@@ -52,7 +55,8 @@ export async function lockOwner(
     pipeline,
     epoch: integerOf(row, 'epoch'),
     running: integerOf(row, 'running') === 1,
-    watermark: textOrNull(row, 'watermark'),
+    progress: progressOf(row),
+    server: String(row['server']),
     crashes: integerOf(row, 'crashes'),
     crashSuspect: textOrNull(row, 'crash_suspect'),
     suspect: textOrNull(row, 'suspect'),

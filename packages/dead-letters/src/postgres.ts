@@ -20,6 +20,8 @@ const TROUBLES: readonly (readonly [RegExp, Trouble])[] = [
 export class Postgres implements Dialect {
   readonly name: string;
   readonly begin: string;
+  /** Unlike the timeline, the start time can be read on every managed service. */
+  readonly server = 'extract(epoch from pg_postmaster_start_time())::text';
   readonly kind = 'postgres';
   readonly textType = 'text';
   readonly quoteName = quoteName;

@@ -1,6 +1,6 @@
 import type { DeadLetter, LetterResult } from '@strandline/core';
 import { Coalescer } from './coalescer.js';
-import { fencedOwner } from './owner-row.js';
+import type { OwnerWrites } from './owner-writes.js';
 import { readWaiting, type KeyPage } from './pages.js';
 import { handled, unpark } from './release.js';
 import type { Tables } from './tables.js';
@@ -13,25 +13,21 @@ export interface ReleaseCalls {
   readonly unpark: Coalescer<string, boolean | 'fenced'>;
 }
 
-export function releaseCalls(transactions: Transactions, tables: Tables): ReleaseCalls {
+export function releaseCalls(transactions: Transactions, tables: Tables, writes: OwnerWrites): ReleaseCalls {
   return {
     read: new Coalescer(async (fence, requests) => {
       const pages = await readWaiting(transactions, tables, fence, requests);
       return (request): readonly DeadLetter[] => pages.get(request) ?? [];
     }),
-    handled: new Coalescer((fence, requests) =>
-      transactions.run(async (session) => {
-        const owner = await fencedOwner(session, tables, fence);
-        const result = owner === 'fenced' ? owner : await handled(session, tables, owner, requests.flat());
-        return () => result;
-      }),
-    ),
-    unpark: new Coalescer((fence, keys) =>
-      transactions.run(async (session) => {
-        const owner = await fencedOwner(session, tables, fence);
-        const live = owner === 'fenced' ? null : await unpark(session, tables, owner, keys);
-        return (key) => live?.has(key) ?? 'fenced';
-      }),
-    ),
+    handled: new Coalescer(async (fence, requests) => {
+      const result = await writes.run(fence, (session, owner) =>
+        handled(session, tables, owner, requests.flat()),
+      );
+      return (): LetterResult => result;
+    }),
+    unpark: new Coalescer(async (fence, keys) => {
+      const live = await writes.run(fence, (session, owner) => unpark(session, tables, owner, keys));
+      return (key): boolean | 'fenced' => (live === 'fenced' ? live : live.has(key));
+    }),
   };
 }

@@ -1,4 +1,5 @@
 import type {
+  CheckpointStore,
   CrashRecord,
   DeadLetter,
   DeadLetterDesk,
@@ -16,17 +17,17 @@ import type {
   ParkedKey,
   StateStore,
 } from '@strandline/core';
+import { SqlCheckpoints } from './checkpoints.js';
 import { claim, noteSuspect, release } from './claim.js';
 import type { Database } from './database.js';
 import { diagnose } from './diagnose/index.js';
-import type { Session } from './dialect.js';
 import { KEY_MAPPING_GROUP, SqlKeyMappings } from './key-mappings.js';
 import { migrate } from './migrate.js';
 import { DEAD_LETTER_GROUP } from './migrations.js';
 import { HISTORY_GROUP } from './history/schema.js';
 import { SqlHistory } from './history/sql-history.js';
 import { ID_LIST_GROUP, SqlIdLists } from './id-lists/sql-id-lists.js';
-import { fencedOwner, type Owner } from './owner-row.js';
+import { OwnerWrites } from './owner-writes.js';
 import { park, skip } from './park.js';
 import { prune } from './prune.js';
 import { releaseCalls, type ReleaseCalls } from './release-calls.js';
@@ -41,6 +42,8 @@ import type { Transactions } from './transactions.js';
 
 /** The owner's side of the tables. Each call that changes something is one transaction behind the owner's row. */
 export class SqlDeadLetters implements DeadLetterStore {
+  readonly checkpoints: CheckpointStore;
+  readonly #writes: OwnerWrites;
   readonly #database: Database;
   readonly #transactions: Transactions;
   readonly #tables: Tables;
@@ -54,7 +57,9 @@ export class SqlDeadLetters implements DeadLetterStore {
     this.#database = database;
     this.#transactions = database.transactions;
     this.#tables = database.tables;
-    this.#releases = releaseCalls(database.transactions, database.tables);
+    this.#writes = new OwnerWrites(database.transactions, database.tables);
+    this.checkpoints = new SqlCheckpoints(database.transactions, database.tables, this.#writes);
+    this.#releases = releaseCalls(database.transactions, database.tables, this.#writes);
     this.#openDesk = openDesk;
   }
 
@@ -67,7 +72,10 @@ export class SqlDeadLetters implements DeadLetterStore {
     watermark: string,
   ): Promise<{ readonly keys: readonly ParkedKey[]; readonly crashes: CrashRecord } | 'fenced'> {
     await migrate(this.#transactions, this.#tables, DEAD_LETTER_GROUP);
-    return this.#transactions.run((session) => claim(session, this.#tables, fence, watermark));
+    const claimed = await this.#transactions.run((session) => claim(session, this.#tables, fence, watermark));
+    if (claimed === 'fenced') return claimed;
+    this.#writes.claimed(claimed.owner);
+    return { keys: claimed.keys, crashes: claimed.crashes };
   }
 
   park(
@@ -79,11 +87,11 @@ export class SqlDeadLetters implements DeadLetterStore {
     retryAt: string | null = null,
   ): Promise<LetterResult> {
     const request = { key, letters, where, limits, retryAt: instant(retryAt) };
-    return this.#write(fence, (session, owner) => park(session, this.#tables, owner, request));
+    return this.#writes.run(fence, (session, owner) => park(session, this.#tables, owner, request));
   }
 
   skip(fence: LetterFence, letter: NewLetter, limits: LetterLimits): Promise<LetterResult> {
-    return this.#write(fence, (session, owner) => skip(session, this.#tables, owner, letter, limits));
+    return this.#writes.run(fence, (session, owner) => skip(session, this.#tables, owner, letter, limits));
   }
 
   read(fence: LetterFence, key: string, limit: number): Promise<readonly DeadLetter[]> {
@@ -101,11 +109,15 @@ export class SqlDeadLetters implements DeadLetterStore {
     retryAt: string | null,
   ): Promise<LetterResult> {
     const at = instant(retryAt);
-    return this.#write(fence, (session, owner) => failed(session, this.#tables, owner, letter, failure, at));
+    return this.#writes.run(fence, (session, owner) =>
+      failed(session, this.#tables, owner, letter, failure, at),
+    );
   }
 
   skipFailed(fence: LetterFence, letter: DeadLetter, failure: Failure): Promise<LetterResult> {
-    return this.#write(fence, (session, owner) => skipFailed(session, this.#tables, owner, letter, failure));
+    return this.#writes.run(fence, (session, owner) =>
+      skipFailed(session, this.#tables, owner, letter, failure),
+    );
   }
 
   unpark(fence: LetterFence, key: string): Promise<boolean | 'fenced'> {
@@ -180,13 +192,6 @@ export class SqlDeadLetters implements DeadLetterStore {
 
   close(): Promise<void> {
     return this.#database.close();
-  }
-
-  #write<T>(fence: LetterFence, work: (session: Session, owner: Owner) => Promise<T>): Promise<T | 'fenced'> {
-    return this.#transactions.run(async (session) => {
-      const owner = await fencedOwner(session, this.#tables, fence);
-      return owner === 'fenced' ? owner : work(session, owner);
-    });
   }
 }
 

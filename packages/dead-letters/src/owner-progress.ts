@@ -1,0 +1,29 @@
+import type { StoredCheckpoint } from '@strandline/core';
+import type { Row } from './dialect.js';
+import { textOrNull } from './row.js';
+import { toStored } from './text.js';
+
+/**
+ * The column `watermark` of an owner's row, as JSON. A column of its own would need a migration, which the role that `init`
+ * creates on MySQL may not run. Releases up to 0.2.0 store a bare position there when they claim, which rightly removes the
+ * checkpoint: they do not maintain it.
+ */
+export interface OwnerProgress {
+  /** The watermark at the last claim. */
+  readonly claimedAt: string | null;
+  /** Counts the owners' transactions, so that the loss of one shows. */
+  readonly writes: number;
+  readonly checkpoint: StoredCheckpoint | null;
+}
+
+const PREFIX = '{"writes":';
+
+export function progressOf(row: Row): OwnerProgress {
+  const text = textOrNull(row, 'watermark');
+  if (text?.startsWith(PREFIX) === true) return JSON.parse(text) as OwnerProgress;
+  return { claimedAt: text, writes: 0, checkpoint: null };
+}
+
+export function toProgressColumn({ writes, claimedAt, checkpoint }: OwnerProgress): string {
+  return toStored(JSON.stringify({ writes, claimedAt, checkpoint }));
+}
