@@ -10,6 +10,7 @@ import {
 import { waitUntil } from '@strandline/test-kit';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { InitProject, row } from './mysql-init-project.js';
+import { endDumps, purge } from './mysql-topology.js';
 
 /** The settings of a fresh installation with its binlog on. `init --apply` changes what it needs. */
 const STOCK = {
@@ -54,28 +55,6 @@ async function newestLog(app: InitProject): Promise<{ name: string; file: string
     file: path.join(app.primary.dataDirectory ?? '', name),
     size: Number(newest?.['File_size']),
   };
-}
-
-/** The server keeps a dump, and with it its file, until it next writes to it. */
-async function endDumps(app: InitProject, server = app.primary): Promise<void> {
-  await waitUntil('no dump is left', async () => {
-    const dumps = await app.sqlOn(
-      server,
-      "select id as id from information_schema.processlist where command like 'Binlog Dump%'",
-    );
-    await Promise.allSettled(dumps.map(({ id }) => app.sqlOn(server, `kill ${String(id)}`)));
-    return dumps.length === 0;
-  });
-}
-
-async function purge(app: InitProject): Promise<void> {
-  await endDumps(app);
-  await app.sql('flush binary logs');
-  const { name } = await newestLog(app);
-  await waitUntil(
-    'one file is left',
-    async () => (await app.sql(`purge binary logs to '${name}'`, 'show binary logs')).length === 1,
-  );
 }
 
 describe.each(['mysql', 'mariadb'] as const)('a stock %s, set up by init', (kind) => {
@@ -552,7 +531,7 @@ describe.each(['mysql', 'mariadb'] as const)('a replica of %s', (kind) => {
     // The replica follows by GTID from an empty log.
     await using app = await InitProject.create(primary);
     if (kind === 'mysql') await setGtidMode(app, 'ON');
-    await endDumps(app);
+    await endDumps(primary);
     await app.sql(kind === 'mysql' ? 'reset binary logs and gtids' : 'reset master');
     replica = await startReplica(primary, {
       settings: kind === 'mysql' ? {} : { 'gtid-strict-mode': 'OFF' },
@@ -653,7 +632,7 @@ describe.each(['mysql', 'mariadb'] as const)('a replica of %s', (kind) => {
     await using app = await movedToReplica();
     await app.insert(...unlogged);
     await replica.catchUp();
-    await endDumps(app, replica);
+    await endDumps(replica);
     await app.sqlOn(replica, 'stop replica', 'reset master', 'start replica');
     await app.insert(3);
     await replica.catchUp();

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { Readable } from 'node:stream';
 import { main } from '@strandline/cli';
-import type { Offset, OutboxEvent, StrandlineError } from '@strandline/core';
+import type { LogReaderRequest, Offset, OutboxEvent, Source, StrandlineError } from '@strandline/core';
 import { withConnection, type MysqlServer } from '@strandline/servers';
 import { TestLog, waitUntil } from '@strandline/test-kit';
 import type { RowDataPacket } from 'mysql2/promise';
@@ -56,6 +56,15 @@ export class InitProject implements AsyncDisposable {
 
   get ids(): number[] {
     return this.events.map(({ id }) => Number(id));
+  }
+
+  /** The source as the generated user, for calls that no command makes directly. */
+  get source(): Source {
+    return mysql({ url: this.#url, outbox: { table: 'outbox', id: 'id', key: 'k' }, ...this.options });
+  }
+
+  get request(): Omit<LogReaderRequest, 'from'> {
+    return { pipeline: `${this.name}-outbox`, signal: new AbortController().signal, log: this.log };
   }
 
   /** Runs statements in one new superuser session; returns the rows of the last. */

@@ -40,8 +40,10 @@ import { createPending } from './protocol/pending.js';
 import { openPruner } from './prune/pruner.js';
 import { findResources } from './resources.js';
 import { RowMapper } from './protocol/row-mapper.js';
-import { inspectServer } from './catalog/server.js';
+import { inspectServer, readFacts } from './catalog/server.js';
 import type { Session } from './connection/session.js';
+import { relate } from './continuity/relate.js';
+import { begunOf } from './stream/connect-log.js';
 import { startingPoint, StartOverError } from './stream/starting-point.js';
 import { MysqlStream } from './stream/stream.js';
 import { streamError } from './continuity/stream-errors.js';
@@ -170,7 +172,19 @@ export class MysqlSource implements Source {
         throw request.signal.aborted ? error : explain(error, connector);
       }
     };
-    return Promise.resolve({ gapOf, restart });
+    const relateTo: LogRecovery['relate'] = async (saved) => {
+      const config = this.#config;
+      // A dump under the owner's server id would evict the owner's.
+      const live = { connector, config, serverId: randomServerId(config.serverId ?? 0) };
+      try {
+        return await withSession(connector, async (sql) =>
+          relate({ sql, facts: await readFacts(sql), begunOf: (file) => begunOf(live, file) }, saved),
+        );
+      } catch (error) {
+        throw request.signal.aborted ? error : explain(error, connector);
+      }
+    };
+    return Promise.resolve({ gapOf, relate: relateTo, restart });
   }
 
   async #open(connector: Connector, open: OpenRequest): Promise<SourceStream> {

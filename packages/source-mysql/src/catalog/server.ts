@@ -12,6 +12,8 @@ export interface ServerFacts {
   readonly version: string;
   /** server_uuid on MySQL; server_uid or server id on MariaDB. */
   readonly server: string;
+  /** server_id, which is the origin in MariaDB's GTIDs. */
+  readonly serverId: string;
   /** Transactions have GTIDs, and the dump can start from a set of them. */
   readonly gtids: boolean;
 }
@@ -56,10 +58,12 @@ export async function inspectServer(
 export function factsOf(variables: ReadonlyMap<string, string>): ServerFacts {
   const version = variables.get('version') ?? '';
   const flavour: Flavour = /mariadb/i.test(version) ? 'mariadb' : 'mysql';
+  const serverId = variables.get('server_id') ?? '0';
   return {
     flavour,
     version,
-    server: serverOf(variables),
+    server: variables.get('server_uuid') ?? variables.get('server_uid') ?? `server_id ${serverId}`,
+    serverId,
     gtids: flavour === 'mariadb' || variables.get('gtid_mode') === 'ON',
   };
 }
@@ -67,11 +71,6 @@ export function factsOf(variables: ReadonlyMap<string, string>): ServerFacts {
 /** The facts without the checks. A failover or a change of gtid_mode alters them. */
 export async function readFacts(sql: Session): Promise<ServerFacts> {
   return factsOf(await readVariables(sql));
-}
-
-function serverOf(variables: ReadonlyMap<string, string>): string {
-  const serverId = variables.get('server_id') ?? '0';
-  return variables.get('server_uuid') ?? variables.get('server_uid') ?? `server_id ${serverId}`;
 }
 
 function readVariables(sql: Session): Promise<ReadonlyMap<string, string>> {

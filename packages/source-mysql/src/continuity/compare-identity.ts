@@ -9,6 +9,7 @@ import type { Session } from '../connection/session.js';
 import { queryVariables } from '../connection/variables.js';
 import { parseDomains } from '../position/gtids.js';
 import { parseLogPosition } from '../position/position.js';
+import { uuidsIn } from './shared-gtids.js';
 
 /** @param sql null to compare the configured names only */
 export async function compareIdentity(
@@ -45,7 +46,7 @@ async function observed(
 }
 
 /** Whether this is the offset's server, or one that has replicated from it, as a promoted replica has. */
-async function sharesHistory(
+export async function sharesHistory(
   sql: Session,
   facts: ServerFacts,
   { identity, watermark }: OffsetSeed,
@@ -69,8 +70,4 @@ async function sharesHistory(
   return parseDomains(gtids).some(({ domain, origin }) =>
     replicated.some((gtid) => gtid.domain === domain && gtid.origin === origin),
   );
-}
-
-function uuidsIn(text: string): readonly string[] {
-  return text.toLowerCase().match(/[0-9a-f-]{36}/g) ?? [];
 }

@@ -37,7 +37,7 @@ export interface Continuity extends Coverage {
   readonly start: LogPlace;
 }
 
-interface Check extends ContinuityRequest {
+interface Check extends Pick<ContinuityRequest, 'sql' | 'position' | 'begunOf'> {
   readonly facts: ServerFacts;
   readonly files: LogFiles;
   readonly watermark: string;
@@ -66,7 +66,7 @@ export async function checkContinuity(request: ContinuityRequest): Promise<Conti
 }
 
 /** Whether the server still has the position's file. A reset or a restore reuses file names, and GTIDs with them. */
-async function checkFile(check: Check): Promise<boolean> {
+export async function checkFile(check: Check): Promise<boolean> {
   const { facts, files, position, watermark, begunOf } = check;
   if (position.server !== facts.server) return false;
   const { at } = position;

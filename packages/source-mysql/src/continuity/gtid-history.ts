@@ -67,7 +67,7 @@ export async function withoutDeletedDomains(sql: Session, executed: string): Pro
     .join(',');
 }
 
-async function readVariable(sql: Session, name: string): Promise<string> {
+export async function readVariable(sql: Session, name: string): Promise<string> {
   const [row] = await queryRows(sql, `select @@global.${name} as value`);
   return row?.['value'] ?? '';
 }

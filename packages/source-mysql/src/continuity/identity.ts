@@ -13,9 +13,10 @@ export interface MysqlIdentity extends SourceIdentity {
   readonly table: string;
 }
 
-export function identityOf({ flavour, server }: ServerFacts, tables: SourceTables): MysqlIdentity {
+export function identityOf({ flavour, server, serverId }: ServerFacts, tables: SourceTables): MysqlIdentity {
   const outboxes = tables.outboxes && { outboxes: tables.outboxes.set.description };
-  return { source: 'mysql', flavour, server, table: anchorOf(tables).label, ...outboxes };
+  const origin = flavour === 'mariadb' && { serverId };
+  return { source: 'mysql', flavour, server, ...origin, table: anchorOf(tables).label, ...outboxes };
 }
 
 const OWNER_FIELDS = ['source', 'flavour', 'table'] as const;

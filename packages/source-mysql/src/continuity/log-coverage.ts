@@ -102,7 +102,7 @@ function excludingBinlogFilter(status: Record<string, string | null>, schema: st
 }
 
 /** Null if this user may not list them. */
-async function replicaChannels(sql: Session, { flavour }: ServerFacts): Promise<Settings[] | null> {
+export async function replicaChannels(sql: Session, { flavour }: ServerFacts): Promise<Settings[] | null> {
   const statement = flavour === 'mariadb' ? 'show all slaves status' : 'show replica status';
   const rows = await queryRows(sql, statement).catch((error: unknown) => {
     if (errnoOf(error) === ER_SPECIFIC_ACCESS_DENIED) return null;

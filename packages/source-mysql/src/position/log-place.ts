@@ -15,6 +15,11 @@ export function placeAfter(position: LogPosition): LogPlace {
   return { at, executed: ordinal === WHOLE && gtid !== '' ? withGtid(executed, gtid) : executed };
 }
 
+/** The GTIDs that a log must have to contain a position. Unlike `placeAfter`, this counts a partly read transaction. */
+export function executedThrough({ gtid, executed }: LogPosition): string {
+  return gtid === '' ? executed : withGtid(executed, gtid);
+}
+
 /** The position that stands for everything before a place in a server's log. */
 export function positionAt(server: string, { at, executed }: LogPlace): LogPosition {
   return { kind: 'log', server, at, ordinal: 0, gtid: '', executed, from: null };

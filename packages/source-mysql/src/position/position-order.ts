@@ -28,6 +28,11 @@ export class PositionOrder {
     return order ?? compareLog((text) => this.#set(text), a, b);
   }
 
+  /** The first one if both are equal. */
+  later(a: LogPosition, b: LogPosition): LogPosition {
+    return this.inLog(b, a) > 0 ? b : a;
+  }
+
   /**
    * Without gtid_strict_mode a replica's own transactions take numbers that its primary uses again. So the files decide
    * within one server, and between servers the two transactions' own numbers count before those of their predecessors.

@@ -1,5 +1,5 @@
 import { isRenumbered, SNAPSHOT_START } from '@strandline/source-kit';
-import type { Offset, OffsetSeed, OpenRequest, SourceIdentity } from '@strandline/core';
+import type { Offset, OffsetSeed, OpenRequest, Position, SourceIdentity } from '@strandline/core';
 import { tablesOf } from '../catalog/source-tables.js';
 import { checkNewEntries } from './check-tables.js';
 import { isTransient } from '../connection/connect-errors.js';
@@ -18,6 +18,7 @@ import { formatPosition, parseLogPosition, WHOLE, type LogPosition } from '../po
 import { readLogEnd, readLogStart } from '../catalog/server.js';
 import type { Session } from '../connection/session.js';
 import { openSnapshot, type SnapshotSessions } from '../snapshot/snapshot.js';
+import { snapshotIdentity, snapshotOrigin } from '../position/snapshot-origin.js';
 import { SnapshotPhase, type OrderedTable } from '../snapshot/snapshot-phase.js';
 import { snapshotOrder } from '../snapshot/snapshot-reader.js';
 import { streamError } from '../continuity/stream-errors.js';
@@ -169,7 +170,8 @@ async function resumeSnapshot(
   saved: Offset,
   open: OpenRequest,
 ): Promise<StartingPoint> {
-  const from = snapshotOrigin(saved);
+  const from = snapshotOrigin(saved.identity);
+  if (from === null) throw originMissing(saved.watermark);
   const { facts, start } = await checkBeforeDump(live, from);
   return withSnapshot(live, open, async (sessions, tables) => {
     const now = await openSnapshot(
@@ -224,30 +226,11 @@ async function withSnapshot(
   }
 }
 
-function snapshotIdentity({ server, at, executed }: LogPosition): SourceIdentity {
-  return {
-    snapshotAt: `${at.file}:${String(at.offset)}`,
-    snapshotExecuted: executed,
-    snapshotServer: server,
-    ...(at.begun === undefined ? {} : { snapshotBegun: String(at.begun) }),
-  };
-}
-
-/** Where the snapshot was taken. Offsets saved by 0.1.0 lack `snapshotServer` and `snapshotBegun`. */
-function snapshotOrigin({ identity, watermark }: Offset): LogPosition {
-  const match = /^(.+):(\d+)$/.exec(identity['snapshotAt'] ?? '');
-  if (match === null) {
-    throw mysqlError(
-      'MYSQL_OFFSET_MISSING',
-      "The saved offset is in a start snapshot, but lacks the snapshot's binlog position.",
-      RESNAPSHOT,
-      { position: watermark },
-    );
-  }
-  const { server = '', snapshotServer = server, snapshotExecuted: executed = '', snapshotBegun } = identity;
-  const at = { file: match[1] ?? '', offset: Number(match[2]) };
-  return positionAt(snapshotServer, {
-    at: snapshotBegun === undefined ? at : { ...at, begun: Number(snapshotBegun) },
-    executed,
-  });
+function originMissing(position: Position): Error {
+  return mysqlError(
+    'MYSQL_OFFSET_MISSING',
+    "The saved offset is in a start snapshot, but lacks the snapshot's binlog position.",
+    RESNAPSHOT,
+    { position },
+  );
 }

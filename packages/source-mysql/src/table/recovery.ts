@@ -20,7 +20,7 @@ const GAPS: Partial<Record<MysqlErrorCode, GapKind>> = {
 };
 
 export function gapOf(error: unknown): GapKind | null {
-  return error instanceof MysqlSourceError ? (GAPS[error.code] ?? null) : null;
+  return error instanceof MysqlSourceError && !error.transient ? (GAPS[error.code] ?? null) : null;
 }
 
 /** The server keeps nothing for a reader, so there is nothing to replace. */

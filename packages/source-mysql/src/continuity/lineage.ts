@@ -1,0 +1,86 @@
+import type { SourceIdentity } from '@strandline/core';
+import { LogFiles } from '../catalog/log-files.js';
+import type { ServerFacts } from '../catalog/server.js';
+import { MysqlSourceError } from '../config/errors.js';
+import type { Session } from '../connection/session.js';
+import { parseDomains } from '../position/gtids.js';
+import { executedThrough, positionAt } from '../position/log-place.js';
+import { formatPosition, type LogPosition } from '../position/position.js';
+import { checkFile } from './continuity.js';
+import type { ReadMark } from './read-mark.js';
+import { mayCatchUp, replicaBehind } from './replica-lag.js';
+import { sharedGtids } from './shared-gtids.js';
+
+/** `LogRelation` with a parsed position, and the transactions that the fork discarded. */
+export type Lineage =
+  | { readonly kind: 'same' | 'unrelated' }
+  | { readonly kind: 'forked'; readonly at: LogPosition; readonly missing: string };
+
+/** The server that saved positions are compared with. */
+export interface CurrentServer {
+  readonly sql: Session;
+  readonly facts: ServerFacts;
+  /** When a binlog file was created, in Unix seconds. Without it, a reset log that has grown again goes unnoticed. */
+  readonly begunOf?: (file: string) => Promise<number | null>;
+}
+
+/** What was saved with a position. */
+export interface Provenance {
+  readonly identity: SourceIdentity;
+  readonly mark: ReadMark | null;
+}
+
+/** A fork lies in two logs. Under the name of either server it would be ordered by a file offset, which is unknown. */
+const FORK = 'fork';
+
+/**
+ * Whether the server has executed everything up to a position, retained or not. Throws a transient `MYSQL_POSITION_AHEAD`
+ * for a replica that may still catch up.
+ */
+export async function lineageOf(
+  server: CurrentServer,
+  position: LogPosition,
+  { identity, mark }: Provenance,
+): Promise<Lineage> {
+  const { sql, facts } = server;
+  if (isOwnLog(facts, position, identity))
+    return { kind: (await isIntact(server, { ...position, server: facts.server })) ? 'same' : 'unrelated' };
+  if (!facts.gtids) return { kind: 'unrelated' };
+  const earlier = mark?.readTo.server === position.server ? [executedThrough(mark.lastEvent)] : [];
+  const shared = await sharedGtids(sql, facts, executedThrough(position), [position.executed, ...earlier]);
+  const { common, missing } = shared;
+  if (common === '') return { kind: 'unrelated' };
+  if (missing === '') return { kind: 'same' };
+  if (await mayCatchUp(sql, facts, shared)) throw replicaBehind(missing, formatPosition(position));
+  return {
+    kind: 'forked',
+    at: positionAt(FORK, { at: { file: FORK, offset: 0 }, executed: common }),
+    missing,
+  };
+}
+
+/**
+ * MariaDB's server_uid changes with the host, and unrelated servers have the same default server id. So if the GTIDs are
+ * all under this server's id, and were not read from a replica, only the files can tell.
+ */
+function isOwnLog(facts: ServerFacts, position: LogPosition, identity: SourceIdentity): boolean {
+  if (position.server === facts.server) return true;
+  if (facts.flavour === 'mysql' || identity['server'] === facts.server) return false;
+  const origins = parseDomains(executedThrough(position)).map(({ origin }) => origin);
+  return [identity['serverId'] ?? facts.serverId, ...origins].every((id) => id === facts.serverId);
+}
+
+/** False after a reset or a restore, which reuse file names and GTIDs, so that no common point is known. */
+async function isIntact({ sql, facts, begunOf }: CurrentServer, position: LogPosition): Promise<boolean> {
+  const files = await LogFiles.read(sql, facts.server);
+  try {
+    const check = { sql, facts, files, position, watermark: formatPosition(position) };
+    const hasFile = await checkFile({ ...check, ...(begunOf && { begunOf }) });
+    // The domains of an intact MariaDB log may have been deleted since.
+    if (hasFile && facts.flavour === 'mariadb') return true;
+  } catch (error) {
+    if (error instanceof MysqlSourceError && error.code === 'MYSQL_POSITION_AHEAD') return false;
+    throw error;
+  }
+  return (await sharedGtids(sql, facts, executedThrough(position), [])).missing === '';
+}

@@ -1,0 +1,28 @@
+import type { Position, SourceIdentity } from '@strandline/core';
+import type { PositionOrder } from '../position/position-order.js';
+import { parseLogPosition, type LogPosition } from '../position/position.js';
+
+/**
+ * What an owner has read, saved in the identity of each offset. It tells a failover that lost events from one that lost
+ * only other writes.
+ */
+export interface ReadMark {
+  /** The mark describes the log up to here. */
+  readonly readTo: LogPosition;
+  /** No event after this position was handed over. Until the first event it is where reading began. */
+  readonly lastEvent: LogPosition;
+}
+
+/**
+ * Null if the identity has no mark, as after `offsets set` and in offsets of 0.2.0 and earlier, or if the mark ends before
+ * the position.
+ */
+export function savedMark(
+  { readTo = '', lastEvent = '' }: SourceIdentity,
+  position: Position,
+  order: PositionOrder,
+): ReadMark | null {
+  if (readTo === '' || lastEvent === '' || order.compare(position, readTo) > 0) return null;
+  const [to, event] = [parseLogPosition(readTo), parseLogPosition(lastEvent)];
+  return to === null || event === null ? null : { readTo: to, lastEvent: event };
+}

@@ -1,0 +1,51 @@
+import type { ServerFacts } from '../catalog/server.js';
+import { mysqlError } from '../config/errors.js';
+import { queryRows } from '../connection/connection.js';
+import type { Session } from '../connection/session.js';
+import { queryVariables } from '../connection/variables.js';
+import { replicaChannels } from './log-coverage.js';
+import type { Settings } from './replication-filters.js';
+import type { SharedGtids } from './shared-gtids.js';
+
+/**
+ * Whether the server may still receive the transactions that it lacks. It will not once it is promoted, which makes it
+ * writable and ends its replication, or once it has applied the writes of another server that was promoted.
+ */
+export async function mayCatchUp(
+  sql: Session,
+  facts: ServerFacts,
+  { missingOrigins, newOrigins }: SharedGtids,
+): Promise<boolean> {
+  const channels = await replicaChannels(sql, facts);
+  const isWritable = (await queryVariables(sql, 'global', ['read_only'])).get('read_only') === 'OFF';
+  if (isWritable && !(channels?.some(isRunning) ?? (await hasRunningChannel(sql)))) return false;
+  if (channels?.some((channel) => missingOrigins.includes(sourceOf(channel))) === true) return true;
+  const own = facts.flavour === 'mysql' ? facts.server : facts.serverId;
+  return newOrigins.every((origin) => origin === own || missingOrigins.includes(origin));
+}
+
+/** Transient, because a failover that is under way looks the same. */
+export function replicaBehind(missing: string, position: string): Error {
+  return mysqlError(
+    'MYSQL_POSITION_AHEAD',
+    `The position is ahead of the server's binlog: it is a replica that has not executed ${missing} yet.`,
+    'Let it catch up, or connect to the primary. If it has replaced the primary, stop its replication and set read_only = OFF.',
+    { position, transient: true },
+  );
+}
+
+function isRunning(channel: Settings): boolean {
+  return [...channel].some(
+    ([name, value]) => /^(replica|slave)_(io|sql)_running$/.test(name) && value !== 'No',
+  );
+}
+
+function sourceOf(channel: Settings): string {
+  return channel.get('source_uuid') ?? channel.get('master_uuid') ?? channel.get('master_server_id') ?? '';
+}
+
+/** For a MariaDB user who may not list the channels. */
+async function hasRunningChannel(sql: Session): Promise<boolean> {
+  const [running] = await queryRows(sql, "show global status like 'Slaves_running'");
+  return Number(running?.['Value']) > 0;
+}
