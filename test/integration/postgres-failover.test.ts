@@ -1,45 +1,18 @@
-import { execFileSync } from 'node:child_process';
-import { chmodSync, mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import path from 'node:path';
-import { startPostgres, type PostgresServer } from '@strandline/servers';
+import { renameSync, rmSync } from 'node:fs';
 import { waitUntil } from '@strandline/test-kit';
 import { postgres } from 'strandline';
-import { afterEach, beforeEach, expect, test } from 'vitest';
-import { Deployment, row, run, STOCK } from './postgres-deployment.js';
-
-let folder: string;
-beforeEach(() => {
-  folder = mkdtempSync(path.join(tmpdir(), 'strandline-failover-'));
-  chmodSync(folder, 0o755);
-});
-afterEach(() => {
-  rmSync(folder, { recursive: true, force: true });
-});
-
-const at = (...names: string[]): string => path.join(folder, ...names);
-/** Keeps the owner, which is another user when the tests run as root. */
-const copy = (from: string, to: string): unknown => execFileSync('cp', ['-a', from, to]);
-const filler = (kilobytes: number): string =>
-  `select pg_logical_emit_message(true, 'other', repeat('x', ${String(kilobytes)} * 1024))`;
-
-function start(name: string, settings: Record<string, string> = {}): Promise<PostgresServer> {
-  return startPostgres({
-    exclusive: true,
-    origin: 'local',
-    persistTo: at(name),
-    settings: { ...STOCK, ...settings },
-  });
-}
+import { expect, test } from 'vitest';
+import { Cluster, filler } from './postgres-cluster.js';
+import { Deployment, row, run } from './postgres-deployment.js';
 
 test('after a failover, pipelines continue on the standby unless it lacks an event that they handled', async () => {
-  await using primary = await start('primary');
+  using cluster = new Cluster();
+  await using primary = await cluster.start('primary');
   await primary.stop();
-  copy(at('primary'), at('standby'));
-  writeFileSync(at('standby', 'data', 'standby.signal'), '');
+  cluster.copyAsStandby('primary', 'standby');
   await primary.start();
   await run(primary.url, "select pg_create_physical_replication_slot('standby', true)");
-  await using standby = await start('standby', {
+  await using standby = await cluster.start('standby', {
     primary_conninfo: primary.url,
     primary_slot_name: 'standby',
     hot_standby_feedback: 'on',
@@ -102,14 +75,15 @@ test('after a failover, pipelines continue on the standby unless it lacks an eve
 }, 120_000);
 
 test('a crash is survived; a restored disk is found, also after its log has passed the offset', async () => {
-  await using server = await start('server');
+  using cluster = new Cluster();
+  await using server = await cluster.start('server');
   await using running = await Deployment.create(server);
   await using idle = await Deployment.create(server);
   await using busy = await Deployment.create(server);
   const apps = [running, idle, busy];
   for (const app of apps) await app.startWithRow();
   await server.stop('immediate');
-  copy(at('server', 'data'), at('backup'));
+  cluster.copy('server/data', 'backup');
   await server.start();
   await busy.sql(filler(500), row(2));
   await busy.delivers(1, 2);
@@ -117,8 +91,8 @@ test('a crash is survived; a restored disk is found, also after its log has pass
   await idle.stop();
   await busy.stop();
   await server.stop('immediate');
-  rmSync(at('server', 'data'), { recursive: true });
-  renameSync(at('backup'), at('server', 'data'));
+  rmSync(cluster.path('server', 'data'), { recursive: true });
+  renameSync(cluster.path('backup'), cluster.path('server', 'data'));
   await server.start();
 
   await running.sql(row(3));
@@ -137,8 +111,9 @@ test('a crash is survived; a restored disk is found, also after its log has pass
 }, 120_000);
 
 test('the remedy for an offset of another cluster loses no row, whether or not the slot was carried over', async () => {
-  await using before = await start('before');
-  await using after = await start('after');
+  using cluster = new Cluster();
+  await using before = await cluster.start('before');
+  await using after = await cluster.start('after');
   for (const carried of [true, false]) {
     await using app = await Deployment.create(before);
     await app.startWithRow({ start: 'snapshot' });

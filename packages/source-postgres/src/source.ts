@@ -20,7 +20,7 @@ import {
   type SourceResources,
   type SourceStream,
 } from '@strandline/core';
-import { isRenumbered, mappingsOf, SqlOutboxReader } from '@strandline/source-kit';
+import { HighestIds, isRenumbered, mappingsOf, SqlOutboxReader } from '@strandline/source-kit';
 import { connectError, isTransient } from './connection/connect-errors.js';
 import type { PostgresConfig } from './config/config.js';
 import { createConnector, endClient } from './connection/connection.js';
@@ -44,6 +44,7 @@ import { slotAdvanced } from './catalog/slot.js';
 import { StartOverError } from './config/errors.js';
 import { compareIdentity } from './continuity/compare-identity.js';
 import { checkContinuity } from './continuity/continuity.js';
+import { relateLog } from './continuity/relate.js';
 import { connectOutbox } from './table/connect-outbox.js';
 import { queryError } from './table/outbox-session.js';
 import { gapOf, restartLog } from './table/recovery.js';
@@ -118,7 +119,9 @@ export class PostgresSource implements Source {
     // With `create` as it is set.
     const restart: LogRecovery['restart'] = () =>
       this.#look(open, (request) => restartLog({ ...request, config: this.#config }, open.signal));
-    return Promise.resolve({ gapOf, restart });
+    const relate: LogRecovery['relate'] = (saved) =>
+      this.#look(open, (request) => relateLog(request, saved, open.signal));
+    return Promise.resolve({ gapOf, relate, restart });
   }
 
   /** For who looks on: nothing is created for it. */
@@ -136,7 +139,8 @@ export class PostgresSource implements Source {
   }
 
   async #open(request: SessionRequest, open: OpenRequest): Promise<SourceStream> {
-    const session = await openSession(request, await open.load());
+    const saved = await open.load();
+    const session = await openSession(request, saved, saved && { saved, role: 'owner' });
     let live: LiveLog | null = null;
     let start: StartingPoint | null = null;
     try {
@@ -182,7 +186,11 @@ export class PostgresSource implements Source {
       const identity =
         forked || renumbered
           ? from.identity
-          : { ...live.checkpoint.identity, ...(unfinished && snapshotIdentityOf(unfinished)) };
+          : {
+              ...live.checkpoint.identity,
+              ...new HighestIds(from.identity).fields,
+              ...(unfinished && snapshotIdentityOf(unfinished)),
+            };
       const claimed = await open.claim({ identity, watermark: from.position });
       if (isAnother(claimed, start)) throw new StartOverError('the offset was moved meanwhile');
       const valid = forked ? beforeFork(claimed, continuity.mark.to) : claimed;

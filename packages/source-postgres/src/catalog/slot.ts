@@ -4,7 +4,7 @@ import { quoteName } from '@strandline/sql-kit';
 import type pg from 'pg';
 import { errorCodeOf } from '../connection/connect-errors.js';
 import { endClient, unhurried, type Connector } from '../connection/connection.js';
-import { postgresError } from '../config/errors.js';
+import { postgresError, PostgresSourceError } from '../config/errors.js';
 import { formatLsn, parseLsn, type Lsn } from '../position/lsn.js';
 import { REPAIR, RESUME_AT_SLOT, SNAPSHOT_WITHOUT_SLOT, snapshotRemedy } from './remedies.js';
 
@@ -46,6 +46,20 @@ export async function findSlot(sql: pg.Client, name: string, version: number): P
     twoPhase: slot['two_phase'] === 'true',
     activePid: activePid === null || activePid === undefined ? null : Number(activePid),
   };
+}
+
+/** The slot, or null when there is none that can be read. */
+export async function findUsableSlot(
+  sql: pg.Client,
+  name: string,
+  version: number,
+): Promise<SlotFacts | null> {
+  try {
+    return await findSlot(sql, name, version);
+  } catch (error) {
+    if (error instanceof PostgresSourceError) return null;
+    throw error;
+  }
 }
 
 /** Whether this database has a slot of that name, usable or not. */

@@ -1,5 +1,6 @@
-import type { Position, SourceIdentity } from '@strandline/core';
-import type { Lsn } from '../position/lsn.js';
+import type { OffsetSeed, Position, PositionRange, SourceIdentity } from '@strandline/core';
+import { parseLsn, type Lsn } from '../position/lsn.js';
+import { parsePosition } from '../position/position.js';
 
 /** A position up to which the stream is known to be complete, and from which it is about to be read. */
 export interface Checkpoint {
@@ -10,6 +11,18 @@ export interface Checkpoint {
   readonly lsn: Lsn;
   /** The end of the last completed range above the position, if there is one. */
   readonly furthest?: Position | undefined;
+}
+
+/** An offset, or a position with the identity under which it was read. */
+export interface SavedPosition extends OffsetSeed {
+  readonly completed?: readonly PositionRange[];
+}
+
+/** The LSN is 0 for a snapshot position whose identity does not record the snapshot. */
+export function checkpointOf({ identity, watermark: position, completed }: SavedPosition): Checkpoint {
+  const parsed = parsePosition(position);
+  const lsn = parsed.kind === 'log' ? parsed.lsn : (parseLsn(identity['snapshotLsn'] ?? '') ?? 0n);
+  return { identity, position, lsn, furthest: completed?.at(-1)?.last };
 }
 
 /** Who is reading. */

@@ -20,6 +20,7 @@ import { RowMapper } from '../protocol/row-mapper.js';
 import { coverageStatement, readCoverage } from '../catalog/coverage.js';
 import { parseLsn } from '../position/lsn.js';
 import { walFacts } from '../position/wal-facts.js';
+import { refuseLostCommits, type Resumption } from './lost-commits.js';
 import { checkNewEntries, readOutboxes, type OutboxesState } from './outboxes-state.js';
 import type { SessionRequest } from './session-request.js';
 
@@ -43,12 +44,19 @@ export interface Session {
  * publication, the slot. Publication before slot: a slot can never decode a publication that is younger.
  *
  * @param saved the offset of a pipeline that ran before: it must belong here, and nothing is created for it
+ * @param resumption where reading is about to continue. Lost commits are reported first, because the failover or restore
+ *   that lost them may also have taken the slot, the publication or the table.
  */
-export async function openSession(request: SessionRequest, saved: OffsetSeed | null): Promise<Session> {
+export async function openSession(
+  request: SessionRequest,
+  saved: OffsetSeed | null,
+  resumption: Resumption | null = null,
+): Promise<Session> {
   const sql = await request.connector.sql();
   try {
     const server = await inspectServer(request.connector, sql);
     if (saved !== null) checkOwner(saved, ownerOf(server, request), await hasSlot(sql, request.slot));
+    if (resumption !== null) await refuseLostCommits({ sql, server }, request, resumption);
     const table = request.config.outbox && (await findOutboxTable(sql, request.config.outbox));
     if (table !== null) checkColumns(request, table, saved);
     const set = await resolveOutboxes(sql, request.config.outboxes, table);

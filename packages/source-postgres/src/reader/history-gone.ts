@@ -31,3 +31,13 @@ export function onlyInSnapshot(from: string): Error {
     "Read from earliest instead. To deliver the rows that are still in the table, use a new pipeline with start: 'snapshot'.",
   );
 }
+
+/** Positions only grow within one reader, so it cannot go back to the fork. */
+export function passedFork(position: string, fork: Lsn): Error {
+  return postgresError(
+    'PG_TIMELINE',
+    `A failover discarded the log after ${formatLsn(fork)}, and the reader had reached ${position}. That part held no events.`,
+    'Run the command again.',
+    { position },
+  );
+}

@@ -7,6 +7,7 @@ import { bytesBetween, comparePositions, logPoint, parsePosition } from '../posi
 import { connectAgain } from '../connection/reconnecting.js';
 import { openSession, type SessionRequest } from '../continuity/session.js';
 import { streamError } from '../stream/stream-errors.js';
+import { passedFork } from './history-gone.js';
 import { SlotCopy } from './temporary-slot.js';
 import { checkContinuity } from '../continuity/continuity.js';
 
@@ -120,7 +121,8 @@ export class PostgresLogReader implements LogReader {
     // A reader that starts at a time has skipped log without handing anything over.
     const position = comparePositions(read, this.start) > 0 ? read : this.start;
     const resume = logPoint(position);
-    const session = await openSession(request, { identity, watermark: position });
+    const saved = { identity, watermark: position };
+    const session = await openSession(request, saved, { saved, role: 'reader' });
     try {
       const access = { slot: request.slot, role: 'reader', signal: this.#closing.signal } as const;
       const continuity = await checkContinuity(
@@ -129,6 +131,7 @@ export class PostgresLogReader implements LogReader {
         { identity, position, lsn: resume.lsn },
         access,
       );
+      if (continuity.lsn < resume.lsn) throw passedFork(position, continuity.lsn);
       const slot = new SlotCopy({
         slot: request.slot,
         from: { lsn: resume.lsn, text: position },

@@ -1,4 +1,4 @@
-import type { LogReader, LogReaderRequest, LogStart, SourceIdentity } from '@strandline/core';
+import type { LogReader, LogReaderRequest, LogStart, Position, SourceIdentity } from '@strandline/core';
 import { endClient } from '../connection/connection.js';
 import type { DecoderSink, ResumePoint } from '../protocol/decoder.js';
 import { postgresError } from '../config/errors.js';
@@ -6,7 +6,7 @@ import { checkOwner } from '../continuity/identity.js';
 import { LiveLog } from '../stream/live-log.js';
 import type { Lsn } from '../position/lsn.js';
 import { createPending, type PostgresPending } from '../stream/pending.js';
-import { logPosition, parsePosition } from '../position/position.js';
+import { logPoint, logPosition, parsePosition } from '../position/position.js';
 import { openSession, type Session, type SessionRequest } from '../continuity/session.js';
 import { parseMicros } from '../position/timestamps.js';
 import { flushedEnd } from '../catalog/wal-end.js';
@@ -33,26 +33,30 @@ export async function openLogReader(
   { from, signal, log }: LogReaderRequest,
 ): Promise<LogReader> {
   const { slot: name } = request;
-  const session = await openSession(request, null);
+  const saved = isAfter(from) ? { identity: from.identity, watermark: from.after } : null;
+  const session = await openSession(request, null, saved && { saved, role: 'reader' });
   let live: LiveLog | null = null;
   try {
     signal.throwIfAborted();
     const pending = createPending();
-    const { slot, resume, time } = await beginning(session, request, { from, signal, log }, pending);
-    const sink = time ?? fromSlot(slot, pending);
+    const asked = await beginning(session, request, { from, signal, log }, pending);
     const checkpoint = {
       identity: knownAt(from, session),
-      position: logPosition(resume.lsn, resume.ordinal),
-      lsn: resume.lsn,
+      position: logPosition(asked.resume.lsn, asked.resume.ordinal),
+      lsn: asked.resume.lsn,
     };
     const continuity = await checkContinuity(session, request, checkpoint, {
       slot: name,
       role: 'reader',
       signal,
     });
+    // A failover has discarded idle progress, and the new timeline may have events there.
+    const fork = continuity.lsn < asked.resume.lsn ? logPosition(continuity.lsn, 0) : null;
+    const { slot, resume, time } = fork === null ? asked : afterPosition(request, fork);
+    const sink = time ?? fromSlot(slot, pending);
     // Nothing is confirmed before it is handed over: 0 says nothing to the server.
     live = await LiveLog.start(continuity, { request, resume, slot, confirmed: 0n, pending, sink });
-    let start = isAfter(from) ? from.after : logPosition(slot.begins, 0);
+    let start = fork ?? saved?.watermark ?? logPosition(slot.begins, 0);
     let mayLackEarlier = false;
     if (time !== null) {
       const found = await untilFound(time, live, pending, signal);
@@ -107,25 +111,28 @@ async function beginning(
     const resume = { lsn: server.walEnd, ordinal: 0 };
     return { slot: new FreshSlot(name, { sql, log, signal }), resume, time: null };
   }
-  const deadline = config.silenceTimeout;
   if (isAfter(from)) {
     const { after } = from;
     checkOwner({ identity: from.identity, watermark: after }, identity, session.slot !== null);
-    const position = parsePosition(after);
-    if (position.kind === 'snapshot') throw onlyInSnapshot(after);
+    if (parsePosition(after).kind === 'snapshot') throw onlyInSnapshot(after);
     if (session.slot === null) throw noHistory(name, after);
-    const slot = new SlotCopy({ slot: name, from: { lsn: position.lsn, text: after }, deadline });
-    return { slot, resume: { lsn: position.lsn, ordinal: position.ordinal }, time: null };
+    return afterPosition(request, after);
   }
   const text = from === 'earliest' ? 'its beginning' : from.time;
   const micros = from === 'earliest' ? null : parseTime(from.time);
   if (session.slot === null) throw noHistory(name, text);
   const { confirmed: begins } = session.slot;
   const resume = { lsn: begins, ordinal: 0 };
-  const slot = new SlotCopy({ slot: name, from: null, deadline });
+  const slot = new SlotCopy({ slot: name, from: null, deadline: config.silenceTimeout });
   if (micros === null) return { slot, resume, time: null };
   const time = new FromTime({ pending, time: micros, text, head: await flushedEnd(sql), begins });
   return { slot, resume, time };
+}
+
+function afterPosition({ slot: name, config }: SessionRequest, after: Position): Beginning {
+  const { lsn, ordinal } = logPoint(after);
+  const slot = new SlotCopy({ slot: name, from: { lsn, text: after }, deadline: config.silenceTimeout });
+  return { slot, resume: { lsn, ordinal }, time: null };
 }
 
 function parseTime(text: string): bigint {

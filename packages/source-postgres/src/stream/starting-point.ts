@@ -6,9 +6,9 @@ import type pg from 'pg';
 import { errorCodeOf } from '../connection/connect-errors.js';
 import { postgresError, StartOverError } from '../config/errors.js';
 import { checkOwner } from '../continuity/identity.js';
-import { formatLsn, parseLsn, type Lsn } from '../position/lsn.js';
+import { formatLsn, type Lsn } from '../position/lsn.js';
 import type { TableFacts } from '../catalog/outbox-table.js';
-import { logPoint, logPosition } from '../position/position.js';
+import { logPosition } from '../position/position.js';
 import { tablesOf, type Session, type SessionRequest } from '../continuity/session.js';
 import {
   createSlot,
@@ -20,9 +20,9 @@ import {
   type SlotFacts,
 } from '../catalog/slot.js';
 import { checkSnapshotFilter } from '../snapshot/check-filter.js';
-import { inSnapshot, snapshotIdentityOf } from '../snapshot/snapshot-phase.js';
+import { snapshotIdentityOf } from '../snapshot/snapshot-phase.js';
 import { snapshotOrderColumns } from '../snapshot/snapshot-reader.js';
-import type { Checkpoint } from '../continuity/checkpoint.js';
+import { checkpointOf, type Checkpoint } from '../continuity/checkpoint.js';
 
 /** From where an owner of the slot reads. */
 export interface StartingPoint {
@@ -60,11 +60,9 @@ export async function startingPoint(
   if (saved.watermark === SNAPSHOT_START && snapshot === null) return firstRun(session, request, open, saved);
   if (slot === null)
     throw slotMissing(request.slot, `, although the pipeline has an offset (${saved.watermark})`);
-  const reading = inSnapshot(saved.watermark);
-  const lsn = reading ? parseLsn(snapshot?.snapshotLsn ?? '') : logPoint(saved.watermark).lsn;
-  if (lsn === null || slot.confirmed > lsn) throw slotAdvanced(request.slot, slot.confirmed, saved.watermark);
-  const { identity, watermark: position, completed } = saved;
-  return resuming(saved, slot.confirmed, { identity, position, lsn, furthest: completed.at(-1)?.last });
+  const from = checkpointOf(saved);
+  if (slot.confirmed > from.lsn) throw slotAdvanced(request.slot, slot.confirmed, saved.watermark);
+  return resuming(saved, slot.confirmed, from);
 }
 
 function resuming(offset: Offset | null, confirmed: Lsn, from: Checkpoint): StartingPoint {

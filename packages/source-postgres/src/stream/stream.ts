@@ -10,7 +10,7 @@ import {
   type SourceStatus,
   type SourceStream,
 } from '@strandline/core';
-import { withReadOptions } from '@strandline/source-kit';
+import { HighestIds, withReadOptions } from '@strandline/source-kit';
 import { endClient } from '../connection/connection.js';
 import { LiveLog } from './live-log.js';
 import { maxLsn, type Lsn } from '../position/lsn.js';
@@ -51,6 +51,7 @@ export class PostgresStream implements SourceStream {
   readonly #parts: StreamParts;
   readonly #closing = new AbortController();
   readonly #loss = new AbortController();
+  readonly #highestIds: HighestIds;
   #live: LiveLog;
   /** The next live log, on its way: begun when the connection broke, whether somebody asks for events or not. */
   #recovery: Promise<void> | null = null;
@@ -62,6 +63,7 @@ export class PostgresStream implements SourceStream {
   constructor(parts: StreamParts) {
     this.#parts = parts;
     this.offset = parts.offset;
+    this.#highestIds = new HighestIds(parts.offset.identity);
     this.#live = parts.live;
     this.#snapshot = parts.snapshot;
     parts.live.onBroken((error) => {
@@ -77,8 +79,12 @@ export class PostgresStream implements SourceStream {
     while (!this.#isClosed()) {
       const live = this.#live;
       try {
-        if (this.#snapshot !== null) yield* this.#readSnapshot(this.#snapshot);
-        yield* live.batches();
+        for await (const batch of this.#snapshot === null
+          ? live.batches()
+          : this.#readSnapshot(this.#snapshot)) {
+          this.#highestIds.add(batch.events);
+          yield batch;
+        }
       } catch (error) {
         if (this.#isClosed()) return;
         if (this.#live === live) await (this.#recovery ?? this.#recover(error));
@@ -126,7 +132,7 @@ export class PostgresStream implements SourceStream {
   }
 
   get identity(): SourceIdentity {
-    return { ...this.offset.identity, ...this.#live.checkpoint.identity };
+    return { ...this.offset.identity, ...this.#live.checkpoint.identity, ...this.#highestIds.fields };
   }
 
   confirm(position: Position): void {
@@ -227,11 +233,18 @@ export class PostgresStream implements SourceStream {
     const { signal } = this.#closing;
     const { checkpoint } = this.#live;
     const position = this.#snapshot?.position ?? checkpoint.position;
-    const session = await openSession(request, { identity: checkpoint.identity, watermark: position });
+    const identity = { ...checkpoint.identity, ...this.#highestIds.fields };
+    const saved = { identity, watermark: position };
+    const session = await openSession(request, saved, { saved, role: 'owner' });
     try {
       const standsAt = await this.#checkSlot(session, checkpoint.lsn);
       const access = { slot: request.slot, role: 'owner', signal } as const;
-      const continuity = await checkContinuity(session, request, { ...checkpoint, position }, access);
+      const continuity = await checkContinuity(
+        session,
+        request,
+        { ...checkpoint, identity, position },
+        access,
+      );
       // Positions only grow within one stream, so the pipeline has to open another.
       if (continuity.lsn < checkpoint.lsn)
         throw new OwnershipLostError('A failover discarded the end of the log, which held no events.');

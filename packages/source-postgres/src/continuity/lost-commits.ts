@@ -1,0 +1,96 @@
+import type { Position } from '@strandline/core';
+import {
+  READ_LATER,
+  REPAIR,
+  RESUME_AT_SLOT,
+  SNAPSHOT_WITHOUT_SLOT,
+  snapshotRemedy,
+} from '../catalog/remedies.js';
+import { findUsableSlot, hasSlot } from '../catalog/slot.js';
+import { postgresError } from '../config/errors.js';
+import { formatLsn } from '../position/lsn.js';
+import { logPosition, parsePosition, readBound } from '../position/position.js';
+import { checkpointOf, type Access, type Checkpoint, type SavedPosition } from './checkpoint.js';
+import { traceLineage, type ConnectedServer, type Lineage } from './lineage.js';
+import { describeReusableIds } from './reusable-ids.js';
+import type { SessionRequest } from './session-request.js';
+
+const REVIEW = 'Review the effects of handled events that the database no longer has.';
+
+/** Where reading is about to continue, and for whom. */
+export interface Resumption {
+  readonly saved: SavedPosition;
+  readonly role: Access['role'];
+}
+
+interface Loss {
+  readonly from: Checkpoint;
+  readonly lineage: Lineage;
+  readonly role: Access['role'];
+}
+
+/** The part of `checkHistory` that needs no slot. A position of another cluster is left to `checkOwner`. */
+export async function refuseLostCommits(
+  connected: ConnectedServer,
+  request: SessionRequest,
+  { saved, role }: Resumption,
+): Promise<void> {
+  if (saved.identity['system'] !== connected.server.systemIdentifier) return;
+  const from = checkpointOf(saved);
+  const lineage = await traceLineage(connected, request, from, null);
+  if (lineage.loss !== null) throw await lostCommits(connected, request, { from, lineage, role });
+}
+
+/** `PG_TIMELINE` or `PG_RESTORED`. The reusable ids belong to the problem, because `verify` prints no remedy. */
+export async function lostCommits(
+  connected: ConnectedServer,
+  request: SessionRequest,
+  { from, lineage, role }: Loss,
+): Promise<Error> {
+  const { position } = from;
+  const complete = await completeSlotPosition(connected, request, lineage);
+  const ids = await describeReusableIds(connected.sql, request.config, from.identity);
+  const remedy = role === 'reader' ? READ_LATER : await ownerRemedy(connected, request, position, complete);
+  if (lineage.loss === 'timeline')
+    return postgresError('PG_TIMELINE', [forked(connected, lineage), ...ids].join(' '), remedy, { position });
+  const evidence = lineage.loss === 'truncated' ? 'ends before' : 'has different transactions before';
+  const problem = [
+    `The server's log ${evidence} ${position}, which was already read: the database was restored to an earlier state.`,
+    ...(complete === null
+      ? []
+      : [`The last position known to be complete is that of the slot, ${complete}.`]),
+    ...ids,
+  ];
+  return postgresError('PG_RESTORED', problem.join(' '), remedy, { position: complete ?? position });
+}
+
+/** Null if the slot is missing, or begins after what was read and so lacks rows. */
+async function completeSlotPosition(
+  { sql, server }: ConnectedServer,
+  request: SessionRequest,
+  { read }: Lineage,
+): Promise<Position | null> {
+  const slot = await findUsableSlot(sql, request.slot, server.version);
+  return slot === null || slot.confirmed > read ? null : logPosition(slot.confirmed, 0);
+}
+
+function forked({ server }: ConnectedServer, { timeline, fork, lastEvent }: Lineage): string {
+  const relation =
+    fork === null
+      ? `does not descend from timeline ${String(timeline)}`
+      : `left timeline ${String(timeline)} at ${formatLsn(fork)}, the last position known to be complete`;
+  return `The server is on timeline ${String(server.timeline)}, which ${relation}. Events were read up to ${formatLsn(readBound(lastEvent))} of the old timeline, so a failover or a restore may have discarded some.`;
+}
+
+async function ownerRemedy(
+  { sql }: ConnectedServer,
+  { slot }: SessionRequest,
+  position: Position,
+  complete: Position | null,
+): Promise<string> {
+  const snapshot = (await hasSlot(sql, slot)) ? snapshotRemedy(slot) : SNAPSHOT_WITHOUT_SLOT;
+  // Both other ways would skip the rest of a start snapshot.
+  if (parsePosition(position).kind === 'snapshot') return `${REVIEW} ${snapshot}`;
+  const resume = `To continue with everything that the slot holds, ${RESUME_AT_SLOT}.`;
+  return `${REVIEW} ${REPAIR} ${complete === null ? snapshot : resume}`;
+}

@@ -1,0 +1,66 @@
+import type { LogRelation, OffsetSeed, SourceIdentity } from '@strandline/core';
+import { inspectServer } from '../catalog/server.js';
+import { findUsableSlot } from '../catalog/slot.js';
+import { errorCodeOf } from '../connection/connect-errors.js';
+import { endClient } from '../connection/connection.js';
+import type { Lsn } from '../position/lsn.js';
+import { logPosition } from '../position/position.js';
+import { checkpointOf } from './checkpoint.js';
+import { traceLineage, type ConnectedServer, type Lineage } from './lineage.js';
+import type { SlotProbe } from './overwritten.js';
+import type { SessionRequest } from './session-request.js';
+
+const UNRELATED: LogRelation = { kind: 'unrelated' };
+
+/** SQLSTATEs of a slot that cannot be copied or decoded: no free slot, a dropped object, invalidation, removed WAL. */
+const UNREADABLE: ReadonlySet<string> = new Set(['53400', '42704', '55000', '58P01']);
+
+/** `LogRecovery.relate`. It decodes log only after a restart of the server, and then through a copy of the slot. */
+export async function relateLog(
+  request: SessionRequest,
+  saved: OffsetSeed,
+  signal: AbortSignal,
+): Promise<LogRelation> {
+  if (saved.identity['source'] !== 'postgres') return UNRELATED;
+  const sql = await request.connector.sql();
+  try {
+    const connected = { sql, server: await inspectServer(request.connector, sql) };
+    if (saved.identity['system'] !== connected.server.systemIdentifier) return UNRELATED;
+    const from = checkpointOf(saved);
+    const probe = await probeOf(connected, request, saved.identity, signal);
+    const lineage = await traceLineage(connected, request, from, probe).catch((error: unknown) => {
+      if (!UNREADABLE.has(errorCodeOf(error) ?? '')) throw error;
+      return traceLineage(connected, request, from, null);
+    });
+    return relationOf(lineage, probe);
+  } finally {
+    await endClient(sql);
+  }
+}
+
+/** Null unless slot and publication are the ones that were read. Others would not show the last event. */
+async function probeOf(
+  { sql, server }: ConnectedServer,
+  { slot: name, publication }: SessionRequest,
+  saved: SourceIdentity,
+  signal: AbortSignal,
+): Promise<SlotProbe | null> {
+  if (saved['slot'] !== name) return null;
+  const { rows } = await sql.query('select from pg_publication where pubname = $1 and oid::text = $2', [
+    publication,
+    saved['publication'] ?? '',
+  ]);
+  const slot = rows.length === 0 ? null : await findUsableSlot(sql, name, server.version);
+  return slot && { slot: name, role: 'reader', signal, confirmed: slot.confirmed };
+}
+
+function relationOf({ loss, fork, read }: Lineage, probe: SlotProbe | null): LogRelation {
+  if (loss === null) return fork === null ? { kind: 'same' } : forkedAt(fork);
+  if (loss === 'timeline') return fork === null ? UNRELATED : forkedAt(fork);
+  // A slot that was restored with the data had been confirmed before the backup was taken.
+  return probe !== null && probe.confirmed < read ? forkedAt(probe.confirmed) : UNRELATED;
+}
+
+function forkedAt(lsn: Lsn): LogRelation {
+  return { kind: 'forked', at: logPosition(lsn, 0) };
+}

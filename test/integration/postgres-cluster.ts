@@ -1,0 +1,54 @@
+import { execFileSync } from 'node:child_process';
+import { chmodSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
+import { startPostgres, type PostgresServer } from '@strandline/servers';
+import { STOCK } from './postgres-deployment.js';
+
+/** Transactional WAL without an event. */
+export const filler = (kilobytes: number): string =>
+  `select pg_logical_emit_message(true, 'other', repeat('x', ${String(kilobytes)} * 1024))`;
+
+/** The data folders of a test's servers, by name. Declare it before the servers, so that it outlives them. */
+export class Cluster implements Disposable {
+  readonly #folder = mkdtempSync(path.join(tmpdir(), 'strandline-failover-'));
+  readonly #version: string | undefined;
+
+  constructor(version?: string) {
+    this.#version = version;
+    chmodSync(this.#folder, 0o755);
+  }
+
+  start(name: string, settings: Record<string, string> = {}): Promise<PostgresServer> {
+    return startPostgres({
+      exclusive: true,
+      origin: 'local',
+      persistTo: this.path(name),
+      settings: { ...STOCK, ...settings },
+      ...(this.#version !== undefined && { version: this.#version }),
+    });
+  }
+
+  path(...names: string[]): string {
+    return path.join(this.#folder, ...names);
+  }
+
+  /** Copies a stopped server. Keeps the owner, which is another user when the tests run as root. */
+  copy(from: string, to: string): void {
+    execFileSync('cp', ['-a', this.path(from), this.path(to)]);
+  }
+
+  copyAsStandby(from: string, to: string): void {
+    this.copy(from, to);
+    writeFileSync(this.path(to, 'data', 'standby.signal'), '');
+  }
+
+  /** A base backup has no slots, and neither has a standby before version 17. */
+  removeSlot(server: string, slot: string): void {
+    rmSync(this.path(server, 'data', 'pg_replslot', slot), { recursive: true });
+  }
+
+  [Symbol.dispose](): void {
+    rmSync(this.#folder, { recursive: true, force: true });
+  }
+}
