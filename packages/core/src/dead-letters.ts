@@ -2,7 +2,7 @@ import type { CheckpointStore } from './checkpoint.js';
 import type { OutboxEvent } from './event.js';
 import type { FailureHistory } from './failure-history.js';
 import type { Finding } from './finding.js';
-import type { HistoryStore } from './history.js';
+import type { DiscardedEvent, HistoryStore } from './history.js';
 import type { IdListStore } from './id-lists.js';
 import type { LetterOverview } from './letter-overview.js';
 import type { KeyMappingStore } from './key-mapping.js';
@@ -212,8 +212,15 @@ export interface DeadLetterStore {
   /**
    * Deletes up to `limit` handled or discarded dead letters whose positions are settled, and returns their
    * number.
+   *
+   * @param recordDiscarded called first, with the events of the discarded ones. Nothing is deleted if it returns `fenced`.
    */
-  prune(fence: LetterFence, isSettled: (position: string) => boolean, limit: number): Promise<number>;
+  prune(
+    fence: LetterFence,
+    isSettled: (position: string) => boolean,
+    limit: number,
+    recordDiscarded?: (events: readonly DiscardedEvent[]) => Promise<'stored' | 'fenced'>,
+  ): Promise<number>;
   /** Records the event that is now running alone, or null for none. */
   suspect(fence: LetterFence, identity: string | null): Promise<'stored' | 'fenced'>;
   /** Records a graceful shutdown of the owner. */

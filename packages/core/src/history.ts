@@ -112,6 +112,9 @@ export interface HistoryRead {
   readonly content: boolean;
 }
 
+/** Names an event whose dead letter was discarded. The key tells it from most events that reuse its id. */
+export type DiscardedEvent = Pick<HistoryEntry, 'id' | 'key'>;
+
 /** What is known about an event id. */
 export interface RecordedId {
   /** Recorded, but not settled when the history was last written. */
@@ -165,6 +168,13 @@ export interface HistoryStore {
   rememberedChecksums(
     pipeline: string,
   ): AsyncIterable<readonly { readonly id: string; readonly checksum: number | null }[]>;
+  /** Records events whose discarded dead letters are about to be deleted. A mark lasts as long as its entry or remembered id. */
+  markDiscarded(fence: HistoryFence, events: readonly DiscardedEvent[]): Promise<'stored' | 'fenced'>;
+  /** Those of the events that are marked as discarded. */
+  discarded<Event extends DiscardedEvent>(
+    pipeline: string,
+    events: readonly Event[],
+  ): Promise<readonly Event[]>;
   /** Deletes remembered ids, once their rows are gone. */
   forget(fence: HistoryFence, ids: readonly string[]): Promise<'stored' | 'fenced'>;
 }

@@ -56,6 +56,7 @@ export { EVENT_OVERHEAD, LazyEvent, NO_COLUMNS, type EventTexts } from './lazy-e
 export type { BatchContext, HandlerContext, ReplayRun, RetryAfterOptions } from './handler-context.js';
 export type { HandlerDiagnosisRequest, HandlerParts } from './handler-parts.js';
 export type {
+  DiscardedEvent,
   EventContent,
   HistoryEntry,
   HistoryFence,

@@ -1,4 +1,4 @@
-import type { LetterFence } from '@strandline/core';
+import type { DeadLetterStore, DiscardedEvent } from '@strandline/core';
 import { chunksOf } from './chunks.js';
 import { marks } from './insert.js';
 import { fencedOwner } from './owner-row.js';
@@ -17,14 +17,16 @@ const PAGE = 1_000;
 export async function prune(
   transactions: Transactions,
   tables: Tables,
-  fence: LetterFence,
-  isSettled: (position: string) => boolean,
-  limit: number,
+  ...[fence, isSettled, limit, recordDiscarded]: Parameters<DeadLetterStore['prune']>
 ): Promise<number> {
   const ids: string[] = [];
   for (const state of ['handled', 'discarded'])
     await findSettled(transactions, tables, fence.pipeline, state, isSettled, limit, ids);
   if (ids.length === 0) return 0;
+  if (recordDiscarded !== undefined) {
+    const events = await discardedAmong(transactions, tables, ids);
+    if (events.length > 0 && (await recordDiscarded(events)) === 'fenced') return 0;
+  }
   return transactions.run(async (session) => {
     const owner = await fencedOwner(session, tables, fence);
     if (owner === 'fenced') return 0;
@@ -38,6 +40,22 @@ export async function prune(
     }
     return deleted;
   });
+}
+
+async function discardedAmong(
+  transactions: Transactions,
+  { letters }: Tables,
+  ids: readonly string[],
+): Promise<DiscardedEvent[]> {
+  const events: DiscardedEvent[] = [];
+  for (const chunk of chunksOf(ids)) {
+    const rows = await transactions.rows(
+      `select event_id, event_key from ${letters} where id in (${marks(chunk.length)}) and state = 'discarded'`,
+      chunk,
+    );
+    for (const row of rows) events.push({ id: textOf(row, 'event_id'), key: textOf(row, 'event_key') });
+  }
+  return events;
 }
 
 async function findSettled(

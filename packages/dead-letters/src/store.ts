@@ -135,8 +135,8 @@ export class SqlDeadLetters implements DeadLetterStore {
     return rows.map((row) => textOf(row, 'event_key'));
   }
 
-  prune(fence: LetterFence, isSettled: (position: string) => boolean, limit: number): Promise<number> {
-    return prune(this.#transactions, this.#tables, fence, isSettled, limit);
+  prune(...request: Parameters<DeadLetterStore['prune']>): Promise<number> {
+    return prune(this.#transactions, this.#tables, ...request);
   }
 
   suspect(fence: LetterFence, identity: string | null): Promise<'stored' | 'fenced'> {

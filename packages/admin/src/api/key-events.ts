@@ -11,7 +11,7 @@ export const keyEventsSchema = z
         position: z.string(),
         committedAt: z.string(),
         transaction: z.string(),
-        state: z.enum(['delivered', 'pending', 'parked', 'skipped']),
+        state: z.enum(['delivered', 'pending', 'parked', 'skipped', 'filtered']),
       }),
     ),
     more: z.boolean().openapi({ description: 'The history has older events of the key' }),

@@ -12,7 +12,13 @@ import { count } from '../text/numbers.ts';
 import { clock } from '../text/times.ts';
 import { visible } from '../text/visible.ts';
 
-const TONES = { delivered: 'good', pending: 'calm', parked: 'warn', skipped: 'warn' } as const;
+const TONES = {
+  delivered: 'good',
+  pending: 'calm',
+  parked: 'warn',
+  skipped: 'warn',
+  filtered: 'calm',
+} as const;
 
 /** A key's events from the history table, and a button that replays them. */
 export function RecordedEvents({

@@ -7,6 +7,9 @@ import { readDelta, writeDelta } from './text-delta.js';
  * differences from the first entry of the segment.
  */
 
+/** Precedes the ordinal of a filtered event. Earlier releases read it as the sign of the number. */
+const FILTERED = '+';
+
 /** What the entries of a segment are stored relative to. */
 export interface Base {
   readonly coordinates: string;
@@ -47,6 +50,7 @@ export function readEntry(data: Buffer, content: Buffer | null, base: Base): His
     table: table.join('\n'),
     transaction: { id: transaction, ordinal: Number(ordinal), commitTime },
     checksum,
+    ...(ordinal?.startsWith(FILTERED) === true ? { filtered: true } : {}),
     content: content && (JSON.parse(content.toString()) as EventContent),
   };
 }
@@ -56,8 +60,8 @@ export function readId(data: Buffer): string {
 }
 
 /** The table comes last, because a message prefix can contain a line feed. */
-function coordinatesOf({ position, transaction, table }: HistoryEntry): string {
-  return `${position}\n${transaction.id}\n${String(transaction.ordinal)}\n${table}`;
+function coordinatesOf({ position, transaction, table, filtered }: HistoryEntry): string {
+  return `${position}\n${transaction.id}\n${filtered === true ? FILTERED : ''}${String(transaction.ordinal)}\n${table}`;
 }
 
 /** Consecutive events mostly share their second, and parsing it costs more than the rest of an entry. */

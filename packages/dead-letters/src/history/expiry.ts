@@ -1,8 +1,9 @@
 import type { HistorySegment } from '@strandline/core';
 import { toStored } from '../text.js';
+import { unmarkDiscarded } from './discarded.js';
 import { justAfter } from './entry-codec.js';
 import { cutoffOf } from './holds.js';
-import { IdMarks } from './id-marks.js';
+import { IdMarks, idsOf } from './id-marks.js';
 import { entriesIn, idsIn } from './read.js';
 import type { Scope } from './scope.js';
 import { findSegments } from './segments.js';
@@ -29,6 +30,12 @@ export async function expire(
   // Segments expire in order, so of the entries with one id the latest supplies the checksum.
   await remembered.remove(remember);
   await remembered.add(remember, new Map(entries.map(({ id, checksum }) => [id, checksum])));
+  // A row that still exists can be replayed from the table, so it keeps its mark until its id is forgotten.
+  const kept = new Set(remember);
+  await unmarkDiscarded(
+    scope,
+    idsOf(entries).filter((id) => !kept.has(id)),
+  );
   await session.run(`delete from ${scope.entries} where segment = ?`, [segment.id]);
   await session.run(`delete from ${scope.segments} where id = ?`, [segment.id]);
   await session.run(`update ${scope.spans} set after_position = ?, since = ? where pipeline = ? and id = ?`, [

@@ -13,15 +13,18 @@ export interface IdMark {
   readonly checksum: number | null;
 }
 
-/** A set of one pipeline's event ids: those that are pending, or those that are remembered after their entries expired. */
+/** The values of the column `pending`. Earlier releases read only the first two. */
+const KINDS = { remembered: 0, pending: 1, discarded: 2 } as const;
+
+/** A set of one pipeline's event ids: pending, remembered after their entries expired, or discarded by an operator. */
 export class IdMarks {
   readonly #scope: Scope;
   /** The values of `pipeline` and `pending`. */
   readonly #set: readonly [number, number];
 
-  constructor(scope: Scope, kind: 'pending' | 'remembered') {
+  constructor(scope: Scope, kind: keyof typeof KINDS) {
     this.#scope = scope;
-    this.#set = [scope.pipeline, Number(kind === 'pending')];
+    this.#set = [scope.pipeline, KINDS[kind]];
   }
 
   /** An id that is in the set already keeps its checksum. */
@@ -50,8 +53,8 @@ export class IdMarks {
   }
 
   /** Those of at most `ID_CHUNK` ids that are in the set. */
-  async among(ids: readonly string[]): Promise<string[]> {
-    return idsOf(await this.#select(`id_hash in (${marks(ids.length)})`, ids.map(wideHash)));
+  among(ids: readonly string[]): Promise<IdMark[]> {
+    return this.#select(`id_hash in (${marks(ids.length)})`, ids.map(wideHash));
   }
 
   page(after: string | null, limit: number): Promise<IdMark[]> {

@@ -68,8 +68,8 @@ export async function lookUp(scope: Scope, ids: readonly string[]): Promise<Map<
       }));
     }
     // After the entries, because expiry moves ids from there to here.
-    for (const id of await new IdMarks(scope, 'remembered').among(chunk)) note(id, (known) => known);
-    for (const id of await new IdMarks(scope, 'pending').among(chunk))
+    for (const { id } of await new IdMarks(scope, 'remembered').among(chunk)) note(id, (known) => known);
+    for (const { id } of await new IdMarks(scope, 'pending').among(chunk))
       note(id, (known) => ({ ...known, pending: true }));
   }
   return found;

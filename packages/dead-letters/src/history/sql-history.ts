@@ -1,4 +1,5 @@
 import type {
+  DiscardedEvent,
   HistoryEntry,
   HistoryFence,
   HistoryHold,
@@ -15,6 +16,7 @@ import { LettersError } from '../errors.js';
 import type { GroupAccess } from '../group-access.js';
 import { hashOf, toStored } from '../text.js';
 import { append } from './append.js';
+import { discardedAmong, markDiscarded, unmarkDiscarded } from './discarded.js';
 import { expire, expiredSegment } from './expiry.js';
 import { saveHold } from './holds.js';
 import { IdMarks, idsOf, type IdMark } from './id-marks.js';
@@ -154,7 +156,22 @@ export class SqlHistory implements HistoryStore {
   }
 
   forget(fence: HistoryFence, ids: readonly string[]): Promise<'stored' | 'fenced'> {
-    return this.#change(fence, (scope) => new IdMarks(scope, 'remembered').remove(ids));
+    return this.#change(fence, async (scope) => {
+      await new IdMarks(scope, 'remembered').remove(ids);
+      await unmarkDiscarded(scope, ids);
+    });
+  }
+
+  markDiscarded(fence: HistoryFence, events: readonly DiscardedEvent[]): Promise<'stored' | 'fenced'> {
+    return this.#change(fence, (scope) => markDiscarded(scope, events));
+  }
+
+  async discarded<Event extends DiscardedEvent>(
+    pipeline: string,
+    events: readonly Event[],
+  ): Promise<readonly Event[]> {
+    const scope = await this.#scope(pipeline);
+    return scope === null ? [] : discardedAmong(scope, events);
   }
 
   #change(fence: HistoryFence, work: (scope: Scope) => Promise<void>): Promise<'stored' | 'fenced'> {

@@ -150,13 +150,19 @@ export class DeadLetterTable {
   }
 
   async #prune(watermark: Position): Promise<void> {
-    const { stream, log } = this.#context;
+    const { config, stream, log } = this.#context;
+    const history = config.history?.store;
     const { store, fence } = this.#claimed;
     const isSettled = (position: Position): boolean => stream.compare(position, watermark) <= 0;
     try {
       let pruned = PRUNE_CHUNK;
       while (pruned === PRUNE_CHUNK && !this.#closed)
-        pruned = await store.prune(fence, isSettled, PRUNE_CHUNK);
+        pruned = await store.prune(
+          fence,
+          isSettled,
+          PRUNE_CHUNK,
+          history?.markDiscarded.bind(history, fence),
+        );
     } catch (error) {
       log.debug({ err: errorFields(error) }, 'cannot delete handled dead letters; will retry');
     }

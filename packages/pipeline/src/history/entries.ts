@@ -1,10 +1,11 @@
 import { crc32 } from 'node:zlib';
 import type { EventContent, HistoryEntry, OutboxEvent } from '@strandline/core';
 
-export function entryOf(event: OutboxEvent, payloads: boolean): HistoryEntry {
+export function entryOf(event: OutboxEvent, payloads: boolean, filtered = false): HistoryEntry {
   const { id, key, position, table, transaction } = event;
   const content = payloads ? contentOf(event) : null;
-  return { id, key, position, table, transaction, checksum: checksumOf(event), content };
+  const entry = { id, key, position, table, transaction, checksum: checksumOf(event), content };
+  return filtered ? { ...entry, filtered } : entry;
 }
 
 export function contentOf(event: OutboxEvent): EventContent {

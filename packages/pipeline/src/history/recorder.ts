@@ -48,8 +48,8 @@ export class Recorder {
     this.#expiry.start();
   }
 
-  add(event: OutboxEvent): void {
-    this.#queue.push(entryOf(event, this.#payloads));
+  add(event: OutboxEvent, filtered: boolean): void {
+    this.#queue.push(entryOf(event, this.#payloads, filtered));
     if (this.#payloads) this.#bytes += event.bytes;
   }
 

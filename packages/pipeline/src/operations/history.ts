@@ -12,8 +12,11 @@ export interface RecordedEvent {
   /** By the source's clock. For a row of a start snapshot or a repair, it is when the row was read. */
   readonly committedAt: string;
   readonly transaction: string;
-  /** `pending`: read, and not handled yet. `parked` and `skipped`: it is in the dead-letter table. */
-  readonly state: 'delivered' | 'pending' | 'parked' | 'skipped';
+  /**
+   * `pending`: read, and not handled yet. `parked`: it waits in the dead-letter table. `skipped`: its dead letter was skipped
+   * or discarded. `filtered`: the pipeline's `filter` dropped it.
+   */
+  readonly state: 'delivered' | 'pending' | 'parked' | 'skipped' | 'filtered';
 }
 
 export interface KeyEvents {
@@ -72,28 +75,33 @@ export class HistoryOperations implements HistoryClient {
       'Correct the options of the history query.',
     );
     const { store } = this.#config;
-    let found: (HistoryEntry & { readonly pending: boolean })[] = [];
+    let found: RecordedEvent[] = [];
     for (const name of await this.#context.runner.storedNames()) {
       const entries = await store.newest(name, key, limit + 1);
+      if (entries.length === 0) continue;
       const known = await store.lookUp(
         name,
         entries.map(({ id }) => id),
       );
+      // In the order in which an event moves on: from pending to the dead-letter table, and from there to a mark.
+      const stored = await this.#deadLetterStates(key);
+      const discarded = new Set(await store.discarded(name, entries));
+      const stateOf = (entry: HistoryEntry): RecordedEvent['state'] => {
+        if (entry.filtered === true) return 'filtered';
+        if (discarded.has(entry)) return 'skipped';
+        return stored.get(entry.id) ?? (known.get(entry.id)?.pending === true ? 'pending' : 'delivered');
+      };
       found = found.concat(
-        entries.map((entry) => ({ ...entry, pending: known.get(entry.id)?.pending === true })),
+        entries.map((entry) => ({
+          id: entry.id,
+          position: entry.position,
+          committedAt: entry.transaction.commitTime,
+          transaction: entry.transaction.id,
+          state: stateOf(entry),
+        })),
       );
     }
-    const stored = found.length === 0 ? null : await this.#deadLetterStates(key);
-    const events = found
-      .slice(0, limit)
-      .reverse()
-      .map(({ id, position, transaction, pending }) => ({
-        id,
-        position,
-        committedAt: transaction.commitTime,
-        transaction: transaction.id,
-        state: stored?.get(id) ?? (pending ? ('pending' as const) : ('delivered' as const)),
-      }));
+    const events = found.slice(0, limit).reverse();
     return { key, events, more: found.length > limit };
   }
 

@@ -100,7 +100,8 @@ export class Admission {
           signals.dispatch();
           throw event.undeliverable(skipAdvice(config, event.position));
         }
-        if (config.filter?.rejects(event) === true) {
+        const isFiltered = config.filter?.rejects(event) === true;
+        if (isFiltered) {
           executor.progress.pass(event.position);
           counters.filtered += 1;
           filtered += 1;
@@ -111,13 +112,13 @@ export class Admission {
           }
           executor.admit(event);
         }
-        this.#recorder?.add(event);
+        this.#recorder?.add(event, isFiltered);
         this.newest = event;
       } else {
         if (known === 'settled') {
           executor.progress.pass(event.position);
           // An undeliverable event is settled only by an operator's skip, and no replay could deliver it.
-          if (!isUndeliverable(event)) this.#recorder?.add(event);
+          if (!isUndeliverable(event)) this.#recorder?.add(event, config.filter?.rejects(event) === true);
         }
         duplicates += 1;
       }
