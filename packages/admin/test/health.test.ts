@@ -119,7 +119,7 @@ describe('health', () => {
     ).toMatchObject({
       advancing: false,
       reasons: [
-        'no pending event has settled for 90 s: 2 keys are held by an operator, an operator has paused the pipeline',
+        'no pending event has settled for 90 s: 2 keys are held by an operator or a replay, an operator has paused the pipeline',
       ],
     });
   });

@@ -176,6 +176,19 @@ describe('what operators have ordered', () => {
     expect(text(report)).toContain('0 waiting, 0 retrying, 2 held');
   });
 
+  test("is told apart from a replay's hold", async () => {
+    const hold = { ...order, key: 'replay:again', by: 'replay process 1 on shop-1' };
+    const report = await reported({
+      instances: [instance('a', 'running', { epoch: 3, details: { ...details, paused: 'replay' } })],
+      controls: { revision: 7, paused: null, held: [hold] },
+    });
+    expect(report).toMatchObject({ heldKeys: { count: 0 }, replayHolds: [{ replay: 'again', key: null }] });
+    expect(report.problems).toEqual([
+      expect.stringMatching(/^the replay again has held all keys .* release replay:again$/),
+    ]);
+    expect(text(report)).not.toContain('operator');
+  });
+
   test('is nothing to speak of when there is nothing', async () => {
     const report = await reported({ instances: [instance('a', 'running', { epoch: 3, details })] });
     expect([report.problems, report.pausedBy, report.heldKeys]).toEqual([[], null, { count: 0, first: [] }]);

@@ -70,6 +70,7 @@ export type {
 export type { TailOptions } from './replay/tail.js';
 export type { Counted } from './replay/tally.js';
 export { normalTime, parseTime, TIME_EXAMPLES, type ParsedTime, type TimeProblem } from './replay/time.js';
+export { splitHolds, type ReplayHoldView } from './state/replay-holds.js';
 export type { PauseReason, PipelineState } from './telemetry/states.js';
 export type { KeyView, LetterView, WaitingEvent } from './status/key-view.js';
 export type { StrandList, StrandQuery, StrandSort } from './status/strand-list.js';

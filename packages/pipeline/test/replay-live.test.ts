@@ -167,10 +167,50 @@ describe.each(['the owner', 'another process'])('a replay through the live handl
     await replayOn(replayer, { key: 'a' });
     await owner.control.release('a');
     await cluster.insert('a');
+    await pass(1);
     await owner.control.hold('a');
     slow.open();
     await pass(3);
     expect(cluster.of('a')).toEqual(['replay a1', 'replay a3']);
+  });
+
+  it.for([{}, { handler: 'other' }])('waits for a key that an operator holds, with %o', async (options) => {
+    const [owner, replayer] = await processes({ handlers: { other: (...call) => cluster.handle(...call) } });
+    await owner.control.hold('a');
+    const dry = await replayOn(replayer, { ...options, dryRun: true });
+    expect(dry.status()).toMatchObject({ state: 'completed', events: 3 });
+    const replay = await replayOn(replayer, options);
+    expect(cluster.effects).toEqual(['replay b2']);
+    expect(replay.status()).toMatchObject({ state: 'running', heldKeys: 1 });
+    await owner.control.release('a');
+    await pass(3);
+    expect(cluster.of('a')).toEqual(['replay a1', 'replay a3']);
+    expect(replay.status()).toMatchObject({ state: 'completed', heldKeys: 0 });
+  });
+
+  it('obeys a hold that is placed while it runs, and can be stopped meanwhile', async () => {
+    const [owner, replayer] = await processes();
+    const slow = cluster.block('replay a1');
+    const replay = await replayOn(replayer, { key: 'a' });
+    await owner.control.hold('a');
+    await pass(2);
+    slow.open();
+    await pass(3);
+    void replay.stop();
+    await pass(2);
+    expect(cluster.effects).toEqual(['replay a1']);
+    expect(replay.status().state).toBe('interrupted');
+  });
+
+  it('repeats allowIncomplete and fromTable in its hold, and tells the hook what it replays', async () => {
+    const starts: unknown[] = [];
+    const [owner, replayer] = await processes({ onReplayStart: (start) => starts.push(start) });
+    await expect(replayer.replay({ from: { time: '1h' }, fromTable: true })).rejects.toThrow('whole range');
+    cluster.block('replay a1');
+    await replayOn(replayer, { allowIncomplete: true });
+    const [hold] = (await owner.control.controls()).held;
+    expect(JSON.parse(hold?.note ?? '')).toMatchObject({ allowIncomplete: true, fromTable: false });
+    expect(starts).toMatchObject([{ handler: null, isLive: true }]);
   });
 
   it('keeps its key after a failure, until it is resumed', async () => {
@@ -252,6 +292,8 @@ describe('a replay', () => {
     cluster.block('replay secret4');
     await replayOn(owner, { key: 'secret' });
     expect(JSON.stringify([[...cluster.storage], await owner.control.controls()])).not.toContain('secret');
+    expect(owner.status().paused).toBe('replay');
+    await owner.control.pause();
     expect(owner.status().paused).toBe('operator');
   });
 });

@@ -1,5 +1,5 @@
 import type { LetterCounts } from '@strandline/core';
-import type { Pipeline, PipelineDesk } from '@strandline/pipeline';
+import { splitHolds, type Pipeline, type PipelineDesk } from '@strandline/pipeline';
 import { historyOf } from './key-events.js';
 import { answers, change, createRoute, look, note, z, type Api, type ApiParts } from './parts.js';
 import { problemOf, problemSchema, type Problem } from './problem.js';
@@ -51,7 +51,13 @@ function mutable<T extends { readonly reasons: readonly string[] }>(
 
 export const pipelineDetailsSchema = pipelineSchema.extend({
   instances: z.array(instanceSchema),
-  controls: z.object({ paused: orderSchema.nullable(), held: z.array(heldKeySchema) }),
+  controls: z.object({
+    paused: orderSchema.nullable(),
+    held: z.array(heldKeySchema),
+    replayHolds: z
+      .array(z.object({ replay: z.string(), key: z.string().nullable(), entry: z.string(), at: z.string() }))
+      .readonly(),
+  }),
   letters: letterCountsSchema.nullable(),
   lettersError: problemSchema
     .nullable()
@@ -161,7 +167,11 @@ async function detailsOf(pipeline: Pipeline, parts: ApiParts) {
       startedAt,
       reportedAt,
     })),
-    controls: { paused: controls.paused, held: controls.held },
+    controls: {
+      paused: controls.paused,
+      held: controls.held,
+      replayHolds: splitHolds(controls.held).replays,
+    },
     ...letters,
   };
 }

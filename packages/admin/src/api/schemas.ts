@@ -234,6 +234,8 @@ export const replaySchema = z
     position: text,
     events: number,
     skipped: number,
+    passedOver: number,
+    heldKeys: number,
     retries: number,
     progress: number.nullable(),
     rate: number,

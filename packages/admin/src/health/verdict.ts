@@ -56,7 +56,7 @@ function reasonsStalled(status: PipelineStatus, standing: number): string[] {
     ...counted(status.running - status.stuckTurns.length, 'handler is running', 'handlers are running'),
     ...counted(status.backoff, 'key is', 'keys are', 'waiting to retry'),
     ...counted(status.halted, 'key is', 'keys are', 'halted until retried'),
-    ...counted(status.held, 'key is', 'keys are', 'held by an operator'),
+    ...counted(status.held, 'key is', 'keys are', 'held by an operator or a replay'),
     ...counted(status.exhausted, 'key is waiting', 'keys are waiting', 'to be stored as dead letters'),
     ...counted(status.fullKeys.length, 'parked key has', 'parked keys have', 'reached the dead-letter limit'),
     ...(status.lettersAvailable ? [] : ['the dead-letter table is unreachable']),
@@ -69,6 +69,7 @@ function reasonsStalled(status: PipelineStatus, standing: number): string[] {
 /** That an operator wants it so is a reason, and no health: who pauses at three must not be forgotten at nine. */
 const PAUSED: Readonly<Record<NonNullable<PipelineStatus['paused']>, string>> = {
   operator: 'an operator has paused the pipeline',
+  replay: 'live events wait until a replay has finished',
   window: 'reading is paused because the window is full',
   handlers: 'reading is paused until handlers catch up',
   key: 'reading is paused because one key has too many queued events',

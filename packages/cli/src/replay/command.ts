@@ -16,7 +16,8 @@ import { replay, type ReplayOutcome } from './replay.js';
 const HELP = `
 Delivers past events again, in order per key. The live pipeline may be running or stopped. A replay has its own name
 (<pipeline>-replay, or --as) and offset, and does not change the pipeline's offset or dead letters. Handlers see
-ctx.replay. The replay stops at the first event that fails permanently.
+ctx.replay. The replay stops at the first event that fails permanently, unless the live pipeline skipped that event. It
+waits for keys that an operator holds.
 
 Ctrl-C or SIGTERM lets running handlers finish and saves the progress. Run the same command to resume, or add --restart
 to start over.

@@ -50,9 +50,10 @@ export function tellBeside(text: string, stderr: Output): void {
 }
 
 /** `orders-replay: 1200 events, 43 %, 310 events/s, 12 s left` */
-export function progressText({ name, events, progress, rate, remaining }: ReplayStatus): string {
+export function progressText({ name, events, heldKeys, progress, rate, remaining }: ReplayStatus): string {
   const parts = [
     amount(events, 'event'),
+    ...(heldKeys > 0 ? [`waiting for ${amount(heldKeys, 'held key')}`] : []),
     ...(progress === null ? [] : [`${String(Math.floor(progress * 100))} %`]),
     rateText(rate),
     ...(remaining === null ? [] : [`${timeText(remaining)} left`]),

@@ -5,10 +5,11 @@ import { rateText, timeText } from './progress.js';
 
 /** What is told of a replay at its end. */
 export function summaryText(summary: ReplaySummary): string {
-  const { name, state, dryRun, events, keys, skipped, retries, duration, rate } = summary;
+  const { name, state, dryRun, events, keys, skipped, passedOver, retries, duration, rate } = summary;
   const counts = [
     `${amount(events, 'event')} of ${amount(keys, 'key')} ${dryRun ? 'would be ' : ''}handled`,
     ...(skipped === 0 ? [] : [`${String(skipped)} filtered out`]),
+    ...(passedOver === 0 ? [] : [`${String(passedOver)} passed over (skipped live, and failed again)`]),
     ...(dryRun ? [] : [amount(retries, 'retry', 'retries')]),
     `${timeText(duration)}, ${rateText(rate)}`,
   ];

@@ -1,5 +1,5 @@
 import type { Order } from '@strandline/core';
-import type { InstanceDetails } from '@strandline/pipeline';
+import type { InstanceDetails, ReplayHoldView } from '@strandline/pipeline';
 import { orderText } from '../control/answers.js';
 import { amount } from '../text.js';
 import { deliveryProblems } from './delivery.js';
@@ -10,6 +10,7 @@ import type { Unasked } from './looked.js';
 interface Known extends Instances {
   readonly pausedBy: Order | null;
   readonly heldKeys: { readonly count: number } | null;
+  readonly replayHolds: readonly ReplayHoldView[] | null;
   readonly parkedKeys: number | null;
   /** Null when there is none. */
   readonly offset: unknown;
@@ -28,7 +29,7 @@ const PLACES: Readonly<Record<Unasked['place'], string>> = {
  * themselves, and are only shown.
  */
 export function problemsOf(report: Known): string[] {
-  const { owner, owners, unasked, pausedBy, heldKeys, parkedKeys } = report;
+  const { owner, owners, unasked, pausedBy, heldKeys, replayHolds, parkedKeys } = report;
   return [
     ...unasked.map(
       ({ place, code, message }) =>
@@ -43,6 +44,11 @@ export function problemsOf(report: Known): string[] {
           `${amount(heldKeys.count, 'key')} held: held events keep the offset from advancing. See strandline keys list, ` +
             'then strandline keys release',
         ]),
+    ...(replayHolds ?? []).map(
+      ({ replay, key, entry, at }) =>
+        `the replay ${replay} has held ${key === null ? 'all keys' : `key ${key}`} since ${at}: live events wait until it ` +
+        `has finished. If it has stopped, resume it, or abandon it with strandline keys release ${entry}`,
+    ),
     ...(parkedKeys === null || parkedKeys === 0
       ? []
       : [

@@ -1,5 +1,11 @@
 import type { HeldKey, LetterCounts, Order } from '@strandline/core';
-import { mergeDetails, shortKey, type InstanceDetails } from '@strandline/pipeline';
+import {
+  mergeDetails,
+  shortKey,
+  splitHolds,
+  type InstanceDetails,
+  type ReplayHoldView,
+} from '@strandline/pipeline';
 import { sortInstances, type Instances } from './instances.js';
 import { lagOf, type Lag } from './lag.js';
 import type { Seen } from './look.js';
@@ -38,6 +44,8 @@ export interface StatusReport extends Instances {
   readonly pausedBy: Order | null;
   /** How many keys operators hold, and the first ten. */
   readonly heldKeys: { readonly count: number; readonly first: readonly HeldKey[] } | null;
+  /** The replays that keep live events waiting. */
+  readonly replayHolds: readonly ReplayHoldView[] | null;
   readonly unasked: readonly Unasked[];
   /** What somebody should look at, in sentences: empty when all is well. */
   readonly problems: readonly string[];
@@ -48,6 +56,7 @@ export function reportOf(seen: Seen): StatusReport {
   const offset = valueOf(seen.offset);
   const log = valueOf(seen.log);
   const controls = valueOf(seen.controls);
+  const holds = controls && splitHolds(controls.held);
   const instances = sortInstances(valueOf(seen.instances) ?? [], offset?.epoch ?? null);
   const rest = {
     ...instances,
@@ -66,10 +75,16 @@ export function reportOf(seen: Seen): StatusReport {
     parkedKeys: seen.parkedKeys ?? null,
     bookmarks: valueOf(seen.bookmarks)?.length ?? null,
     pausedBy: controls?.paused ?? null,
-    heldKeys: controls && {
-      count: controls.held.length,
-      first: controls.held.slice(0, NAMED).map((one) => ({ ...one, key: shortKey(one.key) })),
+    heldKeys: holds && {
+      count: holds.operators.length,
+      first: holds.operators.slice(0, NAMED).map((one) => ({ ...one, key: shortKey(one.key) })),
     },
+    replayHolds:
+      holds?.replays.map((one) => ({
+        ...one,
+        key: one.key && shortKey(one.key),
+        entry: shortKey(one.entry),
+      })) ?? null,
     unasked: unaskedOf(seen),
   };
   return { ...rest, problems: problemsOf(rest) };

@@ -15,6 +15,8 @@ export const SUMMARY: ReplaySummary = {
   position: '16/B:0',
   events: 1_200,
   skipped: 0,
+  passedOver: 0,
+  heldKeys: 0,
   retries: 1,
   progress: 1,
   rate: 310.4,

@@ -19,6 +19,8 @@ export interface ReplayWish {
   readonly as?: string;
   readonly restart?: true;
   readonly dryRun?: true;
+  readonly allowIncomplete?: true;
+  readonly fromTable?: true;
 }
 
 export function createBookmark(pipeline: string, name: string, position: string | null): Promise<boolean> {
@@ -53,6 +55,9 @@ export async function startReplay(pipeline: string, wish: ReplayWish): Promise<b
         wish.handler === undefined
           ? `Live events of ${wish.key === undefined ? 'all keys' : 'this key'} wait until the replay has finished.`
           : 'A separate handler runs beside live traffic.',
+        ...(wish.allowIncomplete === true
+          ? ['The replay runs even if its range lacks events. A dry run shows which.']
+          : []),
         'The live offset does not move. Side effects are repeated unless the handler checks ctx.replay.',
       ],
       confirm: 'Replay',

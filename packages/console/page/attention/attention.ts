@@ -83,6 +83,11 @@ const PAUSES: Readonly<Record<string, Pick<Concern, 'severity' | 'what' | 'leads
     what: 'An operator paused the pipeline. No handlers start until it is resumed.',
     leadsTo: 'health',
   },
+  replay: {
+    severity: 'notice',
+    what: 'A replay holds all keys. No live handlers start until it has finished.',
+    leadsTo: 'health',
+  },
   window: {
     severity: 'stands',
     what: 'The window is full. Reading resumes when the oldest events settle.',
@@ -143,7 +148,7 @@ function ofOthers({ look }: PipelineAnswer, strands: readonly StrandAnswer[] | n
       ...NONE,
       severity: 'notice',
       leadsTo: 'held',
-      what: `${amount(held, 'key')} held by an operator. Held events keep the offset from advancing.`,
+      what: `${amount(held, 'key')} held by an operator or a replay. Held events keep the offset from advancing.`,
     });
   return concerns;
 }
@@ -152,7 +157,7 @@ const STRAND_WORDS: Readonly<Record<string, (failing: string) => string>> = {
   backoff: (failing) => failing,
   halted: (failing) => `halted: ${failing}; waiting for a slow retry, if configured, or an operator`,
   exhausted: (failing) => `${failing}; waiting to be stored as a dead letter`,
-  held: () => 'held by an operator',
+  held: () => 'held by an operator or a replay',
 };
 
 /** What waits for the head of a strand. */
@@ -225,6 +230,7 @@ export function verdictOf(
   if (pipeline.state === 'standby')
     return { tone: 'calm', text: 'Standby: another process owns the pipeline' };
   if (pipeline.look.paused === 'operator') return { tone: 'warn', text: 'Paused by an operator' };
+  if (pipeline.look.paused === 'replay') return { tone: 'warn', text: 'Waiting for a replay' };
   const { unsettled, oldest } = pipeline.look;
   if (unsettled === 0) return { tone: 'good', text: 'All events read so far are settled' };
   return {

@@ -190,7 +190,8 @@ function Instances({ answer: { instances } }: { readonly answer: PipelineDetails
 
 /** Who holds what. */
 function Orders({ answer: { name, controls } }: { readonly answer: PipelineDetailsAnswer }): JSX.Element {
-  const { paused, held } = controls;
+  const { paused, held, replayHolds } = controls;
+  const byOperators = held.filter(({ key }) => !replayHolds.some(({ entry }) => entry === key));
   return (
     <Panel title="Pause and holds">
       {paused === null && held.length === 0 && <Nothing>Nothing is paused or held.</Nothing>}
@@ -202,7 +203,19 @@ function Orders({ answer: { name, controls } }: { readonly answer: PipelineDetai
         </p>
       )}
       <ul class="held">
-        {held.map(({ key, by, at, note }) => (
+        {replayHolds.map(({ replay, key, entry, at }) => (
+          <li key={entry}>
+            {key === null ? 'All keys' : <KeyText text={key} />}{' '}
+            <Foreign text={`held by the replay ${replay}, ${ago(at, now.value)}`} />{' '}
+            <ChangeButton
+              label={`Abandon the replay ${replay}`}
+              onPress={() => releaseKey({ pipeline: name, key: entry })}
+            >
+              Abandon the replay
+            </ChangeButton>
+          </li>
+        ))}
+        {byOperators.map(({ key, by, at, note }) => (
           <li key={key}>
             <a href={href({ view: 'key', pipeline: name, key })}>
               <KeyText text={key} />

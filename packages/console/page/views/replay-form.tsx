@@ -6,7 +6,7 @@ import { ChangeButton } from '../parts/button.tsx';
 import { Choice, Field } from '../parts/field.tsx';
 import { Panel } from '../parts/panel.tsx';
 
-type Kind = 'bookmark' | 'position' | 'time' | 'earliest' | 'now';
+type Kind = 'bookmark' | 'position' | 'time' | 'earliest' | 'table' | 'now';
 
 /** What is to be handled again. */
 export function ReplayForm({
@@ -28,9 +28,12 @@ export function ReplayForm({
   const [type, setType] = useState('');
   const [handler, setHandler] = useState('');
   const [name, setName] = useState('');
+  const [incomplete, setIncomplete] = useState<'refuse' | 'allow'>('refuse');
   const start = async (dryRun: boolean): Promise<void> => {
     const wish: ReplayWish = {
-      from: from === 'earliest' ? 'earliest' : placeOf(from, fromText),
+      from: from === 'earliest' || from === 'table' ? 'earliest' : placeOf(from, fromText),
+      ...(from === 'table' ? { fromTable: true } : {}),
+      ...(incomplete === 'allow' ? { allowIncomplete: true } : {}),
       ...(to === 'now' ? {} : { to: placeOf(to, toText) }),
       ...(key === '' ? {} : { key }),
       ...(type === '' ? {} : { type }),
@@ -57,6 +60,7 @@ export function ReplayForm({
               ['time', 'a time'],
               ['position', 'a position'],
               ['earliest', 'the earliest event'],
+              ['table', 'the oldest row of the table'],
             ]}
             onChange={setFrom}
           />
@@ -89,6 +93,15 @@ export function ReplayForm({
             placeholder={`${pipeline}-replay`}
             maxLength={50}
           />
+          <Choice
+            label="If events are missing"
+            value={incomplete}
+            options={[
+              ['refuse', 'do not rebuild'],
+              ['allow', 'replay anyway'],
+            ]}
+            onChange={setIncomplete}
+          />
         </form>
         <div class="tools">
           <ChangeButton kind="main" onPress={() => start(false)}>
@@ -114,7 +127,7 @@ function PlaceField({
   readonly bookmarks: readonly BookmarkAnswer[];
   readonly onInput: (value: string) => void;
 }): JSX.Element | null {
-  if (kind === 'earliest' || kind === 'now') return null;
+  if (kind === 'earliest' || kind === 'table' || kind === 'now') return null;
   if (kind === 'bookmark') {
     const names = bookmarks.map(({ name }) => name);
     const options = ['', ...names].map((name) => [name, name === '' ? 'select a bookmark' : name] as const);

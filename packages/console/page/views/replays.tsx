@@ -12,7 +12,7 @@ import { ProblemBox } from '../parts/problem.tsx';
 import { Foreign } from '../parts/text.tsx';
 import { now, readOnly } from '../state/live.ts';
 import { usePolled } from '../state/polled.ts';
-import { bytes, count, percent, rate } from '../text/numbers.ts';
+import { amount, bytes, count, percent, rate } from '../text/numbers.ts';
 import { ago, clock, span } from '../text/times.ts';
 import { ReplayForm } from './replay-form.tsx';
 
@@ -138,6 +138,10 @@ function ReplayRow({
     dryRun,
     events,
     skipped,
+    passedOver,
+    heldKeys,
+    omissions,
+    tableOrder,
     retries,
     progress,
     rate: speed,
@@ -161,6 +165,22 @@ function ReplayRow({
         {remaining !== null && state === 'running' && `, ${span(remaining)} remaining`}, {span(duration)}
         {state === 'running' && ' so far'}
       </p>
+      {passedOver > 0 && (
+        <p class="dim">{amount(passedOver, 'event')} passed over: skipped live, and failed again.</p>
+      )}
+      {state === 'running' && heldKeys > 0 && (
+        <p class="why">Waiting for {amount(heldKeys, 'key')} held by an operator.</p>
+      )}
+      {tableOrder !== null && (
+        <p class="dim">
+          Order of the rows from the table: <Foreign text={tableOrder} />
+        </p>
+      )}
+      {omissions.length > 0 && (
+        <p class="why">
+          This replay is incomplete. <Foreign text={omissions.join(' ')} />
+        </p>
+      )}
       {error !== null && (
         <p class="why">
           <Foreign text={`${error.problem} ${error.remedy}`} />

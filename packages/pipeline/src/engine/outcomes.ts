@@ -1,5 +1,6 @@
 import { deferralOf, withoutEventText, type Strand } from '@strandline/core';
 import type { TurnOutcome } from '../telemetry/turn.js';
+import type { GateCharge } from './call-gate.js';
 import { failureFields } from './failures.js';
 import type { TurnContext } from './handler-context.js';
 import { NOT_CALLED } from './handlers.js';
@@ -58,7 +59,7 @@ export class Outcomes {
     const error = withoutEventText(thrown, strand.inFlightEvents());
     const fields = failureFields(strand, error);
     history.addHead(strand, 'failed', error);
-    const charge = gate.failed(strand.head.event, ctx, error, strand.attempt);
+    const charge = this.#charge(strand, ctx, error);
     const decision = executor.fail(strand, error, performance.now(), ctx.notBefore, charge);
     const outcome: TurnOutcome | 'held' = executor.failures.narrow(strand) ? 'narrowed' : decision.outcome;
     counters[outcome === 'exhausted' ? 'exhausted' : 'retries'] += 1;
@@ -79,6 +80,18 @@ export class Outcomes {
   stop(): void {
     this.#stopped = true;
     clearTimeout(this.#wakeTimer);
+  }
+
+  #charge(strand: Strand, ctx: TurnContext, error: unknown): GateCharge {
+    const { gate, expectsFailure } = this.#context;
+    if (
+      expectsFailure === undefined ||
+      ctx.rateLimited !== null ||
+      !strand.inFlightEvents().some(expectsFailure)
+    )
+      return gate.failed(strand.head.event, ctx, error, strand.attempt);
+    gate.withdrawn(ctx);
+    return { retryable: false, attempts: strand.attempt, excused: true };
   }
 
   /** One timer serves all strands in backoff. */

@@ -1,4 +1,4 @@
-import { Executor, Permits, type Logger, type SourceStream } from '@strandline/core';
+import { Executor, Permits, type Logger, type OutboxEvent, type SourceStream } from '@strandline/core';
 import type { PipelineConfig } from '../config/config.js';
 import { canonicalKey } from '../support/short-key.js';
 import type { OfPipeline } from '../telemetry/channels.js';
@@ -56,6 +56,8 @@ export interface ContextOptions {
   readonly shared?: SharedLimits | undefined;
   /** In a replay, the pipeline whose events are replayed. */
   readonly replayOf?: string;
+  /** Whether a failure of the event is expected. It then gets no retry, and is no sign of an outage. */
+  readonly expectsFailure?: (event: OutboxEvent) => boolean;
 }
 
 /** The state that all components of one ownership session share. */
@@ -66,6 +68,7 @@ export class SessionContext {
   readonly counters: Counters;
   readonly history: KeyHistory;
   readonly shared: SharedLimits | undefined;
+  readonly expectsFailure: ContextOptions['expectsFailure'];
   readonly executor: Executor;
   readonly guard: OwnershipGuard;
   readonly gate: CallGate;
@@ -86,6 +89,7 @@ export class SessionContext {
     this.counters = options.counters ?? new Counters();
     this.history = options.history ?? new KeyHistory();
     this.shared = shared;
+    this.expectsFailure = options.expectsFailure;
     this.executor = new Executor({
       start: stream.offset.watermark,
       concurrency: config.concurrency,

@@ -7,6 +7,8 @@ import type { ReplayWork } from './replay.js';
 /** A dry run: counts what would be handled. */
 export class Counting implements ReplayWork {
   readonly retries = 0;
+  readonly passedOver = 0;
+  readonly heldKeys = 0;
   readonly insideHandler = false;
   readonly #reader: LogReader;
   readonly #range: ReplayRange;

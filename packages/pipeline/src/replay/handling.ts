@@ -1,14 +1,17 @@
 import { OwnershipLostError, StrandlineError, type Position, type Strand } from '@strandline/core';
 import { pause } from '@strandline/core/timing';
 import { succeededIn } from '../engine/batch-context.js';
+import { failureFields } from '../engine/failures.js';
 import { NOT_CALLED, type AnyHandler } from '../engine/handlers.js';
 import { Session } from '../session/session.js';
 import { errorFields } from '../support/error-fields.js';
 import { pipelineError } from '../support/errors.js';
 import { offsetNameOf, type OpenReplayRequest } from './open-replay.js';
+import { OperatorHolds } from './operator-holds.js';
 import { savedRange } from './range.js';
 import type { ReplayStream } from './replay-stream.js';
 import type { ReplayWork } from './replay.js';
+import { SkippedLive } from './skipped-live.js';
 import type { Tally } from './tally.js';
 
 export interface HandlingOptions extends OpenReplayRequest {
@@ -18,23 +21,28 @@ export interface HandlingOptions extends OpenReplayRequest {
 
 /**
  * Handles events again, by the machinery of a live run: ordered per key, in parallel, with retries and commits. Nothing is
- * parked: the live pipeline's dead letters are its own. The first event that fails for good stops it.
+ * parked: the live pipeline's dead letters are its own. The first event that fails for good stops it, unless the live
+ * pipeline skipped that event too.
  */
 export class Handling implements ReplayWork {
   readonly #options: HandlingOptions;
   readonly #session: Session;
+  readonly #skippedLive: SkippedLive;
+  readonly #holds: OperatorHolds;
   #retries = 0;
+  #passedOver = 0;
 
   constructor(options: HandlingOptions) {
     this.#options = options;
     const { config, request, stream, log, shared } = options;
     const { run } = savedRange(stream.offset, request.name);
     const rebuilds = request.isLive && config.onReplayStart !== undefined ? config.name : null;
+    this.#skippedLive = new SkippedLive(config, log);
     this.#session = new Session({
       config: {
         ...config,
         name: request.name,
-        handle: config.filter?.guard(this.#counted()) ?? this.#counted(),
+        handle: this.#skippedLive.watch(config.filter?.guard(this.#counted()) ?? this.#counted()),
         replayRun: run === undefined ? null : { id: run, rebuilds },
         deadLetters: undefined,
         onFailure: 'halt',
@@ -45,16 +53,25 @@ export class Handling implements ReplayWork {
       log,
       shared,
       replayOf: config.name,
-      failWith: (strand, error) => this.#failed(strand, error),
+      expectsFailure: (event) => this.#skippedLive.has(event),
+      failWith: (strand, error) =>
+        this.#skippedLive.has(strand.head.event)
+          ? this.#passOver(strand, error)
+          : this.#failed(strand, error),
     });
+    this.#holds = new OperatorHolds(config, this.#session, log);
   }
 
   async run(): Promise<void> {
     try {
       await this.#markStarted();
+      await this.#holds.start();
       await this.#session.run();
     } catch (error) {
       throw error instanceof OwnershipLostError ? this.#taken(error) : error;
+    } finally {
+      this.#holds.stop();
+      await this.#skippedLive.close();
     }
   }
 
@@ -75,6 +92,7 @@ export class Handling implements ReplayWork {
   }
 
   stop(): void {
+    this.#holds.stop();
     this.#session.shutdown.stop();
   }
 
@@ -88,6 +106,14 @@ export class Handling implements ReplayWork {
 
   get skipped(): number {
     return this.#options.stream.part.skipped;
+  }
+
+  get passedOver(): number {
+    return this.#passedOver;
+  }
+
+  get heldKeys(): number {
+    return this.#session.executor.counts().held;
   }
 
   get retries(): number {
@@ -120,6 +146,15 @@ export class Handling implements ReplayWork {
       for (const event of succeededIn(input, ctx)) tally.add(event);
       return undefined;
     };
+  }
+
+  #passOver(strand: Strand, error: unknown): 'skip' {
+    this.#passedOver += 1;
+    this.#options.log.warn(
+      { ...failureFields(strand, error), id: strand.head.event.id },
+      'an event that was skipped live has failed again; the replay passes over it',
+    );
+    return 'skip';
   }
 
   #failed({ key, attempt, head }: Strand, cause: unknown): Error {

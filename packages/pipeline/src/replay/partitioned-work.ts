@@ -46,6 +46,14 @@ export class PartitionedWork implements ReplayWork {
     return this.#sum(({ skipped }) => skipped);
   }
 
+  get passedOver(): number {
+    return this.#sum(({ passedOver }) => passedOver);
+  }
+
+  get heldKeys(): number {
+    return this.#sum(({ heldKeys }) => heldKeys);
+  }
+
   get retries(): number {
     return this.#sum(({ retries }) => retries);
   }

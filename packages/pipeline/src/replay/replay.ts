@@ -26,6 +26,10 @@ export interface ReplayStatus extends ReplayPreview {
   readonly events: number;
   /** Events that did not match the key or type filter. */
   readonly skipped: number;
+  /** Events that the live pipeline had skipped, and that failed again. */
+  readonly passedOver: number;
+  /** Keys whose events wait because an operator holds them. */
+  readonly heldKeys: number;
   /** Calls of the handler beyond the first one for an event. */
   readonly retries: number;
   /** The completed fraction of the log between `from` and `to`, 0 to 1; null if unknown. */
@@ -127,6 +131,8 @@ export class RunningReplay implements Replay {
       position: work.position,
       events: tally.events,
       skipped: work.skipped,
+      passedOver: work.passedOver,
+      heldKeys: work.heldKeys,
       retries: work.retries,
       progress,
       rate: duration === 0 ? 0 : (tally.events * 1_000) / duration,
@@ -197,6 +203,10 @@ export interface ReplayWork {
   readonly position: Position;
   /** Events that did not fit the filter. */
   readonly skipped: number;
+  /** Events that the live pipeline had skipped, and that failed again. */
+  readonly passedOver: number;
+  /** Keys whose events wait because an operator holds them. */
+  readonly heldKeys: number;
   /** Calls of the handler beyond the first one for an event. */
   readonly retries: number;
   /** Whether the caller is a handler, before its first await. */

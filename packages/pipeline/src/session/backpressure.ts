@@ -16,12 +16,14 @@ const READY_PER_CALL = 4;
 /** Milliseconds after which a pause that needs attention is logged. */
 const REPORT_AFTER = 2_000;
 
-type Limit = Exclude<PauseReason, 'operator'>;
+type Limit = Exclude<PauseReason, 'operator' | 'replay'>;
 
 /** Decides when admission must wait, and publishes the reason. */
 export class Backpressure {
   /** Why the log is not being read. An operator's pause takes precedence over a limit. */
   reason: PauseReason | null = null;
+  /** The reason while all keys are held back. */
+  pausedBy: Exclude<PauseReason, Limit> = 'operator';
   readonly #context: SessionContext;
   readonly #committer: Committer;
   readonly #deadLetters: DeadLetterQueue | null;
@@ -94,7 +96,7 @@ export class Backpressure {
   publish(limit: Limit | null = this.#limit): void {
     const { executor, counters, labels } = this.#context;
     const before = this.reason;
-    const reason = executor.holds.paused ? 'operator' : limit;
+    const reason = executor.holds.paused ? this.pausedBy : limit;
     this.#limit = limit;
     this.#context.isLogPaused = limit !== null;
     if (reason === before) return;

@@ -153,6 +153,7 @@ export class ControlSync {
     holds.paused = all;
     holds.add([...keys].filter((key) => !before.has(key)));
     holds.release([...before].filter((key) => !keys.has(key) && !this.#temporary.has(key)));
+    this.#backpressure.pausedBy = controls.paused === null ? 'replay' : 'operator';
     this.#backpressure.publish();
   }
 

@@ -23,8 +23,8 @@ export interface SessionOptions extends ContextOptions {
   readonly recording?: OpenedHistory | null;
   /** The pause and holds, read after the offset was claimed. A replay has none. */
   readonly controls?: Controls;
-  /** Replaces the failure policy: the first event that is out of retries ends the session with the returned error. */
-  readonly failWith?: (strand: Strand, error: unknown) => Error;
+  /** Replaces the failure policy: an event that is out of retries ends the session with the returned error, or is skipped. */
+  readonly failWith?: (strand: Strand, error: unknown) => Error | 'skip';
 }
 
 /**
@@ -72,9 +72,11 @@ export class Session implements SessionView {
     this.admission = new Admission(context, { backpressure, committer, deadLetters, recorder });
     const handle = this.deadLetters?.crashes.handler() ?? context.config.handle;
     this.dispatcher = new Dispatcher(context, handle, (strand, error) => {
-      if (failWith !== undefined) {
+      const ending = failWith?.(strand, error);
+      if (ending === 'skip') this.executor.failures.skip(strand);
+      else if (ending !== undefined) {
         this.executor.failures.halt(strand);
-        this.shutdown.begin(failWith(strand, error));
+        this.shutdown.begin(ending);
       } else if (this.deadLetters === null) this.halted.halt(strand, error);
       else this.deadLetters.heads.exhausted(strand, error);
     });

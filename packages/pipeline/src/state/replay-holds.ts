@@ -30,6 +30,33 @@ export function replayHolds({ held }: Pick<Controls, 'held'>): readonly ReplayHo
   return held.flatMap((entry) => replayHoldOf(entry) ?? []);
 }
 
+/** A replay's hold, for status displays. */
+export interface ReplayHoldView {
+  readonly replay: string;
+  /** The held key; null for all keys. */
+  readonly key: string | null;
+  /** Releasing this name abandons the replay. */
+  readonly entry: string;
+  /** ISO 8601 UTC. */
+  readonly at: string;
+}
+
+/** Tells the keys that operators hold from the holds of replays, which are stored among them. */
+export function splitHolds(held: readonly HeldKey[]): {
+  readonly operators: readonly HeldKey[];
+  readonly replays: readonly ReplayHoldView[];
+} {
+  return {
+    operators: held.filter((entry) => replayHoldOf(entry) === null),
+    replays: replayHolds({ held }).map(({ replay, key = null, entry }) => ({
+      replay,
+      key,
+      entry: entry.key,
+      at: entry.at,
+    })),
+  };
+}
+
 /** What the executor must hold back, for operators and replays together. */
 export function heldBack({ paused, held }: Controls): {
   readonly all: boolean;

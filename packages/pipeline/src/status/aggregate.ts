@@ -10,7 +10,7 @@ import type { Rates } from './rates.js';
 import { NO_COUNTS, type PartitionStatus, type RunnerStatus } from './status.js';
 
 /** When partitions differ, the earliest in these lists is reported: the one that most needs attention. */
-const PAUSE_ORDER: readonly PauseReason[] = ['operator', 'offsets', 'window', 'key', 'handlers'];
+const PAUSE_ORDER: readonly PauseReason[] = ['operator', 'replay', 'offsets', 'window', 'key', 'handlers'];
 const SOURCE_ORDER = ['reconnecting', 'snapshot', 'paused', 'streaming', 'closed'] as const;
 
 const BREAKER_ORDER = ['open', 'recovering'];

@@ -70,7 +70,7 @@ export class Counters {
   readonly lettersStored = { failed: 0, behind: 0, overflow: 0, crash: 0, operator: 0, skipped: 0 };
   readonly commits = { saved: 0, stale: 0, fenced: 0, restored: 0, failed: 0 };
   readonly hung = new HungCalls();
-  readonly #paused = { window: 0, handlers: 0, key: 0, offsets: 0, operator: 0 };
+  readonly #paused = { window: 0, handlers: 0, key: 0, offsets: 0, operator: 0, replay: 0 };
   #pause: { readonly reason: PauseReason; readonly since: number } | null = null;
   #ownershipsGained = 0;
   #before = { admitted: 0, settled: 0, reconnects: 0 };

@@ -16,4 +16,6 @@ export type PauseReason =
   /** A full window of events is settled but not saved: the offset store is unreachable. */
   | 'offsets'
   /** An operator has paused the pipeline: no handler starts, and the log is read until the window is full. */
-  | 'operator';
+  | 'operator'
+  /** A replay through the live handler holds all keys, with the same effect. */
+  | 'replay';

@@ -67,6 +67,6 @@ export async function deliverRepair(
 function obstacleOf(runner: LogRunner): 'paused' | 'blocked' | null {
   const { owned, paused, strands, halted, held, running, backoff } = runner.status();
   if (!owned || running > 0) return null;
-  if (paused === 'operator') return 'paused';
+  if (paused === 'operator' || paused === 'replay') return 'paused';
   return strands > 0 && backoff === 0 && halted + held >= strands ? 'blocked' : null;
 }
