@@ -22,7 +22,7 @@ const ALL: Needs = {
   role: { logsIn: true, replicates: true, seesAllRows: false },
   table: { maySelect: true, isOwned: true, rowSecurity: false },
   publication: { inserts: true, viaRoot: true, hasTable: true },
-  letters: { mayCreate: true, mayWrite: true },
+  letters: { mayCreate: true, mayWrite: true, roles: [] },
 };
 
 const CHOICE: Choice = {
@@ -125,7 +125,7 @@ describe('the plan for Postgres', () => {
       role: { logsIn: false, replicates: false, seesAllRows: false },
       ...{ mayConnect: false, mayUseSchema: false },
       table: { maySelect: true, isOwned: true, rowSecurity: true },
-      letters: { mayCreate: false, mayWrite: false },
+      letters: { mayCreate: false, mayWrite: false, roles: [] },
     };
     expect(texts({}, needs, { start: 'snapshot' })).toEqual([
       'alter role "strandline" with login replication;',
@@ -134,6 +134,18 @@ describe('the plan for Postgres', () => {
       'alter role "strandline" bypassrls;',
       'grant usage, create on schema "strandline" to "strandline";',
       'grant select, insert, update, delete on all tables in schema "strandline" to "strandline";',
+    ]);
+  });
+
+  test('leaves the sharing of tables to a superuser if this user cannot act for the other role', () => {
+    const roles = [{ name: 'mails', access: 'none', usesTables: true, sharedBy: [] }] as const;
+    const needs: Needs = { ...ALL, letters: { mayCreate: true, mayWrite: false, roles } };
+    const future = 'in schema "strandline" grant select, insert, update, delete on tables to';
+    expect(texts({ isSuperuser: false, user: 'admin' }, needs)).toEqual([
+      'grant select, insert, update, delete on all tables in schema "strandline" to "strandline"; [a superuser]',
+      `alter default privileges for role "mails" ${future} "strandline"; [a superuser]`,
+      `alter default privileges for role "strandline" ${future} "mails"; [a superuser]`,
+      `alter default privileges for role "admin" ${future} "mails", "strandline"; [a superuser]`,
     ]);
   });
 

@@ -3,6 +3,7 @@ import { serverNameOf, tablesOf, type Choice } from '../choice.js';
 import { DEAD_LETTER_SCHEMA } from '../dead-letter-schema.js';
 import type { TableName } from '../facts.js';
 import { type Row, type Session } from './session.js';
+import { readStoreRoles, type StoreRole } from './shared-store.js';
 
 /** The role's access to one table, and whether it is published. */
 export interface TableNeeds extends Pick<Needs, 'mayUseSchema' | 'table'> {
@@ -44,6 +45,7 @@ export interface Needs {
     readonly mayCreate: boolean;
     /** Of tables that are there already. */
     readonly mayWrite: boolean;
+    readonly roles: readonly StoreRole[];
   } | null;
 }
 
@@ -119,7 +121,13 @@ export async function readNeeds(session: Session, choice: Choice): Promise<Needs
           },
     slot: slot !== undefined,
     letters:
-      letters === undefined ? null : { mayCreate: is(letters, 'create'), mayWrite: is(letters, 'write') },
+      letters === undefined
+        ? null
+        : {
+            mayCreate: is(letters, 'create'),
+            mayWrite: is(letters, 'write'),
+            roles: await readStoreRoles(session, role),
+          },
   };
 }
 

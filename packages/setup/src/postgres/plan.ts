@@ -6,6 +6,7 @@ import { PASSWORD, statement, type Step } from '../steps.js';
 import { tableNeeds, type Needs, type TableNeeds } from './needs.js';
 import { publicationSteps } from './publication-steps.js';
 import type { Room, ServerFacts, Service } from './server-facts.js';
+import { sharingSteps, type StoreRole } from './shared-store.js';
 
 const SUPERUSER = 'a superuser';
 const RESTART = 'a restart of the server';
@@ -195,14 +196,21 @@ function letterSteps(server: ServerFacts, needs: Needs, { role, deadLetters }: C
             server.mayCreateInDatabase ? by : 'the owner of the schema',
           ),
         ]),
-    ...(letters === null || letters.mayWrite
-      ? []
-      : [
-          statement(
-            `grant select, insert, update, delete on all tables in schema ${schema} to ${quoteName(role)};`,
-            'The dead-letter tables exist and belong to another role.',
-            by,
-          ),
-        ]),
+    ...sharingSteps(storeRoles(server, letters, role), server.user, by),
+  ];
+}
+
+/** The store's roles, once the pipeline's role exists. */
+function storeRoles(
+  { isSuperuser }: ServerFacts,
+  letters: Needs['letters'],
+  role: string,
+): readonly StoreRole[] {
+  if (letters === null) return [];
+  const { roles, mayWrite } = letters;
+  if (roles.some(({ name }) => name === role)) return roles;
+  return [
+    ...roles,
+    { name: role, access: isSuperuser ? 'member' : 'grantable', usesTables: mayWrite, sharedBy: [] },
   ];
 }
