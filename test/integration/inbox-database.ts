@@ -26,11 +26,11 @@ interface Pooled {
 
 /** A database whose table `counters` the effects of a test change. */
 export abstract class InboxDatabase implements AsyncDisposable {
-  static async create(kind: DatabaseKind): Promise<InboxDatabase> {
+  static async create(kind: DatabaseKind, serverUrl?: string): Promise<InboxDatabase> {
     const database =
       kind === 'postgres'
-        ? new PostgresInboxDatabase(await testDatabase())
-        : new MysqlInboxDatabase(await testMysqlDatabase(kind), kind);
+        ? new PostgresInboxDatabase(await testDatabase(serverUrl))
+        : new MysqlInboxDatabase(await testMysqlDatabase(kind, serverUrl), kind);
     await database.run('CREATE TABLE counters (k VARCHAR(64) PRIMARY KEY, n INT NOT NULL)');
     return database;
   }

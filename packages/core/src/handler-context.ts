@@ -22,6 +22,11 @@ export interface HandlerContext {
   /** Null outside a replay, and in one that an older release began. */
   readonly replayRun?: ReplayRun | null;
   /**
+   * Identifies the ownership session, or the attempt at a replay, that makes this call. A new one begins from the saved
+   * offset, so state that depends on the calls so far must not outlast it.
+   */
+  readonly sessionId?: string | undefined;
+  /**
    * Aborts when the handler should give up: `handlerTimeout` has passed, ownership is lost, or `drainTimeout` has passed
    * during shutdown. The event is settled only if the handler still succeeds.
    */

@@ -26,6 +26,8 @@ export interface Records {
 export interface Session<Tx> {
   /** The connection that the effect receives. */
   readonly tx: Tx;
+  /** Names the server and its start time, once `record` has returned. Null if that is unknown. */
+  readonly server: string | null;
   /** Whether a setting of the connection was changed. */
   readonly needsRestore: boolean;
   /**

@@ -9,6 +9,7 @@ import { validate, type InboxOptions } from './options.js';
 import { isPostgresPool, recognised } from './pools.js';
 import { PostgresDatabase } from './postgres.js';
 import { inboxResources } from './resources.js';
+import { ServerWatch } from './server-watch.js';
 
 /** Applies an event with SQL on `tx`, a connection with an open transaction. */
 export type Effect<Tx> = (tx: Tx, event: OutboxEvent, ctx: HandlerContext) => unknown;
@@ -92,8 +93,9 @@ function open<Tx>(pool: unknown, effect: unknown, options: InboxOptions): Inbox<
   const valid = validate(options);
   if (typeof effect !== 'function') throw configError('The inbox effect must be a function.');
   const known = recognised(pool);
+  const watch = valid.detectFailover ? ServerWatch.of(known) : null;
   // The overloads say which connection belongs to which pool.
   return (isPostgresPool(known)
-    ? new Inbox(new PostgresDatabase(known, valid), valid)
-    : new Inbox(new MysqlDatabase(known, valid), valid)) as unknown as Inbox<Tx>;
+    ? new Inbox(new PostgresDatabase(known, valid), valid, watch)
+    : new Inbox(new MysqlDatabase(known, valid), valid, watch)) as unknown as Inbox<Tx>;
 }

@@ -7,12 +7,23 @@ import { PermanentError, StrandlineError, type ErrorDetails } from '@strandline/
  * - `INBOX_SCHEMA`: the table is missing and cannot be created, or has the wrong definition. The message has the DDL.
  * - `INBOX_COMMIT`: the connection was lost during COMMIT, so the outcome is unknown. The retry finds the record or not.
  * - `INBOX_ROLLED_BACK`: the server rolled the transaction back, and the effect caught the error and continued.
+ * - `INBOX_SERVER_CHANGED`: the database failed over or restarted, so earlier effects may be gone. The pipeline ends its
+ *   session without counting an attempt.
  * - `INBOX_ENDED`: the effect ended the transaction itself, so part of its work may be committed. This is a
  *   `PermanentError`, because a retry could apply that part twice.
  */
-export type InboxErrorCode = 'INBOX_CONFIG' | 'INBOX_SCHEMA' | 'INBOX_COMMIT' | 'INBOX_ROLLED_BACK';
+export type InboxErrorCode =
+  | 'INBOX_CONFIG'
+  | 'INBOX_SCHEMA'
+  | 'INBOX_COMMIT'
+  | 'INBOX_ROLLED_BACK'
+  | 'INBOX_SERVER_CHANGED';
 
-const TRANSIENT: ReadonlySet<InboxErrorCode> = new Set(['INBOX_COMMIT', 'INBOX_ROLLED_BACK']);
+const TRANSIENT: ReadonlySet<InboxErrorCode> = new Set([
+  'INBOX_COMMIT',
+  'INBOX_ROLLED_BACK',
+  'INBOX_SERVER_CHANGED',
+]);
 
 export class InboxError extends StrandlineError<InboxErrorCode> {
   override readonly name = 'InboxError';
@@ -54,6 +65,14 @@ export function commitError(cause: unknown): InboxError {
     'The connection was lost during COMMIT of an inbox transaction.',
     'No action is needed: the retry runs the effect only if the transaction did not commit.',
     { cause },
+  );
+}
+
+export function serverChangedError(): InboxError {
+  return new InboxError(
+    'INBOX_SERVER_CHANGED',
+    'The inbox has reached another server than in its earlier transactions, or one that has restarted.',
+    'Let this error reach the pipeline, which then begins a new session. If the pool spreads its connections over the nodes of one cluster, set detectFailover: false.',
   );
 }
 

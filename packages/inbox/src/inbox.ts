@@ -4,6 +4,7 @@ import { diagnoseInbox } from './diagnose.js';
 import { digestOf } from './digest.js';
 import type { ValidOptions } from './options.js';
 import { Pruner } from './pruner.js';
+import type { ServerWatch } from './server-watch.js';
 import { Sessions } from './sessions.js';
 import { unlessAborted } from './unless-aborted.js';
 
@@ -13,12 +14,14 @@ export class Inbox<Tx> {
   readonly #name: string | null;
   readonly #sessions: Sessions<Tx>;
   readonly #pruner: Pruner;
+  readonly #watch: ServerWatch | null;
   /** The check of the table while it runs, true once it has passed, and null when it is due. */
   #prepared: Promise<void> | true | null = null;
   /** The last replay run that skipped a recorded event. */
   #warnedOf: string | null = null;
 
-  constructor(database: Database<Tx>, { name, keep }: ValidOptions) {
+  constructor(database: Database<Tx>, { name, keep }: ValidOptions, watch: ServerWatch | null) {
+    this.#watch = watch;
     this.#database = database;
     this.#name = name;
     this.#sessions = new Sessions(database);
@@ -36,6 +39,7 @@ export class Inbox<Tx> {
   ): Promise<void> {
     const { signal } = ctx;
     const sessions = this.#sessions;
+    this.#watch?.check(ctx, null);
     if (this.#prepared !== true) await unlessAborted(signal, () => this.#prepare());
     const lease = await unlessAborted(
       signal,
@@ -73,6 +77,7 @@ export class Inbox<Tx> {
     try {
       const fresh = await unlessAborted(signal, () => this.#insertRecords(session, events, ctx));
       signal.throwIfAborted();
+      this.#watch?.check(ctx, session.server);
       if (fresh.length < events.length) this.#logSkipped(events, new Set(fresh), ctx);
       return fresh;
     } catch (error) {

@@ -4,6 +4,7 @@ import { errorField, without, type Database, type Pruning, type Records, type Se
 import type { InboxFacts } from './diagnose.js';
 import { commitError, InboxEndedError, rolledBackError } from './errors.js';
 import { insertRecords, selectExisting } from './mysql-records.js';
+import { MysqlServers } from './mysql-servers.js';
 import { lookMysql, mysqlDdl, prepareMysql } from './mysql-table.js';
 import type { ValidOptions } from './options.js';
 
@@ -16,10 +17,12 @@ const REFUSED: ReadonlySet<unknown> = new Set([1205, 1213, 3101]);
 export class MysqlDatabase implements Database<PoolConnection> {
   readonly #pool: Pool;
   readonly #options: ValidOptions;
+  readonly #servers: MysqlServers | null;
 
   constructor(pool: Pool, options: ValidOptions) {
     this.#pool = pool;
     this.#options = options;
+    this.#servers = options.detectFailover ? new MysqlServers() : null;
   }
 
   prepare(): Promise<void> {
@@ -27,7 +30,11 @@ export class MysqlDatabase implements Database<PoolConnection> {
   }
 
   async open(): Promise<Session<PoolConnection>> {
-    return new MysqlSession(await this.#pool.getConnection(), backquoteTable(this.#options.table));
+    return new MysqlSession(
+      await this.#pool.getConnection(),
+      backquoteTable(this.#options.table),
+      this.#servers,
+    );
   }
 
   async look(): Promise<InboxFacts> {
@@ -43,17 +50,22 @@ export class MysqlDatabase implements Database<PoolConnection> {
 
 class MysqlSession implements Session<PoolConnection> {
   needsRestore = false;
+  server: string | null = null;
+  readonly #servers: MysqlServers | null;
   readonly #table: string;
   #inserted: Records = { inbox: '', digests: [] };
 
   constructor(
     readonly tx: PoolConnection,
     table: string,
+    servers: MysqlServers | null,
   ) {
+    this.#servers = servers;
     this.#table = table;
   }
 
   async record(records: Records, also?: Records): Promise<readonly string[]> {
+    this.server ??= (await this.#servers?.of(this.tx)) ?? null;
     // Not START TRANSACTION: a deadlock ends that transaction, and if the effect catches the error and continues, each
     // further statement would commit by itself, without the record.
     if (!this.needsRestore) await this.tx.query('SET @strandline_autocommit = @@autocommit, autocommit = 0');

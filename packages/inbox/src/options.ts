@@ -18,6 +18,11 @@ export interface InboxOptions {
    * process can be suspended with handlers in flight, and the clock difference between the two databases.
    */
   readonly keep?: Duration;
+  /**
+   * Whether reaching another server, or a restarted one, ends the pipeline's session. Default true. Turn it off for a
+   * cluster with several writable nodes behind one address.
+   */
+  readonly detectFailover?: boolean;
 }
 
 export interface TableName {
@@ -32,6 +37,7 @@ export interface ValidOptions {
   readonly table: TableName;
   readonly create: boolean;
   readonly keep: number;
+  readonly detectFailover: boolean;
 }
 
 /** Postgres cuts names at 63 bytes. The index has a longer one. */
@@ -59,6 +65,7 @@ const schema = z.strictObject({
       .min(1_000, 'must be at least 1000 ms')
       .max(366 * DAY, 'must be at most one year'),
   ).default(DAY),
+  detectFailover: z.boolean().default(true),
 });
 
 /** @throws InboxError `INBOX_CONFIG` that names field, value and rule. */

@@ -5,7 +5,17 @@ import { errorField, without, type Records } from './database.js';
 const UNIQUE_VIOLATION = '23505';
 const SKIP_EXISTING = 'ON CONFLICT (inbox, event) DO NOTHING';
 
-type Inserted = QueryResult<{ digest: string }>;
+/** In microseconds, which no setting of the session changes. A promoted standby has its own. */
+const SELECT_SERVER =
+  'SELECT (extract(epoch FROM pg_catalog.pg_postmaster_start_time()) * 1000000)::bigint::text AS server;';
+
+type Result = QueryResult<{ digest: string; server?: string }>;
+
+interface Begun {
+  /** The result of the last insert. */
+  readonly inserted: Result | undefined;
+  readonly server: string | null;
+}
 
 /**
  * Begins a transaction, inserts the records and sets the savepoint in one round trip. The values are literals, because a
@@ -16,24 +26,53 @@ type Inserted = QueryResult<{ digest: string }>;
  */
 export class PostgresRecords {
   readonly #table: string;
+  readonly #selectServer: string;
   #expectsDuplicates = true;
 
-  constructor(table: string) {
+  constructor(table: string, namesServer: boolean) {
+    this.#selectServer = namesServer ? SELECT_SERVER : '';
     this.#table = table;
   }
 
-  /** @returns the digests of `records` that already existed */
-  async insert(tx: PoolClient, records: Records, also?: Records): Promise<readonly string[]> {
+  /** @returns the digests of `records` that already existed, and the server of the transaction */
+  async insert(
+    tx: PoolClient,
+    records: Records,
+    also?: Records,
+  ): Promise<{ existing: readonly string[]; server: string | null }> {
     const { digests } = records;
     const first = also === undefined ? '' : `${this.#statement(also)} ${SKIP_EXISTING};`;
     const insert = first + this.#statement(records);
-    if (digests.length === 1)
-      return (await begin(tx, `${insert} ${SKIP_EXISTING}`))?.rowCount === 1 ? [] : digests;
-    if (!this.#expectsDuplicates && (await beginUnlessDuplicate(tx, insert))) return [];
-    const result = await begin(tx, `${insert} ${SKIP_EXISTING} RETURNING encode(event, 'hex') AS digest`);
-    const existing = without(digests, result?.rows.map(({ digest }) => digest) ?? []);
+    if (digests.length === 1) {
+      const { inserted, server } = await this.#begin(tx, `${insert} ${SKIP_EXISTING}`);
+      return { existing: inserted?.rowCount === 1 ? [] : digests, server };
+    }
+    const plain = this.#expectsDuplicates ? null : await this.#beginUnlessDuplicate(tx, insert);
+    if (plain !== null) return { existing: [], server: plain.server };
+    const { inserted, server } = await this.#begin(
+      tx,
+      `${insert} ${SKIP_EXISTING} RETURNING encode(event, 'hex') AS digest`,
+    );
+    const existing = without(digests, inserted?.rows.map(({ digest }) => digest) ?? []);
     this.#expectsDuplicates = existing.length > 0;
-    return existing;
+    return { existing, server };
+  }
+
+  async #begin(tx: PoolClient, inserts: string): Promise<Begun> {
+    const sql = `BEGIN; ${this.#selectServer}${inserts}; SAVEPOINT strandline_inbox`;
+    // pg returns one result for each statement, which its types do not say.
+    const results = (await tx.query(sql)) as unknown as Result[];
+    return { inserted: results.at(-2), server: results[1]?.rows[0]?.server ?? null };
+  }
+
+  async #beginUnlessDuplicate(tx: PoolClient, inserts: string): Promise<Begun | null> {
+    try {
+      return await this.#begin(tx, inserts);
+    } catch (error) {
+      if (errorField(error, 'code') !== UNIQUE_VIOLATION) throw error;
+      await tx.query('ROLLBACK');
+      return null;
+    }
   }
 
   #statement({ inbox, digests }: Records): string {
@@ -43,23 +82,5 @@ export class PostgresRecords {
     return digests.length === 1
       ? `${into} VALUES (${name}, decode(${list}, 'hex'), statement_timestamp())`
       : `${into} SELECT ${name}, decode(digest, 'hex'), statement_timestamp() FROM unnest(string_to_array(${list}, ',')) AS digest`;
-  }
-}
-
-/** @returns the result of the last statement in `inserts` */
-async function begin(tx: PoolClient, inserts: string): Promise<Inserted | undefined> {
-  // pg returns one result for each statement, which its types do not say.
-  const results = (await tx.query(`BEGIN; ${inserts}; SAVEPOINT strandline_inbox`)) as unknown as Inserted[];
-  return results.at(-2);
-}
-
-async function beginUnlessDuplicate(tx: PoolClient, inserts: string): Promise<boolean> {
-  try {
-    await begin(tx, inserts);
-    return true;
-  } catch (error) {
-    if (errorField(error, 'code') !== UNIQUE_VIOLATION) throw error;
-    await tx.query('ROLLBACK');
-    return false;
   }
 }

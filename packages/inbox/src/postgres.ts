@@ -27,7 +27,7 @@ export class PostgresDatabase implements Database<PoolClient> {
     this.#pool = pool;
     this.#options = options;
     this.#table = quoteTable(options.table);
-    this.#records = new PostgresRecords(this.#table);
+    this.#records = new PostgresRecords(this.#table, options.detectFailover);
   }
 
   prepare(): Promise<void> {
@@ -51,6 +51,7 @@ export class PostgresDatabase implements Database<PoolClient> {
 
 class PostgresSession implements Session<PoolClient> {
   readonly needsRestore = false;
+  server: string | null = null;
   readonly #table: string;
   readonly #records: PostgresRecords;
 
@@ -65,8 +66,10 @@ class PostgresSession implements Session<PoolClient> {
     tx.on('error', ignore);
   }
 
-  record(records: Records, also?: Records): Promise<readonly string[]> {
-    return this.#records.insert(this.tx, records, also);
+  async record(records: Records, also?: Records): Promise<readonly string[]> {
+    const { existing, server } = await this.#records.insert(this.tx, records, also);
+    this.server = server;
+    return existing;
   }
 
   async commit(): Promise<void> {

@@ -5,6 +5,7 @@ describe('the options of an inbox', () => {
   it('have defaults', () => {
     expect(validate({})).toEqual({
       name: null,
+      detectFailover: true,
       table: { schema: null, name: 'strandline_inbox' },
       create: true,
       keep: 86_400_000,

@@ -1,3 +1,4 @@
+import { readThrown } from '@strandline/core';
 import type { Pipeline, Replay, ReplaySummary } from '@strandline/pipeline';
 import { confirm } from '../confirm.js';
 import { resolvePlace } from '../place.js';
@@ -73,7 +74,9 @@ async function finish(
   } catch (error) {
     progress.end();
     await tell(running.summary(), options, streams);
-    tellHowToGoOn(options, streams);
+    if (readThrown(error).code === 'REPLAY_EFFECTS_LOST')
+      streams.stderr.write(`The replay must start over. Run:\n  ${commandOf(options)} --restart\n`);
+    else tellHowToGoOn(options, streams);
     throw error;
   }
   progress.end();

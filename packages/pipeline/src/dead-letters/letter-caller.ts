@@ -3,6 +3,7 @@ import { BatchCallContext } from '../engine/batch-context.js';
 import { reportTimeoutEnd, timeOut } from '../engine/failures.js';
 import { TurnContext } from '../engine/handler-context.js';
 import { NOT_CALLED, type AnyHandler } from '../engine/handlers.js';
+import { endsSession } from '../engine/lost-effects.js';
 import type { SessionContext } from '../engine/session-context.js';
 import { hungAfter } from '../telemetry/hung-calls.js';
 import { TurnWatch } from '../telemetry/turn-watch.js';
@@ -114,7 +115,11 @@ export class LetterCaller {
     try {
       const handle = (): unknown => (config.handle as AnyHandler)(batch ?? event, ctx);
       const call = watched === null ? handle : () => watched.run(handle);
-      return await (reason === 'crash' ? this.#crashes.recorded(event, call) : call());
+      const result = await (reason === 'crash' ? this.#crashes.recorded(event, call) : call());
+      return endsSession(this.#context, ctx, undefined) ? NOT_CALLED : result;
+    } catch (error) {
+      if (endsSession(this.#context, ctx, error)) return NOT_CALLED;
+      throw error;
     } finally {
       clearTimeout(timer);
       this.#inFlight.delete(ctx);

@@ -6,9 +6,10 @@ import { BatchCallContext } from './batch-context.js';
 import { BatchOutcomes } from './batch-outcomes.js';
 import type { CallGate } from './call-gate.js';
 import { isThenable, TurnContext } from './handler-context.js';
-import type { AnyHandler } from './handlers.js';
+import { NOT_CALLED, type AnyHandler } from './handlers.js';
 import { InFlight } from './in-flight.js';
 import { Linger } from './linger.js';
+import { endsSession } from './lost-effects.js';
 import { Outcomes, type OnExhausted } from './outcomes.js';
 import type { SessionContext } from './session-context.js';
 
@@ -158,9 +159,15 @@ export class Dispatcher {
 
   /** Every call ends here, whether it was synchronous or not. */
   #settle(strand: Strand, batch: Batch | null, ctx: TurnContext, value: unknown, threw: boolean): void {
+    if (endsSession(this.#context, ctx, threw ? value : undefined))
+      this.#apply(strand, batch, ctx, NOT_CALLED, false);
+    else this.#apply(strand, batch, ctx, value, threw);
+    this.#context.signals.settled();
+  }
+
+  #apply(strand: Strand, batch: Batch | null, ctx: TurnContext, value: unknown, threw: boolean): void {
     if (ctx instanceof BatchCallContext) this.#batchOutcomes.apply(strand, batch, ctx, value, threw);
     else this.#outcomes.apply(strand, ctx, value, threw);
-    this.#context.signals.settled();
   }
 
   /** Without slices, handlers that never wait would work through the whole window without yielding. */

@@ -1,3 +1,4 @@
+import { randomUUID } from 'node:crypto';
 import {
   millisecondsOf,
   type Duration,
@@ -22,6 +23,7 @@ export interface HandlerScope {
   readonly pipeline: string;
   /** The pipeline whose events these are. It differs from `pipeline` in a replay. */
   readonly eventsOf: string;
+  readonly sessionId?: string | undefined;
   readonly replayRun?: ReplayRun | null | undefined;
   readonly isBatched: boolean;
   readonly acrossKeys: boolean;
@@ -38,6 +40,7 @@ export function handlerScope(
   return {
     pipeline: name,
     eventsOf,
+    sessionId: randomUUID(),
     replayRun,
     isBatched: batch !== undefined,
     acrossKeys: batch?.across !== undefined,
@@ -83,6 +86,10 @@ export class TurnContext implements HandlerContext {
   /** The pipeline whose event it is. */
   get eventsOf(): string {
     return this.#scope.eventsOf;
+  }
+
+  get sessionId(): string | undefined {
+    return this.#scope.sessionId;
   }
 
   get replay(): boolean {

@@ -3,6 +3,7 @@ import { pause } from '@strandline/core/timing';
 import { succeededIn } from '../engine/batch-context.js';
 import { failureFields } from '../engine/failures.js';
 import { NOT_CALLED, type AnyHandler } from '../engine/handlers.js';
+import { reportsLostEffects } from '../engine/lost-effects.js';
 import { Session } from '../session/session.js';
 import { errorFields } from '../support/error-fields.js';
 import { pipelineError } from '../support/errors.js';
@@ -68,7 +69,8 @@ export class Handling implements ReplayWork {
       await this.#holds.start();
       await this.#session.run();
     } catch (error) {
-      throw error instanceof OwnershipLostError ? this.#taken(error) : error;
+      if (!(error instanceof OwnershipLostError)) throw error;
+      throw reportsLostEffects(error) ? this.#effectsLost(error) : this.#taken(error);
     } finally {
       this.#holds.stop();
       await this.#skippedLive.close();
@@ -169,6 +171,15 @@ export class Handling implements ReplayWork {
         `${attempt === 1 ? 'call' : 'calls'}: ${describe(cause)}.`,
       'Fix the cause and start the same replay again. It resumes at this event.',
       { cause, key, position },
+    );
+  }
+
+  #effectsLost(cause: OwnershipLostError): Error {
+    return pipelineError(
+      'REPLAY_EFFECTS_LOST',
+      `The database of the inbox failed over or restarted during the replay ${this.#options.request.name}, and may have lost effects that the replay had applied.`,
+      'Start it from the beginning with restart (--restart). Resuming it would not apply them again.',
+      { cause },
     );
   }
 

@@ -82,6 +82,8 @@ export type PipelineErrorCode =
   | 'REPLAY_BUSY'
   /** `onReplayStart` has failed: nothing was replayed. */
   | 'REPLAY_HOOK'
+  /** The database of an inbox failed over or restarted during the replay, which has to be restarted. */
+  | 'REPLAY_EFFECTS_LOST'
   /** A handler failed permanently, which stopped the replay. */
   | 'REPLAY_FAILED';
 

@@ -7,6 +7,7 @@ import { readEvent, writeEvent } from './events.js';
 export interface CrossingTerm {
   readonly pipeline: string;
   readonly eventsOf: string;
+  readonly sessionId?: string | undefined;
   readonly replayRun?: ReplayRun | null;
   readonly settledBefore: string | null;
 }
@@ -34,6 +35,7 @@ export class CallWriter {
   readonly #to: ByteWriter;
   #pipeline = '';
   #eventsOf = '';
+  #sessionId: string | undefined;
   #replayRun: ReplayRun | null = null;
   #settledBefore: string | null = null;
 
@@ -68,25 +70,28 @@ export class CallWriter {
     return this.#to.take();
   }
 
-  #isOther({ pipeline, eventsOf, replayRun = null, settledBefore }: CrossingTerm): boolean {
+  #isOther({ pipeline, eventsOf, sessionId, replayRun = null, settledBefore }: CrossingTerm): boolean {
     return (
       pipeline !== this.#pipeline ||
       eventsOf !== this.#eventsOf ||
+      sessionId !== this.#sessionId ||
       replayRun !== this.#replayRun ||
       settledBefore !== this.#settledBefore
     );
   }
 
-  #writeTerm({ pipeline, eventsOf, replayRun = null, settledBefore }: CrossingTerm): void {
+  #writeTerm({ pipeline, eventsOf, sessionId, replayRun = null, settledBefore }: CrossingTerm): void {
     this.#to.byte(TERM);
     this.#to.text(pipeline);
     this.#to.text(eventsOf);
     this.#to.text(settledBefore);
+    this.#to.text(sessionId ?? null);
     this.#to.text(replayRun?.id ?? null);
     if (replayRun !== null) this.#to.text(replayRun.rebuilds);
     this.#replayRun = replayRun;
     this.#pipeline = pipeline;
     this.#eventsOf = eventsOf;
+    this.#sessionId = sessionId;
     this.#settledBefore = settledBefore;
   }
 }
@@ -111,7 +116,12 @@ export class CallReader {
   next(): number {
     const from = this.#from;
     if (from.byte() === TERM) {
-      this.#term = { pipeline: from.words(), eventsOf: from.words(), settledBefore: from.text() };
+      this.#term = {
+        pipeline: from.words(),
+        eventsOf: from.words(),
+        settledBefore: from.text(),
+        sessionId: from.text() ?? undefined,
+      };
       const id = from.text();
       if (id !== null) this.#term = { ...this.#term, replayRun: { id, rebuilds: from.text() } };
       from.byte();

@@ -143,6 +143,7 @@ function endBatch(id: number, ctx: TurnContext, threw: boolean): Answer | null {
 class TermHere implements HandlerScope {
   readonly pipeline: string;
   readonly eventsOf: string;
+  readonly sessionId: string | undefined;
   readonly replayRun: CrossingTerm['replayRun'];
   readonly settledBefore: string | null;
   readonly isBatched: boolean;
@@ -150,11 +151,12 @@ class TermHere implements HandlerScope {
   readonly #lines: Lines;
 
   constructor(
-    { pipeline, eventsOf, replayRun, settledBefore }: CrossingTerm,
+    { pipeline, eventsOf, sessionId, replayRun, settledBefore }: CrossingTerm,
     { isBatched, acrossKeys, lines }: CallsOptions,
   ) {
     this.pipeline = pipeline;
     this.eventsOf = eventsOf;
+    this.sessionId = sessionId;
     this.replayRun = replayRun;
     this.settledBefore = settledBefore;
     this.isBatched = isBatched;

@@ -1,0 +1,38 @@
+import { OwnershipLostError, readThrown } from '@strandline/core';
+import { BatchCallContext } from './batch-context.js';
+import type { TurnContext } from './handler-context.js';
+import type { SessionContext } from './session-context.js';
+
+/** A handler may wrap the error of its inbox, and causes can form a cycle. */
+const CAUSES = 8;
+
+/** Whether an inbox has found that earlier effects may be gone. By its code, because an error from a thread is a copy. */
+export function reportsLostEffects(error: unknown): boolean {
+  for (let depth = 0, next = error; depth < CAUSES && next !== undefined; depth += 1) {
+    const { code, cause } = readThrown(next);
+    if (code === 'INBOX_SERVER_CHANGED') return true;
+    next = cause;
+  }
+  return false;
+}
+
+/**
+ * Ends the session if a call has failed because earlier effects may be gone. Only a new session can deliver those events
+ * again, ahead of this one. The call must then count as not made.
+ *
+ * @param thrown undefined if the handler returned
+ */
+export function endsSession({ signals }: SessionContext, ctx: TurnContext, thrown: unknown): boolean {
+  const reported = ctx instanceof BatchCallContext && ctx.hasFailures ? ctx.failuresIn(ctx.events) : null;
+  const cause = reportsLostEffects(thrown)
+    ? thrown
+    : reported?.find(({ error }) => reportsLostEffects(error))?.error;
+  if (cause === undefined) return false;
+  signals.lost(
+    new OwnershipLostError(
+      'The database of the inbox has failed over or restarted, so the session begins again.',
+      { cause },
+    ),
+  );
+  return true;
+}

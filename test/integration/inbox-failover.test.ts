@@ -1,0 +1,113 @@
+import type { HandlerContext, OutboxEvent } from '@strandline/core';
+import { startMariadb, startMysql, startPostgres } from '@strandline/servers';
+import { databaseKinds, waitUntil } from '@strandline/test-kit';
+import { PermanentError, route, type Handler, type Pipeline } from 'strandline';
+import { expect, test } from 'vitest';
+import { HistoryStage } from './history-stage.js';
+import { context, InboxDatabase, increment, outboxEvent, silent } from './inbox-database.js';
+import { moduleOf, row, ThreadsShop } from './threads-shop.js';
+
+const startServer = { postgres: startPostgres, mysql: startMysql, mariadb: startMariadb } as const;
+const CHANGED = { code: 'INBOX_SERVER_CHANGED' };
+
+test.each(databaseKinds)(
+  '%s: an inbox refuses the rest of a session after its server restarts',
+  async (kind) => {
+    await using server = await startServer[kind]({ exclusive: true });
+    await using database = await InboxDatabase.create(kind, server.url);
+    const effect = increment(kind === 'postgres');
+    const warnings: string[] = [];
+    const log = { ...silent, warn: (_: object, message: string) => void warnings.push(message) };
+    const old = context({ sessionId: 'old', log });
+    await database.handler(effect)(outboxEvent('0'), context());
+    const url = await database.poorUser();
+    if (kind === 'postgres') await database.run('GRANT ALL ON counters, strandline_inbox TO PUBLIC');
+    const { pool } = database.open(4, url);
+    const [handle, sibling] = [
+      database.handlerOn(pool, effect),
+      database.handlerOn(pool, effect, { name: 'other' }),
+    ];
+    const unchecked = database.handlerOn(pool, effect, { detectFailover: false });
+    // Over several connections, which must all name the same server.
+    await Promise.all(['1', '2', '3', '4'].map((id) => handle(outboxEvent(id), old)));
+
+    await server.restart();
+
+    await expect(sibling(outboxEvent('5'), old)).rejects.toMatchObject(CHANGED);
+    await expect(handle(outboxEvent('5'), old)).rejects.toMatchObject(CHANGED);
+    expect([await database.counter('k'), await database.records()]).toEqual([5, 5]);
+    expect(warnings).toEqual([expect.stringContaining('shares the deadLetters database')]);
+    await handle(outboxEvent('5'), context({ sessionId: 'new' }));
+    await expect(handle(outboxEvent('6'), old)).rejects.toMatchObject(CHANGED);
+    await unchecked(outboxEvent('6'), old);
+    expect(await database.counter('k')).toBe(7);
+  },
+);
+
+/** Fails as an inbox does whose server has changed: in every call of the first session that calls it. */
+function changedOnce(
+  handled: string[],
+): (input: OutboxEvent | readonly OutboxEvent[], ctx: HandlerContext) => void {
+  let first: string | undefined;
+  return (input, { sessionId, attempt }) => {
+    first ??= sessionId;
+    if (sessionId === first)
+      throw new Error('wrapped', { cause: Object.assign(new Error('changed'), CHANGED) });
+    for (const { id } of 'key' in input ? [input] : input) handled.push(`${id}/${String(attempt)}`);
+  };
+}
+
+async function expectNewSession(
+  pipeline: Pipeline,
+  handled: string[],
+  ids: readonly string[],
+): Promise<void> {
+  await waitUntil('the events are handled', () => handled.length === ids.length);
+  expect(handled.toSorted()).toEqual(ids.map((id) => `${id}/1`).toSorted());
+  expect(pipeline.totals()).toMatchObject({ ownershipsLost: 1, retries: 0 });
+}
+
+test.each([
+  ['single events', (handle: Handler) => ({ handle })],
+  ['batches across keys', (handle: Handler) => ({ handle, batch: { across: 'keys' } })],
+  ['routed batches', (handle: Handler) => ({ handle: route({}, { unknown: handle }), batch: { max: 5 } })],
+])('a changed server ends the session and spends no attempt, with %s', async (_, optionsOf) => {
+  await using stage = await HistoryStage.create('postgres');
+  const handled: string[] = [];
+  const pipeline = await stage.start({
+    ...(optionsOf(changedOnce(handled)) as object),
+    retry: { attempts: 1 },
+  });
+  await expectNewSession(pipeline, handled, await stage.insert('a', 'b', 'a'));
+  expect(await pipeline.deadLetters?.counts()).toMatchObject({ waiting: 0, skipped: 0 });
+});
+
+test('a changed server ends the session from the call of a dead letter', async () => {
+  await using stage = await HistoryStage.create('postgres');
+  const handled: string[] = [];
+  let handle: Handler = () => Promise.reject(new PermanentError('broken'));
+  const pipeline = await stage.start({ handle: (event, ctx) => handle(event, ctx) });
+  const ids = await stage.insert('a', 'a');
+  await waitUntil('they are parked', async () => (await pipeline.deadLetters?.counts())?.waiting === 2);
+  handle = changedOnce(handled);
+  await pipeline.deadLetters?.retry({ key: 'a' });
+  await expectNewSession(pipeline, handled, ids);
+});
+
+test('a changed server ends the session from a thread', async () => {
+  await using shop = await ThreadsShop.open();
+  const pipeline = await shop.start({ handle: moduleOf('server-changed'), retry: { attempts: 1 } });
+  await shop.outbox.insert([row('a')]);
+  await waitUntil('the event is settled', () => pipeline.status().settled === 1);
+  expect(pipeline.totals()).toMatchObject({ ownershipsLost: 1, retries: 0 });
+});
+
+test('a changed server fails a replay, which has to be restarted', async () => {
+  await using stage = await HistoryStage.create('postgres');
+  await stage.deliver(['a']);
+  const replay = await stage.define().replay({ from: 'earliest', handler: changedOnce([]) });
+  await expect(replay.finished).rejects.toMatchObject({
+    code: 'REPLAY_EFFECTS_LOST',
+    remedy: expect.stringContaining('--restart') as string,
+  });
+});
