@@ -1,5 +1,4 @@
 import type { PipelineConfig } from '../config/config.js';
-import type { OpenedWork } from './open-work.js';
 
 /** What is known about a replay's range before its first event. */
 export interface ReplayPreview {
@@ -13,6 +12,9 @@ export interface ReplayPreview {
   readonly hasHistory: boolean;
 }
 
-export function previewOf({ omissions, tableOrder }: OpenedWork, { history }: PipelineConfig): ReplayPreview {
+export function previewOf(
+  { omissions, tableOrder }: Pick<ReplayPreview, 'omissions' | 'tableOrder'>,
+  { history }: PipelineConfig,
+): ReplayPreview {
   return { complete: omissions.length === 0, omissions, tableOrder, hasHistory: history !== undefined };
 }
