@@ -19,6 +19,8 @@ const HELP = `
 With --key, lists the recorded events of that key, oldest first. Without it, lists the ranges of the log that are recorded.
 It changes nothing, and the pipeline need not be running.
 
+An event is delivered, pending, parked, skipped (its dead letter was skipped or discarded) or filtered.
+
 Exit codes:
   0    success, even if the key has no events
   1    failed
