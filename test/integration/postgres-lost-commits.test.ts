@@ -137,6 +137,12 @@ describe.each(['14', '18'])('a failover of Postgres %s to a standby that is behi
     expect((await recreated.failure('PG_TIMELINE')).remedy).not.toContain('the slot holds');
   });
 
+  test('an older watermark does not hide them either', async () => {
+    stopped.storage.set(stopped.name, { ...stopped.offset, watermark: early.watermark, completed: [] });
+    await stopped.start();
+    expect((await stopped.failure('PG_TIMELINE')).message).toContain('up to 80 in public.outbox');
+  });
+
   test('each table of outboxes gets its statement', async () => {
     await advanceSequences(tenant, (await gapOf(tenant)).problem);
     expect([await nextId(tenant), await nextId(tenant, `"Shop's".events`)]).toEqual([8, 10]);

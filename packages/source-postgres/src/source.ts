@@ -32,7 +32,7 @@ import { logPosition, readBound } from './position/position.js';
 import { openPruner } from './prune/pruner.js';
 import { findResources } from './resources.js';
 import { beforeFork, isAnother, rewound } from './stream/claimed-offset.js';
-import { HeldLog } from './stream/held-log.js';
+import { LogRelease } from './stream/log-release.js';
 import { openLogReader } from './reader/open-reader.js';
 import { openSession, type SessionRequest } from './continuity/session.js';
 import { isSlotInUse, waitForSlot } from './catalog/slot-owner.js';
@@ -48,7 +48,6 @@ import { relateLog } from './continuity/relate.js';
 import { connectOutbox } from './table/connect-outbox.js';
 import { queryError } from './table/outbox-session.js';
 import { gapOf, restartLog } from './table/recovery.js';
-import type { Lsn } from './position/lsn.js';
 
 /** Milliseconds before everything is looked at anew when another process got in between. */
 const START_OVER_DELAY = 100;
@@ -170,12 +169,13 @@ export class PostgresSource implements Source {
       const snapshot = unfinished && snapshotPhase(request, rewinds ? rewound(unfinished) : unfinished);
       await snapshot?.prepare(continuity.session, start.exportedSnapshot, open.signal);
       await start.release();
-      const held = heldLog(request, lsn, confirmed);
+      const release = new LogRelease(request, confirmed);
+      release.confirm(lsn);
       live = await LiveLog.start(continuity, {
         request,
         resume: { lsn, ordinal: 0 },
-        confirmed: held === null ? lsn : confirmed,
-        held,
+        confirmed,
+        release,
         pending: createPending(),
       });
       // Nothing is wanted before the offset is claimed.
@@ -202,7 +202,7 @@ export class PostgresSource implements Source {
         offset,
         live,
         snapshot,
-        held,
+        release,
         log: open.log,
       });
     } catch (error) {
@@ -232,12 +232,6 @@ export class PostgresSource implements Source {
       }),
     };
   }
-}
-
-/** Null unless settled log is kept. */
-function heldLog({ config, slot, log }: SessionRequest, lsn: Lsn, confirmed: Lsn): HeldLog | null {
-  const { retention } = config;
-  return retention && new HeldLog({ config: retention, slot, released: confirmed, saved: lsn, log });
 }
 
 function snapshotPhase(request: SessionRequest, offset: Offset): SnapshotPhase | null {

@@ -9,8 +9,6 @@ export interface HeldLogOptions {
   readonly slot: string;
   /** Where the slot stands. */
   readonly released: Lsn;
-  /** What is saved: reading starts there. */
-  readonly saved: Lsn;
   readonly log: Logger;
 }
 
@@ -22,7 +20,6 @@ export class HeldLog {
   constructor(options: HeldLogOptions) {
     this.#options = options;
     this.#retention = new Retention(options.config, options.released, performance.now());
-    this.save(options.saved);
   }
 
   get status(): RetentionStatus {

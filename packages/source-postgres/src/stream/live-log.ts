@@ -9,7 +9,7 @@ import type { PostgresPending } from './pending.js';
 import { withLargeObjects } from '../protocol/large-objects.js';
 import { logPoint, logPosition } from '../position/position.js';
 import { ReplicationConnection, slotName, type SessionSlot } from '../protocol/replication-connection.js';
-import type { HeldLog } from './held-log.js';
+import type { LogRelease } from './log-release.js';
 import { decoderOptions, type Session, type SessionRequest } from '../continuity/session.js';
 import { namesEveryone } from '../catalog/synchronous-names.js';
 import { walFacts } from '../position/wal-facts.js';
@@ -37,8 +37,8 @@ export interface LiveLogOptions {
   readonly confirmed: Lsn;
   /** Where the decoded events go; it tells when the socket has to be paused. */
   readonly pending: PostgresPending;
-  /** What is kept of the settled log. Without it what is confirmed is released at once. */
-  readonly held?: HeldLog | null;
+  /** The owner's. A reader confirms its own slot at once. */
+  readonly release?: LogRelease;
   /** What stands before `pending`, if anything does. */
   readonly sink?: DecoderSink;
 }
@@ -195,11 +195,6 @@ export class LiveLog {
     if (this.session !== before) this.#decoder.follow(decoderOptions(this.session, request.config).table);
   }
 
-  /** The last LSN that was confirmed, or is to be. */
-  get confirmed(): Lsn {
-    return this.#confirmed;
-  }
-
   get paused(): boolean {
     return this.#paused;
   }
@@ -225,6 +220,14 @@ export class LiveLog {
   confirm(lsn: Lsn): void {
     if (lsn > this.#confirmed) this.#confirmed = lsn;
     this.#replication.confirm(this.#confirmed, false);
+  }
+
+  /** Confirms as much as the owner's release allows now. */
+  async release(): Promise<void> {
+    const { release } = this.#options;
+    if (release === undefined) return;
+    await release.pollStandbys(this.session);
+    if (release.released > this.#confirmed) this.confirm(release.released);
   }
 
   /** Whether the server says, asked now, that the slot is this connection's. */
@@ -267,6 +270,7 @@ export class LiveLog {
     });
     await this.#refuseOtherServer(slotName(slot));
     await this.#refuseSynchronous();
+    await this.release();
     const timeout = this.session.server.walSenderTimeout;
     const { silenceTimeout } = request.config;
     const every = Math.min(STATUS_EVERY, silenceTimeout / 4, ...(timeout > 0 ? [timeout / 3] : []));
@@ -283,10 +287,11 @@ export class LiveLog {
     if (this.#measuring) return;
     this.#measuring = true;
     try {
-      const { request, held } = this.#options;
+      const { request, release } = this.#options;
       const facts = await walFacts(this.sql, request.slot);
       if (facts.walEnd > this.#walEnd) this.#walEnd = facts.walEnd;
-      if (held !== undefined && held !== null && !this.#closing) this.confirm(held.release(facts));
+      if (!this.#closing) release?.applyRetention(facts);
+      await this.release();
     } catch (error) {
       // The session's end says so itself. A missing answer doesn't, and while the stream is paused nothing else would.
       if (isOverdue(error) && !this.#closing)

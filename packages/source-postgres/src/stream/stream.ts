@@ -10,14 +10,16 @@ import {
   type SourceStatus,
   type SourceStream,
 } from '@strandline/core';
+import { within } from '@strandline/core/timing';
 import { HighestIds, withReadOptions } from '@strandline/source-kit';
+import { isTransient } from '../connection/connect-errors.js';
 import { endClient } from '../connection/connection.js';
 import { LiveLog } from './live-log.js';
 import { maxLsn, type Lsn } from '../position/lsn.js';
 import { createPending } from './pending.js';
 import { comparePositions, logPoint, parsePosition } from '../position/position.js';
 import { connectAgain } from '../connection/reconnecting.js';
-import type { HeldLog } from './held-log.js';
+import type { LogRelease } from './log-release.js';
 import { openSession, type Session, type SessionRequest } from '../continuity/session.js';
 import { slotMissing } from '../catalog/slot.js';
 import { findForeignHolder, isSlotInUse } from '../catalog/slot-owner.js';
@@ -33,13 +35,15 @@ export interface StreamParts {
   readonly offset: Offset;
   readonly live: LiveLog;
   readonly snapshot: SnapshotPhase | null;
-  /** Null unless settled log is kept. */
-  readonly held: HeldLog | null;
+  readonly release: LogRelease;
   readonly log: Logger;
 }
 
 /** Milliseconds between two questions whether the slot is ours. */
 const PROOF_AGAIN = 50;
+/** Milliseconds that a close waits for the standbys, and between its polls. The next owner confirms the rest. */
+const STANDBY_WAIT = 1_000;
+const STANDBY_POLL = 20;
 
 /**
  * The events of one owner of the slot, from the claimed offset on: first the rest of the start snapshot, if
@@ -82,12 +86,16 @@ export class PostgresStream implements SourceStream {
         for await (const batch of this.#snapshot === null
           ? live.batches()
           : this.#readSnapshot(this.#snapshot)) {
+          if (this.#isClosed()) return;
           this.#highestIds.add(batch.events);
           yield batch;
         }
       } catch (error) {
         if (this.#isClosed()) return;
-        if (this.#live === live) await (this.#recovery ?? this.#recover(error));
+        if (this.#live !== live) continue;
+        // A query can fail before the connection reports that it broke.
+        if (this.#recovery === null && isTransient(error)) this.#recoverInDoubt(error);
+        await (this.#recovery ?? this.#recover(error));
       }
     }
   }
@@ -139,9 +147,9 @@ export class PostgresStream implements SourceStream {
     const parsed = parsePosition(position);
     // While the snapshot lasts nothing of the log may go.
     if (parsed.kind !== 'log') return;
-    const { held } = this.#parts;
-    if (held === null) this.#live.confirm(parsed.lsn);
-    else held.save(parsed.lsn);
+    const { release } = this.#parts;
+    release.confirm(parsed.lsn);
+    this.#live.confirm(release.released);
   }
 
   status(): SourceStatus {
@@ -149,13 +157,29 @@ export class PostgresStream implements SourceStream {
       state: this.#state(),
       lagBytes: this.#live.lagBytes,
       reconnects: this.#reconnects,
-      retention: this.#parts.held?.status ?? null,
+      retention: this.#parts.release.retention,
     };
   }
 
   async close(): Promise<void> {
     this.#closing.abort();
-    await this.#live.close();
+    const live = this.#live;
+    // The snapshot may occupy the SQL session, and confirms nothing.
+    if (this.#snapshot === null) await within(STANDBY_WAIT, this.#awaitStandbys(live));
+    await live.close();
+  }
+
+  /** Ends at the latest with the connection, whose queries then fail. */
+  async #awaitStandbys(live: LiveLog): Promise<void> {
+    const { release } = this.#parts;
+    try {
+      for (let delay = 0; release.awaitsStandbys && live.failure === null; delay = STANDBY_POLL) {
+        await sleep(delay);
+        await live.release();
+      }
+    } catch {
+      // The slot stays behind, which is safe.
+    }
   }
 
   #isClosed(): boolean {
@@ -187,7 +211,11 @@ export class PostgresStream implements SourceStream {
    * events: those who could make room for more do not start before. The start snapshot has its own way, see there.
    */
   #broke(error: unknown): void {
-    if (this.#isClosed() || this.#snapshot !== null) return;
+    if (!this.#isClosed() && this.#snapshot === null) this.#recoverInDoubt(error);
+  }
+
+  /** Ownership stays in doubt if the recovery fails. */
+  #recoverInDoubt(error: unknown): void {
     this.#doubt(true);
     this.#recovery = this.#recover(error);
     this.#recovery.then(
@@ -201,7 +229,7 @@ export class PostgresStream implements SourceStream {
   }
 
   async #recover(failure: unknown): Promise<void> {
-    const { request, log } = this.#parts;
+    const { request, release, log } = this.#parts;
     this.#reconnecting = true;
     await this.#live.close();
     const live = await connectAgain(failure, {
@@ -215,10 +243,9 @@ export class PostgresStream implements SourceStream {
       },
     });
     if (live === null) return;
-    const before = this.#live;
     this.#live = live;
     // Something may have been confirmed while it was connecting.
-    live.confirm(before.confirmed);
+    live.confirm(release.released);
     live.onBroken((error) => {
       this.#broke(error);
     });
@@ -229,7 +256,7 @@ export class PostgresStream implements SourceStream {
   }
 
   async #reconnect(): Promise<LiveLog> {
-    const { request, held } = this.#parts;
+    const { request, release } = this.#parts;
     const { signal } = this.#closing;
     const { checkpoint } = this.#live;
     const position = this.#snapshot?.position ?? checkpoint.position;
@@ -245,16 +272,16 @@ export class PostgresStream implements SourceStream {
         { ...checkpoint, identity, position },
         access,
       );
-      // Positions only grow within one stream, so the pipeline has to open another.
-      if (continuity.lsn < checkpoint.lsn)
-        throw new OwnershipLostError('A failover discarded the end of the log, which held no events.');
+      // The pipeline has to compare its offset with a store that may have lost writes, and positions may go back.
+      if (session.identity.timeline !== checkpoint.identity['timeline'])
+        throw new OwnershipLostError(`Postgres has failed over to timeline ${session.identity.timeline}.`);
       await this.#snapshot?.prepare(continuity.session, null, signal);
       const live = await LiveLog.start(continuity, {
         request,
         resume: logPoint(checkpoint.position),
-        confirmed: maxLsn(standsAt, this.#live.confirmed),
+        confirmed: maxLsn(standsAt, release.released),
         pending: createPending(),
-        held,
+        release,
       });
       await this.#refuseIfClaimed(live);
       return live;

@@ -1,0 +1,34 @@
+import type pg from 'pg';
+import { parseLsn, type Lsn } from '../position/lsn.js';
+
+/** Failover slots and synchronized_standby_slots came with this version. */
+export const FAILOVER_SLOTS_SINCE = 170_000;
+
+/** How far the standbys in synchronized_standby_slots have come. */
+export interface StandbyFlush {
+  /** Every commit that was acknowledged before the query ends at or before this LSN. */
+  readonly committed: Lsn;
+  /** Every one of the standbys has flushed the log up to here. */
+  readonly flushed: Lsn;
+}
+
+/**
+ * Null if the slot waits for no standby. The rules are those by which the server holds the stream back: they apply to
+ * failover slots only, and a listed slot that is missing, logical or invalidated has flushed nothing.
+ */
+export async function readStandbyFlush(sql: pg.Client, slot: string): Promise<StandbyFlush | null> {
+  // The insert LSN covers asynchronous commits, but an idle server may not flush up to it for 15 seconds.
+  const { rows } = await sql.query<{ committed: string; flushed: string | null }>(
+    `select case current_setting('synchronous_commit') when 'off' then pg_current_wal_insert_lsn()
+              else pg_current_wal_flush_lsn() end::text as committed,
+            min(coalesce(standby.restart_lsn, '0/0'))::text as flushed
+     from regexp_matches(lower(current_setting('synchronized_standby_slots')), '[a-z0-9_]+', 'g') listed (name)
+       left join pg_replication_slots standby
+         on standby.slot_name = listed.name[1] and standby.slot_type = 'physical' and standby.invalidation_reason is null
+     where exists (select from pg_replication_slots where slot_name = $1 and failover)`,
+    [slot],
+  );
+  const committed = parseLsn(rows[0]?.committed ?? '');
+  const flushed = parseLsn(rows[0]?.flushed ?? '');
+  return committed === null || flushed === null ? null : { committed, flushed };
+}

@@ -1,0 +1,63 @@
+import type { RetentionStatus } from '@strandline/core';
+import { FAILOVER_SLOTS_SINCE, readStandbyFlush } from '../catalog/standby-flush.js';
+import type { Session, SessionRequest } from '../continuity/session.js';
+import type { Lsn } from '../position/lsn.js';
+import type { WalFacts } from '../position/wal-facts.js';
+import { HeldLog } from './held-log.js';
+import { StandbyBarrier } from './standby-barrier.js';
+
+/**
+ * Decides how far the owner's slot is confirmed. A saved LSN waits first for the standbys and then for retention. It
+ * outlives connections, but not a timeline.
+ */
+export class LogRelease {
+  readonly #slot: string;
+  readonly #barrier: StandbyBarrier;
+  /** Null unless settled log is kept. */
+  readonly #held: HeldLog | null;
+  #released: Lsn;
+
+  /** @param released the slot's confirmed LSN */
+  constructor({ config: { retention }, slot, log }: SessionRequest, released: Lsn) {
+    this.#slot = slot;
+    this.#barrier = new StandbyBarrier(released);
+    this.#held = retention && new HeldLog({ config: retention, slot, released, log });
+    this.#released = released;
+  }
+
+  /** The LSN to report to the server. */
+  get released(): Lsn {
+    return this.#released;
+  }
+
+  get awaitsStandbys(): boolean {
+    return this.#barrier.passed < this.#barrier.confirmed;
+  }
+
+  get retention(): RetentionStatus | null {
+    return this.#held?.status ?? null;
+  }
+
+  /** Everything that committed before `lsn` is settled and saved. */
+  confirm(lsn: Lsn): void {
+    this.#barrier.confirm(lsn);
+    this.#forward();
+  }
+
+  /** The setting is read each time, because it can change without a restart. */
+  async pollStandbys({ sql, server }: Session): Promise<void> {
+    const asked = this.#barrier.confirmed;
+    const standbys = server.version < FAILOVER_SLOTS_SINCE ? null : await readStandbyFlush(sql, this.#slot);
+    this.#barrier.polled(asked, standbys);
+    this.#forward();
+  }
+
+  applyRetention(facts: WalFacts): void {
+    if (this.#held !== null) this.#released = this.#held.release(facts);
+  }
+
+  #forward(): void {
+    if (this.#held === null) this.#released = this.#barrier.passed;
+    else this.#held.save(this.#barrier.passed);
+  }
+}
