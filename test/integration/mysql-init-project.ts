@@ -3,7 +3,14 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { Readable } from 'node:stream';
 import { main } from '@strandline/cli';
-import type { LogReaderRequest, Offset, OutboxEvent, Source, StrandlineError } from '@strandline/core';
+import type {
+  LogReaderRequest,
+  Offset,
+  OffsetChange,
+  OutboxEvent,
+  Source,
+  StrandlineError,
+} from '@strandline/core';
 import { withConnection, type MysqlServer } from '@strandline/servers';
 import { TestLog, waitUntil } from '@strandline/test-kit';
 import type { RowDataPacket } from 'mysql2/promise';
@@ -29,6 +36,8 @@ export class InitProject implements AsyncDisposable {
   readonly #running: Pipeline[] = [];
   /** The server that the pipeline reads; statements go to `primary`. */
   server: MysqlServer;
+  /** Set to connect through a proxy instead. */
+  port: number | null = null;
   /** Added to the generated source options. */
   options: { -readonly [Name in keyof MysqlOptions]?: MysqlOptions[Name] } = {};
   #configs = 0;
@@ -87,7 +96,7 @@ export class InitProject implements AsyncDisposable {
   /** Why the pruner may not delete the rows that are there now; empty if it may. */
   async heldBack(): Promise<string> {
     const pipeline = `${this.name}-outbox`;
-    const offset = await this.#offset();
+    const offset = await this.offset();
     const source = mysql({ url: this.#url, outbox: { table: 'outbox', id: 'id', key: 'k' } });
     const { signal } = new AbortController();
     await using pruner = await source.pruner?.({
@@ -151,7 +160,7 @@ export class InitProject implements AsyncDisposable {
 
   /** Runs the command that the error prints, as an operator would, and starts again. */
   async follow({ remedy }: StrandlineError, command: 'set' | 'reset'): Promise<void> {
-    if (command === 'reset' && (await this.#offset()) === null)
+    if (command === 'reset' && (await this.offset()) === null)
       expect(remedy).toContain('offsets reset` if the pipeline has an offset');
     else await this.#run(printed(remedy, new RegExp(`\`strandline (offsets ${command}.*?)\``)));
     if (command === 'reset')
@@ -174,6 +183,19 @@ export class InitProject implements AsyncDisposable {
     await this.start();
   }
 
+  offset(): Promise<Offset | null> {
+    return fileOffsets({ directory: this.#offsets }).load(`${this.name}-outbox`);
+  }
+
+  /** Rewrites the offset of the stopped pipeline. */
+  async changeOffset(change: Partial<OffsetChange>): Promise<void> {
+    const read = await this.offset();
+    if (read === null) throw new Error('There is no offset.');
+    const { identity, watermark, completed } = { ...read, ...change };
+    const offsets = fileOffsets({ directory: this.#offsets });
+    await offsets.replace(`${this.name}-outbox`, read, { identity, watermark, completed });
+  }
+
   loseOffset(): void {
     rmSync(this.#offsets, { recursive: true });
   }
@@ -188,17 +210,13 @@ export class InitProject implements AsyncDisposable {
     await strandline([...words, '--config', this.#writeConfig(), '--yes']);
   }
 
-  #offset(): Promise<Offset | null> {
-    return fileOffsets({ directory: this.#offsets }).load(`${this.name}-outbox`);
-  }
-
   #read(name: string): string {
     return readFileSync(path.join(this.#folder, name), 'utf8');
   }
 
   get #url(): string {
     const url = new URL(printed(this.#read('.env.strandline'), /^DATABASE_URL=(.*)$/m));
-    url.port = String(this.server.port);
+    url.port = String(this.port ?? this.server.port);
     return url.href;
   }
 

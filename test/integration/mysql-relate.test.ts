@@ -96,11 +96,16 @@ test('two MariaDB servers with the same server id are unrelated', async () => {
   await using one = await startMariadb({ origin: 'local', settings: { 'server-id': '1' } });
   await using other = await startMariadb({ origin: 'local', settings: { 'server-id': '1' } });
   await using before = await InitProject.create(one);
-  await other.createDatabase('more');
   await using after = await InitProject.create(other);
-  await after.sql('flush binary logs', 'flush binary logs');
+  await before.sql('flush binary logs');
+  const saved = await head(before);
+  // Its GTIDs now include those of the first server.
   await after.insert(1, 2, 3);
-  expect(await relate(before, await head(after))).toEqual(UNRELATED);
+  expect(await relate(after, saved)).toEqual(UNRELATED);
+  const identity = { ...saved.identity, table: `${after.name}.outbox` };
+  await expect(
+    after.source.reader({ ...after.request, from: { after: saved.watermark, identity } }),
+  ).rejects.toMatchObject({ code: 'MYSQL_POSITION_AHEAD' });
 });
 
 test('the binlog of a seeded MariaDB replica is not whole', async () => {

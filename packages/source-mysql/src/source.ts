@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import {
+  OwnershipLostError,
   StrandlineError,
   type DiagnosisRequest,
   type Finding,
@@ -45,6 +46,9 @@ import type { Session } from './connection/session.js';
 import { relate } from './continuity/relate.js';
 import { begunOf } from './stream/connect-log.js';
 import { startingPoint, StartOverError } from './stream/starting-point.js';
+import { PositionOrder } from './position/position-order.js';
+import { pinConnector } from './stream/pinned-connector.js';
+import { ReadTracker } from './stream/read-tracker.js';
 import { MysqlStream } from './stream/stream.js';
 import { streamError } from './continuity/stream-errors.js';
 import { connectOutbox } from './table/connect-outbox.js';
@@ -187,13 +191,14 @@ export class MysqlSource implements Source {
     return Promise.resolve({ gapOf, relate: relateTo, restart });
   }
 
-  async #open(connector: Connector, open: OpenRequest): Promise<SourceStream> {
+  async #open(anyServer: Connector, open: OpenRequest): Promise<SourceStream> {
     const config = this.#config;
-    const prepare = (): Promise<Omit<LiveLogOptions, 'start'>> =>
+    const prepare = (connector: Connector): Promise<Omit<LiveLogOptions, 'start'>> =>
       withSession(connector, (sql) => this.#prepare(connector, sql, open));
     let ownership: Ownership | null = null;
     try {
-      const first = await prepare();
+      const first = await prepare(anyServer);
+      const connector = pinConnector(anyServer, first.facts.server, (error) => ownership?.forfeit(error));
       const standby = { waited: false };
       ownership = await Ownership.take(
         connector,
@@ -208,7 +213,8 @@ export class MysqlSource implements Source {
         open.signal,
       );
       // A standby may have waited for months: the server's settings and the table may have changed.
-      const live = standby.waited ? await prepare() : first;
+      const rollbacks = { last: null };
+      const live = { ...(standby.waited ? await prepare(connector) : first), connector, rollbacks };
       for (const { table, outbox } of tablesOf(live, config)) {
         const collation = collationWarning(table, outbox);
         if (collation !== null) live.warnOnce(collation);
@@ -223,10 +229,17 @@ export class MysqlSource implements Source {
           return open.claim(seed);
         },
       });
+      const mark = start.mark ?? { readTo: start.from, lastEvent: start.from };
       return new MysqlStream({
         live,
         identity: { ...identity, ...start.identity },
         offset: start.offset,
+        tracker: new ReadTracker(
+          new PositionOrder(live.facts.flavour),
+          mark,
+          start.offset.identity,
+          rollbacks,
+        ),
         from: start.from,
         ownership,
         snapshot: start.snapshot,
@@ -234,7 +247,9 @@ export class MysqlSource implements Source {
       });
     } catch (error) {
       ownership?.release();
-      throw error;
+      if (!(error instanceof OwnershipLostError)) throw error;
+      open.log.warn({ reason: error.message }, 'the server changed while opening; starting over');
+      throw new StartOverError('the server changed meanwhile', { cause: error });
     }
   }
 

@@ -92,6 +92,14 @@ export class Ownership {
     this.lost.throwIfAborted();
   }
 
+  /** Releases the lock, and aborts `lost` with the error. */
+  forfeit(error: OwnershipLostError): void {
+    if (this.#released || this.lost.aborted) return;
+    clearInterval(this.#timer);
+    this.#session.destroy();
+    this.#loss.abort(error);
+  }
+
   release(): void {
     this.#released = true;
     clearInterval(this.#timer);
@@ -119,10 +127,7 @@ export class Ownership {
   }
 
   #lose(cause: unknown): void {
-    if (this.#released || this.lost.aborted) return;
-    clearInterval(this.#timer);
-    this.#session.destroy();
-    this.#loss.abort(
+    this.forfeit(
       new OwnershipLostError("The connection that held the pipeline's lock was closed.", { cause }),
     );
   }

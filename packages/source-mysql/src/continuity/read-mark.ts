@@ -1,6 +1,7 @@
 import type { Position, SourceIdentity } from '@strandline/core';
+import { HighestIds } from '@strandline/source-kit';
 import type { PositionOrder } from '../position/position-order.js';
-import { parseLogPosition, type LogPosition } from '../position/position.js';
+import { formatPosition, parseLogPosition, type LogPosition } from '../position/position.js';
 
 /**
  * What an owner has read, saved in the identity of each offset. It tells a failover that lost events from one that lost
@@ -11,6 +12,17 @@ export interface ReadMark {
   readonly readTo: LogPosition;
   /** No event after this position was handed over. Until the first event it is where reading began. */
   readonly lastEvent: LogPosition;
+}
+
+export function markFields({ readTo, lastEvent }: ReadMark): SourceIdentity {
+  return { readTo: formatPosition(readTo), lastEvent: formatPosition(lastEvent) };
+}
+
+/** The fields of an identity that say what was read: the mark and the highest ids. */
+export function readFields(identity: SourceIdentity): SourceIdentity {
+  const { readTo, lastEvent } = identity;
+  const mark = readTo !== undefined && lastEvent !== undefined && { readTo, lastEvent };
+  return { ...mark, ...new HighestIds(identity).fields };
 }
 
 /**

@@ -75,8 +75,25 @@ export function wrongGtidMode(mode: 'ON' | 'OFF', position: string, cause?: unkn
 export function positionAhead(detail: string, position: string, cause?: unknown): Error {
   return mysqlError(
     'MYSQL_POSITION_AHEAD',
-    `The position is ahead of the server's binlog (${detail}).`,
+    `The position is ahead of the server's binlog (${detail}), so handled commits may have been lost.`,
     `If this is a replica, let it catch up. Otherwise the server was reset or restored, or a failover lost transactions that were already handled. ${RECOVER}`,
     { cause, position },
+  );
+}
+
+/**
+ * @param missing the GTIDs that the server lacks; null if no common point is known
+ * @param isCertain an event was handed over from the lost part, or after it
+ */
+export function lostCommits(missing: string | null, isCertain: boolean, position: string): Error {
+  const evidence =
+    missing === null ? 'its binlog was reset, restored or replaced' : `it has not executed ${missing}`;
+  return mysqlError(
+    'MYSQL_POSITION_AHEAD',
+    isCertain
+      ? `The server has lost commits that were already handled (${evidence}).`
+      : `The server lacks transactions that were already read (${evidence}), so handled commits may have been lost.`,
+    `Connect to a server that has them, or review the effects of the events that this one lacks. ${RECOVER}`,
+    { position },
   );
 }

@@ -2,6 +2,7 @@ import { StrandlineError } from '@strandline/core';
 import { backquoteName } from '@strandline/sql-kit';
 import { checkContinuity } from '../continuity/continuity.js';
 import { checkCoverage } from '../continuity/log-coverage.js';
+import { resumePoint } from '../continuity/resume-point.js';
 import { offsetLost, StartRecord } from '../continuity/start-record.js';
 import { checkIdentity, identityOf } from '../continuity/identity.js';
 import { derivedServerId, queryRows } from '../connection/connection.js';
@@ -84,7 +85,7 @@ export async function askReach(
     const startedAt = await new StartRecord(sql, anchorOf(tables), pipeline).startedAt();
     if (startedAt !== null) throw offsetLost(pipeline, startedAt);
   }
-  const position = offset === null ? null : parseLogPosition(offset.watermark);
+  const position = offset && parseLogPosition((await resumePoint({ sql, facts }, offset)).watermark);
   await (position === null
     ? checkCoverage(sql, facts, tables)
     : checkContinuity({ sql, ...tables, position }));

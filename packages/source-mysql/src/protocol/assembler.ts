@@ -48,6 +48,8 @@ export interface AssemblerOptions {
   readonly resumesAt: FilePosition | null;
   /** Set for a MariaDB replica, and after a change of server. */
   readonly sequences: DomainSequences | null;
+  /** Receives the position of an XA ROLLBACK of outbox rows. */
+  readonly rollbacks?: { last: string | null } | undefined;
   readonly gtids: boolean;
   readonly reading: Reading;
   /** Bytes of the dump that were read so far. */
@@ -387,6 +389,9 @@ export class Assembler {
       // While its rows are under way, reading must resume at them.
       this.#handOver(prepared.rows ?? [], this.#positionsOf(group));
     }
+    const { rollbacks } = this.#options;
+    if (prepared !== undefined && !committed && rollbacks !== undefined)
+      rollbacks.last = this.#positionsOf(group).position(WHOLE);
     this.#prepared.delete(xid);
     this.#moveEnd(event);
     this.#close(group);

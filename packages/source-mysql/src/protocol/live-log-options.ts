@@ -1,4 +1,4 @@
-import type { Logger } from '@strandline/core';
+import type { Logger, Position } from '@strandline/core';
 import type { MysqlConfig } from '../config/config.js';
 import type { Connector } from '../connection/connection.js';
 import type { LogPlace } from '../position/log-place.js';
@@ -19,6 +19,8 @@ export interface LiveLogOptions extends SourceTables {
   /** Up to where the table's columns of now take in its changes; needed where the log has no column names. */
   readonly layouts?: LogEnd;
   readonly pending: MysqlPending;
+  /** Set for an owner: receives the position of the last XA ROLLBACK that was read of prepared outbox rows. */
+  readonly rollbacks?: { last: Position | null };
   readonly log: Logger;
   /** Logs a warning unless it was logged before. */
   readonly warnOnce: (message: string, position?: string) => void;

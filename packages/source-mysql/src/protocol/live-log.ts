@@ -91,7 +91,7 @@ export class LiveLog {
   }
 
   #assemblerOf(reading: Reading, outbox: SourceTracker, read: () => number): Assembler {
-    const { facts, pending, resumes, warnOnce } = this.#options;
+    const { facts, pending, resumes, rollbacks, warnOnce } = this.#options;
     return new Assembler(
       {
         flavour: facts.flavour,
@@ -102,6 +102,7 @@ export class LiveLog {
         skipped: (position) => {
           warnOnce(SKIPPED, position);
         },
+        rollbacks,
         gtids: facts.gtids,
         reading,
         read,

@@ -21,6 +21,7 @@ import type { MysqlConfig } from '../config/config.js';
 import { derivedServerId, queryRows, randomServerId, type Connector } from '../connection/connection.js';
 import { MysqlSourceError } from '../config/errors.js';
 import { checkContinuity } from '../continuity/continuity.js';
+import { resumePoint } from '../continuity/resume-point.js';
 import { readBegun } from '../protocol/file-begun.js';
 import type { LogPlace } from '../position/log-place.js';
 import { parseLogPosition, placePosition } from '../position/position.js';
@@ -139,7 +140,7 @@ class MysqlPruner extends SqlPruner implements OutboxPruner {
       const why =
         relation === 'unknown'
           ? 'its offset does not name its table'
-          : await this.#notSettled(wanted, offset, now, named.includes(pipeline));
+          : await this.#whyHeld(wanted, offset, now, named.includes(pipeline));
       if (why !== null) heldBack.push({ who: `pipeline ${pipeline}`, at: offset.watermark, why });
     }
     return heldBack;
@@ -161,6 +162,17 @@ class MysqlPruner extends SqlPruner implements OutboxPruner {
     return Promise.resolve();
   }
 
+  async #whyHeld(end: LogPlace, saved: Offset, now: LogPlace, named: boolean): Promise<string | null> {
+    try {
+      const { watermark } = await resumePoint(this.#parts, saved);
+      return await this.#notSettled(end, { ...saved, watermark }, now, named);
+    } catch (error) {
+      if (error instanceof MysqlSourceError && (!error.transient || error.code === 'MYSQL_POSITION_AHEAD'))
+        return `${error.code}: ${error.message}`;
+      throw error;
+    }
+  }
+
   async #notSettled(end: LogPlace, offset: Offset, now: LogPlace, named: boolean): Promise<string | null> {
     const why = notSettled(end, offset, this.#place, now, named);
     if (why !== null) {
@@ -179,13 +191,8 @@ class MysqlPruner extends SqlPruner implements OutboxPruner {
     const { sql, tables, facts } = this.#parts;
     const position = parseLogPosition(watermark);
     if (position === null || isUnrelated(position, this.#place, now)) return null;
-    try {
-      const continuity = await checkContinuity({ sql, ...tables, position });
-      return continuity.facts.gtids === facts.gtids ? null : 'gtid_mode has changed since pruning began';
-    } catch (error) {
-      if (error instanceof MysqlSourceError && !error.transient) return `${error.code}: ${error.message}`;
-      throw error;
-    }
+    const continuity = await checkContinuity({ sql, ...tables, position });
+    return continuity.facts.gtids === facts.gtids ? null : 'gtid_mode has changed since pruning began';
   }
 
   async #begunOf(file: string): Promise<number | null> {

@@ -20,6 +20,7 @@ import { PositionOrder } from '../position/position-order.js';
 import { formatPosition, parseLogPosition, placePosition } from '../position/position.js';
 import { readerStart, type ReaderStart } from './reader-start.js';
 import { readLogEnd } from '../catalog/server.js';
+import { withReusableIds } from '../continuity/reusable-ids.js';
 import { streamError } from '../continuity/stream-errors.js';
 
 type Live = Omit<LiveLogOptions, 'start' | 'layouts'>;
@@ -72,7 +73,12 @@ export class MysqlLogReader implements LogReader {
       }
     } catch (error) {
       signal.throwIfAborted();
-      throw await explainHistory(isTransient(error) ? error : streamError(error, ''), live);
+      const explained = await explainHistory(isTransient(error) ? error : streamError(error, ''), live);
+      throw await withReusableIds(
+        explained,
+        live,
+        typeof from === 'object' && 'after' in from ? from.identity : {},
+      );
     }
   }
 

@@ -2,6 +2,8 @@ import type { LogStart, Position } from '@strandline/core';
 import { mysqlError } from '../config/errors.js';
 import { checkIdentity, type MysqlIdentity } from '../continuity/identity.js';
 import type { LiveLogOptions } from '../protocol/live-log-options.js';
+import { resumePoint } from '../continuity/resume-point.js';
+import { begunOf } from '../stream/connect-log.js';
 import { placeBefore } from './log-history.js';
 import { positionAt, type LogPlace } from '../position/log-place.js';
 import { parseLogPosition, type LogPosition } from '../position/position.js';
@@ -41,7 +43,9 @@ export async function readerStart(
     return at(await placeBefore(live, sql, since), since);
   }
   checkIdentity({ identity: from.identity, watermark: from.after }, identity);
-  const after = parseLogPosition(from.after);
+  const saved = { identity: from.identity, watermark: from.after, completed: [] };
+  const point = await resumePoint({ sql, facts, begunOf: (file) => begunOf(live, file) }, saved);
+  const after = parseLogPosition(point.watermark);
   if (after === null) throw inSnapshot(from.after);
   return { position: after, after, since: null };
 }

@@ -6,6 +6,9 @@ import { isTransient } from '../connection/connect-errors.js';
 import { begunOf, checkBeforeDump, connectLog, type ConnectedLog } from './connect-log.js';
 import { mysqlError } from '../config/errors.js';
 import { checkIdentity, type MysqlIdentity } from '../continuity/identity.js';
+import { readFields, type ReadMark } from '../continuity/read-mark.js';
+import { resumePoint, type ResumePoint } from '../continuity/resume-point.js';
+import { withReusableIds } from '../continuity/reusable-ids.js';
 import { checkSnapshotFilter } from '../snapshot/check-filter.js';
 import { insertedBetween } from '../snapshot/inserted-between.js';
 import type { LiveLogOptions } from '../protocol/live-log-options.js';
@@ -35,6 +38,8 @@ export interface StartingPoint {
   /** The position from which the log is read. */
   readonly from: LogPosition;
   readonly identity: SourceIdentity;
+  /** What earlier owners have read; absent at a first start. */
+  readonly mark?: ReadMark;
   /** What comes before the log: the rest of the start snapshot. */
   readonly snapshot: SnapshotPhase | null;
   /** The log, where no snapshot comes before it: the server has begun to send it. */
@@ -67,16 +72,60 @@ async function resume(
   open: OpenRequest,
 ): Promise<StartingPoint> {
   checkIdentity(saved, identity);
-  const from = parseLogPosition(saved.watermark);
+  try {
+    const point = await withSession(live.connector, (sql) =>
+      resumePoint({ sql, facts: live.facts, begunOf: (file) => begunOf(live, file) }, saved),
+    );
+    const started = await resumeAt(live, identity, saved, point, {
+      ...open,
+      claim: (seed) => claimSaved(saved, point, seed, open),
+    });
+    return point.mark === null ? started : { ...started, mark: point.mark };
+  } catch (error) {
+    throw await withReusableIds(error, live, saved.identity);
+  }
+}
+
+/** A claim replaces the identity and keeps the stored positions, so it must keep what the identity says of them. */
+async function claimSaved(
+  saved: Offset,
+  point: ResumePoint,
+  seed: OffsetSeed,
+  open: OpenRequest,
+): Promise<Offset> {
+  const identity = { ...seed.identity, ...readFields(saved.identity) };
+  const claimed = await open.claim({ identity, watermark: saved.watermark });
+  // A former owner that has lost the lock, but not its connection to the store, goes on saving until the claim.
+  if (
+    claimed.watermark !== saved.watermark ||
+    claimed.completed.at(-1)?.last !== saved.completed.at(-1)?.last
+  )
+    throw new StartOverError('the offset moved meanwhile');
+  if (point.watermark !== saved.watermark)
+    open.log.info(
+      { position: point.watermark },
+      'a failover lost transactions without events; resuming before them',
+    );
+  return { ...claimed, watermark: point.watermark, completed: point.completed };
+}
+
+async function resumeAt(
+  live: Live,
+  identity: MysqlIdentity,
+  saved: Offset,
+  { watermark }: ResumePoint,
+  open: OpenRequest,
+): Promise<StartingPoint> {
+  const from = parseLogPosition(watermark);
   if (!isRenumbered(saved.identity, identity)) {
     if (from === null) return resumeSnapshot(live, identity, saved, open);
-    return claimLog(live, from, { identity, watermark: saved.watermark }, open);
+    return claimLog(live, from, { identity, watermark }, open);
   }
   // A claim keeps the stored positions, so it must keep the tables whose rows they count. The transaction of the
   // watermark and the completed ranges are delivered again.
   if (from === null) return resumeSnapshot(live, saved.identity, saved, open);
   const start = from.ordinal === WHOLE ? from : { ...from, ordinal: 0, gtid: '' };
-  const point = await claimLog(live, start, { identity: saved.identity, watermark: saved.watermark }, open);
+  const point = await claimLog(live, start, { identity: saved.identity, watermark }, open);
   return { ...point, offset: { ...point.offset, watermark: formatPosition(start), completed: [] } };
 }
 
@@ -184,7 +233,6 @@ async function resumeSnapshot(
     const streamed = await insertedBetween({ ...live, facts, resumes: from }, start, now, open.signal);
     const extra = snapshotIdentity(from);
     const claimed = await open.claim({ identity: { ...identity, ...extra }, watermark: saved.watermark });
-    if (claimed.watermark !== saved.watermark) throw new StartOverError('the offset moved meanwhile');
     // With several tables, a completed range would never end if its last table had been dropped.
     const hasSeveral = live.outboxes !== null || 'outboxes' in saved.identity;
     const offset = hasSeveral ? { ...claimed, completed: [] } : claimed;

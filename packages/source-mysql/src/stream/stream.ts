@@ -14,6 +14,7 @@ import type { ConnectedLog } from './connect-log.js';
 import type { MysqlIdentity } from '../continuity/identity.js';
 import type { LiveLogOptions } from '../protocol/live-log-options.js';
 import { LogFollower } from './log-follower.js';
+import type { ReadTracker } from './read-tracker.js';
 import type { Ownership } from '../connection/lock.js';
 import { PositionOrder } from '../position/position-order.js';
 import type { LogPosition } from '../position/position.js';
@@ -24,6 +25,7 @@ export interface StreamParts {
   readonly live: Omit<LiveLogOptions, 'start' | 'layouts'>;
   readonly identity: MysqlIdentity;
   readonly offset: Offset;
+  readonly tracker: ReadTracker;
   /** The position from which the log is read. */
   readonly from: LogPosition;
   readonly ownership: Ownership;
@@ -36,7 +38,6 @@ export interface StreamParts {
 /** The events of one owner, from the claimed offset on: of the start snapshot, where there is one, then of the log. */
 export class MysqlStream implements SourceStream {
   readonly offset: Offset;
-  readonly identity: SourceIdentity;
   readonly #parts: StreamParts;
   readonly #order: PositionOrder;
   readonly #log: LogFollower;
@@ -47,7 +48,6 @@ export class MysqlStream implements SourceStream {
     const { live, offset, from, ownership, snapshot, connected } = parts;
     this.#parts = parts;
     this.offset = offset;
-    this.identity = parts.identity;
     this.#inSnapshot = snapshot !== null;
     this.#order = new PositionOrder(live.facts.flavour);
     this.#log = new LogFollower({
@@ -75,6 +75,10 @@ export class MysqlStream implements SourceStream {
     });
   }
 
+  get identity(): SourceIdentity {
+    return { ...this.#parts.identity, ...this.#parts.tracker.fields };
+  }
+
   get lost(): AbortSignal {
     return this.#parts.ownership.lost;
   }
@@ -90,7 +94,10 @@ export class MysqlStream implements SourceStream {
 
   async *#readAll(): AsyncGenerator<SourceBatch> {
     if (this.#parts.snapshot !== null) yield* this.#readSnapshot(this.#parts.snapshot.read());
-    yield* this.#log.read();
+    for await (const batch of this.#log.read()) {
+      this.#parts.tracker.add(batch);
+      yield batch;
+    }
   }
 
   compare(a: Position, b: Position): number {
@@ -118,6 +125,7 @@ export class MysqlStream implements SourceStream {
     try {
       for await (const batch of rows) {
         this.lost.throwIfAborted();
+        this.#parts.tracker.add(batch);
         yield batch;
         if (this.#closed) return;
       }
