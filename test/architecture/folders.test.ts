@@ -18,7 +18,7 @@ const LAYERS: Readonly<Record<string, string>> = {
   'offsets-redis': 'redis-offsets.ts diagnose *',
   outbox: 'executors *',
   pipeline:
-    '* routing api operations verify replay runners repair status prune partitions session history dead-letters threads engine state telemetry config support',
+    '* routing api operations verify replay runners repair status prune partitions session checkpoint history dead-letters threads engine state telemetry config support',
   'relay-kafka': '* producer wire errors.ts',
   setup: 'open-database.ts mysql postgres config-text.ts sample.ts preview.ts guess *',
   'source-kafka':

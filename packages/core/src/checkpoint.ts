@@ -1,4 +1,3 @@
-import type { LetterFence } from './dead-letters.js';
 import type { OffsetSeed } from './offset.js';
 
 /**
@@ -31,5 +30,8 @@ export interface CheckpointStore {
    * Call it after `DeadLetterStore.claim`. It is also `fenced` if the database may have lost writes since that claim: it
    * lacks an acknowledged one, or is another server.
    */
-  save(fence: LetterFence, checkpoint: StoredCheckpoint): Promise<'stored' | 'fenced'>;
+  save(
+    fence: { readonly pipeline: string; readonly epoch: number },
+    checkpoint: StoredCheckpoint,
+  ): Promise<'stored' | 'fenced'>;
 }

@@ -19,6 +19,8 @@ export interface OpenRequest {
   readonly pipeline: string;
   /** Loads the saved offset, which says where to acquire the log. */
   load(): Promise<Offset | null>;
+  /** After `load` has found no offset: whether the pipeline is known to have run. It must not start from now then. */
+  hasRun?(): boolean;
   /**
    * Takes the next epoch. Call it after acquiring the log and before reading. Reading starts at the offset
    * that this returns, not the one from `load`. A first run passes its start position as the seed.

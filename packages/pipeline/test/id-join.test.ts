@@ -2,7 +2,7 @@ import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
-import { IdJoin } from '../src/verify/id-join.js';
+import { IdJoin } from '../src/support/id-join.js';
 
 const { signal } = new AbortController();
 

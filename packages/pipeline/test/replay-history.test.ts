@@ -11,10 +11,23 @@ import { Shop } from './replay-shop.js';
 
 const identity = { system: '7301' };
 
-/** The config of a shop whose history has one span, without entries. */
+const row = {
+  id: '1',
+  key: 'a',
+  position: 'snapshot:["1"]',
+  transaction: {},
+  content: { payloadText: '{}' },
+};
+
+/** The config of a shop whose history has one span. Only a snapshot has an entry. */
 function configOf(shop: Shop, span: Pick<HistorySpan, 'after' | 'through'>): PipelineConfig {
   const spans = [{ id: 1, identity, since: null, obsolete: false, ...span }];
-  const store = { state: () => Promise.resolve({ spans }), read: () => [] } as unknown as HistoryStore;
+  const store = {
+    state: () => Promise.resolve({ spans }),
+    hold: () => Promise.resolve(),
+    read: (_: string, { span: id }: { span: number }) =>
+      id === 1 && span.after === 'snapshot:start' ? [[row]] : [],
+  } as unknown as HistoryStore;
   const history: HistoryConfig = { store, retention: 60_000, payloads: false };
   const config = { name: 'shop', source: shop.log, offsets: shop.offsets, handle: shop.handle, history };
   return config as unknown as PipelineConfig;

@@ -17,7 +17,11 @@ It changes nothing, and is exact even while the pipeline and the application are
 --repair delivers those rows through the pipeline's handler, and exits. Stop the pipeline first. After a lost slot, a purged
 binlog or a move to another server, it also sets the position for the next start. The commit order of missing rows is
 unknown: the output names the columns used to order them. The same command, or the next start, resumes an interrupted
-repair. It asks for confirmation only before it abandons a log that still exists.
+repair. It asks for confirmation before it abandons a log that still exists, and if it may deliver a row twice or after
+newer events of its key.
+
+After a gap in the log of an outbox that deletes its rows, nobody can tell which events were lost. verify says so until
+you run it with --accept.
 
 Exit codes:
   0    nothing is missing, or the repair is complete
@@ -25,6 +29,7 @@ Exit codes:
   2    invalid arguments or config
   3    the repair is not finished; run the same command to resume
   4    rows are missing, or the log has a gap
+  5    cannot tell: no row is known to be missing, but events may have been lost
 `;
 
 /** Adds `verify`. */
@@ -32,6 +37,7 @@ export function addVerify(program: Command, streams: Streams, ended: (exitCode: 
   withYes(withJson(withPipeline(program.command('verify'))))
     .description('list outbox rows that were never delivered, and deliver them')
     .option('--repair', 'deliver the missing rows, and continue after a gap in the log')
+    .option('--accept', 'accept that events may have been lost, and stop reporting it')
     .addHelpText('after', HELP)
     .action(async (options: VerifyCommandOptions) => {
       logFrom('warn');

@@ -21,6 +21,7 @@ export function reportText(pipeline: string, report: VerifyReport): string {
       report.preexisting,
       `not checked: already in the table at ${report.preexistingAt}, and older than the history or excluded by snapshotWhere`,
     ],
+    [report.unknown, 'not checked: their ids have changed'],
   ];
   const shown = [
     ...counts.filter(([count], index) => count > 0 || index === 0),
@@ -47,9 +48,19 @@ export function reportText(pipeline: string, report: VerifyReport): string {
   );
 }
 
-export function adviceText({ gap, missing, undeliverable }: VerifyReport): string {
-  if (gap === null && missing === undeliverable) return '';
-  return 'Stop the pipeline, run `strandline verify --repair`, and start it again.\n';
+export function adviceText({ gap, missing, undeliverable, doubts }: VerifyReport): string {
+  if (gap === null && missing === undeliverable) return doubtsText(doubts);
+  return `${doubts.map(({ problem }) => `${problem}\n`).join('')}Stop the pipeline, run \`strandline verify --repair\`, and start it again.\n`;
+}
+
+export function risksText({ risks }: VerifyReport): string {
+  return `The repair has risks:\n${risks.map((risk) => `  ${printable(risk)}\n`).join('')}`;
+}
+
+function doubtsText(doubts: VerifyReport['doubts']): string {
+  if (doubts.length === 0) return '';
+  const problems = doubts.map(({ problem }) => `  ${problem}\n`).join('');
+  return `Cannot tell whether every event was delivered:\n${problems}Check your own records, then run \`strandline verify --accept\`.\n`;
 }
 
 const UNFINISHED: Readonly<Record<Exclude<RepairReport['state'], 'completed'>, string>> = {
@@ -58,16 +69,17 @@ const UNFINISHED: Readonly<Record<Exclude<RepairReport['state'], 'completed'>, s
   blocked: 'The remaining rows belong to keys that are held or halted; release them, or correct the handler.',
 };
 
-export function repairText({ found, rows, settled, state }: RepairReport): string {
+export function repairText({ found, rows, settled, state, doubts }: RepairReport): string {
   if (state !== 'completed')
     return `Repaired ${String(settled)} of ${amount(rows, 'row')}. ${UNFINISHED[state]} Then run the same command, or start the pipeline.\n`;
-  if (rows === 0 && found.gap === null) return 'Nothing to repair.\n';
+  if (rows === 0 && found.gap === null) return `Nothing to repair.\n${doubtsText(doubts)}`;
   const late =
     found.gap !== null && rows > found.missing
       ? ', including those committed before the log was restarted'
       : '';
   return (
     `Repaired ${amount(rows, 'row')}${late}, in the order of ${printable(found.order)}. ` +
-    'Any that failed, or whose key is parked, are dead letters.\nStart the pipeline to continue with live events.\n'
+    'Any that failed, or whose key is parked, are dead letters.\nStart the pipeline to continue with live events.\n' +
+    doubtsText(doubts)
   );
 }

@@ -4,15 +4,19 @@ import { cliError } from '../errors.js';
 import { exitCodes } from '../exit-codes.js';
 import type { PipelineOptions } from '../options.js';
 import { tell, type Streams } from '../streams.js';
-import { adviceText, repairText, reportText, rowText } from './text.js';
+import { adviceText, repairText, reportText, risksText, rowText } from './text.js';
 
-/** The exit code for missing rows or a gap. */
-const MISSING = 4;
+const EXIT_CODES: Readonly<Record<VerifyReport['verdict'], number>> = {
+  complete: exitCodes.stopped,
+  missing: 4,
+  unknown: exitCodes.unknown,
+};
 /** Milliseconds between two lines of progress. */
 const PROGRESS_INTERVAL = 2_000;
 
 export interface VerifyCommandOptions extends PipelineOptions {
   readonly repair?: true;
+  readonly accept?: true;
   readonly yes?: true;
 }
 
@@ -26,9 +30,9 @@ export async function verify(
   const answer = new Answer(pipeline.name, options.json === true, streams);
   try {
     if (options.repair === true) return await repair(pipeline, options, streams, answer, signal);
-    const report = await pipeline.verify({ onMissing: answer.rows, signal });
+    const report = await pipeline.verify({ onMissing: answer.rows, accept: options.accept, signal });
     await answer.end(report, null);
-    return report.missing === 0 && report.gap === null ? exitCodes.stopped : MISSING;
+    return EXIT_CODES[report.verdict];
   } catch (error) {
     await answer.abandon();
     throw error === signal.reason
@@ -39,7 +43,7 @@ export async function verify(
 
 async function repair(
   pipeline: Pipeline,
-  { yes }: VerifyCommandOptions,
+  { yes, accept }: VerifyCommandOptions,
   streams: Streams,
   answer: Answer,
   signal: AbortSignal,
@@ -47,13 +51,14 @@ async function repair(
   let printedAt = performance.now();
   const result = await pipeline.repair({
     signal,
+    accept,
     onMissing: answer.rows,
     review: async (report) => {
       await answer.found(report);
-      if (report.gap?.kind !== 'unusable') return;
-      mustBeConfirmable(`Abandoning the unread log (${report.gap.code})`, yes, streams);
-      const question = `Abandon the unread log, and deliver from ${report.table}? Unread events whose rows were deleted will be lost.`;
-      await confirm(question, yes, streams);
+      if (report.risks.length === 0) return;
+      streams.stderr.write(risksText(report));
+      mustBeConfirmable('The repair', yes, streams);
+      await confirm(`Deliver the missing rows from ${report.table}?`, yes, streams);
     },
     onProgress: (done, total) => {
       if (performance.now() - printedAt < PROGRESS_INTERVAL) return;
@@ -63,7 +68,7 @@ async function repair(
   });
   await answer.end(result.found, result);
   if (result.state !== 'completed') return exitCodes.interrupted;
-  return result.found.undeliverable === 0 ? exitCodes.stopped : MISSING;
+  return EXIT_CODES[result.verdict];
 }
 
 /** Writes the rows as they are found, also as JSON, because there can be millions. */
@@ -98,7 +103,14 @@ class Answer {
     await this.found(report);
     if (!this.#json) return this.#write(repaired === null ? adviceText(report) : repairText(repaired));
     const repair = repaired === null ? undefined : { ...repaired, found: undefined };
-    const fields = JSON.stringify({ pipeline: this.#pipeline, ...report, missingRows: undefined, repair });
+    const outcome = repaired && { verdict: repaired.verdict, doubts: repaired.doubts };
+    const fields = JSON.stringify({
+      pipeline: this.#pipeline,
+      ...report,
+      ...outcome,
+      missingRows: undefined,
+      repair,
+    });
     await this.#write(`${this.#hasRows ? '' : '{"missingRows":['}],${fields.slice(1)}\n`);
   }
 

@@ -92,8 +92,8 @@ export interface Pipeline extends AsyncDisposable {
    */
   prune(request?: PruneRequest): Promise<PruneReport>;
   /**
-   * Finds the committed outbox rows that were never delivered and that the stream will not deliver. It changes nothing, and
-   * works from any process, also while the pipeline runs. Throws `VERIFY_UNAVAILABLE`, for example without `history`.
+   * Finds the committed outbox rows that were never delivered and that the stream will not deliver. Without `accept` it changes
+   * nothing. It works from any process, also while the pipeline runs. Throws `VERIFY_UNAVAILABLE`, for example without `history`.
    */
   verify(options?: VerifyOptions): Promise<VerifyReport>;
   /**

@@ -18,6 +18,7 @@ export async function checkKeyMapping(
   config: PipelineConfig,
   claimed: ClaimedTable,
   context: { readonly log: Logger; readonly signal: AbortSignal },
+  beforeChange: () => Promise<void>,
 ): Promise<void> {
   const { keyMapping: mapping } = config.source;
   if (mapping === undefined) return;
@@ -27,6 +28,7 @@ export async function checkKeyMapping(
     const recorded = await record?.load(fence.pipeline).catch(unlessMissing(context.log));
     if (claimed.keys.length > 0 && config.parking.acceptKeyMapping !== idOf(mapping))
       await compare(mapping, recorded ?? null, { ...context, config, claimed });
+    if (typeof recorded === 'string' && recorded !== mapping.description) await beforeChange();
     if (recorded !== undefined && recorded !== mapping.description)
       await record?.save(fence, mapping.description).catch(unlessMissing(context.log));
   } catch (error) {

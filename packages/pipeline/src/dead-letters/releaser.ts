@@ -1,6 +1,7 @@
 import type { DeadLetter, Position } from '@strandline/core';
 import type { Committer } from '../engine/committer.js';
 import type { SessionContext } from '../engine/session-context.js';
+import { precedesLog } from '../support/earlier-position.js';
 import { Condition, Tasks } from '../support/promises.js';
 import { emit } from '../telemetry/channels.js';
 import type { CatchUp } from './catch-up.js';
@@ -130,6 +131,7 @@ export class Releaser {
   }
 
   #passed({ event: { key, position } }: DeadLetter): void {
+    if (precedesLog(position)) return;
     const before = this.#furthest.get(key);
     if (before === undefined || this.#context.stream.compare(position, before) > 0)
       this.#furthest.set(key, position);

@@ -13,6 +13,7 @@ import {
 import { pause } from '@strandline/core/timing';
 import { storedAs, type PipelineConfig } from '../config/config.js';
 import type { SessionContext } from '../engine/session-context.js';
+import { precedesLog } from '../support/earlier-position.js';
 import { errorFields } from '../support/error-fields.js';
 import { emit } from '../telemetry/channels.js';
 import type { StoredReason } from '../telemetry/counters.js';
@@ -97,7 +98,9 @@ export class DeadLetterTable {
     const result = await this.call(query);
     if (result === 'fenced')
       signals.lost(
-        new OwnershipLostError('A newer owner has claimed the dead-letter table of this pipeline.'),
+        new OwnershipLostError(
+          'The dead-letter table has a newer owner, or has lost writes in a failover or restore.',
+        ),
       );
     return result;
   }
@@ -153,7 +156,8 @@ export class DeadLetterTable {
     const { config, stream, log } = this.#context;
     const history = config.history?.store;
     const { store, fence } = this.#claimed;
-    const isSettled = (position: Position): boolean => stream.compare(position, watermark) <= 0;
+    const isSettled = (position: Position): boolean =>
+      precedesLog(position) || stream.compare(position, watermark) <= 0;
     try {
       let pruned = PRUNE_CHUNK;
       while (pruned === PRUNE_CHUNK && !this.#closed)

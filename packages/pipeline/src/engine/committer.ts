@@ -1,6 +1,7 @@
 import {
   OwnershipLostError,
   type CommitResult,
+  type Offset,
   type Position,
   type PositionRange,
   type SourceIdentity,
@@ -19,13 +20,19 @@ export interface Checkpoint {
   readonly settledBefore: string | null;
 }
 
+type Positions = Pick<Offset, 'watermark' | 'completed'>;
+
 /** State that must be durable before the offset moves. */
 export interface CommitPrerequisite {
   /** It needs a commit even if the offset has not changed. */
-  readonly isFull: boolean;
+  readonly needsCommit: boolean;
   start(): void;
-  /** Stores everything that is settled now, and returns the identity to save with the watermark. */
-  beforeCommit(watermark: Position): Promise<SourceIdentity>;
+  /** Stores everything that is settled now, and returns the fields to add to the offset's identity. */
+  beforeCommit(watermark: Position, revision: number): Promise<SourceIdentity>;
+  /** The fields for the last watermark that `beforeCommit` accepted, or for the claimed one. */
+  unchanged?(): SourceIdentity;
+  /** The offset store has acknowledged an offset with these fields. */
+  saved?(fields: SourceIdentity): void;
   /** Never rejects. */
   close(): Promise<void>;
 }
@@ -53,6 +60,8 @@ export class Committer {
   #stopped = false;
   #mustRewrite = false;
   #revision: number;
+  /** The positions of the last offset that was sent to the store. */
+  #sent: Positions;
 
   /** @param saved called once the store has acknowledged a watermark */
   constructor(
@@ -68,6 +77,7 @@ export class Committer {
     this.#revision = context.stream.offset.revision;
     this.savedRevision = this.#revision;
     this.watermark = context.stream.offset.watermark;
+    this.#sent = context.stream.offset;
     this.#hurryAt = Math.ceil(context.config.window.events / 2);
   }
 
@@ -108,7 +118,7 @@ export class Committer {
     while (this.#pending !== null) await this.#pending;
     const { watermark, settled } = this.#context.executor.progress;
     const hasMoved = watermark !== this.watermark || settled !== this.savedSettled;
-    if (!hasMoved && !this.#mustRewrite && this.#prerequisite?.isFull !== true) return;
+    if (!hasMoved && !this.#mustRewrite && this.#prerequisite?.needsCommit !== true) return;
     this.#pending = this.#save(watermark, settled).finally(() => {
       this.#pending = null;
     });
@@ -125,7 +135,7 @@ export class Committer {
   }
 
   async #save(watermark: Position, settled: number): Promise<void> {
-    const { config, stream, scope, counters, labels } = this.#context;
+    const { scope, counters, labels } = this.#context;
     this.#revision += 1;
     const startedAt = performance.now();
     const report = (result: CommitResult | 'failed', error: unknown): void => {
@@ -135,16 +145,10 @@ export class Committer {
     };
     try {
       const checkpoint = this.#checkpoint();
-      const identity =
-        this.#prerequisite === null ? stream.identity : await this.#prerequisite.beforeCommit(watermark);
-      const result = await config.offsets.commit(storedAs(config), {
-        identity,
-        watermark,
-        completed: checkpoint.completed,
-        epoch: stream.offset.epoch,
-        revision: this.#revision,
-        savedAt: new Date().toISOString(),
-      });
+      const fields =
+        (await this.#prerequisite?.beforeCommit(watermark, this.#revision).catch(this.#saveWhatWasRead)) ??
+        {};
+      const result = await this.#send({ watermark, completed: checkpoint.completed }, fields);
       report(result, null);
       this.#onResult(result, watermark);
       // Stale: a newer revision of ours that seemed lost has arrived after all. The next commit supersedes it.
@@ -160,6 +164,31 @@ export class Committer {
       this.#onError(error);
     }
   }
+
+  async #send({ watermark, completed }: Positions, fields: SourceIdentity): Promise<CommitResult> {
+    const { config, stream } = this.#context;
+    this.#sent = { watermark, completed };
+    const result = await config.offsets.commit(storedAs(config), {
+      identity: { ...stream.identity, ...fields },
+      watermark,
+      completed,
+      epoch: stream.offset.epoch,
+      revision: this.#revision,
+      savedAt: new Date().toISOString(),
+    });
+    if (result === 'saved' || result === 'restored') this.#prerequisite?.saved?.(fields);
+    return result;
+  }
+
+  /**
+   * The offset cannot advance, but the source's identity says which events were read. A SQL store often fails because its
+   * server is failing over, and the next owner must be able to tell whether those events were lost with it.
+   */
+  readonly #saveWhatWasRead = async (error: unknown): Promise<never> => {
+    const fields = this.#prerequisite?.unchanged?.();
+    if (fields !== undefined) await this.#send(this.#sent, fields).catch(() => undefined);
+    throw error;
+  };
 
   #onResult(result: CommitResult, watermark: Position): void {
     const { log, signals } = this.#context;

@@ -2,6 +2,7 @@ import type { OutboxReader } from '@strandline/core';
 import { pause, within } from '@strandline/core/timing';
 import type { SessionContext } from '../engine/session-context.js';
 import { errorFields } from '../support/error-fields.js';
+import { HistoryNotes, listsOf } from './notes.js';
 import type { OwnedHistory } from './owned-history.js';
 import { logSpans } from './spans.js';
 
@@ -11,9 +12,6 @@ const INTERVAL = 60_000;
 const GRACE = 2_000;
 /** Remembered ids that are checked at once, and at least in each round. */
 const SWEEP_PAGE = 2_000;
-
-/** The id list whose note says when the history first lost all trace of an event, because its row was deleted. */
-export const DELETED_LIST = 'deleted';
 
 /**
  * Deletes entries that are past the retention. The id of a row that is still in the outbox is remembered until the row is
@@ -99,12 +97,9 @@ export class Expiry {
 
   /** Call it before the ids are dropped. From then on, the table and the history together no longer have every event. */
   async #noteDeletion(): Promise<void> {
-    const { name, source, deadLetters } = this.#context.config;
-    const lists = source.outbox === undefined ? undefined : deadLetters?.idLists?.();
-    if (lists === undefined || this.#hasNotedDeletion) return;
-    await lists.prepare();
-    if (!(await lists.notes(name)).has(DELETED_LIST))
-      await lists.setNote(name, DELETED_LIST, new Date().toISOString());
+    const { config } = this.#context;
+    if (this.#hasNotedDeletion) return;
+    await (await HistoryNotes.read(listsOf(config), config.name)).setDeletedRows();
     this.#hasNotedDeletion = true;
   }
 

@@ -6,17 +6,14 @@ import { errorFields } from '../support/error-fields.js';
 /** Milliseconds for which a hold outlasts a process that has crashed. */
 const LEASE = 300_000;
 
-/** Stops the retention's clock for a replay: what was within it when the replay began neither expires nor is pruned. */
+/** While a replay runs, no entry expires, and no row that an entry needs is pruned. */
 export class Hold {
-  /** Unix milliseconds. Entries written since are held. */
-  readonly cutoff: number;
   readonly #save: (lapsesAt: number) => Promise<void>;
   readonly #log: Logger;
   #timer: NodeJS.Timeout | undefined;
 
-  constructor({ store, retention }: HistoryConfig, pipeline: string, log: Logger) {
-    const hold = { holder: randomUUID(), cutoff: Date.now() - retention };
-    this.cutoff = hold.cutoff;
+  constructor({ store }: HistoryConfig, pipeline: string, log: Logger) {
+    const hold = { holder: randomUUID(), cutoff: 0 };
     this.#save = (lapsesAt) => store.hold(pipeline, { ...hold, lapsesAt });
     this.#log = log;
   }

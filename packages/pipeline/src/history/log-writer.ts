@@ -1,4 +1,5 @@
 import type { HistoryEntry, HistorySpan, Position } from '@strandline/core';
+import { voided } from './generations.js';
 import type { OwnedHistory } from './owned-history.js';
 import { countThrough, entriesBetween, logSpans, markOf, spanAfter, type Compare } from './spans.js';
 
@@ -103,11 +104,7 @@ export class LogWriter {
     const later = spans.filter(({ after }) => this.#compare(after, this.#position) > 0);
     // The void entries stay in their span until they expire, so new ones need another span.
     const next = this.#history.newSpan(this.#position);
-    await this.#history.save([
-      { ...span, through: this.#position },
-      ...later.map((other) => ({ ...other, obsolete: true })),
-      next,
-    ]);
+    await this.#history.save([{ ...span, through: this.#position }, ...later.map(voided), next]);
     this.#span = next.id;
   }
 }

@@ -9,11 +9,14 @@ import {
   type SourceStream,
 } from '@strandline/core';
 import { pipelineError } from '../support/errors.js';
+import { withSource } from './spans.js';
 
 /** The owner's copy of the spans and pending ids, and the one place where they are written. */
 export class OwnedHistory {
   readonly store: HistoryStore;
   readonly fence: HistoryFence;
+  /** Whether an earlier session left events unsettled. */
+  readonly hasPending: boolean;
   spans: readonly HistorySpan[];
   /** The ids of the events that the session has not settled. To be set before writing. */
   unsettled: ReadonlySet<string> = new Set();
@@ -34,14 +37,22 @@ export class OwnedHistory {
     this.spans = claimed.state.spans;
     this.#revision = claimed.state.revision;
     this.#inherited = new Set(pending);
+    this.hasPending = pending.length > 0;
     this.#stream = stream;
+  }
+
+  get revision(): number {
+    return this.#revision;
   }
 
   /** A span that is not saved yet. Whatever commits from now on lies after its start. */
   newSpan(after: Position): HistorySpan {
     const id = (this.spans.at(-1)?.id ?? 0) + 1;
     const since = new Date().toISOString().replace('Z', '000Z');
-    return { id, identity: this.#stream.identity, after, through: after, since, obsolete: false };
+    return withSource(
+      { id, identity: {}, after, through: after, since, obsolete: false },
+      this.#stream.identity,
+    );
   }
 
   /** Notes that the session has read these events, whether or not they are recorded already. */
@@ -52,7 +63,7 @@ export class OwnedHistory {
 
   /** Appends entries, and returns the span as it is then. */
   async extend(span: HistorySpan, entries: readonly HistoryEntry[], through: Position): Promise<HistorySpan> {
-    const extended = { ...span, identity: this.#stream.identity, through };
+    const extended = { ...withSource(span, this.#stream.identity), through };
     await this.#write(
       [extended],
       entries.length === 0 ? null : { span: span.id, after: span.through, entries },
@@ -74,6 +85,9 @@ export class OwnedHistory {
     const state = await this.store.state(this.fence.pipeline);
     // The next write reports a history that was deleted.
     if (state === null) return;
+    // Extending the spans that are left would hide the hole.
+    if (state.revision < this.#revision)
+      throw new OwnershipLostError('The history has lost recent writes in a failover or restore.');
     this.spans = state.spans;
     this.#revision = state.revision;
   }
@@ -100,7 +114,8 @@ export class OwnedHistory {
     if (result === 'fenced')
       throw new OwnershipLostError('A newer owner has claimed the history of this pipeline.');
     if (result === 'changed') {
-      const problem = 'An earlier write to the history was committed after it had timed out.';
+      const problem =
+        'The history is not as this process last wrote it, as when a write commits after it has timed out.';
       throw pipelineError('HISTORY_CHANGED', problem, 'The write is retried.', { transient: true });
     }
     this.#revision += 1;

@@ -62,16 +62,25 @@ export class Recorder {
     return this.#queue.length >= WINDOWS * events || this.#bytes >= WINDOWS * bytes;
   }
 
-  /** Makes the history cover everything that is settled now. Returns the identity to save with the watermark. */
+  get needsCommit(): boolean {
+    return this.isFull;
+  }
+
+  /** Grows with each write. */
+  get revision(): number {
+    return this.#owned.revision;
+  }
+
+  /** Makes the history cover everything that is settled now. Returns the fields to save with the watermark. */
   async beforeCommit(watermark: Position): Promise<SourceIdentity> {
-    const { config, stream } = this.#context;
+    const { config } = this.#context;
     await this.#exclusively(() => this.#write());
     if (config.partition !== undefined) {
       await this.#saveEnd();
-      return stream.identity;
+      return {};
     }
     const mark = this.#writer instanceof LogWriter ? this.#writer.mark(watermark) : '';
-    return { ...stream.identity, [MARK_FIELD]: mark };
+    return { [MARK_FIELD]: mark };
   }
 
   /** Never rejects. */

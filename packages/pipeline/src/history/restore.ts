@@ -9,7 +9,7 @@ import {
 import { contentOf, hasChecksum } from './entries.js';
 
 /** Rows that are read at once. */
-const ROWS = 500;
+export const ROWS = 500;
 
 /** An entry that cannot be turned into its event. */
 export interface Unrestorable {
@@ -17,19 +17,32 @@ export interface Unrestorable {
   readonly why: 'no table' | 'deleted' | 'changed';
 }
 
-/** The events of some entries, up to the first that cannot be restored. */
 export interface Restored {
   readonly events: readonly OutboxEvent[];
-  readonly failed: Unrestorable | null;
+  readonly failed: readonly Unrestorable[];
+}
+
+/**
+ * Whether the row with an entry's id is still the one that was recorded. The id alone does not show it: it can be reused.
+ *
+ * @param keysChangedAt keys that were recorded before this time are of another mapping
+ */
+export function isRowOf(entry: HistoryEntry, row: OutboxEvent, keysChangedAt: string): boolean {
+  return (
+    hasChecksum(row, entry.checksum) &&
+    (row.key === entry.key || entry.transaction.commitTime < keysChangedAt)
+  );
 }
 
 /** Turns entries into the events that were recorded, with the content that was kept or else that of their outbox rows. */
 export class Restorer {
   readonly #open: () => Promise<OutboxReader | null>;
+  readonly #keysChangedAt: string;
   #outbox: Promise<OutboxReader | null> | undefined;
 
-  constructor(source: Source, request: Omit<LogReaderRequest, 'from'>) {
+  constructor(source: Source, request: Omit<LogReaderRequest, 'from'>, keysChangedAt: string) {
     this.#open = async () => (await source.outbox?.(request)) ?? null;
+    this.#keysChangedAt = keysChangedAt;
   }
 
   async *restore(pages: AsyncIterable<readonly HistoryEntry[]>): AsyncGenerator<Restored> {
@@ -50,17 +63,15 @@ export class Restorer {
     const outbox = bare.length === 0 ? null : await (this.#outbox ??= this.#open());
     const rows = (await outbox?.read(bare)) ?? [];
     const events: OutboxEvent[] = [];
+    const failed: Unrestorable[] = [];
     let next = 0;
     for (const entry of entries) {
-      let { content } = entry;
-      if (content === null) {
-        const row = rows[next++] ?? null;
-        if (row === null) return { events, failed: { entry, why: outbox === null ? 'no table' : 'deleted' } };
-        if (!hasChecksum(row, entry.checksum)) return { events, failed: { entry, why: 'changed' } };
-        content = contentOf(row);
-      }
-      events.push(restoreEvent({ ...entry, ...content }));
+      const row = entry.content === null ? (rows[next++] ?? null) : null;
+      const content =
+        row !== null && isRowOf(entry, row, this.#keysChangedAt) ? contentOf(row) : entry.content;
+      if (content !== null) events.push(restoreEvent({ ...entry, ...content }));
+      else failed.push({ entry, why: row === null ? (outbox === null ? 'no table' : 'deleted') : 'changed' });
     }
-    return { events, failed: null };
+    return { events, failed };
   }
 }

@@ -4,7 +4,7 @@ import {
   type HistoryEntry,
   type HistorySpan,
   type HistoryStore,
-  type Offset,
+  type OffsetSeed,
   type Position,
   type SourceIdentity,
 } from '@strandline/core';
@@ -72,6 +72,19 @@ export function countThrough(entries: readonly HistoryEntry[], position: Positio
   return low;
 }
 
+/** The field of a span's identity with its first `after`. */
+export const BEGINS_FIELD = 'begins';
+
+/** Whether entries of the span have expired. Version 0.2.0 did not note where a span began. */
+export function hasExpired({ identity, after }: HistorySpan): boolean {
+  return (identity[BEGINS_FIELD] ?? after) !== after;
+}
+
+/** The span with the source's present identity. */
+export function withSource(span: HistorySpan, identity: SourceIdentity): HistorySpan {
+  return { ...span, identity: { ...identity, [BEGINS_FIELD]: span.identity[BEGINS_FIELD] ?? span.after } };
+}
+
 /** Identity fields that differ between logs whose positions are unrelated. */
 const LOG_FIELDS = ['source', 'system', 'database', 'flavour', 'cluster', 'topicId'];
 
@@ -96,21 +109,21 @@ export function markOf({ id, through }: HistorySpan, watermark: Position): strin
   return crc32(`${String(id)} ${through} ${watermark}`).toString(36);
 }
 
-export function markedSpan(spans: readonly HistorySpan[], offset: Offset): HistorySpan | undefined {
+function markedSpan(spans: readonly HistorySpan[], offset: OffsetSeed): HistorySpan | undefined {
   return spans.find((span) => markOf(span, offset.watermark) === offset.identity[MARK_FIELD]);
 }
 
 /** The spans, with the marked one extended to the watermark. */
 export function withMark(
   spans: readonly HistorySpan[],
-  offset: Offset | null,
+  offset: OffsetSeed | null,
   compare: Compare,
 ): readonly HistorySpan[] {
   if (offset === null || isFromTable(offset.watermark)) return spans;
   const marked = markedSpan(spans, offset);
   return spans.map((span) =>
     span === marked && !isFromTable(span.after) && compare(span.through, offset.watermark) < 0
-      ? { ...span, through: offset.watermark }
+      ? { ...withSource(span, offset.identity), through: offset.watermark }
       : span,
   );
 }

@@ -1,16 +1,19 @@
 import type { HistoryEntry, HistorySpan, Position } from '@strandline/core';
+import { isVoid } from './generations.js';
 import type { OwnedHistory } from './owned-history.js';
-import { isFromTable } from './spans.js';
+import { entriesBetween, isFromTable, type Compare } from './spans.js';
 
 /** Records the rows of a start snapshot or a repair. Their positions have no order of their own, so ids reveal repeats. */
 export class TableWriter {
   readonly #history: OwnedHistory;
+  readonly #compare: Compare;
   #span: HistorySpan;
   /** Whether the span may have some of the rows already. */
   #mayRepeat: boolean;
 
-  constructor(history: OwnedHistory, span: HistorySpan) {
+  constructor(history: OwnedHistory, span: HistorySpan, compare: Compare) {
     this.#history = history;
+    this.#compare = compare;
     this.#span = span;
     this.#mayRepeat = span.through !== span.after;
   }
@@ -20,7 +23,7 @@ export class TableWriter {
     const mayRepeat = this.#mayRepeat;
     // Stays set if the write fails.
     this.#mayRepeat = true;
-    const fresh = mayRepeat ? await this.#withoutRecorded(entries) : entries;
+    const fresh = mayRepeat || this.#history.hasPending ? await this.#withoutRecorded(entries) : entries;
     const last = fresh.at(-1);
     if (last !== undefined) await this.#extend(fresh, last.position);
     this.#mayRepeat = mayRepeat;
@@ -42,6 +45,26 @@ export class TableWriter {
       fence.pipeline,
       entries.map(({ id }) => id),
     );
-    return entries.filter(({ id }) => recorded.get(id)?.spans.includes(this.#span.id) !== true);
+    const fresh: HistoryEntry[] = [];
+    for (const entry of entries) {
+      const { spans = [], pending = false } = recorded.get(entry.id) ?? {};
+      if (!spans.includes(this.#span.id) && !(pending && (await this.#isInLog(entry, spans))))
+        fresh.push(entry);
+    }
+    return fresh;
+  }
+
+  /** An event that was read, and not yet handled when the log was lost, already has its entry in commit order. */
+  async #isInLog({ id, key, checksum }: HistoryEntry, among: readonly number[]): Promise<boolean> {
+    const { store, fence, spans } = this.#history;
+    for (const span of spans.filter((one) => among.includes(one.id) && !isVoid(one, spans))) {
+      const range = { span: span.id, after: span.after, through: span.through, key, content: false };
+      const pages = isFromTable(span.after)
+        ? store.read(fence.pipeline, range)
+        : entriesBetween(store, fence.pipeline, range, this.#compare);
+      for await (const page of pages)
+        if (page.some((other) => other.id === id && other.checksum === checksum)) return true;
+    }
+    return false;
   }
 }

@@ -2,13 +2,15 @@ import {
   findingsOf,
   pass,
   warn,
+  type Bookmark,
   type Check,
   type Finding,
   type LogState,
-  type Position,
 } from '@strandline/core';
 import type { HistoryConfig } from '../config/history.js';
-import type { Coverage } from '../history/coverage.js';
+import { isFromTable } from '../history/spans.js';
+import { entriesOf } from '../history/stretches.js';
+import type { RecordedLog } from '../replay/recorded-log.js';
 
 /** How long a replay can start at a bookmark. */
 export interface Lifetime {
@@ -22,24 +24,29 @@ export interface Lifetime {
 
 export const UNKEPT: Lifetime = { keptBy: null, usableUntil: null };
 
+/** Null if the history does not reach from the bookmark to the log. */
 export async function lifetimeInHistory(
-  position: Position,
-  state: LogState,
-  coverage: Coverage,
-  { retention }: HistoryConfig,
+  { position, identity }: Bookmark,
+  recorded: RecordedLog,
 ): Promise<Lifetime | null> {
-  const { compare, spans } = coverage;
-  const hasBegun = spans.some(({ after }) => compare(after, position) <= 0);
-  if (!hasBegun || coverage.gapBetween(position, state.head) !== null) return null;
+  const { timeline } = recorded;
+  const { retention } = timeline.request.history;
+  const found = await recorded.locate({ after: position, identity }).catch(() => null);
+  const [first] = timeline.steps;
+  if (found === null || first === undefined) return null;
+  if (
+    first.generation === 0 &&
+    !isFromTable(found.position) &&
+    timeline.compare(found.position, first.start) < 0
+  )
+    return null;
   // The next event is the first to expire, and it was recorded no earlier than it committed.
   let from = Date.now();
-  const span = coverage.spanAfter(position);
-  if (span !== undefined) {
-    const range = { span: span.id, after: position, through: span.through, content: false };
-    for await (const [next] of coverage.entries(range)) {
-      from = Date.parse(next?.transaction.commitTime ?? '') || from;
-      break;
-    }
+  for (const stretch of found.stretches) {
+    const page = await entriesOf(timeline, stretch, { content: false }).next();
+    if (page.done === true) continue;
+    from = Date.parse(page.value[0]?.transaction.commitTime ?? '') || from;
+    break;
   }
   return { keptBy: 'history', usableUntil: new Date(from + retention).toISOString() };
 }

@@ -1,6 +1,5 @@
 import type { Bookmark, Finding, LogState } from '@strandline/core';
 import type { PipelineConfig } from '../config/config.js';
-import { isSameLog } from '../history/spans.js';
 import type { LogTarget } from '../replay/options.js';
 import { RecordedLog } from '../replay/recorded-log.js';
 import { resolveTarget, startOf } from '../replay/targets.js';
@@ -23,7 +22,7 @@ const TAKEN = /^(now|earliest|\d{4}-\d{2}-\d{2}T.*)$/;
 /** A bookmark and the log behind it. It is `reachable` if the history or the log has everything that follows it. */
 export type BookmarkView = Bookmark & Reach & Lifetime;
 
-type BookmarkConfig = Pick<PipelineConfig, 'history' | 'partitioned'>;
+type BookmarkConfig = Pick<PipelineConfig, 'history' | 'partitioned' | 'deadLetters'>;
 
 /**
  * Manages a pipeline's bookmarks from any process that has its definition, whether or not it is running.
@@ -92,13 +91,10 @@ export class BookmarkOperations implements BookmarkDesk {
   }
 
   async #viewOf(bookmark: Bookmark, state: LogState, recorded: RecordedLog | null): Promise<BookmarkView> {
-    const { position, identity } = bookmark;
-    const { history } = this.#config;
+    const { position } = bookmark;
     const reach = reachOf(position, state);
-    if (recorded !== null && history !== undefined && isSameLog(identity, state.identity, 'any')) {
-      const lifetime = await lifetimeInHistory(position, state, recorded.coverage, history);
-      if (lifetime !== null) return { ...bookmark, ...reach, ...lifetime, reachable: true };
-    }
+    const lifetime = recorded && (await lifetimeInHistory(bookmark, recorded));
+    if (lifetime !== null) return { ...bookmark, ...reach, ...lifetime, reachable: true };
     if (reach.reachable === null) return { ...bookmark, ...reach };
     if (!reach.reachable) return { ...bookmark, ...reach, ...UNKEPT };
     const isAtHead = order(state, position, state.head) === 0;
@@ -116,7 +112,7 @@ export class BookmarkOperations implements BookmarkDesk {
       if ('problem' in time) return locate(at, state, this.#context);
       start = { time: time.instant };
     }
-    const position = await recorded.locate(start);
+    const { position } = await recorded.locate(start);
     return state.compare(position, state.head) > 0
       ? locate(at, state, this.#context)
       : { position, identity: state.identity };
@@ -126,7 +122,11 @@ export class BookmarkOperations implements BookmarkDesk {
   #recorded(state: LogState): Promise<RecordedLog | null> {
     const { name, source, offsets, signal, log } = this.#context;
     const history = this.#config.partitioned === undefined ? this.#config.history : undefined;
-    return RecordedLog.of({ name, source, offsets, history }, { pipeline: name, signal, log }, state);
+    return RecordedLog.of(
+      { name, source, offsets, history, deadLetters: this.#config.deadLetters },
+      { pipeline: name, signal, log },
+      state,
+    );
   }
 
   async diagnose(): Promise<readonly Finding[]> {

@@ -7,6 +7,8 @@ import {
   type Position,
   type ReplacedOffset,
 } from '@strandline/core';
+import { unbound } from '../checkpoint/fields.js';
+import { loadProgress, type ProgressConfig } from '../checkpoint/progress.js';
 import type { LogTarget } from '../replay/options.js';
 import { pipelineError } from '../support/errors.js';
 import type { OperationsContext } from './context.js';
@@ -82,11 +84,11 @@ export interface OffsetDesk {
 
 export class OffsetOperations implements OffsetDesk {
   readonly #context: OperationsContext;
-  readonly #config: SkipConfig;
+  readonly #config: SkipConfig & ProgressConfig;
 
   constructor(context: OperationsContext, config: SkipConfig) {
     this.#context = context;
-    this.#config = config;
+    this.#config = { ...config, name: context.name, offsets: context.offsets };
   }
 
   async show(): Promise<OffsetView> {
@@ -113,7 +115,8 @@ export class OffsetOperations implements OffsetDesk {
   async reset(review?: Review, options?: ReplaceOptions): Promise<OffsetMove> {
     await this.#mayReplace(options);
     const read = await this.#load();
-    if (read === null) throw this.#nothing('has no offset to reset');
+    if (read === null && (await loadProgress(this.#config)).behind === null)
+      throw this.#nothing('has no offset to reset');
     return this.#replace(read, null, null, review);
   }
 
@@ -171,7 +174,7 @@ export class OffsetOperations implements OffsetDesk {
     await review(move);
     // Somebody may have thought about it for long.
     await mustNotRun(this.#context);
-    await this.#save(this.#context.name, read, by);
+    await this.#save(this.#context.name, read, by && { ...by, identity: unbound(by.identity) });
     return move;
   }
 

@@ -8,6 +8,7 @@ import {
   type Source,
   type UndeliverableEvent,
 } from '@strandline/core';
+import { requireProgress } from '../checkpoint/progress.js';
 import type { PipelineConfig } from '../config/config.js';
 import { letterError } from '../dead-letters/failure.js';
 import { partitionOf } from '../partitions/aggregate-position.js';
@@ -37,7 +38,8 @@ export interface SkipPlan {
   readonly event: SkippedEvent;
   /** The name under which the offset is stored: the pipeline's, or a partition's. */
   readonly name: string;
-  readonly offset: Offset;
+  /** As the offset store has it. */
+  readonly offset: Offset | null;
   readonly change: OffsetChange;
   /** Must succeed before the offset changes. Idempotent; does nothing unless a dead letter was asked for. */
   storeDeadLetter(): Promise<void>;
@@ -59,13 +61,13 @@ export async function planSkip(
     );
   }
   const { name, source } = logOf(context, config, position);
-  const offset = await context.offsets.load(name);
+  const { saved, offset } = await requireProgress({ ...config, name, offsets: context.offsets });
   if (offset === null) throw cannotSkip(position, `${name} has no offset`);
   const { event, completed } = await findUndeliverable({ ...context, source }, offset, position);
   return {
     event: { id: event.id, position: event.position, code: event.undeliverable('').code, deadLetter },
     name,
-    offset,
+    offset: saved,
     change: { identity: offset.identity, watermark: offset.watermark, completed },
     async storeDeadLetter() {
       if (store !== null) await keep(store, config.parking.limits, name, offset, event);

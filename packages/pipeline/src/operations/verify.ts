@@ -1,10 +1,12 @@
 import type { PipelineConfig } from '../config/config.js';
 import { pipelineError } from '../support/errors.js';
 import { Tasks } from '../support/promises.js';
+import { remainingDoubts } from '../verify/accept.js';
 import { Comparison } from '../verify/comparison.js';
 import { openContext, type VerifyContext } from '../verify/context.js';
-import { deliverRepair } from '../verify/deliver-repair.js';
-import { planRepair } from '../verify/plan-repair.js';
+import { deliverRepair, type Delivery } from '../verify/deliver-repair.js';
+import { CHANGED_IDS, verdictOf } from '../verify/findings.js';
+import { planRepair, type PlannedRepair } from '../verify/plan-repair.js';
 import type { RepairOptions, RepairReport, VerifyOptions, VerifyReport } from '../verify/report.js';
 import type { OperationsContext } from './context.js';
 import { mustNotRun } from './offsets.js';
@@ -20,11 +22,16 @@ export class VerifyOperations {
     this.#config = { ...config, offsets: context.offsets };
   }
 
-  verify({ onMissing, signal }: VerifyOptions): Promise<VerifyReport> {
+  verify({ onMissing, accept = false, signal }: VerifyOptions): Promise<VerifyReport> {
     return this.#with(signal, async (context) => {
       const comparison = new Comparison(context);
       try {
-        return (await comparison.run(onMissing)).report;
+        const { report, gaps } = await comparison.run(onMissing);
+        if (!accept || report.doubts.length === 0 || report.gap !== null) return report;
+        await this.#context.identity.check();
+        if (report.unknown > 0) await comparison.acceptUnknown();
+        const doubts = await remainingDoubts(context, true, gaps);
+        return { ...report, doubts, verdict: verdictOf(report.missing > 0, doubts) };
       } finally {
         await comparison.close();
       }
@@ -36,17 +43,20 @@ export class VerifyOperations {
       // A repair follows a source that has moved, whatever its names: the history shows whose offset it is.
       await this.#context.identity.checkReplacement(true);
       const first = await this.#repairOnce(context, options);
-      const { found, state } = first.report;
-      if (!first.continued || state !== 'completed' || found.missing === found.undeliverable)
-        return first.report;
-      // These rows went missing after the unfinished repair was planned.
-      const { report } = await this.#repairOnce(context, { ...options, onMissing: undefined });
-      return {
-        ...report,
-        found,
-        rows: first.report.rows + report.rows,
-        settled: first.report.settled + report.settled,
-      };
+      const { found } = first;
+      let { rows, settled, state } = first;
+      if (first.continued && state === 'completed' && found.verdict !== 'complete') {
+        // These rows went missing after the unfinished repair was planned.
+        const second = await this.#repairOnce(context, { ...options, onMissing: undefined });
+        [rows, settled, state] = [rows + second.rows, settled + second.settled, second.state];
+      }
+      const accept = options.accept === true && state === 'completed';
+      const doubts = [
+        ...(await remainingDoubts(context, accept)),
+        ...(found.unknown > 0 && !accept ? [CHANGED_IDS] : []),
+      ];
+      const verdict = verdictOf(state !== 'completed' || found.undeliverable > 0, doubts);
+      return { verdict, doubts, found, rows, settled, state };
     });
   }
 
@@ -58,13 +68,10 @@ export class VerifyOperations {
   async #repairOnce(
     context: VerifyContext,
     options: RepairOptions,
-  ): Promise<{ readonly report: RepairReport; readonly continued: boolean }> {
-    const { found, at, continued } = await planRepair(context, options, () => mustNotRun(this.#context));
-    if (at === null) return { report: { found, rows: 0, settled: 0, state: 'completed' }, continued };
-    return {
-      report: { found, ...(await deliverRepair(this.#config, context, at, options.onProgress)) },
-      continued,
-    };
+  ): Promise<Delivery & Omit<PlannedRepair, 'at'>> {
+    const { at, ...planned } = await planRepair(context, options, () => mustNotRun(this.#context));
+    if (at === null) return { ...planned, rows: 0, settled: 0, state: 'completed' };
+    return { ...planned, ...(await deliverRepair(this.#config, context, at, options.onProgress)) };
   }
 
   async #with<T>(given: AbortSignal | undefined, work: (context: VerifyContext) => Promise<T>): Promise<T> {

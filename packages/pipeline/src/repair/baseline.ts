@@ -1,12 +1,26 @@
 import { randomBytes } from 'node:crypto';
-import { SNAPSHOT_PREFIX, type IdListStore, type Logger, type Offset, type Source } from '@strandline/core';
+import {
+  SNAPSHOT_PREFIX,
+  type IdListStore,
+  type Logger,
+  type Offset,
+  type OffsetStore,
+  type OutboxReader,
+  type Source,
+} from '@strandline/core';
 import { pause, within } from '@strandline/core/timing';
 import type { PipelineConfig } from '../config/config.js';
+import { listsOf } from '../history/notes.js';
 import { errorFields } from '../support/error-fields.js';
 import { isRetryable } from '../support/errors.js';
+import { IdJoin } from '../support/id-join.js';
 import { parseRepairPosition } from '../support/repair-position.js';
+import { readUnreadIds } from './unread-ids.js';
 
 const PREFIX = 'baseline:';
+
+/** Ids in each page of a list. */
+const PAGE = 10_000;
 /** Milliseconds for which a start waits for the scan, and between two attempts. */
 const START_WAIT = 5_000;
 const RETRY_DELAY = 5_000;
@@ -14,15 +28,24 @@ const RETRY_DELAY = 5_000;
 /** One stored list of rows that `verify` does not judge. */
 export interface BaselineList {
   readonly list: string;
-  /** `all`: the rows that predate the history. `filtered-out`: those that a start snapshot leaves out. */
-  readonly scope: 'all' | 'filtered-out';
+  /**
+   * - `all`: the rows that predate the history.
+   * - `filtered-out`: those that a start snapshot leaves out.
+   * - `accepted`: those whose ids have changed their type, as an operator has confirmed.
+   */
+  readonly scope: ScannedScope | 'accepted';
   /** When the scan began, ISO 8601. Null until it is complete. */
   readonly takenAt: string | null;
+  /** The log could not be read then, so some of the rows may still have been waiting in it. */
+  readonly mayHaveUnread?: true;
 }
+
+type ScannedScope = 'all' | 'filtered-out';
 
 interface BaselineRequest {
   readonly pipeline: string;
   readonly source: Source;
+  readonly offsets: OffsetStore;
   readonly lists: IdListStore;
   readonly log: Logger;
 }
@@ -33,23 +56,57 @@ export async function baselineLists(lists: IdListStore, pipeline: string): Promi
     .map(([list, note]) => ({ ...(JSON.parse(note) as Omit<BaselineList, 'list'>), list }));
 }
 
+/** Adds rows that `verify` no longer judges. */
+export async function acceptRows(
+  lists: IdListStore,
+  pipeline: string,
+  pages: AsyncIterable<readonly string[]>,
+): Promise<void> {
+  const list = newList();
+  await writePages(lists, pipeline, list, pages);
+  await lists.setNote(
+    pipeline,
+    list,
+    JSON.stringify({ scope: 'accepted', takenAt: new Date().toISOString() }),
+  );
+}
+
+function newList(): string {
+  return PREFIX + randomBytes(8).toString('hex');
+}
+
+async function writePages(
+  lists: IdListStore,
+  pipeline: string,
+  list: string,
+  pages: AsyncIterable<readonly string[]>,
+): Promise<void> {
+  let page = 0;
+  for await (const ids of pages) {
+    await lists.setPage(pipeline, list, page, ids);
+    page += 1;
+  }
+}
+
 /** Null for a source without a table. See `Baseline.start`. */
 export async function startBaseline(
-  { name: pipeline, source, deadLetters }: PipelineConfig,
+  config: PipelineConfig,
   offset: Offset,
   recorded: boolean,
   log: Logger,
 ): Promise<Baseline | null> {
-  const lists = source.outbox === undefined ? undefined : deadLetters?.idLists?.();
+  const { name: pipeline, source, offsets } = config;
+  const lists = listsOf(config);
   if (lists === undefined) return null;
-  const baseline = new Baseline({ pipeline, source, lists, log });
+  const baseline = new Baseline({ pipeline, source, offsets, lists, log });
   await baseline.start(offset, recorded);
   return baseline;
 }
 
 /**
  * Records the ids of the rows that the history can say nothing about. No column tells such a row from one that was missed:
- * ids and timestamps are not in commit order. The scan follows the start of the log, so a row is never in neither.
+ * ids and timestamps are not in commit order. The scan follows the start of the log, so a row is never in neither,
+ * and the rows that still wait in the log are left out.
  */
 export class Baseline {
   readonly #request: BaselineRequest;
@@ -66,11 +123,10 @@ export class Baseline {
    */
   async start(offset: Offset, recorded: boolean): Promise<void> {
     const { lists, pipeline } = this.#request;
-    await lists.prepare();
     const earlier = await baselineLists(lists, pipeline);
     const scope = scopeDue(earlier, offset, recorded);
     if (scope === null) return;
-    const list = PREFIX + randomBytes(8).toString('hex');
+    const list = newList();
     await lists.setNote(pipeline, list, JSON.stringify({ scope, takenAt: null }));
     for (const { list: other, takenAt } of earlier) if (takenAt === null) await lists.remove(pipeline, other);
     const superseded = earlier.filter((other) => scope === 'all' || other.scope === scope);
@@ -84,7 +140,7 @@ export class Baseline {
 
   async #scanWithRetries(
     list: string,
-    scope: BaselineList['scope'],
+    scope: ScannedScope,
     superseded: readonly BaselineList[],
   ): Promise<void> {
     const { lists, pipeline, log } = this.#request;
@@ -106,20 +162,42 @@ export class Baseline {
     }
   }
 
-  async #scan(list: string, scope: BaselineList['scope']): Promise<void> {
+  async #scan(list: string, scope: ScannedScope): Promise<void> {
     const { source, lists, pipeline, log } = this.#request;
     const takenAt = new Date().toISOString();
     const outbox = await source.outbox?.({ pipeline, signal: this.#stopping.signal, log });
+    const join = new IdJoin();
     try {
-      let page = 0;
-      for await (const ids of outbox?.scan(scope) ?? []) {
-        await lists.setPage(pipeline, list, page, ids);
-        page += 1;
-      }
+      for await (const ids of outbox?.scan(scope) ?? []) await join.addRows(ids);
+      const isExact =
+        !outbox || scope !== 'all' || join.rows === 0 || (await this.#leaveOutUnread(join, outbox));
+      await join.join(this.#stopping.signal);
+      await writePages(lists, pipeline, list, join.unmatched(PAGE));
+      await lists.setNote(
+        pipeline,
+        list,
+        JSON.stringify({ scope, takenAt, ...(!isExact && { mayHaveUnread: true }) }),
+      );
     } finally {
-      await outbox?.close();
+      await Promise.all([outbox?.close(), join.close()]);
     }
-    await lists.setNote(pipeline, list, JSON.stringify({ scope, takenAt }));
+  }
+
+  /** False if the log cannot be read. Waiting for it would leave `verify` unavailable just when it is needed. */
+  async #leaveOutUnread(join: IdJoin, outbox: OutboxReader): Promise<boolean> {
+    const { source, offsets, pipeline, log } = this.#request;
+    const { signal } = this.#stopping;
+    const end = await outbox.logEnd();
+    try {
+      await readUnreadIds({ source, offsets, pipeline, signal, log }, end, (ids) =>
+        join.addKnown('pending', ids),
+      );
+      return true;
+    } catch (error) {
+      signal.throwIfAborted();
+      log.warn({ err: errorFields(error) }, 'cannot tell which existing outbox rows still wait in the log');
+      return false;
+    }
   }
 }
 
@@ -127,7 +205,7 @@ function scopeDue(
   earlier: readonly BaselineList[],
   { watermark, revision }: Offset,
   recorded: boolean,
-): BaselineList['scope'] | null {
+): ScannedScope | null {
   const unfinished = earlier.filter(({ takenAt }) => takenAt === null);
   // An operator's change resets the revision, so this offset was advanced by a process that recorded nothing.
   if ((!recorded && revision > 0) || unfinished.some(({ scope }) => scope === 'all')) return 'all';

@@ -1,5 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import type { IdListStore } from '@strandline/core';
+import { HistoryNotes } from '../history/notes.js';
 import { pipelineError } from '../support/errors.js';
 import type { RepairPosition } from '../support/repair-position.js';
 
@@ -54,6 +55,16 @@ export class RepairPlan {
     const ids = await this.#lists.page(this.#pipeline, this.#list, Math.floor(at.row / PAGE));
     if (ids === null) throw planLost(at);
     return ids.slice(at.row % PAGE);
+  }
+
+  /** Leaves a doubt that `verify` reports until an operator accepts it. */
+  async noteDeletedRows(): Promise<void> {
+    const notes = await HistoryNotes.read(this.#lists, this.#pipeline);
+    const earlier = notes.gaps.get(this.id)?.doubts.filter(({ code }) => code !== 'deleted-rows') ?? [];
+    const problem =
+      'Missing rows were deleted before the repair could deliver them. The log of the repair has their ids.';
+    const doubts = [...earlier, { code: 'deleted-rows' as const, problem }];
+    await notes.setGap(this.id, { state: 'repaired', plan: this.id, doubts, isAccepted: false });
   }
 
   async removeOthers(): Promise<void> {

@@ -32,6 +32,7 @@ export async function* readRepairRows(rows: RepairRows): AsyncGenerator<readonly
     try {
       const references = referencesOf(await plan.after(at), at);
       const found = await outbox.read(references);
+      if (found.includes(null)) await plan.noteDeletedRows();
       at = { ...at, row: at.row + references.length };
       yield references.flatMap(({ id }, index) => deliverable(found[index] ?? null, id, log));
     } catch (error) {

@@ -1,29 +1,40 @@
-import type { Position } from '@strandline/core';
-import type { Coverage } from '../history/coverage.js';
 import type { Unrestorable } from '../history/restore.js';
+import { recorded, type Stretch } from '../history/stretches.js';
 import { pipelineError, type PipelineError } from '../support/errors.js';
 
-const GAP_CAUSES =
-  'A range is missing if it is past history.retention, history was off, the offset was moved forward or the log was lost.';
+const ANYWAY = 'To replay what there is, add --allow-incomplete.';
 
-/** @param gap neither the history nor the log has what follows it */
-export function gapError(gap: Position, coverage: Coverage): PipelineError {
-  const next = coverage.resumesAfter(gap);
-  const missing = next === undefined ? `after ${gap}` : `between ${gap} and ${next}`;
-  const advice =
-    next === undefined
-      ? `To replay what precedes it, use --to '${gap}'.`
-      : `To replay what follows it, use --from '${next}'.`;
+/** Collects what a range lacks. Unless the operator has allowed that, the first omission refuses the replay. */
+export class Omissions {
+  readonly sentences: string[] = [];
+  readonly #areAllowed: boolean;
+
+  constructor(areAllowed: boolean) {
+    this.#areAllowed = areAllowed;
+  }
+
+  add(error: PipelineError): void {
+    if (!this.#areAllowed) throw error;
+    this.sentences.push(error.message.replace(error.remedy, '').trim());
+  }
+}
+
+export function gapError({ after, through }: Stretch): PipelineError {
   return pipelineError(
     'REPLAY_INCOMPLETE',
-    `Neither the history nor the log has the events ${missing}.`,
-    `${GAP_CAUSES} ${advice}`,
-    { position: gap },
+    `Neither the history nor the log has the events between ${recorded(after)} and ${recorded(through)}.`,
+    'If the log was lost or the offset was moved forward, run strandline verify --repair. A range is also missing if it is ' +
+      `past history.retention, history was off, or its rows were deleted. Use --to '${after}' or --from '${through}'. ${ANYWAY}`,
+    { position: after },
   );
 }
 
-export function tooEarlyError(time: string, coverage: Coverage): PipelineError {
-  const since = coverage.spans[0]?.since ?? null;
+export function lossyRepairError(problem: string): PipelineError {
+  return pipelineError('REPLAY_INCOMPLETE', `A repair in the range is incomplete. ${problem}`, ANYWAY);
+}
+
+/** @param since the time from which the history is complete */
+export function tooEarlyError(time: string, since: string | null): PipelineError {
   return pipelineError(
     'REPLAY_INCOMPLETE',
     `Neither the history nor the log reaches back to ${time}.${since === null ? '' : ` The history is complete from ${since}.`}`,
@@ -39,17 +50,31 @@ export function inSnapshotError(): PipelineError {
   );
 }
 
+/** For a range that is whole in itself, but may not begin with the pipeline's first event. */
+export function partialRebuildError(omissions: readonly string[]): PipelineError {
+  return pipelineError(
+    'REPLAY_INCOMPLETE',
+    `${omissions.join(' ')} onReplayStart did not run, because the replay could not restore all that it clears.`,
+    `To take the older events from the outbox, add --from-table. ${ANYWAY}`,
+  );
+}
+
 const REASONS: Readonly<Record<Unrestorable['why'], string>> = {
   'no table': 'it has no outbox row',
   deleted: 'its outbox row was deleted',
-  changed: 'the payload of its outbox row has changed',
+  changed: 'its outbox row has changed, or its id was reused',
 };
 
-export function unrestorableError({ entry: { id, key, position }, why }: Unrestorable): PipelineError {
+/** @param others further such events in the same part of the range */
+export function unrestorableError(
+  { entry: { id, key, position }, why }: Unrestorable,
+  others = 0,
+): PipelineError {
   return pipelineError(
     'REPLAY_INCOMPLETE',
-    `Event ${id} cannot be replayed: ${REASONS[why]}, and neither the history nor the log has its payload.`,
-    'Choose a range without it. To replay such events in future, set history: { payloads: true }.',
+    `Event ${id} cannot be replayed: ${REASONS[why]}, and neither the history nor the log has its payload.` +
+      (others === 0 ? '' : ` Later events that cannot be replayed either: ${String(others)}.`),
+    `Choose a range without it. To replay such events in future, set history: { payloads: true }. ${ANYWAY}`,
     { key, position },
   );
 }

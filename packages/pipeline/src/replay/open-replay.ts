@@ -1,15 +1,17 @@
 import { randomUUID } from 'node:crypto';
-import type { Logger, LogReader, LogReaderRequest, LogState, Offset, Position } from '@strandline/core';
+import type { Logger, LogReader, LogReaderRequest, LogState, Offset } from '@strandline/core';
 import { storedAs, type PipelineConfig } from '../config/config.js';
 import type { SharedLimits } from '../engine/session-context.js';
 import { isFromTable } from '../history/spans.js';
+import { parseEarlierPosition } from '../support/earlier-position.js';
 import { pipelineError, type PipelineError } from '../support/errors.js';
 import { askedAs, storedAsked } from './asked.js';
-import { inSnapshotError } from './incomplete.js';
+import { inSnapshotError, partialRebuildError } from './incomplete.js';
 import type { LogEnd } from './log-part.js';
 import type { ReplayRequest } from './options.js';
-import { rangeOf, savedRange, withoutRange, withRange, type ReplayRange } from './range.js';
-import { RecordedLog } from './recorded-log.js';
+import { omissionsOf, rangeOf, savedRange, withoutRange, withRange, type ReplayRange } from './range.js';
+import { noTable, RecordedLog, type OpenedRange, type RangeRequest } from './recorded-log.js';
+import { placed } from './replay-start.js';
 import { checkTarget, resolveTarget, startOf, targetText, type ResolvedTarget } from './targets.js';
 
 export interface OpenReplayRequest {
@@ -22,14 +24,15 @@ export interface OpenReplayRequest {
 }
 
 /** A replay that can begin, or go on. */
-export interface OpenedReplay {
-  readonly reader: LogReader;
+export interface OpenedReplay extends Pick<OpenedRange, 'reader' | 'omissions' | 'tableOrder'> {
   readonly range: ReplayRange;
   /** As it was claimed; null for one that only counts. */
   readonly offset: Offset | null;
   /** Nothing of it was saved before. */
   readonly isNew: boolean;
 }
+
+const LOG_ONLY = 'There is no history, and the log may have discarded earlier events.';
 
 /** What was asked for, with its bookmarks looked up. */
 interface Asked {
@@ -54,41 +57,74 @@ export async function openReplay(replay: OpenReplayRequest): Promise<OpenedRepla
       ? null
       : rangeOf(saved, request, askedAs(unfinished.asked, asked.text, config));
   const opening: Omit<LogReaderRequest, 'from'> = { pipeline: config.name, signal, log };
-  const { key } = request.filter;
   // An attempt that never began has held no keys since, so its end may lie before events that were handled live.
-  if (saved !== null && resumed !== null && !isUntouched(saved, resumed)) {
-    const from = { after: saved.watermark, identity: withoutRange(saved.identity) };
-    const recorded =
-      config.history && (await RecordedLog.of(config, opening, await config.source.inspect(opening)));
-    const reader = await (recorded?.open(from, resumed.until, key) ??
-      config.source.reader({ ...opening, from }));
-    return owned(reader, () => claimed(replay, reader, resumed, true));
-  }
+  if (saved !== null && resumed !== null && !isUntouched(saved, resumed))
+    return resume(replay, saved, resumed);
   const state = await config.source.inspect(opening);
   const recorded = await RecordedLog.of(config, opening, state);
   if (recorded === null) {
+    if (request.fromTable) throw noTable();
     await checkTarget(asked.to, state, config, opening);
     if (asked.from === 'earliest' || 'time' in asked.from) await refuseDuringSnapshot(config);
   }
-  const end = endOf(asked, state);
-  const until = recorded === null ? end.until : await recordedEnd(asked, end, recorded);
+  const end = await endOf(asked, state, recorded);
   const from = startOf(asked.from, state);
-  const reader = await (recorded?.open(from, until, key) ?? config.source.reader({ ...opening, from }));
+  const opened = await (recorded?.open({ ...request, ...end, from }) ?? openLog(replay, from, state));
+  const { reader, omissions, tableOrder } = opened;
   return owned(reader, async () => {
-    if (asked.to !== 'now' && reader.compare(reader.start, end.until) > 0)
+    if (asked.to !== 'now' && !('time' in asked.to) && state.compare(reader.start, end.until) > 0)
       throw wrongRange(`The replay would begin at ${reader.start}, after its end at ${end.until}.`);
     const range = {
-      until,
-      before: end.before,
+      ...end,
       asked: storedAsked(asked.text, config),
       after: reader.start,
       run: randomUUID(),
+      omissions,
     };
-    if (request.dryRun) return { reader, range, offset: null, isNew: true };
+    if (request.dryRun) return { reader, range, omissions, tableOrder, offset: null, isNew: true };
+    if (opened.isPartialRebuild && config.onReplayStart !== undefined && !request.allowIncomplete)
+      throw partialRebuildError(omissions);
     if (saved !== null && (await config.offsets.replace(offsetNameOf(replay), saved, null)) === 'changed')
       throw taken(request.name);
-    return claimed(replay, reader, range, false);
+    return claimed(replay, opened, range, false);
   });
+}
+
+async function resume(replay: OpenReplayRequest, saved: Offset, range: ReplayRange): Promise<OpenedReplay> {
+  const { config, request, signal, log } = replay;
+  const opening = { pipeline: config.name, signal, log };
+  const identity = withoutRange(saved.identity);
+  const from = { after: saved.watermark, identity };
+  const recorded =
+    config.history && (await RecordedLog.of(config, opening, await config.source.inspect(opening)));
+  const until = recorded
+    ? await placed(recorded.timeline, { identity, watermark: range.until })
+    : range.until;
+  const opened = await (recorded?.open({ ...request, from, until, before: range.before }) ??
+    openLog(replay, from, null));
+  const omissions = [...new Set([...omissionsOf(saved), ...opened.omissions])];
+  return owned(opened.reader, async () => {
+    const found = await claimed(replay, { ...opened, omissions }, { ...range, until, omissions }, true);
+    // The log may have begun another generation since.
+    const isSame = found.offset.watermark !== saved.watermark || opened.reader.start === saved.watermark;
+    return isSame
+      ? found
+      : { ...found, offset: { ...found.offset, watermark: opened.reader.start, completed: [] } };
+  });
+}
+
+/** For a pipeline that has recorded nothing. A config without a history keeps its `onReplayStart`, which is told. */
+async function openLog(
+  { config, signal, log }: OpenReplayRequest,
+  from: RangeRequest['from'],
+  state: LogState | null,
+): Promise<OpenedRange> {
+  const mayLackEarlier =
+    from === 'earliest' && state?.isWhole !== true && (await config.offsets.load(storedAs(config))) !== null;
+  const reader = await config.source.reader({ pipeline: config.name, signal, log, from });
+  const omissions = mayLackEarlier || reader.mayLackEarlier === true ? [LOG_ONLY] : [];
+  const isPartialRebuild = mayLackEarlier && config.history !== undefined;
+  return { reader, omissions, isPartialRebuild, isOrdered: true, tableOrder: null };
 }
 
 /** Under which name its offset is kept. */
@@ -104,29 +140,28 @@ async function ask(request: ReplayRequest, config: PipelineConfig): Promise<Aske
     from: targetText(from),
     to: targetText(to),
     ...filter,
+    ...(request.fromTable && { fromTable: true }),
     ...(handlerName === '' ? {} : { handler: handlerName }),
   });
   return { from, to, text };
 }
 
-/** Where a new replay ends. Throws `REPLAY_RANGE`. */
-function endOf({ from, to }: Asked, state: LogState): LogEnd {
-  const until = to === 'now' || 'time' in to ? state.head : to.position;
+/** Where a new replay ends. A gap or a deleted row after an end time does not matter. Throws `REPLAY_RANGE`. */
+async function endOf({ from, to }: Asked, state: LogState, recorded: RecordedLog | null): Promise<LogEnd> {
+  if (to === 'now') return { until: state.head, before: null };
+  if ('time' in to) {
+    if (typeof from === 'object' && 'time' in from && from.time > to.time)
+      throw wrongRange(`The replay would begin at ${from.time}, after its end at ${to.time}.`);
+    return { until: (await recorded?.timeline.find(to.time))?.beforeEntry ?? state.head, before: to.time };
+  }
+  const { position, identity = state.identity } = to;
+  if (recorded !== null && isFromTable(parseEarlierPosition(position)?.position ?? position))
+    throw wrongRange(`A replay cannot end at ${position}, inside a snapshot.`);
+  const until =
+    recorded === null ? position : await placed(recorded.timeline, { identity, watermark: position });
   if (state.compare(until, state.head) > 0)
     throw wrongRange(`${until} is past the end of the log (${state.head}).`);
-  const before = typeof to === 'object' && 'time' in to ? to.time : null;
-  if (before !== null && typeof from === 'object' && 'time' in from && from.time > before)
-    throw wrongRange(`The replay would begin at ${from.time}, after its end at ${before}.`);
-  return { until, before };
-}
-
-/** Where the events of a range end in the history. A gap or a deleted row after an end time does not matter. */
-async function recordedEnd({ to }: Asked, { until }: LogEnd, recorded: RecordedLog): Promise<Position> {
-  if (to === 'now') return until;
-  if ('time' in to) return (await recorded.coverage.find(to.time)).beforeEntry ?? until;
-  if (isFromTable(to.position)) throw wrongRange(`A replay cannot end at ${to.position}, inside a snapshot.`);
-  if (to.identity !== undefined) await recorded.checkIdentity(to.position, to.identity);
-  return until;
+  return { until, before: null };
 }
 
 /** The history has no span of the log yet, and the log alone would leave out the rows that were delivered so far. */
@@ -148,18 +183,25 @@ async function owned<T>(reader: LogReader, work: () => Promise<T>): Promise<T> {
 
 async function claimed(
   replay: OpenReplayRequest,
-  reader: LogReader,
+  { reader, omissions, tableOrder, isOrdered }: OpenedRange,
   range: ReplayRange,
   goesOn: boolean,
-): Promise<OpenedReplay> {
+): Promise<OpenedReplay & { readonly offset: Offset }> {
   const seed = { identity: withRange(reader.identity, range), watermark: range.after };
   const offset = await replay.config.offsets.claim(offsetNameOf(replay), seed);
   const isNew = isUntouched(offset, range);
   if (!goesOn && !isNew) throw taken(replay.request.name);
-  // Positions in a recorded snapshot have no order, so what was settled there above the watermark is handled again.
-  // So is everything after it: a key must not end with a row of the snapshot when it has later events.
-  const completed = offset.completed.some(({ first }) => isFromTable(first)) ? [] : offset.completed;
-  return { reader, range, offset: { ...offset, completed }, isNew };
+  // Rows of the table and events of an earlier log have no order, so what was settled there above the watermark is handled
+  // again. So is everything after it: a key must not end with such a row when it has later events.
+  const isKept = isOrdered && !offset.completed.some(({ first }) => isFromTable(first));
+  return {
+    reader,
+    range,
+    omissions,
+    tableOrder,
+    offset: { ...offset, completed: isKept ? offset.completed : [] },
+    isNew,
+  };
 }
 
 function isUntouched({ revision, completed, watermark }: Offset, { after }: ReplayRange): boolean {

@@ -29,13 +29,13 @@ export type OpenWork = (replay: OpenReplayRequest) => Promise<OpenedWork>;
 /** Of one log. */
 export const openWork: OpenWork = async (replay) => {
   const filter = { ...replay.request.filter, pipelineFilter: replay.config.filter };
-  const { reader, range, offset, isNew } = await openReplay(replay);
+  const { reader, range, offset, isNew, omissions, tableOrder } = await openReplay(replay);
   return {
     reader,
     range,
     isNew,
-    omissions: [],
-    tableOrder: null,
+    omissions,
+    tableOrder,
     start: offset?.watermark ?? range.after,
     work: (tally) => {
       if (offset === null) return new Counting(reader, range, filter, tally);

@@ -21,10 +21,13 @@ export interface ReplayRange {
   readonly before: string | null;
   /** Tells this run from others of the same name. Absent if an older release began it. */
   readonly run?: string | undefined;
+  /** What the range lacks. */
+  readonly omissions?: readonly string[];
 }
 
-/** The one further field of a replay's identity in the offset store. */
+/** The further fields of a replay's identity in the offset store. Older releases refuse a range with unknown members. */
 const FIELD = 'replay';
+const OMISSIONS_FIELD = 'replayOmissions';
 
 const schema = z.strictObject({
   asked: z.string(),
@@ -38,13 +41,26 @@ const schema = z.strictObject({
 const newerSchema = z.object({ version: z.int().gt(1) });
 
 /** The log's identity, and what is replayed of it. */
-export function withRange(identity: SourceIdentity, range: ReplayRange): SourceIdentity {
-  return { ...identity, [FIELD]: JSON.stringify(range) };
+export function withRange(
+  identity: SourceIdentity,
+  { omissions = [], ...range }: ReplayRange,
+): SourceIdentity {
+  return {
+    ...identity,
+    [FIELD]: JSON.stringify(range),
+    ...(omissions.length > 0 && { [OMISSIONS_FIELD]: omissions.join('\n') }),
+  };
+}
+
+export function omissionsOf({ identity }: Offset): readonly string[] {
+  return identity[OMISSIONS_FIELD]?.split('\n') ?? [];
 }
 
 /** The log's identity alone. */
 export function withoutRange(identity: SourceIdentity): SourceIdentity {
-  return Object.fromEntries(Object.entries(identity).filter(([name]) => name !== FIELD));
+  return Object.fromEntries(
+    Object.entries(identity).filter(([name]) => name !== FIELD && name !== OMISSIONS_FIELD),
+  );
 }
 
 /** The range of a saved replay. Throws `REPLAY_NAME` for what is none, and `REPLAY_UNFINISHED` for another range. */

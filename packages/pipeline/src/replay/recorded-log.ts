@@ -5,169 +5,208 @@ import {
   type LogStart,
   type LogState,
   type Position,
-  type SourceIdentity,
 } from '@strandline/core';
 import { storedAs, type PipelineConfig } from '../config/config.js';
-import type { HistoryConfig } from '../config/history.js';
-import { Coverage } from '../history/coverage.js';
 import { Hold } from '../history/hold.js';
-import { isSameLog } from '../history/spans.js';
-import { HistoryReader, type HistoryReaderOptions } from './history-reader.js';
-import { gapError, tooEarlyError } from './incomplete.js';
+import { Restorer } from '../history/restore.js';
+import { planOf } from '../history/sequence.js';
+import { isFromTable } from '../history/spans.js';
+import { stretchesOf, type Stretch } from '../history/stretches.js';
+import { Timeline } from '../history/timeline.js';
+import { pipelineError } from '../support/errors.js';
+import { parseRepairPosition } from '../support/repair-position.js';
+import { gapError, inSnapshotError, Omissions } from './incomplete.js';
+import { OlderRows, parseRowPosition, rowPosition } from './older-rows.js';
+import type { ReplayRequest } from './options.js';
+import { earliestOf, hasLostRows, placed, positionAt } from './replay-start.js';
+import { RouteReader } from './route-reader.js';
+import { planRoute } from './route.js';
 
 type Opening = Omit<LogReaderRequest, 'from'>;
-type Config = Pick<PipelineConfig, 'name' | 'partition' | 'source' | 'offsets' | 'history'>;
+type Config = Pick<PipelineConfig, 'name' | 'partition' | 'source' | 'offsets' | 'history' | 'deadLetters'>;
+
+/** Plans. A running pipeline may release the part of the log that one has chosen; the history has it then. */
+const ATTEMPTS = 3;
+
+const NOT_FROM_ORIGIN =
+  'Events from before the history are left out: they have expired, or it was turned on later.';
+const ROWS_DELETED = 'Outbox rows that are older than the history have been deleted.';
+const ROWS_UNKNOWN = 'Outbox rows may have been deleted before the history was turned on.';
+
+export interface RangeRequest extends Pick<ReplayRequest, 'filter' | 'allowIncomplete' | 'fromTable'> {
+  readonly from: LogStart;
+  readonly until: Position;
+  /** The time that the range ends at, if it has one. */
+  readonly before: string | null;
+}
+
+/** A reader of a whole range. */
+export interface OpenedRange {
+  readonly reader: LogReader;
+  /** Sentences that say what it lacks. */
+  readonly omissions: readonly string[];
+  /** Unless the operator allows the omissions, `onReplayStart` must not run. */
+  readonly isPartialRebuild: boolean;
+  /** Whether the reader can order the ranges that an interrupted replay had settled. */
+  readonly isOrdered: boolean;
+  readonly tableOrder: string | null;
+}
 
 /** A source's log together with the pipeline's history of it. */
 export class RecordedLog {
-  readonly coverage: Coverage;
-  readonly #config: Config & { readonly history: HistoryConfig };
-  readonly #opening: Opening;
-  readonly #state: LogState;
+  readonly timeline: Timeline;
 
-  /** Null if the pipeline has no history of this log. */
+  /** Null if the pipeline has no history. */
   static async of(config: Config, opening: Opening, state: LogState): Promise<RecordedLog | null> {
     const { history } = config;
-    if (history === undefined) return null;
-    const coverage = await Coverage.read({ ...config, history }, state);
-    return coverage.spans.length === 0
-      ? null
-      : new RecordedLog({ ...config, history }, opening, state, coverage);
+    const timeline = history && (await Timeline.read({ ...config, history, opening }, state));
+    return timeline === undefined || timeline.steps.length === 0 ? null : new RecordedLog(timeline);
   }
 
-  private constructor(
-    config: Config & { readonly history: HistoryConfig },
-    opening: Opening,
-    state: LogState,
-    coverage: Coverage,
-  ) {
-    this.#config = config;
-    this.#opening = opening;
-    this.#state = state;
-    this.coverage = coverage;
+  private constructor(timeline: Timeline) {
+    this.timeline = timeline;
   }
 
-  /**
-   * A reader of the whole range. The log is preferred, because it needs no outbox rows, except for one key, which the
-   * history finds by an index. Throws `REPLAY_INCOMPLETE`.
-   */
-  async open(from: LogStart, until: Position, key: string | undefined): Promise<LogReader> {
-    const hold = new Hold(this.#config.history, storedAs(this.#config), this.#opening.log);
+  /** Throws `REPLAY_INCOMPLETE` for a gap or a missing row, unless the request allows those. */
+  async open(range: RangeRequest): Promise<OpenedRange> {
+    const { request } = this.timeline;
+    const hold = new Hold(request.history, storedAs(request), request.opening.log);
     await hold.take();
-    let reader: HistoryReader | undefined;
-    try {
-      const start = await this.#startOf(from, hold.cutoff);
-      const identity = typeof from === 'object' && 'after' in from ? from.identity : this.#state.identity;
-      await this.checkIdentity(start, identity);
-      const log =
-        key === undefined && this.coverage.isInLog(start) ? await this.#tryLog(start, identity) : null;
-      if (log !== null) {
+    for (let attempt = 1; ; attempt += 1) {
+      try {
+        // Read again, because entries may have expired before the hold.
+        const state = attempt === 1 ? this.timeline.state : await request.source.inspect(request.opening);
+        return await openRange(await Timeline.read(request, state), range, {
+          hold,
+          prefersLog: attempt === 1,
+        });
+      } catch (error) {
+        if (
+          attempt < ATTEMPTS &&
+          error instanceof StrandlineError &&
+          String(error.code).endsWith('_HISTORY_GONE')
+        )
+          continue;
         await hold.release();
-        return log;
+        throw error;
       }
-      reader = this.#reader({ start, identity, until, key, hold });
-      await reader.check();
-      return reader;
-    } catch (error) {
-      await (reader?.close() ?? hold.release());
-      throw error;
     }
   }
 
-  /** The position of a start from which a replay could read up to the end of the log. Throws `REPLAY_INCOMPLETE`. */
-  async locate(from: LogStart): Promise<Position> {
-    const position = await this.#startOf(from, Date.now() - this.#config.history.retention);
-    if (typeof from === 'object' && 'after' in from) await this.checkIdentity(position, from.identity);
-    const gap = this.coverage.gapBetween(position, this.#state.head);
-    if (gap !== null) throw gapError(gap, this.coverage);
-    return position;
-  }
-
-  /** Throws what the source says of a position of another log, but not that its own log no longer reaches it. */
-  async checkIdentity(position: Position, identity: SourceIdentity): Promise<void> {
-    if (isSameLog(identity, this.#state.identity, 'same')) return;
-    const reader = await this.#unlessGone({ after: position, identity });
-    await reader?.close();
-  }
-
-  /** The position before the first event that committed at a time or later. Throws `REPLAY_INCOMPLETE`. */
-  async #positionAt(time: string): Promise<Position> {
-    const isEarlier = earlierThan(time);
-    const { after, beforeEntry } = await this.coverage.find(time, isEarlier);
-    if (after !== null && beforeEntry !== null && this.coverage.compare(after, beforeEntry) === 0)
-      return after;
-    const { origin } = this.coverage;
-    if (after === null && beforeEntry !== null && origin !== null && !this.#logPrecedes(origin))
-      return origin;
-    const log = await this.#unlessGone({ time });
-    await log?.close();
-    if (log !== null && log.mayLackEarlier !== true) return log.start;
-    const start = after ?? origin;
-    if (start === null) throw tooEarlyError(time, this.coverage);
-    return this.#skipEarlier(start, isEarlier);
-  }
-
-  async #startOf(from: LogStart, cutoff: number): Promise<Position> {
-    if (from === 'now') return this.#state.head;
-    if (from !== 'earliest') return 'time' in from ? this.#positionAt(from.time) : from.after;
-    const oldest = (await this.coverage.oldest(cutoff)) ?? this.#state.head;
-    return this.#logPrecedes(oldest) ? (this.#state.earliest ?? oldest) : oldest;
-  }
-
-  #logPrecedes(position: Position): boolean {
-    const { earliest } = this.#state;
-    return earliest !== null && this.coverage.compare(earliest, position) < 0;
-  }
-
-  /** Reads on where the history ends before the time. A gap is left for the replay's own check to report. */
-  async #skipEarlier(start: Position, isEarlier: (commitTime: string) => boolean): Promise<Position> {
-    const { head, identity } = this.#state;
-    if (this.coverage.spanAfter(start) !== undefined || !this.coverage.isInLog(start)) return start;
-    const reader = this.#reader({ start, identity, until: head, key: undefined });
-    let position = start;
-    try {
-      for await (const { events, passed } of reader.read()) {
-        const index = events.findIndex(({ transaction }) => !isEarlier(transaction.commitTime));
-        if (index >= 0) return events[index - 1]?.position ?? position;
-        position = passed ?? events.at(-1)?.position ?? position;
-      }
-      return position;
-    } finally {
-      await reader.close();
-    }
-  }
-
-  #reader(range: Pick<HistoryReaderOptions, 'start' | 'identity' | 'until' | 'key' | 'hold'>): HistoryReader {
-    const { source } = this.#config;
-    return new HistoryReader({
-      ...range,
-      source,
-      opening: this.#opening,
-      state: this.#state,
-      coverage: this.coverage,
-    });
-  }
-
-  /** Null if the log cannot be read but the history has the start: a slot may have moved on, or none may be free. */
-  async #tryLog(after: Position, identity: SourceIdentity): Promise<LogReader | null> {
-    try {
-      return await this.#config.source.reader({ ...this.#opening, from: { after, identity } });
-    } catch (error) {
-      if (error instanceof StrandlineError && (await this.coverage.refreshed()).spanAfter(after)) return null;
-      throw error;
-    }
-  }
-
-  #unlessGone(from: LogStart): Promise<LogReader | null> {
-    return this.#config.source.reader({ ...this.#opening, from }).catch((error: unknown) => {
-      if (error instanceof StrandlineError && String(error.code).endsWith('_HISTORY_GONE')) return null;
-      throw error;
-    });
+  /** What lies between a start and the end of the log. Throws `REPLAY_INCOMPLETE` if a replay could not read it. */
+  async locate(
+    from: LogStart,
+  ): Promise<{ readonly position: Position; readonly stretches: readonly Stretch[] }> {
+    const { timeline } = this;
+    const { position } = await startOf(timeline, from);
+    const stretches = stretchesOf(timeline, { after: position, until: timeline.state.head });
+    const gap = stretches.find(({ step, after }) => step === null && !timeline.isInLog(after));
+    if (gap !== undefined) throw gapError(gap);
+    return { position, stretches };
   }
 }
 
-/** MySQL logs whole seconds, so its reader includes the whole second of the time. The history does the same. */
-function earlierThan(time: string): (commitTime: string) => boolean {
-  const second = `${time.slice(0, 19)}.000000Z`;
-  return (commitTime) => commitTime < time && commitTime !== second;
+async function openRange(
+  timeline: Timeline,
+  range: RangeRequest,
+  { hold, prefersLog }: { readonly hold: Hold; readonly prefersLog: boolean },
+): Promise<OpenedRange> {
+  const { source, opening } = timeline.request;
+  const { from, until, before, allowIncomplete } = range;
+  const { key } = range.filter;
+  const { position: start, isOrigin } =
+    range.fromTable && from === 'earliest' ? await tableStart(timeline) : await startOf(timeline, from);
+  const row = parseRowPosition(start);
+  const after = row?.history ?? start;
+  refuseDuringRepair(timeline, after, until);
+  const restorer = new Restorer(source, opening, timeline.notes.keysChangedAt);
+  const outbox = row && (await source.outbox?.(opening));
+  if (row !== null && !outbox) throw noTable();
+  const rows = row && outbox ? new OlderRows(outbox, row) : null;
+  const close = (): Promise<unknown> => Promise.all([restorer.close(), rows?.close()]);
+  try {
+    const omissions = new Omissions(allowIncomplete);
+    const { identity } = timeline.state;
+    const openLog = (position: Position): Promise<LogReader> =>
+      source.reader({ ...opening, from: { after: position, identity } });
+    const since = typeof from === 'object' && 'time' in from ? from.time : null;
+    const route = { timeline, restorer, openLog, key };
+    await rows?.find(timeline, omissions);
+    const isLossy =
+      !isOrigin && (!outbox || (await hasLostRows(timeline, after, (ids) => outbox.existing(ids))));
+    const stretches = stretchesOf(timeline, { after, until, since, before });
+    const legs = await planRoute(stretches, {
+      ...route,
+      omissions,
+      prefersLog: prefersLog && key === undefined,
+    });
+    const firstInLog = legs.find((leg) => leg.source === 'log');
+    const log = firstInLog === undefined ? null : await openLog(firstInLog.after);
+    const release = (): Promise<unknown> => Promise.all([close(), hold.release()]);
+    const reader = new RouteReader({
+      ...route,
+      start,
+      until,
+      rows,
+      legs,
+      log,
+      release,
+      isLenient: allowIncomplete,
+    });
+    const isUnknown = !isOrigin && timeline.notes.origin === undefined;
+    const older = isLossy
+      ? [rows === null ? NOT_FROM_ORIGIN : ROWS_DELETED]
+      : isUnknown
+        ? [ROWS_UNKNOWN]
+        : [];
+    return {
+      reader,
+      omissions: [...older, ...omissions.sentences],
+      isPartialRebuild: isLossy,
+      isOrdered: reader.isOrdered,
+      tableOrder: rows?.order ?? null,
+    };
+  } catch (error) {
+    await close();
+    throw error;
+  }
+}
+
+/** `isOrigin` is false if `earliest` is not the pipeline's first event. Any other start means exactly what it says. */
+async function startOf(
+  timeline: Timeline,
+  from: LogStart,
+): Promise<{ readonly position: Position; readonly isOrigin: boolean }> {
+  if (from === 'earliest') return earliestOf(timeline);
+  if (from === 'now') return { position: timeline.state.head, isOrigin: true };
+  const position = await ('time' in from
+    ? positionAt(timeline, from.time)
+    : placed(timeline, { watermark: from.after, identity: from.identity }));
+  return { position, isOrigin: true };
+}
+
+/** The table serves everything before the last gap of the history, so that its rows need not be sorted in between. */
+async function tableStart(
+  timeline: Timeline,
+): Promise<{ readonly position: Position; readonly isOrigin: boolean }> {
+  const oldest = await timeline.oldest(Date.now() - timeline.request.history.retention);
+  const stretches = stretchesOf(timeline, { after: oldest.position, until: timeline.state.head });
+  const gap = stretches.findLastIndex(({ step }, index) => step === null && index < stretches.length - 1);
+  const history = stretches[gap]?.through ?? oldest.position;
+  return { position: rowPosition({ row: 0, id: '', history }), isOrigin: oldest.isOrigin && gap < 0 };
+}
+
+function refuseDuringRepair({ offset, steps, compare }: Timeline, after: Position, until: Position): void {
+  const repair = parseRepairPosition(offset?.watermark ?? '');
+  if (repair === null || steps.some(({ span }) => planOf(span) === repair.plan && !isFromTable(span.through)))
+    return;
+  if (compare(after, repair.log) <= 0 && compare(repair.log, until) <= 0) throw inSnapshotError();
+}
+
+export function noTable(): Error {
+  return pipelineError(
+    'REPLAY_CONFIG',
+    'fromTable (--from-table) needs an outbox table, and a pipeline that has run with history.',
+    "Replay without it. To deliver a whole table without a history, start a new pipeline with start: 'snapshot'.",
+  );
 }

@@ -1,15 +1,15 @@
-import { OwnershipLostError, StrandlineError, type OffsetStore } from '@strandline/core';
+import { OwnershipLostError, StrandlineError, type OffsetStore, type SourceStream } from '@strandline/core';
 import { pause } from '@strandline/core/timing';
+import { ControlMemory } from '../checkpoint/control-memory.js';
+import { OffsetClaim } from '../checkpoint/offset-claim.js';
+import { checkpointsOf } from '../checkpoint/progress.js';
 import { storedAs } from '../config/config.js';
-import { checkKeyMapping } from '../dead-letters/key-mapping-guard.js';
-import { claimTable } from '../dead-letters/table.js';
 import { openHandlers } from '../engine/handlers.js';
 import type { SharedLimits } from '../engine/session-context.js';
-import { openHistory, seedWithMark } from '../history/open-history.js';
 import { Pruning } from '../prune/pruning.js';
 import { startBaseline, type Baseline } from '../repair/baseline.js';
 import { openStream } from '../repair/open-stream.js';
-import { Session, type SessionOptions } from '../session/session.js';
+import { Session } from '../session/session.js';
 import type { InstanceDetails } from '../status/instance-details.js';
 import { Observer } from '../status/observer.js';
 import { statusOf, type RunnerStatus } from '../status/status.js';
@@ -17,6 +17,7 @@ import { errorFields } from '../support/error-fields.js';
 import { emit } from '../telemetry/channels.js';
 import { Counters, type Totals } from '../telemetry/counters.js';
 import type { Lifecycle } from './lifecycle.js';
+import { claimStore, type Ownership } from './ownership.js';
 import type { Runner, RunnerOptions } from './runner.js';
 
 /** Milliseconds. */
@@ -30,14 +31,13 @@ export interface LogRunnerOptions extends RunnerOptions {
   readonly repairOnly?: boolean;
 }
 
-type Ownership = Pick<SessionOptions, 'stream' | 'claimed' | 'recording' | 'controls'>;
-
 /** Runs one log, or one partition: waits for ownership, runs a session, and starts over when ownership is lost. */
 export class LogRunner implements Runner {
   readonly offsets: OffsetStore;
   readonly #options: LogRunnerOptions;
   readonly #counters = new Counters();
   readonly #observer = new Observer();
+  readonly #controls: ControlMemory;
   /** The current session and its pruner or, unless `#owned`, the last ones. */
   #session: Session | null = null;
   #pruning: Pruning | null = null;
@@ -49,6 +49,7 @@ export class LogRunner implements Runner {
   constructor(options: LogRunnerOptions) {
     this.#options = options;
     this.offsets = options.config.offsets;
+    this.#controls = new ControlMemory(this.offsets.controls, options.config.name, options.log);
   }
 
   async run(): Promise<void> {
@@ -111,35 +112,53 @@ export class LogRunner implements Runner {
     }
   }
 
-  /** Takes the log and its offset, then the dead-letter table. Null when another process took over in between. */
+  /** Takes the log and its offset, then the SQL store. Null when another process took over in between. */
   async #acquire(): Promise<Ownership | null> {
-    const { config, lifecycle, log, repairOnly } = this.#options;
-    const stream = await openStream(config, {
-      repairOnly,
-      pipeline: config.name,
-      load: () => this.offsets.load(storedAs(config)),
-      claim: async (seed) => this.offsets.claim(storedAs(config), await seedWithMark(config, seed)),
-      standby: (owner) => {
-        this.#working('standby');
-        log.info({ owner }, 'standing by: another process owns this pipeline');
-      },
-      signal: lifecycle.signal,
-      log,
-    });
-    let ownership: Ownership | null = null;
+    const { config, lifecycle, log } = this.#options;
+    const claim = new OffsetClaim(config);
+    const stream = await this.#openStream(claim);
     try {
-      const claimed = await claimTable(config, stream.offset);
-      if (claimed === 'fenced') return null;
-      if (claimed !== null) await checkKeyMapping(config, claimed, { log, signal: lifecycle.signal });
-      const recording = await openHistory(config, stream);
-      if (recording === 'fenced') return null;
-      // Read before the first dispatch: a held key must not run just because a process has died.
-      const controls = await this.offsets.controls.load(config.name);
+      const { progress } = claim;
+      const ownership = await claimStore({
+        config,
+        stream,
+        progress,
+        controls: this.#controls,
+        signal: lifecycle.signal,
+        log,
+      });
+      const { recording } = ownership;
       this.#baseline = recording && (await startBaseline(config, stream.offset, recording.continues, log));
-      ownership = { stream, claimed, recording, controls };
       return ownership;
+    } catch (error) {
+      await stream.close();
+      if (error instanceof OwnershipLostError) return null;
+      throw error;
+    }
+  }
+
+  async #openStream(claim: OffsetClaim): Promise<SourceStream> {
+    const { config, lifecycle, log, repairOnly } = this.#options;
+    const opened = new AbortController();
+    let following: Promise<void> | undefined;
+    try {
+      return await openStream(config, {
+        repairOnly,
+        pipeline: config.name,
+        load: claim.load,
+        hasRun: claim.hasRun,
+        claim: claim.claim,
+        standby: (owner) => {
+          this.#working('standby');
+          log.info({ owner }, 'standing by: another process owns this pipeline');
+          if (checkpointsOf(config) !== undefined) following ??= this.#controls.follow(opened.signal);
+        },
+        signal: lifecycle.signal,
+        log,
+      });
     } finally {
-      if (ownership === null) await stream.close();
+      opened.abort();
+      claim.opened();
     }
   }
 
@@ -170,6 +189,8 @@ export class LogRunner implements Runner {
       lifecycle.signal.removeEventListener('abort', this.#stopSession);
       this.#owned = false;
       this.#baseline?.stop();
+      if (session.controls !== null)
+        this.#controls.remember(session.controls.current, session.controls.appliedAt);
       await this.#pruning?.stop();
       this.#counters.end();
       if (how === 'taken') this.#counters.ownershipsLost += 1;

@@ -24,7 +24,7 @@ export class ControlSync {
   /** The keys that `current` holds back. */
   #keys: ReadonlySet<string> = new Set();
   /** When `current` was applied, ISO 8601 UTC. Whatever is older and not part of it has been lifted. */
-  #appliedAt = '';
+  appliedAt = '';
   #timer: NodeJS.Timeout | undefined;
   #last: Promise<unknown> = Promise.resolve();
   #unreachable = false;
@@ -100,7 +100,7 @@ export class ControlSync {
   async #restore(found: Controls): Promise<void> {
     const { config, log } = this.#context;
     const { paused, held } = this.current;
-    const merged = withEntries(this.current, found, ({ at }) => at >= this.#appliedAt);
+    const merged = withEntries(this.current, found, ({ at }) => at >= this.appliedAt);
     const restored = await this.#store.change(config.name, found, merged);
     if (restored === null) return;
     this.#update(restored);
@@ -149,7 +149,7 @@ export class ControlSync {
     const { all, keys } = heldBack(controls);
     this.current = controls;
     this.#keys = keys;
-    this.#appliedAt = new Date(Date.now()).toISOString();
+    this.appliedAt = new Date(Date.now()).toISOString();
     holds.paused = all;
     holds.add([...keys].filter((key) => !before.has(key)));
     holds.release([...before].filter((key) => !keys.has(key) && !this.#temporary.has(key)));

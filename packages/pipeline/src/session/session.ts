@@ -1,4 +1,12 @@
-import type { Controls, Executor, Position, SourceStream, Strand } from '@strandline/core';
+import {
+  NO_CONTROLS,
+  type Controls,
+  type Executor,
+  type Position,
+  type SourceStream,
+  type Strand,
+} from '@strandline/core';
+import { Checkpointer, type FirstCheckpoint } from '../checkpoint/checkpointer.js';
 import { DeadLetterQueue } from '../dead-letters/dead-letter-queue.js';
 import type { ClaimedTable } from '../dead-letters/table.js';
 import { Committer } from '../engine/committer.js';
@@ -21,6 +29,8 @@ export interface SessionOptions extends ContextOptions {
   readonly claimed: ClaimedTable | null;
   /** The claimed event history. A replay records none. */
   readonly recording?: OpenedHistory | null;
+  /** Null without a SQL store, and in a replay. */
+  readonly checkpoint?: FirstCheckpoint | null;
   /** The pause and holds, read after the offset was claimed. A replay has none. */
   readonly controls?: Controls;
   /** Replaces the failure policy: an event that is out of retries ends the session with the returned error, or is skipped. */
@@ -48,8 +58,9 @@ export class Session implements SessionView {
   readonly keeper: OffsetKeeper | null;
   readonly interventions: Interventions;
   readonly shutdown: Shutdown;
+  readonly #checkpointer: Checkpointer | null;
 
-  constructor({ claimed, recording, controls, failWith, ...options }: SessionOptions) {
+  constructor({ claimed, recording, checkpoint, controls, failWith, ...options }: SessionOptions) {
     const context = new SessionContext(options, {
       dispatch: this.#dispatch,
       settled: this.#settled,
@@ -64,7 +75,11 @@ export class Session implements SessionView {
     this.executor = context.executor;
     this.counters = context.counters;
     const recorder = recording ? new Recorder(context, recording) : null;
-    this.committer = new Committer(context, () => this.admission.checkpoint(), this.#confirm, recorder);
+    // The controls are connected last, and are first read at a commit.
+    const obeyed = (): Controls => this.controls?.current ?? NO_CONTROLS;
+    this.#checkpointer = checkpoint ? new Checkpointer(context, checkpoint, recorder, obeyed) : null;
+    const prerequisite = this.#checkpointer ?? recorder;
+    this.committer = new Committer(context, () => this.admission.checkpoint(), this.#confirm, prerequisite);
     this.halted = new HaltedKeys(context);
     this.deadLetters = claimed && new DeadLetterQueue(context, claimed, this.committer, this.halted);
     this.backpressure = new Backpressure(context, this.committer, this.deadLetters);
@@ -111,8 +126,9 @@ export class Session implements SessionView {
     this.backpressure.settled();
   };
 
-  /** Confirm: the offset store has acknowledged the watermark. Only now may the server release the log. */
-  readonly #confirm = (watermark: Position): void => {
+  /** Confirm: the server may release the log only up to where both stores would resume. */
+  readonly #confirm = (saved: Position): void => {
+    const watermark = this.#checkpointer?.watermark ?? saved;
     this.stream.confirm(watermark);
     this.deadLetters?.saved(watermark);
     this.backpressure.recheck();

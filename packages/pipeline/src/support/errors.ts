@@ -37,6 +37,8 @@ export type PipelineErrorCode =
   | 'PIPELINE_CONTROLS_MOVED'
   /** The pipeline's offset belongs to another source than the config's. */
   | 'PIPELINE_IDENTITY'
+  /** The SQL store lacks the checkpoint that the offset depends on, and has no other. */
+  | 'PIPELINE_STORE_BEHIND'
   /** The bookmark name is invalid or taken. */
   | 'PIPELINE_BOOKMARK'
   /** A batch handler read a property that only a single event has. */
@@ -61,7 +63,7 @@ export type PipelineErrorCode =
   | 'REPLAY_INCOMPLETE'
   /** The pipeline lacks what `verify` compares: history, an outbox table, or an offset in the log. */
   | 'VERIFY_UNAVAILABLE'
-  /** A repair would discard a log that still exists, and was not confirmed. */
+  /** A repair would discard a log, or deliver rows out of order or twice, and was not confirmed. */
   | 'VERIFY_CONFIRMATION'
   /** The offset is in a repair whose list of rows is gone. */
   | 'VERIFY_PLAN_LOST'

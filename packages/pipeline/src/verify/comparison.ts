@@ -1,16 +1,36 @@
-import { isUndeliverable, type DeadLetter, type OffsetChange, type OutboxEvent } from '@strandline/core';
-import type { BaselineList } from '../repair/baseline.js';
+import { isUndeliverable, type OffsetChange, type OutboxEvent } from '@strandline/core';
+import { deadLetterPages } from '../checkpoint/earlier-letters.js';
+import { HistoryNotes, type Doubt } from '../history/notes.js';
+import { Timeline } from '../history/timeline.js';
+import { acceptRows, type BaselineList } from '../repair/baseline.js';
 import { RepairPlan } from '../repair/plan.js';
-import { parseRepairPosition } from '../support/repair-position.js';
 import { referencesOf } from '../repair/rows.js';
+import { IdJoin } from '../support/id-join.js';
+import { parseRepairPosition } from '../support/repair-position.js';
 import { loadBaseline, loadOffset, unavailable, type VerifyContext } from './context.js';
-import { IdJoin } from './id-join.js';
+import { CHANGED_IDS, gapDoubts, risksOf, verdictOf, type Findings } from './findings.js';
+import { distinct, notedDoubts, openGaps, type OpenGap } from './gaps.js';
+import { IdTypes } from './id-types.js';
+import { LateRows } from './late-rows.js';
 import { readAfter, readRemainingLog, type RemainingLog } from './remaining-log.js';
 import type { MissingRow, VerifyOptions, VerifyReport } from './report.js';
+import { RowCheck } from './row-check.js';
 
-/** Rows and dead letters are read with their payloads, so few at a time. */
+/** Rows are read with their payloads, so few at a time. */
 const PAGE = 100;
 const REPORTED_ROWS = 100;
+
+export interface Compared {
+  readonly report: VerifyReport;
+  readonly log: RemainingLog;
+  readonly gaps: readonly OpenGap[];
+  /** What a repair of the gaps cannot rule out. */
+  readonly gapDoubts: readonly Doubt[];
+}
+
+type Listed = Pick<VerifyReport, 'missing' | 'undeliverable' | 'missingRows'> & {
+  readonly reused: string | null;
+};
 
 /**
  * One comparison of the outbox with everything that accounts for a row. The order of reading makes it exact beside a
@@ -20,6 +40,8 @@ const REPORTED_ROWS = 100;
 export class Comparison {
   readonly #context: VerifyContext;
   readonly #join = new IdJoin();
+  readonly #knownTypes = new IdTypes();
+  #check: RowCheck | null = null;
 
   constructor(context: VerifyContext) {
     this.#context = context;
@@ -29,35 +51,76 @@ export class Comparison {
   async run(
     onMissing: VerifyOptions['onMissing'],
     restarted?: RemainingLog & { readonly resume: OffsetChange },
-  ): Promise<{ readonly report: VerifyReport; readonly log: RemainingLog }> {
+  ): Promise<Compared> {
     const context = this.#context;
-    const { outbox, history, pipeline, signal } = context;
+    const { outbox, lists, pipeline, signal } = context;
     const join = this.#join;
+    const rowTypes = new IdTypes();
     // Both are checked again below; this only saves a scan that would be useless.
     await loadOffset(context);
-    await loadBaseline(context);
-    for await (const ids of outbox.scan('insertion')) await join.addRows(ids);
+    const earlier = await loadBaseline(context);
+    for await (const ids of outbox.scan('insertion')) {
+      rowTypes.add(ids);
+      await join.addRows(ids);
+    }
     const end = await outbox.logEnd();
     const onIds = (ids: readonly string[]): Promise<void> => join.addKnown('pending', ids);
     if (restarted !== undefined) await readAfter(context, restarted.resume, end, onIds);
     const log = restarted ?? (await readRemainingLog(context, end, onIds));
+    const { gap } = log;
     await this.#addUnfinishedRepair(log);
-    for await (const ids of history.settledIds(pipeline)) {
-      signal.throwIfAborted();
-      await join.addKnown('delivered', ids);
-    }
-    for await (const letters of deadLetterPages(context))
-      await join.addKnown(
-        'deadLetters',
-        letters.map(({ event }) => event.id),
-      );
-    const preexistingAt = await this.#addBaseline();
+    const timeline = await this.#timeline(gap !== null);
+    const gaps = timeline === null ? [] : openGaps(timeline, earlier);
+    const hasGap = gap !== null || gaps.length > 0;
+    this.#check = timeline !== null && hasGap ? new RowCheck(context, timeline) : null;
+    await this.#addSettled();
+    const baseline = await this.#addBaseline();
     const counts = await join.join(signal);
-    const missing = await this.#listMissing(onMissing);
-    // The remainder was settled or deleted while the comparison ran.
-    const rows = Object.values(counts).reduce((sum, count) => sum + count, missing.missing);
-    const { table, order } = outbox;
-    return { report: { table, rows, ...counts, preexistingAt, ...missing, order, gap: log.gap }, log };
+
+    const isRetyped = rowTypes.replaces(this.#knownTypes);
+    // With a gap, some of those rows are really missing.
+    const isUnknown = isRetyped && !hasGap;
+    const late = new LateRows(context, gaps, gap !== null);
+    const { reused, ...listed } = await this.#listMissing(isUnknown ? undefined : onMissing, late);
+    const missing = isUnknown
+      ? { missing: 0, undeliverable: 0, missingRows: [], unknown: listed.missing }
+      : { ...listed, unknown: 0 };
+    const notes = await HistoryNotes.read(lists, pipeline);
+    const findings: Findings = {
+      gap,
+      gaps,
+      baseline,
+      isRetyped,
+      reused,
+      check: this.#check,
+      late: isUnknown ? null : late.example,
+      looksEmptied: context.config.prune === undefined && (join.rows === 0 || notes.hasDeletedRows),
+    };
+    const ofGaps = gapDoubts(findings);
+    const isAccepted = gap === null && gaps.every((open) => open.isAccepted);
+    const doubts = distinct([
+      ...notedDoubts(notes.gaps),
+      ...(isAccepted ? [] : ofGaps),
+      ...(missing.unknown > 0 ? [CHANGED_IDS] : []),
+    ]);
+    const report = {
+      verdict: verdictOf(missing.missing > 0 || gap !== null, doubts),
+      doubts,
+      table: outbox.table,
+      // The remainder was settled or deleted while the comparison ran.
+      rows: Object.values(counts).reduce((sum, count) => sum + count, listed.missing),
+      ...counts,
+      preexistingAt:
+        baseline
+          .map(({ takenAt }) => takenAt ?? '')
+          .toSorted()
+          .at(-1) ?? '',
+      ...missing,
+      order: outbox.order,
+      gap,
+      risks: risksOf(findings, missing.missing),
+    };
+    return { report, log, gaps, gapDoubts: ofGaps };
   }
 
   /** After `run`: the missing rows as they are now, in the order of the scan. */
@@ -66,14 +129,54 @@ export class Comparison {
     for await (const candidates of this.#join.unmatched(PAGE)) {
       // The history is not read in one snapshot: an entry can have expired or settled between two of its pages.
       const recorded = await history.lookUp(pipeline, candidates);
-      const ids = [...new Set(candidates)].filter((id) => recorded.get(id)?.pending !== false);
-      const events = await outbox.read(referencesOf(ids, { plan: '', row: 0, log: '' }));
+      const isMissing = (id: string): boolean =>
+        recorded.get(id)?.pending !== false || this.#check?.isRefuted(id, recorded.get(id)) === true;
+      const events = await outbox.read(
+        referencesOf([...new Set(candidates)].filter(isMissing), { plan: '', row: 0, log: '' }),
+      );
       yield events.filter((event) => event !== null).map(missingRowOf);
     }
   }
 
+  /** After `run`: the rows that it counted as unknown are no longer judged. */
+  acceptUnknown(): Promise<void> {
+    return acceptRows(this.#context.lists, this.#context.pipeline, this.#join.unmatched(100 * PAGE));
+  }
+
   close(): Promise<void> {
     return this.#join.close();
+  }
+
+  /** Null if the gap keeps the source from describing its log, as a missing publication does. */
+  async #timeline(hasGap: boolean): Promise<Timeline | null> {
+    const { config, source, recovery, pipeline, signal, log } = this.#context;
+    const opening = { pipeline, signal, log };
+    try {
+      return await Timeline.read({ ...config, opening }, await source.inspect(opening));
+    } catch (error) {
+      if (hasGap && recovery.gapOf(error) !== null) return null;
+      throw error;
+    }
+  }
+
+  async #addSettled(): Promise<void> {
+    const { history, deadLetters, pipeline, signal } = this.#context;
+    const check = this.#check;
+    const onRecorded = (ids: readonly string[]): void => {
+      signal.throwIfAborted();
+      this.#knownTypes.add(ids);
+    };
+    for await (const ids of check?.settledIds(onRecorded) ?? history.settledIds(pipeline)) {
+      onRecorded(ids);
+      await this.#join.addKnown('delivered', ids);
+    }
+    for await (const letters of deadLetterPages(deadLetters, pipeline, signal)) {
+      const events = letters.map(({ event }) => event);
+      await this.#join.addKnown(
+        'deadLetters',
+        (await check?.letterIds(events)) ?? events.map(({ id }) => id),
+      );
+    }
   }
 
   /** After a gap, its remaining rows are missing again. */
@@ -88,8 +191,7 @@ export class Comparison {
     }
   }
 
-  /** Resolves with the time of the latest scan. */
-  async #addBaseline(): Promise<string> {
+  async #addBaseline(): Promise<readonly BaselineList[]> {
     const { lists, history, pipeline } = this.#context;
     // The history knows that these were read and never settled.
     const unsettled = new Set(await history.pendingIds(pipeline));
@@ -98,6 +200,7 @@ export class Comparison {
       for (let page = 0; ; page += 1) {
         const ids = await lists.page(pipeline, list, page);
         if (ids === null) break;
+        this.#knownTypes.add(ids);
         await this.#join.addKnown(
           'preexisting',
           ids.filter((id) => !unsettled.has(id)),
@@ -111,46 +214,25 @@ export class Comparison {
         .join();
     if (names(await loadBaseline(this.#context)) !== names(baseline))
       throw unavailable('it has just recorded the existing rows again', 'Run `strandline verify` again.');
-    return (
-      baseline
-        .map(({ takenAt }) => takenAt ?? '')
-        .sort()
-        .at(-1) ?? ''
-    );
+    return baseline;
   }
 
-  async #listMissing(
-    onMissing: VerifyOptions['onMissing'],
-  ): Promise<Pick<VerifyReport, 'missing' | 'undeliverable' | 'missingRows'>> {
-    const found = { missing: 0, undeliverable: 0, missingRows: [] as MissingRow[] };
+  async #listMissing(onMissing: VerifyOptions['onMissing'], late: LateRows): Promise<Listed> {
+    const found = {
+      missing: 0,
+      undeliverable: 0,
+      missingRows: [] as MissingRow[],
+      reused: null as string | null,
+    };
     for await (const rows of this.missing()) {
       found.missing += rows.length;
       found.undeliverable += rows.filter(({ undeliverable }) => undeliverable !== null).length;
       found.missingRows.push(...rows.slice(0, REPORTED_ROWS - found.missingRows.length));
+      found.reused ??= rows.find(({ id }) => this.#check?.reused.has(id))?.id ?? null;
+      await late.check(rows);
       if (rows.length > 0) await onMissing?.(rows);
     }
     return found;
-  }
-}
-
-/** The dead letters in every state. */
-export async function* deadLetterPages({
-  deadLetters,
-  pipeline,
-  signal,
-}: VerifyContext): AsyncGenerator<readonly DeadLetter[]> {
-  const desk = deadLetters.desk();
-  try {
-    for (let after: string | null = null; ;) {
-      signal.throwIfAborted();
-      const letters = await desk.list(pipeline, {}, { after, limit: PAGE });
-      const last = letters.at(-1);
-      if (last === undefined) return;
-      yield letters;
-      after = last.id;
-    }
-  } finally {
-    await desk.close();
   }
 }
 

@@ -10,7 +10,9 @@ import {
   type OutboxReader,
   type Source,
 } from '@strandline/core';
+import { requireProgress } from '../checkpoint/progress.js';
 import type { PipelineConfig } from '../config/config.js';
+import type { HistoryConfig } from '../config/history.js';
 import { MARK_FIELD } from '../history/spans.js';
 import { baselineLists, type BaselineList } from '../repair/baseline.js';
 import { parseRepairPosition } from '../support/repair-position.js';
@@ -18,6 +20,7 @@ import { pipelineError } from '../support/errors.js';
 
 /** Everything that a comparison reads. It is also the request for the source's readers. */
 export interface VerifyContext {
+  readonly config: PipelineConfig & { readonly history: HistoryConfig };
   readonly pipeline: string;
   readonly signal: AbortSignal;
   readonly log: Logger;
@@ -49,7 +52,12 @@ export async function openContext(
   if (source.outbox === undefined || source.recovery === undefined) throw noTable();
   const history = config.history?.store;
   const lists = history && deadLetters?.idLists?.();
-  if (history === undefined || deadLetters === undefined || lists === undefined)
+  if (
+    config.history === undefined ||
+    history === undefined ||
+    deadLetters === undefined ||
+    lists === undefined
+  )
     throw unavailable(
       'it keeps no history of what was delivered',
       `Add history: {} beside deadLetters; rows committed after the next start can then be verified. ${RESNAPSHOT}`,
@@ -58,12 +66,25 @@ export async function openContext(
   const recovery = await source.recovery(request);
   const outbox = await source.outbox(request);
   if (outbox === null) throw noTable();
-  return { ...request, source, offsets, history, deadLetters, lists, recovery, outbox };
+  return {
+    ...request,
+    config: { ...config, history: config.history },
+    source,
+    offsets,
+    history,
+    deadLetters,
+    lists,
+    recovery,
+    outbox,
+  };
 }
 
-/** The saved offset. Throws `VERIFY_UNAVAILABLE` unless the history accounts for all that it covers. */
-export async function loadOffset({ offsets, pipeline }: VerifyContext): Promise<Offset> {
-  const offset = await offsets.load(pipeline);
+/** Where a start would resume, and what the offset store has. */
+export type CheckedOffset = Offset & { readonly saved: Offset | null };
+
+/** Throws `VERIFY_UNAVAILABLE` unless the history accounts for all that it covers. */
+export async function loadOffset({ config }: VerifyContext): Promise<CheckedOffset> {
+  const { saved, offset } = await requireProgress(config);
   if (offset === null)
     throw unavailable(
       'it has no offset',
@@ -77,7 +98,7 @@ export async function loadOffset({ offsets, pipeline }: VerifyContext): Promise<
       'its last owner did not record history',
       `Run every process with history: {}; rows committed after that can be verified. ${RESNAPSHOT}`,
     );
-  return offset;
+  return { ...offset, saved };
 }
 
 /** The lists of rows that are not judged. Throws `VERIFY_UNAVAILABLE` unless they are complete. */

@@ -1,4 +1,5 @@
 import { pause } from '@strandline/core/timing';
+import { loadProgress } from '../checkpoint/progress.js';
 import type { PipelineConfig } from '../config/config.js';
 import { RepairPlan } from '../repair/plan.js';
 import { parseRepairPosition, type RepairPosition } from '../support/repair-position.js';
@@ -7,6 +8,8 @@ import { LogRunner } from '../runners/log-runner.js';
 import { KeyHistory } from '../telemetry/key-history.js';
 import type { VerifyContext } from './context.js';
 import type { RepairOptions, RepairReport } from './report.js';
+
+export type Delivery = Pick<RepairReport, 'rows' | 'settled' | 'state'>;
 
 /** Milliseconds between checks of the saved offset. */
 const POLL = 100;
@@ -22,13 +25,13 @@ export async function deliverRepair(
   context: VerifyContext,
   start: RepairPosition,
   onProgress: RepairOptions['onProgress'],
-): Promise<Omit<RepairReport, 'found'>> {
-  const { pipeline, offsets, signal, log } = context;
+): Promise<Delivery> {
+  const { pipeline, signal, log } = context;
   const plan = new RepairPlan(context.lists, pipeline, start.plan);
   const rows = await plan.size(start);
   let settled = start.row;
   const isDone = async (): Promise<boolean> => {
-    const at = parseRepairPosition((await offsets.load(pipeline))?.watermark ?? '');
+    const at = parseRepairPosition((await loadProgress(config)).offset?.watermark ?? '');
     if ((at?.row ?? rows) > settled) onProgress?.(at?.row ?? rows, rows);
     settled = at?.row ?? rows;
     return at === null;

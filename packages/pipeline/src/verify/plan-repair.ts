@@ -1,9 +1,20 @@
-import type { Offset, OffsetChange, Position } from '@strandline/core';
+import type { LogRelation, OffsetChange } from '@strandline/core';
+import { moveEarlierLetters } from '../checkpoint/earlier-letters.js';
+import { unbound } from '../checkpoint/fields.js';
+import { relationTo } from '../history/generations.js';
+import { HistoryNotes } from '../history/notes.js';
+import { claimHistory } from '../history/open-history.js';
 import { RepairPlan } from '../repair/plan.js';
-import { parseRepairPosition, repairPosition, type RepairPosition } from '../support/repair-position.js';
 import { pipelineError } from '../support/errors.js';
-import { Comparison, deadLetterPages } from './comparison.js';
-import type { VerifyContext } from './context.js';
+import {
+  inLog,
+  parseRepairPosition,
+  repairPosition,
+  type RepairPosition,
+} from '../support/repair-position.js';
+import { Comparison, type Compared } from './comparison.js';
+import type { CheckedOffset, VerifyContext } from './context.js';
+import { distinct } from './gaps.js';
 import type { RepairOptions, VerifyReport } from './report.js';
 
 export interface PlannedRepair {
@@ -22,33 +33,39 @@ export interface PlannedRepair {
  */
 export async function planRepair(
   context: VerifyContext,
-  { onMissing, review = refuseUnusable }: RepairOptions,
+  { onMissing, accept, review = refuseRisks }: RepairOptions,
   mustNotRun: () => Promise<void>,
 ): Promise<PlannedRepair> {
   let comparison = new Comparison(context);
   try {
-    const { report: found, log } = await comparison.run(onMissing);
+    let compared = await comparison.run(onMissing);
+    const { report: found, log } = compared;
     const unfinished = log.gap === null ? parseRepairPosition(log.offset.watermark) : null;
     if (unfinished !== null) return { found, at: unfinished, continued: true };
-    if (log.gap === null && found.missing === found.undeliverable)
+    if (accept === true && found.unknown > 0) await comparison.acceptUnknown();
+    if (log.gap === null && found.missing === found.undeliverable) {
+      await noteRepaired(context, compared, null);
       return { found, at: null, continued: false };
+    }
     await mustNotRun();
     await review(found);
     // The review may have taken long.
     await mustNotRun();
+
     let { resume } = log;
     if (resume === null) {
-      resume = { ...(await context.recovery.restart()), completed: [] };
+      resume = await restartLog(context, log.offset);
       // Rows that committed since the first comparison are not in the new log either.
       await comparison.close();
       comparison = new Comparison(context);
-      await comparison.run(undefined, { ...log, resume });
+      const again = await comparison.run(undefined, { ...log, resume });
+      compared = { ...again, gapDoubts: distinct([...compared.gapDoubts, ...again.gapDoubts]) };
     }
     const plan = new RepairPlan(context.lists, context.pipeline);
     const at = { plan: plan.id, row: 0, log: resume.watermark };
     // Also an empty plan runs: the session that it needs records the new start in the history.
     await plan.write(deliverableIds(comparison));
-    if (log.gap?.kind === 'unusable') await moveDeadLetters(context, at);
+    await noteRepaired(context, compared, plan.id);
     await replaceOffset(context, log.offset, { ...resume, watermark: repairPosition(at) });
     await plan.removeOthers();
     return { found, at, continued: false };
@@ -62,33 +79,54 @@ async function* deliverableIds(comparison: Comparison): AsyncGenerator<readonly 
     yield rows.filter(({ undeliverable }) => undeliverable === null).map(({ id }) => id);
 }
 
-/**
- * A key counts as parked from the position of its first dead letter. A position of another log may seem to lie ahead, and
- * the key's new events would then overtake its dead letters. These get a position that precedes every log.
- */
-async function moveDeadLetters(context: VerifyContext, at: RepairPosition): Promise<void> {
-  const { source, pipeline, signal, log, deadLetters } = context;
-  const state = await source.inspect({ pipeline, signal, log });
-  const precedesLog = (position: Position): boolean => {
-    try {
-      return state.compare(position, at.log) < 0;
-    } catch {
-      return false;
-    }
-  };
-  for await (const letters of deadLetterPages(context)) {
-    const ids = letters.filter(({ event }) => !precedesLog(event.position)).map(({ id }) => id);
-    if (ids.length > 0) await deadLetters.reposition?.(pipeline, ids, repairPosition(at));
-  }
+/** Begins a new log. The old one is related to it first, because the old slot is the evidence of a restore. */
+async function restartLog(context: VerifyContext, offset: CheckedOffset): Promise<OffsetChange> {
+  const { config, source, recovery, deadLetters, pipeline, signal, log } = context;
+  const opening = { pipeline, signal, log };
+  const relation = await relationTo(source, opening, offset, offset.identity);
+  const resume = { ...(await recovery.restart()), completed: [] };
+  if (relation.kind === 'same') return resume;
+  const state = await source.inspect(opening);
+  const compare = state.compare.bind(state);
+  await moveEarlierLetters(deadLetters, { pipeline, relation, compare, signal });
+  const recorded = await config.history.store.state(pipeline);
+  await claimHistory(
+    config.history,
+    { pipeline, epoch: recorded?.epoch ?? 0 },
+    {
+      identity: resume.identity,
+      compare,
+      marks: [inLog(offset)],
+      relationTo: (): Promise<LogRelation> => Promise.resolve(relation),
+    },
+  );
+  return resume;
+}
+
+/** A gap counts as repaired only once the rows of this plan are in the history. */
+async function noteRepaired(
+  { lists, pipeline }: VerifyContext,
+  { log, gaps, gapDoubts: doubts }: Compared,
+  plan: string | null,
+): Promise<void> {
+  const notes = await HistoryNotes.read(lists, pipeline);
+  for (const { name, endsAt } of gaps)
+    await notes.setGap(name, { state: 'repaired', plan, doubts, ...(endsAt !== undefined && { endsAt }) });
+  const followsGap = log.gap !== null || gaps.some(({ endsAt }) => endsAt !== undefined);
+  if (plan !== null) await notes.setGap(plan, { state: 'repaired', plan, doubts: followsGap ? doubts : [] });
 }
 
 async function replaceOffset(
   { offsets, pipeline }: VerifyContext,
-  read: Offset,
+  { saved }: CheckedOffset,
   by: OffsetChange,
 ): Promise<void> {
   const { identity, watermark, completed } = by;
-  if ((await offsets.replace(pipeline, read, { identity, watermark, completed })) === 'replaced') return;
+  if (
+    (await offsets.replace(pipeline, saved, { identity: unbound(identity), watermark, completed })) ===
+    'replaced'
+  )
+    return;
   throw pipelineError(
     'PIPELINE_OFFSET_MOVED',
     `The offset of the pipeline ${pipeline} changed while the repair was planned. Nothing was delivered.`,
@@ -96,11 +134,11 @@ async function replaceOffset(
   );
 }
 
-function refuseUnusable({ gap }: VerifyReport): void {
-  if (gap?.kind !== 'unusable') return;
+function refuseRisks({ gap, risks }: VerifyReport): void {
+  if (risks.length === 0) return;
   throw pipelineError(
     'VERIFY_CONFIRMATION',
-    `The repair would give up the unread log (${gap.code}): ${gap.problem}`,
+    `The repair needs confirmation. ${[...risks, ...(gap?.kind === 'unusable' ? [gap.problem] : [])].join(' ')}`,
     'Check that this is the right database, and pass a review function to confirm.',
   );
 }

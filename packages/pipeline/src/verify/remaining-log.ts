@@ -1,26 +1,23 @@
 import {
-  invariant,
   StrandlineError,
   type LogReader,
   type LogStart,
-  type Offset,
   type OffsetChange,
   type Position,
 } from '@strandline/core';
+import { readIds, type OnIds } from '../repair/unread-ids.js';
 import { inLog } from '../support/repair-position.js';
-import { loadOffset, type VerifyContext } from './context.js';
+import { loadOffset, type CheckedOffset, type VerifyContext } from './context.js';
 import type { LogGap } from './report.js';
 
 /** What the log will still deliver. */
 export interface RemainingLog {
   /** The saved offset that was checked. */
-  readonly offset: Offset;
+  readonly offset: CheckedOffset;
   readonly gap: LogGap | null;
   /** Where the log can be read from: the offset, or the oldest position behind a gap. Null if it must be restarted. */
   readonly resume: OffsetChange | null;
 }
-
-type OnIds = (ids: readonly string[]) => Promise<void>;
 
 /**
  * Passes on the ids of the events between the saved offset and `end`. Reading the log, instead of waiting for the owner,
@@ -49,7 +46,7 @@ export async function readAfter(
   end: Position,
   onIds: OnIds,
 ): Promise<void> {
-  await readTo(await openReader(context, { after, identity }), end, onIds, context.signal);
+  await readIds(await openReader(context, { after, identity }), end, onIds, context.signal);
 }
 
 /** What is left of a purged binlog, or a slot that was created by hand, still has the commit order of its rows. */
@@ -63,7 +60,7 @@ async function readBehindGap(
   try {
     reader = await openReader(context, 'earliest');
     const found = await locateGap(context, lost, reader);
-    if (found.resume !== null) await readTo(reader, end, onIds, context.signal);
+    if (found.resume !== null) await readIds(reader, end, onIds, context.signal);
     return found;
   } catch (error) {
     const gap = gapOf(context, error);
@@ -93,20 +90,6 @@ async function locateGap(
 
 function openReader({ source, pipeline, signal, log }: VerifyContext, from: LogStart): Promise<LogReader> {
   return source.reader({ pipeline, signal, log, from });
-}
-
-async function readTo(reader: LogReader, end: Position, onIds: OnIds, signal: AbortSignal): Promise<void> {
-  try {
-    if (reader.compare(reader.start, end) >= 0) return;
-    for await (const { events, passed } of reader.read({ undeliverable: 'include' })) {
-      if (events.length > 0) await onIds(events.map(({ id }) => id));
-      if (passed !== null && reader.compare(passed, end) >= 0) return;
-    }
-    signal.throwIfAborted();
-    invariant(false, 'a log reader ended before it was closed');
-  } finally {
-    await reader.close();
-  }
 }
 
 /** Rethrows an error that is not about a gap. */

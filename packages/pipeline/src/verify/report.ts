@@ -1,4 +1,8 @@
 import type { GapKind } from '@strandline/core';
+import type { Doubt } from '../history/notes.js';
+
+/** `unknown`: no row is known to be missing, but events may have been lost. */
+export type Verdict = 'complete' | 'missing' | 'unknown';
 
 /** A committed row that was never delivered, and that the stream will not deliver. */
 export interface MissingRow {
@@ -20,6 +24,9 @@ export interface LogGap {
 
 /** Each row of one snapshot of the table is counted once. Rows that were deleted before it cannot be judged. */
 export interface VerifyReport {
+  readonly verdict: Verdict;
+  /** Why events may have been lost beyond the missing rows. They are reported until an operator accepts them. */
+  readonly doubts: readonly Doubt[];
   readonly table: string;
   readonly rows: number;
   /** Settled according to the history, including rows whose entries have expired. */
@@ -32,6 +39,8 @@ export interface VerifyReport {
   readonly preexisting: number;
   /** When those rows were recorded, ISO 8601. */
   readonly preexistingAt: string;
+  /** Not judged: the history has other ids, because the type of the id column has changed. */
+  readonly unknown: number;
   readonly missing: number;
   /** How many of the missing rows a repair leaves out. */
   readonly undeliverable: number;
@@ -40,22 +49,29 @@ export interface VerifyReport {
   /** The columns that missing rows are listed and repaired by. Their commit order is unknown. */
   readonly order: string;
   readonly gap: LogGap | null;
+  /** Sentences that say why a repair needs confirmation. Empty if it does not. */
+  readonly risks: readonly string[];
 }
 
 export interface VerifyOptions {
   /** Called for all missing rows in `order`, some at a time. A returned promise is awaited. */
   readonly onMissing?: ((rows: readonly MissingRow[]) => unknown) | undefined;
+  /** Accepts the doubts that are found: later comparisons no longer report them. A gap must be repaired first. */
+  readonly accept?: boolean | undefined;
   readonly signal?: AbortSignal | undefined;
 }
 
 export interface RepairOptions extends VerifyOptions {
-  /** Called before anything is changed; throw to cancel. Without it, a gap of the kind `unusable` is refused. */
+  /** Called before anything is changed; throw to cancel. Without it, a repair with `risks` is refused. */
   readonly review?: ((report: VerifyReport) => unknown) | undefined;
   /** Called when more rows are settled and saved. */
   readonly onProgress?: ((done: number, total: number) => void) | undefined;
 }
 
 export interface RepairReport {
+  /** After the repair. It is `missing` while the repair is unfinished, or undeliverable rows remain. */
+  readonly verdict: Verdict;
+  readonly doubts: readonly Doubt[];
   /** What was found before the repair. */
   readonly found: VerifyReport;
   /** Rows of the repair. After a restart of the log, they include rows that were committed since `found`. */

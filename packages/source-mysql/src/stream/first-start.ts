@@ -44,6 +44,15 @@ export async function recordLate(live: Live, pipeline: string): Promise<void> {
   }
 }
 
+export function offsetLostAfterRun(pipeline: string): Error {
+  return mysqlError(
+    'MYSQL_OFFSET_MISSING',
+    `The SQL store shows that the pipeline ${pipeline} has run, but the offset store has no offset for it.`,
+    `Restore its offset (strandline offsets import), or run ${setOffset('earliest')} to deliver everything in the binlog again. ` +
+      'To start as a new pipeline, run `strandline offsets reset`.',
+  );
+}
+
 export function offsetMissing(pipeline: string): Error {
   return mysqlError(
     'MYSQL_OFFSET_MISSING',

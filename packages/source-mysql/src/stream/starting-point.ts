@@ -16,7 +16,7 @@ import { positionAt, type LogPlace } from '../position/log-place.js';
 import { RESNAPSHOT } from '../config/remedies.js';
 import { withSession } from '../connection/connection.js';
 import { checkCoverage } from '../continuity/log-coverage.js';
-import { offsetMissing, onlyOnce, recordLate } from './first-start.js';
+import { offsetLostAfterRun, offsetMissing, onlyOnce, recordLate } from './first-start.js';
 import { formatPosition, parseLogPosition, WHOLE, type LogPosition } from '../position/position.js';
 import { readLogEnd, readLogStart } from '../catalog/server.js';
 import type { Session } from '../connection/session.js';
@@ -57,6 +57,8 @@ export async function startingPoint(
   const saved = await open.load();
   const { start, firstStart } = live.config;
   if (live.outboxes !== null) checkNewEntries(live.outboxes, saved?.identity ?? {}, live);
+  if (saved === null && (start ?? firstStart) === 'now' && open.hasRun?.() === true)
+    throw offsetLostAfterRun(open.pipeline);
   if (saved === null && start === null) {
     if (firstStart === undefined) throw offsetMissing(open.pipeline);
     return firstRun(live, identity, await onlyOnce(live, open), firstStart);

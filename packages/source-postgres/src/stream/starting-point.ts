@@ -52,6 +52,11 @@ export async function startingPoint(
   const slot = await find();
   const saved = await open.load();
   if (slot === null && (await find()) !== null) throw new StartOverError('the slot was created meanwhile');
+  if (saved === null && slot === null && request.config.start !== 'snapshot' && open.hasRun?.() === true)
+    throw slotMissing(
+      request.slot,
+      ', and neither does the offset, although the SQL store shows that the pipeline has run',
+    );
   if (saved === null)
     return slot === null ? firstRun(session, request, open, saved) : withoutOffset(request, slot);
   checkOwner(saved, session.identity, slot !== null);

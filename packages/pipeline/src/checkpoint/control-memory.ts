@@ -1,0 +1,68 @@
+import type { Controls, ControlStore, Logger, Offset, Order } from '@strandline/core';
+import { pause } from '@strandline/core/timing';
+import { changeControls } from '../state/change-controls.js';
+import { withEntries } from '../state/control-merge.js';
+import { CONTROLS_FIELD } from './fields.js';
+
+/** Milliseconds between a standby's polls. */
+const POLL = 1_000;
+
+/** Versions that are kept. The store may go back and change again before this process takes over. */
+const VERSIONS = 8;
+
+/** The revision and the number of entries. The offset store must not hold the keys. */
+export function controlsField({ revision, paused, held }: Controls): string {
+  return `${String(revision)}:${String(held.length + Number(paused !== null))}`;
+}
+
+/** The pauses and holds that this process has seen, to put them back when the SQL store has lost them between two sessions. */
+export class ControlMemory {
+  readonly #store: ControlStore;
+  readonly #pipeline: string;
+  readonly #log: Logger;
+  /** By `controlsField`, oldest first. `seenAt` is when they were last known to be current, ISO 8601. */
+  readonly #seen = new Map<string, { readonly controls: Controls; readonly seenAt: string }>();
+
+  constructor(store: ControlStore, pipeline: string, log: Logger) {
+    this.#store = store;
+    this.#pipeline = pipeline;
+    this.#log = log;
+  }
+
+  remember(controls: Controls, seenAt: string = new Date().toISOString()): void {
+    const field = controlsField(controls);
+    this.#seen.delete(field);
+    this.#seen.set(field, { controls, seenAt });
+    for (const old of [...this.#seen.keys()].slice(0, -VERSIONS)) this.#seen.delete(old);
+  }
+
+  /** For a standby. Never rejects. */
+  async follow(signal: AbortSignal): Promise<void> {
+    for (let revision = -1; !signal.aborted; await pause(POLL, signal)) {
+      const found = await this.#store.newer(this.#pipeline, revision).catch(() => null);
+      if (found === null) continue;
+      this.remember(found);
+      ({ revision } = found);
+    }
+  }
+
+  /** The controls for a session that begins at this offset. If holds are lost and nobody remembers them, it pauses the pipeline. */
+  async load({ identity }: Offset): Promise<Controls> {
+    const stored = await this.#store.load(this.#pipeline);
+    const field = identity[CONTROLS_FIELD] ?? '0:0';
+    const [revision = 0, entries = 0] = field.split(':').map(Number);
+    if (stored.revision >= revision) return stored;
+    const known = this.#seen.get(field);
+    if (known !== undefined) {
+      this.#log.warn({}, 'The SQL store had lost changes of the pause and holds; saving them again.');
+      const isNew = ({ at }: Order): boolean => at >= known.seenAt;
+      return changeControls(this.#store, this.#pipeline, (read) => withEntries(known.controls, read, isNew));
+    }
+    if (entries === 0) return stored;
+    const note = 'The SQL store has lost a pause or hold. Set the holds again, then run strandline resume.';
+    const paused = { by: 'strandline', at: new Date().toISOString(), note };
+    return changeControls(this.#store, this.#pipeline, (read) =>
+      read.paused === null ? { paused, held: read.held } : null,
+    );
+  }
+}

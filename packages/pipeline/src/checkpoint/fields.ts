@@ -1,0 +1,33 @@
+import type { SourceIdentity } from '@strandline/core';
+import { MARK_FIELD } from '../history/spans.js';
+
+/** The field of an offset's identity that names its checkpoint. An offset that an operator or an older release saved has none. */
+export const CHECKPOINT_FIELD = 'checkpoint';
+
+/** The field that names the pause and holds that the owner obeyed. */
+export const CONTROLS_FIELD = 'controls';
+
+/** The pipeline adds these to the source's identity. */
+const OWN_FIELDS: readonly string[] = [CHECKPOINT_FIELD, CONTROLS_FIELD, MARK_FIELD];
+
+export function ownFields(identity: SourceIdentity): SourceIdentity {
+  return Object.fromEntries(Object.entries(identity).filter(([field]) => OWN_FIELDS.includes(field)));
+}
+
+export function without(identity: SourceIdentity, fields: readonly string[] = OWN_FIELDS): SourceIdentity {
+  return Object.fromEntries(Object.entries(identity).filter(([field]) => !fields.includes(field)));
+}
+
+/** For an offset that an operator sets. It then applies whatever the store's checkpoint says. */
+export function unbound(identity: SourceIdentity): SourceIdentity {
+  return without(identity, [CHECKPOINT_FIELD]);
+}
+
+export function checkpointId(epoch: number, revision: number): string {
+  return `${String(epoch)}.${String(revision)}`;
+}
+
+export function parseCheckpointId(id: string): { readonly epoch: number; readonly revision: number } {
+  const [epoch = 0, revision = 0] = id.split('.').map(Number);
+  return { epoch, revision };
+}

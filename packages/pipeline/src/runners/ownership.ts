@@ -1,0 +1,108 @@
+import {
+  OwnershipLostError,
+  type Logger,
+  type LogRelation,
+  type OffsetSeed,
+  type SourceStream,
+} from '@strandline/core';
+import { firstCheckpoint } from '../checkpoint/checkpointer.js';
+import { controlsField, type ControlMemory } from '../checkpoint/control-memory.js';
+import { moveEarlierLetters } from '../checkpoint/earlier-letters.js';
+import { CONTROLS_FIELD } from '../checkpoint/fields.js';
+import type { SavedProgress } from '../checkpoint/progress.js';
+import type { PipelineConfig } from '../config/config.js';
+import { checkKeyMapping } from '../dead-letters/key-mapping-guard.js';
+import { claimTable, type ClaimedTable } from '../dead-letters/table.js';
+import { relationTo } from '../history/generations.js';
+import { HistoryNotes, listsOf } from '../history/notes.js';
+import { openHistory } from '../history/open-history.js';
+import type { SessionOptions } from '../session/session.js';
+import { inLog } from '../support/repair-position.js';
+
+export type Ownership = Required<
+  Pick<SessionOptions, 'stream' | 'claimed' | 'recording' | 'checkpoint' | 'controls'>
+>;
+
+export interface ClaimRequest {
+  readonly config: PipelineConfig;
+  readonly stream: SourceStream;
+  readonly progress: SavedProgress;
+  readonly controls: ControlMemory;
+  readonly signal: AbortSignal;
+  readonly log: Logger;
+}
+
+/**
+ * Claims the SQL store for a stream that has claimed the offset, and brings it in line with the log. Throws
+ * `OwnershipLostError` if another process has taken over in between.
+ */
+export async function claimStore(request: ClaimRequest): Promise<Ownership> {
+  const { config, stream, progress, signal, log } = request;
+  if (progress.behind !== null && (progress.owner?.checkpoint ?? null) !== null)
+    log.warn(
+      { position: stream.offset.watermark },
+      `The ${progress.behind} lacks recent writes; resuming at the SQL store's checkpoint.`,
+    );
+  const claimed = await claimLetters(request);
+  if (claimed !== null) await checkKeyMapping(config, claimed, { log, signal }, () => noteKeyChange(config));
+  const marks = [progress.offset && inLog(progress.offset), progress.owner?.checkpoint].flatMap(
+    (offset) => offset ?? [],
+  );
+  const recording = await openHistory(config, stream, {
+    marks,
+    relationTo: (saved) => relationOf(request, saved),
+  });
+  // Read before the first dispatch: a held key must not run just because a process has died.
+  const controls = await request.controls.load(progress.offset ?? stream.offset);
+  const fields = { ...recording?.fields, [CONTROLS_FIELD]: controlsField(controls) };
+  return {
+    stream,
+    claimed,
+    recording,
+    controls,
+    checkpoint: unlessFenced(await firstCheckpoint(config, stream, progress, fields)),
+  };
+}
+
+async function claimLetters(request: ClaimRequest): Promise<ClaimedTable | null> {
+  const { config, stream, progress, signal } = request;
+  const claimed = unlessFenced(await claimTable(config, stream.offset));
+  if (claimed === null || progress.owner === null) return claimed;
+  const change = {
+    pipeline: claimed.fence.pipeline,
+    relation: await relationOfLetters(request, claimed),
+    compare: (a: string, b: string): number => stream.compare(a, b),
+    signal,
+  };
+  if (!(await moveEarlierLetters(claimed.store, change))) return claimed;
+  return unlessFenced(await claimTable(config, stream.offset));
+}
+
+/** How the log relates to the one that the dead letters came from. */
+async function relationOfLetters(request: ClaimRequest, { keys }: ClaimedTable): Promise<LogRelation> {
+  const { config, progress, signal, log } = request;
+  const checkpoint = progress.owner?.checkpoint ?? null;
+  if (checkpoint !== null) return relationOf(request, checkpoint);
+  // An older release owned the store last. The source has checked an offset that it saved.
+  if (keys.length === 0 || (progress.offset?.revision ?? 0) > 0) return { kind: 'same' };
+  const replaced = (await config.offsets.replaced(config.name))?.offset ?? null;
+  const relation = replaced === null ? null : await relationOf(request, replaced);
+  if (relation !== null && relation.kind !== 'same') return relation;
+  return { kind: 'forked', at: (await config.source.inspect({ pipeline: config.name, signal, log })).head };
+}
+
+function relationOf({ config, stream, signal, log }: ClaimRequest, saved: OffsetSeed): Promise<LogRelation> {
+  return relationTo(config.source, { pipeline: config.name, signal, log }, saved, stream.identity);
+}
+
+async function noteKeyChange(config: PipelineConfig): Promise<void> {
+  const lists = listsOf(config);
+  await lists?.prepare();
+  await (await HistoryNotes.read(lists, config.name)).setKeysChanged();
+}
+
+function unlessFenced<T>(result: T | 'fenced'): T {
+  if (result === 'fenced')
+    throw new OwnershipLostError('A newer owner has claimed the SQL store of this pipeline.');
+  return result;
+}

@@ -1,0 +1,79 @@
+import type { Doubt } from '../history/notes.js';
+import type { BaselineList } from '../repair/baseline.js';
+import type { OpenGap } from './gaps.js';
+import type { LogGap, Verdict } from './report.js';
+import type { RowCheck } from './row-check.js';
+
+/** What a comparison has found, beside its counts. */
+export interface Findings {
+  readonly gap: LogGap | null;
+  readonly gaps: readonly OpenGap[];
+  readonly baseline: readonly BaselineList[];
+  /** Null if there is no gap. */
+  readonly check: RowCheck | null;
+  /** Nothing in the table or the history's notes suggests that delivered rows stay. */
+  readonly looksEmptied: boolean;
+  readonly isRetyped: boolean;
+  /** The id of a missing row that may be older than delivered events of its key. */
+  readonly late: string | null;
+  /** The id of a missing row that was recorded with other content. */
+  readonly reused: string | null;
+}
+
+export const CHANGED_IDS: Doubt = {
+  code: 'changed-ids',
+  problem:
+    'The type of the id column has changed, so the rows that existed then cannot be matched with the history.',
+};
+
+/** Why the rows of the table may not be all the events of a gap. */
+export function gapDoubts({
+  gap,
+  gaps,
+  baseline,
+  check,
+  looksEmptied,
+  isRetyped,
+}: Findings): readonly Doubt[] {
+  const doubts: Doubt[] = [];
+  if (check !== null && !isRetyped && (check.deleted > 0 || (check.kept === 0 && looksEmptied))) {
+    const evidence =
+      check.deleted > 0 ? 'rows get deleted from the outbox' : 'nothing shows that the outbox keeps its rows';
+    doubts.push({
+      code: 'deleted-rows',
+      problem: `Part of the log was never read, and ${evidence}. Events whose rows were deleted are lost, and cannot be listed.`,
+    });
+  }
+  const hasGap = gap !== null || gaps.length > 0;
+  if (
+    gaps.some(({ isHidden }) => isHidden) ||
+    (hasGap && baseline.some(({ mayHaveUnread }) => mayHaveUnread))
+  ) {
+    doubts.push({
+      code: 'unrecorded',
+      problem:
+        'Part of the log was never read, and its rows cannot be told from those that are older than the history.',
+    });
+  }
+  return doubts;
+}
+
+/** Why a repair needs confirmation. */
+export function risksOf({ gap, late, reused, isRetyped }: Findings, missing: number): readonly string[] {
+  const risks: readonly (string | false)[] = [
+    gap?.kind === 'unusable' &&
+      `It gives up the unread log (${gap.code}). Unread events whose rows were deleted will be lost.`,
+    late !== null && `It may deliver rows after newer events of their keys, such as row ${late}.`,
+    reused !== null &&
+      `Some ids, such as ${reused}, were delivered with other content: they were reused, or the rows were updated. A receiver that deduplicates will drop these events.`,
+    isRetyped &&
+      missing > 0 &&
+      'The type of the id column has changed, so it delivers earlier rows again under new idempotency keys.',
+  ];
+  return risks.filter((risk) => risk !== false);
+}
+
+export function verdictOf(isMissing: boolean, doubts: readonly Doubt[]): Verdict {
+  if (isMissing) return 'missing';
+  return doubts.length > 0 ? 'unknown' : 'complete';
+}

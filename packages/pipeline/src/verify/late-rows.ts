@@ -1,0 +1,43 @@
+import type { VerifyContext } from './context.js';
+import type { OpenGap } from './gaps.js';
+import type { MissingRow } from './report.js';
+
+/** Keys that are remembered as checked. */
+const MOST_KEYS = 100_000;
+
+/** Finds out whether a repair may deliver a missing row after newer events of its key. */
+export class LateRows {
+  /** The id of one such row. */
+  example: string | null = null;
+  readonly #context: VerifyContext;
+  /** Entries of this span and of later ones may be newer than a missing row. Infinity if none can be. */
+  readonly #firstSpan: number;
+  readonly #checked = new Set<string>();
+
+  /** @param hasGap whether the log has a gap after the saved offset. The rows of that gap follow all recorded events. */
+  constructor(context: VerifyContext, gaps: readonly OpenGap[], hasGap: boolean) {
+    this.#context = context;
+    // Without any gap, the rows have bypassed the log at an unknown time.
+    this.#firstSpan = Math.min(...gaps.map(({ span }) => span), hasGap || gaps.length > 0 ? Infinity : 0);
+  }
+
+  async check(rows: readonly MissingRow[]): Promise<void> {
+    for (const { id, key } of rows) {
+      if (this.example !== null || this.#firstSpan === Infinity) return;
+      if (key === null || this.#checked.has(key)) continue;
+      if (this.#checked.size >= MOST_KEYS) this.#checked.clear();
+      this.#checked.add(key);
+      if (await this.#mayHaveNewer(key)) this.example = id;
+    }
+  }
+
+  async #mayHaveNewer(key: string): Promise<boolean> {
+    const { history, pipeline } = this.#context;
+    const [newest] = await history.newest(pipeline, key, 1);
+    // An expired entry has no key any more.
+    if (newest === undefined)
+      return this.#firstSpan === 0 && (await history.remembered(pipeline, null, 1)).length > 0;
+    const { spans = [] } = (await history.lookUp(pipeline, [newest.id])).get(newest.id) ?? {};
+    return spans.some((span) => span >= this.#firstSpan);
+  }
+}

@@ -1,0 +1,108 @@
+import type { HistoryEntry, OutboxEvent, RecordedId } from '@strandline/core';
+import { entryOf, hasChecksum } from '../history/entries.js';
+import { isRowOf, ROWS } from '../history/restore.js';
+import { entriesOf } from '../history/stretches.js';
+import type { Timeline } from '../history/timeline.js';
+import { referencesOf } from '../repair/rows.js';
+import type { VerifyContext } from './context.js';
+
+/**
+ * After a gap, an id alone does not show that its row was delivered: a new row may have taken the id of an old one. This reads
+ * the row of each recorded id, and so also learns whether the outbox deletes its rows.
+ */
+export class RowCheck {
+  /** Ids that were recorded for another row than the one that has them now. */
+  readonly reused = new Set<string>();
+  /** Recorded rows that are still there, and those that something else than pruning has deleted. */
+  kept = 0;
+  deleted = 0;
+  readonly #context: VerifyContext;
+  readonly #timeline: Timeline;
+  #unsettled: ReadonlySet<string> = new Set();
+
+  constructor(context: VerifyContext, timeline: Timeline) {
+    this.#context = context;
+    this.#timeline = timeline;
+  }
+
+  /** The ids of the settled events that are still the rows of the table, in pages. */
+  async *settledIds(onRecorded: (ids: readonly string[]) => void): AsyncGenerator<readonly string[]> {
+    const { history, pipeline, outbox } = this.#context;
+    const timeline = this.#timeline;
+    this.#unsettled = new Set(await history.pendingIds(pipeline));
+    const isSettled = (id: string): boolean => !this.#unsettled.has(id);
+    for (const step of timeline.steps) {
+      const stretch = { step, after: step.isTable ? step.span.after : step.start, through: step.end };
+      for await (const page of entriesOf(timeline, stretch, { content: false })) {
+        onRecorded(page.map(({ id }) => id));
+        for (const entries of chunksOf(page)) yield (await this.#matching(entries)).filter(isSettled);
+      }
+    }
+    // Last, because expiry moves ids from the entries to here.
+    for await (const page of history.rememberedChecksums(pipeline)) {
+      onRecorded(page.map(({ id }) => id));
+      for (const marks of chunksOf(page)) {
+        const rows = await outbox.read(
+          referencesOf(
+            marks.map(({ id }) => id),
+            { plan: '', row: 0, log: '' },
+          ),
+        );
+        const same = marks.filter(({ id, checksum }, index) =>
+          this.#judge(id, rows[index] ?? null, (row) => checksum === null || hasChecksum(row, checksum)),
+        );
+        yield same.map(({ id }) => id).filter(isSettled);
+      }
+    }
+  }
+
+  /** Whether a row that was not matched stays missing although its id is recorded: for another row, or in a lost commit. */
+  isRefuted(id: string, recorded: RecordedId | undefined): boolean {
+    return (
+      this.reused.has(id) || (recorded !== undefined && recorded.spans.length > 0 && !this.#unsettled.has(id))
+    );
+  }
+
+  /** The ids of those dead letters that are still the rows of the table. */
+  async letterIds(events: readonly OutboxEvent[]): Promise<readonly string[]> {
+    const rows = await this.#context.outbox.read(events);
+    return events
+      .filter((event, index) => this.#isSame(entryOf(event, false), rows[index] ?? null))
+      .map(({ id }) => id);
+  }
+
+  async #matching(entries: readonly HistoryEntry[]): Promise<readonly string[]> {
+    const { outbox, config } = this.#context;
+    const { retention, payloads } = config.history;
+    const rows = await outbox.read(entries);
+    // Pruning deletes a row once no replay needs it.
+    const prunedBefore = payloads && config.prune !== undefined ? Infinity : Date.now() - retention;
+    this.deleted += entries.filter(
+      ({ transaction }, index) => rows[index] === null && Date.parse(transaction.commitTime) > prunedBefore,
+    ).length;
+    return entries.filter((entry, index) => this.#isSame(entry, rows[index] ?? null)).map(({ id }) => id);
+  }
+
+  #isSame(entry: HistoryEntry, row: OutboxEvent | null): boolean {
+    // The key of an unordered row is made from its position, which a dead letter of an earlier log has lost.
+    const isUnordered = row?.key === `unordered:${entry.position}`;
+    const { keysChangedAt } = this.#timeline.notes;
+    return this.#judge(entry.id, row, (found) =>
+      isUnordered ? hasChecksum(found, entry.checksum) : isRowOf(entry, found, keysChangedAt),
+    );
+  }
+
+  #judge(id: string, row: OutboxEvent | null, matches: (row: OutboxEvent) => boolean): boolean {
+    if (row === null) return false;
+    const isSame = matches(row);
+    if (isSame) this.kept += 1;
+    else this.reused.add(id);
+    return isSame;
+  }
+}
+
+function chunksOf<T>(items: readonly T[]): readonly (readonly T[])[] {
+  return Array.from({ length: Math.ceil(items.length / ROWS) }, (_, index) =>
+    items.slice(index * ROWS, (index + 1) * ROWS),
+  );
+}
