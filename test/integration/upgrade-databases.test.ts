@@ -11,6 +11,7 @@ import {
 import * as strandline from 'strandline';
 import { describe, expect, test } from 'vitest';
 import { importText } from '../../packages/pipeline/src/operations/offset-text.js';
+import { askedAs } from '../../packages/pipeline/src/replay/asked.js';
 import { savedRange } from '../../packages/pipeline/src/replay/range.js';
 import { DATABASE, GoldenDatabase } from '../upgrade/database.js';
 import { fixture, PIPELINE, releases, type Delivery } from '../upgrade/fixtures.js';
@@ -42,14 +43,21 @@ const LOCAL_FIELDS = new Set([
   'membership',
   'tableOid',
   'server',
+  'publicationVersion',
+  'serverStart',
+  'readTo',
+  'readAt',
+  'lastEvent',
 ]);
 
 /** An offset of this server, with exactly the identity fields that the release stored. */
 function asStoredBy(golden: Offset, live: Offset | undefined): Offset {
   if (live === undefined) return expect.fail('no offset');
+  // The live pipeline has read no event.
+  const local: Offset['identity'] = { lastEvent: live.watermark, ...live.identity };
   const fields = Object.entries(golden.identity).map(([field, value]): [string, string] => [
     field,
-    LOCAL_FIELDS.has(field) ? (live.identity[field] ?? expect.fail(`no ${field}`)) : value,
+    LOCAL_FIELDS.has(field) ? (local[field] ?? expect.fail(`no ${field}`)) : value,
   ]);
   return { ...live, identity: Object.fromEntries(fields) };
 }
@@ -104,7 +112,9 @@ describe.each(releases())('release %s', (release) => {
         await expect(replay.finished).rejects.toMatchObject({ code: 'REPLAY_FAILED' });
         const range = savedRange(golden.interruptedReplay, REPLAY.as);
         const { asked, after } = savedRange(storage.get(REPLAY.as) ?? expect.fail('no offset'), REPLAY.as);
-        expect(asked.replace(after, range.after)).toBe(range.asked);
+        // The generator's pipeline had a SQL store, for which the key is saved as a digest.
+        const settings = { name: PIPELINE, logKeys: 'hashed', deadLetters: undefined } as const;
+        expect(askedAs(range.asked, asked.replace(after, range.after), settings)).toBe(range.asked);
 
         const request = { pipeline: PIPELINE, signal: new AbortController().signal, log: new TestLog() };
         const log = await db.source({ preset: 'strandline' }, 'now').inspect(request);

@@ -24,13 +24,18 @@ export class GoldenDatabase implements AsyncDisposable {
     this.#pool =
       kind === 'postgres'
         ? new pg.Pool({ connectionString: url })
-        : mysql.createPool({ uri: url, dateStrings: true });
+        : mysql.createPool({ uri: url, dateStrings: true, supportBigNumbers: true });
   }
 
   async run(sql: string, values: readonly unknown[] = []): Promise<Record<string, unknown>[]> {
     if (this.#pool instanceof pg.Pool)
       return (await this.#pool.query<Record<string, unknown>>(sql, [...values])).rows;
     return (await this.#pool.query<mysql.RowDataPacket[]>(sql, [...values]))[0];
+  }
+
+  /** Postgres: continues in the next WAL segment. */
+  async switchWal(): Promise<void> {
+    await this.run("select pg_logical_emit_message(false, 'filler', ''), pg_switch_wal()");
   }
 
   source(outbox: Strandline.OutboxTableOptions, start: 'now' | 'snapshot'): Source {

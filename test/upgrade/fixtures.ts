@@ -8,7 +8,7 @@ import type {
   OffsetStore,
   ReplacedOffset,
 } from '@strandline/core';
-import { readdirSync, readFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 
 export const FIXTURES: string = path.join(import.meta.dirname, 'fixtures');
@@ -71,6 +71,27 @@ export interface KafkaFixture {
   }[];
 }
 
+/** A stopped pipeline with a SQL store, and what the release read back from it. */
+export interface StoredPipeline {
+  /** The outbox and every table of the store. */
+  readonly dump: readonly string[];
+  readonly offsets: Readonly<Record<string, Offset>>;
+  readonly controls: Controls;
+  readonly letters: readonly StoredLetter[];
+  readonly verified: Readonly<Record<string, number>>;
+}
+
+/** `generate/recovery.ts` describes the two pipelines. */
+export interface RecoveryFixture {
+  readonly replaying: StoredPipeline & { readonly replayFrom: string };
+  readonly repairing: StoredPipeline;
+}
+
+export interface YamlFixture {
+  readonly lines: readonly string[];
+  readonly pipelines: readonly { readonly name: string; readonly source: string }[];
+}
+
 export interface Fixtures {
   readonly postgres: DatabaseFixture;
   readonly mysql: DatabaseFixture;
@@ -78,10 +99,15 @@ export interface Fixtures {
   readonly redis: StoreFixture<Record<string, string>>;
   readonly files: StoreFixture<string>;
   readonly kafka: KafkaFixture;
+  readonly 'postgres-recovery': RecoveryFixture;
+  readonly 'mysql-recovery': RecoveryFixture;
+  readonly 'mariadb-recovery': RecoveryFixture;
+  readonly yaml: YamlFixture;
 }
 
-export function releases(): string[] {
-  return readdirSync(FIXTURES);
+/** @param name a fixture that the earliest releases could not write */
+export function releases(name: keyof Fixtures = 'files'): string[] {
+  return readdirSync(FIXTURES).filter((release) => existsSync(path.join(FIXTURES, release, `${name}.json`)));
 }
 
 export function fixture<Name extends keyof Fixtures>(release: string, name: Name): Fixtures[Name] {

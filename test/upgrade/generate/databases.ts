@@ -9,7 +9,11 @@ import { deliveryOf, keyTexts, presetPipeline, REPLAY } from '../scenarios.js';
 import { dump } from './dump.js';
 import { released } from './release.js';
 
-const SERVERS = { postgres: startPostgres, mysql: startMysql, mariadb: startMariadb };
+export const SERVERS: Readonly<Record<Kind, typeof startPostgres | typeof startMysql>> = {
+  postgres: startPostgres,
+  mysql: startMysql,
+  mariadb: startMariadb,
+};
 const PARKED_KEY = 'bad "ключ" 😀';
 const KEYS = [
   'order-1',

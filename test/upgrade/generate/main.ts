@@ -6,11 +6,19 @@ import { FIXTURES, type Fixtures } from '../fixtures.js';
 import { databaseFixture } from './databases.js';
 import { kafkaFixture } from './kafka.js';
 import { storeFixtures } from './offset-stores.js';
+import { recoveryFixture } from './recovery.js';
+import { yamlFixture } from './yaml.js';
 
 const [checkout] = process.argv.slice(2);
 if (checkout === undefined) throw new Error('Name a built checkout of the release.');
 const commit = execFileSync('git', ['-C', checkout, 'rev-parse', '--short=7', 'HEAD'], { encoding: 'utf8' });
 
+const yaml = await yamlFixture(checkout);
+const recovery = {
+  'postgres-recovery': await recoveryFixture(checkout, 'postgres'),
+  'mysql-recovery': await recoveryFixture(checkout, 'mysql'),
+  'mariadb-recovery': await recoveryFixture(checkout, 'mariadb'),
+};
 const databases = {
   postgres: await databaseFixture(checkout, 'postgres'),
   mysql: await databaseFixture(checkout, 'mysql'),
@@ -18,7 +26,9 @@ const databases = {
 };
 const fixtures: Fixtures = {
   ...databases,
-  ...(await storeFixtures(checkout, databases)),
+  ...recovery,
+  ...(await storeFixtures(checkout, databases, Object.entries(recovery))),
+  yaml,
   kafka: await kafkaFixture(checkout),
 };
 const directory = path.join(FIXTURES, commit.trim());

@@ -5,7 +5,14 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import type { Kind, Library } from '../database.js';
-import { readRecords, type DatabaseFixture, type Fixtures, type PipelineRecords } from '../fixtures.js';
+import {
+  PIPELINE,
+  readRecords,
+  type DatabaseFixture,
+  type Fixtures,
+  type PipelineRecords,
+  type RecoveryFixture,
+} from '../fixtures.js';
 import { dumpFiles, dumpRedis } from '../raw-stores.js';
 import { released } from './release.js';
 
@@ -13,11 +20,13 @@ const AT = '2026-01-02T03:04:05.678Z';
 const CENTURY = 100 * 365 * 86_400_000;
 
 type Databases = Readonly<Record<Kind, DatabaseFixture>>;
+type Recoveries = readonly (readonly [name: string, fixture: RecoveryFixture])[];
 
 /** Has a release write every kind of record to Redis and to files, with the positions of real runs. */
 export async function storeFixtures(
   checkout: string,
   databases: Databases,
+  recoveries: Recoveries,
 ): Promise<Pick<Fixtures, 'redis' | 'files'>> {
   const library = await released<Library>(checkout, 'strandline');
   await using server = await startRedis({ exclusive: true });
@@ -27,8 +36,11 @@ export async function storeFixtures(
     await using redis = library.redisOffsets({ url: server.url });
     await using files = library.fileOffsets({ directory });
     return {
-      redis: { records: await fill(redis, databases), raw: await dumpRedis(client, 'strandline:') },
-      files: { records: await fill(files, databases), raw: dumpFiles(directory) },
+      redis: {
+        records: await fill(redis, databases, recoveries),
+        raw: await dumpRedis(client, 'strandline:'),
+      },
+      files: { records: await fill(files, databases, recoveries), raw: dumpFiles(directory) },
     };
   } finally {
     client.disconnect();
@@ -36,7 +48,11 @@ export async function storeFixtures(
   }
 }
 
-async function fill(store: OffsetStore, databases: Databases): Promise<Record<string, PipelineRecords>> {
+async function fill(
+  store: OffsetStore,
+  databases: Databases,
+  recoveries: Recoveries,
+): Promise<Record<string, PipelineRecords>> {
   for (const [name, { offset, positions }] of Object.entries(databases)) {
     const [watermark = '', single = '', first = '', last = ''] = positions;
     const claimed = await store.claim(name, { identity: offset.identity, watermark });
@@ -49,6 +65,13 @@ async function fill(store: OffsetStore, databases: Databases): Promise<Record<st
       ],
     });
   }
+  const unfinished = recoveries.flatMap(([kind, { replaying, repairing }]) =>
+    Object.entries({ ...replaying.offsets, repairing: repairing.offsets[PIPELINE] }).flatMap(
+      ([name, offset]) => (offset === undefined ? [] : [{ name: `${kind}-${name}`, offset }]),
+    ),
+  );
+  for (const { name, offset } of unfinished)
+    await store.commit(name, { ...offset, epoch: (await store.claim(name, offset)).epoch });
   const { identity, watermark } = databases.postgres.offset;
   const seed = { identity, watermark: 'snapshot:["42"]' };
   await store.claim('Odd {name} %#3', seed);
@@ -81,7 +104,13 @@ async function fill(store: OffsetStore, databases: Databases): Promise<Record<st
     CENTURY,
   );
   const records: Record<string, PipelineRecords> = {};
-  for (const name of [...Object.keys(databases), 'Odd {name} %#3', 'set', 'reset'])
+  for (const name of [
+    ...Object.keys(databases),
+    ...unfinished.map((one) => one.name),
+    'Odd {name} %#3',
+    'set',
+    'reset',
+  ])
     records[name] = await readRecords(store, name);
   return records;
 }

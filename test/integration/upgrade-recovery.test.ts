@@ -1,0 +1,111 @@
+import { recordOf } from '@strandline/core';
+import { startPostgres } from '@strandline/servers';
+import { databaseKinds, waitUntil, type DatabaseKind } from '@strandline/test-kit';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
+import * as strandline from 'strandline';
+import { afterAll, describe, expect, onTestFinished, test } from 'vitest';
+import { loadConfig } from '../../packages/cli/src/load-config.js';
+import { DATABASE, GoldenDatabase } from '../upgrade/database.js';
+import { fixture, PIPELINE, releases, type StoredPipeline } from '../upgrade/fixtures.js';
+import type { RecoveryPipeline } from '../upgrade/recovery-pipeline.js';
+import { restore } from '../upgrade/restore.js';
+import { OwnMysqlServers } from './own-mysql-servers.js';
+
+const mysqlServers = new OwnMysqlServers();
+afterAll(() => mysqlServers[Symbol.asyncDispose]());
+
+async function restored(kind: DatabaseKind, stored: StoredPipeline): Promise<RecoveryPipeline> {
+  const server = await (kind === 'postgres' ? startPostgres({ exclusive: true }) : mysqlServers.fresh(kind));
+  const db = new GoldenDatabase(strandline, kind, await server.createDatabase(DATABASE), PIPELINE);
+  onTestFinished(async () => {
+    if (kind !== 'postgres') await db.run(`drop database ${DATABASE}`);
+    await db[Symbol.asyncDispose]();
+    if (kind === 'postgres') await server[Symbol.asyncDispose]();
+  });
+  return restore(db, stored);
+}
+
+async function expectWhole(golden: RecoveryPipeline, stored: StoredPipeline): Promise<void> {
+  await using pipeline = golden.define();
+  expect(await pipeline.deadLetters?.migrate()).toMatchObject({ sql: '' });
+  expect(await pipeline.control.controls()).toEqual(stored.controls);
+  const letters = (await pipeline.deadLetters?.list()) ?? [];
+  expect(letters.map((letter) => ({ ...letter, event: recordOf(letter.event) }))).toEqual(stored.letters);
+  expect(await pipeline.verify()).toMatchObject({ ...stored.verified, gap: null });
+}
+
+describe.each(releases('yaml'))('release %s', (release) => {
+  describe.each(databaseKinds)('on %s', (kind) => {
+    const { replaying, repairing } = fixture(release, `${kind}-recovery`);
+
+    test('its pause, holds, dead letters, key mapping, history and unfinished replay continue', async () => {
+      const golden = await restored(kind, replaying);
+      await expectWhole(golden, replaying);
+      {
+        await using remapped = golden.define('type');
+        await expect(remapped.start()).rejects.toMatchObject({ code: 'PIPELINE_KEY_MAPPING' });
+      }
+
+      await using pipeline = golden.define();
+      await pipeline.start();
+      expect(pipeline.status().paused).toBe('operator');
+      await golden.insert({ 11: 'a', 12: 'held', 13: 'bad', 14: 'b' });
+      await pipeline.control.resume();
+      await golden.untilHandled(14);
+      await waitUntil('13 is parked', async () => (await pipeline.deadLetters?.counts())?.waiting === 3);
+      expect(golden.live).toEqual(['14']);
+
+      const replay = await pipeline.replay({ from: { position: replaying.replayFrom }, key: 'a' });
+      expect(await replay.finished).toMatchObject({ state: 'completed' });
+      expect(golden.replayed).toEqual(['7']);
+      await golden.untilHandled(11);
+      await pipeline.control.release('held');
+      await golden.untilHandled(12);
+      await pipeline.retryAll();
+      await golden.untilHandled(13);
+      expect(golden.live).toEqual(['14', '11', '12', '8', '9', '13']);
+      await pipeline.stop();
+
+      await using stopped = golden.define();
+      expect(await stopped.verify()).toMatchObject({ rows: 14, delivered: 13, preexisting: 1, missing: 0 });
+    });
+
+    test('pruning deletes the rows that its history remembers, and no others', async () => {
+      const golden = await restored(kind, replaying);
+      await using pipeline = golden.define();
+      await pipeline.start();
+      await pipeline.prune({ keep: 0, patience: 60_000 });
+      const rows = await golden.db.run('select id from outbox order by id');
+      expect(rows.map(({ id }) => Number(id))).toEqual([1, 4, 5, 6, 7, 8, 9, 10]);
+    });
+
+    test('its unfinished repair continues before the log', async () => {
+      const golden = await restored(kind, repairing);
+      await expectWhole(golden, repairing);
+      await golden.insert({ 6: 'held' });
+      await using pipeline = golden.define();
+      await pipeline.start();
+      await pipeline.control.release('held');
+      await golden.untilHandled(6);
+      expect(golden.live).toEqual(['3', '5', '6']);
+      await pipeline.stop();
+
+      await using stopped = golden.define();
+      expect(await stopped.verify()).toMatchObject({ rows: 6, delivered: 6, missing: 0 });
+    });
+  });
+
+  test('its strandline.yaml is accepted', async () => {
+    const { lines, pipelines } = fixture(release, 'yaml');
+    const directory = mkdtempSync(path.join(tmpdir(), 'strandline-upgrade-'));
+    onTestFinished(() => {
+      rmSync(directory, { recursive: true });
+    });
+    const file = path.join(directory, 'strandline.yaml');
+    writeFileSync(file, lines.join('\n'));
+    const loaded = await loadConfig(file);
+    expect(loaded.map(({ name, source }) => ({ name, source: source.name }))).toEqual(pipelines);
+  });
+});
