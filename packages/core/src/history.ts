@@ -132,7 +132,7 @@ export interface RecordedId {
 export interface HistoryStore {
   /** Creates the tables if needed, fences earlier owners and stores the settings. */
   claim(fence: HistoryFence, settings: HistorySettings): Promise<HistoryState | 'fenced'>;
-  /** `changed`, and nothing is written, if the revision is not the current one. */
+  /** Nothing is written if the revision is not the current one (`changed`), or on another server than the claim (`fenced`). */
   write(fence: HistoryFence, write: HistoryWrite): Promise<'stored' | 'changed' | 'fenced'>;
   /** Null if the pipeline has never recorded. */
   state(pipeline: string): Promise<HistoryState | null>;

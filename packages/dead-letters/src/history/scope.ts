@@ -15,6 +15,8 @@ export class Scope implements HistorySettings {
   readonly pipeline: number;
   readonly epoch: number;
   readonly revision: number;
+  /** Differs after a failover of the database. */
+  readonly server: string;
   readonly retention: number;
   readonly payloads: boolean;
   readonly entries: string;
@@ -35,7 +37,7 @@ export class Scope implements HistorySettings {
     name: string,
     lock: boolean,
   ): Promise<Scope | null> {
-    const sql = `select * from ${tableName(namespace, OWNERS)} where pipeline_hash = ?`;
+    const sql = `select o.*, ${namespace.dialect.server} as server from ${tableName(namespace, OWNERS)} o where pipeline_hash = ?`;
     const [row] = (await session.run(lock ? `${sql} for update` : sql, [hashOf(name)])).rows;
     return row === undefined ? null : new Scope(session, namespace, row);
   }
@@ -52,6 +54,7 @@ export class Scope implements HistorySettings {
     this.pipeline = integerOf(row, 'id');
     this.epoch = integerOf(row, 'epoch');
     this.revision = integerOf(row, 'revision');
+    this.server = String(row['server']);
     this.retention = integerOf(row, 'retention');
     this.payloads = integerOf(row, 'payloads') === 1;
     this.entries = tableName(namespace, ENTRIES);

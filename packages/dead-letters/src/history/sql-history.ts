@@ -31,6 +31,8 @@ export class SqlHistory implements HistoryStore {
   readonly #writer: GroupAccess;
   readonly #reader: GroupAccess;
   readonly #statements: Session;
+  /** The server on which each pipeline was last claimed. */
+  readonly #claimedOn = new Map<string, string>();
   #hasTables = false;
 
   /** Two connections, so that a long replay does not delay the offset. */
@@ -58,6 +60,7 @@ export class SqlHistory implements HistoryStore {
       await session.run(insert, [hashOf(fence.pipeline), toStored(fence.pipeline)]);
       const scope = await this.#lock(session, fence);
       if (scope === 'fenced') return scope;
+      this.#claimedOn.set(fence.pipeline, scope.server);
       const claimed = { epoch: fence.epoch, retention, payloads };
       await session.run(`update ${scope.owners} set epoch = ?, retention = ?, payloads = ? where id = ?`, [
         fence.epoch,
@@ -73,6 +76,8 @@ export class SqlHistory implements HistoryStore {
     return this.#writer.run(async (session) => {
       const scope = await this.#lock(session, fence);
       if (scope === 'fenced') return scope;
+      // Another server may lack the inbox effects of these events, which a repair would then take for delivered.
+      if ((this.#claimedOn.get(fence.pipeline) ?? scope.server) !== scope.server) return 'fenced';
       if (scope.revision !== write.revision) return 'changed';
       for (const span of write.spans) await saveSpan(scope, span);
       if (write.append !== null) await append(scope, write.append);

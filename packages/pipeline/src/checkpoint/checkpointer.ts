@@ -106,7 +106,8 @@ export class Checkpointer implements CommitPrerequisite {
   get needsCommit(): boolean {
     if (this.#recorder?.needsCommit === true || controlsField(this.#controls()) !== this.#savedControls)
       return true;
-    return this.#isDue(this.#context.executor.progress.watermark);
+    // Until the offset names a checkpoint, it would pass for one that an operator has set.
+    return this.#acknowledged === null || this.#isDue(this.#context.executor.progress.watermark);
   }
 
   start(): void {

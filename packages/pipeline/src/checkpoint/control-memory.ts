@@ -38,11 +38,11 @@ export class ControlMemory {
 
   /** For a standby. Never rejects. */
   async follow(signal: AbortSignal): Promise<void> {
-    for (let revision = -1; !signal.aborted; await pause(POLL, signal)) {
+    for (let revision = -1; !signal.aborted;) {
       const found = await this.#store.newer(this.#pipeline, revision).catch(() => null);
-      if (found === null) continue;
-      this.remember(found);
-      ({ revision } = found);
+      if (found !== null) this.remember(found);
+      revision = found?.revision ?? revision;
+      await pause(POLL, signal);
     }
   }
 

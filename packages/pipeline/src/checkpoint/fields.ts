@@ -1,4 +1,4 @@
-import type { SourceIdentity } from '@strandline/core';
+import type { Offset, SourceIdentity } from '@strandline/core';
 import { MARK_FIELD } from '../history/spans.js';
 
 /** The field of an offset's identity that names its checkpoint. An offset that an operator or an older release saved has none. */
@@ -18,9 +18,18 @@ export function without(identity: SourceIdentity, fields: readonly string[] = OW
   return Object.fromEntries(Object.entries(identity).filter(([field]) => !fields.includes(field)));
 }
 
-/** For an offset that an operator sets. It then applies whatever the store's checkpoint says. */
+/** An offset without the field applies whatever the store's checkpoint says. */
 export function unbound(identity: SourceIdentity): SourceIdentity {
   return without(identity, [CHECKPOINT_FIELD]);
+}
+
+/** The identity for an offset that an operator puts in place of another. The pause and holds stay the same. */
+export function replacing(saved: Offset | null, identity: SourceIdentity): SourceIdentity {
+  const controls = saved?.identity[CONTROLS_FIELD];
+  return {
+    ...without(identity, [CHECKPOINT_FIELD, CONTROLS_FIELD]),
+    ...(controls !== undefined && { [CONTROLS_FIELD]: controls }),
+  };
 }
 
 export function checkpointId(epoch: number, revision: number): string {

@@ -7,7 +7,7 @@ import type {
   SourceIdentity,
 } from '@strandline/core';
 import { parseRepairPosition } from '../support/repair-position.js';
-import { isFromTable, isSameLog, withSource, type Compare } from './spans.js';
+import { cutAt, isFromTable, isSameLog, withSource, type Compare } from './spans.js';
 
 /*
  * Positions are compared only within one generation of the log. The spans of earlier generations are `obsolete`, and a field
@@ -54,7 +54,7 @@ export function rebased(
     const { at } = relation;
     if (!isFromTable(span.after) && log.compare(span.after, at) > 0) return voided(span);
     const isCut = !isFromTable(span.through) && log.compare(span.through, at) > 0;
-    return { ...withSource(span, log.identity), through: isCut ? at : span.through };
+    return withSource(isCut ? cutAt(span, at) : span, log.identity);
   });
 }
 

@@ -1,7 +1,16 @@
 import type { HistoryEntry, HistorySpan, Position } from '@strandline/core';
 import { voided } from './generations.js';
 import type { OwnedHistory } from './owned-history.js';
-import { countThrough, entriesBetween, logSpans, markOf, spanAfter, type Compare } from './spans.js';
+import {
+  countThrough,
+  cutAt,
+  isCut,
+  entriesBetween,
+  logSpans,
+  markOf,
+  spanAfter,
+  type Compare,
+} from './spans.js';
 
 /**
  * Follows the log through the history. Where a span exists already, after a crash or after the offset was moved back, the
@@ -62,7 +71,8 @@ export class LogWriter {
   /** Stores how far the log was read without events, which otherwise only the offset's mark says. */
   async saveEnd(): Promise<void> {
     const span = this.#current();
-    if (span === undefined || this.#compare(span.through, this.#position) < 0)
+    const isInside = spanAfter(this.#spans(), this.#position, this.#compare) !== undefined;
+    if (span === undefined ? !isInside : this.#compare(span.through, this.#position) < 0)
       await this.#append([], this.#position);
   }
 
@@ -70,8 +80,9 @@ export class LogWriter {
     return logSpans(this.#history.spans, this.#compare);
   }
 
+  /** Undefined for a span that was cut. */
   #current(): HistorySpan | undefined {
-    return this.#history.spans.find(({ id }) => id === this.#span);
+    return this.#history.spans.find((span) => span.id === this.#span && !isCut(span));
   }
 
   async #append(entries: readonly HistoryEntry[], through: Position): Promise<void> {
@@ -102,9 +113,8 @@ export class LogWriter {
     const spans = this.#spans();
     if (spanAfter(spans, this.#position, this.#compare)?.after !== span.after) return;
     const later = spans.filter(({ after }) => this.#compare(after, this.#position) > 0);
-    // The void entries stay in their span until they expire, so new ones need another span.
     const next = this.#history.newSpan(this.#position);
-    await this.#history.save([{ ...span, through: this.#position }, ...later.map(voided), next]);
+    await this.#history.save([cutAt(span, this.#position), ...later.map(voided), next]);
     this.#span = next.id;
   }
 }

@@ -112,7 +112,7 @@ export class OwnedHistory {
       settled,
     });
     if (result === 'fenced')
-      throw new OwnershipLostError('A newer owner has claimed the history of this pipeline.');
+      throw new OwnershipLostError('The history has a newer owner, or its database has failed over.');
     if (result === 'changed') {
       const problem =
         'The history is not as this process last wrote it, as when a write commits after it has timed out.';

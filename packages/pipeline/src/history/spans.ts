@@ -73,7 +73,10 @@ export function countThrough(entries: readonly HistoryEntry[], position: Positio
 }
 
 /** The field of a span's identity with its first `after`. */
-export const BEGINS_FIELD = 'begins';
+const BEGINS_FIELD = 'begins';
+
+/** Marks a span that has void entries after its end. */
+const CUT_FIELD = 'cut';
 
 /** Whether entries of the span have expired. Version 0.2.0 did not note where a span began. */
 export function hasExpired({ identity, after }: HistorySpan): boolean {
@@ -82,7 +85,20 @@ export function hasExpired({ identity, after }: HistorySpan): boolean {
 
 /** The span with the source's present identity. */
 export function withSource(span: HistorySpan, identity: SourceIdentity): HistorySpan {
-  return { ...span, identity: { ...identity, [BEGINS_FIELD]: span.identity[BEGINS_FIELD] ?? span.after } };
+  const own = {
+    [BEGINS_FIELD]: span.identity[BEGINS_FIELD] ?? span.after,
+    ...(isCut(span) && { [CUT_FIELD]: '' }),
+  };
+  return { ...span, identity: { ...identity, ...own } };
+}
+
+/** The span without its entries after a position. They stay until they expire, so it must not be extended again. */
+export function cutAt(span: HistorySpan, through: Position): HistorySpan {
+  return { ...span, through, identity: { ...span.identity, [CUT_FIELD]: '' } };
+}
+
+export function isCut({ identity }: HistorySpan): boolean {
+  return CUT_FIELD in identity;
 }
 
 /** Identity fields that differ between logs whose positions are unrelated. */

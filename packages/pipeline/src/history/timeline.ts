@@ -118,7 +118,10 @@ export class Timeline {
   async oldest(cutoff: number): Promise<{ readonly position: Position; readonly isOrigin: boolean }> {
     const [first] = this.steps;
     if (first === undefined) return { position: this.state.head, isOrigin: false };
-    let found = { position: this.startOf(first), isOrigin: first.span.since === null };
+    let found = {
+      position: this.startOf(first),
+      isOrigin: this.steps.some(({ span }) => span.since === null),
+    };
     let isEmpty = false;
     for (const step of this.steps) {
       const { span } = step;

@@ -7,8 +7,9 @@ import {
   type Position,
   type ReplacedOffset,
 } from '@strandline/core';
-import { unbound } from '../checkpoint/fields.js';
+import { replacing } from '../checkpoint/fields.js';
 import { loadProgress, type ProgressConfig } from '../checkpoint/progress.js';
+import { relationTo } from '../history/generations.js';
 import type { LogTarget } from '../replay/options.js';
 import { pipelineError } from '../support/errors.js';
 import type { OperationsContext } from './context.js';
@@ -108,7 +109,7 @@ export class OffsetOperations implements OffsetDesk {
     const read = await this.#load();
     const state = await inspect(this.#context);
     const { position, identity } = await locate(place, state, this.#context);
-    const completed = completedAbove(read, position, state);
+    const completed = (await this.#stillHolds(read, state)) ? completedAbove(read, position, state) : [];
     return this.#replace(read, { identity, watermark: position, completed }, state, review);
   }
 
@@ -152,6 +153,14 @@ export class OffsetOperations implements OffsetDesk {
     return this.#restore(await this.#load(), change, review);
   }
 
+  /** Whether the offset's settled ranges hold. After a fork new events take their positions, and a SQL store that went back lacks their dead letters. */
+  async #stillHolds(read: Offset | null, state: LogState): Promise<boolean> {
+    if (read === null || read.completed.length === 0) return false;
+    const { name: pipeline, source, signal, log } = this.#context;
+    const { kind } = await relationTo(source, { pipeline, signal, log }, read, state.identity);
+    return kind === 'same' && (await loadProgress(this.#config)).behind === null;
+  }
+
   async #mayReplace({ force = false }: ReplaceOptions = {}): Promise<void> {
     await mustNotRun(this.#context);
     await this.#context.identity.checkReplacement(force);
@@ -174,7 +183,7 @@ export class OffsetOperations implements OffsetDesk {
     await review(move);
     // Somebody may have thought about it for long.
     await mustNotRun(this.#context);
-    await this.#save(this.#context.name, read, by && { ...by, identity: unbound(by.identity) });
+    await this.#save(this.#context.name, read, by && { ...by, identity: replacing(read, by.identity) });
     return move;
   }
 

@@ -70,7 +70,8 @@ export class Comparison {
     const { gap } = log;
     await this.#addUnfinishedRepair(log);
     const timeline = await this.#timeline(gap !== null);
-    const gaps = timeline === null ? [] : openGaps(timeline, earlier);
+    const gaps =
+      timeline === null ? [] : openGaps(timeline, earlier, gap === null ? log.offset.watermark : '');
     const hasGap = gap !== null || gaps.length > 0;
     this.#check = timeline !== null && hasGap ? new RowCheck(context, timeline) : null;
     await this.#addSettled();
@@ -94,7 +95,8 @@ export class Comparison {
       reused,
       check: this.#check,
       late: isUnknown ? null : late.example,
-      looksEmptied: context.config.prune === undefined && (join.rows === 0 || notes.hasDeletedRows),
+      looksEmptied:
+        context.config.prune === undefined && (join.rows === counts.pending || notes.hasDeletedRows),
     };
     const ofGaps = gapDoubts(findings);
     const isAccepted = gap === null && gaps.every((open) => open.isAccepted);

@@ -17,8 +17,16 @@ export interface OpenGap {
   readonly isHidden: boolean;
 }
 
-/** The gaps of the timeline, and those whose spans have expired. */
-export function openGaps(timeline: Timeline, baseline: readonly BaselineList[]): readonly OpenGap[] {
+/**
+ * The gaps of the timeline, and those whose spans have expired.
+ *
+ * @param resumesAt the watermark, if the log continues there. A repair that it is in will still deliver its rows.
+ */
+export function openGaps(
+  timeline: Timeline,
+  baseline: readonly BaselineList[],
+  resumesAt: Position,
+): readonly OpenGap[] {
   const { steps, notes, offset, compare } = timeline;
   const scannedAt =
     baseline
@@ -47,15 +55,9 @@ export function openGaps(timeline: Timeline, baseline: readonly BaselineList[]):
       note === undefined
         ? Date.parse(span.since ?? '') <= Date.parse(scannedAt)
         : note.state === 'unrecorded';
+    const isRepairing = note !== undefined && note.plan === parseRepairPosition(resumesAt)?.plan;
     const isDoubtful = note !== undefined && note.doubts.length > 0;
-    if (
-      followsGap &&
-      !isAhead &&
-      !wasDelivered &&
-      !isDoubtful &&
-      !timeline.isRepaired(step) &&
-      !isRepairing(timeline, note)
-    )
+    if (followsGap && !isAhead && !wasDelivered && !isDoubtful && !timeline.isRepaired(step) && !isRepairing)
       found.push(open(name, span.id, note));
   }
   const endsAt = movedPastHistory(timeline);
@@ -86,12 +88,4 @@ function movedPastHistory({ offset, steps, compare }: Timeline): Position | null
   const last = steps.at(-1);
   if (offset?.revision !== 0 || last === undefined || isFromTable(offset.watermark)) return null;
   return last.generation < 0 || compare(offset.watermark, last.end) > 0 ? offset.watermark : null;
-}
-
-function isRepairing({ offset }: Timeline, note: GapNote | undefined): boolean {
-  return (
-    note !== undefined &&
-    note.plan !== null &&
-    parseRepairPosition(offset?.watermark ?? '')?.plan === note.plan
-  );
 }

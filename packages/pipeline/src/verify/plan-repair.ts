@@ -1,6 +1,6 @@
 import type { LogRelation, OffsetChange } from '@strandline/core';
 import { moveEarlierLetters } from '../checkpoint/earlier-letters.js';
-import { unbound } from '../checkpoint/fields.js';
+import { replacing } from '../checkpoint/fields.js';
 import { relationTo } from '../history/generations.js';
 import { HistoryNotes } from '../history/notes.js';
 import { claimHistory } from '../history/open-history.js';
@@ -123,8 +123,11 @@ async function replaceOffset(
 ): Promise<void> {
   const { identity, watermark, completed } = by;
   if (
-    (await offsets.replace(pipeline, saved, { identity: unbound(identity), watermark, completed })) ===
-    'replaced'
+    (await offsets.replace(pipeline, saved, {
+      identity: replacing(saved, identity),
+      watermark,
+      completed,
+    })) === 'replaced'
   )
     return;
   throw pipelineError(

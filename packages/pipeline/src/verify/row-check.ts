@@ -1,5 +1,5 @@
-import type { HistoryEntry, OutboxEvent, RecordedId } from '@strandline/core';
-import { entryOf, hasChecksum } from '../history/entries.js';
+import { isUndeliverable, type HistoryEntry, type OutboxEvent, type RecordedId } from '@strandline/core';
+import { hasChecksum } from '../history/entries.js';
 import { isRowOf, ROWS } from '../history/restore.js';
 import { entriesOf } from '../history/stretches.js';
 import type { Timeline } from '../history/timeline.js';
@@ -63,12 +63,13 @@ export class RowCheck {
     );
   }
 
-  /** The ids of those dead letters that are still the rows of the table. */
+  /**
+   * The ids of those dead letters that no repair could deliver. Any other one that the history lacks was stored just before a
+   * crash, and is delivered again with its neighbours, as the log would have done. That keeps its key in order.
+   */
   async letterIds(events: readonly OutboxEvent[]): Promise<readonly string[]> {
     const rows = await this.#context.outbox.read(events);
-    return events
-      .filter((event, index) => this.#isSame(entryOf(event, false), rows[index] ?? null))
-      .map(({ id }) => id);
+    return rows.flatMap((row) => (row !== null && isUndeliverable(row) ? [row.id] : []));
   }
 
   async #matching(entries: readonly HistoryEntry[]): Promise<readonly string[]> {
@@ -80,16 +81,12 @@ export class RowCheck {
     this.deleted += entries.filter(
       ({ transaction }, index) => rows[index] === null && Date.parse(transaction.commitTime) > prunedBefore,
     ).length;
-    return entries.filter((entry, index) => this.#isSame(entry, rows[index] ?? null)).map(({ id }) => id);
-  }
-
-  #isSame(entry: HistoryEntry, row: OutboxEvent | null): boolean {
-    // The key of an unordered row is made from its position, which a dead letter of an earlier log has lost.
-    const isUnordered = row?.key === `unordered:${entry.position}`;
     const { keysChangedAt } = this.#timeline.notes;
-    return this.#judge(entry.id, row, (found) =>
-      isUnordered ? hasChecksum(found, entry.checksum) : isRowOf(entry, found, keysChangedAt),
-    );
+    return entries
+      .filter((entry, index) =>
+        this.#judge(entry.id, rows[index] ?? null, (row) => isRowOf(entry, row, keysChangedAt)),
+      )
+      .map(({ id }) => id);
   }
 
   #judge(id: string, row: OutboxEvent | null, matches: (row: OutboxEvent) => boolean): boolean {
