@@ -1,4 +1,4 @@
-import { readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { parseEnv } from 'node:util';
 import { TestLog, waitUntil, type DatabaseKind } from '@strandline/test-kit';
 import type { OutboxEvent, Pipeline } from 'strandline';
@@ -128,10 +128,6 @@ export class Service implements AsyncDisposable {
 
   async untilHandled(count: number): Promise<void> {
     await waitUntil(`${this.name} has handled ${String(count)} events`, () => this.handled.length >= count);
-  }
-
-  loseOffset(): void {
-    rmSync(this.offsetsDirectory, { recursive: true });
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

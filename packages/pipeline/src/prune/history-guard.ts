@@ -1,16 +1,15 @@
 import { createHash } from 'node:crypto';
 import type {
   HeldBack,
-  HistoryState,
   HistoryStore,
   OldPartition,
   OutboxPruner,
   RecordedId,
-  RegisteredPipeline,
   RowKey,
   RowsLook,
 } from '@strandline/core';
-import { isFromTable, MARK_FIELD } from '../history/spans.js';
+import { MARK_FIELD } from '../history/spans.js';
+import { idFor, isContinuous } from './recording.js';
 import type { Register } from './register.js';
 
 export interface GuardParts {
@@ -18,14 +17,17 @@ export interface GuardParts {
   readonly register: Register;
   /** Of the pruning pipeline, if it has a SQL store. */
   readonly store: HistoryStore | undefined;
-  /** The pruning pipeline, if it is configured to record. */
-  readonly recording: string | undefined;
+  /** The pruning pipeline, and whether it is configured to record. */
+  readonly pipeline: string;
+  readonly isRecording: boolean;
 }
 
 interface Recording {
   readonly pipeline: string;
   /** It has never had a gap, so a settled row that it lacks is older than the history. */
   readonly isContinuous: boolean;
+  /** Its event id for one of the pruner's. */
+  readonly idOf: (id: string) => string;
 }
 
 type Verdict = 'free' | 'needed' | 'unrecorded';
@@ -52,16 +54,20 @@ export class HistoryGuard {
 
   /** Finds the pipelines on this outbox that record a history. */
   async refresh(): Promise<void> {
-    const { pruner, register, store, recording } = this.#parts;
+    const { pruner, register, store, isRecording } = this.#parts;
     const recordings: Recording[] = [];
     const unreadable: string[] = [];
-    for (const { pipeline, offset } of await register.all()) {
-      if (pruner.relationOf(offset.identity) === 'other') continue;
-      const records = pipeline === recording || MARK_FIELD in offset.identity;
+    const found = await register.all();
+    const own = found.find(({ pipeline }) => pipeline === this.#parts.pipeline);
+    for (const { pipeline, offset, identity } of found) {
+      // A pipeline without an offset has settled nothing, so no row gets this far.
+      if (offset === null || pruner.relationOf(identity) === 'other') continue;
+      const records = (isRecording && pipeline === own?.pipeline) || MARK_FIELD in identity;
       // An operator's change of the offset removes the mark, and resets the revision.
       if (!records && offset.revision > 0) continue;
       const state = (await store?.state(pipeline)) ?? null;
-      if (state !== null) recordings.push({ pipeline, isContinuous: isContinuous(state, offset) });
+      const idOf = (id: string): string => idFor(identity, own?.identity ?? identity, id);
+      if (state !== null) recordings.push({ pipeline, idOf, isContinuous: isContinuous(state, offset) });
       else if (records) unreadable.push(pipeline);
     }
     this.#recordings = recordings;
@@ -137,10 +143,13 @@ export class HistoryGuard {
     const named = ids.filter((id) => id !== undefined);
     const histories: (Recording & { readonly known: ReadonlyMap<string, RecordedId> | undefined })[] = [];
     for (const recording of this.#recordings)
-      histories.push({ ...recording, known: await this.#parts.store?.lookUp(recording.pipeline, named) });
+      histories.push({
+        ...recording,
+        known: await this.#parts.store?.lookUp(recording.pipeline, named.map(recording.idOf)),
+      });
     return ids.map((id) => {
       if (id === undefined || this.#unreadable.length > 0) return 'needed';
-      const records = histories.map(({ known }) => known?.get(id));
+      const records = histories.map(({ known, idOf }) => known?.get(idOf(id)));
       const isMissed = histories.some(({ isContinuous }, index) =>
         records[index] === undefined ? !isContinuous : records[index].pending,
       );
@@ -148,11 +157,4 @@ export class HistoryGuard {
       return records.some((record) => record?.needsRow === true) ? 'needed' : 'free';
     });
   }
-}
-
-/** One span of the log, perhaps after a start snapshot, and no change of the offset since its owner last ran. */
-function isContinuous({ spans, epoch }: HistoryState, offset: RegisteredPipeline['offset']): boolean {
-  const [first] = spans;
-  const count = first !== undefined && isFromTable(first.after) ? 2 : 1;
-  return first?.id === 1 && spans.length === count && epoch === offset.epoch;
 }

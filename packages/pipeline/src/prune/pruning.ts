@@ -1,6 +1,7 @@
 import {
   StrandlineError,
   withoutCredentials,
+  type HistoryStore,
   type Logger,
   type OffsetStore,
   type OutboxPruner,
@@ -46,6 +47,7 @@ export class Pruning {
   /** Pipelines that must have settled, whatever the store knows of. */
   readonly #names: readonly string[];
   readonly #register: Register;
+  readonly #history: HistoryStore | undefined;
   readonly #stopping = new AbortController();
   #running: Promise<void> | null = null;
 
@@ -53,7 +55,10 @@ export class Pruning {
     this.#parts = parts;
     this.#candidates = new Candidates(parts.thorough);
     this.#names = [...new Set([parts.pipeline, ...parts.config.pipelines])];
-    this.#register = new Register(parts.offsets, this.#names);
+    const { offsets, deadLetters } = parts;
+    this.#history = parts.history?.store ?? deadLetters?.history?.('if-present');
+    const stores = { offsets, checkpoints: deadLetters?.checkpoints, history: this.#history };
+    this.#register = new Register(stores, this.#names);
   }
 
   get figures(): PruneFigures {
@@ -179,14 +184,14 @@ export class Pruning {
   }
 
   #guard(pruner: OutboxPruner): HistoryGuard {
-    const { pipeline, deadLetters, history } = this.#parts;
-    const store = history?.store ?? deadLetters?.history?.('if-present');
-    return new HistoryGuard({ pruner, register: this.#register, store, recording: history && pipeline });
+    const { pipeline, history } = this.#parts;
+    const parts = { pruner, register: this.#register, store: this.#history };
+    return new HistoryGuard({ ...parts, pipeline, isRecording: history !== undefined });
   }
 
   #settled(pruner: OutboxPruner, patience: number, signal: AbortSignal): Settled {
     const parts = { register: this.#register, names: this.#names, figures: this.#figures };
-    return new Settled({ ...parts, pruner, patience, signal });
+    return new Settled({ ...parts, pipeline: this.#parts.pipeline, pruner, patience, signal });
   }
 }
 

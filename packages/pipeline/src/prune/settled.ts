@@ -1,7 +1,8 @@
 import type { HeldBack, OutboxPruner, Position } from '@strandline/core';
 import { pause } from '@strandline/core/timing';
+import { blockers, leftBehind } from './blockers.js';
 import type { Figures } from './figures.js';
-import { missing, type Register } from './register.js';
+import type { Register } from './register.js';
 
 /** Milliseconds between looks at the offsets, at first and at most. */
 const SOONEST = 100;
@@ -12,6 +13,8 @@ const LISTED_FOR = 10_000;
 export interface SettledParts {
   readonly pruner: OutboxPruner;
   readonly register: Register;
+  /** The pruning pipeline. */
+  readonly pipeline: string;
   /** Pipelines that must be among those that have settled. */
   readonly names: readonly string[];
   readonly figures: Figures;
@@ -58,12 +61,13 @@ export class Settled {
   }
 
   async #heldBack(end: Position, which: 'known' | 'all'): Promise<readonly HeldBack[]> {
-    const { pruner, register, names, figures } = this.#parts;
+    const { pruner, register, pipeline, names, figures } = this.#parts;
     // Of what registers while it is listed nothing is known: the time is that before.
     const now = performance.now();
     const found = which === 'all' ? await register.all() : await register.known();
     if (which === 'all') this.#listedAt = now;
-    const heldBack = [...missing(names, found, pruner), ...(await pruner.heldBack(end, found, names))];
+    const required = [...names, ...(await leftBehind(pruner, register, found, pipeline))];
+    const heldBack = await blockers(pruner, end, found, required);
     figures.set({ heldBack });
     return heldBack;
   }

@@ -14,9 +14,10 @@ test.each([
     const known = new Map(rows.map((id) => [id, EXPIRED]));
     const guard = new HistoryGuard({
       pruner: { relationOf: () => 'same', idsIn: () => [rows] },
-      register: { all: () => Promise.resolve([{ pipeline: 'shop', offset: { identity: {}, revision: 1 } }]) },
+      register: { all: () => Promise.resolve([{ pipeline: 'shop', identity: {}, offset: { revision: 1 } }]) },
       store: { state: () => Promise.resolve({ spans: [] }), lookUp: () => Promise.resolve(known) },
-      recording: 'shop',
+      pipeline: 'shop',
+      isRecording: true,
     } as unknown as GuardParts);
     await guard.refresh();
     expect(await guard.frees({ name: 'p2020', setAside: false })).toBe(true);

@@ -41,8 +41,16 @@ function roundOf(
   const figures = new Figures();
   const stop = new AbortController();
   const { signal } = stop;
-  const register = new Register(storeOf(outbox, hidden), ['one']);
-  const settled = new Settled({ pruner: outbox, register, names: ['one'], figures, patience, signal });
+  const register = new Register({ offsets: storeOf(outbox, hidden) }, ['one']);
+  const settled = new Settled({
+    pruner: outbox,
+    register,
+    pipeline: 'one',
+    names: ['one'],
+    figures,
+    patience,
+    signal,
+  });
   const round = new Round({
     pruner: outbox,
     settled,
@@ -51,7 +59,13 @@ function roundOf(
     signal,
     log: keptLog().log,
     candidates: new Candidates(),
-    history: new HistoryGuard({ pruner: outbox, register, store: undefined, recording: undefined }),
+    history: new HistoryGuard({
+      pruner: outbox,
+      register,
+      store: undefined,
+      pipeline: 'one',
+      isRecording: false,
+    }),
     tries,
   });
   return { round, figures, stop };
