@@ -1,5 +1,6 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { parseEnv } from 'node:util';
+import { withConnection } from '@strandline/servers';
 import { TestLog, waitUntil, type DatabaseKind } from '@strandline/test-kit';
 import type { OutboxEvent, Pipeline } from 'strandline';
 import { expect } from 'vitest';
@@ -39,6 +40,13 @@ export class Services implements AsyncDisposable {
 
   insert(ids: readonly number[], table = 'outbox'): Promise<void> {
     return this.db.run(`insert into ${table} values ${ids.map((id) => `(${String(id)}, 'a', '{}')`).join()}`);
+  }
+
+  async transaction(statements: readonly string[]): Promise<void> {
+    if (this.kind === 'postgres') return this.db.run(statements.join(';'));
+    await withConnection(this.db.url, async (connection) => {
+      for (const statement of ['begin', ...statements, 'commit']) await connection.query(statement);
+    });
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -123,7 +123,7 @@ export {
 } from './retry-policy.js';
 export { cut, shortError, type ShortError } from './short-error.js';
 export type { SourceBatch } from './source-batch.js';
-export type { SourceIdentity } from './source-identity.js';
+export { isRenumbered, RENUMBERED_FIELD, type SourceIdentity } from './source-identity.js';
 export type { OpenRequest, RetentionStatus, Source, SourceStatus, SourceStream } from './source.js';
 export { Strand, type StrandState } from './strand.js';
 export { decodeTextFile } from './text-file.js';

@@ -55,7 +55,8 @@ export {
 export { TablePattern } from './table-pattern.js';
 export { combinePruning, type PrunedTable } from './combined-pruning.js';
 export { CombinedSession, type TablesByPrefix } from './combined-session.js';
-export { isRenumbered, movedTable, OutboxSet, savedPatterns, type OutboxEntry } from './outbox-set.js';
+export { isRenumbered } from '@strandline/core';
+export { movedTable, OutboxSet, savedPatterns, type OutboxEntry } from './outbox-set.js';
 export {
   anyKeyMapping,
   mappingsOf,

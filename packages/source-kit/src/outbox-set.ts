@@ -92,12 +92,3 @@ export function movedTable(saved: SourceIdentity, now: SourceIdentity): string |
   };
   return moved(saved, now) ?? moved(now, saved);
 }
-
-/**
- * Whether `outboxes`, or the `outbox` beside it, has changed since the offset was saved. A position counts the outbox rows
- * of its transaction, so a saved position inside a transaction may now denote another row.
- */
-export function isRenumbered(saved: SourceIdentity, now: SourceIdentity): boolean {
-  if (saved['outboxes'] !== now['outboxes']) return true;
-  return now['outboxes'] !== undefined && saved['table'] !== now['table'];
-}

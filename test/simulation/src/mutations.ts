@@ -225,7 +225,7 @@ export const mutations: readonly Mutation[] = [
   {
     name: 'letters of an earlier run park their key before the log has come to them',
     file: 'pipeline/dead-letters/catch-up.js',
-    line: 'if (stream.compare(position, watermark) <= 0)',
+    line: 'if (precedesLog(position) || stream.compare(position, watermark) <= 0)',
     becomes: 'if (true)',
   },
   {

@@ -9,6 +9,7 @@ import {
 import { within } from '@strandline/core/timing';
 import { isDeepStrictEqual } from 'node:util';
 import { storedAs, type PipelineConfig } from '../config/config.js';
+import type { RenumberedLetters } from '../dead-letters/renumbered-letters.js';
 import type { CommitPrerequisite } from '../engine/committer.js';
 import type { SessionContext } from '../engine/session-context.js';
 import type { Recorder } from '../history/recorder.js';
@@ -71,6 +72,7 @@ export class Checkpointer implements CommitPrerequisite {
   readonly #store: CheckpointStore;
   readonly #recorder: Recorder | null;
   readonly #controls: () => Controls;
+  readonly #renumbered: RenumberedLetters | undefined;
   #stored: Written;
   /** The checkpoint that the next offset names, and the one that the saved offset names. */
   #named: string;
@@ -86,11 +88,13 @@ export class Checkpointer implements CommitPrerequisite {
     first: FirstCheckpoint,
     recorder: Recorder | null,
     controls: () => Controls,
+    renumbered?: RenumberedLetters,
   ) {
     this.#context = context;
     this.#store = first.store;
     this.#recorder = recorder;
     this.#controls = controls;
+    this.#renumbered = renumbered;
     this.#stored = { id: first.id, watermark: context.stream.offset.watermark, version: this.#version() };
     this.#named = first.id;
     this.#acknowledged = first.follows;
@@ -118,7 +122,11 @@ export class Checkpointer implements CommitPrerequisite {
     const { settled } = this.#context.executor.progress;
     const recorded = await this.#recorder?.beforeCommit(watermark);
     const version = this.#version(settled);
-    const fields = { ...recorded, [CONTROLS_FIELD]: controlsField(this.#controls()) };
+    const fields = {
+      ...recorded,
+      ...this.#renumbered?.fieldsAt(watermark),
+      [CONTROLS_FIELD]: controlsField(this.#controls()),
+    };
     if (version !== this.#stored.version || this.#isDue(watermark)) {
       const id = checkpointId(this.#context.stream.offset.epoch, revision);
       await (this.#recorder === null

@@ -1,4 +1,4 @@
-import type { Offset, SourceIdentity } from '@strandline/core';
+import { RENUMBERED_FIELD, type Offset, type SourceIdentity } from '@strandline/core';
 import { MARK_FIELD } from '../history/spans.js';
 
 /** The field of an offset's identity that names its checkpoint. An offset that an operator or an older release saved has none. */
@@ -8,7 +8,7 @@ export const CHECKPOINT_FIELD = 'checkpoint';
 export const CONTROLS_FIELD = 'controls';
 
 /** The pipeline adds these to the source's identity. */
-const OWN_FIELDS: readonly string[] = [CHECKPOINT_FIELD, CONTROLS_FIELD, MARK_FIELD];
+const OWN_FIELDS: readonly string[] = [CHECKPOINT_FIELD, CONTROLS_FIELD, MARK_FIELD, RENUMBERED_FIELD];
 
 export function ownFields(identity: SourceIdentity): SourceIdentity {
   return Object.fromEntries(Object.entries(identity).filter(([field]) => OWN_FIELDS.includes(field)));

@@ -1,6 +1,9 @@
-import type { OutboxEvent, ParkedKey, Position } from '@strandline/core';
+import type { OutboxEvent, Position } from '@strandline/core';
 import type { SessionContext } from '../engine/session-context.js';
+import { precedesLog } from '../support/earlier-position.js';
 import { raceWithAbort } from '../support/promises.js';
+import type { RenumberedLetters } from './renumbered-letters.js';
+import type { ClaimedTable } from './table.js';
 
 /**
  * Tracks the log against the dead letters of earlier sessions. After a crash the log may redeliver events that were handled
@@ -10,20 +13,22 @@ import { raceWithAbort } from '../support/promises.js';
 export class CatchUp {
   readonly #context: SessionContext;
   readonly #stopping: AbortSignal;
+  readonly #renumbered: RenumberedLetters | undefined;
   /** The position of each key's first dead letter, until the log reaches it. */
   readonly #ahead = new Map<string, Position>();
   readonly #waiting = new Map<string, () => void>();
   /** Holds the event itself, because an event's position is computed on first access. */
   #logAt: { readonly position: Position };
 
-  constructor(context: SessionContext, keys: readonly ParkedKey[], stopping: AbortSignal) {
+  constructor(context: SessionContext, { keys, renumbered }: ClaimedTable, stopping: AbortSignal) {
     const { executor, stream } = context;
     const { watermark } = stream.offset;
     this.#context = context;
     this.#stopping = stopping;
+    this.#renumbered = renumbered;
     this.#logAt = { position: watermark };
     for (const { key, position } of keys) {
-      if (stream.compare(position, watermark) <= 0) executor.parked.divert(key);
+      if (precedesLog(position) || stream.compare(position, watermark) <= 0) executor.parked.divert(key);
       else this.#ahead.set(key, position);
     }
   }
@@ -35,7 +40,12 @@ export class CatchUp {
 
   /** Called before an event is admitted. */
   reached(event: OutboxEvent): void {
-    if (this.#ahead.size > 0) this.#parkIfReached(event.key, event.position);
+    const stored = this.#renumbered?.read(event, this.#context.executor.parked.has(event.key)) ?? null;
+    if (this.#ahead.size === 0) return;
+    const first = this.#ahead.get(event.key);
+    // Within the transaction of a renumbered dead letter, only the positions of dead letters compare.
+    if (first === undefined || (stored === null && this.#renumbered?.isBeingRead(first) === true)) return;
+    this.#parkIfReached(event.key, stored ?? event.position);
   }
 
   admitted(event: OutboxEvent): void {
@@ -44,6 +54,7 @@ export class CatchUp {
 
   passed(position: Position): void {
     this.#logAt = { position };
+    this.#renumbered?.passed(position);
     for (const key of this.#ahead.keys()) this.#parkIfReached(key, position);
   }
 
@@ -55,6 +66,7 @@ export class CatchUp {
   /** Whether the log has been read up to the position, and the key's events up to there are stored. */
   hasStored(key: string, position: Position): boolean {
     const { executor, stream } = this.#context;
+    if (this.#renumbered?.isBeingRead(position) === true) return false;
     if (stream.compare(this.#logAt.position, position) < 0) return false;
     const unstored = executor.parked.get(key)?.oldest ?? null;
     return unstored === null || stream.compare(unstored.position, position) > 0;

@@ -48,7 +48,7 @@ export class DeadLetterQueue {
     // Each waiting key listens, and Node takes more than ten listeners for a leak.
     setMaxListeners(Infinity, stopping);
     this.table = new DeadLetterTable(context, claimed, stopping);
-    this.catchUp = new CatchUp(context, claimed.keys, stopping);
+    this.catchUp = new CatchUp(context, claimed, stopping);
     this.followers = new FollowerWriter(context, this.table, this.#writes, claimed.keys);
     this.crashes = new CrashDetector(context, this.table, claimed.crashes);
     const caller = new LetterCaller(context, this.crashes, stopping);

@@ -17,6 +17,7 @@ import { precedesLog } from '../support/earlier-position.js';
 import { errorFields } from '../support/error-fields.js';
 import { emit } from '../telemetry/channels.js';
 import type { StoredReason } from '../telemetry/counters.js';
+import type { RenumberedLetters } from './renumbered-letters.js';
 
 /** Milliseconds between attempts while the table is unreachable. The last delay repeats. */
 const DELAYS = [100, 200, 500, 1_000, 2_000, 5_000];
@@ -32,6 +33,8 @@ export interface ClaimedTable {
   readonly fence: LetterFence;
   readonly keys: readonly ParkedKey[];
   readonly crashes: CrashRecord;
+  /** After a change of `outboxes`. */
+  readonly renumbered?: RenumberedLetters;
 }
 
 /** Fences earlier owners out of the table. Null when the pipeline has none. */
@@ -113,13 +116,13 @@ export class DeadLetterTable {
   ): Promise<LetterResult | null> {
     const { limits } = this.#context.config.parking;
     return this.write((store, fence) =>
-      store.park(fence, key, letters, where, limits, retryAt).catch(asFull),
+      store.park(fence, key, letters.map(this.#asStored), where, limits, retryAt).catch(asFull),
     );
   }
 
   skip(letter: NewLetter): Promise<LetterResult | null> {
     const { limits } = this.#context.config.parking;
-    return this.write((store, fence) => store.skip(fence, letter, limits).catch(asFull));
+    return this.write((store, fence) => store.skip(fence, this.#asStored(letter), limits).catch(asFull));
   }
 
   reportStored(key: string, reason: StoredReason, count: number): void {
@@ -130,6 +133,7 @@ export class DeadLetterTable {
 
   /** Deletes handled dead letters behind the saved watermark. Until then they identify events that the log delivers again. */
   pruneIfDue(watermark: Position): void {
+    if (this.#claimed.renumbered?.liesAhead(watermark) === true) return;
     const now = performance.now();
     if (this.#pruning !== null || now - this.#prunedAt < PRUNE_EVERY) return;
     this.#prunedAt = now;
@@ -151,6 +155,8 @@ export class DeadLetterTable {
       );
     });
   }
+
+  readonly #asStored = (letter: NewLetter): NewLetter => this.#claimed.renumbered?.asStored(letter) ?? letter;
 
   async #prune(watermark: Position): Promise<void> {
     const { config, stream, log } = this.#context;

@@ -1,5 +1,7 @@
 import {
+  isRenumbered,
   OwnershipLostError,
+  RENUMBERED_FIELD,
   type Logger,
   type LogRelation,
   type OffsetSeed,
@@ -7,11 +9,12 @@ import {
 } from '@strandline/core';
 import { firstCheckpoint } from '../checkpoint/checkpointer.js';
 import { controlsField, type ControlMemory } from '../checkpoint/control-memory.js';
-import { moveEarlierLetters } from '../checkpoint/earlier-letters.js';
+import { deadLetterPages, moveEarlierLetters } from '../checkpoint/earlier-letters.js';
 import { CONTROLS_FIELD } from '../checkpoint/fields.js';
 import type { SavedProgress } from '../checkpoint/progress.js';
 import type { PipelineConfig } from '../config/config.js';
 import { checkKeyMapping } from '../dead-letters/key-mapping-guard.js';
+import { RenumberedLetters } from '../dead-letters/renumbered-letters.js';
 import { claimTable, type ClaimedTable } from '../dead-letters/table.js';
 import { relationTo } from '../history/generations.js';
 import { HistoryNotes, listsOf } from '../history/notes.js';
@@ -43,7 +46,7 @@ export async function claimStore(request: ClaimRequest): Promise<Ownership> {
       { position: stream.offset.watermark },
       `The ${progress.behind} lacks recent writes; resuming at the SQL store's checkpoint.`,
     );
-  const claimed = await claimLetters(request);
+  const claimed = await withRenumbered(request, await claimLetters(request));
   if (claimed !== null) await checkKeyMapping(config, claimed, { log, signal }, () => noteKeyChange(config));
   const marks = [progress.offset && inLog(progress.offset), progress.owner?.checkpoint].flatMap(
     (offset) => offset ?? [],
@@ -54,7 +57,11 @@ export async function claimStore(request: ClaimRequest): Promise<Ownership> {
   });
   // Read before the first dispatch: a held key must not run just because a process has died.
   const controls = await request.controls.load(progress.offset ?? stream.offset);
-  const fields = { ...recording?.fields, [CONTROLS_FIELD]: controlsField(controls) };
+  const fields = {
+    ...recording?.fields,
+    ...claimed?.renumbered?.fieldsAt(stream.offset.watermark),
+    [CONTROLS_FIELD]: controlsField(controls),
+  };
   return {
     stream,
     claimed,
@@ -76,6 +83,17 @@ async function claimLetters(request: ClaimRequest): Promise<ClaimedTable | null>
   };
   if (!(await moveEarlierLetters(claimed.store, change))) return claimed;
   return unlessFenced(await claimTable(config, stream.offset));
+}
+
+async function withRenumbered(
+  { stream, progress, signal }: ClaimRequest,
+  claimed: ClaimedTable | null,
+): Promise<ClaimedTable | null> {
+  const saved = progress.offset?.identity ?? stream.identity;
+  if (claimed === null || !(saved[RENUMBERED_FIELD] === 'yes' || isRenumbered(saved, stream.identity)))
+    return claimed;
+  const pages = deadLetterPages(claimed.store, claimed.fence.pipeline, signal);
+  return { ...claimed, renumbered: await RenumberedLetters.load(pages, stream, stream.offset.watermark) };
 }
 
 /** How the log relates to the one that the dead letters came from. */

@@ -77,7 +77,9 @@ export class Session implements SessionView {
     const recorder = recording ? new Recorder(context, recording) : null;
     // The controls are connected last, and are first read at a commit.
     const obeyed = (): Controls => this.controls?.current ?? NO_CONTROLS;
-    this.#checkpointer = checkpoint ? new Checkpointer(context, checkpoint, recorder, obeyed) : null;
+    this.#checkpointer = checkpoint
+      ? new Checkpointer(context, checkpoint, recorder, obeyed, claimed?.renumbered)
+      : null;
     const prerequisite = this.#checkpointer ?? recorder;
     this.committer = new Committer(context, () => this.admission.checkpoint(), this.#confirm, prerequisite);
     this.halted = new HaltedKeys(context);

@@ -1,0 +1,138 @@
+import {
+  recordOf,
+  RENUMBERED_FIELD,
+  restoreEvent,
+  SNAPSHOT_PREFIX,
+  type DeadLetter,
+  type NewLetter,
+  type OutboxEvent,
+  type Position,
+  type SourceIdentity,
+  type SourceStream,
+} from '@strandline/core';
+import { crc32 } from 'node:zlib';
+
+type Log = Pick<SourceStream, 'compare'>;
+
+/** A dead letter whose event the log may deliver again. */
+interface Stored {
+  readonly ordinal: number;
+  readonly position: Position;
+  readonly checksum: number;
+  isRead: boolean;
+}
+
+/**
+ * Recognizes the events of dead letters after a change of `outboxes`. Positions and ordinals count a transaction's outbox rows,
+ * so such an event is read again with other ones. Its table, id and transaction stay the same.
+ */
+export class RenumberedLetters {
+  readonly #log: Log;
+  /** By `rowOf`, in the order of their ordinals. A transaction can insert one id several times. */
+  readonly #letters = new Map<string, Stored[]>();
+  /** The transaction id of each dead letter's position. */
+  readonly #transactions = new Map<Position, string>();
+  readonly #ordinals = new WeakMap<OutboxEvent, number>();
+  /** The last dead letter's position and, once the log has passed that, a position between transactions after it. */
+  #end: Position | null = null;
+  /** The transaction that is being read. */
+  #reading: string | null = null;
+
+  private constructor(log: Log) {
+    this.#log = log;
+  }
+
+  /** Keeps the dead letters that lie ahead of the watermark, in whatever state. */
+  static async load(
+    pages: AsyncIterable<readonly DeadLetter[]>,
+    log: Log,
+    watermark: Position,
+  ): Promise<RenumberedLetters> {
+    const letters = new RenumberedLetters(log);
+    for await (const page of pages)
+      for (const { event } of page)
+        if (!event.position.startsWith(SNAPSHOT_PREFIX) && log.compare(event.position, watermark) > 0)
+          letters.#add(event);
+    return letters;
+  }
+
+  /** Whether a start at this watermark would read any of their events. */
+  liesAhead(watermark: Position): boolean {
+    return this.#letters.size > 0 || (this.#end !== null && this.#log.compare(watermark, this.#end) < 0);
+  }
+
+  /** For the identity of an offset, so that the next start loads them too. A source may carry a missing field forward. */
+  fieldsAt(watermark: Position): SourceIdentity {
+    return { [RENUMBERED_FIELD]: this.liesAhead(watermark) ? 'yes' : 'no' };
+  }
+
+  /**
+   * Call it for each event of the log, in order. Returns the position of the event's dead letter, or null if it has none.
+   *
+   * @param isParked its key is. An event of a live key may be an earlier row with the same id, so its content must match too.
+   */
+  read(event: OutboxEvent, isParked: boolean): Position | null {
+    if (this.#letters.size === 0) return null;
+    const { id, ordinal } = event.transaction;
+    this.#reading = id;
+    const sameRow = this.#letters.get(rowOf(event));
+    if (sameRow === undefined) return null;
+    const checksum = checksumOf(event);
+    const letter = sameRow.find((one) => !one.isRead && (isParked || one.checksum === checksum));
+    if (letter !== undefined) {
+      letter.isRead = true;
+      this.#ordinals.set(event, letter.ordinal);
+      return letter.position;
+    }
+    // The table would take it for the dead letter that has its ordinal.
+    const free = Math.max(ordinal, (sameRow.at(-1)?.ordinal ?? 0) + 1);
+    sameRow.push({ ordinal: free, position: event.position, checksum, isRead: true });
+    this.#ordinals.set(event, free);
+    return null;
+  }
+
+  /** The log has been read up to a position between transactions. */
+  passed(position: Position): void {
+    this.#reading = null;
+    if (this.#letters.size === 0 || this.#log.compare(position, this.#end ?? position) < 0) return;
+    this.#letters.clear();
+    this.#transactions.clear();
+    this.#end = position;
+  }
+
+  /** Whether a dead letter's position lies in the transaction that is being read, where it cannot be compared with the log's. */
+  isBeingRead(position: Position): boolean {
+    return this.#transactions.get(position) === this.#reading;
+  }
+
+  /** The dead letter with the ordinal under which the table knows it, so that it is not stored twice. */
+  asStored(letter: NewLetter): NewLetter {
+    const { event } = letter;
+    const ordinal = this.#ordinals.get(event);
+    if (ordinal === undefined) return letter;
+    return {
+      ...letter,
+      event: restoreEvent({ ...recordOf(event), transaction: { ...event.transaction, ordinal } }),
+    };
+  }
+
+  #add(event: OutboxEvent): void {
+    const { position, transaction } = event;
+    const row = rowOf(event);
+    const letter = { ordinal: transaction.ordinal, position, checksum: checksumOf(event), isRead: false };
+    this.#letters.set(
+      row,
+      [...(this.#letters.get(row) ?? []), letter].sort((a, b) => a.ordinal - b.ordinal),
+    );
+    this.#transactions.set(position, transaction.id);
+    if (this.#end === null || this.#log.compare(position, this.#end) > 0) this.#end = position;
+  }
+}
+
+function rowOf({ transaction, table, key, id }: OutboxEvent): string {
+  return JSON.stringify([transaction.id, table, key, id]);
+}
+
+function checksumOf({ type, payloadText }: OutboxEvent): number {
+  return crc32(payloadText ?? '', crc32(type ?? ''));
+}
