@@ -43,6 +43,7 @@ import { findResources } from './resources.js';
 import { RowMapper } from './protocol/row-mapper.js';
 import { inspectServer, readFacts } from './catalog/server.js';
 import type { Session } from './connection/session.js';
+import { markAt } from './continuity/read-mark.js';
 import { relate } from './continuity/relate.js';
 import { begunOf } from './stream/connect-log.js';
 import { startingPoint, StartOverError } from './stream/starting-point.js';
@@ -229,7 +230,7 @@ export class MysqlSource implements Source {
           return open.claim(seed);
         },
       });
-      const mark = start.mark ?? { readTo: start.from, lastEvent: start.from };
+      const mark = start.mark ?? markAt(start.from);
       return new MysqlStream({
         live,
         identity: { ...identity, ...start.identity },

@@ -14,6 +14,11 @@ export interface ReadMark {
   readonly lastEvent: LogPosition;
 }
 
+/** The mark of a first start. */
+export function markAt(position: LogPosition): ReadMark {
+  return { readTo: position, lastEvent: position };
+}
+
 export function markFields({ readTo, lastEvent }: ReadMark): SourceIdentity {
   return { readTo: formatPosition(readTo), lastEvent: formatPosition(lastEvent) };
 }

@@ -6,7 +6,7 @@ import { isTransient } from '../connection/connect-errors.js';
 import { begunOf, checkBeforeDump, connectLog, type ConnectedLog } from './connect-log.js';
 import { mysqlError } from '../config/errors.js';
 import { checkIdentity, type MysqlIdentity } from '../continuity/identity.js';
-import { readFields, type ReadMark } from '../continuity/read-mark.js';
+import { markAt, markFields, readFields, type ReadMark } from '../continuity/read-mark.js';
 import { resumePoint, type ResumePoint } from '../continuity/resume-point.js';
 import { withReusableIds } from '../continuity/reusable-ids.js';
 import { checkSnapshotFilter } from '../snapshot/check-filter.js';
@@ -140,7 +140,8 @@ async function firstRun(
   if (start === 'snapshot') return firstSnapshot(live, identity, open);
   const from = await logBoundary(live, start === 'earliest' ? start : 'now');
   const watermark = formatPosition(from);
-  const point = await claimLog(live, from, { identity, watermark }, open);
+  const seed = { identity: { ...identity, ...markFields(markAt(from)) }, watermark };
+  const point = await claimLog(live, from, seed, open);
   live.log.info({ position: watermark }, 'first start of this pipeline');
   return point;
 }
@@ -201,7 +202,8 @@ async function firstSnapshot(live: Live, identity: MysqlIdentity, open: OpenRequ
       throw new StartOverError('an outbox table was created');
     const from = await firstPosition(live, place);
     const extra = snapshotIdentity(from);
-    const offset = await open.claim({ identity: { ...identity, ...extra }, watermark: SNAPSHOT_START });
+    const first = { ...identity, ...extra, ...markFields(markAt(from)) };
+    const offset = await open.claim({ identity: first, watermark: SNAPSHOT_START });
     if (offset.watermark !== SNAPSHOT_START)
       throw new StartOverError('another process made the first offset');
     live.log.info(
