@@ -86,7 +86,8 @@ test('a bookmark is refused once the events after it have expired', async () => 
   const fresh = await stage.deliver(['a']);
 
   await stage.expectRefusal({ from: { bookmark: 'old' } }, /history\.retention/);
-  expect(await stage.replayedIds({ from: 'earliest' })).toEqual(fresh);
+  await stage.expectRefusal({ from: 'earliest' }, /expired/);
+  expect(await stage.replayedIds({ from: 'earliest', allowIncomplete: true })).toEqual(fresh);
   expect(await stage.define().bookmarks.diagnose?.()).toContainEqual(
     expect.objectContaining({ check: 'pipeline-bookmarks', result: 'warn' }),
   );
