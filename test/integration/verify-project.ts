@@ -9,7 +9,7 @@ import {
   type TestDatabase,
 } from '@strandline/test-kit';
 import mysql from 'mysql2/promise';
-import { readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { parseEnv } from 'node:util';
 import { fileOffsets, type Pipeline, type VerifyReport } from 'strandline';
 import { expect } from 'vitest';
@@ -23,6 +23,12 @@ export interface SqlSession extends AsyncDisposable {
 }
 
 export const SERIAL_IDS = 'id bigint primary key, k varchar(20), payload text, processed_at timestamp null';
+
+/** The owners' rows come first, as in the pipeline's own transactions. */
+const STORE_TABLES = [
+  ...['letter_owners', 'history_owners', 'dead_letters', 'parked_keys', 'controls', 'id_lists'],
+  ...['history', 'history_segments', 'history_spans', 'history_ids'],
+];
 
 /** It records each event in a file. An id in the file `fail` fails, and the one in KILL_AT ends the process. */
 const HANDLER = `
@@ -61,6 +67,51 @@ export class VerifyProject implements AsyncDisposable {
     }
     await project.sql(`create table outbox (${columns})`);
     return project;
+  }
+
+  /** On a server of the test's own, reached as its administrator. */
+  static async on(server: { readonly url: string }, address: string): Promise<VerifyProject> {
+    const project = new VerifyProject(uniqueName().slice(0, 32));
+    project.#admin = server.url;
+    await project.sql(`create database ${project.name}`);
+    project.#admin = Object.assign(new URL(address), { pathname: project.name }).href;
+    await project.sql(`create table outbox (${SERIAL_IDS})`);
+    return project;
+  }
+
+  get isPostgres(): boolean {
+    return this.#admin.startsWith('postgres');
+  }
+
+  /** The URL of the role that `init` has created. */
+  get url(): string {
+    return this.#url;
+  }
+
+  /** The name of a table of the SQL store. */
+  table(name: string): string {
+    return `${this.isPostgres ? 'strandline.' : ''}strandline_${name}`;
+  }
+
+  /** Copies the tables of the SQL store. The returned function puts the copy back, in one transaction. */
+  async backUpStore(): Promise<() => Promise<void>> {
+    const tables = STORE_TABLES.map((name) => [this.table(name), `backup_${name}`] as const);
+    await using session = await this.session();
+    for (const [table, copy] of tables) await session.query(`create table ${copy} as select * from ${table}`);
+    return async () => {
+      await using restoring = await this.session();
+      const overriding = this.isPostgres ? 'overriding system value' : '';
+      await restoring.query('begin');
+      for (const [table, copy] of tables) {
+        await restoring.query(`delete from ${table}`);
+        await restoring.query(`insert into ${table} ${overriding} select * from ${copy}`);
+      }
+      await restoring.query('commit');
+    };
+  }
+
+  loseOffset(): void {
+    rmSync(this.folder.file('offsets'), { recursive: true });
   }
 
   async init(...flags: string[]): Promise<void> {
@@ -104,7 +155,7 @@ export class VerifyProject implements AsyncDisposable {
 
   /** As the administrator. */
   async session(): Promise<SqlSession> {
-    if (this.#postgres !== null) {
+    if (this.isPostgres) {
       const client = await connect(this.#admin);
       return {
         query: async (sql) => (await client.query<Record<string, unknown>>(sql)).rows,
@@ -190,7 +241,7 @@ export class VerifyProject implements AsyncDisposable {
   /** `strandline verify --json`, with the ids of the missing rows. */
   async verify(): Promise<VerifyReport & { readonly ids: string[]; readonly code: number }> {
     const { code, stdout, stderr } = await this.command('verify --json');
-    expect([0, 4], stderr).toContain(code);
+    expect([0, 4, 5], stderr).toContain(code);
     const report = JSON.parse(stdout) as VerifyReport;
     return { ...report, code, ids: report.missingRows.map(({ id }) => id) };
   }

@@ -59,7 +59,7 @@ export class ControlMemory {
       return changeControls(this.#store, this.#pipeline, (read) => withEntries(known.controls, read, isNew));
     }
     if (entries === 0) return stored;
-    const note = 'The SQL store has lost a pause or hold. Set the holds again, then run strandline resume.';
+    const note = 'the SQL store has lost a pause or hold, so set the holds again first';
     const paused = { by: 'strandline', at: new Date().toISOString(), note };
     return changeControls(this.#store, this.#pipeline, (read) =>
       read.paused === null ? { paused, held: read.held } : null,

@@ -1,6 +1,7 @@
-import type { Offset, OffsetSeed, SourceIdentity } from '@strandline/core';
+import { StrandlineError, type Offset, type OffsetSeed, type SourceIdentity } from '@strandline/core';
 import { storedAs, type PipelineConfig } from '../config/config.js';
 import { MARK_FIELD } from '../history/spans.js';
+import { pipelineError } from '../support/errors.js';
 import { ownFields, without } from './fields.js';
 import { checkpointsOf, progressOf, requireProgress, type SavedProgress } from './progress.js';
 
@@ -48,6 +49,22 @@ export class OffsetClaim {
     this.progress = { saved, owner, offset, behind };
     return offset;
   };
+
+  /** A source that cannot go back to the checkpoint would blame its slot or the offset store. */
+  explain(error: unknown): unknown {
+    const isReleased = error instanceof StrandlineError && String(error.code).endsWith('_SLOT_ADVANCED');
+    if (!isReleased || this.progress.behind !== 'SQL store') return error;
+    const position = this.progress.offset?.watermark;
+    return pipelineError(
+      'PIPELINE_STORE_BEHIND',
+      `The SQL store went back to ${position ?? ''} in a restore or failover, and the log after that has been released. ` +
+        'The dead letters and inbox effects of later events are lost.',
+      this.#config.history === undefined
+        ? "Restore a newer backup. Otherwise drop the slot, run `strandline offsets reset`, and read the table again with start: 'snapshot'."
+        : 'Restore a newer backup, or run `strandline verify --repair` to deliver those events again.',
+      { cause: error, position },
+    );
+  }
 
   /** To be called when the source has opened. */
   opened(): void {

@@ -10,17 +10,20 @@ import {
 } from '@strandline/core';
 import { pause, within } from '@strandline/core/timing';
 import type { PipelineConfig } from '../config/config.js';
+import { checksumOf } from '../history/entries.js';
 import { listsOf } from '../history/notes.js';
 import { errorFields } from '../support/error-fields.js';
 import { isRetryable } from '../support/errors.js';
 import { IdJoin } from '../support/id-join.js';
 import { parseRepairPosition } from '../support/repair-position.js';
+import { referencesOf } from './rows.js';
 import { readUnreadIds } from './unread-ids.js';
 
 const PREFIX = 'baseline:';
 
 /** Ids in each page of a list. */
 const PAGE = 10_000;
+const SAMPLE = 16;
 /** Milliseconds for which a start waits for the scan, and between two attempts. */
 const START_WAIT = 5_000;
 const RETRY_DELAY = 5_000;
@@ -38,6 +41,8 @@ export interface BaselineList {
   readonly takenAt: string | null;
   /** The log could not be read then, so some of the rows may still have been waiting in it. */
   readonly mayHaveUnread?: true;
+  /** The ids of the first rows, with their checksums. If the ids ever start over, new rows take these first. */
+  readonly sample?: Readonly<Record<string, number>>;
 }
 
 type ScannedScope = 'all' | 'filtered-out';
@@ -69,6 +74,18 @@ export async function acceptRows(
     list,
     JSON.stringify({ scope: 'accepted', takenAt: new Date().toISOString() }),
   );
+}
+
+/** Whether new rows have taken the ids of a list's first rows. */
+export async function hasReusedIds(outbox: OutboxReader, { sample = {} }: BaselineList): Promise<boolean> {
+  const ids = Object.keys(sample);
+  const now = ids.length === 0 ? {} : await fingerprints(outbox, ids);
+  return Object.entries(now).some(([id, fingerprint]) => sample[id] !== fingerprint);
+}
+
+async function fingerprints(outbox: OutboxReader, ids: readonly string[]): Promise<Record<string, number>> {
+  const rows = await outbox.read(referencesOf(ids, { plan: '', row: 0, log: '' }));
+  return Object.fromEntries(rows.flatMap((row) => (row === null ? [] : [[row.id, checksumOf(row)]])));
 }
 
 function newList(): string {
@@ -168,7 +185,12 @@ export class Baseline {
     const outbox = await source.outbox?.({ pipeline, signal: this.#stopping.signal, log });
     const join = new IdJoin();
     try {
-      for await (const ids of outbox?.scan(scope) ?? []) await join.addRows(ids);
+      let first: readonly string[] = [];
+      for await (const ids of outbox?.scan(scope) ?? []) {
+        if (join.rows === 0) first = ids.slice(0, SAMPLE);
+        await join.addRows(ids);
+      }
+      const sample = outbox && first.length > 0 ? await fingerprints(outbox, first) : undefined;
       const isExact =
         !outbox || scope !== 'all' || join.rows === 0 || (await this.#leaveOutUnread(join, outbox));
       await join.join(this.#stopping.signal);
@@ -176,7 +198,7 @@ export class Baseline {
       await lists.setNote(
         pipeline,
         list,
-        JSON.stringify({ scope, takenAt, ...(!isExact && { mayHaveUnread: true }) }),
+        JSON.stringify({ scope, takenAt, sample, ...(!isExact && { mayHaveUnread: true }) }),
       );
     } finally {
       await Promise.all([outbox?.close(), join.close()]);

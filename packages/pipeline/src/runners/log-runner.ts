@@ -156,6 +156,8 @@ export class LogRunner implements Runner {
         signal: lifecycle.signal,
         log,
       });
+    } catch (error) {
+      throw claim.explain(error);
     } finally {
       opened.abort();
       claim.opened();

@@ -37,7 +37,7 @@ export type PipelineErrorCode =
   | 'PIPELINE_CONTROLS_MOVED'
   /** The pipeline's offset belongs to another source than the config's. */
   | 'PIPELINE_IDENTITY'
-  /** The SQL store lacks the checkpoint that the offset depends on, and has no other. */
+  /** The SQL store lacks the checkpoint that the offset depends on, and the pipeline cannot resume at an earlier one. */
   | 'PIPELINE_STORE_BEHIND'
   /** The bookmark name is invalid or taken. */
   | 'PIPELINE_BOOKMARK'

@@ -2,7 +2,7 @@ import { isUndeliverable, type OffsetChange, type OutboxEvent } from '@strandlin
 import { deadLetterPages } from '../checkpoint/earlier-letters.js';
 import { HistoryNotes, type Doubt } from '../history/notes.js';
 import { Timeline } from '../history/timeline.js';
-import { acceptRows, type BaselineList } from '../repair/baseline.js';
+import { acceptRows, hasReusedIds, type BaselineList } from '../repair/baseline.js';
 import { RepairPlan } from '../repair/plan.js';
 import { referencesOf } from '../repair/rows.js';
 import { IdJoin } from '../support/id-join.js';
@@ -90,7 +90,7 @@ export class Comparison {
     const findings: Findings = {
       gap,
       gaps,
-      baseline,
+      isBaselineUnsure: hasGap && (await this.#isUnsure(baseline)),
       isRetyped,
       reused,
       check: this.#check,
@@ -217,6 +217,12 @@ export class Comparison {
     if (names(await loadBaseline(this.#context)) !== names(baseline))
       throw unavailable('it has just recorded the existing rows again', 'Run `strandline verify` again.');
     return baseline;
+  }
+
+  async #isUnsure(baseline: readonly BaselineList[]): Promise<boolean> {
+    for (const list of baseline)
+      if (list.mayHaveUnread === true || (await hasReusedIds(this.#context.outbox, list))) return true;
+    return false;
   }
 
   async #listMissing(onMissing: VerifyOptions['onMissing'], late: LateRows): Promise<Listed> {

@@ -1,6 +1,9 @@
+import type { Offset, Position } from '@strandline/core';
 import { pause } from '@strandline/core/timing';
 import { loadProgress } from '../checkpoint/progress.js';
 import type { PipelineConfig } from '../config/config.js';
+import { planOf } from '../history/sequence.js';
+import { isFromTable } from '../history/spans.js';
 import { RepairPlan } from '../repair/plan.js';
 import { parseRepairPosition, type RepairPosition } from '../support/repair-position.js';
 import { Lifecycle } from '../runners/lifecycle.js';
@@ -30,11 +33,12 @@ export async function deliverRepair(
   const plan = new RepairPlan(context.lists, pipeline, start.plan);
   const rows = await plan.size(start);
   let settled = start.row;
-  const isDone = async (): Promise<boolean> => {
-    const at = parseRepairPosition((await loadProgress(config)).offset?.watermark ?? '');
-    if ((at?.row ?? rows) > settled) onProgress?.(at?.row ?? rows, rows);
-    settled = at?.row ?? rows;
-    return at === null;
+  const hasLeft = async (): Promise<boolean> => {
+    const { offset } = await loadProgress(config);
+    const count = offset === null ? null : settledRows(offset, start.plan, rows);
+    if (count !== null && count > settled) onProgress?.(count, rows);
+    settled = count ?? settled;
+    return count === null;
   };
   const lifecycle = new Lifecycle({ name: pipeline, log, changed: () => undefined });
   const runner = new LogRunner({
@@ -49,7 +53,7 @@ export async function deliverRepair(
   for (const ending of [started, lifecycle.finished]) ending.catch(() => undefined);
   let state: RepairReport['state'] = 'interrupted';
   try {
-    for (let stalled = 0; !signal.aborted && lifecycle.failure === null && !(await isDone());) {
+    for (let stalled = 0; !signal.aborted && lifecycle.failure === null && !(await hasLeft());) {
       const obstacle = obstacleOf(runner);
       stalled = obstacle === null ? 0 : stalled + 1;
       if (obstacle !== null && stalled >= BLOCKED_POLLS) {
@@ -61,9 +65,29 @@ export async function deliverRepair(
   } finally {
     await lifecycle.stop({ wait: true });
   }
-  if (await isDone()) return { rows, settled, state: 'completed' };
+  // The offset also leaves a repair when a failover sends it back to an earlier checkpoint.
+  if ((await hasLeft()) && (await isRecorded(context, start.plan))) {
+    if (rows > settled) onProgress?.(rows, rows);
+    return { rows, settled: rows, state: 'completed' };
+  }
   if (lifecycle.failure !== null) throw lifecycle.failure as unknown;
   return { rows, settled, state };
+}
+
+/** Null if the offset is not in this repair. */
+function settledRows({ watermark, completed }: Offset, plan: string, rows: number): number | null {
+  const at = parseRepairPosition(watermark);
+  if (at?.plan !== plan) return null;
+  const rowOf = (position: Position): number => parseRepairPosition(position)?.row ?? rows + 1;
+  return completed.reduce(
+    (sum, { first, last }) => sum + Math.min(rows, rowOf(last)) - rowOf(first) + 1,
+    at.row,
+  );
+}
+
+async function isRecorded({ history, pipeline }: VerifyContext, plan: string): Promise<boolean> {
+  const spans = (await history.state(pipeline))?.spans ?? [];
+  return spans.some((span) => planOf(span) === plan && !isFromTable(span.through));
 }
 
 /** What only an operator can resolve. */

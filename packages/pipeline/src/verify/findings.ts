@@ -1,5 +1,4 @@
 import type { Doubt } from '../history/notes.js';
-import type { BaselineList } from '../repair/baseline.js';
 import type { OpenGap } from './gaps.js';
 import type { LogGap, Verdict } from './report.js';
 import type { RowCheck } from './row-check.js';
@@ -8,7 +7,8 @@ import type { RowCheck } from './row-check.js';
 export interface Findings {
   readonly gap: LogGap | null;
   readonly gaps: readonly OpenGap[];
-  readonly baseline: readonly BaselineList[];
+  /** Rows of a gap may be among those that count as older than the history. */
+  readonly isBaselineUnsure: boolean;
   /** Null if there is no gap. */
   readonly check: RowCheck | null;
   /** Nothing in the table or the history's notes suggests that delivered rows stay. */
@@ -28,9 +28,8 @@ export const CHANGED_IDS: Doubt = {
 
 /** Why the rows of the table may not be all the events of a gap. */
 export function gapDoubts({
-  gap,
   gaps,
-  baseline,
+  isBaselineUnsure,
   check,
   looksEmptied,
   isRetyped,
@@ -44,11 +43,7 @@ export function gapDoubts({
       problem: `Part of the log was never read, and ${evidence}. Events whose rows were deleted are lost, and cannot be listed.`,
     });
   }
-  const hasGap = gap !== null || gaps.length > 0;
-  if (
-    gaps.some(({ isHidden }) => isHidden) ||
-    (hasGap && baseline.some(({ mayHaveUnread }) => mayHaveUnread))
-  ) {
+  if (isBaselineUnsure || gaps.some(({ isHidden }) => isHidden)) {
     doubts.push({
       code: 'unrecorded',
       problem:
