@@ -12,6 +12,7 @@ import {
   type NewLetter,
   type OutboxEvent,
   type ParkedKey,
+  type StoredCheckpoint,
 } from '@strandline/core';
 
 /** Letters that park their key, whatever it was. */
@@ -19,7 +20,7 @@ const PARKS: ReadonlySet<NewLetter['reason']> = new Set(['failed', 'crash', 'ope
 
 export interface StoredLetter {
   readonly id: number;
-  readonly event: OutboxEvent;
+  event: OutboxEvent;
   readonly reason: NewLetter['reason'];
   readonly parkedAt: number;
   place: number;
@@ -31,6 +32,11 @@ export interface StoredLetter {
 
 export interface StoredPipeline {
   epoch: number;
+  /** Counts the owners' writes. */
+  writes: number;
+  /** What a restore since the last claim has taken back. Even without a write it may have taken inbox effects. */
+  restore: 'none' | 'no write' | 'writes';
+  checkpoint: StoredCheckpoint | null;
   running: boolean;
   watermark: string | null;
   crashes: CrashRecord;
@@ -62,6 +68,7 @@ export class LetterTable {
     const held = this.pipelines.get(pipeline) ?? emptyPipeline();
     this.pipelines.set(pipeline, held);
     if (held.epoch > epoch) return 'fenced';
+    held.restore = 'none';
     if (held.epoch < epoch) {
       const before = held.watermark === watermark ? held.crashes.inARow : 0;
       held.crashes = held.running
@@ -194,7 +201,33 @@ export class LetterTable {
   write<T>({ pipeline, epoch }: LetterFence, work: (held: StoredPipeline) => T): T | 'fenced' {
     const held = this.pipelines.get(pipeline);
     if (held === undefined) throw new Error(`nobody has claimed the letters of ${pipeline}`);
-    return held.epoch > epoch ? 'fenced' : work(held);
+    if (held.epoch > epoch || held.restore === 'writes') return 'fenced';
+    held.writes += 1;
+    return work(held);
+  }
+
+  reposition(pipeline: string, id: string, position: string): void {
+    const letter = byId(this.pipelines.get(pipeline), id);
+    if (letter !== undefined) letter.event = restoreEvent({ ...recordOf(letter.event), position });
+  }
+
+  backUp(): () => void {
+    const copies = [...this.pipelines].map(([name, held]): [string, StoredPipeline] => {
+      const letters = new Map([...held.letters].map(([identity, letter]) => [identity, { ...letter }]));
+      return [name, { ...held, letters, keys: new Map(held.keys) }];
+    });
+    const lastId = this.#lastId;
+    return () => {
+      for (const [name, held] of copies) {
+        const present = this.pipelines.get(name);
+        const isSame =
+          present?.writes === held.writes && present.epoch === held.epoch && present.restore !== 'writes';
+        held.restore = isSame ? 'no write' : 'writes';
+      }
+      this.pipelines.clear();
+      for (const [name, held] of copies) this.pipelines.set(name, held);
+      this.#lastId = lastId;
+    };
   }
 
   isDue(at: number | null): boolean {
@@ -206,6 +239,9 @@ function emptyPipeline(): StoredPipeline {
   return {
     ...{ epoch: 0, running: false, watermark: null, suspect: null, firstPlace: 1, nextPlace: 1 },
     crashes: { unclean: false, inARow: 0, suspect: null },
+    writes: 0,
+    restore: 'none',
+    checkpoint: null,
     letters: new Map(),
     keys: new Map(),
   };

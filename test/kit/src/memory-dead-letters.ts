@@ -1,5 +1,14 @@
-import type { DeadLetterDesk, DeadLetterStore } from '@strandline/core';
-import { AT_ONCE, byId, isHeld, LetterTable, toLetter, waitingOf } from './letter-table.js';
+import type { CheckpointStore, DeadLetterDesk, DeadLetterStore, StoredOwner } from '@strandline/core';
+import { done } from './done.js';
+import {
+  AT_ONCE,
+  byId,
+  isHeld,
+  LetterTable,
+  toLetter,
+  waitingOf,
+  type StoredLetter,
+} from './letter-table.js';
 
 /**
  * A dead-letter table in memory, which outlives the stores and desks that are opened on it as a database outlives
@@ -7,10 +16,26 @@ import { AT_ONCE, byId, isHeld, LetterTable, toLetter, waitingOf } from './lette
  */
 export class MemoryDeadLetters {
   readonly #table: LetterTable;
+  readonly #hasCheckpoints: boolean;
 
   /** @param now Unix milliseconds */
-  constructor(now: () => number = Date.now) {
+  constructor(
+    now: () => number = Date.now,
+    { checkpoints = false }: { readonly checkpoints?: boolean } = {},
+  ) {
     this.#table = new LetterTable(now);
+    this.#hasCheckpoints = checkpoints;
+  }
+
+  /** Returns a function that restores the present contents, once. As in SQL, an owner's checkpoints
+   * are then fenced until it claims again, and so are all its writes if it has lost one. */
+  backUp(): () => void {
+    return this.#table.backUp();
+  }
+
+  /** The dead letters of a pipeline in every state, without a promise, for a test's own checks. */
+  all(pipeline: string): readonly Readonly<StoredLetter>[] {
+    return this.#table.fitting(pipeline, {});
   }
 
   store(): DeadLetterStore {
@@ -74,8 +99,34 @@ export class MemoryDeadLetters {
             held.suspect = null;
           });
         }),
+      reposition: (pipeline, ids, position) =>
+        done(() => {
+          for (const id of ids) this.#table.reposition(pipeline, id, position);
+        }),
+      ...(this.#hasCheckpoints && { checkpoints: this.#checkpoints() }),
       desk: () => this.desk(),
       close: () => Promise.resolve(),
+    };
+  }
+
+  #checkpoints(): CheckpointStore {
+    const owners = (): StoredOwner[] =>
+      [...this.#table.pipelines].map(([pipeline, { epoch, checkpoint }]) => ({
+        pipeline,
+        epoch,
+        checkpoint,
+      }));
+    return {
+      load: (name) => done(() => owners().find(({ pipeline }) => pipeline === name) ?? null),
+      list: () => done(owners),
+      save: (fence, checkpoint) =>
+        done(() =>
+          this.#table.write(fence, (held) => {
+            if (held.restore !== 'none') return 'fenced';
+            held.checkpoint = checkpoint;
+            return 'stored';
+          }),
+        ),
     };
   }
 
@@ -124,10 +175,4 @@ export class MemoryDeadLetters {
       close: () => Promise.resolve(),
     };
   }
-}
-
-function done<T>(work: () => T): Promise<T> {
-  return new Promise((resolve) => {
-    resolve(work());
-  });
 }

@@ -209,7 +209,7 @@ export interface Given {
 }
 
 /**
- * Gives all code of this thread a clock and chance of our own. Node's timers, `Date.now`, `performance.now` and
+ * Gives all code of this thread a clock and chance of our own. Node's timers, `Date`, `performance.now` and
  * `Math.random` are all that the pipeline has of either.
  */
 export function takeOverTime(given: () => Given): void {
@@ -223,6 +223,10 @@ export function takeOverTime(given: () => Given): void {
     setImmediate: (fire: () => void) => clock().timer(0, fire),
     clearTimeout: cancel,
     clearInterval: cancel,
+  });
+  // `new Date()` does not call `Date.now`.
+  globalThis.Date = new Proxy(Date, {
+    construct: (target, args) => Reflect.construct(target, args.length === 0 ? [clock().wall] : args) as Date,
   });
   Date.now = () => clock().wall;
   performance.now = () => clock().now;

@@ -1,73 +1,87 @@
 import { availableParallelism } from 'node:os';
 import { parseArgs } from 'node:util';
 import { testSeed } from '@strandline/test-kit/seed';
-import { found } from './found.js';
-import { scenarioOf } from './outage-scenario.js';
-import { play } from './play.js';
-import type { Scenario } from './scenario.js';
-import { playFound, type Figures } from './schedules.js';
-import { shrunk } from './shrink.js';
+import type { BrokenSeed, Figures } from './figures.js';
+import { isSimulationName, simulations, type SimulationName } from './simulations.js';
 import { playOnThreads } from './threads.js';
 
 const { values } = parseArgs({
   options: {
+    /** `delivery` or `recovery`. Default: both. */
+    only: { type: 'string' },
     seed: { type: 'string', default: String(testSeed) },
-    runs: { type: 'string', default: '100000' },
+    runs: { type: 'string' },
     threads: { type: 'string', default: String(availableParallelism()) },
     /** Plays the schedules that were found once, and no others. */
     found: { type: 'boolean', default: false },
-    /** Prints the figures as JSON, and nothing else. */
+    /** Plays every schedule, and counts the failures by rule. */
+    'keep-going': { type: 'boolean', default: false },
+    /** Prints the figures of each simulation as a line of JSON, and nothing else. */
     json: { type: 'boolean', default: false },
   },
 });
 
 const seed = wholeNumber('seed', values.seed, 0);
-const runs = wholeNumber('runs', values.runs, 1);
 const threads = wholeNumber('threads', values.threads, 1);
-const began = process.hrtime.bigint();
+const keepGoing = values['keep-going'];
+const names = Object.keys(simulations)
+  .filter(isSimulationName)
+  .filter((name) => (values.only ?? name) === name);
+if (names.length === 0) refuse(`--only takes delivery or recovery, not ${String(values.only)}.`);
 
-const figures = values.found
-  ? await playFound()
-  : await playOnThreads(seed, runs, threads, values.json ? undefined : progress);
-const seconds = Number(process.hrtime.bigint() - began) / 1e9;
-if (values.json) print(JSON.stringify({ seed, seconds, ...figures }));
-else await report();
-process.exitCode = figures.broken.length === 0 ? 0 : 1;
-
-function progress({ runs: played }: Figures): void {
-  if (process.stdout.isTTY) process.stdout.write(`\r${String(played)} of ${String(runs)}`);
+for (const name of names) {
+  const runs =
+    values.runs === undefined ? simulations[name].runs.default : wholeNumber('runs', values.runs, 1);
+  const progress = ({ runs: played }: Figures): void => {
+    if (process.stdout.isTTY && !values.json) process.stdout.write(`\r${String(played)} of ${String(runs)}`);
+  };
+  const began = process.hrtime.bigint();
+  const figures = values.found
+    ? await simulations[name].playFound()
+    : await playOnThreads({ simulation: name, first: seed, runs, keepGoing }, threads, progress);
+  const seconds = Number(process.hrtime.bigint() - began) / 1e9;
+  if (values.json) print(JSON.stringify({ seed, seconds, ...figures }));
+  else await report(name, figures, seconds);
+  if (figures.broken.length === 0) continue;
+  process.exitCode = 1;
+  // To explain a failure, this thread has given up its clock.
+  break;
 }
 
-async function report(): Promise<void> {
-  const { seen, faults, rows, broken } = figures;
-  const struck = Object.entries(faults).map(([kind, count]) => `${kind} ${String(count)}`);
+async function report(name: SimulationName, figures: Figures, seconds: number): Promise<void> {
+  const { runs, seen, faults, rows, broken } = figures;
   print(
     '',
-    `${String(figures.runs)} schedules from seed ${String(seed)} in ${seconds.toFixed(1)} s: ${String(Math.round(figures.runs / seconds))} a second`,
-    `${String(rows)} rows, ${String(seen.starts)} handler calls, ${String(seen.redelivered)} of them again after a fault, ${String(seen.parked)} letters, ${String(seen.terms)} terms of ownership`,
-    `faults: ${struck.join(', ')}`,
+    `${name}: ${String(runs)} schedules from seed ${String(seed)} in ${seconds.toFixed(1)} s: ${String(Math.round(runs / seconds))} a second`,
+    `seen: ${listed({ rows, ...seen })}`,
+    `faults: ${listed(faults)}`,
     `broken promises: ${String(broken.length)}`,
   );
-  for (const { seed: one, name, error } of broken)
+  if (keepGoing) {
+    printRules(broken);
+    return;
+  }
+  for (const { seed: one, name: found, error } of broken)
     print(
-      `\n${name ?? `seed ${String(one)}`}: ${error}`,
-      `again: npm run simulate -- ${name === undefined ? `--seed ${String(one)} --runs 1` : '--found'}`,
+      `\n${found ?? `seed ${String(one)}`}: ${error}`,
+      `again: npm run simulate -- --only ${name} ${found === undefined ? `--seed ${String(one)} --runs 1` : '--found'}`,
     );
   const [first] = broken;
-  if (first !== undefined)
-    await explain(found.find(({ name }) => name === first.name)?.scenario ?? scenarioOf(first.seed));
+  if (first !== undefined) print(...(await simulations[name].explain(first.seed, first.name)));
 }
 
-/** The smallest schedule that is broken in the same way. */
-async function explain(broken: Scenario): Promise<void> {
-  // The clock of this thread is the schedule's from here on.
-  const smallest = await shrunk(broken);
-  const story: string[] = [];
-  Error.stackTraceLimit = 20;
-  const { error } = await play(smallest, (line) => story.push(line));
-  print(`\nseed ${String(broken.seed)}, made smaller: ${error?.message ?? 'nothing is broken any more'}`);
-  if (error?.cause instanceof Error) print(error.cause.stack ?? '');
-  print(JSON.stringify(smallest), ...story);
+function printRules(broken: readonly BrokenSeed[]): void {
+  const ruleOf = ({ error }: BrokenSeed): string => error.split(':')[0] ?? error;
+  for (const rule of new Set(broken.map(ruleOf))) {
+    const seeds = broken.filter((one) => ruleOf(one) === rule).map((one) => one.seed);
+    print(`${String(seeds.length).padStart(6)}  ${rule} (seeds ${seeds.slice(0, 8).join(', ')})`);
+  }
+}
+
+function listed(counts: Readonly<Record<string, number>>): string {
+  return Object.entries(counts)
+    .map(([what, count]) => `${what} ${String(count)}`)
+    .join(', ');
 }
 
 function print(...lines: readonly string[]): void {
@@ -77,6 +91,10 @@ function print(...lines: readonly string[]): void {
 function wholeNumber(name: string, text: string, least: number): number {
   const number = Number(text);
   if (Number.isSafeInteger(number) && number >= least) return number;
-  process.stderr.write(`--${name} takes a whole number from ${String(least)} on, not ${text}.\n`);
+  return refuse(`--${name} takes a whole number from ${String(least)} on, not ${text}.`);
+}
+
+function refuse(problem: string): never {
+  process.stderr.write(`${problem}\n`);
   process.exit(2);
 }

@@ -1,8 +1,9 @@
 import { spawn } from 'node:child_process';
 import { cp, mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import path from 'node:path';
-import type { Figures } from './schedules.js';
+import type { Figures } from './figures.js';
 import type { Mutation } from './mutations.js';
+import type { SimulationName } from './simulations.js';
 
 /** test/simulation, from `src/` and from `dist/` alike. */
 const here = path.resolve(import.meta.dirname, '..');
@@ -17,11 +18,8 @@ const PACKAGES: Readonly<Record<string, string>> = {
   simulation: here,
 };
 
-/** Schedules that a mutation has until it is found. */
-const RUNS = 20_000;
-
 /** Plays schedules on a copy of the build in which one line is changed: what was found once, and then seeds from one on. */
-export async function playMutant(mutation: Mutation): Promise<Figures> {
+export async function playMutant(simulation: SimulationName, mutation: Mutation): Promise<Figures> {
   const parent = path.join(root, '.cache', 'mutants');
   await mkdir(parent, { recursive: true });
   const folder = await mkdtemp(path.join(parent, 'mutant-'));
@@ -33,7 +31,7 @@ export async function playMutant(mutation: Mutation): Promise<Figures> {
     }
     await change(scope, mutation);
     const main = path.join(scope, 'simulation', 'dist', 'mutant-main.js');
-    const args = [RUNS, mutation.seed ?? 1].map(String);
+    const args = [simulation, String(mutation.seed ?? 1)];
     return JSON.parse(await output(main, args)) as Figures;
   } finally {
     await rm(folder, { recursive: true });

@@ -138,8 +138,8 @@ export const mutations: readonly Mutation[] = [
   {
     name: 'the completed set is dropped',
     file: 'pipeline/engine/committer.js',
-    line: 'completed: checkpoint.completed,',
-    becomes: 'completed: [],',
+    line: 'completed: checkpoint.completed }',
+    becomes: 'completed: [] }',
   },
   {
     name: 'the completed set of an earlier owner is dropped',
@@ -267,8 +267,8 @@ export const mutations: readonly Mutation[] = [
   },
   {
     name: 'an owner begins before it knows what is held',
-    file: 'pipeline/runners/log-runner.js',
-    line: 'const controls = await this.offsets.controls.load(config.name);',
+    file: 'pipeline/runners/ownership.js',
+    line: 'const controls = await request.controls.load(progress.offset ?? stream.offset);',
     becomes: 'const controls = { revision: 0, paused: null, held: [] };',
   },
   {
@@ -356,5 +356,71 @@ export const mutations: readonly Mutation[] = [
     line: 'if (called && ctx instanceof BatchCallContext && ctx.hasFailures)',
     becomes: 'if (false)',
     seed: 2098,
+  },
+];
+
+/** Faults in the recovery code, which the recovery simulation has to find. */
+export const recoveryMutations: readonly Mutation[] = [
+  {
+    name: 'an offset that is ahead of the SQL store applies',
+    file: 'pipeline/checkpoint/progress.js',
+    line: 'if (named === checkpoint?.id)',
+    becomes: 'if (checkpoint !== null)',
+    seed: 31,
+  },
+  {
+    name: 'a lost offset is taken for a reset',
+    file: 'pipeline/checkpoint/progress.js',
+    line: '(await config.offsets.replaced(name)) !== null;',
+    becomes: 'true;',
+  },
+  {
+    name: 'the settled ranges survive a restore of the SQL store',
+    file: 'pipeline/checkpoint/progress.js',
+    line: 'identity: newest, watermark, completed }',
+    becomes: 'identity: newest, watermark }',
+    seed: 205,
+  },
+  {
+    name: 'a resume at the checkpoint forgets which events were handled',
+    file: 'pipeline/checkpoint/progress.js',
+    line: '...(isComparable && saved.identity),',
+    becomes: '',
+    seed: 139,
+  },
+  {
+    name: 'a fenced checkpoint is taken for a stored one',
+    file: 'pipeline/checkpoint/checkpointer.js',
+    line: "identity, watermark })) === 'fenced')",
+    becomes: "identity, watermark })) === 'never')",
+    seed: 125,
+  },
+  {
+    name: 'settled events need no checkpoint',
+    file: 'pipeline/checkpoint/checkpointer.js',
+    line: 'if (version !== this.#stored.version || this.#isDue(watermark))',
+    becomes: 'if (this.#isDue(watermark))',
+    seed: 31,
+  },
+  {
+    name: 'an idle offset never names its checkpoint',
+    file: 'pipeline/checkpoint/checkpointer.js',
+    line: 'return this.#acknowledged === null || ',
+    becomes: 'return ',
+    seed: 341,
+  },
+  {
+    name: 'the log is released beyond the checkpoint',
+    file: 'pipeline/session/session.js',
+    line: 'this.#checkpointer?.watermark ?? saved;',
+    becomes: 'saved;',
+    seed: 24,
+  },
+  {
+    name: 'dead letters keep the positions of another log',
+    file: 'pipeline/checkpoint/earlier-letters.js',
+    line: "if (relation.kind === 'same' || store.reposition === undefined)",
+    becomes: 'if (true)',
+    seed: 94,
   },
 ];

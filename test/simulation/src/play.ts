@@ -1,36 +1,30 @@
-import { takeOverTime } from './clock.js';
-import type { Seen } from './promises.js';
-import type { Scenario } from './scenario.js';
-import { World } from './world/world.js';
+import { takeOverTime, type Given } from './clock.js';
 
-let world: World | null = null;
-let isTakenOver = false;
-
-/** What went wrong in a scenario, and what it has seen. */
-export interface Outcome {
-  readonly error: Error | null;
-  readonly seen: Seen;
+/** The world of one schedule. */
+export interface Playable extends Given {
+  /** Counts of what its pipelines did. */
+  readonly seen: object;
+  /** Throws the first violation. */
+  play(): Promise<void>;
+  /** Ends the schedule with an error. */
+  fail(error: Error): void;
 }
 
-/**
- * Plays a scenario. One at a time: the clock is that of the whole thread, and is not given back.
- *
- * @param tell is told what happens, for people to read
- */
-export async function play(scenario: Scenario, tell?: (line: string) => void): Promise<Outcome> {
-  world = new World(scenario, tell);
-  if (!isTakenOver) takeOver();
-  const { seen } = world.promises;
+let current: Playable | null = null;
+
+/** Returns what went wrong. One at a time: the clock is that of the whole thread, and is not given back. */
+export async function play(world: Playable): Promise<Error | null> {
+  if (current === null) takeOver();
+  current = world;
   try {
     await world.play();
-    return { error: null, seen };
+    return null;
   } catch (error) {
-    return { error: error as Error, seen };
+    return error as Error;
   }
 }
 
 function takeOver(): void {
-  isTakenOver = true;
   takeOverTime(given);
   // Most errors here are meant, and to write down where they came from takes longer than all else.
   Error.stackTraceLimit = 0;
@@ -40,7 +34,7 @@ function takeOver(): void {
   });
 }
 
-function given(): World {
-  if (world === null) throw new Error('no schedule is played');
-  return world;
+function given(): Playable {
+  if (current === null) throw new Error('no schedule is played');
+  return current;
 }

@@ -1,4 +1,4 @@
-import type { Offset, OutboxEvent, Position } from '@strandline/core';
+import type { Offset, OutboxEvent, Position, StoredCheckpoint } from '@strandline/core';
 import type { Machine } from './clock.js';
 import { compare, LOG_START, type Log, type Row } from './world/log.js';
 
@@ -7,6 +7,7 @@ interface RowStory {
   hasSucceeded: boolean;
   /** The term of ownership in which a live handler has succeeded last. */
   settledIn: number;
+  settledAt: number;
   /** Skipped or discarded: it holds nothing up. */
   isLeftOut: boolean;
   /** In the dead-letter table. */
@@ -66,6 +67,9 @@ export class Promises {
   quietSince = Infinity;
   #owner: Machine | null = null;
   #savedWatermark: Position = LOG_START;
+  /** The stored checkpoint, and the one that the saved offset names. */
+  #checkpoint: { readonly id: string; readonly watermark: Position } | null = null;
+  #named: string | undefined;
 
   /** @param tell is told what happens, for people to read */
   constructor(log: Log, now: () => number, tell: (line: () => string) => void) {
@@ -86,10 +90,20 @@ export class Promises {
     this.seen.terms += 1;
     // What is ordered by now is read before the first handler is called.
     for (const { known } of this.#holds.values()) known.add(owner);
+    this.#fallBack(offset);
     this.#require(
       compare(offset.watermark, this.#savedWatermark) >= 0,
       `4: an owner begins at ${offset.watermark}, and ${this.#savedWatermark} was saved`,
     );
+  }
+
+  /** An offset whose checkpoint could not be stored does not count: the owner may begin at the last one that was. */
+  #fallBack({ watermark, completed }: Offset): void {
+    const stored = this.#checkpoint;
+    if (stored === null || this.#named === undefined || this.#named === stored.id) return;
+    if (compare(stored.watermark, this.#savedWatermark) < 0) this.#savedWatermark = stored.watermark;
+    const covered = new Set(this.#covered(watermark, completed));
+    for (const row of this.#log.rows) if (!covered.has(row)) this.#of(row).isAcknowledged = false;
   }
 
   /** The offset store has it that a key is held. */
@@ -150,7 +164,9 @@ export class Promises {
     for (const row of rows) {
       const story = this.#of(row);
       story.hasSucceeded = true;
-      if (this.#owner === machine && story.letter === 'none') story.settledIn = this.seen.terms;
+      if (this.#owner !== machine || story.letter !== 'none') continue;
+      story.settledIn = this.seen.terms;
+      story.settledAt = this.#now();
     }
     // Another owner has gone on meanwhile: what a former one still ends tells nothing of its sequence.
     if (this.#owner === machine) this.#keyOf(key).last = rows.at(-1)?.nth ?? NaN;
@@ -182,8 +198,9 @@ export class Promises {
     if (this.#owner !== machine) return;
     const covered = new Set(this.#covered(watermark, completed));
     const forgotten = this.#log.rows.find((row) => {
-      const { settledIn, isAcknowledged, letter } = this.#of(row);
-      const isSettled = settledIn === this.seen.terms || isAcknowledged;
+      const { settledIn, settledAt, isAcknowledged, letter } = this.#of(row);
+      // A row can settle between the reading of the watermark and the send, though no time passes.
+      const isSettled = (settledIn === this.seen.terms && settledAt < this.#now()) || isAcknowledged;
       return isSettled && letter === 'none' && !covered.has(row);
     });
     this.#require(
@@ -201,6 +218,7 @@ export class Promises {
       `4: the saved watermark went back from ${this.#savedWatermark} to ${watermark}`,
     );
     this.#savedWatermark = watermark;
+    this.#named = offset.identity['checkpoint'];
     // The first range may begin below the watermark: it is told as it was read.
     let before = LOG_START;
     for (const { first, last } of completed) {
@@ -210,6 +228,17 @@ export class Promises {
       );
       before = last;
     }
+    this.#requireSettled(watermark, completed);
+  }
+
+  /** The dead-letter store has a checkpoint, at which a later owner may resume. */
+  checkpointed({ id, watermark }: StoredCheckpoint): void {
+    this.#checkpoint = { id, watermark };
+    this.#tell(() => `checkpoint: ${watermark}`);
+    this.#requireSettled(watermark, []);
+  }
+
+  #requireSettled(watermark: Position, completed: Offset['completed']): void {
     for (const row of this.#covered(watermark, completed)) {
       const { hasSucceeded, isLeftOut, letter } = this.#of(row);
       this.#require(
@@ -246,6 +275,12 @@ export class Promises {
     );
   }
 
+  /** After a resume at a checkpoint, settled ranges may remain below the watermark. */
+  isAtEnd(offset: Offset | null): boolean {
+    const { end } = this.#log;
+    return offset?.watermark === end && offset.completed.every(({ last }) => compare(last, end) <= 0);
+  }
+
   /** The faults are over and all work is done. */
   finished(offset: Offset | null): void {
     const lost = this.#waitingBut(new Set());
@@ -255,7 +290,7 @@ export class Promises {
     );
     if (this.#log.items.length === 0) return;
     this.#require(
-      offset?.watermark === this.#log.end && offset.completed.length === 0,
+      this.isAtEnd(offset),
       `4: the offset stays at ${String(offset?.watermark)} (completed: ${JSON.stringify(offset?.completed)}) though the log ends at ${this.#log.end}`,
     );
   }
@@ -331,6 +366,7 @@ export class Promises {
     return (this.#rows[n] ??= {
       hasSucceeded: false,
       settledIn: 0,
+      settledAt: 0,
       isLeftOut: false,
       letter: 'none',
       isAcknowledged: false,

@@ -63,6 +63,8 @@ export interface Scenario {
   /** Whether a transaction's end has a position of its own, or is reported as that of its last row. */
   readonly ownEnd: boolean;
   readonly options: ScenarioOptions;
+  /** Whether the dead-letter store keeps checkpoints, as the SQL stores do. */
+  readonly checkpoints?: boolean;
   readonly unattended?: Unattended;
   readonly batching?: Batching;
 }
@@ -147,6 +149,7 @@ export function drawScenario(seed: number): Scenario {
     poison: hasLetters && rows > 0 && random.chance(0.05) ? random.between(0, rows - 1) : null,
     options: drawOptions(random, hasLetters),
     faults: drawFaults(random, keys, crew, hasLetters, size),
+    checkpoints: random.chance(0.5),
   };
 }
 

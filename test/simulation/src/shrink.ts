@@ -1,37 +1,28 @@
 import fc from 'fast-check';
-import { play } from './play.js';
-import type { Scenario } from './scenario.js';
 
-/** What of a scenario is kept, in a fixed order. */
-type Kept = readonly boolean[];
+/** For each part of a scenario, in a fixed order, whether it is kept. */
+export type Kept = readonly boolean[];
 
-/** The smallest scenario that fast-check finds, which breaks a promise by the same seed. */
-export async function shrunk(scenario: Scenario): Promise<Scenario> {
-  const parts = partsOf(scenario);
+export interface Shrinkable<Scenario> {
+  /** The number of parts that can be left out. */
+  partsOf(scenario: Scenario): number;
+  without(scenario: Scenario, kept: Kept): Scenario;
+  /** A smaller scenario must break the same rule. Null without an error. */
+  ruleOf(error: Error | null): string | null;
+}
+
+/** The smallest scenario that fast-check finds, which still fails by the same seed. */
+export async function shrunk<Scenario>(
+  scenario: Scenario,
+  kind: Shrinkable<Scenario>,
+  fails: (smaller: Scenario) => Promise<boolean>,
+): Promise<Scenario> {
+  const parts = kind.partsOf(scenario);
   const property = fc.asyncProperty(
     fc.tuple(...Array.from({ length: parts }, () => fc.boolean())),
-    async (kept) => (await play(without(scenario, kept))).error === null,
+    async (kept) => !(await fails(kind.without(scenario, kept))),
   );
   const everything: Kept = Array.from({ length: parts }, () => true);
   const { counterexample } = await fc.check(property, { examples: [[[...everything]]], numRuns: 1 });
-  return without(scenario, counterexample?.[0] ?? everything);
-}
-
-/** Commits, faults, and what can be left out as a whole. */
-function partsOf({ commits, faults }: Scenario): number {
-  return commits.length + faults.length + 4;
-}
-
-function without(scenario: Scenario, kept: Kept): Scenario {
-  const { commits, faults, temper, poison, crew } = scenario;
-  const rest = kept.slice(commits.length + faults.length);
-  const [fails = true, hangs = true, isPoisoned = true, isFull = true] = rest;
-  return {
-    ...scenario,
-    commits: commits.filter((_, index) => kept[index]),
-    faults: faults.filter((_, index) => kept[commits.length + index]),
-    temper: { ...temper, fails: fails ? temper.fails : 0, hangs: hangs ? temper.hangs : 0 },
-    poison: isPoisoned ? poison : null,
-    crew: isFull ? crew : 1,
-  };
+  return kind.without(scenario, counterexample?.[0] ?? everything);
 }

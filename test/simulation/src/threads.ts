@@ -1,20 +1,20 @@
 import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
-import { add, noFigures, type Figures } from './schedules.js';
+import { add, noFigures, type Figures } from './figures.js';
 import type { Share } from './worker-main.js';
 
 /** Plays so many seeds from one on, shared among threads. */
 export async function playOnThreads(
-  first: number,
-  runs: number,
+  all: Share,
   threads: number,
   onProgress: (figures: Figures) => void = () => undefined,
 ): Promise<Figures> {
+  const { first, runs } = all;
   const figures = noFigures();
   const size = Math.ceil(runs / threads);
   const shares: Share[] = [];
   for (let from = 0; from < runs; from += size)
-    shares.push({ first: first + from, runs: Math.min(size, runs - from) });
+    shares.push({ ...all, first: first + from, runs: Math.min(size, runs - from) });
   await Promise.all(
     shares.map(async (share) => {
       const worker = new Worker(new URL('./worker-main.js', import.meta.url), {

@@ -1,19 +1,29 @@
 import { parentPort, workerData } from 'node:worker_threads';
-import { playSeeds } from './schedules.js';
+import { simulations, type SimulationName } from './simulations.js';
 
 /** Seeds that are played between two reports. */
 const STEP = 500;
+/** Broken seeds after which it is enough. */
+const ENOUGH = 3;
 
 /** Which seeds a thread plays. */
 export interface Share {
+  readonly simulation: SimulationName;
   readonly first: number;
   readonly runs: number;
+  /** Plays all of them, however many fail. */
+  readonly keepGoing: boolean;
 }
 
 /** Each thread has a clock of its own, which is why there are threads. */
-const { first, runs } = workerData as Share;
+const { simulation, first, runs, keepGoing } = workerData as Share;
 for (let played = 0; played < runs; played += STEP) {
-  const figures = await playSeeds(first + played, Math.min(STEP, runs - played));
+  const count = Math.min(STEP, runs - played);
+  const figures = await simulations[simulation].playSeeds(
+    first + played,
+    count,
+    keepGoing ? Infinity : ENOUGH,
+  );
   parentPort?.postMessage(figures);
-  if (figures.broken.length > 0) break;
+  if (figures.broken.length > 0 && !keepGoing) break;
 }

@@ -2,20 +2,22 @@ import { testSeed } from '@strandline/test-kit';
 import { describe, expect, test } from 'vitest';
 import { SHORT_RUN, simulate, violations } from './simulate.js';
 
-describe(`whatever crashes, fails, hangs, stands still or comes late (${String(SHORT_RUN)} schedules from seed ${String(testSeed)})`, () => {
+const RUNS = SHORT_RUN.delivery;
+
+describe(`whatever crashes, fails, hangs, stands still or comes late (${String(RUNS)} schedules from seed ${String(testSeed)})`, () => {
   test(
     'nothing is lost, keys stay in order, offsets stay behind settled work',
     { timeout: 240_000 },
     async () => {
-      const args = ['--seed', String(testSeed), '--runs', String(SHORT_RUN)];
-      const { broken, runs, rows, seen, faults } = await simulate(...args);
-      expect(violations({ broken })).toEqual([]);
-      expect(runs).toBe(SHORT_RUN);
+      const args = ['--seed', String(testSeed), '--runs', String(RUNS)];
+      const { broken, runs, rows, seen, faults } = await simulate('delivery', ...args);
+      expect(violations('delivery', { broken })).toEqual([]);
+      expect(runs).toBe(RUNS);
       // That it has seen something: rows, redelivered ones, letters, take-overs, and every kind of fault.
-      expect(seen.starts).toBeGreaterThan(rows);
-      expect(seen.redelivered).toBeGreaterThan(SHORT_RUN / 10);
-      expect(seen.parked).toBeGreaterThan(SHORT_RUN / 10);
-      expect(seen.terms).toBeGreaterThan(SHORT_RUN);
+      expect(seen['starts']).toBeGreaterThan(rows);
+      expect(seen['redelivered']).toBeGreaterThan(RUNS / 10);
+      expect(seen['parked']).toBeGreaterThan(RUNS / 10);
+      expect(seen['terms']).toBeGreaterThan(RUNS);
       expect(Object.keys(faults).toSorted()).toEqual([
         ...[
           'cut',
@@ -41,13 +43,13 @@ describe(`whatever crashes, fails, hangs, stands still or comes late (${String(S
   );
 
   test('what was found once stays mended', async () => {
-    const { runs, broken } = await simulate('--found');
+    const { runs, broken } = await simulate('delivery', '--found');
     expect(broken).toEqual([]);
     expect(runs).toBeGreaterThan(3);
   });
 
   test('a seed is a schedule: played again it comes to the same', async () => {
-    const play = () => simulate('--seed', String(testSeed), '--runs', '50', '--threads', '1');
+    const play = () => simulate('delivery', '--seed', String(testSeed), '--runs', '50', '--threads', '1');
     const [first, second] = [await play(), await play()];
     expect(second).toEqual({ ...first, seconds: expect.any(Number) as number });
   });

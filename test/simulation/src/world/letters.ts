@@ -20,8 +20,21 @@ export function simulatedLetters(world: World, member: Member): DeadLetterStore 
     if (result === 'stored') note();
     return result;
   };
+  const { checkpoints } = store;
   return {
     name: 'simulated',
+    ...(checkpoints && {
+      checkpoints: {
+        load: (pipeline) => calls.call(() => checkpoints.load(pipeline), { onlyReads: true }),
+        list: () => calls.call(() => checkpoints.list(), { onlyReads: true }),
+        save: (fence, checkpoint) =>
+          calls.call(async () => {
+            const result = await checkpoints.save(fence, checkpoint);
+            if (result === 'stored') promises.checkpointed(checkpoint);
+            return result;
+          }),
+      },
+    }),
     claim: (fence, watermark) => calls.call(() => store.claim(fence, watermark)),
     park: (fence, key, letters, where, limits, retryAt) =>
       calls.call(() =>

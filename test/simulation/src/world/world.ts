@@ -4,7 +4,7 @@ import type { PipelineConfig } from '@strandline/pipeline/parsed';
 import { MemoryDeadLetters } from '@strandline/test-kit/memory-dead-letters';
 import { Random } from '@strandline/test-kit/random';
 import { Clock } from '../clock.js';
-import { ALL_KEYS, Promises } from '../promises.js';
+import { ALL_KEYS, Promises, type Seen } from '../promises.js';
 import { Draws } from '../draws.js';
 import type { PlannedFault, Scenario } from '../scenario.js';
 import { Destination } from './destination.js';
@@ -79,8 +79,14 @@ export class World {
       },
     );
     this.offsets = memoryOffsets({ storage: this.#storage });
-    this.letters = new MemoryDeadLetters(() => this.clock.wall);
+    this.letters = new MemoryDeadLetters(() => this.clock.wall, {
+      checkpoints: scenario.checkpoints === true,
+    });
     this.#config = configOf(this);
+  }
+
+  get seen(): Seen {
+    return this.promises.seen;
   }
 
   /** Plays the schedule, and then a quiet end in which everything must come right. Throws what was found. */
@@ -419,8 +425,7 @@ export class World {
   }
 
   #isSaved(): boolean {
-    const offset = this.#storage.get(PIPELINE);
-    return offset?.watermark === this.log.end && offset.completed.length === 0;
+    return this.promises.isAtEnd(this.#storage.get(PIPELINE) ?? null);
   }
 
   /** Plays on, and helps as an operator would: parked keys are released, halted ones are tried again by a restart. */

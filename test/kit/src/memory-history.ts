@@ -1,0 +1,139 @@
+import type { HistoryEntry, HistoryFence, HistoryStore, RecordedId } from '@strandline/core';
+import { done } from './done.js';
+import { HistoryTable } from './history-table.js';
+
+/** History tables in memory. As in SQL, a change is atomic, and each page of a read sees the tables as they are then. */
+export class MemoryHistory {
+  #tables = new Map<string, HistoryTable>();
+  readonly #now: () => number;
+
+  /** @param now Unix milliseconds */
+  constructor(now: () => number = Date.now) {
+    this.#now = now;
+  }
+
+  /** Returns a function that restores the present contents, once, on another server. */
+  backUp(): () => void {
+    const copy = new Map([...this.#tables].map(([pipeline, table]) => [pipeline, table.copy()]));
+    return () => {
+      for (const table of copy.values()) table.isRestored = true;
+      this.#tables = copy;
+    };
+  }
+
+  /** The entries of a pipeline, without a promise, for a test's own checks. */
+  all(pipeline: string): readonly HistoryEntry[] {
+    return this.#tables.get(pipeline)?.segments.flatMap(({ entries }) => entries) ?? [];
+  }
+
+  store(): HistoryStore {
+    const tableOf = (pipeline: string): HistoryTable | undefined => this.#tables.get(pipeline);
+    return {
+      claim: ({ pipeline, epoch }, { retention, payloads }) =>
+        done(() => {
+          const table = tableOf(pipeline) ?? new HistoryTable();
+          if (table.epoch > epoch) return 'fenced';
+          this.#tables.set(pipeline, Object.assign(table, { epoch, retention, payloads, isRestored: false }));
+          return table.state();
+        }),
+      write: (fence, write) =>
+        this.#change(fence, (table) => {
+          if (table.isRestored) return 'fenced';
+          if (table.revision !== write.revision) return 'changed';
+          table.write(write, this.#now());
+          return 'stored';
+        }),
+      state: (pipeline) => done(() => tableOf(pipeline)?.state() ?? null),
+      async *read(pipeline, { span, skip, key, content }) {
+        const segments = () =>
+          done(() => tableOf(pipeline)?.segments.filter((one) => one.span === span) ?? []);
+        let after = 0;
+        for (const segment of await segments()) {
+          if (skip?.(segment) !== true) break;
+          after = segment.id;
+        }
+        for (;;) {
+          const next = (await segments()).find(({ id }) => id > after);
+          if (next === undefined) return;
+          after = next.id;
+          const entries = next.entries.filter((entry) => (key ?? entry.key) === entry.key);
+          if (entries.length > 0) yield content ? entries : entries.map(withoutContent);
+        }
+      },
+      newest: (pipeline, key, limit) =>
+        done(() => {
+          const entries = tableOf(pipeline)?.segments.flatMap((segment) => segment.entries) ?? [];
+          return entries
+            .filter((entry) => entry.key === key)
+            .reverse()
+            .slice(0, limit)
+            .map(withoutContent);
+        }),
+      lookUp: (pipeline, ids) =>
+        done(() => {
+          const found = new Map<string, RecordedId>();
+          for (const id of ids) {
+            const recorded = tableOf(pipeline)?.lookUp(id, this.#now());
+            if (recorded !== undefined) found.set(id, recorded);
+          }
+          return found;
+        }),
+      async *settledIds(pipeline) {
+        const pending = await done(() => new Set(tableOf(pipeline)?.pending));
+        const isSettled = (id: string): boolean => !pending.has(id);
+        const entries = tableOf(pipeline)?.segments.flatMap((segment) => segment.entries) ?? [];
+        yield entries.map(({ id }) => id).filter(isSettled);
+        yield [...(tableOf(pipeline)?.remembered.keys() ?? [])].filter(isSettled);
+      },
+      pendingIds: (pipeline) => done(() => [...(tableOf(pipeline)?.pending ?? [])]),
+      expired: (pipeline) =>
+        done(() => {
+          const table = tableOf(pipeline);
+          const first = table?.segments[0];
+          if (table === undefined || first === undefined) return null;
+          return first.writtenAt < table.cutoff(this.#now())
+            ? { ...first, ids: first.entries.map(({ id }) => id) }
+            : null;
+        }),
+      expire: (fence, segment, remember, open) =>
+        this.#change(fence, (table) => {
+          table.expire(segment, remember, open, this.#now());
+          return 'stored';
+        }),
+      hold: (pipeline, hold) => done(() => void tableOf(pipeline)?.holds.set(hold.holder, hold)),
+      remembered: (pipeline, after, limit) =>
+        done(() => {
+          const ids = [...(tableOf(pipeline)?.remembered.keys() ?? [])].sort();
+          return ids.filter((id) => after === null || id > after).slice(0, limit);
+        }),
+      forget: (fence, ids) =>
+        this.#change(fence, (table) => {
+          for (const id of ids) for (const marks of [table.remembered, table.discarded]) marks.delete(id);
+          return 'stored';
+        }),
+      async *rememberedChecksums(pipeline) {
+        const remembered = await done(() => [...(tableOf(pipeline)?.remembered ?? [])]);
+        if (remembered.length > 0) yield remembered.map(([id, checksum]) => ({ id, checksum }));
+      },
+      markDiscarded: (fence, events) =>
+        this.#change(fence, (table) => {
+          for (const { id, key } of events) if (!table.discarded.has(id)) table.discarded.set(id, key);
+          return 'stored';
+        }),
+      discarded: (pipeline, events) =>
+        done(() => events.filter(({ id, key }) => tableOf(pipeline)?.discarded.get(id) === key)),
+    };
+  }
+
+  /** A history that a restore has removed fences its owner. */
+  #change<T extends string>(fence: HistoryFence, work: (table: HistoryTable) => T): Promise<T | 'fenced'> {
+    return done(() => {
+      const table = this.#tables.get(fence.pipeline);
+      return table === undefined || table.epoch > fence.epoch ? 'fenced' : work(table);
+    });
+  }
+}
+
+function withoutContent(entry: HistoryEntry): HistoryEntry {
+  return { ...entry, content: null };
+}

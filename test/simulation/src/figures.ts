@@ -1,0 +1,40 @@
+/** A seed whose schedule broke a promise. */
+export interface BrokenSeed {
+  readonly seed: number;
+  /** What it is called, of one that was found before. */
+  readonly name?: string;
+  /** The rule that was broken, then a colon and the details. */
+  readonly error: string;
+}
+
+/** What many schedules came to. */
+export interface Figures {
+  runs: number;
+  /** Committed rows. */
+  rows: number;
+  /** Counts of what the pipelines did, such as handler calls. */
+  readonly seen: Record<string, number>;
+  /** How often each fault struck; one that found nobody to strike counts as well. */
+  readonly faults: Record<string, number>;
+  readonly broken: BrokenSeed[];
+}
+
+export function noFigures(): Figures {
+  return { runs: 0, rows: 0, seen: {}, faults: {}, broken: [] };
+}
+
+/** Adds what others have played. */
+export function add(figures: Figures, more: Figures): void {
+  figures.runs += more.runs;
+  figures.rows += more.rows;
+  for (const counts of ['seen', 'faults'] as const)
+    for (const [name, count] of Object.entries(more[counts]))
+      figures[counts][name] = (figures[counts][name] ?? 0) + count;
+  figures.broken.push(...more.broken);
+}
+
+export function tally(names: readonly string[]): Record<string, number> {
+  const counts: Record<string, number> = {};
+  for (const name of names) counts[name] = (counts[name] ?? 0) + 1;
+  return counts;
+}

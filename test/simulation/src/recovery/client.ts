@@ -1,0 +1,136 @@
+import { PermanentError, SNAPSHOT_PREFIX, type OutboxEvent } from '@strandline/core';
+import type { ReplayStart } from '@strandline/pipeline';
+import { parsePipelineOptions, pipelineOf, type Pipeline } from '@strandline/pipeline/parsed';
+import type { Row } from './database.js';
+import { rowNumberOf } from './events.js';
+import { nameOf, PIPELINE } from './oracle.js';
+import type { Link, Process } from './process.js';
+import { RecoverySource } from './source.js';
+import type { World } from './world.js';
+
+/** The methods of the SQL store that write. In the source database, each advances the log. */
+const WRITES: ReadonlySet<string> = new Set([
+  ...[
+    'claim',
+    'park',
+    'skip',
+    'handled',
+    'failed',
+    'unpark',
+    'save',
+    'write',
+    'expire',
+    'setNote',
+    'setPage',
+  ],
+  ...['report', 'replaceControls'],
+]);
+
+/** Milliseconds. */
+const SHORT_RETENTION = 1_500;
+const LONG_RETENTION = 86_400_000;
+
+/** A process that has defined a pipeline, to run it or for one command. */
+export class Client {
+  readonly process: Process;
+  readonly pipeline: Pipeline;
+  /** The rows that the replay handler has handled here. */
+  readonly replayed: Row[] = [];
+  /** The argument of `onReplayStart`, once it was called. */
+  replayStart: ReplayStart | null = null;
+  readonly #world: World;
+  readonly #store: Link;
+
+  constructor(world: World, role: string, name: string = PIPELINE) {
+    const { setup } = world.scenario;
+    const process = world.newProcess(role);
+    const failing = (): number => (world.isQuiet ? 0 : setup.failingCalls);
+    const served = (method: string): void => {
+      if (setup.sharedStore && WRITES.has(method)) world.database.commit([], world.clock.wall);
+    };
+    const store = world.store.store({ state: setup.stateTables });
+    const offsets = name === PIPELINE ? world.offsets : world.neighbourOffsets;
+    const history = { retention: setup.expires ? SHORT_RETENTION : LONG_RETENTION, payloads: setup.payloads };
+    const onReplayStart = (start: ReplayStart): void => {
+      this.replayStart = start;
+    };
+    this.process = process;
+    this.#world = world;
+    this.#store = { code: 'LETTERS_UNAVAILABLE', failing: () => 0 };
+    this.pipeline = pipelineOf(
+      parsePipelineOptions({
+        name,
+        source: new RecoverySource(world, process),
+        offsets: process.remote({ code: 'OFFSETS_UNAVAILABLE', failing }, () => offsets.store),
+        deadLetters: process.remote({ code: 'LETTERS_UNAVAILABLE', failing, served }, () => store),
+        ...((world.hasHistory || name !== PIPELINE) && { history }),
+        ...(setup.onReplayStart && { onReplayStart }),
+        handle: (event: OutboxEvent) => (name === PIPELINE ? this.#handle(event) : this.#note(name, event)),
+        handlers: { rebuild: (event: OutboxEvent) => this.#rebuild(event) },
+        onFailure: setup.onFailure,
+        breaker: false,
+        parking: { poll: 250 },
+        drainTimeout: 500,
+        log: world.loggerOf(process),
+      }),
+    );
+  }
+
+  /** The live handler. Its effect is a write to the SQL store, as with an inbox. */
+  async #handle(event: OutboxEvent): Promise<void> {
+    const world = this.#world;
+    const { process } = this;
+    const { restoresAtOpen } = process;
+    const row = this.#rowOf(event);
+    world.seen.calls += 1;
+    // Not at the start: its scan of the existing rows may still be running then.
+    if (world.hasHistory && restoresAtOpen === world.storeRestores) world.recording();
+    this.#checkHold(row);
+    await process.wait(process.between(0, world.scenario.setup.slowest));
+    world.oracle.read(PIPELINE, row);
+    if (row.fate === 'poison' || (row.fate === 'flaky' && row.n >= world.healedBelow)) {
+      world.say(() => `${process.name} fails ${nameOf(row)} at ${event.position}`);
+      throw new PermanentError('The simulated handler has failed.');
+    }
+    await process.call(this.#store, () => {
+      world.say(() => `${process.name} handles ${nameOf(row)} at ${event.position}`);
+      // A session that began before a restore cannot know of it yet. Its events must come again.
+      if (restoresAtOpen === world.storeRestores) world.oracle.applying(row);
+      const isRepaired = event.position.startsWith(SNAPSHOT_PREFIX);
+      world.seen.repaired += Number(isRepaired);
+      world.effects.push({ row, isReviewed: isRepaired && row.n < world.reviewedBelow });
+    });
+  }
+
+  #note(pipeline: string, event: OutboxEvent): Promise<void> {
+    this.#world.oracle.read(pipeline, this.#rowOf(event));
+    return Promise.resolve();
+  }
+
+  async #rebuild(event: OutboxEvent): Promise<void> {
+    const row = this.#rowOf(event);
+    this.#checkHold(row);
+    await this.process.wait();
+    this.#world.say(() => `${this.process.name} replays ${nameOf(row)} at ${event.position}`);
+    if (row.fate === 'poison') throw new PermanentError('The simulated handler has failed.');
+    this.replayed.push(row);
+  }
+
+  /** A session or a replay reads the holds before its first call. */
+  #checkHold(row: Row): void {
+    const { holds, oracle } = this.#world;
+    if ((holds.get(row.key) ?? Infinity) < this.process.openedAt)
+      oracle.broken('a held key is handled', nameOf(row));
+  }
+
+  #rowOf(event: OutboxEvent): Row {
+    const row = this.#world.rows[rowNumberOf(event)];
+    if (row === undefined) throw new RangeError(`no row has the type ${String(event.type)}`);
+    if (row.id !== event.id || row.key !== event.key)
+      this.#world.oracle.broken(
+        'an event is made of two rows',
+        `${nameOf(row)} comes with the key ${event.key}`,
+      );
+    return row;
+  }
+}

@@ -1,0 +1,158 @@
+import type { SourceIdentity } from '@strandline/core';
+import { COMMIT, endOf } from './positions.js';
+import type { PlannedRow, Setup } from './scenario.js';
+
+/** A committed outbox row. */
+export interface Row extends PlannedRow {
+  /** Counts all rows of the schedule in commit order. Unlike ids and positions, it is never reused. */
+  readonly n: number;
+  readonly id: string;
+  readonly system: number;
+  readonly point: number;
+  readonly transaction: string;
+  /** Unix milliseconds. */
+  readonly time: number;
+}
+
+/** Everything that a standby has a copy of. */
+interface Contents {
+  /** The rows in the log, released ones included. */
+  readonly log: Row[];
+  readonly table: Map<string, Row>;
+  /** The confirmed point of each pipeline's slot. */
+  readonly slots: Map<string, number>;
+  /** The binlog has what follows this point. */
+  purged: number;
+  lastCommit: number;
+  nextId: number;
+}
+
+/** The first commit of the first cluster. Each later cluster begins earlier. */
+const FIRST_COMMIT = 900;
+
+/** The source database: the outbox table and its log, through failovers and moves. */
+export class Database {
+  system = 1;
+  timeline = 1;
+  contents: Contents = {
+    log: [],
+    table: new Map(),
+    slots: new Map(),
+    purged: endOf(FIRST_COMMIT),
+    lastCommit: FIRST_COMMIT,
+    nextId: 1,
+  };
+  /** Grows whenever connections to the server break. */
+  incarnation = 0;
+  /** While a synchronous standby lags, streams read no further than this point. */
+  horizon = Infinity;
+  readonly #setup: Setup;
+  /** The last point of each former timeline that its successor has. */
+  readonly #forks = new Map<number, number>();
+  readonly #listeners = new Set<() => void>();
+  #rows = 0;
+
+  constructor(setup: Setup) {
+    this.#setup = setup;
+  }
+
+  get end(): number {
+    return endOf(this.contents.lastCommit);
+  }
+
+  get identity(): SourceIdentity {
+    const timeline = String(this.timeline);
+    const server = this.#setup.log === 'binlog' && { server: `${String(this.system)}.${timeline}` };
+    return { source: 'simulated', system: String(this.system), timeline, ...server };
+  }
+
+  /** The log has everything after this point; null for a pipeline without a slot. */
+  earliest(pipeline: string): number | null {
+    return this.#setup.log === 'slot' ? (this.contents.slots.get(pipeline) ?? null) : this.contents.purged;
+  }
+
+  /** Whether the binlog has every row that was ever committed. */
+  get isWhole(): boolean {
+    return this.system === 1 && this.contents.purged === endOf(FIRST_COMMIT);
+  }
+
+  /** Creates or replaces a slot, if the log has slots. Returns the end of the log. */
+  createSlot(pipeline: string): number {
+    if (this.#setup.log === 'slot') this.contents.slots.set(pipeline, this.end);
+    return this.end;
+  }
+
+  /** The last point of a timeline that is still valid; Infinity for the current one. */
+  forkOf(timeline: number): number {
+    return Math.min(...[...this.#forks].filter(([former]) => former >= timeline).map(([, point]) => point));
+  }
+
+  /** Without rows it is a transaction on other tables. */
+  commit(planned: readonly PlannedRow[], time: number): readonly Row[] {
+    const { contents, system } = this;
+    contents.lastCommit += 1;
+    const transaction = String(1_000 + this.#rows);
+    const rows = planned.map((row, index): Row => {
+      const point = contents.lastCommit * COMMIT + index + 1;
+      return { ...row, n: this.#rows++, id: String(contents.nextId++), system, point, transaction, time };
+    });
+    contents.log.push(...rows);
+    if (!this.#setup.deletesRows) for (const row of rows) contents.table.set(row.id, row);
+    this.#notify();
+    return rows;
+  }
+
+  /** Returns a function that removes the listener. */
+  onChange(listener: () => void): () => void {
+    this.#listeners.add(listener);
+    return () => this.#listeners.delete(listener);
+  }
+
+  standby(): Contents {
+    const { log, table, slots } = this.contents;
+    return { ...this.contents, log: [...log], table: new Map(table), slots: new Map(slots) };
+  }
+
+  /** Returns the rows that the standby lacks. */
+  promote(standby: Contents): readonly Row[] {
+    const lost = this.contents.log.slice(standby.log.length);
+    this.contents = standby;
+    this.#forks.set(this.timeline, this.end);
+    this.timeline += 1;
+    this.#disconnect();
+    return lost;
+  }
+
+  /** Drops the slots and purges the binlog. */
+  loseLog(): void {
+    this.contents.slots.clear();
+    this.contents.purged = this.end;
+    this.#disconnect();
+  }
+
+  /** A dump and restore: the table and its sequence move to a cluster with smaller positions. */
+  move(): void {
+    this.system += 1;
+    this.timeline = 1;
+    this.#forks.clear();
+    const lastCommit = Math.floor(FIRST_COMMIT / this.system ** 2);
+    this.contents = { ...this.contents, log: [], slots: new Map(), purged: endOf(lastCommit), lastCommit };
+    this.#disconnect();
+  }
+
+  /** TRUNCATE … RESTART IDENTITY. */
+  truncate(): void {
+    this.contents.table.clear();
+    this.contents.nextId = 1;
+  }
+
+  #disconnect(): void {
+    this.incarnation += 1;
+    this.horizon = Infinity;
+    this.#notify();
+  }
+
+  #notify(): void {
+    for (const listener of this.#listeners) listener();
+  }
+}

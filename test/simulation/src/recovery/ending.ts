@@ -1,0 +1,93 @@
+import { PIPELINE } from './oracle.js';
+import { pointOf } from './positions.js';
+import { replay } from './replaying.js';
+import { verify } from './verifying.js';
+import type { World } from './world.js';
+
+/** Milliseconds in which the pipeline must catch up once the faults are over, and between two checks of that. */
+const CATCH_UP = 60_000;
+const CHECK = 100;
+/** Milliseconds after which rows that have not come although the offset has passed them count as lost. */
+const GRACE = 3_000;
+
+/** The quiet end of a schedule: the pipeline catches up, and the operator verifies, repairs and replays. */
+export async function finish(world: World): Promise<void> {
+  const { oracle, faults, operator } = world;
+  await catchUp(world);
+  if (faults.isLossUnreported) oracle.broken('lost commits are not reported', 'the saved offset covered one');
+  if (!world.hasHistory) return;
+  const wasIntact =
+    !faults.mayStop && !faults.wasOffsetSet && oracle.excuses.size === 0 && !world.wasHistoryOff;
+  const first = await verdict(world);
+  if (wasIntact && first !== 'complete') oracle.broken('verify raises a false alarm', first);
+  // Only a repair tells a replay that the part of the log behind a moved offset had no events.
+  if (first === 'missing' || faults.wasOffsetSet) {
+    operator.run({ kind: 'repair', killAfter: null });
+    await catchUp(world);
+  }
+  if (first !== 'complete' && (await verdict(world)) === 'unknown') await verify(world, true);
+  const last = first === 'complete' ? first : await verdict(world);
+  if (last !== 'complete' && last !== 'VERIFY_UNAVAILABLE')
+    oracle.broken('verify is not satisfied by a repair and an acceptance', last);
+  oracle.finished();
+  await operator.liftControls();
+  await rebuild(world, first === 'complete' && oracle.excuses.size === 0);
+}
+
+async function verdict(world: World): Promise<string> {
+  const outcome = await verify(world);
+  if (outcome.kind === 'done') return outcome.value.verdict;
+  return outcome.kind === 'failed' ? outcome.code : 'it hangs';
+}
+
+/** A history that has every event, and whose rows all exist, must serve a complete replay. */
+async function rebuild(world: World, isVerified: boolean): Promise<void> {
+  const { scenario, oracle, database } = world;
+  const { expires, payloads } = scenario.setup;
+  const hasRows = oracle.owed.every((row) => database.contents.table.get(row.id) === row);
+  const outcome = await replay(world, {
+    kind: 'replay',
+    from: 'earliest',
+    key: null,
+    option: 'none',
+    killAfter: null,
+  });
+  if (outcome.kind === 'killed') oracle.broken('a replay hangs', 'at the end');
+  if (!isVerified || expires || world.wasHistoryOff || !(payloads || hasRows)) return;
+  if (outcome.kind === 'failed') oracle.broken('a whole history cannot be replayed', outcome.message);
+  if (outcome.kind === 'done' && !outcome.value.complete)
+    oracle.broken('a whole history cannot be replayed', 'it is not complete');
+}
+
+async function catchUp(world: World): Promise<void> {
+  const { oracle, operator, clock, service } = world;
+  const deadline = clock.now + CATCH_UP;
+  const target = world.database.end;
+  let caughtUpAt = Infinity;
+  for (let check = 0; clock.now < deadline; check += 1) {
+    await world.sleep(CHECK);
+    if (!operator.isIdle) continue;
+    if (check % 20 === 19) await operator.liftControls();
+    await operator.skip();
+    await operator.retry();
+    const isWaiting = world.store.letters.all(PIPELINE).some(({ state }) => state === 'waiting');
+    const isCaughtUp = service.isRunning && !isWaiting && hasSaved(world, target);
+    caughtUpAt = isCaughtUp ? Math.min(caughtUpAt, clock.now) : Infinity;
+    // A session notices a restore only when it next writes.
+    if (clock.now - caughtUpAt >= (oracle.outstanding().length === 0 ? 0 : GRACE)) {
+      world.isCaughtUp = true;
+      oracle.finished();
+      return;
+    }
+  }
+  oracle.broken('the pipeline does not catch up', service.failure?.message ?? 'it has no error');
+}
+
+function hasSaved({ offsets, database }: World, point: number): boolean {
+  const saved = offsets.saved(PIPELINE);
+  if (saved === undefined) return false;
+  const { identity, watermark } = saved;
+  const isOfThisLog =
+    identity['system'] === String(database.system) && identity['timeline'] === String(database.timeline);
+  return isOfThisLog && pointOf(watermark) >= point;
+}

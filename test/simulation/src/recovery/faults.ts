@@ -1,0 +1,156 @@
+import { FORKED, lastEventOf } from './continuity.js';
+import { PIPELINE } from './oracle.js';
+import type { Fault, Timed } from './scenario.js';
+import type { World } from './world.js';
+
+/** Milliseconds in which an owner learns of a hold and saves its offset. */
+const HOLD_NOTED = 1_300;
+
+/** The faults of the infrastructure, and what each of them permits the pipeline to do. */
+export class Faults {
+  /** Counts the faults that can make a command's answer out of date. */
+  count = 0;
+  /** Something has happened after which the pipeline may stop for an operator. */
+  mayStop = false;
+  /** The saved offset covers a discarded event, and nothing has reported that yet. */
+  isLossUnreported = false;
+  wasOffsetSet = false;
+  readonly #world: World;
+  #hasFailedOver = false;
+
+  constructor(world: World) {
+    this.#world = world;
+  }
+
+  schedule(fault: Timed<Fault>): void {
+    const { clock, service } = this.#world;
+    const isKilled = fault.down > 0 || fault.kind === 'crash';
+    let strike = (): void => undefined;
+    if (isKilled)
+      clock.after(fault.at - fault.down, () => {
+        this.#world.say(() => 'the process is killed');
+        service.kill();
+      });
+    clock.after(fault.at - ('lag' in fault ? fault.lag : 0), () => {
+      strike = this.#prepare(fault.kind);
+    });
+    clock.after(fault.at, () => {
+      this.#world.say(() => `FAULT ${JSON.stringify(fault)}`);
+      strike();
+      if (isKilled) service.resume();
+    });
+  }
+
+  /** An offset that an operator has set does not show which events were read, so any fork before it stops the pipeline. */
+  offsetSet(): void {
+    this.wasOffsetSet = true;
+    this.mayStop ||= this.#hasFailedOver;
+    this.#damaged();
+  }
+
+  /** An error or a report has named a gap. */
+  reported(code: string): void {
+    if (code === FORKED) this.isLossUnreported = false;
+  }
+
+  /** Takes the copy that the fault goes back to, and returns the fault. */
+  #prepare(kind: Fault['kind']): () => void {
+    const { database, offsets } = this.#world;
+    switch (kind) {
+      case 'prepared failover':
+      case 'failover':
+        return this.#failover(kind === 'prepared failover');
+      case 'restore store':
+        return this.#restoreStore();
+      case 'restore offsets': {
+        const { generation } = offsets;
+        const restore = offsets.backUp();
+        return () => {
+          if (offsets.generation === generation) this.#loseOffsets(restore);
+        };
+      }
+      case 'lose offsets':
+        return () => {
+          this.#loseOffsets(offsets.lose.bind(offsets));
+        };
+      case 'lose log':
+      case 'move':
+        return () => {
+          this.mayStop = true;
+          this.#damaged();
+          if (kind === 'move') database.move();
+          else database.loseLog();
+        };
+      case 'reuse ids':
+        return () => {
+          this.#damaged();
+          database.truncate();
+          if (this.#world.isInRepair) this.#world.oracle.repairing();
+        };
+      case 'end neighbour':
+        return () => {
+          this.#world.neighbour.kill();
+        };
+      case 'crash':
+        return () => undefined;
+    }
+  }
+
+  #failover(isPrepared: boolean): () => void {
+    const world = this.#world;
+    const { database, oracle, offsets } = world;
+    const { incarnation } = database;
+    const standby = database.standby();
+    const restoreStore = world.scenario.setup.sharedStore ? world.backUpStore() : null;
+    if (isPrepared) database.horizon = Math.min(database.horizon, database.end);
+    world.say(() => 'the standby stops receiving');
+    return () => {
+      // The standby was one of a server that is gone.
+      if (database.incarnation !== incarnation) return;
+      const saved = offsets.saved(PIPELINE);
+      const isCurrent =
+        saved?.identity['system'] === String(database.system) &&
+        saved.identity['timeline'] === String(database.timeline);
+      const discarded = database.promote(standby);
+      const wereHandedOver = oracle.discarded(discarded);
+      for (const row of discarded) world.discarded.add(row);
+      restoreStore?.();
+      this.#damaged();
+      this.#hasFailedOver = true;
+      this.mayStop ||= wereHandedOver || this.wasOffsetSet;
+      const lastEvent = isCurrent && 'lastEvent' in saved.identity ? lastEventOf(saved) : null;
+      this.isLossUnreported = discarded.some(({ point }) => point === lastEvent);
+      // A hold that the standby lacks survives only if the owner has noted it in the offset.
+      const isWatched = isPrepared && world.service.isRunning && world.scenario.setup.failingCalls === 0;
+      const openedAt = world.owners.get(PIPELINE)?.openedAt ?? Infinity;
+      for (const [key, heldAt] of world.holds)
+        if (!isWatched || world.clock.now - Math.max(heldAt, openedAt) < HOLD_NOTED) world.holds.delete(key);
+    };
+  }
+
+  #restoreStore(): () => void {
+    const world = this.#world;
+    const { storeRestores } = world;
+    const restore = world.backUpStore();
+    world.say(() => 'the store is backed up');
+    return () => {
+      if (world.storeRestores !== storeRestores) return;
+      restore();
+      this.#damaged();
+      this.mayStop ||= world.scenario.setup.log === 'slot';
+      world.holds.clear();
+    };
+  }
+
+  #loseOffsets(lose: () => void): void {
+    lose();
+    this.#damaged();
+    this.#world.holds.clear();
+  }
+
+  #damaged(): void {
+    this.count += 1;
+    this.isLossUnreported = false;
+    this.#world.oracle.damaged();
+  }
+}

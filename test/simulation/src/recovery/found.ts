@@ -1,0 +1,133 @@
+import { PLAIN_SETUP, type Fate, type RecoveryScenario, type Setup } from './scenario.js';
+
+type Steps = Partial<Pick<RecoveryScenario, 'commits' | 'faults' | 'commands'>>;
+
+function scenario(seed: number, setup: Pick<Setup, 'log'> & Partial<Setup>, steps: Steps): RecoveryScenario {
+  return { seed, setup: { ...PLAIN_SETUP, ...setup }, commits: [], faults: [], commands: [], ...steps };
+}
+
+/** @param keys one letter for each row. A capital is a row that fails until it is retried. */
+function commit(at: number, keys: string): RecoveryScenario['commits'][number] {
+  const fateOf = (key: string): Fate => (key === key.toLowerCase() ? 'ok' : 'flaky');
+  return { at, rows: keys.split('').map((key) => ({ key: key.toLowerCase(), fate: fateOf(key) })) };
+}
+
+/** Minimized schedules that have failed before, or that few seeds reach. They stay the same when the drawing changes. */
+export const found: readonly { readonly name: string; readonly scenario: RecoveryScenario }[] = [
+  {
+    name: 'a replay lacked an event that was parked just before a crash and a gap',
+    scenario: scenario(
+      290,
+      { log: 'slot' },
+      { commits: [commit(103, 'C')], faults: [{ at: 159, kind: 'move', down: 50 }] },
+    ),
+  },
+  {
+    name: 'a session recorded events on a promoted server that lacked their effects',
+    scenario: scenario(
+      1455,
+      { log: 'binlog', sharedStore: true, oldRows: 2, slowest: 40 },
+      {
+        commits: [commit(134, 'bc'), commit(152, 'ab')],
+        faults: [{ at: 165, kind: 'failover', down: 0, lag: 20 }],
+      },
+    ),
+  },
+  {
+    name: 'a span that was cut at a fork grew over its lost commits',
+    scenario: scenario(
+      573,
+      { log: 'slot', payloads: true },
+      {
+        commits: [commit(286, 'ca'), commit(2272, 'abc'), commit(2777, 'B')],
+        faults: [{ at: 2306, kind: 'failover', down: 0, lag: 2000 }],
+      },
+    ),
+  },
+  {
+    name: 'an offset that was set after a fork kept the settled ranges of the lost timeline',
+    scenario: scenario(
+      1,
+      { log: 'slot', history: false },
+      {
+        commits: [commit(1200, 'ba'), commit(2000, 'cc')],
+        faults: [{ at: 1500, kind: 'failover', down: 50, lag: 400 }],
+        commands: [{ at: 0, kind: 'hold', key: 'b', lasts: 2500 }],
+      },
+    ),
+  },
+  {
+    name: 'the offset of an idle first start was taken for one that an operator had set',
+    scenario: scenario(
+      697,
+      { log: 'slot' },
+      { commits: [commit(215, 'C')], faults: [{ at: 2063, kind: 'restore offsets', down: 50, lag: 1900 }] },
+    ),
+  },
+  {
+    name: 'a repair that a second gap cut off left the first gap open for replays',
+    scenario: scenario(
+      873,
+      { log: 'slot', slowest: 400 },
+      {
+        commits: [commit(720, 'bb'), commit(808, 'bab')],
+        faults: [
+          { at: 693, kind: 'move', down: 600 },
+          { at: 1904, kind: 'move', down: 600 },
+        ],
+      },
+    ),
+  },
+  {
+    name: 'a prepared failover takes back a hold',
+    scenario: scenario(
+      1,
+      { log: 'slot', sharedStore: true, stateTables: true },
+      {
+        commits: [commit(2100, 'a')],
+        faults: [{ at: 2000, kind: 'prepared failover', down: 0, lag: 2000 }],
+        commands: [{ at: 100, kind: 'hold', key: 'a', lasts: 2500 }],
+      },
+    ),
+  },
+  {
+    name: 'the history is switched on over a backlog, and the log is lost',
+    scenario: scenario(
+      1,
+      { log: 'slot', history: false, slowest: 400 },
+      {
+        commits: [commit(200, 'aaa'), commit(210, 'aaa')],
+        faults: [{ at: 700, kind: 'lose log', down: 50 }],
+        commands: [{ at: 100, kind: 'switch history' }],
+      },
+    ),
+  },
+  {
+    name: 'the table is truncated during a gap',
+    scenario: scenario(
+      1,
+      { log: 'slot' },
+      {
+        commits: [commit(100, 'aa'), commit(900, 'b')],
+        faults: [
+          { at: 1000, kind: 'reuse ids', down: 0 },
+          { at: 1100, kind: 'lose log', down: 600 },
+        ],
+      },
+    ),
+  },
+  {
+    name: 'a row of a gap has the id of a delivered one',
+    scenario: scenario(
+      1,
+      { log: 'slot' },
+      {
+        commits: [commit(100, 'a'), commit(900, 'bb')],
+        faults: [
+          { at: 800, kind: 'reuse ids', down: 0 },
+          { at: 1100, kind: 'lose log', down: 600 },
+        ],
+      },
+    ),
+  },
+];

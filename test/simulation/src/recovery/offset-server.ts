@@ -1,0 +1,73 @@
+import type { Offset, OffsetStore } from '@strandline/core';
+import { memoryOffsets } from '@strandline/offsets-local';
+
+type Change = (store: OffsetStore) => Promise<unknown>;
+
+/** An offset store that can go back in time, by repeating an earlier part of its changes on an empty one. */
+export class OffsetServer {
+  /** Grows with each loss. */
+  generation = 0;
+  #storage = new Map<string, Offset>();
+  #current: OffsetStore = memoryOffsets({ storage: this.#storage });
+  #changes: Change[] = [];
+
+  /** Its parts change with each loss, so a client must not keep them. */
+  store: OffsetStore = this.#recording();
+
+  saved(pipeline: string): Offset | undefined {
+    return this.#storage.get(pipeline);
+  }
+
+  /** Returns a function that restores the present contents. */
+  backUp(): () => void {
+    const changes = [...this.#changes];
+    return () => {
+      this.#rebuild(changes);
+    };
+  }
+
+  lose(): void {
+    this.#rebuild([]);
+  }
+
+  #rebuild(changes: Change[]): void {
+    this.generation += 1;
+    this.#storage = new Map();
+    this.#current = memoryOffsets({ storage: this.#storage });
+    this.#changes = changes;
+    for (const change of changes) void change(this.#current);
+    this.store = this.#recording();
+  }
+
+  #recording(): OffsetStore {
+    const current = this.#current;
+    const record = <T>(change: (store: OffsetStore) => Promise<T>): Promise<T> => {
+      this.#changes.push(change);
+      return change(current);
+    };
+    return {
+      name: 'simulated',
+      load: (pipeline) => current.load(pipeline),
+      claim: (pipeline, seed) => record((store) => store.claim(pipeline, seed)),
+      commit: (pipeline, offset) => record((store) => store.commit(pipeline, offset)),
+      replace: async (pipeline, read, by) => {
+        const storage = (): Offset | null => this.#storage.get(pipeline) ?? null;
+        const before = storage();
+        const result = current.replace(pipeline, read, by);
+        // When it is repeated, the offset that it replaces has another `savedAt`.
+        if (storage() !== before) this.#changes.push((store) => store.replace(pipeline, storage(), by));
+        return result;
+      },
+      replaced: (pipeline) => current.replaced(pipeline),
+      list: () => current.list(),
+      bookmarks: current.bookmarks,
+      instances: current.instances,
+      controls: {
+        load: (pipeline) => current.controls.load(pipeline),
+        newer: (pipeline, revision) => current.controls.newer(pipeline, revision),
+        change: (pipeline, read, by) => record((store) => store.controls.change(pipeline, read, by)),
+      },
+      close: () => Promise.resolve(),
+    };
+  }
+}

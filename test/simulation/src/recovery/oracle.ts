@@ -1,0 +1,214 @@
+import type { Row } from './database.js';
+
+export const PIPELINE = 'orders';
+export const NEIGHBOUR = 'billing';
+
+/** A successful call of the live handler, as the SQL store has it. */
+export interface Effect {
+  readonly row: Row;
+  /** It came from a repair whose review had warned the operator of the order. */
+  readonly isReviewed: boolean;
+}
+
+/** The present state of the world, as far as the oracle needs it. */
+export interface Facts {
+  /** In the order of their commits. A restore of the SQL store takes the newest back. */
+  readonly effects: readonly Effect[];
+  /** `repaired` waits too, but a repair has stored it, perhaps behind newer events. */
+  letterOf(row: Row): 'waiting' | 'repaired' | 'skipped' | null;
+  isInTable(row: Row): boolean;
+  /** The log still has it, or an unfinished repair may deliver it. */
+  isComing(row: Row): boolean;
+  /** The application deletes its rows as a rule, or a row of the history is gone. */
+  showsDeletions(): boolean;
+  /** It has the id of a row from before the history, of which only the id is recorded. */
+  isDisguised(row: Row): boolean;
+  readonly hasNeighbour: boolean;
+}
+
+/**
+ * Why a row need not be delivered. `passed`: the operator has moved the offset past it. `declared`: a command has said
+ * that rows may be lost. `accepted`: the operator has accepted that.
+ */
+type Excuse = 'passed' | 'declared' | 'accepted';
+
+export interface Violation {
+  readonly rule: string;
+  readonly detail: string;
+}
+
+/** What must be true of the live handler's effects, of `verify` and of pruning. It imports nothing from the product. */
+export class Oracle {
+  violation: Violation | null = null;
+  /** The rows since the first start that no failover has discarded, in commit order. */
+  owed: readonly Row[] = [];
+  readonly excuses = new Map<Row, Excuse>();
+  /** Rows below this number were committed, or may have been read, while the history was off. */
+  unrecordedBelow = 0;
+  readonly #facts: Facts;
+  readonly #handedOver = new Set<Row>();
+  /** Rows that a pipeline has ever handled or stored, whatever a restore has made of that. */
+  readonly #read = new Set<string>();
+  /** The command that has reported each row as safe. */
+  readonly #vouchedBy = new Map<Row, string>();
+
+  constructor(facts: Facts) {
+    this.#facts = facts;
+  }
+
+  broken(rule: string, detail: string): void {
+    this.violation ??= { rule, detail };
+  }
+
+  committed(rows: readonly Row[]): void {
+    this.owed = [...this.owed, ...rows];
+  }
+
+  /** Returns whether the pipeline had been given one of the rows. */
+  discarded(rows: readonly Row[]): boolean {
+    this.owed = this.owed.filter((row) => !rows.includes(row));
+    return rows.some((row) => this.#handedOver.has(row));
+  }
+
+  /** Earlier reports say nothing about a loss that follows them. */
+  damaged(): void {
+    this.#vouchedBy.clear();
+  }
+
+  handedOver(pipeline: string, row: Row): void {
+    if (pipeline === PIPELINE) this.#handedOver.add(row);
+  }
+
+  read(pipeline: string, row: Row): void {
+    this.#read.add(`${pipeline} ${String(row.n)}`);
+  }
+
+  /** The live handler's effect is about to be stored. */
+  applying(row: Row): void {
+    if (!this.owed.includes(row)) return;
+    for (const earlier of this.#unsettled().filter(({ key, n }) => key === row.key && n < row.n)) {
+      const detail = `${nameOf(row)} is handled without ${nameOf(earlier)}`;
+      if (this.#facts.letterOf(earlier) === 'waiting') this.broken('a dead letter is overtaken', detail);
+      else if (!this.excuses.has(earlier)) this.broken(this.#lossOf(earlier), detail);
+    }
+  }
+
+  /** The rows that have still to be handled. */
+  outstanding(): Row[] {
+    return this.#unsettled().filter((row) => !this.excuses.has(row));
+  }
+
+  /** An operator's command may pass over these rows, or undo part of their redelivery. */
+  passed(rows: readonly Row[]): void {
+    for (const row of rows) if (this.excuses.get(row) !== 'accepted') this.excuses.set(row, 'passed');
+  }
+
+  /**
+   * A verdict of `verify` or of a repair.
+   *
+   * @param rows those that had committed when the command began
+   * @param missing the ids that it has listed and not delivered
+   */
+  verdict(command: string, verdict: string, rows: readonly Row[], missing: ReadonlySet<string>): void {
+    const open = this.#unsettled().filter((row) => rows.includes(row) && this.#facts.letterOf(row) === null);
+    if (verdict === 'unknown')
+      this.doubted(
+        open.filter((row) => !missing.has(row.id) || !this.#facts.isInTable(row)),
+        'declared',
+      );
+    if (verdict !== 'complete') return;
+    for (const row of open.filter((one) => this.#isJudged(one))) {
+      if (this.#isTraceless(row)) {
+        this.excuses.set(row, 'accepted');
+        continue;
+      }
+      if (!this.#facts.isComing(row))
+        this.broken(
+          `${command} reports success over a gap${this.#kindOf(row)}`,
+          `${nameOf(row)} is not delivered`,
+        );
+      this.excuses.delete(row);
+      this.#vouchedBy.set(row, command);
+    }
+  }
+
+  /** The operator was told that rows may be lost. That does not cover those that are still on their way. */
+  doubted(rows: readonly Row[], excuse: 'declared' | 'accepted'): void {
+    for (const row of this.#unsettled()) {
+      const isLost = this.excuses.has(row) || !this.#facts.isComing(row);
+      if (rows.includes(row) && isLost && this.excuses.get(row) !== 'accepted') this.excuses.set(row, excuse);
+    }
+  }
+
+  /** A repair cannot deliver a deleted row, or tell one from before the history. It must then not claim success. */
+  repairing(): void {
+    for (const row of this.#unsettled()) {
+      const isOutOfReach = !this.#facts.isInTable(row) || row.n < this.unrecordedBelow;
+      const excuse = isOutOfReach || this.#facts.isDisguised(row) ? 'declared' : undefined;
+      if (excuse !== undefined && !this.excuses.has(row)) this.excuses.set(row, excuse);
+    }
+  }
+
+  pruned(row: Row): void {
+    if (!this.owed.includes(row)) return;
+    const hasRead = (pipeline: string): boolean => this.#read.has(`${pipeline} ${String(row.n)}`);
+    if (this.#facts.hasNeighbour && !hasRead(NEIGHBOUR))
+      this.broken('prune deletes a row that another pipeline has not read', nameOf(row));
+    if (!hasRead(PIPELINE) && this.#facts.letterOf(row) === null && this.#isJudged(row))
+      this.broken('prune deletes an unread row', nameOf(row));
+  }
+
+  /** Everything has settled. */
+  finished(): void {
+    const [lost] = this.outstanding();
+    if (lost !== undefined) this.broken(this.#lossOf(lost), `${nameOf(lost)} is never handled`);
+    for (const key of new Set(this.owed.map((row) => row.key))) {
+      const effects = this.effectsOf(key);
+      const newest = this.owed.findLast((row) => effects.some((effect) => effect.row === row));
+      const last = effects.at(-1);
+      if (last === undefined || newest === undefined || last.row === newest) continue;
+      if (!last.isReviewed && !this.excuses.has(newest))
+        this.broken('a key ends on an old event', `${nameOf(last.row)} is handled after ${nameOf(newest)}`);
+    }
+  }
+
+  /** Without the rows that a failover has discarded. */
+  effectsOf(key: string): Effect[] {
+    return this.#facts.effects.filter(({ row }) => row.key === key && this.owed.includes(row));
+  }
+
+  #unsettled(): Row[] {
+    const applied = new Set(this.#facts.effects.map(({ row }) => row));
+    return this.owed.filter((row) => !applied.has(row) && this.#facts.letterOf(row) !== 'skipped');
+  }
+
+  /** A row that the operator has passed over is still missing, if the table and the history can show that. */
+  #isJudged(row: Row): boolean {
+    const excuse = this.excuses.get(row);
+    if (excuse === 'passed') return this.#facts.isInTable(row) && row.n >= this.unrecordedBelow;
+    return excuse !== 'accepted';
+  }
+
+  /** The limits of `verify`: a lost row is invisible if nothing shows that rows get deleted, or under the id of an old one. */
+  #isTraceless(row: Row): boolean {
+    const facts = this.#facts;
+    if (facts.isDisguised(row) && (this.excuses.has(row) || !facts.isComing(row))) return true;
+    return !facts.isComing(row) && !facts.isInTable(row) && !facts.showsDeletions();
+  }
+
+  #kindOf(row: Row): string {
+    if (!this.#facts.isInTable(row)) return ' of deleted rows';
+    return row.n < this.unrecordedBelow ? ' from before the history' : '';
+  }
+
+  #lossOf(row: Row): string {
+    const command = this.#vouchedBy.get(row);
+    return command === undefined
+      ? 'an event is lost silently'
+      : `${command} reports success over a gap${this.#kindOf(row)}`;
+  }
+}
+
+export function nameOf({ n, id, key }: Row): string {
+  return `row ${String(n)} (id ${id}, key ${key})`;
+}

@@ -1,0 +1,38 @@
+import { tally } from '../figures.js';
+import type { Kept } from '../shrink.js';
+import { Simulation } from '../simulation.js';
+import { found } from './found.js';
+import { PLAIN_SETUP, recoveryScenarioOf, type RecoveryScenario } from './scenario.js';
+import { World } from './world.js';
+
+/** History, verify, repair, prune and replay, while the log and the stores go back in time. */
+export const recovery = new Simulation<RecoveryScenario>({
+  runs: { default: 10_000, mutant: 1_000 },
+  found,
+  scenarioOf: recoveryScenarioOf,
+  worldOf: (scenario, tell) => new World(scenario, tell),
+  figuresOf: ({ commits, faults, commands }) => ({
+    rows: commits.reduce((sum, { rows }) => sum + rows.length, 0),
+    faults: tally([...faults, ...commands].map(({ kind }) => kind)),
+  }),
+  partsOf: ({ commits, faults, commands }) =>
+    commits.length + faults.length + commands.length + Object.keys(PLAIN_SETUP).length,
+  without,
+  ruleOf: (error) => error?.message.split(':')[0] ?? null,
+});
+
+function without(scenario: RecoveryScenario, kept: Kept): RecoveryScenario {
+  let part = 0;
+  const isKept = (): boolean => kept[part++] === true;
+  const faults = scenario.faults.filter(isKept);
+  const commands = scenario.commands.filter(isKept);
+  const commits = scenario.commits.filter(isKept);
+  const plain = Object.entries(PLAIN_SETUP).filter(() => !isKept());
+  return {
+    ...scenario,
+    setup: { ...scenario.setup, ...Object.fromEntries(plain) },
+    commits,
+    faults,
+    commands,
+  };
+}

@@ -1,0 +1,82 @@
+import type { ReplayOptions, ReplaySummary } from '@strandline/pipeline';
+import { Client } from './client.js';
+import type { Row } from './database.js';
+import { positionOf } from './positions.js';
+import { ReplayOracle } from './replay-oracle.js';
+import type { ReplayCommand } from './scenario.js';
+import { COMMAND_TIMEOUT } from './verifying.js';
+import type { Outcome, World } from './world.js';
+
+/** Runs a replay with the handler `rebuild`, resumes it if it is killed, and judges its result. */
+export async function replay(world: World, command: ReplayCommand): Promise<Outcome<ReplaySummary>> {
+  const { oracle, faults } = world;
+  const { key, option, killAfter } = command;
+  const after = command.from === 'middle' ? middleRow(world) : undefined;
+  const options: ReplayOptions = {
+    from: after === undefined ? 'earliest' : { position: positionOf(after.point) },
+    handler: 'rebuild',
+    ...(key !== null && { key }),
+    ...(option === 'allowIncomplete' && { allowIncomplete: true }),
+    ...(option === 'fromTable' && after === undefined && { fromTable: true }),
+  };
+  const faultsBefore = faults.count;
+  const expected = new ReplayOracle(
+    oracle,
+    (row) => row.n > (after?.n ?? -1) && (key ?? row.key) === row.key,
+  );
+  const isPoisonSkipped = oracle.owed.every(
+    (row) => row.fate !== 'poison' || world.letterOf(row) === 'skipped',
+  );
+  // A replay that cannot ask the store does not know of the skip.
+  const mayFail = !world.isQuiet && world.scenario.setup.failingCalls > 0;
+  const rowsBefore = world.rows.length;
+  // A name of its own keeps it from resuming an earlier one.
+  const as = `replay-${String((world.seen.replays += 1))}`;
+  const clients: Client[] = [];
+  const run = (timeout: number): Promise<Outcome<ReplaySummary>> => {
+    const client = new Client(world, 'replay');
+    clients.push(client);
+    return world.runIn(
+      client,
+      timeout,
+      async (pipeline) => (await pipeline.replay({ ...options, as })).finished,
+    );
+  };
+  let outcome = await run(killAfter ?? COMMAND_TIMEOUT);
+  if (outcome.kind === 'killed') outcome = await run(COMMAND_TIMEOUT);
+  if (faults.count !== faultsBefore) return outcome;
+
+  const start = clients.findLast(({ replayStart }) => replayStart !== null)?.replayStart;
+  if (start?.complete === false && world.hasHistory && option === 'none')
+    oracle.broken('onReplayStart runs for an incomplete replay', 'allowIncomplete was not set');
+  if (
+    outcome.kind === 'failed' &&
+    outcome.code === 'REPLAY_FAILED' &&
+    isPoisonSkipped &&
+    world.rows.length === rowsBefore &&
+    !mayFail
+  )
+    oracle.broken('a skipped event stops a replay', outcome.message);
+  if (outcome.kind !== 'done' || outcome.value.state !== 'completed') return outcome;
+  const isComplete = outcome.value.complete;
+  world.seen.completeReplays += Number(isComplete);
+  // The hook empties the projection.
+  const kept = clients.slice(
+    Math.max(
+      0,
+      clients.findLastIndex(({ replayStart }) => replayStart !== null),
+    ),
+  );
+  expected.completed(
+    kept.flatMap(({ replayed }) => replayed),
+    isComplete || start?.complete === true,
+    (row) => world.discarded.has(row),
+  );
+  return outcome;
+}
+
+/** A row of the present cluster. */
+export function middleRow({ oracle, database }: World): Row | undefined {
+  const rows = oracle.owed.filter(({ system }) => system === database.system);
+  return rows[Math.floor(rows.length / 3)];
+}

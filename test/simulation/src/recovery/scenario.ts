@@ -1,0 +1,211 @@
+import { Random } from '@strandline/test-kit/random';
+
+/** `flaky` fails until an operator retries. `poison` always fails, so it has to be skipped. */
+export type Fate = 'ok' | 'flaky' | 'poison';
+
+export interface PlannedRow {
+  readonly key: string;
+  readonly fate: Fate;
+}
+
+/**
+ * A fault of the infrastructure. `lag` is the age of the state that comes back, and `down` is how long before the fault
+ * the pipeline's process is killed and kept down. Both are milliseconds.
+ */
+export type Fault = { readonly down: number } & (
+  | { readonly kind: 'crash' | 'lose offsets' | 'lose log' | 'move' | 'reuse ids' | 'end neighbour' }
+  /** In a prepared failover, streams read only what the standby has. */
+  | {
+      readonly kind: 'prepared failover' | 'failover' | 'restore store' | 'restore offsets';
+      readonly lag: number;
+    }
+);
+
+/** A command of the operator. With `killAfter`, its process is killed after so many milliseconds. */
+export type Command =
+  | {
+      readonly kind:
+        | 'verify'
+        | 'prune'
+        | 'retry'
+        | 'skip'
+        | 'switch history'
+        | 'offset forward'
+        | 'offset back';
+    }
+  | { readonly kind: 'repair'; readonly killAfter: number | null }
+  | { readonly kind: 'hold'; readonly key: string; readonly lasts: number }
+  | ReplayCommand;
+
+export interface ReplayCommand {
+  readonly kind: 'replay';
+  readonly from: 'earliest' | 'middle';
+  readonly key: string | null;
+  readonly option: 'none' | 'allowIncomplete' | 'fromTable';
+  readonly killAfter: number | null;
+}
+
+/** `at` is milliseconds after the first start. */
+export type Timed<Step> = Step & { readonly at: number };
+
+/** A recovery schedule as plain data. */
+export interface RecoveryScenario {
+  readonly seed: number;
+  readonly setup: Setup;
+  readonly commits: readonly Timed<{ readonly rows: readonly PlannedRow[] }>[];
+  readonly faults: readonly Timed<Fault>[];
+  readonly commands: readonly Timed<Command>[];
+}
+
+export interface Setup {
+  /** A slot releases the log when it is confirmed; a binlog stays until it is purged. */
+  readonly log: 'slot' | 'binlog';
+  /** The SQL store is in the source database: its writes advance the log, and a failover takes them back. */
+  readonly sharedStore: boolean;
+  readonly stateTables: boolean;
+  /** Whether it is on at the first start. */
+  readonly history: boolean;
+  readonly payloads: boolean;
+  /** The history's retention is shorter than the schedule. */
+  readonly expires: boolean;
+  /** The application deletes each row as soon as it has committed. */
+  readonly deletesRows: boolean;
+  /** All rows have one payload, so that only key and type tell two rows with one id apart. */
+  readonly samePayloads: boolean;
+  /** Rows in the table before the first start. */
+  readonly oldRows: number;
+  readonly onFailure: 'park' | 'skip';
+  readonly onReplayStart: boolean;
+  /** A second pipeline reads the outbox, with the same SQL store and an offset store of its own. */
+  readonly neighbour: boolean;
+  /** The share of store calls that are lost, or applied without a reply. */
+  readonly failingCalls: number;
+  /** Milliseconds that a handler call takes at most. */
+  readonly slowest: number;
+}
+
+/** The values that a minimized scenario has unless its failure needs another. */
+export const PLAIN_SETUP: Omit<Setup, 'log'> = {
+  sharedStore: false,
+  stateTables: false,
+  history: true,
+  payloads: false,
+  expires: false,
+  deletesRows: false,
+  samePayloads: false,
+  oldRows: 0,
+  onFailure: 'park',
+  onReplayStart: false,
+  neighbour: false,
+  failingCalls: 0,
+  slowest: 2,
+};
+
+export const KEYS: readonly string[] = ['a', 'b', 'c'];
+
+/** Milliseconds in which the schedule's steps happen. */
+const SPAN = 4_000;
+
+export function recoveryScenarioOf(seed: number): RecoveryScenario {
+  const random = new Random(seed ^ 0x7ec0);
+  const setup = drawSetup(random);
+  const faults = times(random.pick([0, 1, 1, 1, 2, 2, 3, 4]), () => drawFault(random, setup));
+  const commands = times(random.between(0, 4), () => ({
+    at: random.between(0, SPAN),
+    ...drawCommand(random),
+  }));
+  const failing = random.pick([0, 0.1, 0.3]);
+  const commits = times(random.between(2, 12), () => ({
+    at: drawCommitTime(random, faults),
+    rows: times(random.pick([1, 1, 2, 3]), (): PlannedRow => {
+      const fate = random.chance(failing) ? random.pick<Fate>(['flaky', 'flaky', 'poison']) : 'ok';
+      return { key: random.pick(KEYS), fate };
+    }),
+  }));
+  return { seed, setup, commits: inOrder(commits), faults: inOrder(faults), commands: inOrder(commands) };
+}
+
+function drawSetup(random: Random): Setup {
+  return {
+    log: random.pick(['slot', 'binlog']),
+    sharedStore: random.chance(0.6),
+    stateTables: random.chance(0.5),
+    history: random.chance(0.85),
+    payloads: random.chance(0.3),
+    expires: random.chance(0.25),
+    deletesRows: random.chance(0.12),
+    samePayloads: random.chance(0.3),
+    oldRows: random.pick([0, 0, 2]),
+    onFailure: random.pick(['park', 'park', 'park', 'skip']),
+    onReplayStart: random.chance(0.5),
+    neighbour: random.chance(0.12),
+    failingCalls: random.pick([0, 0, 0.02]),
+    slowest: random.pick([2, 40, 400]),
+  };
+}
+
+function drawFault(random: Random, { sharedStore, neighbour }: Setup): Timed<Fault> {
+  const kind = random.weighted<Fault['kind']>({
+    crash: 2,
+    'prepared failover': 4,
+    failover: 3,
+    'restore store': sharedStore ? 0 : 5,
+    'restore offsets': 2,
+    'lose offsets': 2,
+    'lose log': 4,
+    move: 2,
+    'reuse ids': 1,
+    'end neighbour': neighbour ? 8 : 0,
+  });
+  const at = random.between(100, SPAN);
+  const down = Math.min(at, random.pick([0, 0, 50, 600]));
+  const lag = Math.min(at, random.pick([20, 150, 600, 2_000]));
+  const goesBack =
+    kind === 'prepared failover' ||
+    kind === 'failover' ||
+    kind === 'restore store' ||
+    kind === 'restore offsets';
+  return goesBack ? { at, kind, down, lag } : { at, kind, down };
+}
+
+function drawCommand(random: Random): Command {
+  const kind = random.weighted<Command['kind']>({
+    verify: 3,
+    repair: 1,
+    replay: 3,
+    prune: 3,
+    retry: 2,
+    skip: 2,
+    hold: 2,
+    'switch history': 1.5,
+    'offset forward': 1.5,
+    'offset back': 1,
+  });
+  const killAfter = random.chance(0.3) ? random.between(5, 200) : null;
+  if (kind === 'repair') return { kind, killAfter };
+  if (kind === 'hold') return { kind, key: random.pick(KEYS), lasts: random.pick([300, 2_500]) };
+  if (kind !== 'replay') return { kind };
+  return {
+    kind,
+    from: random.pick(['earliest', 'earliest', 'middle']),
+    key: random.chance(0.3) ? random.pick(KEYS) : null,
+    option: random.pick(['none', 'none', 'allowIncomplete', 'fromTable']),
+    killAfter,
+  };
+}
+
+/** Half of the commits are close to a fault, where the log and the stores are most likely to disagree. */
+function drawCommitTime(random: Random, faults: readonly Timed<Fault>[]): number {
+  if (faults.length === 0 || random.chance(0.5)) return random.between(0, SPAN);
+  const fault = random.pick(faults);
+  const before = 'lag' in fault && random.chance(0.6) ? fault.lag : fault.down;
+  return Math.max(0, fault.at - before + random.between(-60, 60));
+}
+
+function times<T>(count: number, draw: () => T): T[] {
+  return Array.from({ length: count }, draw);
+}
+
+function inOrder<T extends { readonly at: number }>(steps: readonly T[]): T[] {
+  return steps.toSorted((a, b) => a.at - b.at);
+}

@@ -1,0 +1,176 @@
+import type {
+  LogReader,
+  LogReaderRequest,
+  LogRecovery,
+  LogState,
+  OffsetSeed,
+  OpenRequest,
+  OutboxPruner,
+  OutboxReader,
+  Source,
+  SourceStream,
+} from '@strandline/core';
+import {
+  FORKED,
+  gapOf,
+  GONE,
+  lastEventOf,
+  relate,
+  resumePoint,
+  sourceError,
+  UNAVAILABLE,
+} from './continuity.js';
+import { Cursor } from './cursor.js';
+import { outboxPruner, outboxReader } from './outbox.js';
+import { compare, pointOf, positionOf } from './positions.js';
+import type { Link, Process } from './process.js';
+import { Stream } from './stream.js';
+import type { World } from './world.js';
+
+type Named = Pick<LogReaderRequest, 'pipeline'>;
+
+/** The real sources reconnect by themselves, so single calls do not fail here. */
+const LINK: Link = { code: UNAVAILABLE, failing: () => 0 };
+
+/** Milliseconds between attempts to take the lock. */
+const STANDBY_POLL = 50;
+
+/** One process's source, with the checks that the Postgres and MySQL sources have in common. */
+export class RecoverySource implements Source {
+  readonly name = 'simulated';
+  readonly #world: World;
+  readonly #process: Process;
+
+  constructor(world: World, process: Process) {
+    this.#world = world;
+    this.#process = process;
+  }
+
+  async open(request: OpenRequest): Promise<SourceStream> {
+    const { owners } = this.#world;
+    const { pipeline, signal } = request;
+    const process = this.#process;
+    await process.wait();
+    while (owners.get(pipeline)?.isDead === false) {
+      request.standby('another process');
+      await process.wait(STANDBY_POLL);
+      signal.throwIfAborted();
+    }
+    owners.set(pipeline, process);
+    const release = (): void => void owners.delete(pipeline);
+    try {
+      return await this.#claim(request, release);
+    } catch (error) {
+      release();
+      throw error;
+    }
+  }
+
+  async reader(request: LogReaderRequest): Promise<LogReader> {
+    await this.#process.wait();
+    const start = this.#startOf(request);
+    const cursor = new Cursor(this.#world, this.#process, start);
+    const close = (): Promise<void> => {
+      cursor.close();
+      return Promise.resolve();
+    };
+    request.signal.addEventListener('abort', () => void close());
+    return {
+      identity: this.#world.database.identity,
+      start: positionOf(start),
+      async *read() {
+        yield* cursor.batches();
+        if (!cursor.isClosed) throw sourceError(UNAVAILABLE, 'The connection has broken.');
+      },
+      compare,
+      bytesBetween: () => null,
+      close,
+      [Symbol.asyncDispose]: close,
+    };
+  }
+
+  inspect({ pipeline }: Named): Promise<LogState> {
+    const { database, scenario } = this.#world;
+    return this.#process.call(LINK, () => {
+      const earliest = database.earliest(pipeline);
+      return {
+        identity: database.identity,
+        head: positionOf(database.end),
+        earliest: earliest === null ? null : positionOf(earliest),
+        ...(scenario.setup.log === 'binlog' && { isWhole: database.isWhole }),
+        retainedBytes: null,
+        bytesBehind: () => null,
+        compare,
+      };
+    });
+  }
+
+  outbox(): Promise<OutboxReader> {
+    return this.#connect(outboxReader(this.#world));
+  }
+
+  pruner(): Promise<OutboxPruner> {
+    return this.#connect(outboxPruner(this.#world));
+  }
+
+  recovery({ pipeline }: Named): Promise<LogRecovery> {
+    const { database } = this.#world;
+    return this.#connect({
+      gapOf,
+      relate: (saved: OffsetSeed) => Promise.resolve(relate(database, saved)),
+      restart: () =>
+        Promise.resolve({
+          identity: database.identity,
+          watermark: positionOf(database.createSlot(pipeline)),
+        }),
+    });
+  }
+
+  async #connect<T extends object>(server: T): Promise<T> {
+    await this.#process.wait();
+    return this.#process.remote(LINK, () => server);
+  }
+
+  async #claim(request: OpenRequest, release: () => void): Promise<SourceStream> {
+    const world = this.#world;
+    const process = this.#process;
+    const { database } = world;
+    const { pipeline } = request;
+    const { incarnation } = database;
+    process.restoresAtOpen = world.storeRestores;
+    process.openedAt = world.clock.now;
+    const saved = (await request.load()) ?? this.#firstOffset(pipeline);
+    const after = resumePoint(database, pipeline, saved);
+    // A watermark beyond a fork keeps its timeline until the first commit replaces both.
+    const log = after === pointOf(saved.watermark) ? database.identity : saved.identity;
+    const identity = { ...log, lastEvent: positionOf(lastEventOf(saved)) };
+    const claimed = await request.claim({ identity, watermark: saved.watermark });
+    if (database.incarnation !== incarnation || claimed.watermark !== saved.watermark)
+      throw sourceError(UNAVAILABLE, 'The server or the offset changed while the source was opened.');
+    const fork = database.forkOf(Number(saved.identity['timeline']));
+    const completed = claimed.completed.filter(({ last }) => pointOf(last) <= fork);
+    const offset = { ...claimed, watermark: positionOf(after), completed };
+    return new Stream({ world, process, pipeline, offset, release });
+  }
+
+  /** Without an offset, a source resumes at its slot, and otherwise starts from now. */
+  #firstOffset(pipeline: string): OffsetSeed {
+    const { database } = this.#world;
+    const point = database.contents.slots.get(pipeline) ?? database.createSlot(pipeline);
+    return { identity: database.identity, watermark: positionOf(point) };
+  }
+
+  #startOf({ pipeline, from }: LogReaderRequest): number {
+    const { database } = this.#world;
+    if (from === 'now') return database.end;
+    if (from === 'earliest') {
+      const earliest = database.earliest(pipeline);
+      if (earliest === null) throw sourceError(GONE, 'There is no slot.');
+      return earliest;
+    }
+    if ('time' in from) throw new Error('the simulated log cannot be read from a time');
+    const point = resumePoint(database, pipeline, { identity: from.identity, watermark: from.after });
+    if (point < pointOf(from.after)) throw sourceError(FORKED, `The log has forked before ${from.after}.`);
+    return point;
+  }
+}

@@ -1,0 +1,82 @@
+import type { MissingRow, RepairReport, VerifyReport } from '@strandline/pipeline';
+import { Client } from './client.js';
+import type { Outcome, World } from './world.js';
+
+/** Milliseconds after which a command counts as hanging. */
+export const COMMAND_TIMEOUT = 20_000;
+
+/** What a command needs to be judged: the rows before it, and whether a fault has outdated its answer. */
+class Judgement {
+  readonly missing = new Set<string>();
+  readonly #world: World;
+  readonly #rows: World['oracle']['owed'];
+  readonly #faults: number;
+
+  constructor(world: World) {
+    this.#world = world;
+    this.#rows = world.oracle.owed;
+    this.#faults = world.faults.count;
+  }
+
+  readonly onMissing = (rows: readonly MissingRow[]): void => {
+    for (const { id } of rows) this.missing.add(id);
+  };
+
+  accept(): void {
+    const { oracle, database } = this.#world;
+    const isListed = (id: string): boolean => this.missing.has(id) && database.contents.table.has(id);
+    oracle.doubted(
+      oracle.owed.filter(({ id }) => !isListed(id)),
+      'accepted',
+    );
+  }
+
+  judge(command: string, verdict: string, { gap }: VerifyReport): void {
+    const { oracle, faults, seen } = this.#world;
+    if (gap !== null) faults.reported(gap.code);
+    if (verdict === 'complete' && faults.count !== this.#faults) return;
+    seen.verdicts += 1;
+    oracle.verdict(command, verdict, verdict === 'complete' ? this.#rows : oracle.owed, this.missing);
+  }
+}
+
+export async function verify(world: World, accept = false): Promise<Outcome<VerifyReport>> {
+  const judgement = new Judgement(world);
+  const { onMissing } = judgement;
+  const outcome = await world.runIn(new Client(world, 'verify'), COMMAND_TIMEOUT, (pipeline) =>
+    pipeline.verify({ onMissing, ...(accept && { accept }) }),
+  );
+  // The acceptance may be stored although the command fails afterwards.
+  if (accept) judgement.accept();
+  if (outcome.kind === 'done') judgement.judge('verify', outcome.value.verdict, outcome.value);
+  return outcome;
+}
+
+/** Repairs without a review first, as a script would, and with one if the repair asks for it. */
+export async function repair(world: World, killAfter: number | null): Promise<Outcome<RepairReport>> {
+  const outcome = await repairOnce(world, killAfter, false);
+  const asks = outcome.kind === 'failed' && outcome.code === 'VERIFY_CONFIRMATION';
+  return asks ? repairOnce(world, killAfter, true) : outcome;
+}
+
+async function repairOnce(
+  world: World,
+  killAfter: number | null,
+  reviews: boolean,
+): Promise<Outcome<RepairReport>> {
+  const judgement = new Judgement(world);
+  const review = (found: VerifyReport): void => {
+    world.reviewedBelow = Infinity;
+    if (found.gap !== null) world.faults.reported(found.gap.code);
+  };
+  world.isRepairing = true;
+  world.oracle.repairing();
+  const outcome = await world.runIn(new Client(world, 'repair'), killAfter ?? COMMAND_TIMEOUT, (pipeline) =>
+    pipeline.repair(reviews ? { review } : {}),
+  );
+  world.isRepairing = false;
+  world.reviewedBelow = Math.min(world.reviewedBelow, world.rows.length);
+  if (outcome.kind === 'done' && outcome.value.state === 'completed')
+    judgement.judge('repair', outcome.value.verdict, outcome.value.found);
+  return outcome;
+}

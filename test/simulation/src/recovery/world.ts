@@ -1,0 +1,282 @@
+import { SNAPSHOT_PREFIX, StrandlineError, type Logger } from '@strandline/core';
+import type { Pipeline } from '@strandline/pipeline';
+import { MemorySqlStore } from '@strandline/test-kit/memory-sql-store';
+import { Random } from '@strandline/test-kit/random';
+import { Clock } from '../clock.js';
+import type { Client } from './client.js';
+import { Database, type Row } from './database.js';
+import { finish } from './ending.js';
+import { rowNumberOf } from './events.js';
+import { Faults } from './faults.js';
+import { OffsetServer } from './offset-server.js';
+import { Operator } from './operator.js';
+import { NEIGHBOUR, Oracle, PIPELINE, type Effect, type Facts } from './oracle.js';
+import { pointOf } from './positions.js';
+import { Process } from './process.js';
+import type { PlannedRow, RecoveryScenario } from './scenario.js';
+import { Service } from './service.js';
+
+/** How a command has ended. */
+export type Outcome<T> =
+  | { readonly kind: 'done'; readonly value: T }
+  | {
+      readonly kind: 'failed';
+      readonly code: string;
+      readonly message: string;
+      readonly isTransient: boolean;
+    }
+  | { readonly kind: 'killed' };
+
+/** Milliseconds for the first start, and for a whole schedule. */
+const FIRST_START = 400;
+const LONGEST = 600_000;
+
+/** All that there is in one recovery schedule. */
+export class World implements Facts {
+  readonly clock = new Clock();
+  readonly chance: () => number;
+  readonly database: Database;
+  readonly store = new MemorySqlStore(() => this.clock.wall);
+  readonly offsets = new OffsetServer();
+  readonly neighbourOffsets = new OffsetServer();
+  readonly oracle: Oracle = new Oracle(this);
+  readonly faults: Faults = new Faults(this);
+  readonly operator: Operator = new Operator(this);
+  readonly service: Service;
+  readonly neighbour: Service = new Service(this, NEIGHBOUR);
+  readonly seen = { calls: 0, repaired: 0, stops: 0, verdicts: 0, replays: 0, completeReplays: 0, pruned: 0 };
+  /** Every row that has committed, by its number, and those that a failover has discarded. */
+  readonly rows: Row[] = [];
+  readonly discarded = new Set<Row>();
+  /** The process that holds the lock on each pipeline's log. */
+  readonly owners = new Map<string, Process>();
+  /** When each hold was acknowledged. */
+  readonly holds = new Map<string, number>();
+  /** The live handler's table in the SQL store. */
+  effects: Effect[] = [];
+  storeRestores = 0;
+  /** Rows below these numbers are no longer flaky, and were covered by the review of a repair. */
+  healedBelow = 0;
+  reviewedBelow = 0;
+  isRepairing = false;
+  /** Calls to the stores do not fail. */
+  isQuiet = true;
+  /** The faults are over, and the pipeline has saved an offset behind the last row. */
+  isCaughtUp = false;
+  wasHistoryOff: boolean;
+  #hasHistory: boolean;
+  #processes = 0;
+  #error: Error | null = null;
+
+  /** @param tell gets a line for everything that happens */
+  constructor(
+    readonly scenario: RecoveryScenario,
+    private readonly tell: ((line: string) => void) | null = null,
+  ) {
+    const random = new Random(~scenario.seed);
+    this.chance = () => random.unit();
+    this.database = new Database(scenario.setup);
+    this.#hasHistory = scenario.setup.history;
+    this.wasHistoryOff = !this.#hasHistory;
+    this.oracle.unrecordedBelow = this.#hasHistory ? 0 : Infinity;
+    this.service = new Service(this, PIPELINE, (error) => {
+      const { code } = error;
+      this.seen.stops += 1;
+      this.faults.reported(code);
+      if (!this.faults.mayStop) this.oracle.broken('the pipeline stops needlessly', error.message);
+      this.operator.recover(code);
+    });
+  }
+
+  /** Whether the config has `history`. It applies to the processes that start from now on. */
+  get hasHistory(): boolean {
+    return this.#hasHistory;
+  }
+
+  set hasHistory(isOn: boolean) {
+    this.#hasHistory = isOn;
+    this.wasHistoryOff = true;
+    this.oracle.unrecordedBelow = Infinity;
+  }
+
+  /** A session that records has begun: what commits from now on is in reach of the history. */
+  recording(): void {
+    this.oracle.unrecordedBelow = Math.min(this.oracle.unrecordedBelow, this.rows.length);
+  }
+
+  /** A repair runs, or the offset is in one. */
+  get isInRepair(): boolean {
+    return this.isRepairing || this.offsets.saved(PIPELINE)?.watermark.startsWith(SNAPSHOT_PREFIX) === true;
+  }
+
+  /** Throws the first violation. */
+  async play(): Promise<void> {
+    const progress = { isOver: false };
+    this.clock.after(0, () => void this.#run().then(() => (progress.isOver = true)));
+    await this.clock.play(
+      () => progress.isOver || this.oracle.violation !== null || this.#error !== null,
+      LONGEST,
+    );
+    if (this.#error !== null)
+      throw new Error(`an unexpected error: ${String(this.#error)}`, { cause: this.#error });
+    if (!progress.isOver) this.oracle.broken('the schedule does not end', 'a command hangs');
+    const { violation } = this.oracle;
+    if (violation !== null) throw new Error(`${violation.rule}: ${violation.detail}`);
+  }
+
+  fail(error: Error): void {
+    this.#error ??= error;
+  }
+
+  /** Any other error than one of Strandline's own codes ends the schedule. */
+  isExpected(error: unknown): error is StrandlineError {
+    if (error instanceof StrandlineError && error.code !== 'INVARIANT') return true;
+    this.fail(error as Error);
+    return false;
+  }
+
+  say(line: () => string): void {
+    this.tell?.(`${(this.clock.now - FIRST_START).toFixed(1).padStart(8)}  ${line()}`);
+  }
+
+  sleep(delay: number): Promise<void> {
+    return new Promise((resolve) => {
+      this.clock.after(delay, resolve);
+    });
+  }
+
+  newProcess(role: string): Process {
+    this.#processes += 1;
+    const random = new Random(this.scenario.seed + Math.imul(this.#processes, 0x9e3779b1));
+    return new Process(`${role} #${String(this.#processes)}`, this.clock, random);
+  }
+
+  loggerOf({ name }: Process): Logger {
+    const write = (fields: object, message: string): void => {
+      this.say(() => `${name} logs: ${message} ${JSON.stringify(fields)}`);
+    };
+    const log: Logger = { debug: () => undefined, info: write, warn: write, error: write, child: () => log };
+    return log;
+  }
+
+  /** Runs a command in a client's process, which ends with it or is killed after `timeout` milliseconds. */
+  runIn<T>(
+    { process, pipeline }: Client,
+    timeout: number,
+    command: (pipeline: Pipeline) => Promise<T>,
+  ): Promise<Outcome<T>> {
+    return new Promise((resolve) => {
+      const end = (outcome: Outcome<T>): void => {
+        if (!process.isDead) this.say(() => `${process.name} ends: ${JSON.stringify(outcome)}`);
+        process.isDead = true;
+        this.clock.after(0, () => {
+          resolve(outcome);
+        });
+      };
+      this.clock.after(timeout, () => {
+        end({ kind: 'killed' });
+      });
+      this.clock.answer(process, 0, () => {
+        command(pipeline).then(
+          (value) => {
+            end({ kind: 'done', value });
+          },
+          (error: unknown) => {
+            if (!this.isExpected(error)) return;
+            end({ kind: 'failed', code: error.code, message: error.message, isTransient: error.transient });
+          },
+        );
+      });
+    });
+  }
+
+  /** Returns a function that restores the SQL store, with the handler's effects. */
+  backUpStore(): () => void {
+    const restore = this.store.backUp();
+    const effects = [...this.effects];
+    return () => {
+      restore();
+      this.effects = effects;
+      if (this.wasHistoryOff) this.oracle.unrecordedBelow = Infinity;
+      this.storeRestores += 1;
+    };
+  }
+
+  letterOf(row: Row): ReturnType<Facts['letterOf']> {
+    const letters = this.store.letters.all(PIPELINE).filter(({ event }) => rowNumberOf(event) === row.n);
+    if (letters.some(({ state }) => state === 'skipped')) return 'skipped';
+    const waiting = letters.find(({ state }) => state === 'waiting');
+    if (waiting === undefined) return null;
+    return waiting.event.transaction.id === row.transaction ? 'waiting' : 'repaired';
+  }
+
+  isInTable(row: Row): boolean {
+    return this.database.contents.table.get(row.id) === row;
+  }
+
+  isComing(row: Row): boolean {
+    const { database } = this;
+    if (this.isInRepair && this.isInTable(row)) return true;
+    if (row.system !== database.system || row.point <= (database.earliest(PIPELINE) ?? Infinity))
+      return false;
+    const saved = this.offsets.saved(PIPELINE);
+    // An offset that is ahead of a restored store or a forked log is not where the pipeline resumes.
+    const mayGoBack = this.faults.count > 0 && !this.isCaughtUp;
+    return saved === undefined || mayGoBack || row.point > pointOf(saved.watermark);
+  }
+
+  showsDeletions(): boolean {
+    const { table } = this.database.contents;
+    return (
+      this.scenario.setup.deletesRows || this.store.history.all(PIPELINE).some(({ id }) => !table.has(id))
+    );
+  }
+
+  isDisguised({ id, n }: Row): boolean {
+    const older = this.rows.slice(
+      0,
+      Math.min(n, Math.max(this.scenario.setup.oldRows, this.oracle.unrecordedBelow)),
+    );
+    return older.some((row) => row.id === id);
+  }
+
+  get hasNeighbour(): boolean {
+    return this.scenario.setup.neighbour;
+  }
+
+  async #run(): Promise<void> {
+    const { setup, commits, faults, commands } = this.scenario;
+    const old = Array.from({ length: setup.oldRows }, (): PlannedRow => ({ key: 'a', fate: 'ok' }));
+    this.rows.push(...this.database.commit(old, this.clock.wall));
+    this.service.resume();
+    if (setup.neighbour) this.neighbour.resume();
+    await this.sleep(FIRST_START);
+    this.isQuiet = false;
+    for (const { at, rows } of commits)
+      this.clock.after(at, () => {
+        this.#commit(rows);
+      });
+    for (const fault of faults) this.faults.schedule(fault);
+    for (const command of commands)
+      this.clock.after(command.at, () => {
+        this.operator.run(command);
+      });
+    await this.sleep(1 + Math.max(0, ...[...commits, ...faults, ...commands].map(({ at }) => at)));
+    this.say(() => 'the faults are over');
+    // A session notices a restored store when it next writes to it.
+    this.#commit([{ key: 'z', fate: 'ok' }]);
+    this.isQuiet = true;
+    await finish(this);
+  }
+
+  #commit(planned: readonly PlannedRow[]): void {
+    const rows = this.database.commit(planned, this.clock.wall);
+    this.say(
+      () =>
+        `commits ${rows.map(({ n, id, key, fate, point }) => `row ${String(n)} (id ${id}, key ${key}, ${fate}, at ${String(point)})`).join(', ')}`,
+    );
+    this.rows.push(...rows);
+    this.oracle.committed(rows);
+    if (this.isRepairing) this.oracle.repairing();
+  }
+}

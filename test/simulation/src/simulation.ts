@@ -1,0 +1,74 @@
+import { add, noFigures, type Figures } from './figures.js';
+import { play, type Playable } from './play.js';
+import { shrunk, type Shrinkable } from './shrink.js';
+
+/** One kind of schedule. */
+export interface Definition<Scenario> extends Shrinkable<Scenario> {
+  /** Schedules of `npm run simulate`, and those that a mutation has until it is found. */
+  readonly runs: { readonly default: number; readonly mutant: number };
+  /** Schedules that have failed before. */
+  readonly found: readonly { readonly name: string; readonly scenario: Scenario }[];
+  scenarioOf(seed: number): Scenario;
+  /** @param tell gets a line for everything that happens */
+  worldOf(scenario: Scenario, tell?: (line: string) => void): Playable;
+  figuresOf(scenario: Scenario): Pick<Figures, 'rows' | 'faults'>;
+}
+
+/** Plays and minimizes the schedules of one kind. */
+export class Simulation<Scenario extends { readonly seed: number }> {
+  readonly #definition: Definition<Scenario>;
+
+  constructor(definition: Definition<Scenario>) {
+    this.#definition = definition;
+  }
+
+  get runs(): Definition<Scenario>['runs'] {
+    return this.#definition.runs;
+  }
+
+  /** Plays the schedules of so many seeds, from one on; stops when `enough` have broken a promise. */
+  async playSeeds(first: number, runs: number, enough: number): Promise<Figures> {
+    const figures = noFigures();
+    for (let seed = first; seed < first + runs && figures.broken.length < enough; seed += 1)
+      add(figures, await this.#playOne(this.#definition.scenarioOf(seed)));
+    return figures;
+  }
+
+  async playFound(): Promise<Figures> {
+    const figures = noFigures();
+    for (const { name, scenario } of this.#definition.found) {
+      const { broken, ...rest } = await this.#playOne(scenario);
+      add(figures, { ...rest, broken: broken.map((one) => ({ ...one, name })) });
+    }
+    return figures;
+  }
+
+  /** The smallest schedule that still fails, and its trace. */
+  async explain(seed: number, name: string | undefined): Promise<string[]> {
+    const definition = this.#definition;
+    const broken = definition.found.find((one) => one.name === name)?.scenario ?? definition.scenarioOf(seed);
+    const errorOf = (scenario: Scenario): Promise<Error | null> => play(definition.worldOf(scenario));
+    const rule = definition.ruleOf(await errorOf(broken));
+    const smallest = await shrunk(
+      broken,
+      definition,
+      async (scenario) => definition.ruleOf(await errorOf(scenario)) === rule,
+    );
+    const story: string[] = [];
+    Error.stackTraceLimit = 20;
+    const error = await play(definition.worldOf(smallest, (line) => story.push(line)));
+    return [
+      `\nseed ${String(seed)}, made smaller: ${error?.message ?? 'nothing is broken any more'}`,
+      ...(error?.cause instanceof Error ? [error.cause.stack ?? ''] : []),
+      JSON.stringify(smallest),
+      ...story,
+    ];
+  }
+
+  async #playOne(scenario: Scenario): Promise<Figures> {
+    const world = this.#definition.worldOf(scenario);
+    const error = await play(world);
+    const broken = error === null ? [] : [{ seed: scenario.seed, error: error.message }];
+    return { runs: 1, ...this.#definition.figuresOf(scenario), seen: { ...world.seen }, broken };
+  }
+}

@@ -1,0 +1,10 @@
+import { delivery } from './delivery.js';
+import { recovery } from './recovery/recovery.js';
+
+export const simulations = { delivery, recovery } as const;
+
+export type SimulationName = keyof typeof simulations;
+
+export function isSimulationName(name: string | undefined): name is SimulationName {
+  return name !== undefined && Object.hasOwn(simulations, name);
+}

@@ -1,0 +1,26 @@
+import { testSeed } from '@strandline/test-kit';
+import { describe, expect, test } from 'vitest';
+import { SHORT_RUN, simulate, violations } from './simulate.js';
+
+const RUNS = SHORT_RUN.recovery;
+
+describe(`whichever of the log and the stores goes back in time (${String(RUNS)} schedules from seed ${String(testSeed)})`, () => {
+  test('nothing is lost silently, and success means complete', { timeout: 240_000 }, async () => {
+    const figures = await simulate('recovery', '--seed', String(testSeed), '--runs', String(RUNS));
+    expect(violations('recovery', figures)).toEqual([]);
+    expect(figures.runs).toBe(RUNS);
+    // A pipeline that refused every command would break no rule.
+    for (const count of ['repaired', 'stops', 'verdicts', 'completeReplays', 'pruned'])
+      expect(figures.seen[count], count).toBeGreaterThan(RUNS / 20);
+  });
+
+  test('schedules that failed before still pass', async () => {
+    expect((await simulate('recovery', '--found')).broken).toEqual([]);
+  });
+
+  test('a seed always gives the same schedule', async () => {
+    const play = () => simulate('recovery', '--seed', String(testSeed), '--runs', '10', '--threads', '1');
+    const [first, second] = [await play(), await play()];
+    expect(second).toEqual({ ...first, seconds: expect.any(Number) as number });
+  });
+});
