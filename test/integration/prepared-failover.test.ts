@@ -3,7 +3,7 @@ import { TcpProxy, waitUntil } from '@strandline/test-kit';
 import { writeFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { Cluster } from './postgres-cluster.js';
-import { connect, run } from './postgres-deployment.js';
+import { run } from './postgres-deployment.js';
 import { VerifyProject } from './verify-project.js';
 
 interface Failover {
@@ -106,26 +106,21 @@ test('after a prepared Postgres failover, no dead letter, effect or hold is lost
     primary_conninfo: primary.url,
     primary_slot_name: 'standby',
     hot_standby_feedback: 'on',
+    sync_replication_slots: 'on',
   });
   await using address = await TcpProxy.start(primary.url);
   await using app = await VerifyProject.on(primary, address.url);
   await withInbox(app);
-  // A slot that is not ready yet goes with the session that created it.
-  await using syncing = await connect(standby.url);
   const isSynced = async (): Promise<boolean> => {
     await run(primary.url, 'select pg_current_xact_id()', 'select pg_log_standby_snapshot()');
-    await syncing.query('select pg_sync_replication_slots()');
     return (
-      (await syncing.query('select from pg_replication_slots where synced and not temporary')).rowCount === 1
+      (await run(standby.url, 'select from pg_replication_slots where synced and not temporary')).length > 0
     );
   };
 
   await loseOwnWrites(app, {
     ready: () => waitUntil('the standby has the slot', isSynced, { deadlineMs: 60_000 }),
-    async cutStandby() {
-      await isSynced();
-      await standby.stop();
-    },
+    cutStandby: () => standby.stop(),
     async promote() {
       await primary.stop('immediate');
       await standby.start();

@@ -144,6 +144,24 @@ test('after a move to another cluster, replays and bookmarks reach back into the
   expect(await replay(app, { ...EARLIEST, to: target })).toMatchObject({ ids: [2, 1] });
 });
 
+test('an interrupted replay keeps its entries, and starts over on another server', async () => {
+  await using app = await VerifyProject.create('postgres', servers);
+  await init(app);
+  await deliver(app, [1, 2, 3]);
+  expect(await replay(app, EARLIEST, 2)).toMatchObject({ ids: [1] });
+  await app.sql(`update ${app.table('history_segments')} set opened_at = 0, written_at = 1`);
+  await deliver(app, [4]);
+  expect(await replay(app, EARLIEST, 3)).toMatchObject({ ids: [2] });
+
+  await app.sql(`update ${app.table('history_segments')} set written_at = ${String(Date.now())}`);
+  await app.editOffset(
+    (offset) => ({ ...offset, identity: { ...offset.identity, replayServer: 'another' } }),
+    `${app.name}-replay`,
+  );
+  expect(await replay(app, EARLIEST)).toMatchObject({ ids: [1, 2, 3, 4], complete: true });
+  expect(await app.sql(`select from ${app.table('history_holds')}`)).toEqual([]);
+});
+
 test('on MariaDB, a replay survives the rename of a mapped column', async () => {
   await using app = await VerifyProject.create('mariadb', servers);
   await init(app);

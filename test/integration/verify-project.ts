@@ -247,12 +247,10 @@ export class VerifyProject implements AsyncDisposable {
   }
 
   /** Saves a changed offset as its last owner would. */
-  async editOffset(change: (offset: Offset) => Offset): Promise<void> {
+  async editOffset(change: (offset: Offset) => Offset, name = this.name): Promise<void> {
     const offsets = fileOffsets({ directory: this.folder.file('offsets') });
-    const offset = (await offsets.load(this.name)) ?? expect.fail('There is no offset.');
-    expect(await offsets.commit(this.name, { ...change(offset), revision: offset.revision + 1 })).toBe(
-      'saved',
-    );
+    const offset = (await offsets.load(name)) ?? expect.fail('There is no offset.');
+    expect(await offsets.commit(name, { ...change(offset), revision: offset.revision + 1 })).toBe('saved');
     await offsets.close();
   }
 

@@ -26,6 +26,8 @@ export interface CheckpointStore {
   load(pipeline: string): Promise<StoredOwner | null>;
   /** Every pipeline and partition that has claimed the store, wherever its offset is. */
   list(): Promise<readonly StoredOwner[]>;
+  /** A text that changes when another server takes the database over. */
+  server?(): Promise<string>;
   /**
    * Call it after `DeadLetterStore.claim`. It is also `fenced` if the database may have lost writes since that claim: it
    * lacks an acknowledged one, or is another server.

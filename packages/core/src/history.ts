@@ -94,7 +94,7 @@ export interface HistorySegment {
 
 /** Keeps entries, and the outbox rows that they need, from expiring under a running replay. Times are Unix milliseconds. */
 export interface HistoryHold {
-  /** A UUID. */
+  /** At most 36 characters. */
   readonly holder: string;
   /** Segments written at this time or later count as within the retention. */
   readonly cutoff: number;

@@ -30,6 +30,11 @@ export class SqlCheckpoints implements CheckpointStore {
     return this.#select('', []);
   }
 
+  async server(): Promise<string> {
+    const [row] = await this.#transactions.rows(`select ${this.#tables.dialect.server} as server`, []);
+    return String(row?.['server']);
+  }
+
   save(fence: LetterFence, checkpoint: StoredCheckpoint): Promise<'stored' | 'fenced'> {
     return this.#writes.checkpoint(fence, checkpoint);
   }

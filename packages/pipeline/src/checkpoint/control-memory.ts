@@ -1,7 +1,8 @@
-import type { Controls, ControlStore, Logger, Offset, Order } from '@strandline/core';
+import type { Controls, ControlStore, HeldKey, Logger, Offset, Order } from '@strandline/core';
 import { pause } from '@strandline/core/timing';
 import { changeControls } from '../state/change-controls.js';
 import { withEntries } from '../state/control-merge.js';
+import { replayHoldOf } from '../state/replay-holds.js';
 import { CONTROLS_FIELD } from './fields.js';
 
 /** Milliseconds between a standby's polls. */
@@ -55,7 +56,9 @@ export class ControlMemory {
     const known = this.#seen.get(field);
     if (known !== undefined) {
       this.#log.warn({}, 'The SQL store had lost changes of the pause and holds; saving them again.');
-      const isNew = ({ at }: Order): boolean => at >= known.seenAt;
+      // A replay's hold that is back has lost its release, and so perhaps its last effects. The owner runs it again.
+      const isNew = (entry: Order | HeldKey): boolean =>
+        entry.at >= known.seenAt || ('key' in entry && replayHoldOf(entry) !== null);
       return changeControls(this.#store, this.#pipeline, (read) => withEntries(known.controls, read, isNew));
     }
     if (entries === 0) return stored;

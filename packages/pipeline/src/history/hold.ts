@@ -1,10 +1,25 @@
-import { randomUUID } from 'node:crypto';
+import { createHash, randomUUID } from 'node:crypto';
 import type { Logger } from '@strandline/core';
+import { storedAs, type PipelineConfig } from '../config/config.js';
 import type { HistoryConfig } from '../config/history.js';
 import { errorFields } from '../support/error-fields.js';
 
 /** Milliseconds for which a hold outlasts a process that has crashed. */
 const LEASE = 300_000;
+
+/** Milliseconds for which an unfinished replay can be resumed for certain. Nothing else ends the hold of a forgotten one. */
+const RESUMABLE = 86_400_000;
+
+/** Keeps the history between the attempts at a replay. One from `earliest` begins just where the entries expire next. */
+export async function holdWhileUnfinished(
+  config: PipelineConfig,
+  replay: string,
+  isUnfinished: boolean,
+): Promise<void> {
+  const holder = createHash('sha256').update(replay).digest('hex').slice(0, 36);
+  const lapsesAt = isUnfinished ? Date.now() + RESUMABLE : 0;
+  await config.history?.store.hold(storedAs(config), { holder, cutoff: 0, lapsesAt });
+}
 
 /** While a replay runs, no entry expires, and no row that an entry needs is pruned. */
 export class Hold {

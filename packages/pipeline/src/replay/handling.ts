@@ -4,6 +4,7 @@ import { succeededIn } from '../engine/batch-context.js';
 import { failureFields } from '../engine/failures.js';
 import { NOT_CALLED, type AnyHandler } from '../engine/handlers.js';
 import { reportsLostEffects } from '../engine/lost-effects.js';
+import { holdWhileUnfinished } from '../history/hold.js';
 import { Session } from '../session/session.js';
 import { errorFields } from '../support/error-fields.js';
 import { pipelineError } from '../support/errors.js';
@@ -83,7 +84,9 @@ export class Handling implements ReplayWork {
     try {
       const saved = await config.offsets.load(name);
       // Of another epoch it would be another process's, which has gone on with the same.
-      if (saved?.epoch === stream.offset.epoch) await config.offsets.replace(name, saved, null);
+      if (saved?.epoch !== stream.offset.epoch) return;
+      await holdWhileUnfinished(config, this.#options.request.name, false);
+      await config.offsets.replace(name, saved, null);
     } catch (error) {
       if (!(error instanceof StrandlineError)) throw error;
       log.warn(

@@ -1,6 +1,6 @@
 import type { Unrestorable } from '../history/restore.js';
 import { recorded, type Stretch } from '../history/stretches.js';
-import { pipelineError, type PipelineError } from '../support/errors.js';
+import { pipelineError, PipelineError } from '../support/errors.js';
 
 const ANYWAY = 'To replay what there is, add --allow-incomplete.';
 
@@ -15,7 +15,7 @@ export class Omissions {
 
   add(error: PipelineError): void {
     if (!this.#areAllowed) throw error;
-    this.sentences.push(error.message.replace(error.remedy, '').trim());
+    this.sentences.push(problemOf(error));
   }
 }
 
@@ -48,6 +48,21 @@ export function inSnapshotError(): PipelineError {
     'The pipeline has not finished reading rows from the table, for its start snapshot or a repair.',
     'Let it finish, and replay then.',
   );
+}
+
+/** For a replay that resumes, whose range is fixed. */
+export function adviseRestart(error: unknown): never {
+  if (!(error instanceof PipelineError) || error.code !== 'REPLAY_INCOMPLETE') throw error;
+  throw pipelineError(
+    'REPLAY_INCOMPLETE',
+    `The interrupted replay cannot continue. ${problemOf(error)}`,
+    `Start it from the beginning with restart (--restart). ${ANYWAY}`,
+    { cause: error, key: error.key, position: error.position },
+  );
+}
+
+function problemOf({ message, remedy }: PipelineError): string {
+  return message.replace(remedy, '').trim();
 }
 
 /** For a range that is whole in itself, but may not begin with the pipeline's first event. */

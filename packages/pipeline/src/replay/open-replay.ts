@@ -1,15 +1,17 @@
 import { randomUUID } from 'node:crypto';
 import type { Logger, LogReader, LogReaderRequest, LogState, Offset } from '@strandline/core';
+import { checkpointsOf } from '../checkpoint/progress.js';
 import { storedAs, type PipelineConfig } from '../config/config.js';
 import type { SharedLimits } from '../engine/session-context.js';
+import { holdWhileUnfinished } from '../history/hold.js';
 import { isFromTable } from '../history/spans.js';
 import { parseEarlierPosition } from '../support/earlier-position.js';
 import { pipelineError, type PipelineError } from '../support/errors.js';
 import { askedAs, storedAsked } from './asked.js';
-import { inSnapshotError, partialRebuildError } from './incomplete.js';
+import { adviseRestart, inSnapshotError, partialRebuildError } from './incomplete.js';
 import type { LogEnd } from './log-part.js';
 import type { ReplayRequest } from './options.js';
-import { omissionsOf, rangeOf, savedRange, withoutRange, withRange, type ReplayRange } from './range.js';
+import { rangeOf, savedRange, withoutRange, withRange, type ReplayRange } from './range.js';
 import { noTable, RecordedLog, type OpenedRange, type RangeRequest } from './recorded-log.js';
 import { placed } from './replay-start.js';
 import { checkTarget, resolveTarget, startOf, targetText, type ResolvedTarget } from './targets.js';
@@ -48,7 +50,7 @@ interface Asked {
  */
 export async function openReplay(replay: OpenReplayRequest): Promise<OpenedReplay> {
   const { config, request, signal, log } = replay;
-  const asked = await ask(request, config);
+  let asked = await ask(request, config);
   const saved = request.dryRun ? null : await config.offsets.load(offsetNameOf(replay));
   // Looked at before anything is given up: it may be a pipeline's.
   const unfinished = saved === null ? null : savedRange(saved, request.name);
@@ -57,9 +59,16 @@ export async function openReplay(replay: OpenReplayRequest): Promise<OpenedRepla
       ? null
       : rangeOf(saved, request, askedAs(unfinished.asked, asked.text, config));
   const opening: Omit<LogReaderRequest, 'from'> = { pipeline: config.name, signal, log };
+  const server = request.dryRun ? undefined : await checkpointsOf(config)?.server?.();
   // An attempt that never began has held no keys since, so its end may lie before events that were handled live.
-  if (saved !== null && resumed !== null && !isUntouched(saved, resumed))
-    return resume(replay, saved, resumed);
+  if (saved !== null && resumed !== null && !isUntouched(saved, resumed)) {
+    if ((resumed.server ?? server) === server) return resume(replay, saved, resumed);
+    log.warn(
+      {},
+      'The SQL store has failed over or restarted, and may lack effects of this replay; starting it over.',
+    );
+    asked = withSameInstants(asked, resumed, saved);
+  }
   const state = await config.source.inspect(opening);
   const recorded = await RecordedLog.of(config, opening, state);
   if (recorded === null) {
@@ -80,6 +89,7 @@ export async function openReplay(replay: OpenReplayRequest): Promise<OpenedRepla
       after: reader.start,
       run: randomUUID(),
       omissions,
+      server,
     };
     if (request.dryRun) return { reader, range, omissions, tableOrder, offset: null, isNew: true };
     if (opened.isPartialRebuild && config.onReplayStart !== undefined && !request.allowIncomplete)
@@ -88,6 +98,19 @@ export async function openReplay(replay: OpenReplayRequest): Promise<OpenedRepla
       throw taken(request.name);
     return claimed(replay, opened, range, false);
   });
+}
+
+/** A relative time would mean another instant by now. */
+function withSameInstants(
+  { from, to, text }: Asked,
+  { after, before }: ReplayRange,
+  { identity }: Offset,
+): Asked {
+  return {
+    from: from === 'earliest' ? from : { position: after, identity: withoutRange(identity) },
+    to: before === null ? to : { time: before },
+    text,
+  };
 }
 
 async function resume(replay: OpenReplayRequest, saved: Offset, range: ReplayRange): Promise<OpenedReplay> {
@@ -100,9 +123,10 @@ async function resume(replay: OpenReplayRequest, saved: Offset, range: ReplayRan
   const until = recorded
     ? await placed(recorded.timeline, { identity, watermark: range.until })
     : range.until;
-  const opened = await (recorded?.open({ ...request, from, until, before: range.before }) ??
-    openLog(replay, from, null));
-  const omissions = [...new Set([...omissionsOf(saved), ...opened.omissions])];
+  const opened = await (
+    recorded?.open({ ...request, from, until, before: range.before }) ?? openLog(replay, from, null)
+  ).catch(adviseRestart);
+  const omissions = [...new Set([...(range.omissions ?? []), ...opened.omissions])];
   return owned(opened.reader, async () => {
     const found = await claimed(replay, { ...opened, omissions }, { ...range, until, omissions }, true);
     // The log may have begun another generation since.
@@ -190,6 +214,7 @@ async function claimed(
   const seed = { identity: withRange(reader.identity, range), watermark: range.after };
   const offset = await replay.config.offsets.claim(offsetNameOf(replay), seed);
   const isNew = isUntouched(offset, range);
+  await holdWhileUnfinished(replay.config, replay.request.name, true);
   if (!goesOn && !isNew) throw taken(replay.request.name);
   // Rows of the table and events of an earlier log have no order, so what was settled there above the watermark is handled
   // again. So is everything after it: a key must not end with such a row when it has later events.

@@ -23,11 +23,14 @@ export interface ReplayRange {
   readonly run?: string | undefined;
   /** What the range lacks. */
   readonly omissions?: readonly string[];
+  /** The server of the SQL store when the replay began. */
+  readonly server?: string | undefined;
 }
 
 /** The further fields of a replay's identity in the offset store. Older releases refuse a range with unknown members. */
 const FIELD = 'replay';
 const OMISSIONS_FIELD = 'replayOmissions';
+const SERVER_FIELD = 'replayServer';
 
 const schema = z.strictObject({
   asked: z.string(),
@@ -43,23 +46,20 @@ const newerSchema = z.object({ version: z.int().gt(1) });
 /** The log's identity, and what is replayed of it. */
 export function withRange(
   identity: SourceIdentity,
-  { omissions = [], ...range }: ReplayRange,
+  { omissions = [], server, ...range }: ReplayRange,
 ): SourceIdentity {
   return {
     ...identity,
     [FIELD]: JSON.stringify(range),
+    ...(server !== undefined && { [SERVER_FIELD]: server }),
     ...(omissions.length > 0 && { [OMISSIONS_FIELD]: omissions.join('\n') }),
   };
-}
-
-export function omissionsOf({ identity }: Offset): readonly string[] {
-  return identity[OMISSIONS_FIELD]?.split('\n') ?? [];
 }
 
 /** The log's identity alone. */
 export function withoutRange(identity: SourceIdentity): SourceIdentity {
   return Object.fromEntries(
-    Object.entries(identity).filter(([name]) => name !== FIELD && name !== OMISSIONS_FIELD),
+    Object.entries(identity).filter(([name]) => ![FIELD, OMISSIONS_FIELD, SERVER_FIELD].includes(name)),
   );
 }
 
@@ -92,7 +92,9 @@ export function savedRange({ identity }: Offset, name: string): ReplayRange {
   }
   const result = schema.safeParse(value);
   if (!result.success) throw notAReplay(name);
-  return result.data;
+  const omissions = identity[OMISSIONS_FIELD]?.split('\n');
+  const server = identity[SERVER_FIELD];
+  return { ...result.data, ...(omissions && { omissions }), ...(server !== undefined && { server }) };
 }
 
 function jsonOf(text: string): unknown {

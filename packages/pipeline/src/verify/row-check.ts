@@ -77,7 +77,7 @@ export class RowCheck {
     const { retention, payloads } = config.history;
     const rows = await outbox.read(entries);
     // Pruning deletes a row once no replay needs it.
-    const prunedBefore = payloads && config.prune !== undefined ? Infinity : Date.now() - retention;
+    const prunedBefore = Date.now() - (payloads ? (config.prune?.keep ?? retention) : retention);
     this.deleted += entries.filter(
       ({ transaction }, index) => rows[index] === null && Date.parse(transaction.commitTime) > prunedBefore,
     ).length;
