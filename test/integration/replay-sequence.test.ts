@@ -113,15 +113,21 @@ test('an event that was waiting when the log was lost is replayed once', async (
   app.edit('  async handle(event', "  overflow: 'pause',\n  async handle(event");
   const { control } = await app.start();
   await control.hold('a');
-  await app.insert([1], 'a');
-  await app.insert([2], 'b');
-  await app.untilHandled(2);
+  await control.hold('c');
+  await app.insert([1], 'c');
+  await app.insert([2], 'a');
+  await app.insert([3], 'b');
+  await app.untilHandled(3);
   await app.stop();
-  await (await app.define()).control.release('a');
-  await app.stop();
-  await repairLost(app, [3]);
+  await app.command('keys release a');
+  await app.insert([4], 'a');
+  await app.loseLog();
+  // The second session of the repair reads the rows of `a` again.
+  expect((await app.command('verify --repair')).code).toBe(3);
+  await app.command('keys release c');
+  expect((await app.command('verify --repair')).code).toBe(0);
 
-  expect(await replay(app, { ...EARLIEST, key: 'a' })).toMatchObject({ ids: [1, 3], complete: true });
+  expect(await replay(app, { ...EARLIEST, key: 'a' })).toMatchObject({ ids: [2, 4], complete: true });
 });
 
 test('after a move to another cluster, replays and bookmarks reach back into the old one', async () => {

@@ -15,8 +15,6 @@ import { withSource } from './spans.js';
 export class OwnedHistory {
   readonly store: HistoryStore;
   readonly fence: HistoryFence;
-  /** Whether an earlier session left events unsettled. */
-  readonly hasPending: boolean;
   spans: readonly HistorySpan[];
   /** The ids of the events that the session has not settled. To be set before writing. */
   unsettled: ReadonlySet<string> = new Set();
@@ -37,7 +35,6 @@ export class OwnedHistory {
     this.spans = claimed.state.spans;
     this.#revision = claimed.state.revision;
     this.#inherited = new Set(pending);
-    this.hasPending = pending.length > 0;
     this.#stream = stream;
   }
 

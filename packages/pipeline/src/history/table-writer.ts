@@ -1,12 +1,14 @@
 import type { HistoryEntry, HistorySpan, Position } from '@strandline/core';
 import { isVoid } from './generations.js';
 import type { OwnedHistory } from './owned-history.js';
+import { planOf } from './sequence.js';
 import { entriesBetween, isFromTable, type Compare } from './spans.js';
 
 /** Records the rows of a start snapshot or a repair. Their positions have no order of their own, so ids reveal repeats. */
 export class TableWriter {
   readonly #history: OwnedHistory;
   readonly #compare: Compare;
+  readonly #isRepair: boolean;
   #span: HistorySpan;
   /** Whether the span may have some of the rows already. */
   #mayRepeat: boolean;
@@ -14,6 +16,7 @@ export class TableWriter {
   constructor(history: OwnedHistory, span: HistorySpan, compare: Compare) {
     this.#history = history;
     this.#compare = compare;
+    this.#isRepair = planOf(span) !== null;
     this.#span = span;
     this.#mayRepeat = span.through !== span.after;
   }
@@ -23,7 +26,7 @@ export class TableWriter {
     const mayRepeat = this.#mayRepeat;
     // Stays set if the write fails.
     this.#mayRepeat = true;
-    const fresh = mayRepeat || this.#history.hasPending ? await this.#withoutRecorded(entries) : entries;
+    const fresh = mayRepeat || this.#isRepair ? await this.#withoutRecorded(entries) : entries;
     const last = fresh.at(-1);
     if (last !== undefined) await this.#extend(fresh, last.position);
     this.#mayRepeat = mayRepeat;
@@ -47,8 +50,8 @@ export class TableWriter {
     );
     const fresh: HistoryEntry[] = [];
     for (const entry of entries) {
-      const { spans = [], pending = false } = recorded.get(entry.id) ?? {};
-      if (!spans.includes(this.#span.id) && !(pending && (await this.#isInLog(entry, spans))))
+      const { spans = [] } = recorded.get(entry.id) ?? {};
+      if (!spans.includes(this.#span.id) && !(this.#isRepair && (await this.#isInLog(entry, spans))))
         fresh.push(entry);
     }
     return fresh;
