@@ -64,6 +64,21 @@ describe.each(databaseKinds)('on %s, with the config that init writes', (kind) =
   });
 });
 
+test('rows that were pruned after the backup of a restored store leave a doubt', async () => {
+  await using app = await VerifyProject.create('postgres', servers);
+  await app.init();
+  app.edit('payloads: false', 'payloads: true');
+  app.edit('  async handle(event', "  prune: { keep: 0, createdAt: 'processed_at' },\n  async handle(event");
+  await app.deliver([1]);
+  const restore = await app.backUpStore();
+  await app.deliver([2]);
+  await app.start();
+  await app.stop();
+  await app.sql('delete from outbox');
+  await restore();
+  expect((await app.command('verify --repair')).code).toBe(5);
+});
+
 test('a running owner notices that its store was restored, and delivers the lost dead letter again', async () => {
   await using app = await VerifyProject.create('mysql', servers);
   await app.init();

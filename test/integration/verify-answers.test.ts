@@ -97,6 +97,17 @@ test('ids that start over below the history make a gap unknown', async () => {
   expect((await app.command('verify --repair')).code).toBe(5);
 });
 
+test('a table that the pipeline has not started with is not called complete', async () => {
+  await using app = await VerifyProject.create('postgres', servers);
+  await app.init();
+  await app.deliver([1]);
+  app.edit("start: 'now',", "outboxes: { table: 'mistyped', id: 'id', key: 'k', payload: 'payload' },");
+  expect(await app.command('verify')).toMatchObject({
+    code: 1,
+    stderr: expect.stringContaining('outboxes has changed') as string,
+  });
+});
+
 test('an offset that was moved forward is a gap before any start', async () => {
   await using app = await VerifyProject.create('postgres', servers);
   await app.init();

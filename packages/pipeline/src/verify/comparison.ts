@@ -70,6 +70,13 @@ export class Comparison {
     const { gap } = log;
     await this.#addUnfinishedRepair(log);
     const timeline = await this.#timeline(gap !== null);
+    // Only a start finds out whether the new entries name existing tables.
+    if (
+      gap === null &&
+      timeline !== null &&
+      log.offset.identity['outboxes'] !== timeline.state.identity['outboxes']
+    )
+      throw unavailable('outboxes has changed since it last ran', 'Start it with this config first.');
     const gaps =
       timeline === null ? [] : openGaps(timeline, earlier, gap === null ? log.offset.watermark : '');
     const hasGap = gap !== null || gaps.length > 0;
@@ -95,8 +102,10 @@ export class Comparison {
       reused,
       check: this.#check,
       late: isUnknown ? null : late.example,
+      // Pruning keeps the rows of a gap, unless it has relied on a part of the store that is gone.
       looksEmptied:
-        context.config.prune === undefined && (join.rows === counts.pending || notes.hasDeletedRows),
+        log.offset.behind === 'SQL store' ||
+        (context.config.prune === undefined && (join.rows === counts.pending || notes.hasDeletedRows)),
     };
     const ofGaps = gapDoubts(findings);
     const isAccepted = gap === null && gaps.every((open) => open.isAccepted);

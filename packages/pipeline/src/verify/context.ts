@@ -10,7 +10,7 @@ import {
   type OutboxReader,
   type Source,
 } from '@strandline/core';
-import { requireProgress } from '../checkpoint/progress.js';
+import { requireProgress, type SavedProgress } from '../checkpoint/progress.js';
 import type { PipelineConfig } from '../config/config.js';
 import type { HistoryConfig } from '../config/history.js';
 import { MARK_FIELD } from '../history/spans.js';
@@ -80,11 +80,11 @@ export async function openContext(
 }
 
 /** Where a start would resume, and what the offset store has. */
-export type CheckedOffset = Offset & { readonly saved: Offset | null };
+export type CheckedOffset = Offset & Pick<SavedProgress, 'saved' | 'behind'>;
 
 /** Throws `VERIFY_UNAVAILABLE` unless the history accounts for all that it covers. */
 export async function loadOffset({ config }: VerifyContext): Promise<CheckedOffset> {
-  const { saved, offset } = await requireProgress(config);
+  const { saved, offset, behind } = await requireProgress(config);
   if (offset === null)
     throw unavailable(
       'it has no offset',
@@ -98,7 +98,7 @@ export async function loadOffset({ config }: VerifyContext): Promise<CheckedOffs
       'its last owner did not record history',
       `Run every process with history: {}; rows committed after that can be verified. ${RESNAPSHOT}`,
     );
-  return { ...offset, saved };
+  return { ...offset, saved, behind };
 }
 
 /** The lists of rows that are not judged. Throws `VERIFY_UNAVAILABLE` unless they are complete. */

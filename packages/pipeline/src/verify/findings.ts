@@ -11,7 +11,7 @@ export interface Findings {
   readonly isBaselineUnsure: boolean;
   /** Null if there is no gap. */
   readonly check: RowCheck | null;
-  /** Nothing in the table or the history's notes suggests that delivered rows stay. */
+  /** Rows may have been deleted, unless a recorded row that is still there shows otherwise. */
   readonly looksEmptied: boolean;
   readonly isRetyped: boolean;
   /** The id of a missing row that may be older than delivered events of its key. */
