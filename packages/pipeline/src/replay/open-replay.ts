@@ -5,16 +5,15 @@ import { storedAs, type PipelineConfig } from '../config/config.js';
 import type { SharedLimits } from '../engine/session-context.js';
 import { holdWhileUnfinished } from '../history/hold.js';
 import { isFromTable } from '../history/spans.js';
-import { parseEarlierPosition } from '../support/earlier-position.js';
 import { pipelineError, type PipelineError } from '../support/errors.js';
+import { ask, endOf, withSameInstants, wrongRange } from './asked-range.js';
 import { askedAs, storedAsked } from './asked.js';
 import { adviseRestart, inSnapshotError, partialRebuildError } from './incomplete.js';
-import type { LogEnd } from './log-part.js';
 import type { ReplayRequest } from './options.js';
 import { rangeOf, savedRange, withoutRange, withRange, type ReplayRange } from './range.js';
 import { noTable, RecordedLog, type OpenedRange, type RangeRequest } from './recorded-log.js';
 import { placed } from './replay-start.js';
-import { checkTarget, resolveTarget, startOf, targetText, type ResolvedTarget } from './targets.js';
+import { checkTarget, startOf } from './targets.js';
 
 export interface OpenReplayRequest {
   readonly config: PipelineConfig;
@@ -35,14 +34,6 @@ export interface OpenedReplay extends Pick<OpenedRange, 'reader' | 'omissions' |
 }
 
 const LOG_ONLY = 'There is no history, and the log may have discarded earlier events.';
-
-/** What was asked for, with its bookmarks looked up. */
-interface Asked {
-  readonly from: ResolvedTarget | 'earliest';
-  readonly to: ResolvedTarget | 'now';
-  /** The same for the same replay. */
-  readonly text: string;
-}
 
 /**
  * Finds what of the log is meant, opens it, and takes the replay's offset. Throws the `REPLAY_…` errors, and what source
@@ -100,19 +91,6 @@ export async function openReplay(replay: OpenReplayRequest): Promise<OpenedRepla
   });
 }
 
-/** A relative time would mean another instant by now. */
-function withSameInstants(
-  { from, to, text }: Asked,
-  { after, before }: ReplayRange,
-  { identity }: Offset,
-): Asked {
-  return {
-    from: from === 'earliest' ? from : { position: after, identity: withoutRange(identity) },
-    to: before === null ? to : { time: before },
-    text,
-  };
-}
-
 async function resume(replay: OpenReplayRequest, saved: Offset, range: ReplayRange): Promise<OpenedReplay> {
   const { config, request, signal, log } = replay;
   const opening = { pipeline: config.name, signal, log };
@@ -154,38 +132,6 @@ async function openLog(
 /** Under which name its offset is kept. */
 export function offsetNameOf({ config, request }: Pick<OpenReplayRequest, 'config' | 'request'>): string {
   return storedAs({ name: request.name, partition: config.partition });
-}
-
-async function ask(request: ReplayRequest, config: PipelineConfig): Promise<Asked> {
-  const from = request.from === 'earliest' ? request.from : await resolveTarget(request.from, config);
-  const to = request.to === 'now' ? request.to : await resolveTarget(request.to, config);
-  const { filter, handlerName } = request;
-  const text = JSON.stringify({
-    from: targetText(from),
-    to: targetText(to),
-    ...filter,
-    ...(request.fromTable && { fromTable: true }),
-    ...(handlerName === '' ? {} : { handler: handlerName }),
-  });
-  return { from, to, text };
-}
-
-/** Where a new replay ends. A gap or a deleted row after an end time does not matter. Throws `REPLAY_RANGE`. */
-async function endOf({ from, to }: Asked, state: LogState, recorded: RecordedLog | null): Promise<LogEnd> {
-  if (to === 'now') return { until: state.head, before: null };
-  if ('time' in to) {
-    if (typeof from === 'object' && 'time' in from && from.time > to.time)
-      throw wrongRange(`The replay would begin at ${from.time}, after its end at ${to.time}.`);
-    return { until: (await recorded?.timeline.find(to.time))?.beforeEntry ?? state.head, before: to.time };
-  }
-  const { position, identity = state.identity } = to;
-  if (recorded !== null && isFromTable(parseEarlierPosition(position)?.position ?? position))
-    throw wrongRange(`A replay cannot end at ${position}, inside a snapshot.`);
-  const until =
-    recorded === null ? position : await placed(recorded.timeline, { identity, watermark: position });
-  if (state.compare(until, state.head) > 0)
-    throw wrongRange(`${until} is past the end of the log (${state.head}).`);
-  return { until, before: null };
 }
 
 /** The history has no span of the log yet, and the log alone would leave out the rows that were delivered so far. */
@@ -231,10 +177,6 @@ async function claimed(
 
 function isUntouched({ revision, completed, watermark }: Offset, { after }: ReplayRange): boolean {
   return revision === 0 && completed.length === 0 && watermark === after;
-}
-
-function wrongRange(problem: string): PipelineError {
-  return pipelineError('REPLAY_RANGE', problem, 'Correct from and to (--from, --to).');
 }
 
 function taken(name: string): PipelineError {

@@ -5,7 +5,7 @@ import { Timeline } from '../history/timeline.js';
 import { acceptRows, hasReusedIds, type BaselineList } from '../repair/baseline.js';
 import { RepairPlan } from '../repair/plan.js';
 import { referencesOf } from '../repair/rows.js';
-import { IdJoin } from '../support/id-join.js';
+import { IdJoin, type Reason } from '../support/id-join.js';
 import { parseRepairPosition } from '../support/repair-position.js';
 import { loadBaseline, loadOffset, unavailable, type VerifyContext } from './context.js';
 import { CHANGED_IDS, gapDoubts, risksOf, verdictOf, type Findings } from './findings.js';
@@ -28,6 +28,17 @@ export interface Compared {
   readonly gapDoubts: readonly Doubt[];
 }
 
+type Restarted = RemainingLog & { readonly resume: OffsetChange };
+
+/** The result of reading the table and everything that accounts for its rows. */
+interface Read extends Pick<Compared, 'log' | 'gaps'> {
+  /** After the saved offset, or before it. */
+  readonly hasGap: boolean;
+  readonly baseline: readonly BaselineList[];
+  readonly isRetyped: boolean;
+  readonly counts: Record<Reason, number>;
+}
+
 type Listed = Pick<VerifyReport, 'missing' | 'undeliverable' | 'missingRows'> & {
   readonly reused: string | null;
 };
@@ -48,12 +59,13 @@ export class Comparison {
   }
 
   /** @param restarted the checked offset, and the start of a new log that replaces what follows it */
-  async run(
-    onMissing: VerifyOptions['onMissing'],
-    restarted?: RemainingLog & { readonly resume: OffsetChange },
-  ): Promise<Compared> {
+  async run(onMissing: VerifyOptions['onMissing'], restarted?: Restarted): Promise<Compared> {
+    return this.#judge(await this.#read(restarted), onMissing);
+  }
+
+  async #read(restarted: Restarted | undefined): Promise<Read> {
     const context = this.#context;
-    const { outbox, lists, pipeline, signal } = context;
+    const { outbox, signal } = context;
     const join = this.#join;
     const rowTypes = new IdTypes();
     // Both are checked again below; this only saves a scan that would be useless.
@@ -83,9 +95,17 @@ export class Comparison {
     this.#check = timeline !== null && hasGap ? new RowCheck(context, timeline) : null;
     await this.#addSettled();
     const baseline = await this.#addBaseline();
-    const counts = await join.join(signal);
-
     const isRetyped = rowTypes.replaces(this.#knownTypes);
+    return { log, gaps, hasGap, baseline, isRetyped, counts: await join.join(signal) };
+  }
+
+  async #judge(
+    { log, gaps, hasGap, baseline, isRetyped, counts }: Read,
+    onMissing: VerifyOptions['onMissing'],
+  ): Promise<Compared> {
+    const context = this.#context;
+    const { outbox, lists, pipeline } = context;
+    const { gap } = log;
     // With a gap, some of those rows are really missing.
     const isUnknown = isRetyped && !hasGap;
     const late = new LateRows(context, gaps, gap !== null);
@@ -105,7 +125,7 @@ export class Comparison {
       // Pruning keeps the rows of a gap, unless it has relied on a part of the store that is gone.
       looksEmptied:
         log.offset.behind === 'SQL store' ||
-        (context.config.prune === undefined && (join.rows === counts.pending || notes.hasDeletedRows)),
+        (context.config.prune === undefined && (this.#join.rows === counts.pending || notes.hasDeletedRows)),
     };
     const ofGaps = gapDoubts(findings);
     const isAccepted = gap === null && gaps.every((open) => open.isAccepted);
