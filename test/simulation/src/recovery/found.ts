@@ -130,4 +130,18 @@ export const found: readonly { readonly name: string; readonly scenario: Recover
       },
     ),
   },
+  {
+    name: 'pruning follows an offset that was moved past a row',
+    scenario: scenario(
+      1,
+      { log: 'slot' },
+      {
+        commits: [commit(200, 'a'), commit(1500, 'b')],
+        commands: [
+          { at: 100, kind: 'offset forward' },
+          { at: 800, kind: 'prune' },
+        ],
+      },
+    ),
+  },
 ];
