@@ -49,9 +49,9 @@ test.each(databaseKinds)('%s: a replay passes over the events that were skipped 
     if (events.some(({ id }) => poison.has(id))) throw new Error('poison');
     seen.push(...events.map(({ id }) => id));
   };
-  const reporting = (events: readonly OutboxEvent[], ctx: BatchContext): void => {
+  const reporting = (events: readonly OutboxEvent[], ctx: HandlerContext): void => {
     const failed = events.filter(({ id }) => poison.has(id));
-    for (const event of failed) ctx.fail(event, new Error('poison'));
+    for (const event of failed) (ctx as BatchContext).fail(event, new Error('poison'));
     throwing(events.filter(({ key }) => !failed.some((event) => event.key === key)));
   };
   const replay = async (request: Partial<ReplayOptions>, options: object): Promise<unknown> => {

@@ -19,7 +19,7 @@ function memoryInbox(committed: string[]): Inbox<string[]> {
       release: () => undefined,
     });
   };
-  return new Inbox({ prepare: done, open } as Database<string[]>, validate({}));
+  return new Inbox({ prepare: done, open } as Database<string[]>, validate({}), null);
 }
 
 it.each<[string, (events: OutboxEvent[]) => OutboxEvent[]]>([
