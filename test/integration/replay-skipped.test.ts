@@ -1,4 +1,4 @@
-import type { BatchContext, OutboxEvent } from '@strandline/core';
+import type { BatchContext, HandlerContext, OutboxEvent } from '@strandline/core';
 import { databaseKinds, waitUntil } from '@strandline/test-kit';
 import { PermanentError, type Pipeline, type PipelineOptions, type ReplayOptions } from 'strandline';
 import { expect, test } from 'vitest';
