@@ -56,8 +56,8 @@ describe.each(databaseKinds)('%s: what is read and not settled has a limit', (ki
     expect(after.mostUnsettled).toBeGreaterThan(0);
     expect(after.mostUnsettled).toBeLessThanOrEqual(window.events);
     expect(after.status).toMatchObject({ paused: null, unsettled: 0, source: { state: 'streaming' } });
-    // Without limits the rows alone take 200 MiB.
-    expect((after.mostRss - before.rss) / MiB).toBeLessThan(128);
+    // Without limits the rows alone take 200 MiB. The resident set also has garbage: 80 to 145 MiB, as the collector runs.
+    expect((after.mostRss - before.rss) / MiB).toBeLessThan(192);
     expect(after.status.settled).toBe(rows);
   });
 
