@@ -150,6 +150,31 @@ export function describeClaims(each: Each): void {
       expect(await claim(7, 'w1')).toEqual(told(1));
     });
 
+    each('counts crashes at the same released dead letter, although the watermark moves', async (claimed) => {
+      const { store, desk } = claimed;
+      let { fence } = claimed;
+      const restart = async (): Promise<unknown> => {
+        fence = { ...fence, epoch: fence.epoch + 1 };
+        const answer = await store.claim(fence, `w${String(fence.epoch)}`);
+        return answer === 'fenced' ? answer : answer.crashes.inARow;
+      };
+      await parked(claimed, 'stays parked', 1, 1);
+      await parked(claimed, 'a', 2, 3);
+      await parked(claimed, 'b', 4, 5);
+      expect([await restart(), await restart()]).toEqual([1, 1]);
+
+      await desk.retry(PIPELINE, { key: 'a' });
+      await desk.retry(PIPELINE, { key: 'b' });
+      expect([await restart(), await restart()]).toEqual([1, 2]);
+      // The progress of other keys does not hide it.
+      await store.handled(fence, await store.read(fence, 'b', 1));
+      expect(await restart()).toBe(3);
+      await store.handled(fence, await store.read(fence, 'a', 1));
+      expect([await restart(), await restart()]).toEqual([1, 2]);
+      await store.release(fence);
+      expect([await restart(), await restart()]).toEqual([0, 1]);
+    });
+
     each('has what was run alone when the process ended', async ({ store, fence }) => {
       const claim = async (epoch: number): Promise<unknown> => {
         const answer = await store.claim({ pipeline: PIPELINE, epoch }, 'w0');

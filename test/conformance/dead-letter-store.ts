@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { describeClaims } from './dead-letter-claims.js';
+import { describeConcurrency } from './dead-letter-concurrency.js';
 import { describeContents } from './dead-letter-contents.js';
 import { describeDesk } from './dead-letter-desk.js';
 import { eachOf, type SetUp } from './dead-letter-fixtures.js';
@@ -15,6 +16,7 @@ export function describeDeadLetterStore(kind: string, setUp: SetUp): void {
     describeClaims(each);
     describeParking(each);
     describeReleasing(each);
+    describeConcurrency(each);
     describeContents(each);
     describeDesk(each);
 

@@ -111,7 +111,10 @@ export type LetterResult = 'stored' | 'fenced' | 'full';
 export interface CrashRecord {
   /** The previous owner did not shut down gracefully. */
   readonly unclean: boolean;
-  /** The number of consecutive crashes at the same saved watermark. */
+  /**
+   * The number of consecutive crashes without progress: between their claims, either the saved watermark or the
+   * oldest of the released keys' first dead letters stayed the same. A dead letter does not hold back the watermark.
+   */
   readonly inARow: number;
   /** The `identity` of the event that was running alone when the process crashed; null if there was none. */
   readonly suspect: string | null;
@@ -144,15 +147,19 @@ export interface MigrationReport {
 }
 
 /**
- * The pipeline owner's interface to a dead-letter table. Each call is one transaction, fenced by the epoch,
- * and is idempotent: a dead letter is identified by its event's transaction, ordinal and id.
+ * The pipeline owner's interface to a dead-letter table. Each call is atomic, fenced by the epoch, and
+ * idempotent: a dead letter is identified by its event's transaction, ordinal and id.
+ *
+ * The pipeline makes concurrent calls for thousands of keys. A store may merge them into one transaction, but
+ * each call has its own result, and calls for one key apply in call order.
  *
  * A handled dead letter stays in the table until the watermark passes it, so that a redelivered event is
  * recognized. If an earlier owner handled it, the log redelivers it after its predecessors, and storing it
  * again makes it wait again.
  *
  * Throws `LETTERS_UNAVAILABLE` (transient) if the database is unreachable or times out, `LETTERS_SCHEMA` if
- * the tables are missing or incompatible, and `LETTERS_CONFIG` for invalid options.
+ * the tables are missing or incompatible, and `LETTERS_CONFIG` for invalid options. `LETTERS_REFUSED` means that
+ * the database cannot store a row of this call.
  */
 export interface DeadLetterStore {
   /** A short name for logs, without credentials. */
@@ -185,7 +192,10 @@ export interface DeadLetterStore {
    * Returns the next waiting dead letters of a key in order, within a memory limit; none for a former owner.
    */
   read(fence: LetterFence, key: string, limit: number): Promise<readonly DeadLetter[]>;
-  /** Marks released dead letters of one key as handled, even if they were skipped meanwhile. */
+  /**
+   * Marks released dead letters as handled, even if they were skipped meanwhile. One call may have about 10,000
+   * of them, of any number of keys.
+   */
   handled(fence: LetterFence, letters: readonly DeadLetter[]): Promise<LetterResult>;
   /**
    * Records that a released dead letter failed again. Its key is parked, until `retryAt` (ISO 8601) if that

@@ -18,7 +18,8 @@ export async function claim(
   const owner =
     (await lockOwner(session, tables, fence.pipeline)) ?? (await insertOwner(session, tables, fence));
   if (owner.epoch > fence.epoch) return 'fenced';
-  const taken = owner.epoch === fence.epoch ? owner : takenBy(owner, fence.epoch, watermark);
+  const { keys, oldestReleased } = await parkedKeys(session, tables, owner.id);
+  const taken = owner.epoch === fence.epoch ? owner : takenBy(owner, fence.epoch, watermark, oldestReleased);
   if (taken !== owner) {
     await session.run(
       `update ${tables.owners} set epoch = ?, running = 1, watermark = ?, crashes = ?, crash_suspect = ?,
@@ -36,15 +37,18 @@ export async function claim(
   }
   return {
     owner: taken,
-    keys: await parkedKeys(session, tables, owner.id),
+    keys,
     crashes: { unclean: taken.crashes > 0, inARow: taken.crashes, suspect: taken.crashSuspect },
   };
 }
 
-function takenBy(owner: Owner, epoch: number, watermark: string): Owner {
-  const stoodStill = owner.progress.claimedAt === watermark;
-  const crashes = owner.running ? (stoodStill ? owner.crashes : 0) + 1 : 0;
-  const progress = { ...owner.progress, claimedAt: watermark };
+/** A dead letter that crashes the process does not hold back the watermark, but it becomes the oldest released one. */
+function takenBy(owner: Owner, epoch: number, watermark: string, oldestReleased: number | undefined): Owner {
+  const stalled =
+    owner.progress.claimedAt === watermark ||
+    (oldestReleased !== undefined && owner.progress.oldestReleased === oldestReleased);
+  const crashes = owner.running ? (stalled ? owner.crashes : 0) + 1 : 0;
+  const progress = { ...owner.progress, claimedAt: watermark, oldestReleased };
   return { ...owner, epoch, progress, crashes, crashSuspect: owner.running ? owner.suspect : null };
 }
 
@@ -56,8 +60,13 @@ async function insertOwner(session: Session, tables: Tables, { pipeline }: Lette
   return owner;
 }
 
-async function parkedKeys(session: Session, tables: Tables, pipeline: number): Promise<ParkedKey[]> {
-  const parked: ParkedKey[] = [];
+async function parkedKeys(
+  session: Session,
+  tables: Tables,
+  pipeline: number,
+): Promise<{ keys: ParkedKey[]; oldestReleased: number | undefined }> {
+  const keys: ParkedKey[] = [];
+  let oldestReleased: number | undefined;
   for (let after = Buffer.alloc(0); ;) {
     const { rows } = await session.run(
       `select key_hash, event_key, waiting, release_at from ${tables.keys}
@@ -65,36 +74,43 @@ async function parkedKeys(session: Session, tables: Tables, pipeline: number): P
       [pipeline, after, CHUNK],
     );
     const hashes = rows.map((row) => row['key_hash'] as Buffer<ArrayBuffer>);
-    const positions = await firstPositions(session, tables, hashes);
+    const heads = await firstLetters(session, tables, hashes);
     rows.forEach((row, index) => {
       // A key whose letters somebody has deleted by hand has nothing to wait for.
-      const position = positions.get(index);
-      if (position === undefined) return;
+      const head = heads.get(index);
+      if (head === undefined) return;
+      const { id, position } = head;
       const state = stateOf(textOrNull(row, 'release_at'));
-      parked.push({ key: textOf(row, 'event_key'), state, letters: integerOf(row, 'waiting'), position });
+      if (state === 'released') oldestReleased = Math.min(oldestReleased ?? id, id);
+      keys.push({ key: textOf(row, 'event_key'), state, letters: integerOf(row, 'waiting'), position });
     });
     const last = hashes.at(-1);
-    if (last === undefined || hashes.length < CHUNK) return parked;
+    if (last === undefined || hashes.length < CHUNK) return { keys, oldestReleased };
     after = last;
   }
 }
 
 /**
- * Where the first waiting letter of each key lies. One look into the index for each: a subquery that depends on the
+ * The first waiting dead letter of each key, by the key's index. One index lookup for each: a subquery that depends on the
  * key makes MySQL read the whole table for each, when most letters are of one key.
  */
-export async function firstPositions(
+export async function firstLetters(
   session: Session,
   { letters }: Tables,
   hashes: readonly Buffer[],
-): Promise<Map<number, string>> {
+): Promise<Map<number, { readonly id: number; readonly position: string }>> {
   if (hashes.length === 0) return new Map();
   const looks = hashes.map(
-    (_, index) => `(select ${String(index)} as n, log_position from ${letters}
+    (_, index) => `(select ${String(index)} as n, id, log_position from ${letters}
       where key_hash = ? and state = 'waiting' order by place limit 1)`,
   );
   const { rows } = await session.run(looks.join(' union all '), hashes);
-  return new Map(rows.map((row) => [integerOf(row, 'n'), textOf(row, 'log_position')]));
+  return new Map(
+    rows.map((row) => [
+      integerOf(row, 'n'),
+      { id: integerOf(row, 'id'), position: textOf(row, 'log_position') },
+    ]),
+  );
 }
 
 /** Notes what is run alone. */

@@ -1,5 +1,6 @@
 import type { ParkedKeyState } from '@strandline/core';
-import type { Session } from './dialect.js';
+import type { Session, Value } from './dialect.js';
+import { insertRows, runForList, updateRows } from './multi-row.js';
 import type { Owner } from './owner-row.js';
 import { integerOf, textOrNull } from './row.js';
 import type { Tables } from './tables.js';
@@ -22,46 +23,64 @@ export function stateOf(releaseAt: string | null): ParkedKeyState {
   return releaseAt !== null && releaseAt <= new Date().toISOString() ? 'released' : 'parked';
 }
 
-/** The row of a key; the lock on its owner keeps it as it is. */
-export async function readKey(
-  session: Session,
-  { keys }: Tables,
-  owner: Owner,
-  key: string,
-): Promise<KeyRow | null> {
-  const { rows } = await session.run(
-    `select waiting, release_at from ${keys} where pipeline = ? and key_hash = ? for update`,
-    [owner.id, hashOf(owner.pipeline, key)],
-  );
-  const [row] = rows;
-  return row === undefined
-    ? null
-    : { waiting: integerOf(row, 'waiting'), releaseAt: textOrNull(row, 'release_at') };
-}
+/** The rows of some keys within one transaction: read together, changed in memory, and saved together. */
+export class KeyRows {
+  readonly #session: Session;
+  readonly #table: string;
+  readonly #owner: Owner;
+  /** By the key's hash in hexadecimal. */
+  readonly #stored = new Map<string, KeyRow>();
+  readonly #hashes: ReadonlyMap<string, Buffer>;
+  readonly #changed = new Map<string, KeyRow>();
 
-export async function insertKey(
-  session: Session,
-  { keys }: Tables,
-  owner: Owner,
-  key: string,
-  { waiting, releaseAt }: KeyRow,
-): Promise<void> {
-  await session.run(
-    `insert into ${keys} (pipeline, key_hash, event_key, waiting, release_at) values (?, ?, ?, ?, ?)`,
-    [owner.id, hashOf(owner.pipeline, key), toStored(key), waiting, releaseAt],
-  );
-}
+  private constructor(session: Session, table: string, owner: Owner, keys: readonly string[]) {
+    this.#session = session;
+    this.#table = table;
+    this.#owner = owner;
+    this.#hashes = new Map(keys.map((key) => [key, hashOf(owner.pipeline, key)]));
+  }
 
-export async function saveKey(
-  session: Session,
-  { keys }: Tables,
-  owner: Owner,
-  key: string,
-  { waiting, releaseAt }: KeyRow,
-): Promise<void> {
-  await session.run(`update ${keys} set waiting = ?, release_at = ? where pipeline = ? and key_hash = ?`, [
-    ...[waiting, releaseAt, owner.id, hashOf(owner.pipeline, key)],
-  ]);
+  /** The lock on the owner keeps the rows as they are. */
+  static async read(
+    session: Session,
+    tables: Tables,
+    owner: Owner,
+    keys: readonly string[],
+  ): Promise<KeyRows> {
+    const read = new KeyRows(session, tables.keys, owner, keys);
+    const sql = `select key_hash, waiting, release_at from ${tables.keys} where pipeline = ? and key_hash in`;
+    for (const row of await runForList(session, { sql, values: [owner.id] }, [...read.#hashes.values()])) {
+      const found = { waiting: integerOf(row, 'waiting'), releaseAt: textOrNull(row, 'release_at') };
+      read.#stored.set((row['key_hash'] as Buffer).toString('hex'), found);
+    }
+    return read;
+  }
+
+  get(key: string): KeyRow | null {
+    return this.#changed.get(key) ?? this.#storedRow(key);
+  }
+
+  set(key: string, row: KeyRow): void {
+    this.#changed.set(key, row);
+  }
+
+  async save(): Promise<void> {
+    const { id } = this.#owner;
+    const inserted: Value[][] = [];
+    const updated: Value[][] = [];
+    for (const [key, { waiting, releaseAt }] of this.#changed) {
+      const values = [this.#hashes.get(key) ?? null, waiting, releaseAt];
+      if (this.#storedRow(key) === null) inserted.push([...values, id, toStored(key)]);
+      else updated.push(values);
+    }
+    const columns = ['key_hash', 'waiting', 'release_at'];
+    await insertRows(this.#session, this.#table, [...columns, 'pipeline', 'event_key'], inserted);
+    await updateRows(this.#session, this.#table, columns, updated, { sql: 'pipeline = ? and', values: [id] });
+  }
+
+  #storedRow(key: string): KeyRow | null {
+    return this.#stored.get(this.#hashes.get(key)?.toString('hex') ?? '') ?? null;
+  }
 }
 
 /** So many letters less wait. */

@@ -11,6 +11,8 @@ import { toStored } from './text.js';
 export interface OwnerProgress {
   /** The watermark at the last claim. */
   readonly claimedAt: string | null;
+  /** The least id among the first dead letters of the released keys, at the last claim. */
+  readonly oldestReleased?: number | undefined;
   /** Counts the owners' transactions, so that the loss of one shows. */
   readonly writes: number;
   readonly checkpoint: StoredCheckpoint | null;
@@ -24,6 +26,6 @@ export function progressOf(row: Row): OwnerProgress {
   return { claimedAt: text, writes: 0, checkpoint: null };
 }
 
-export function toProgressColumn({ writes, claimedAt, checkpoint }: OwnerProgress): string {
-  return toStored(JSON.stringify({ writes, claimedAt, checkpoint }));
+export function toProgressColumn({ writes, claimedAt, oldestReleased, checkpoint }: OwnerProgress): string {
+  return toStored(JSON.stringify({ writes, claimedAt, oldestReleased, checkpoint }));
 }

@@ -20,7 +20,7 @@ export interface Owner {
   readonly progress: OwnerProgress;
   /** Differs after a failover of the database. */
   readonly server: string;
-  /** How many owners in a row, up to the one before, have not stopped in order at one watermark. */
+  /** Consecutive crashes without progress, up to that of the previous owner. */
   readonly crashes: number;
   /** What the owner before ran alone when it ended. */
   readonly crashSuspect: string | null;

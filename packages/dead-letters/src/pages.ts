@@ -39,7 +39,7 @@ export async function readWaiting(
   tables: Tables,
   { pipeline, epoch }: LetterFence,
   requests: readonly KeyPage[],
-): Promise<Map<KeyPage, DeadLetter[]>> {
+): Promise<DeadLetter[][]> {
   const share = Math.ceil(BATCH_LETTERS / requests.length);
   const lookups = requests.map(
     (_, index) => `(select ${String(index)} as n, id, bytes, place from ${tables.letters}
@@ -57,9 +57,7 @@ export async function readWaiting(
     sql: `and state = 'waiting' and exists (select 1 from ${tables.owners} where pipeline_hash = ? and epoch <= ?)`,
     values: [hashOf(pipeline), epoch],
   });
-  return new Map(
-    requests.map((request, index) => [request, idsOf[index]?.flatMap((id) => byId.get(id) ?? []) ?? []]),
-  );
+  return idsOf.map((ids) => ids.flatMap((id) => byId.get(id) ?? []));
 }
 
 /** The first row is always included. */

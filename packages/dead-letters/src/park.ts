@@ -1,129 +1,117 @@
-import type { LetterLimits, LetterReason, LetterResult, LetterState, NewLetter } from '@strandline/core';
-import { chunksOf, chunksOfBytes } from './chunks.js';
-import type { Session } from './dialect.js';
-import { insertInto, marks } from './insert.js';
-import { AT_ONCE, insertKey, readKey, saveKey, type KeyRow } from './key-row.js';
+import type { LetterLimits, LetterReason, LetterResult, NewLetter } from '@strandline/core';
+import type { Session, Value } from './dialect.js';
+import { AT_ONCE, KeyRows, type KeyRow } from './key-row.js';
 import { identityHash, INSERTED, toRow } from './letter-rows.js';
+import { insertRows, runForList } from './multi-row.js';
 import { saveCounts, type Owner } from './owner-row.js';
 import { integerOf } from './row.js';
 import type { Tables } from './tables.js';
 
-/** Characters of one statement, about: far below the longest packet that a server of today allows. */
-const STATEMENT = 1024 * 1024;
-
-/** A letter whose event the tables have not seen yet. */
-interface Fresh extends NewLetter {
+interface Identified extends NewLetter {
   readonly identity: Buffer;
 }
 
 export interface ParkRequest {
   readonly key: string;
   readonly letters: readonly NewLetter[];
-  readonly where: 'behind' | 'front';
+  /** Skipped dead letters do not block their key. */
+  readonly where: 'behind' | 'front' | 'skipped';
   readonly limits: LetterLimits;
   readonly retryAt: string | null;
 }
 
-/** Stores those letters of a key that are not there yet. */
+/** Stores the dead letters that are not there yet. Each request has the result that it would have alone, in this order. */
 export async function park(
   session: Session,
   tables: Tables,
   owner: Owner,
-  { key, letters, where, limits, retryAt }: ParkRequest,
-): Promise<LetterResult> {
-  const fresh = await unseen(session, tables, owner, letters);
-  const row = await readKey(session, tables, owner, key);
-  const count = fresh.length;
-  const waiting = (row?.waiting ?? 0) + count;
-  if (count > 0 && (waiting > limits.perKey || owner.held + count > limits.inAll)) return 'full';
-  const place = where === 'behind' ? owner.nextPlace : owner.firstPlace - count;
-  await insert(session, tables, owner, fresh, { state: 'waiting', place });
-  if (count > 0) {
-    await saveCounts(session, tables, {
-      ...owner,
-      held: owner.held + count,
-      ...(where === 'behind' ? { nextPlace: place + count } : { firstPlace: place }),
-    });
-  }
-  const after = { waiting, releaseAt: releaseAfter(row, fresh, retryAt) };
-  if (row === null) await insertKey(session, tables, owner, key, after);
-  else if (count > 0) await saveKey(session, tables, owner, key, after);
-  return 'stored';
+  requests: readonly ParkRequest[],
+): Promise<LetterResult[]> {
+  const identified = requests.map(({ letters }) =>
+    letters.map((letter) => ({ ...letter, identity: identityHash(owner.pipeline, letter.event) })),
+  );
+  const stored = await storedAmong(session, tables, owner, identified.flat());
+  const blocked = requests.filter(({ where }) => where !== 'skipped').map(({ key }) => key);
+  const keys = await KeyRows.read(session, tables, owner, blocked);
+  const parkedAt = new Date().toISOString();
+  const rows: Value[][] = [];
+  let { held, nextPlace, firstPlace } = owner;
+
+  const results = requests.map(({ key, where, limits, retryAt }, index): LetterResult => {
+    const fresh = unseen(identified[index] ?? [], stored);
+    const count = fresh.size;
+    const state = where === 'skipped' ? where : 'waiting';
+    if (count > 0 && held + count > limits.inAll) return 'full';
+    if (state === 'waiting') {
+      const row = keys.get(key);
+      const waiting = (row?.waiting ?? 0) + count;
+      if (count > 0 && waiting > limits.perKey) return 'full';
+      keys.set(key, { waiting, releaseAt: releaseAfter(row, [...fresh.values()], retryAt) });
+    }
+    let place = where === 'front' ? firstPlace - count : nextPlace;
+    if (where === 'front') firstPlace -= count;
+    else nextPlace += count;
+    held += count;
+    for (const [identity, letter] of fresh) {
+      stored.add(identity);
+      rows.push(toRow({ ...letter, owner, state, parkedAt, place }));
+      place += 1;
+    }
+    return 'stored';
+  });
+
+  await insertRows(session, tables.letters, INSERTED, rows);
+  await keys.save();
+  if (rows.length > 0) await saveCounts(session, tables, { ...owner, held, nextPlace, firstPlace });
+  return results;
 }
 
 /**
- * When a key is released after letters came to it. One that failed holds its key; others leave it as it was. A key that
- * was live has nothing to wait for when all that came was done before, or is here for want of room only.
+ * When a key is released after it has received dead letters. One that failed parks its key; others leave it as it was. A
+ * live key has nothing to wait for if all of them were handled before, or have only overflowed.
  */
-function releaseAfter(row: KeyRow | null, fresh: readonly Fresh[], retryAt: string | null): string | null {
+function releaseAfter(
+  row: KeyRow | null,
+  fresh: readonly NewLetter[],
+  retryAt: string | null,
+): string | null {
   const has = (...reasons: LetterReason[]): boolean => fresh.some(({ reason }) => reasons.includes(reason));
   if (has('failed', 'crash', 'operator')) return retryAt;
   if (row !== null) return row.releaseAt;
   return has('behind') ? retryAt : AT_ONCE;
 }
 
-/** Stores a letter that holds nothing up. */
-export async function skip(
-  session: Session,
-  tables: Tables,
-  owner: Owner,
-  letter: NewLetter,
-  limits: LetterLimits,
-): Promise<LetterResult> {
-  const fresh = await unseen(session, tables, owner, [letter]);
-  if (fresh.length === 0) return 'stored';
-  if (owner.held + 1 > limits.inAll) return 'full';
-  await insert(session, tables, owner, fresh, { state: 'skipped', place: owner.nextPlace });
-  await saveCounts(session, tables, { ...owner, held: owner.held + 1, nextPlace: owner.nextPlace + 1 });
-  return 'stored';
+/** The first occurrence of each event that is not stored, by its identity in hexadecimal. */
+function unseen(letters: readonly Identified[], stored: ReadonlySet<string>): Map<string, Identified> {
+  const fresh = new Map<string, Identified>();
+  for (const letter of letters) {
+    const identity = letter.identity.toString('hex');
+    if (!stored.has(identity) && !fresh.has(identity)) fresh.set(identity, letter);
+  }
+  return fresh;
 }
 
 /**
- * Those whose events are not there yet, in whatever state: what a log brings again keeps its place. What an earlier owner
- * has handled is forgotten instead: it is handled again, in its place among what the log brings again with it.
+ * The identities that are stored, in any state: a redelivered event keeps its sequence number. One that an earlier owner has
+ * handled is deleted instead, so that it is handled again in order with the events that are redelivered with it.
  */
-async function unseen(
+async function storedAmong(
   session: Session,
   { letters: table }: Tables,
-  { pipeline, epoch }: Owner,
-  letters: readonly NewLetter[],
-): Promise<Fresh[]> {
-  const fresh = new Map<string, Fresh>();
-  for (const letter of letters) {
-    const identity = identityHash(pipeline, letter.event);
-    const id = identity.toString('hex');
-    if (!fresh.has(id)) fresh.set(id, { ...letter, identity });
+  { epoch }: Owner,
+  letters: readonly Identified[],
+): Promise<Set<string>> {
+  const rows = await runForList(
+    session,
+    { sql: `select id, identity_hash, state, handled_in from ${table} where identity_hash in`, values: [] },
+    letters.map(({ identity }) => identity),
+  );
+  const stored = new Set<string>();
+  const outdated: string[] = [];
+  for (const row of rows) {
+    if (row['state'] === 'handled' && integerOf(row, 'handled_in') < epoch) outdated.push(String(row['id']));
+    else stored.add((row['identity_hash'] as Buffer).toString('hex'));
   }
-  for (const chunk of chunksOf([...fresh.values()])) {
-    const { rows } = await session.run(
-      `select id, identity_hash, state, handled_in from ${table} where identity_hash in (${marks(chunk.length)})`,
-      chunk.map(({ identity }) => identity),
-    );
-    const over: string[] = [];
-    for (const row of rows) {
-      if (row['state'] === 'handled' && integerOf(row, 'handled_in') < epoch) over.push(String(row['id']));
-      else fresh.delete((row['identity_hash'] as Buffer).toString('hex'));
-    }
-    if (over.length > 0) await session.run(`delete from ${table} where id in (${marks(over.length)})`, over);
-  }
-  return [...fresh.values()];
-}
-
-async function insert(
-  session: Session,
-  { letters: table }: Tables,
-  owner: Owner,
-  letters: readonly Fresh[],
-  { state, place }: { readonly state: LetterState; readonly place: number },
-): Promise<void> {
-  const parkedAt = new Date().toISOString();
-  let at = place;
-  for (const chunk of chunksOfBytes(letters, ({ event }) => event.bytes, STATEMENT)) {
-    const rows = chunk.map((letter) => {
-      const row = toRow({ ...letter, owner, state, parkedAt, place: at });
-      at += 1;
-      return row;
-    });
-    await session.run(insertInto(table, INSERTED, rows.length), rows.flat());
-  }
+  await runForList(session, { sql: `delete from ${table} where id in`, values: [] }, outdated);
+  return stored;
 }

@@ -1,10 +1,9 @@
-import type { DeadLetter, Failure, LetterResult, LetterState } from '@strandline/core';
+import type { DeadLetter, LetterResult } from '@strandline/core';
 import { chunksOf } from './chunks.js';
-import { firstPositions } from './claim.js';
-import type { Row, Session } from './dialect.js';
+import { firstLetters } from './claim.js';
+import type { Session } from './dialect.js';
 import { marks } from './insert.js';
-import { countDown, releaseKey } from './key-row.js';
-import { FAILURE, failureOf, toFailureColumns } from './letter-rows.js';
+import { runForList } from './multi-row.js';
 import { saveCounts, type Owner } from './owner-row.js';
 import { integerOf } from './row.js';
 import type { Tables } from './tables.js';
@@ -15,9 +14,9 @@ export async function handled(
   session: Session,
   tables: Tables,
   owner: Owner,
-  letters: readonly DeadLetter[],
-): Promise<LetterResult> {
-  const keyOf = new Map(letters.map(({ id, event }) => [id, event.key]));
+  requests: readonly (readonly DeadLetter[])[],
+): Promise<LetterResult[]> {
+  const keyOf = new Map(requests.flat().map(({ id, event }) => [id, event.key]));
   const waited = new Map<string, number>();
   let count = 0;
   for (const chunk of chunksOf([...keyOf.keys()])) {
@@ -43,91 +42,34 @@ export async function handled(
   }
   if (count > 0) await saveCounts(session, tables, { ...owner, held: owner.held - count });
   await countDownAll(session, tables, owner, waited);
-  return 'stored';
+  return requests.map(() => 'stored');
 }
 
-/** One statement for all keys whose count falls by the same number. */
+/** Keys whose counts fall by the same number share their statements. */
 async function countDownAll(
   session: Session,
   { keys }: Tables,
   owner: Owner,
   counts: ReadonlyMap<string, number>,
 ): Promise<void> {
+  const sql = `update ${keys} set waiting = waiting - ? where pipeline = ? and key_hash in`;
   for (const fewer of new Set(counts.values())) {
     const hashes = [...counts].flatMap(([key, count]) =>
       count === fewer ? hashOf(owner.pipeline, key) : [],
     );
-    await session.run(
-      `update ${keys} set waiting = waiting - ? where pipeline = ? and key_hash in (${marks(hashes.length)})`,
-      [fewer, owner.id, ...hashes],
-    );
+    await runForList(session, { sql, values: [fewer, owner.id] }, hashes);
   }
 }
 
-/** A released letter failed again. Said twice it does not take back a release that came in between. */
-export async function failed(
-  session: Session,
-  tables: Tables,
-  owner: Owner,
-  letter: DeadLetter,
-  failure: Failure,
-  retryAt: string | null,
-): Promise<LetterResult> {
-  const found = await readLetter(session, tables, owner, letter);
-  if (found?.['state'] !== 'waiting' || isSame(failureOf(found), failure)) return 'stored';
-  await saveFailure(session, tables, letter, failure, 'waiting');
-  await releaseKey(session, tables, owner, letter.event.key, retryAt);
-  return 'stored';
-}
-
-/** A released dead letter failed and is skipped. Its key stays released. */
-export async function skipFailed(
-  session: Session,
-  tables: Tables,
-  owner: Owner,
-  letter: DeadLetter,
-  failure: Failure,
-): Promise<LetterResult> {
-  const found = await readLetter(session, tables, owner, letter);
-  if (found?.['state'] !== 'waiting' || isSame(failureOf(found), failure)) return 'stored';
-  await saveFailure(session, tables, letter, failure, 'skipped');
-  await countDown(session, tables, owner, letter.event.key, 1);
-  return 'stored';
-}
-
-async function saveFailure(
-  session: Session,
-  { letters }: Tables,
-  { id }: DeadLetter,
-  failure: Failure,
-  state: LetterState,
-): Promise<void> {
-  const columns = FAILURE.map((column) => `${column} = ?`).join(', ');
-  await session.run(`update ${letters} set ${columns}, state = ? where id = ?`, [
-    ...toFailureColumns(failure),
-    state,
-    id,
-  ]);
-}
-
-function isSame(known: Failure | null, failure: Failure): boolean {
-  return (
-    known !== null &&
-    known.attempts === failure.attempts &&
-    known.lastFailedAt === failure.lastFailedAt &&
-    known.error.message === failure.error.message
-  );
-}
-
-/** Returns the keys that are live now. It checks the dead letters and not the counts: some may have been deleted by hand. */
+/** Returns whether each key is live now. It checks the dead letters and not the counts: some may have been deleted by hand. */
 export async function unpark(
   session: Session,
   tables: Tables,
   owner: Owner,
   keys: readonly string[],
-): Promise<Set<string>> {
+): Promise<boolean[]> {
   const hashes = keys.map((key) => hashOf(owner.pipeline, key));
-  const waiting = await firstPositions(session, tables, hashes);
+  const waiting = await firstLetters(session, tables, hashes);
   const empty = hashes.filter((_, index) => !waiting.has(index));
   if (empty.length > 0) {
     const rowsOfKeys = `${tables.keys} where pipeline = ? and key_hash in (${marks(empty.length)})`;
@@ -136,18 +78,5 @@ export async function unpark(
     const missing = rows.reduce((sum, row) => sum + integerOf(row, 'waiting'), 0);
     if (missing !== 0) await saveCounts(session, tables, { ...owner, held: owner.held - missing });
   }
-  return new Set(keys.filter((_, index) => !waiting.has(index)));
-}
-
-async function readLetter(
-  session: Session,
-  { letters }: Tables,
-  owner: Owner,
-  { id }: DeadLetter,
-): Promise<Row | undefined> {
-  const { rows } = await session.run(
-    `select state, ${FAILURE.join(', ')} from ${letters} where pipeline = ? and id = ?`,
-    [owner.id, id],
-  );
-  return rows[0];
+  return keys.map((_, index) => !waiting.has(index));
 }

@@ -21,6 +21,7 @@ import { SqlCheckpoints } from './checkpoints.js';
 import { claim, noteSuspect, release } from './claim.js';
 import type { Database } from './database.js';
 import { diagnose } from './diagnose/index.js';
+import { keyCalls, type KeyCalls } from './key-calls.js';
 import { KEY_MAPPING_GROUP, SqlKeyMappings } from './key-mappings.js';
 import { migrate } from './migrate.js';
 import { DEAD_LETTER_GROUP } from './migrations.js';
@@ -28,10 +29,7 @@ import { HISTORY_GROUP } from './history/schema.js';
 import { SqlHistory } from './history/sql-history.js';
 import { ID_LIST_GROUP, SqlIdLists } from './id-lists/sql-id-lists.js';
 import { OwnerWrites } from './owner-writes.js';
-import { park, skip } from './park.js';
 import { prune } from './prune.js';
-import { releaseCalls, type ReleaseCalls } from './release-calls.js';
-import { failed, skipFailed } from './release.js';
 import { reposition } from './reposition.js';
 import { textOf } from './row.js';
 import { SqlState } from './state/state-store.js';
@@ -40,14 +38,14 @@ import type { Tables } from './tables.js';
 import { hashOf } from './text.js';
 import type { Transactions } from './transactions.js';
 
-/** The owner's side of the tables. Each call that changes something is one transaction behind the owner's row. */
+/** The owner's side of the tables. Every change is made in a transaction that first locks the owner's row. */
 export class SqlDeadLetters implements DeadLetterStore {
   readonly checkpoints: CheckpointStore;
   readonly #writes: OwnerWrites;
   readonly #database: Database;
   readonly #transactions: Transactions;
   readonly #tables: Tables;
-  readonly #releases: ReleaseCalls;
+  readonly #calls: KeyCalls;
   readonly #openDesk: () => DeadLetterDesk;
   #history: HistoryStore | undefined;
   #state: StateStore | undefined;
@@ -59,7 +57,7 @@ export class SqlDeadLetters implements DeadLetterStore {
     this.#tables = database.tables;
     this.#writes = new OwnerWrites(database.transactions, database.tables);
     this.checkpoints = new SqlCheckpoints(database.transactions, database.tables, this.#writes);
-    this.#releases = releaseCalls(database.transactions, database.tables, this.#writes);
+    this.#calls = keyCalls(database.transactions, database.tables, this.#writes);
     this.#openDesk = openDesk;
   }
 
@@ -86,20 +84,20 @@ export class SqlDeadLetters implements DeadLetterStore {
     limits: LetterLimits,
     retryAt: string | null = null,
   ): Promise<LetterResult> {
-    const request = { key, letters, where, limits, retryAt: instant(retryAt) };
-    return this.#writes.run(fence, (session, owner) => park(session, this.#tables, owner, request));
+    return this.#calls.park(fence, { key, letters, where, limits, retryAt: instant(retryAt) });
   }
 
   skip(fence: LetterFence, letter: NewLetter, limits: LetterLimits): Promise<LetterResult> {
-    return this.#writes.run(fence, (session, owner) => skip(session, this.#tables, owner, letter, limits));
+    const { key } = letter.event;
+    return this.#calls.park(fence, { key, letters: [letter], where: 'skipped', limits, retryAt: null });
   }
 
   read(fence: LetterFence, key: string, limit: number): Promise<readonly DeadLetter[]> {
-    return this.#releases.read.call(fence, { key, limit });
+    return this.#calls.read(fence, { key, limit });
   }
 
   handled(fence: LetterFence, letters: readonly DeadLetter[]): Promise<LetterResult> {
-    return this.#releases.handled.call(fence, letters);
+    return this.#calls.handled(fence, letters);
   }
 
   failed(
@@ -108,20 +106,15 @@ export class SqlDeadLetters implements DeadLetterStore {
     failure: Failure,
     retryAt: string | null,
   ): Promise<LetterResult> {
-    const at = instant(retryAt);
-    return this.#writes.run(fence, (session, owner) =>
-      failed(session, this.#tables, owner, letter, failure, at),
-    );
+    return this.#calls.failed(fence, { letter, failure, state: 'waiting', retryAt: instant(retryAt) });
   }
 
   skipFailed(fence: LetterFence, letter: DeadLetter, failure: Failure): Promise<LetterResult> {
-    return this.#writes.run(fence, (session, owner) =>
-      skipFailed(session, this.#tables, owner, letter, failure),
-    );
+    return this.#calls.failed(fence, { letter, failure, state: 'skipped' });
   }
 
   unpark(fence: LetterFence, key: string): Promise<boolean | 'fenced'> {
-    return this.#releases.unpark.call(fence, key);
+    return this.#calls.unpark(fence, key);
   }
 
   async released(fence: LetterFence, limit: number): Promise<readonly string[]> {

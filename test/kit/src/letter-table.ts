@@ -39,6 +39,8 @@ export interface StoredPipeline {
   checkpoint: StoredCheckpoint | null;
   running: boolean;
   watermark: string | null;
+  /** The least id among the first dead letters of the released keys, at the last claim. */
+  oldestReleased: number | null;
   crashes: CrashRecord;
   suspect: string | null;
   firstPlace: number;
@@ -70,11 +72,13 @@ export class LetterTable {
     if (held.epoch > epoch) return 'fenced';
     held.restore = 'none';
     if (held.epoch < epoch) {
-      const before = held.watermark === watermark ? held.crashes.inARow : 0;
+      const oldestReleased = this.#oldestReleased(held);
+      const isSameLetter = oldestReleased !== null && oldestReleased === held.oldestReleased;
+      const before = held.watermark === watermark || isSameLetter ? held.crashes.inARow : 0;
       held.crashes = held.running
         ? { unclean: true, inARow: before + 1, suspect: held.suspect }
         : { unclean: false, inARow: 0, suspect: null };
-      Object.assign(held, { epoch, running: true, watermark, suspect: null });
+      Object.assign(held, { epoch, running: true, watermark, oldestReleased, suspect: null });
       for (const key of held.keys.keys()) if (waitingOf(held, key).length === 0) held.keys.delete(key);
     }
     const keys = [...held.keys].flatMap(([key, at]): ParkedKey[] => {
@@ -85,6 +89,13 @@ export class LetterTable {
       return [{ key, state, letters: waiting.length, position: first.event.position }];
     });
     return { keys, crashes: held.crashes };
+  }
+
+  #oldestReleased(held: StoredPipeline): number | null {
+    const ids = [...held.keys].flatMap(([key, at]) =>
+      this.isDue(at) ? (waitingOf(held, key)[0]?.id ?? []) : [],
+    );
+    return ids.length === 0 ? null : Math.min(...ids);
   }
 
   park(
@@ -239,6 +250,7 @@ function emptyPipeline(): StoredPipeline {
   return {
     ...{ epoch: 0, running: false, watermark: null, suspect: null, firstPlace: 1, nextPlace: 1 },
     crashes: { unclean: false, inARow: 0, suspect: null },
+    oldestReleased: null,
     writes: 0,
     restore: 'none',
     checkpoint: null,
