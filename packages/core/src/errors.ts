@@ -54,6 +54,18 @@ export class PermanentError extends Error {
   override readonly name = 'PermanentError';
 }
 
+/**
+ * Whether the error is a refusal: a permanent error whose cause may lie in the destination or the configuration instead of
+ * the event, such as a webhook's 401. It is marked by a plain field, which a copy from a thread keeps. Never throws.
+ */
+export function isRefusal(error: unknown): boolean {
+  try {
+    return error instanceof PermanentError && 'isRefusal' in error && error.isRefusal === true;
+  } catch {
+    return false;
+  }
+}
+
 /** A broken invariant of our own: the process must not go on. */
 export class InvariantError extends StrandlineError<'INVARIANT'> {
   override readonly name = 'InvariantError';

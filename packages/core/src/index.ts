@@ -29,6 +29,7 @@ export type {
 export { CLOCK_WHY, clockVerdict, type ClockReading } from './clock-difference.js';
 export {
   invariant,
+  isRefusal,
   InvariantError,
   OwnershipLostError,
   PermanentError,

@@ -62,6 +62,11 @@ export class WebhookRefusedError extends PermanentError {
   }
 }
 
+/** Marks an error for `isRefusal`. */
+export function asRefusal(error: WebhookRefusedError): WebhookRefusedError {
+  return Object.assign(error, { isRefusal: true });
+}
+
 export function configError(problem: string): WebhookError {
   return new WebhookError('WEBHOOK_CONFIG', problem, 'Correct the options of webhook({ … }).');
 }

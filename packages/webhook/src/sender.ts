@@ -1,11 +1,11 @@
 import { DeferError, type ErrorDetails, type HandlerContext, type OutboxEvent } from '@strandline/core';
-import { WebhookError, WebhookRefusedError } from './errors.js';
+import { asRefusal, WebhookError, WebhookRefusedError } from './errors.js';
 import { exchange } from './exchange.js';
 import { failureOf } from './failures.js';
 import type { Message } from './message.js';
 import type { ValidOptions } from './options.js';
 import { OriginPauses } from './origin-pauses.js';
-import { outcomeOf, type Answer } from './outcome.js';
+import { isPermanent, outcomeOf, type Answer } from './outcome.js';
 import { Pools } from './pools.js';
 import { parseReport, type Report } from './report.js';
 import { shownUrl } from './shown-url.js';
@@ -49,7 +49,10 @@ export class Sender {
       if (answer.status === TOO_MANY_REQUESTS) this.#slowDown(message.url, outcome.after, ctx);
       else ctx.retryAfter(outcome.after);
     }
-    throw notTaken(outcome.kind, answer.status, message.url, details);
+    const error = notTaken(outcome.kind, answer.status, message.url, details);
+    // Receivers answer a wrong secret or URL with almost any status. One that the user has made permanent stays final.
+    const isExplicit = outcome.kind === 'permanent' && permanent !== isPermanent;
+    throw error instanceof WebhookRefusedError && !isExplicit ? asRefusal(error) : error;
   }
 
   async open(): Promise<void> {
