@@ -41,6 +41,7 @@ export function looked(parts: Partial<PipelineStatus> = {}): PipelineStatus {
     parkedEvents: 0,
     skippedEvents: 0,
     filtered: 0,
+    ignored: 0,
     hungCalls: [],
     breaker: null,
     ...parts,

@@ -27,6 +27,7 @@ function pipeline(
       parkedEvents: 0,
       skippedEvents: 0,
       filtered: 0,
+      ignored: 0,
       hung: 0,
       hungFor: 0,
       breaker: null,

@@ -101,11 +101,15 @@ export class CrossKeyBatches {
     return new Batch(kind, parts);
   }
 
-  /** Settles the events of a successful call. */
-  succeed(batch: Batch): void {
+  /**
+   * Settles the events of a successful call.
+   *
+   * @param didWork false if all were ignored, which says nothing about the size that works
+   */
+  succeed(batch: Batch, didWork = true): void {
     const { strands } = this.#executor;
     const [next, ...others] = batch.untested;
-    this.#endCall(batch, 'succeeded');
+    this.#endCall(batch, didWork ? 'succeeded' : 'neutral');
     for (const strand of batch.strands) {
       if (strand === next?.strand && strand.length > strand.inFlight)
         strands.settleFirst(strand, strand.inFlight);

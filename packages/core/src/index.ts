@@ -4,6 +4,7 @@ export type { CheckpointStore, StoredCheckpoint, StoredOwner } from './checkpoin
 export { CircuitBreaker, FailingHead, type BreakerPolicy } from './circuit-breaker.js';
 export { describeConfigIssues, type ConfigIssue } from './config-issues.js';
 export { NO_CONTROLS, type Controls, type ControlStore, type HeldKey, type Order } from './controls.js';
+export { CALL_RECORD, callRecordOf, type CallRecord } from './call-record.js';
 export type { CrossKeyBatches } from './cross-key-batches.js';
 export { DeferError, deferralOf } from './deferral.js';
 export type { DiagnosisRequest } from './diagnosis.js';

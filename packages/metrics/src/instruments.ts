@@ -53,6 +53,14 @@ const COUNTERS: readonly Instrument[] = [
     read: ({ totals }) => one(totals.filtered),
   },
   {
+    name: 'strandline_events_ignored_total',
+    kind: 'counter',
+    unit: EVENTS,
+    labels: [],
+    help: 'Events that were settled without work, such as those that a router ignored',
+    read: ({ totals }) => one(totals.ignored),
+  },
+  {
     name: 'strandline_duplicates_skipped_total',
     kind: 'counter',
     unit: EVENTS,

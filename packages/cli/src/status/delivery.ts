@@ -9,7 +9,8 @@ export function deliveryFacts(details: InstanceDetails): (readonly [string, stri
   if (succeeded !== null) {
     const counts = `${String(succeeded)} succeeded, ${String(parkedEvents)} parked, ${String(skippedEvents)} skipped`;
     const filtered = details.filtered > 0 ? `, ${String(details.filtered)} filtered` : '';
-    facts.push(['events', `${counts}${filtered} since the takeover`]);
+    const ignored = details.ignored > 0 ? `, ${String(details.ignored)} ignored` : '';
+    facts.push(['events', `${counts}${filtered}${ignored} since the takeover`]);
   }
   if (breaker !== null) facts.push(['breaker', breakerText(breaker)]);
   return facts;

@@ -1,5 +1,5 @@
 import { types } from 'node:util';
-import type { HandlerContext, OutboxEvent } from '@strandline/core';
+import { callRecordOf, type HandlerContext, type OutboxEvent } from '@strandline/core';
 import { z } from 'zod';
 import { pipelineError } from '../support/errors.js';
 
@@ -49,11 +49,17 @@ export class PipelineFilter {
   guard<Handler>(handler: Handler): Handler {
     const handle = handler as Handle;
     const guarded: Handle = (input, ctx) => {
-      if ('key' in input) return this.#accepts(input) ? handle(input, ctx) : undefined;
-      const events = input.filter((event) => this.#accepts(event));
+      if ('key' in input) return this.#passes(input, ctx) ? handle(input, ctx) : undefined;
+      const events = input.filter((event) => this.#passes(event, ctx));
       return events.length > 0 ? handle(events, ctx) : undefined;
     };
     return guarded as Handler;
+  }
+
+  #passes(event: OutboxEvent, ctx: HandlerContext): boolean {
+    const isAccepted = this.#accepts(event);
+    if (!isAccepted) callRecordOf(ctx)?.markIgnored(event);
+    return isAccepted;
   }
 
   #accepts(event: OutboxEvent): boolean {

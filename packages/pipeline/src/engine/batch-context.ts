@@ -25,7 +25,11 @@ export class BatchCallContext extends TurnContext implements BatchContext {
   readonly events: readonly OutboxEvent[];
   readonly #scope: HandlerScope;
   readonly #errors = new Map<OutboxEvent, unknown>();
+  /** As they were given, so possibly copies. */
+  readonly #ignored: OutboxEvent[] = [];
+  readonly #handled: OutboxEvent[] = [];
   #members: ReadonlySet<OutboxEvent> | null = null;
+  #membersByName: ReadonlyMap<string, OutboxEvent> | null = null;
   /** By the message of a SyntaxError: its replacement, or null if it quotes no event. */
   #replacements: Map<string, Error | null> | null = null;
   #hasEnded = false;
@@ -56,6 +60,13 @@ export class BatchCallContext extends TurnContext implements BatchContext {
   /** Bound, so that a handler can destructure it. The first report for an event counts. */
   readonly fail = (event: OutboxEvent, error: unknown): void => {
     const member = this.#memberFor(event);
+    if (member === undefined) {
+      throw pipelineError(
+        'PIPELINE_BATCH',
+        'ctx.fail was given an event that is not in this batch.',
+        'Pass one of the events that the handler received: ctx.fail(event, error).',
+      );
+    }
     if (this.#hasEnded)
       this.#scope.log.error(
         { key: member.key, position: member.position },
@@ -66,6 +77,30 @@ export class BatchCallContext extends TurnContext implements BatchContext {
 
   get hasFailures(): boolean {
     return this.#errors.size > 0;
+  }
+
+  override get didWork(): boolean {
+    return this.succeededEvents().length > this.ignoredCount;
+  }
+
+  override get ignoredCount(): number {
+    return this.#ignored.length === 0 ? 0 : this.ignoredIn(this.succeededEvents()).length;
+  }
+
+  override markIgnored(event: OutboxEvent): void {
+    this.#ignored.push(event);
+  }
+
+  override markHandled(event: OutboxEvent): void {
+    this.#handled.push(event);
+  }
+
+  /** The indexes of the ignored events among `events`. */
+  ignoredIn(events: readonly OutboxEvent[]): number[] {
+    if (this.#ignored.length === 0) return [];
+    const ignored = new Set(this.#ignored.map((event) => this.#memberFor(event)));
+    for (const event of this.#handled) ignored.delete(this.#memberFor(event));
+    return events.flatMap((event, index) => (ignored.has(event) ? [index] : []));
   }
 
   /** The handler has returned or thrown. */
@@ -103,17 +138,16 @@ export class BatchCallContext extends TurnContext implements BatchContext {
   }
 
   /** A wrapper may have given the handler copies of the events. */
-  #memberFor(event: OutboxEvent | undefined): OutboxEvent {
+  #memberFor(event: OutboxEvent | undefined): OutboxEvent | undefined {
     this.#members ??= new Set(this.events);
     if (event !== undefined && this.#members.has(event)) return event;
-    const member = this.events.find(({ id, position }) => id === event?.id && position === event.position);
-    if (member !== undefined) return member;
-    throw pipelineError(
-      'PIPELINE_BATCH',
-      'ctx.fail was given an event that is not in this batch.',
-      'Pass one of the events that the handler received: ctx.fail(event, error).',
-    );
+    this.#membersByName ??= new Map(this.events.map((member) => [nameOf(member), member]));
+    return this.#membersByName.get(nameOf(event));
   }
+}
+
+function nameOf(event: OutboxEvent | undefined): string {
+  return JSON.stringify([event?.position, event?.id]);
 }
 
 /** The events that a call settles by returning. */

@@ -32,7 +32,7 @@ export class BatchOutcomes {
    * @param batch null for a per-key batch
    */
   apply(first: Strand, batch: Batch | null, ctx: BatchCallContext, value: unknown, threw: boolean): void {
-    const { executor, gate } = this.#context;
+    const { counters, executor, gate } = this.#context;
     const { batches } = executor;
     const wasCalled = threw || value !== NOT_CALLED;
     ctx.end();
@@ -44,7 +44,8 @@ export class BatchOutcomes {
       this.#threw(batches, batch, ctx, value);
     } else if (wasCalled) {
       gate.succeeded(first.head.event, ctx);
-      batches.succeed(batch);
+      counters.ignored += ctx.ignoredCount;
+      batches.succeed(batch, ctx.didWork);
       ctx.watched?.end('settled', null);
     } else {
       this.#putBack(batches, batch, ctx);
@@ -53,13 +54,15 @@ export class BatchOutcomes {
   }
 
   #reported(strands: readonly Strand[], batch: Batch | null, ctx: BatchCallContext, threw: boolean): void {
-    const { executor, gate } = this.#context;
+    const { counters, executor, gate } = this.#context;
     const results = strands.map((strand) => ({
       strand,
       failure: ctx.failuresIn(strand.inFlightEvents())[0],
     }));
-    const unblamed = results.find(({ failure }) => failure?.index !== 0);
+    // An ignored event cannot fail, so it is no evidence that the destination works.
+    const unblamed = ctx.didWork ? results.find(({ failure }) => failure?.index !== 0) : undefined;
     const success = threw ? undefined : unblamed;
+    if (!threw) counters.ignored += ctx.ignoredCount;
     // Before the failures, so that the circuit breaker takes them for poison events.
     if (success === undefined) gate.withdrawn(ctx);
     else gate.succeeded(success.strand.head.event, ctx);

@@ -1,6 +1,8 @@
 import { randomUUID } from 'node:crypto';
 import {
+  CALL_RECORD,
   millisecondsOf,
+  type CallRecord,
   type Duration,
   type HandlerContext,
   type Logger,
@@ -53,12 +55,13 @@ export function handlerScope(
  * The context of one handler call. The signal and the logger are created on demand: most handlers use neither, and an
  * AbortController per event would cost more than the rest of the dispatch.
  */
-export class TurnContext implements HandlerContext {
+export class TurnContext implements HandlerContext, CallRecord {
   readonly attempt: number;
   readonly #head: OutboxEvent;
   readonly #scope: HandlerScope;
   #controller: AbortController | null = null;
   #aborted: ((reason: unknown) => void) | null = null;
+  #mark: 'ignored' | 'handled' | null = null;
   /** The least delay of the next attempt, in milliseconds. */
   notBefore = 0;
   rateLimited: RateLimited = null;
@@ -72,6 +75,25 @@ export class TurnContext implements HandlerContext {
     this.attempt = attempt;
     this.#head = head;
     this.#scope = scope;
+    (this as { [CALL_RECORD]?: CallRecord })[CALL_RECORD] = this;
+  }
+
+  /** False if every event that the call settles by returning was ignored. */
+  get didWork(): boolean {
+    return this.#mark !== 'ignored';
+  }
+
+  /** How many of the events that the call settles by returning were ignored. */
+  get ignoredCount(): number {
+    return this.#mark === 'ignored' ? 1 : 0;
+  }
+
+  markIgnored(_event: OutboxEvent): void {
+    this.#mark ??= 'ignored';
+  }
+
+  markHandled(_event: OutboxEvent): void {
+    this.#mark = 'handled';
   }
 
   get signal(): AbortSignal {

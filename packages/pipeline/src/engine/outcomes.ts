@@ -41,6 +41,7 @@ export class Outcomes {
       ctx.watched?.end('put-back', null);
     } else {
       gate.succeeded(strand.head.event, ctx);
+      this.#context.counters.ignored += ctx.ignoredCount;
       executor.succeed(strand);
       ctx.watched?.end('settled', null);
     }

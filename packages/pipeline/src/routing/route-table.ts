@@ -1,5 +1,11 @@
 import type { StandardSchemaV1 } from '@standard-schema/spec';
-import { recordOf, type HandlerParts, type OutboxEvent } from '@strandline/core';
+import {
+  callRecordOf,
+  recordOf,
+  type HandlerContext,
+  type HandlerParts,
+  type OutboxEvent,
+} from '@strandline/core';
 import { z } from 'zod';
 import { validated } from '../config/validation.js';
 import { invalidPayload, unknownType } from './errors.js';
@@ -33,6 +39,9 @@ const schema = z.strictObject({
   unknown: z.union([z.enum(['fail', 'ignore']), target], "must be 'fail', 'ignore' or a function"),
 });
 
+/** A router that is the target of another reports for itself whether it has handled an event. */
+export const ROUTERS = new WeakSet<object>();
+
 /** Finds an event's handler and validates its payload. */
 export class RouteTable {
   /** A map, so that a type such as `constructor` finds nothing. */
@@ -53,19 +62,33 @@ export class RouteTable {
     return [...new Set(typeof this.#unknown === 'function' ? [...routed, this.#unknown] : routed)];
   }
 
-  /** Rejects with an `InvalidEventError`, and with whatever the validator or the handler throws. */
-  async dispatch(event: OutboxEvent, call: (target: Target, event: OutboxEvent) => unknown): Promise<void> {
+  /** False for an event that is ignored, which is recorded on the context. */
+  accepts(event: OutboxEvent, ctx: HandlerContext): boolean {
+    if (this.#unknown !== 'ignore' || this.#routes.has(event.type)) return true;
+    callRecordOf(ctx)?.markIgnored(event);
+    return false;
+  }
+
+  /**
+   * Calls the handler of an accepted event. Rejects with an `InvalidEventError`, and with whatever the validator or the
+   * handler throws.
+   */
+  async dispatch(
+    event: OutboxEvent,
+    ctx: HandlerContext,
+    call: (target: Target, event: OutboxEvent) => unknown,
+  ): Promise<void> {
     const route = this.#routes.get(event.type);
-    if (route === undefined) {
-      if (this.#unknown === 'fail') throw unknownType(event);
-      if (this.#unknown !== 'ignore') await call(this.#unknown, event);
-    } else if (route.schema === undefined) {
-      await call(route.handle, event);
+    const handle = route?.handle ?? this.#unknown;
+    if (typeof handle !== 'function') throw unknownType(event);
+    if (route?.schema === undefined) {
+      await call(handle, event);
     } else {
       const result = await route.schema['~standard'].validate(event.payload);
       if (result.issues !== undefined) throw invalidPayload(event, result.issues);
-      await call(route.handle, withPayload(event, result.value));
+      await call(handle, withPayload(event, result.value));
     }
+    if (!ROUTERS.has(handle)) callRecordOf(ctx)?.markHandled(event);
   }
 }
 

@@ -1,6 +1,6 @@
 import { withoutEventText, type BatchContext, type HandlerContext, type OutboxEvent } from '@strandline/core';
 import { combinedParts } from './parts.js';
-import { RouteTable } from './route-table.js';
+import { ROUTERS, RouteTable } from './route-table.js';
 import type { RouteOptions, Router, Routes } from './types.js';
 
 /** Only the context of a batch has `fail`. */
@@ -16,10 +16,12 @@ export function route<Schemas>(routes: Routes<Schemas>, options: RouteOptions): 
   const table = new RouteTable('route', routes, options);
   const router: Router = async (input, ctx: Context) => {
     const dispatch = (event: OutboxEvent): Promise<void> =>
-      table.dispatch(event, (handle, typed) => handle(typed, event === input ? ctx : contextOf(event, ctx)));
-    if ('key' in input) return dispatch(input);
+      table.dispatch(event, ctx, (handle, typed) =>
+        handle(typed, event === input ? ctx : contextOf(event, ctx)),
+      );
+    if ('key' in input) return table.accepts(input, ctx) ? dispatch(input) : undefined;
     const failedKeys = new Set<string>();
-    for (const event of input) {
+    for (const event of input.filter((one) => table.accepts(one, ctx))) {
       if (failedKeys.has(event.key)) continue;
       ctx.signal.throwIfAborted();
       try {
@@ -31,6 +33,7 @@ export function route<Schemas>(routes: Routes<Schemas>, options: RouteOptions): 
       }
     }
   };
+  ROUTERS.add(router);
   return Object.assign(router, combinedParts(table.targets));
 }
 
@@ -44,13 +47,13 @@ export function routeEffect<Schemas, Tx>(
   options: RouteOptions<[tx: Tx]>,
 ): Router<[tx: Tx]> {
   const table = new RouteTable('routeEffect', routes, options);
-  return async (tx, input, ctx: Context) => {
+  const router: Router<[tx: Tx]> = async (tx, input, ctx: Context) => {
     const dispatch = (event: OutboxEvent): Promise<void> =>
-      table.dispatch(event, (handle, typed) =>
+      table.dispatch(event, ctx, (handle, typed) =>
         handle(tx, typed, event === input ? ctx : contextOf(event, ctx)),
       );
-    if ('key' in input) return dispatch(input);
-    for (const event of input) {
+    if ('key' in input) return table.accepts(input, ctx) ? dispatch(input) : undefined;
+    for (const event of input.filter((one) => table.accepts(one, ctx))) {
       ctx.signal.throwIfAborted();
       try {
         await dispatch(event);
@@ -61,6 +64,8 @@ export function routeEffect<Schemas, Tx>(
       }
     }
   };
+  ROUTERS.add(router);
+  return router;
 }
 
 /**

@@ -37,7 +37,7 @@ export function aggregateStatus(
     savedWatermark: known(all, 'savedWatermark').join(' ') || null,
     epoch: epochs.length === 0 ? null : Math.max(...epochs),
     source: mergeSources(known(owned, 'source')),
-    ...sumFields(owned, ['succeeded', 'parkedEvents', 'skippedEvents', 'filtered']),
+    ...sumFields(owned, ['succeeded', 'parkedEvents', 'skippedEvents', 'filtered', 'ignored']),
     hungCalls: all.flatMap(({ hungCalls }) => hungCalls).sort((a, b) => b.age - a.age),
     // The partitions of a process share one breaker.
     breaker: known(owned, 'breaker')[0] ?? null,
@@ -66,6 +66,7 @@ export function mergeDetails(all: readonly InstanceDetails[]): InstanceDetails {
       'parkedEvents',
       'skippedEvents',
       'filtered',
+      'ignored',
       'hung',
     ]),
     succeeded: sumOrNull(all.map(({ succeeded }) => succeeded)),

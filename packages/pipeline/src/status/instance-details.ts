@@ -76,6 +76,7 @@ const detailsSchema = z.object({
   parkedEvents: number.default(0),
   skippedEvents: number.default(0),
   filtered: number.default(0),
+  ignored: number.default(0),
   /** Hung handler calls, and the age of the oldest. */
   hung: number.default(0),
   hungFor: number.default(0),

@@ -20,6 +20,8 @@ export interface Totals {
   readonly duplicates: number;
   /** Events that `filter` rejected as they were read. They count neither as admitted nor as settled. */
   readonly filtered: number;
+  /** Events that were settled without work: a router ignored them, or `filter` rejected them just before the call. */
+  readonly ignored: number;
   /** Handler calls that failed and were scheduled for a retry. */
   readonly retries: number;
   /** Handler calls that failed permanently. */
@@ -48,9 +50,17 @@ export interface Outcomes {
   readonly skippedEvents: number;
   /** Events that `filter` rejected as they were read. */
   readonly filtered: number;
+  /** Events that were settled without work. They do not count as succeeded. */
+  readonly ignored: number;
 }
 
-export const NO_OUTCOMES: Outcomes = { succeeded: 0, parkedEvents: 0, skippedEvents: 0, filtered: 0 };
+export const NO_OUTCOMES: Outcomes = {
+  succeeded: 0,
+  parkedEvents: 0,
+  skippedEvents: 0,
+  filtered: 0,
+  ignored: 0,
+};
 
 /** The counts that a session keeps anyway. */
 export interface SessionCounts {
@@ -62,6 +72,7 @@ export interface SessionCounts {
 export class Counters {
   duplicates = 0;
   filtered = 0;
+  ignored = 0;
   retries = 0;
   exhausted = 0;
   timeouts = 0;
@@ -105,6 +116,7 @@ export class Counters {
       parkedEvents: now.parkedEvents - start.parkedEvents,
       skippedEvents: now.skippedEvents - start.skippedEvents,
       filtered: now.filtered - start.filtered,
+      ignored: now.ignored - start.ignored,
     };
   }
 
@@ -118,6 +130,7 @@ export class Counters {
       succeeded: this.#outcomes(counts.settled).succeeded,
       duplicates,
       filtered,
+      ignored: this.ignored,
       retries,
       exhausted,
       timeouts,
@@ -130,12 +143,13 @@ export class Counters {
     };
   }
 
-  /** A settled event has either succeeded or been stored, so successes need no counter on the path of every event. */
+  /** A settled event has succeeded, or was ignored or stored, so successes need no counter on the path of every event. */
   #outcomes(settled: number): Outcomes {
     const { failed, behind, crash, operator, overflow, skipped } = this.lettersStored;
     const parkedEvents = failed + behind + crash + operator;
-    const succeeded = settled - parkedEvents - overflow - skipped + this.lettersHandled;
-    return { succeeded, parkedEvents, skippedEvents: skipped, filtered: this.filtered };
+    const { filtered, ignored } = this;
+    const succeeded = settled - parkedEvents - overflow - skipped - ignored + this.lettersHandled;
+    return { succeeded, parkedEvents, skippedEvents: skipped, filtered, ignored };
   }
 
   #counts(): { admitted: number; settled: number; reconnects: number } {

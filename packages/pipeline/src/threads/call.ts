@@ -1,11 +1,17 @@
-import { identityOf, invariant, type HandlerContext, type OutboxEvent } from '@strandline/core';
+import {
+  identityOf,
+  invariant,
+  type CallRecord,
+  type HandlerContext,
+  type OutboxEvent,
+} from '@strandline/core';
 import { BatchCallContext } from '../engine/batch-context.js';
 import type { RateLimited } from '../engine/handler-context.js';
 import { NOT_CALLED } from '../engine/handlers.js';
 import type { ReportedAnswer } from './crossing/answers.js';
 
 /** What a turn's context tells beside what it tells handlers. */
-export interface CallContext extends HandlerContext {
+export interface CallContext extends HandlerContext, CallRecord {
   /** The pipeline whose events these are: idempotency keys begin with it. */
   readonly eventsOf: string;
   /** Has a listener told of the abort, without a signal being made for it. */
@@ -37,6 +43,11 @@ export class Call {
     this.#resolve(undefined);
   }
 
+  ignore(): void {
+    for (const event of this.events) this.ctx.markIgnored(event);
+    this.succeed();
+  }
+
   /** Its events wait for their turn as before. */
   putBack(): void {
     this.#resolve(NOT_CALLED);
@@ -48,13 +59,11 @@ export class Call {
   }
 
   /** Repeats in this thread what the handler has done in its own: `ctx.fail`, then a return or a throw. */
-  report({ failures, threw, notBefore, rateLimited }: ReportedAnswer): void {
+  report({ failures, ignored, threw, notBefore, rateLimited }: ReportedAnswer): void {
     const { ctx } = this;
-    for (const { index, error } of failures) {
-      const event = this.events[index];
-      invariant(ctx instanceof BatchCallContext && event !== undefined, 'a thread reported an unknown event');
-      ctx.fail(event, error);
-    }
+    invariant(ctx instanceof BatchCallContext, 'a thread reported on the events of a call that is no batch');
+    for (const { index, error } of failures) ctx.fail(this.#eventAt(index), error);
+    for (const index of ignored) ctx.markIgnored(this.#eventAt(index));
     ctx.retryAfter(notBefore, { rateLimited: rateLimited ?? undefined });
     if (threw) this.#reject(failures[0]?.error);
     else this.succeed();
@@ -62,6 +71,12 @@ export class Call {
 
   get identities(): string[] {
     return identitiesOf(this.events, this.ctx);
+  }
+
+  #eventAt(index: number): OutboxEvent {
+    const event = this.events[index];
+    invariant(event !== undefined, 'a thread reported an unknown event');
+    return event;
   }
 }
 

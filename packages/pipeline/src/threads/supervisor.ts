@@ -128,6 +128,7 @@ export class Supervisor {
     if (answer.how === 'failed') call.fail(answer.error, answer.notBefore, answer.rateLimited);
     else if (answer.how === 'reported') call.report(answer);
     else if (answer.how === 'not-called') call.putBack();
+    else if (answer.how === 'ignored') call.ignore();
     else call.succeed();
   }
 

@@ -10,21 +10,23 @@ interface FailedAnswer {
   readonly rateLimited: RateLimited;
 }
 
-/** The handler of a batch has called `ctx.fail`. */
+/** The handler of a batch has called `ctx.fail`, or has ignored events. */
 export interface ReportedAnswer extends FailedAnswer {
   readonly how: 'reported';
   readonly failures: readonly Omit<ReportedFailure, 'event'>[];
+  /** The indexes of the ignored events. */
+  readonly ignored: readonly number[];
   /** Whether it then threw, so that no event has succeeded. */
   readonly threw: boolean;
 }
 
 /** How a call ended in its thread. */
 export type Answer =
-  | { readonly id: number; readonly how: 'succeeded' | 'not-called' }
+  | { readonly id: number; readonly how: 'succeeded' | 'ignored' | 'not-called' }
   | (FailedAnswer & { readonly how: 'failed'; readonly error: unknown })
   | ReportedAnswer;
 
-const HOW: readonly Answer['how'][] = ['succeeded', 'not-called', 'failed', 'reported'];
+const HOW: readonly Answer['how'][] = ['succeeded', 'not-called', 'failed', 'reported', 'ignored'];
 
 export function writeAnswer(to: ByteWriter, answer: Answer): void {
   to.word(answer.id);
@@ -42,6 +44,8 @@ export function writeAnswer(to: ByteWriter, answer: Answer): void {
     to.word(index);
     to.text(thrownText(error));
   }
+  to.word(answer.ignored.length);
+  for (const index of answer.ignored) to.word(index);
 }
 
 export function readAnswer(from: ByteReader): Answer {
@@ -56,5 +60,6 @@ export function readAnswer(from: ByteReader): Answer {
     index: from.word(),
     error: restoreThrown(from.words()),
   }));
-  return { id, how, notBefore, rateLimited, threw, failures };
+  const ignored = Array.from({ length: from.word() }, () => from.word());
+  return { id, how, notBefore, rateLimited, threw, failures, ignored };
 }

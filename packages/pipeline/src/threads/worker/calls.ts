@@ -118,7 +118,7 @@ export class Calls {
 
   #succeeded(id: number, ctx: TurnContext): void {
     this.#running.delete(id);
-    this.#options.answers.add(endBatch(id, ctx, false) ?? { id, how: 'succeeded' });
+    this.#options.answers.add(endBatch(id, ctx, false) ?? { id, how: ctx.didWork ? 'succeeded' : 'ignored' });
   }
 
   #failed(id: number, ctx: TurnContext, error: unknown): void {
@@ -130,13 +130,22 @@ export class Calls {
   }
 }
 
-/** Returns the answer for a batch whose handler has reported failed events, and null for any other call. */
+/** Returns the answer for a batch whose handler has reported failed or ignored events, and null for any other call. */
 function endBatch(id: number, ctx: TurnContext, threw: boolean): Answer | null {
   if (!(ctx instanceof BatchCallContext)) return null;
   ctx.end();
-  if (!ctx.hasFailures) return null;
+  const ignored = ctx.ignoredIn(ctx.events);
+  if (!ctx.hasFailures && (threw || ignored.length === 0)) return null;
   const { notBefore, rateLimited } = ctx;
-  return { id, how: 'reported', failures: ctx.failuresIn(ctx.events), threw, notBefore, rateLimited };
+  return {
+    id,
+    how: 'reported',
+    failures: ctx.failuresIn(ctx.events),
+    ignored,
+    threw,
+    notBefore,
+    rateLimited,
+  };
 }
 
 /** What a turn knows of its term in this thread. Most handlers log nothing: a logger is made when one is asked for. */

@@ -1,0 +1,18 @@
+import type { OutboxEvent } from './event.js';
+import type { HandlerContext } from './handler-context.js';
+
+/** The context's property that holds its record. A copy or proxy of the context keeps it, and JSON omits it. */
+export const CALL_RECORD: unique symbol = Symbol.for('strandline.callRecord');
+
+/** Internal: lets Strandline's own handlers report on single events of a call. Copies of events are accepted. */
+export interface CallRecord {
+  /** Nothing was done for the event, so settling it says nothing about the destination. */
+  markIgnored(event: OutboxEvent): void;
+  /** A route has handled the event. This overrides `markIgnored`, because a handler may call several routers. */
+  markHandled(event: OutboxEvent): void;
+}
+
+/** Undefined for a context that was built by hand. */
+export function callRecordOf(ctx: HandlerContext): CallRecord | undefined {
+  return (ctx as { readonly [CALL_RECORD]?: CallRecord })[CALL_RECORD];
+}
