@@ -683,7 +683,9 @@ describe.each(['mysql', 'mariadb'] as const)('what an event of %s carries', (kin
       'create table outbox (id int auto_increment primary key, k varchar(30) character set utf8mb4)',
     ]);
     const events: OutboxEvent[] = [];
-    await using pipeline = valuesPipeline(db, { table: 'outbox', id: 'id', key: 'k' }, events);
+    await using pipeline = valuesPipeline(db, { table: 'outbox', id: 'id', key: 'k' }, events, {
+      start: 'now',
+    });
     await pipeline.start();
     await insert(db, [
       "insert into outbox (k) values ('〜')",

@@ -25,6 +25,8 @@ export interface TableFacts {
   /** `schema.table`, for people. */
   readonly label: string;
   readonly columns: readonly ColumnType[];
+  /** Differs once the columns have changed, or another table has taken the name. */
+  readonly definition?: string;
   readonly charsets: Charsets;
   readonly writers: OutboxWriters;
   /** Collations of the free-text columns, by lower-case column name. */
@@ -82,13 +84,7 @@ export async function describeTable(
   outbox: OutboxTable,
   shared?: SharedFacts,
 ): Promise<TableFacts> {
-  const [table] = await queryRows(
-    sql,
-    `select table_schema as "schema", table_name as name, table_type as type, engine as engine,
-            @@lower_case_table_names as folding
-     from information_schema.tables where table_schema = ? and table_name = ?`,
-    [schema, name],
-  );
+  const { table, columns, definition } = await readDefinition(sql, { schema, name });
   if (table?.['type'] !== 'BASE TABLE') {
     throw mysqlError(
       'MYSQL_TABLE_MISSING',
@@ -107,13 +103,6 @@ export async function describeTable(
       `Run: alter table ${/^\w+$/.test(schema + name) ? `${schema}.${name}` : backquoteTable({ schema, name })} engine = InnoDB;`,
     );
   }
-  const columns = await queryRows(
-    sql,
-    `select column_name as name, lower(column_type) as type, character_set_name as charset,
-            collation_name as collated, extra as extra, column_key as role
-     from information_schema.columns where table_schema = ? and table_name = ? order by ordinal_position`,
-    [schema, name],
-  );
   const counter = columns.find(({ extra }) => /auto_increment/i.test(extra ?? ''));
   const jsonColumns = await jsonTextColumns(sql, { schema, name });
   const types = columns.map((column) => {
@@ -135,6 +124,7 @@ export async function describeTable(
     ...spelled,
     label: `${schema}.${name}`,
     columns: types,
+    definition,
     indexedId: types.find((column) => column.name === index?.['name']),
     charsets: await (shared?.charsets.include(sql, charsets) ?? Charsets.read(sql, charsets)),
     collations: new Map(
@@ -147,6 +137,43 @@ export async function describeTable(
     ignoresCase: Number(table['folding']) !== 0,
     writers: shared?.writers ?? (await OutboxWriters.read(sql, [spelled])),
   };
+}
+
+type CatalogRow = Awaited<ReturnType<typeof queryRows>>[number];
+
+async function readDefinition(
+  sql: Session,
+  { schema, name }: QualifiedName,
+): Promise<{ table: CatalogRow | undefined; columns: readonly CatalogRow[]; definition: string }> {
+  const [table] = await queryRows(
+    sql,
+    `select table_schema as "schema", table_name as name, table_type as type, engine as engine,
+            create_time as created, @@lower_case_table_names as folding
+     from information_schema.tables where table_schema = ? and table_name = ?`,
+    [schema, name],
+  );
+  const columns = await queryRows(
+    sql,
+    `select column_name as name, lower(column_type) as type, character_set_name as charset,
+            collation_name as collated, extra as extra, column_key as role
+     from information_schema.columns where table_schema = ? and table_name = ? order by ordinal_position`,
+    [schema, name],
+  );
+  return { table, columns, definition: JSON.stringify([table?.['created'], columns]) };
+}
+
+/**
+ * Throws a transient error if the facts are out of date, because queries would then decode rows wrongly. The session
+ * must not be in a snapshot, in which MySQL shows the catalog as it was.
+ */
+export async function checkUnchanged(sql: Session, table: TableFacts): Promise<void> {
+  if ((await readDefinition(sql, table)).definition === table.definition) return;
+  throw mysqlError(
+    'MYSQL_TABLE_CHANGED',
+    `The table ${table.label} was altered or replaced while it was being read.`,
+    'Try again when the schema change has finished.',
+    { transient: true },
+  );
 }
 
 const ER_TABLEACCESS_DENIED = 1142;

@@ -78,6 +78,7 @@ const TRANSIENT_ERRNO = new Set([
   1205,
   1213, // lock wait, deadlock
   1317, // ER_QUERY_INTERRUPTED
+  1412, // ER_TABLE_DEF_CHANGED: the table or index is newer than the transaction's snapshot
   1927, // ER_CONNECTION_KILLED (MariaDB)
   3169, // ER_SESSION_WAS_KILLED
   4031, // ER_CLIENT_INTERACTION_TIMEOUT

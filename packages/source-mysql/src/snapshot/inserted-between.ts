@@ -1,6 +1,6 @@
 import { IdSet, type Ids } from '@strandline/source-kit';
 import { anchorOf } from '../catalog/source-tables.js';
-import { mysqlError } from '../config/errors.js';
+import { mysqlError, MysqlSourceError } from '../config/errors.js';
 import { RESNAPSHOT } from '../config/remedies.js';
 import { LiveLog } from '../protocol/live-log.js';
 import type { LiveLogOptions } from '../protocol/live-log-options.js';
@@ -21,6 +21,25 @@ export async function insertedBetween(
   end: LogPlace,
   signal: AbortSignal,
   ids = new IdSet(),
+): Promise<Ids> {
+  for (;;) {
+    try {
+      return await collect(options, start, end, signal, ids);
+    } catch (error) {
+      // The log has a charset or table that the catalog no longer has. These options remember it for the next dump; a
+      // new session would not.
+      if (!(error instanceof MysqlSourceError && error.code === 'MYSQL_TABLE_CHANGED' && error.transient))
+        throw error;
+    }
+  }
+}
+
+async function collect(
+  options: Omit<LiveLogOptions, 'start' | 'pending'>,
+  start: LogPlace,
+  end: LogPlace,
+  signal: AbortSignal,
+  ids: IdSet,
 ): Promise<Ids> {
   const pending = createPending();
   const live = new LiveLog({ ...options, start, pending });

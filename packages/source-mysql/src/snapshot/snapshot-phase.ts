@@ -1,7 +1,9 @@
 import type { Offset, Position, SourceBatch } from '@strandline/core';
+import { quoteTable } from '@strandline/sql-kit';
 import type { LiveLogOptions } from '../protocol/live-log-options.js';
 import { isDropped } from '../catalog/matched-tables.js';
-import type { MappedTable } from '../catalog/table.js';
+import { checkUnchanged, type MappedTable } from '../catalog/table.js';
+import { withSession } from '../connection/connection.js';
 import { PatientQueries } from '../connection/patient-queries.js';
 import { formatPosition, type LogPosition } from '../position/position.js';
 import { SnapshotOrder, unreadTables, type Ids } from '@strandline/source-kit';
@@ -49,6 +51,10 @@ export class SnapshotPhase {
     try {
       for (const table of unreadTables(tables, offset.watermark)) {
         try {
+          // The first query takes a metadata lock, which keeps DDL out until the snapshot ends. Before that, an online
+          // schema change may have swapped in a table whose rows the snapshot does not see.
+          await patient.bytes(`select 1 from ${quoteTable(table.table)} limit 0`);
+          await withSession(connector, (catalog) => checkUnchanged(catalog, table.table));
           for await (const events of new SnapshotReader({ ...shared, ...table }).read())
             yield { events, passed: null };
         } catch (error) {

@@ -133,10 +133,11 @@ export class MysqlStream implements SourceStream {
       if (this.#closed) return;
       this.lost.throwIfAborted();
       if (!isTransient(error)) throw streamError(error, this.offset.watermark);
-      // The snapshot went with its session; another one is opened behind what is saved, by whoever owns the pipeline.
-      throw new OwnershipLostError('The connection that was reading the start snapshot was closed.', {
-        cause: error,
-      });
+      // A lost connection or DDL has ended this snapshot. The next session continues from the offset in a new one.
+      throw new OwnershipLostError(
+        'The start snapshot was interrupted by a closed connection or a schema change.',
+        { cause: error },
+      );
     }
     this.#inSnapshot = false;
   }

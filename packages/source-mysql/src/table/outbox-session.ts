@@ -8,7 +8,7 @@ import {
 } from '@strandline/source-kit';
 import { mysqlLiteral, quoteName, quoteTable } from '@strandline/sql-kit';
 import type { ServerFacts } from '../catalog/server.js';
-import type { ColumnType, MappedTable } from '../catalog/table.js';
+import { checkUnchanged, type ColumnType, type MappedTable } from '../catalog/table.js';
 import type { MysqlConfig } from '../config/config.js';
 import { mysqlError } from '../config/errors.js';
 import { errnoOf } from '../connection/connect-errors.js';
@@ -107,8 +107,15 @@ export class MysqlOutboxSession implements OutboxSession {
     return found;
   }
 
-  #byId(columns: readonly MappedColumn[], ids: readonly string[]): Promise<Cells[]> {
-    if (hasIdPath(this.#connected.outbox)) return this.#byIdPath(columns, ids);
+  /** A repair or replay can outlast a schema change. The reader then reconnects, and reads the catalog again. */
+  async #byId(columns: readonly MappedColumn[], ids: readonly string[]): Promise<Cells[]> {
+    const { sql, table, outbox } = this.#connected;
+    const rows = await (hasIdPath(outbox) ? this.#byIdPath(columns, ids) : this.#byIdColumn(columns, ids));
+    await checkUnchanged(sql, table);
+    return rows;
+  }
+
+  #byIdColumn(columns: readonly MappedColumn[], ids: readonly string[]): Promise<Cells[]> {
     const type = this.#connected.table.columns[this.#id.index]?.type ?? '';
     const list = ids.map((id) => idLiteral(id, type)).join(', ');
     return this.#connected.patient.bytes(
