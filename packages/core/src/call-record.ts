@@ -1,5 +1,6 @@
 import type { OutboxEvent } from './event.js';
-import type { HandlerContext } from './handler-context.js';
+import type { HandlerContext, RetryAfterOptions } from './handler-context.js';
+import type { Duration } from './units.js';
 
 /** The context's property that holds its record. A copy or proxy of the context keeps it, and JSON omits it. */
 export const CALL_RECORD: unique symbol = Symbol.for('strandline.callRecord');
@@ -10,6 +11,12 @@ export interface CallRecord {
   markIgnored(event: OutboxEvent): void;
   /** A route has handled the event. This overrides `markIgnored`, because a handler may call several routers. */
   markHandled(event: OutboxEvent): void;
+  /** Like `ctx.retryAfter`, but it applies only to this event, and only if the event is then reported as failed. */
+  retryEventAfter(event: OutboxEvent, delay: Duration, options?: RetryAfterOptions): void;
+  /** A route has handled an event of this batch, which has several. */
+  readonly hasProgress?: boolean;
+  /** An event of this batch has failed at a rate limit that applies to the whole pipeline. */
+  readonly hasHitRateLimit?: boolean;
 }
 
 /** Undefined for a context that was built by hand. */

@@ -3,16 +3,18 @@ import {
   readThrown,
   withoutEventText,
   type BatchContext,
+  type Duration,
   type HandlerContext,
   type Logger,
   type OutboxEvent,
+  type RetryAfterOptions,
 } from '@strandline/core';
 import { pipelineError } from '../support/errors.js';
-import { TurnContext, type HandlerScope } from './handler-context.js';
+import { retryDelayOf, TurnContext, type HandlerScope, type RetryDelay } from './handler-context.js';
 import { eventsIn } from './handlers.js';
 
-/** An event that the handler has given to `ctx.fail`. */
-export interface ReportedFailure {
+/** An event that the handler has given to `ctx.fail`, with its own retry delay or else that of the call. */
+export interface ReportedFailure extends RetryDelay {
   readonly event: OutboxEvent;
   /** Counted in the events that were searched. */
   readonly index: number;
@@ -23,8 +25,11 @@ export interface ReportedFailure {
 export class BatchCallContext extends TurnContext implements BatchContext {
   /** A copy, because a handler may sort or empty its array. */
   readonly events: readonly OutboxEvent[];
+  /** Called when the first event has been handled. */
+  onProgress: (() => void) | null = null;
   readonly #scope: HandlerScope;
   readonly #errors = new Map<OutboxEvent, unknown>();
+  readonly #delays = new Map<OutboxEvent | undefined, RetryDelay>();
   /** As they were given, so possibly copies. */
   readonly #ignored: OutboxEvent[] = [];
   readonly #handled: OutboxEvent[] = [];
@@ -32,6 +37,8 @@ export class BatchCallContext extends TurnContext implements BatchContext {
   #membersByName: ReadonlyMap<string, OutboxEvent> | null = null;
   /** By the message of a SyntaxError: its replacement, or null if it quotes no event. */
   #replacements: Map<string, Error | null> | null = null;
+  #hasProgress = false;
+  #hasHitRateLimit = false;
   #hasEnded = false;
 
   constructor(head: OutboxEvent, events: readonly OutboxEvent[], attempt: number, scope: HandlerScope) {
@@ -73,6 +80,7 @@ export class BatchCallContext extends TurnContext implements BatchContext {
         'ctx.fail was called after the handler had ended, and has no effect. Await all work before returning',
       );
     else if (!this.#errors.has(member)) this.#errors.set(member, this.#withoutOthersText(member, error));
+    if (this.#delayOf(member).rateLimited === 'pipeline') this.#hasHitRateLimit = true;
   };
 
   get hasFailures(): boolean {
@@ -87,12 +95,31 @@ export class BatchCallContext extends TurnContext implements BatchContext {
     return this.#ignored.length === 0 ? 0 : this.ignoredIn(this.succeededEvents()).length;
   }
 
+  /** Never for a single event: its timeout is its own, even if the first of several routers has handled it. */
+  get hasProgress(): boolean {
+    return this.#hasProgress && this.events.length > 1;
+  }
+
+  get hasHitRateLimit(): boolean {
+    return this.#hasHitRateLimit;
+  }
+
+  override retryEventAfter(event: OutboxEvent, delay: Duration, options?: RetryAfterOptions): void {
+    this.#delays.set(this.#memberFor(event), retryDelayOf(delay, options));
+  }
+
   override markIgnored(event: OutboxEvent): void {
     this.#ignored.push(event);
   }
 
   override markHandled(event: OutboxEvent): void {
     this.#handled.push(event);
+    this.markProgress();
+  }
+
+  markProgress(): void {
+    if (!this.#hasProgress) this.onProgress?.();
+    this.#hasProgress = true;
   }
 
   /** The indexes of the ignored events among `events`. */
@@ -111,7 +138,9 @@ export class BatchCallContext extends TurnContext implements BatchContext {
   /** The reported failures among `events`, in order. */
   failuresIn(events: readonly OutboxEvent[]): ReportedFailure[] {
     return events.flatMap((event, index) =>
-      this.#errors.has(event) ? [{ event, index, error: this.#errors.get(event) }] : [],
+      this.#errors.has(event)
+        ? [{ event, index, error: this.#errors.get(event), ...this.#delayOf(event) }]
+        : [],
     );
   }
 
@@ -123,6 +152,10 @@ export class BatchCallContext extends TurnContext implements BatchContext {
       if (this.#errors.has(event)) failedKeys.add(event.key);
       return !failedKeys.has(event.key);
     });
+  }
+
+  #delayOf(event: OutboxEvent): RetryDelay {
+    return this.#delays.get(event) ?? { notBefore: this.notBefore, rateLimited: this.rateLimited };
   }
 
   /** A parser's error quotes one event, and may be reported for all. For the others, its replacement is not permanent. */

@@ -38,6 +38,13 @@ export class BatchOutcomes {
     ctx.end();
     if (wasCalled && ctx.hasFailures) {
       this.#reported(batch?.strands ?? [first], batch, ctx, threw);
+    } else if (batch === null && threw && isTooLong(first, ctx, value)) {
+      // The same batch would time out again, also as a probe of the circuit breaker.
+      gate.withdrawn(ctx);
+      first.isolate(0, first.inFlight);
+      first.inFlight = 1;
+      executor.putBack(first);
+      this.#logNarrowed(ctx, value, 1, false);
     } else if (batch === null || batches === null) {
       this.#outcomes.apply(first, ctx, value, threw);
     } else if (threw) {
@@ -67,11 +74,18 @@ export class BatchOutcomes {
     if (success === undefined) gate.withdrawn(ctx);
     else gate.succeeded(success.strand.head.event, ctx);
     if (batch !== null) executor.batches?.end(batch, success ? 'succeeded' : threw ? 'threw' : 'neutral');
-    const culprit = results.find(({ failure }) => failure !== undefined);
-    if (ctx.events.length > 1)
-      ctx.watched?.end('narrowed', withoutEventText(culprit?.failure?.error, ctx.events));
+    const failures = results.flatMap(({ failure }) => failure ?? []);
+    const culprit = failures.find(({ error }) => deferralOf(error) === null) ?? failures[0];
+    if (ctx.events.length > 1) ctx.watched?.end('narrowed', withoutEventText(culprit?.error, ctx.events));
     gate.obeyRateLimit(ctx);
+    // The event at which a batch was aborted may be one that hangs. It is blamed only if it does so alone.
+    const interrupted = ctx.signal.aborted ? results.find(isDeferred) : undefined;
+    interrupted?.strand.isolate(interrupted.failure.index, interrupted.failure.index + 1);
     for (const result of results) {
+      if (result.failure !== undefined) {
+        ctx.setRetryDelay(result.failure);
+        gate.obeyRateLimit(ctx);
+      }
       if (threw) this.#afterThrow(result, ctx, unblamed !== undefined);
       else this.#afterReturn(result, ctx);
     }
@@ -95,8 +109,9 @@ export class BatchOutcomes {
   #afterThrow({ strand, failure }: StrandResult, ctx: BatchCallContext, isSingledOut: boolean): void {
     const { executor, gate } = this.#context;
     if (failure !== undefined) {
-      const { index, event } = failure;
-      if (isSingledOut && (index > 0 || strand.attempt === 1)) gate.failedBefore(event);
+      const { index, event, error } = failure;
+      if (isSingledOut && deferralOf(error) === null && (index > 0 || strand.attempt === 1))
+        gate.failedBefore(event);
       strand.isolate(index, index + 1);
       strand.inFlight = Math.max(1, index);
     }
@@ -105,7 +120,7 @@ export class BatchOutcomes {
   }
 
   #threw(batches: CrossKeyBatches, batch: Batch, ctx: BatchCallContext, thrown: unknown): void {
-    const { counters, gate, log } = this.#context;
+    const { gate } = this.#context;
     const [first] = batch.strands;
     if (batch.size === 1 && first !== undefined) {
       batches.end(batch, 'threw');
@@ -117,15 +132,17 @@ export class BatchOutcomes {
     gate.withdrawn(ctx);
     if (ctx.rateLimited !== null || ctx.notBefore > 0) this.#postpone(batches, batch, ctx);
     else batches.split(batch);
-    if (deferralOf(thrown) !== null) {
-      ctx.watched?.end('put-back', null);
-      return;
-    }
+    if (deferralOf(thrown) !== null) ctx.watched?.end('put-back', null);
+    else this.#logNarrowed(ctx, thrown, batch.strands.length, batch.kind === 'search');
+  }
+
+  #logNarrowed(ctx: BatchCallContext, thrown: unknown, keys: number, isSearch: boolean): void {
+    const { counters, gate, log } = this.#context;
     const error = withoutEventText(thrown, ctx.events);
     counters.retries += 1;
     ctx.watched?.end('narrowed', error);
-    log[batch.kind === 'search' || gate.isPaused ? 'debug' : 'warn'](
-      { events: batch.size, keys: batch.strands.length, err: errorFields(error) },
+    log[isSearch || gate.isPaused ? 'debug' : 'warn'](
+      { events: ctx.events.length, keys, err: errorFields(error) },
       'a batch failed: retrying its events in smaller batches, without spending attempts',
     );
   }
@@ -149,4 +166,14 @@ export class BatchOutcomes {
     batches.end(batch, 'neutral');
     for (const strand of batch.strands) this.#context.executor.putBack(strand);
   }
+}
+
+function isDeferred(result: StrandResult): result is StrandResult & { readonly failure: ReportedFailure } {
+  return deferralOf(result.failure?.error) !== null;
+}
+
+/** Whether a batch of one key threw because it was aborted. A handler that asks for a delay has another reason. */
+function isTooLong(strand: Strand, ctx: BatchCallContext, thrown: unknown): boolean {
+  const asksForDelay = ctx.notBefore > 0 || ctx.rateLimited !== null || deferralOf(thrown) !== null;
+  return strand.inFlight > 1 && ctx.signal.aborted && !asksForDelay;
 }

@@ -1,4 +1,4 @@
-import type { OutboxEvent, Strand } from '@strandline/core';
+import { callRecordOf, type OutboxEvent, type Strand } from '@strandline/core';
 import { errorFields } from '../support/error-fields.js';
 import { HandlerTimeoutError } from '../support/errors.js';
 import { emit } from '../telemetry/channels.js';
@@ -32,7 +32,8 @@ export function timeOut(context: SessionContext, event: OutboxEvent, ctx: TurnCo
     'handler exceeded handlerTimeout; its signal is aborted, and its key waits until the call ends',
   );
   const error = new HandlerTimeoutError(handlerTimeout);
-  context.gate.timedOut(event, ctx, error);
+  // A batch that has made progress is too long, and its destination works.
+  if (callRecordOf(ctx)?.hasProgress !== true) context.gate.timedOut(event, ctx, error);
   ctx.abort(error);
 }
 

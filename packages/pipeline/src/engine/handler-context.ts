@@ -20,6 +20,27 @@ export type RateLimited = 'key' | 'pipeline' | null;
 
 export const RATE_LIMITED: readonly RateLimited[] = [null, 'key', 'pipeline'];
 
+/** The arguments of `ctx.retryAfter`. */
+export interface RetryDelay {
+  /** The least delay of the next attempt, in milliseconds. */
+  readonly notBefore: number;
+  readonly rateLimited: RateLimited;
+}
+
+/** @throws RangeError */
+export function retryDelayOf(delay: Duration, options?: RetryAfterOptions): RetryDelay {
+  const notBefore = millisecondsOf(delay);
+  if (!(notBefore >= 0 && notBefore <= LONGEST_TIMEOUT)) {
+    throw new RangeError(
+      `ctx.retryAfter(${String(delay)}): the delay must be 0 to ${String(LONGEST_TIMEOUT)} milliseconds.`,
+    );
+  }
+  const rateLimited = options?.rateLimited ?? null;
+  if (!RATE_LIMITED.includes(rateLimited))
+    throw new RangeError("ctx.retryAfter: rateLimited must be 'key' or 'pipeline'.");
+  return { notBefore, rateLimited };
+}
+
 /** The values that all handler calls of a session share. */
 export interface HandlerScope {
   readonly pipeline: string;
@@ -140,17 +161,16 @@ export class TurnContext implements HandlerContext, CallRecord {
   }
 
   retryAfter(delay: Duration, options?: RetryAfterOptions): void {
-    const milliseconds = millisecondsOf(delay);
-    if (!(milliseconds >= 0 && milliseconds <= LONGEST_TIMEOUT)) {
-      throw new RangeError(
-        `ctx.retryAfter(${String(delay)}): the delay must be 0 to ${String(LONGEST_TIMEOUT)} milliseconds.`,
-      );
-    }
-    const rateLimited = options?.rateLimited ?? null;
-    if (!RATE_LIMITED.includes(rateLimited))
-      throw new RangeError("ctx.retryAfter: rateLimited must be 'key' or 'pipeline'.");
+    this.setRetryDelay(retryDelayOf(delay, options));
+  }
+
+  retryEventAfter(_event: OutboxEvent, delay: Duration, options?: RetryAfterOptions): void {
+    this.retryAfter(delay, options);
+  }
+
+  setRetryDelay({ notBefore, rateLimited }: RetryDelay): void {
+    this.notBefore = notBefore;
     this.rateLimited = rateLimited;
-    this.notBefore = milliseconds;
   }
 
   abort(reason: unknown): void {

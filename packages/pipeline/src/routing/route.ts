@@ -1,10 +1,7 @@
-import { withoutEventText, type BatchContext, type HandlerContext, type OutboxEvent } from '@strandline/core';
+import { BatchRouting, type Context, type Dispatch } from './batch-routing.js';
 import { combinedParts } from './parts.js';
 import { ROUTERS, RouteTable } from './route-table.js';
 import type { RouteOptions, Router, Routes } from './types.js';
-
-/** Only the context of a batch has `fail`. */
-type Context = HandlerContext & Partial<Pick<BatchContext, 'fail'>>;
 
 /**
  * A handler that calls the route of each event's type, with the payload validated by that route's schema. An invalid payload
@@ -15,23 +12,10 @@ type Context = HandlerContext & Partial<Pick<BatchContext, 'fail'>>;
 export function route<Schemas>(routes: Routes<Schemas>, options: RouteOptions): Router {
   const table = new RouteTable('route', routes, options);
   const router: Router = async (input, ctx: Context) => {
-    const dispatch = (event: OutboxEvent): Promise<void> =>
-      table.dispatch(event, ctx, (handle, typed) =>
-        handle(typed, event === input ? ctx : contextOf(event, ctx)),
-      );
-    if ('key' in input) return table.accepts(input, ctx) ? dispatch(input) : undefined;
-    const failedKeys = new Set<string>();
-    for (const event of input.filter((one) => table.accepts(one, ctx))) {
-      if (failedKeys.has(event.key)) continue;
-      ctx.signal.throwIfAborted();
-      try {
-        await dispatch(event);
-      } catch (error) {
-        if (ctx.fail === undefined) throw error;
-        ctx.fail(event, withoutEventText(error, [event]));
-        failedKeys.add(event.key);
-      }
-    }
+    const dispatch: Dispatch = (event, own) =>
+      table.dispatch(event, ctx, (handle, typed) => handle(typed, own));
+    if (!('key' in input)) await new BatchRouting(table, input, ctx, dispatch).routeEach();
+    else if (table.accepts(input, ctx)) await dispatch(input, ctx);
   };
   ROUTERS.add(router);
   return Object.assign(router, combinedParts(table.targets));
@@ -48,36 +32,11 @@ export function routeEffect<Schemas, Tx>(
 ): Router<[tx: Tx]> {
   const table = new RouteTable('routeEffect', routes, options);
   const router: Router<[tx: Tx]> = async (tx, input, ctx: Context) => {
-    const dispatch = (event: OutboxEvent): Promise<void> =>
-      table.dispatch(event, ctx, (handle, typed) =>
-        handle(tx, typed, event === input ? ctx : contextOf(event, ctx)),
-      );
-    if ('key' in input) return table.accepts(input, ctx) ? dispatch(input) : undefined;
-    for (const event of input.filter((one) => table.accepts(one, ctx))) {
-      ctx.signal.throwIfAborted();
-      try {
-        await dispatch(event);
-      } catch (error) {
-        // The transaction has to roll back. Naming the event saves splitting the batch to find it.
-        ctx.fail?.(event, withoutEventText(error, [event]));
-        throw error;
-      }
-    }
+    const dispatch: Dispatch = (event, own) =>
+      table.dispatch(event, ctx, (handle, typed) => handle(tx, typed, own));
+    if (!('key' in input)) await new BatchRouting(table, input, ctx, dispatch).routeAllOrNone();
+    else if (table.accepts(input, ctx)) await dispatch(input, ctx);
   };
   ROUTERS.add(router);
   return router;
-}
-
-/**
- * The context of a batch for the route of one event, which has an idempotency key. Its members are lazy getters over
- * private fields, so it cannot be copied.
- */
-function contextOf(event: OutboxEvent, ctx: Context): Context {
-  return new Proxy(ctx, {
-    get(target, name): unknown {
-      if (name === 'idempotencyKey') return target.idempotencyKeyOf(event);
-      const value: unknown = Reflect.get(target, name);
-      return typeof value === 'function' ? value.bind(target) : value;
-    },
-  });
 }

@@ -43,6 +43,11 @@ export class Call {
     this.#resolve(undefined);
   }
 
+  /** The handler has handled an event, and continues. */
+  progress(): void {
+    if (this.ctx instanceof BatchCallContext) this.ctx.markProgress();
+  }
+
   ignore(): void {
     for (const event of this.events) this.ctx.markIgnored(event);
     this.succeed();
@@ -62,7 +67,11 @@ export class Call {
   report({ failures, ignored, threw, notBefore, rateLimited }: ReportedAnswer): void {
     const { ctx } = this;
     invariant(ctx instanceof BatchCallContext, 'a thread reported on the events of a call that is no batch');
-    for (const { index, error } of failures) ctx.fail(this.#eventAt(index), error);
+    for (const failure of failures) {
+      const event = this.#eventAt(failure.index);
+      ctx.retryEventAfter(event, failure.notBefore, { rateLimited: failure.rateLimited ?? undefined });
+      ctx.fail(event, failure.error);
+    }
     for (const index of ignored) ctx.markIgnored(this.#eventAt(index));
     ctx.retryAfter(notBefore, { rateLimited: rateLimited ?? undefined });
     if (threw) this.#reject(failures[0]?.error);

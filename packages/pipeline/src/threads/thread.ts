@@ -168,6 +168,10 @@ export class Thread {
   #answered(answer: Answer): void {
     const call = this.#calls.get(answer.id);
     if (call === undefined) return;
+    if (answer.how === 'progress') {
+      call.progress();
+      return;
+    }
     this.#calls.delete(answer.id);
     this.#options.answered(call, answer);
   }

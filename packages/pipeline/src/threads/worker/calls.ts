@@ -90,6 +90,11 @@ export class Calls {
     const ctx = isBatched
       ? new BatchCallContext(head, events, attempt, scope)
       : new TurnContext(head, attempt, scope);
+    if (ctx instanceof BatchCallContext) {
+      ctx.onProgress = (): void => {
+        this.#options.answers.add({ id, how: 'progress' });
+      };
+    }
     this.#running.set(id, ctx);
     const given = isBatched ? events : head;
     cells.write(Cells.BEGUN, id);
