@@ -1,10 +1,16 @@
-import { DeferError, type BatchContext, type HandlerContext, type OutboxEvent } from '@strandline/core';
+import {
+  callRecordOf,
+  DeferError,
+  type BatchContext,
+  type HandlerContext,
+  type OutboxEvent,
+} from '@strandline/core';
 import { itemOf, roundsOf, type Item, type Part } from './batches.js';
 import { WebhookError, WebhookRefusedError } from './errors.js';
 import { batchMessage } from './message.js';
 import type { ValidOptions } from './options.js';
 import { rejection, type Report } from './report.js';
-import type { Sender } from './sender.js';
+import type { RetryAfter, Sender } from './sender.js';
 
 /** Requests of one batch that run at once, each to a different URL. */
 const PARALLEL_REQUESTS = 16;
@@ -30,6 +36,8 @@ export class BatchDelivery {
   readonly #blockedKeys = new Set<string>();
   /** The errors of URLs that get no further request in this call. */
   readonly #unavailable = new Map<string, unknown>();
+  /** By URL: the `Retry-After` of its latest response. */
+  readonly #delays = new Map<string, Parameters<RetryAfter>>();
   /** The first event of each key that cannot be sent at all. The key's earlier events are sent. */
   readonly #invalid = new Map<string, { readonly event: OutboxEvent; readonly error: unknown }>();
   readonly #thrown: unknown[] = [];
@@ -79,7 +87,22 @@ export class BatchDelivery {
     if (first === undefined) return [];
     try {
       if (this.#unavailable.has(url.href)) throw this.#unavailable.get(url.href);
-      const report = await this.#shared.sender.post(batchMessage(items, url), first.event, this.#ctx);
+      const [pause = 0, options] = this.#delays.get(url.href) ?? [];
+      if (options?.rateLimited !== undefined) {
+        for (const { event } of items) this.#fail(event, new DeferError(pause));
+        return [];
+      }
+      this.#delays.delete(url.href);
+      const report = await this.#shared.sender.post(
+        batchMessage(items, url),
+        first.event,
+        this.#ctx,
+        (...delay) => {
+          this.#delays.set(url.href, delay);
+          // A context that was built by hand has one delay for all events.
+          if (callRecordOf(this.#ctx) === undefined) this.#ctx.retryAfter(...delay);
+        },
+      );
       return report === null ? items : this.#withoutReported(items, report);
     } catch (error) {
       this.#requestFailed(url, items, error);
@@ -91,7 +114,7 @@ export class BatchDelivery {
     return items.filter(({ event, url, idempotencyKey }) => {
       const isPermanent = report.get(idempotencyKey);
       const { position, key } = event;
-      if (isPermanent !== undefined) this.#fail(event, rejection(url, isPermanent, { position, key }));
+      if (isPermanent !== undefined) this.#fail(event, rejection(url, isPermanent, { position, key }), url);
       return !this.#blockedKeys.has(key);
     });
   }
@@ -102,15 +125,25 @@ export class BatchDelivery {
     const hasOthers = ctx.acrossKeys === true && this.#shared.options.url === null && !ctx.signal.aborted;
     const isUnavailable = hasOthers && isFaultOfDestination(error, ctx.attempt);
     if (isUnavailable) this.#unavailable.set(url.href, error);
-    if (isUnavailable || (hasOthers && items.length === 1))
-      for (const { event } of items) this.#fail(event, error);
-    else this.#thrown.push(error);
+    if (isUnavailable || (hasOthers && items.length === 1)) {
+      for (const { event } of items) this.#fail(event, error, url);
+      return;
+    }
+    const delay = this.#delays.get(url.href);
+    if (delay !== undefined && callRecordOf(ctx) !== undefined) ctx.retryAfter(...delay);
+    this.#thrown.push(error);
   }
 
-  /** Only a key's first failure counts: its later events are delivered again. */
-  #fail(event: OutboxEvent, error: unknown): void {
+  /**
+   * Only a key's first failure counts: its later events are delivered again.
+   *
+   * @param url whose `Retry-After` applies to the event
+   */
+  #fail(event: OutboxEvent, error: unknown, url?: URL): void {
     if (this.#blockedKeys.has(event.key)) return;
     this.#blockedKeys.add(event.key);
+    const delay = url && this.#delays.get(url.href);
+    if (delay !== undefined) callRecordOf(this.#ctx)?.retryEventAfter(event, ...delay);
     if (this.#ctx.fail === undefined) this.#thrown.push(error);
     else this.#ctx.fail(event, error);
   }

@@ -38,6 +38,11 @@ export function outcomeOf({ status, retryAfter }: Answer, rules: OutcomeRules, n
   if (status >= 200 && status < 300) return { kind: 'settled' };
   if (status >= 300 && status < 400) return { kind: 'redirect' };
   if (rules.permanent(status)) return { kind: 'permanent' };
-  const asked = retryAfter === null ? null : retryAfterOf(retryAfter, now);
-  return { kind: 'retry', after: asked === null ? null : Math.min(asked, rules.maxRetryAfter) };
+  return { kind: 'retry', after: delayOf(retryAfter, rules.maxRetryAfter, now) };
+}
+
+/** The milliseconds that a `Retry-After` header asks for, up to `max`. Null without a valid one. */
+export function delayOf(header: string | null, max: number, now: number): number | null {
+  const asked = header === null ? null : retryAfterOf(header, now);
+  return asked === null ? null : Math.min(asked, max);
 }

@@ -1,11 +1,17 @@
-import { DeferError, type ErrorDetails, type HandlerContext, type OutboxEvent } from '@strandline/core';
+import {
+  DeferError,
+  type ErrorDetails,
+  type HandlerContext,
+  type OutboxEvent,
+  type RetryAfterOptions,
+} from '@strandline/core';
 import { asRefusal, WebhookError, WebhookRefusedError } from './errors.js';
 import { exchange } from './exchange.js';
 import { failureOf } from './failures.js';
 import type { Message } from './message.js';
 import type { ValidOptions } from './options.js';
 import { OriginPauses } from './origin-pauses.js';
-import { isPermanent, outcomeOf, type Answer } from './outcome.js';
+import { delayOf, isPermanent, outcomeOf, type Answer } from './outcome.js';
 import { Pools } from './pools.js';
 import { parseReport, type Report } from './report.js';
 import { shownUrl } from './shown-url.js';
@@ -14,6 +20,9 @@ import { signatureOf } from './signature.js';
 const TOO_MANY_REQUESTS = 429;
 /** Milliseconds. A rate-limited call spends no attempt, so `Retry-After: 0` or a date in the past would retry without end. */
 const SHORTEST_PAUSE = 100;
+
+/** Receives the delay that a response asks for, in milliseconds. */
+export type RetryAfter = (delay: number, options?: RetryAfterOptions) => void;
 
 /** Posts messages, one attempt each, and says by its error whether another one can help. */
 export class Sender {
@@ -29,26 +38,35 @@ export class Sender {
 
   /**
    * @param head the event, or the first one of several
+   * @param retryAfter by default `ctx.retryAfter`
    * @returns the receiver's failure report for a batch; null when it accepted everything
    * @throws WebhookError, WebhookRefusedError, DeferError while the origin is paused, and the reason of `ctx.signal`.
    */
-  async post(message: Message, head: OutboxEvent, ctx: HandlerContext): Promise<Report | null> {
+  async post(
+    message: Message,
+    head: OutboxEvent,
+    ctx: HandlerContext,
+    retryAfter: RetryAfter = (...args) => {
+      ctx.retryAfter(...args);
+    },
+  ): Promise<Report | null> {
     const { permanent, maxRetryAfter } = this.#options;
     const paused = this.#pauses.remaining(message.url.origin);
     if (paused > 0) throw new DeferError(paused);
     const details = { position: head.position, key: head.key };
     const answer = await this.#attempt(message, details, ctx);
-    if (answer.report !== undefined) {
+    const outcome = outcomeOf(answer, { permanent, maxRetryAfter }, Date.now());
+    const hasReport = answer.report !== undefined;
+    const delay =
+      hasReport || outcome.kind === 'retry' ? delayOf(answer.retryAfter, maxRetryAfter, Date.now()) : null;
+    if (delay !== null && answer.status === TOO_MANY_REQUESTS) this.#slowDown(message.url, delay, retryAfter);
+    else if (delay !== null) retryAfter(delay);
+    if (hasReport) {
       const report = parseReport(answer.report, message.batchKeys ?? [], message.url, details);
       // An empty report explains no error status, so the status decides.
       if (report.size > 0) return report;
     }
-    const outcome = outcomeOf(answer, { permanent, maxRetryAfter }, Date.now());
     if (outcome.kind === 'settled') return null;
-    if (outcome.kind === 'retry' && outcome.after !== null) {
-      if (answer.status === TOO_MANY_REQUESTS) this.#slowDown(message.url, outcome.after, ctx);
-      else ctx.retryAfter(outcome.after);
-    }
     const error = notTaken(outcome.kind, answer.status, message.url, details);
     // Receivers answer a wrong secret or URL with almost any status. One that the user has made permanent stays final.
     const isExplicit = outcome.kind === 'permanent' && permanent !== isPermanent;
@@ -65,11 +83,11 @@ export class Sender {
   }
 
   /** With one URL the whole pipeline waits. With a rule, only the keys that go to this origin do. */
-  #slowDown({ origin }: URL, asked: number, ctx: HandlerContext): void {
+  #slowDown({ origin }: URL, asked: number, retryAfter: RetryAfter): void {
     const delay = Math.max(asked, Math.min(SHORTEST_PAUSE, this.#options.maxRetryAfter));
     const hasOneUrl = this.#options.url !== null;
     if (!hasOneUrl) this.#pauses.pause(origin, delay);
-    ctx.retryAfter(delay, { rateLimited: hasOneUrl ? 'pipeline' : 'key' });
+    retryAfter(delay, { rateLimited: hasOneUrl ? 'pipeline' : 'key' });
   }
 
   async #attempt(message: Message, details: ErrorDetails, ctx: HandlerContext): Promise<Answer> {

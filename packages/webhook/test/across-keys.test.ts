@@ -46,6 +46,25 @@ const entry = (id: string, permanent?: boolean): object => ({
 });
 
 describe('a failure report', () => {
+  it.each([
+    [429, 'pipeline', ['a1+b1']],
+    [503, undefined, ['a1+b1', 'c1']],
+    [207, undefined, ['a1+b1', 'c1']],
+  ])('with status %d does not hide Retry-After', async (status, rateLimited, requests) => {
+    await using receiver = await TestReceiver.listen();
+    receiver.react = ({ body }, response) =>
+      body.includes('"b1"')
+        ? response
+            .writeHead(status, { ...REPORT, 'retry-after': '3' })
+            .end(JSON.stringify({ failed: [entry('b1')] }))
+        : response.end();
+    const ctx = acrossKeys();
+    await handlerFor(receiver, { max: 2 })(batchOf('a1', 'b1', 'c1'), ctx);
+    expect([ctx.waits, ctx.rateLimited, requestsTo(receiver)]).toEqual([[3_000], [rateLimited], requests]);
+    expect([...ctx.failed.keys()]).toEqual(status === 429 ? ['b1', 'c1'] : ['b1']);
+    expect(ctx.failed.get('c1') instanceof DeferError).toBe(status === 429);
+  });
+
   it.each([207, 409, 422, 500])(
     'with status %d fails the events that it names, and holds back their keys',
     async (status) => {

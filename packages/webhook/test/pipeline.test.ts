@@ -1,5 +1,6 @@
-import { runPipeline } from 'strandline/testing';
-import { expect, it } from 'vitest';
+import { definePipeline, memoryOffsets } from 'strandline';
+import { memorySource, runPipeline, testContext } from 'strandline/testing';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import { webhookBatch } from '../src/index.js';
 import { TestReceiver } from './test-receiver.js';
 
@@ -38,3 +39,25 @@ it.each(['status 500', 'status 422', 'a report'])(
     expect(byKey).toEqual(['a1 a2 a3', 'b1', 'c1 c2 c3', 'd1 d2 d3']);
   },
 );
+
+it("one URL's Retry-After does not delay the keys of another", async () => {
+  await using receiver = await TestReceiver.listen();
+  receiver.react = ({ path }, response) =>
+    response.writeHead(503, path === '/a' ? { 'retry-after': '600' } : {}).end();
+  const source = memorySource();
+  for (const key of ['a', 'b']) source.append({ key });
+  const pipeline = definePipeline({
+    name: 'two-urls',
+    source,
+    offsets: memoryOffsets(),
+    log: testContext().log,
+    onFailure: 'halt',
+    batch: { across: 'keys' },
+    retry: { attempts: 3, initialDelay: 0 },
+    handle: webhookBatch({ url: ({ key }) => receiver.url(`/${key}`), secret: null }),
+  });
+  onTestFinished(() => pipeline.stop());
+  await pipeline.start();
+  await vi.waitUntil(() => pipeline.status().halted > 0, { timeout: 20_000, interval: 5 });
+  expect(receiver.received.map(({ path }) => path).toSorted()).toEqual(['/a', '/b', '/b', '/b']);
+});
