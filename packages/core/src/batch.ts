@@ -1,5 +1,5 @@
 import type { OutboxEvent } from './event.js';
-import type { Strand } from './strand.js';
+import type { Lane, Strand } from './strand.js';
 
 /** Consecutive events of one strand. */
 export interface BatchPart {
@@ -31,6 +31,7 @@ export class Batch {
    * @param untested the rest of the batch that threw. Its strands stay `running`; the first may also be the last of `parts`.
    */
   constructor(
+    readonly lane: Lane,
     readonly kind: BatchKind,
     readonly parts: readonly BatchPart[],
     public untested: readonly BatchPart[] = [],

@@ -1,3 +1,5 @@
+import type { ShortError } from './short-error.js';
+
 /** Times in milliseconds. */
 export interface BreakerPolicy {
   /** The breaker opens when this many keys have failed with no success in between. */
@@ -10,14 +12,24 @@ export interface BreakerPolicy {
 
 /** Slow growth, so that the first seconds have enough probes to find a healthy key among poison keys. */
 const PROBE_BACKOFF = 1.25;
-/** Each successful probe multiplies the threshold by `ESCALATION`, up to `MAX_ESCALATION` times the policy's. */
+/** Each successful probe multiplies the threshold, so that n failing keys are worked through with log(n) pauses. */
 const ESCALATION = 10;
-const MAX_ESCALATION = 100;
-/** The breaker stays closed while less than this share of the calls has failed: the others may be slow, and succeed yet. */
+/** The breaker stays closed while less than this share of the calls has failed: the others are running, and may succeed yet. */
 const FAILED_SHARE = 0.25;
 /** Consecutive successes that restore the threshold: directly after closing, and after any later failure. */
 const CLEAN_RECOVERY = 3;
 const LATE_RECOVERY = 30;
+
+/** The failures since the last success. */
+class Streak {
+  keys = 0;
+  failures = 0;
+  /** The number of the earliest failed call, and of the calls that have since ended as neither success nor failure. */
+  firstCall = Infinity;
+  neutral = 0;
+  /** It has opened the breaker, which refunds its attempts. */
+  isOutage = false;
+}
 
 /** What the breaker remembers about an event that has failed. The caller keeps one per failing head. */
 export class FailingHead {
@@ -25,9 +37,12 @@ export class FailingHead {
   attempts = 0;
   /** The number of its first failed call that no outage explains. */
   firstCall = 0;
+  streak: Streak | null = null;
 
-  /** @param isPoison it has used up its retries before, so its failures say nothing about the destination */
-  constructor(readonly isPoison = false) {}
+  /** It fails on its own, so its failures say nothing about the destination. */
+  isPoison = false;
+  /** The error that it was stored with as a dead letter. If that comes again, it is poison. */
+  storedError: ShortError | null = null;
 }
 
 /**
@@ -46,10 +61,7 @@ export class FailingHead {
  */
 export class CircuitBreaker {
   readonly #policy: BreakerPolicy;
-  /** The keys that have failed since the last success. */
-  readonly #failing = new Map<string, FailingHead>();
-  /** Their failed calls. */
-  #failures = 0;
+  #streak: Streak | null = null;
   #threshold: number;
   #successesToRestore = 0;
   #openedAt: number | null = null;
@@ -101,8 +113,7 @@ export class CircuitBreaker {
     if (this.#openedAt !== null) {
       // A slow call that began before the failures says nothing about the present.
       if (call < this.#firstOfOutage) return;
-      if (call > this.#lastBeforeOpening)
-        this.#threshold = Math.min(this.#threshold * ESCALATION, this.#maxThreshold);
+      if (call > this.#lastBeforeOpening) this.#threshold *= ESCALATION;
       this.#close(CLEAN_RECOVERY);
     } else if (this.#successesToRestore > 0 && call > this.#lastBeforeClosing) {
       this.#successesToRestore -= 1;
@@ -110,27 +121,42 @@ export class CircuitBreaker {
     }
     if (head !== undefined && head.firstCall > this.#explained && head.firstCall <= this.#lastBeforeClosing)
       this.#explained = this.#lastBeforeClosing;
-    if (this.#failing.size > 0) this.#failing.clear();
+    this.#streak = null;
+  }
+
+  /**
+   * The call was deferred, failed permanently or did no work, so it says nothing about the destination.
+   *
+   * @param wasFree it has not reached the destination, so another probe may follow at once
+   */
+  ignore(call: number, wasFree: boolean): void {
+    if (this.#streak !== null && call > this.#streak.firstCall) this.#streak.neutral += 1;
+    if (wasFree && call === this.#lastCall) this.#nextProbeAt = 0;
   }
 
   /**
    * Records a retryable failure or a timeout. Returns true if it is put down to an outage and so spends no attempt.
    * Opening also refunds the attempts of the heads that caused it.
    */
-  failed(call: number, key: string, head: FailingHead, now: number): boolean {
+  failed(call: number, head: FailingHead, now: number): boolean {
     if (head.firstCall <= this.#explained) head.firstCall = call;
+    if (head.streak?.isOutage === true) [head.attempts, head.streak] = [0, null];
     if (this.#openedAt !== null || call <= this.#lastBeforeClosing) return true;
     if (this.#threshold === Infinity) return false;
     if (this.#successesToRestore > 0) this.#successesToRestore = LATE_RECOVERY;
     // The numbers are equal when other events of the same batch have succeeded.
-    if (head.isPoison || head.firstCall <= this.#lastSuccess) return false;
-    if (this.#failing.size === 0) [this.#failures, this.#firstOfOutage] = [0, head.firstCall];
-    this.#failures += 1;
-    this.#firstOfOutage = Math.min(this.#firstOfOutage, head.firstCall);
-    if (this.#failing.size < this.#maxThreshold) this.#failing.set(key, head);
-    if (this.#failing.size < this.#threshold) return false;
-    if (this.#failures < FAILED_SHARE * (this.#lastCall - this.#firstOfOutage)) return false;
-    this.#open(now);
+    if (head.isPoison || head.firstCall <= this.#lastSuccess) {
+      this.ignore(call, false);
+      return false;
+    }
+    const streak = (this.#streak ??= new Streak());
+    if (head.streak !== streak) streak.keys += 1;
+    head.streak = streak;
+    streak.failures += 1;
+    streak.firstCall = Math.min(streak.firstCall, head.firstCall);
+    if (streak.keys < this.#threshold) return false;
+    if (streak.failures < FAILED_SHARE * (this.#lastCall - streak.firstCall - streak.neutral)) return false;
+    this.#open(streak, now);
     return true;
   }
 
@@ -142,13 +168,10 @@ export class CircuitBreaker {
     return true;
   }
 
-  get #maxThreshold(): number {
-    return this.#policy.keys * MAX_ESCALATION;
-  }
-
-  #open(now: number): void {
-    for (const head of this.#failing.values()) head.attempts = 0;
-    this.#failing.clear();
+  #open(streak: Streak, now: number): void {
+    streak.isOutage = true;
+    this.#streak = null;
+    this.#firstOfOutage = streak.firstCall;
     this.#openedAt = now;
     this.#lastBeforeOpening = this.#lastCall;
     this.#probeDelay = this.#policy.initialProbeDelay;

@@ -1,10 +1,12 @@
 import { isFresh, selectBatch, type BatchLimits } from './batch-selection.js';
 import { Batch, sizeOf, splitParts, type BatchPart } from './batch.js';
 import type { CallSlots } from './call-slots.js';
+import { invariant } from './errors.js';
 import type { Holds } from './holds.js';
 import type { Probe } from './probe-choice.js';
 import type { Progress } from './progress.js';
 import type { StrandTable } from './strand-table.js';
+import type { Lane, Strand } from './strand.js';
 
 /**
  * After this many calls have thrown with no success in between, each call carries one event. Such calls tell an outage
@@ -18,6 +20,15 @@ interface ExecutorParts {
   readonly progress: Progress;
   readonly holds: Holds;
   readonly slots: CallSlots;
+  startProbe(probe: Probe): Strand | null;
+}
+
+/** Kept for each lane, so that failing dead letters do not shrink the batches of live events. */
+class LaneState {
+  /** The remaining suspects of each search that has no call in flight. Their strands stay `running`. */
+  readonly searches: (readonly BatchPart[])[] = [];
+  halvings = 0;
+  consecutiveThrows = 0;
 }
 
 /**
@@ -32,32 +43,28 @@ interface ExecutorParts {
  */
 export class CrossKeyBatches {
   /** The most events in a batch. */
-  max: number;
+  readonly max: number;
   readonly #limits: BatchLimits;
   readonly #executor: ExecutorParts;
-  readonly #random: () => number;
-  /** The remaining suspects of each search that has no call in flight. Their strands stay `running`. */
-  readonly #searches: (readonly BatchPart[])[] = [];
+  readonly #lanes: Readonly<Record<Lane, LaneState>> = { live: new LaneState(), stored: new LaneState() };
   /** Calls of searches that are in flight and not overdue. */
   readonly #searchCalls = new Set<Batch>();
-  #halvings = 0;
-  #consecutiveThrows = 0;
 
-  constructor(executor: ExecutorParts, max: number, limits: BatchLimits, random: () => number) {
+  constructor(executor: ExecutorParts, max: number, limits: BatchLimits) {
     this.max = max;
     this.#limits = limits;
     this.#executor = executor;
-    this.#random = random;
   }
 
-  get canTake(): boolean {
+  canTake(lane: Lane): boolean {
     const { slots, holds, strands } = this.#executor;
-    return slots.hasFree && !holds.paused && (this.hasWaitingSearch || strands.hasReady);
+    const hasWork = this.#lanes[lane].searches.length > 0 || strands.queueOf(lane).size > 0;
+    return hasWork && !holds.paused && slots.hasFree(lane);
   }
 
   /** Whether a search waits for its next call. */
   get hasWaitingSearch(): boolean {
-    return this.#searches.length > 0;
+    return this.#lanes.live.searches.length + this.#lanes.stored.searches.length > 0;
   }
 
   /** Whether keys are waiting for a search, through no fault of their own. */
@@ -65,40 +72,41 @@ export class CrossKeyBatches {
     return this.hasWaitingSearch || this.#searchCalls.size > 0;
   }
 
-  /** Whether the next batch is a fresh one that more events would make larger. */
+  /** Whether the next batch of live events is a fresh one that more events would make larger. */
   get canGrow(): boolean {
     const { strands, progress } = this.#executor;
-    if (this.hasWaitingSearch || !strands.hasReady || !isFresh(strands.firstReady)) return false;
-    if (progress.unsettled < this.#size && progress.bytes < this.#limits.maxBytes) return true;
-    return !selectBatch(strands.firstReady, this.#size, this.#limits).isFull;
+    const { first } = strands.queueOf('live');
+    if (this.#lanes.live.searches.length > 0 || first === null || !isFresh(first)) return false;
+    const size = this.#sizeIn('live');
+    if (progress.unsettled < size && progress.bytes < this.#limits.maxBytes) return true;
+    return !selectBatch(first, size, this.#limits).isFull;
   }
 
   /**
    * Returns the next batch, with its strands running, or null when none may run.
    *
    * @param probe given while the circuit breaker is open; a probe carries one event
+   * @param lingers the live events wait for their batch to fill
    */
-  take(probe: Probe | null = null): Batch | null {
+  take(probe: Probe | null = null, lingers = false): Batch | null {
+    if (probe !== null) return this.#takeProbe(probe);
     const { strands, slots } = this.#executor;
-    if (probe !== null) this.cancelSearches();
-    const suspects = this.#nextSuspects();
-    if (!this.canTake || !slots.acquire()) return null;
+    this.#updateSuspects('live');
+    this.#updateSuspects('stored');
+    const lane = slots.acquireNext(!lingers && this.canTake('live'), this.canTake('stored'));
+    if (lane === null) return null;
+    const suspects = this.#lanes[lane].searches.shift();
     if (suspects !== undefined) {
-      this.#searches.shift();
-      const size = this.#suspectsOutage ? 1 : Math.ceil(sizeOf(suspects) / 2);
-      const batch = new Batch('search', ...splitParts(suspects, size));
+      const size = this.#takesOne(lane) ? 1 : Math.ceil(sizeOf(suspects) / 2);
+      const batch = new Batch(lane, 'search', ...splitParts(suspects, size));
       this.#searchCalls.add(batch);
       return batch;
     }
-    const first = probe === null ? strands.firstReady : strands.startProbe(probe, this.#random());
-    const kind = isFresh(first) ? 'fresh' : 'retry';
-    let parts: readonly BatchPart[] = [{ strand: first, count: 1 }];
-    if (probe === null) {
-      ({ parts } = selectBatch(first, this.#size, this.#limits));
-      strands.startAll(parts);
-    }
-    for (const { strand } of parts) strand.attempt += 1;
-    return new Batch(kind, parts);
+    const { first } = strands.queueOf(lane);
+    invariant(first !== null, 'no strand is ready');
+    const { parts } = selectBatch(first, this.#sizeIn(lane), this.#limits);
+    strands.startAll(lane, parts);
+    return begin(first, parts);
   }
 
   /**
@@ -117,13 +125,13 @@ export class CrossKeyBatches {
     }
     // The later events of a key may have overflowed to the dead-letter table during the call.
     const suspects = next?.strand.length === 0 ? others : batch.untested;
-    if (suspects.length > 0) this.#searches.push(suspects);
+    if (suspects.length > 0) this.#lanes[batch.lane].searches.push(suspects);
   }
 
   /** A call with several events has thrown: the search continues in them. */
   split(batch: Batch): void {
     this.end(batch, 'threw');
-    this.#searches.push(batch.parts);
+    this.#lanes[batch.lane].searches.push(batch.parts);
   }
 
   /**
@@ -141,50 +149,58 @@ export class CrossKeyBatches {
     const { slots, strands } = this.#executor;
     this.#searchCalls.delete(batch);
     this.#releaseUntested(batch);
-    if (!hasTimedOut || !slots.markStuck()) return;
+    if (!hasTimedOut || !slots.markStuck(batch.lane)) return;
     batch.isStuck = true;
     for (const strand of batch.strands) strands.move(strand, 'stuck');
   }
 
   /** Requeues the keys of all waiting searches, so that none looks running while no call can start. */
   cancelSearches(): void {
-    for (const suspects of this.#searches.splice(0)) this.#putBack(suspects);
+    for (const { searches } of Object.values(this.#lanes))
+      for (const suspects of searches.splice(0)) this.#putBack(suspects);
   }
 
-  get #suspectsOutage(): boolean {
-    return this.#consecutiveThrows >= SUSPECTED_OUTAGE;
+  #takeProbe(probe: Probe): Batch | null {
+    this.cancelSearches();
+    const strand = this.#executor.holds.paused ? null : this.#executor.startProbe(probe);
+    return strand && begin(strand, [{ strand, count: 1 }]);
   }
 
-  get #size(): number {
-    return this.#suspectsOutage ? 1 : Math.max(1, this.max >> this.#halvings);
+  #takesOne(lane: Lane): boolean {
+    return this.#executor.slots.isExclusive || this.#lanes[lane].consecutiveThrows >= SUSPECTED_OUTAGE;
+  }
+
+  #sizeIn(lane: Lane): number {
+    return this.#takesOne(lane) ? 1 : Math.max(1, this.max >> this.#lanes[lane].halvings);
   }
 
   /** Brings the first search up to date with the keys that were held, and the events that overflowed, meanwhile. */
-  #nextSuspects(): readonly BatchPart[] | undefined {
+  #updateSuspects(lane: Lane): void {
     const { holds } = this.#executor;
-    for (let suspects = this.#searches.shift(); suspects !== undefined; suspects = this.#searches.shift()) {
+    const { searches } = this.#lanes[lane];
+    for (let suspects = searches.shift(); suspects !== undefined; suspects = searches.shift()) {
       this.#putBack(suspects.filter(({ strand }) => holds.has(strand.key)));
       const current = suspects
         .filter(({ strand }) => strand.state === 'running')
         .map(({ strand, count }) => ({ strand, count: Math.min(count, strand.length) }));
       if (current.length === 0) continue;
-      this.#searches.unshift(current);
-      return current;
+      searches.unshift(current);
+      return;
     }
-    return undefined;
   }
 
   #endCall(batch: Batch, result: 'succeeded' | 'threw' | 'neutral'): void {
     const { slots, strands } = this.#executor;
-    slots.release(batch.isStuck);
+    const lane = this.#lanes[batch.lane];
+    slots.release(batch.lane, batch.isStuck);
     this.#searchCalls.delete(batch);
     if (batch.isStuck) for (const strand of batch.strands) strands.move(strand, 'running');
     if (result === 'succeeded') {
-      this.#consecutiveThrows = 0;
-      if (batch.kind === 'fresh' && this.#halvings > 0) this.#halvings -= 1;
+      lane.consecutiveThrows = 0;
+      if (batch.kind === 'fresh' && lane.halvings > 0) lane.halvings -= 1;
     } else if (result === 'threw' && batch.kind !== 'retry') {
-      this.#consecutiveThrows += 1;
-      if (batch.kind === 'fresh' && this.max >> this.#halvings > 1) this.#halvings += 1;
+      lane.consecutiveThrows += 1;
+      if (batch.kind === 'fresh' && this.max >> lane.halvings > 1) lane.halvings += 1;
     }
   }
 
@@ -198,4 +214,10 @@ export class CrossKeyBatches {
   #putBack(parts: readonly BatchPart[]): void {
     for (const { strand } of parts) this.#executor.strands.putBack(strand);
   }
+}
+
+function begin(first: Strand, parts: readonly BatchPart[]): Batch {
+  const kind = isFresh(first) ? 'fresh' : 'retry';
+  for (const { strand } of parts) strand.attempt += 1;
+  return new Batch(first.lane, kind, parts);
 }

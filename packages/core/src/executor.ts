@@ -1,25 +1,23 @@
 import type { BatchLimits } from './batch-selection.js';
-import { CallSlots, type SharedPermits } from './call-slots.js';
+import { CallSlots, type CallLimit } from './call-slots.js';
 import { CrossKeyBatches } from './cross-key-batches.js';
 import { invariant } from './errors.js';
 import type { OutboxEvent } from './event.js';
 import { FailedHeads } from './failed-heads.js';
 import { HeldKeys, Holds } from './holds.js';
 import { ParkedStrands } from './parked-strands.js';
-import type { PermitWaiter } from './permits.js';
 import type { Position } from './position.js';
-import type { Probe } from './probe-choice.js';
+import { chooseProbe, type Probe } from './probe-choice.js';
 import { Progress } from './progress.js';
 import { isRetryable, retryDelay, type FailureCharge, type RetryPolicy } from './retry-policy.js';
 import { StrandTable, type StrandCounts } from './strand-table.js';
-import type { Strand } from './strand.js';
+import { Entry, type Lane, type Strand } from './strand.js';
 
-export interface ExecutorOptions {
+export interface ExecutorOptions extends CallLimit {
   /** The initial watermark. */
   readonly start: Position;
-  /** How many handler calls may run at once. */
-  readonly concurrency: number;
-  readonly shared?: SharedPermits | undefined;
+  /** A limit of their own for the calls with dead letters. Without it they share `concurrency`. */
+  readonly stored?: CallLimit | undefined;
   /** The most events in one handler call. */
   readonly batch: number;
   /** Given if a batch may hold several keys. Calls are then taken from `batches`. */
@@ -56,7 +54,7 @@ export interface ExecutorCounts extends StrandCounts {
  * outcome. Everything off that path belongs to one of its parts.
  *
  * Invariants:
- * - an event is on exactly one strand, live or parked, until it is settled, and is settled once;
+ * - an admitted event is on exactly one strand, live or parked, until it is settled, and is settled once;
  * - a key has at most one handler call in flight, for its oldest events;
  * - a parked key's events come after all events of its live strand, and are stored in order.
  */
@@ -69,34 +67,43 @@ export class Executor {
   readonly slots: CallSlots;
   readonly batches: CrossKeyBatches | null;
   readonly #options: ExecutorOptions;
-  #batch: number;
 
   constructor(options: ExecutorOptions) {
     invariant(options.concurrency >= 1, 'concurrency must be at least 1');
     invariant(options.batch >= 1, 'a call without events would never settle its head');
     this.#options = options;
-    this.#batch = options.batch;
     const heldKeys = new HeldKeys(options.abbreviate);
     this.progress = new Progress(options.start);
     this.strands = new StrandTable(this.progress, heldKeys);
     this.holds = new Holds(this.strands, heldKeys);
     this.failures = new FailedHeads(this.strands);
     this.parked = new ParkedStrands(this.strands, this.progress);
-    this.slots = new CallSlots(options.concurrency, options.shared);
-    const { acrossKeys, batch, random } = options;
-    this.batches = acrossKeys === undefined ? null : new CrossKeyBatches(this, batch, acrossKeys, random);
+    this.slots = new CallSlots(options, options.stored);
+    const { acrossKeys, batch } = options;
+    this.batches = acrossKeys === undefined ? null : new CrossKeyBatches(this, batch, acrossKeys);
   }
 
   /** Appends the next event of the log to its key's strand. */
   admit(event: OutboxEvent): void {
-    const entry = this.progress.track(event);
+    const entry = new Entry(event);
+    this.progress.track(entry);
     if (this.parked.size > 0 && this.parked.append(entry)) return;
     this.strands.append(entry);
   }
 
+  /** In place of `admit`, when the next event of the log is the one that this strand has taken from beyond the window. */
+  adopt(strand: Strand): void {
+    invariant(
+      strand.origin === 'ahead',
+      () => `the key ${JSON.stringify(strand.key)} is not ahead of the log`,
+    );
+    strand.origin = 'log';
+    this.progress.track(strand.head);
+  }
+
   /** Whether a strand is ready and this executor's own limits let it run. */
   get canTake(): boolean {
-    return this.slots.hasFree && !this.holds.paused && this.strands.hasReady;
+    return !this.holds.paused && (this.#canStart('live') || this.#canStart('stored'));
   }
 
   /**
@@ -105,14 +112,24 @@ export class Executor {
    * @param probe given while the circuit breaker is open
    */
   take(probe: Probe | null = null): Strand | null {
-    const { strands } = this;
-    if (!this.canTake) return null;
-    // Checked last, because a refusal joins the queue for a permit.
-    if (!this.slots.acquire()) return null;
-    const strand = probe === null ? strands.startNext() : strands.startProbe(probe, this.#options.random());
+    if (this.holds.paused) return null;
+    const strand = probe === null ? this.#startNext() : this.startProbe(probe);
+    if (strand === null) return null;
     // A retry has the same events, whatever has queued behind them since.
-    if (strand.attempt === 0) strand.inFlight = strand.alone ? 1 : Math.min(this.#batch, strand.batchable);
+    if (strand.attempt === 0)
+      strand.inFlight =
+        strand.alone || this.slots.isExclusive ? 1 : Math.min(this.#options.batch, strand.batchable);
     strand.attempt += 1;
+    return strand;
+  }
+
+  /** Takes a slot for the ready strand that suits a probe of the circuit breaker, and makes it running. */
+  startProbe(probe: Probe): Strand | null {
+    const lanes = (['stored', 'live'] as const).filter((lane) => this.#canStart(lane));
+    const ready = lanes.flatMap((lane) => this.strands.queueOf(lane).toArray());
+    const strand = chooseProbe(ready, probe, this.#options.random);
+    if (strand === undefined || !this.slots.acquire(strand.lane)) return null;
+    this.strands.move(strand, 'running');
     return strand;
   }
 
@@ -171,29 +188,9 @@ export class Executor {
    * when as many calls are stuck as may run.
    */
   markStuck(strand: Strand): boolean {
-    if (strand.state !== 'running' || !this.slots.markStuck()) return false;
+    if (strand.state !== 'running' || !this.slots.markStuck(strand.lane)) return false;
     this.strands.move(strand, 'stuck');
     return true;
-  }
-
-  /**
-   * Sets aside one permit for a call outside the strands, until `reclaim`. False when none is free.
-   *
-   * @param waiter woken when a shared permit is free
-   */
-  lend(waiter: PermitWaiter): boolean {
-    return this.slots.lend(waiter);
-  }
-
-  reclaim(): void {
-    this.slots.reclaim();
-  }
-
-  /** Changes the concurrency and batch size of later calls. */
-  limit(concurrency: number, batch: number): void {
-    this.slots.limit = concurrency;
-    this.#batch = batch;
-    if (this.batches !== null) this.batches.max = batch;
   }
 
   counts(): ExecutorCounts {
@@ -201,12 +198,22 @@ export class Executor {
     return { unsettled, bytes, ...this.strands.counts(), parked: this.parked.size, settled };
   }
 
-  #endCall({ key, state }: Strand): void {
+  #canStart(lane: Lane): boolean {
+    return this.strands.queueOf(lane).size > 0 && this.slots.hasFree(lane);
+  }
+
+  #startNext(): Strand | null {
+    const { slots, strands } = this;
+    const lane = slots.acquireNext(strands.queueOf('live').size > 0, strands.queueOf('stored').size > 0);
+    return lane === null ? null : strands.startNext(lane);
+  }
+
+  #endCall({ key, state, lane }: Strand): void {
     invariant(
       state === 'running' || state === 'stuck',
       () => `the strand of key ${JSON.stringify(key)} is not running`,
     );
     // Across keys, the slot belongs to the batch.
-    if (this.batches === null) this.slots.release(state === 'stuck');
+    if (this.batches === null) this.slots.release(lane, state === 'stuck');
   }
 }

@@ -112,7 +112,7 @@ export type {
   ServerLoad,
 } from './outbox-pruner.js';
 export type { OutboxReader, RowReference, ScannedRows } from './outbox-reader.js';
-export type { Probe } from './probe-choice.js';
+export { PROBE_RULES, probeGroupOf, type Probe } from './probe-choice.js';
 export { Ramp } from './ramp.js';
 export { RateLimiter } from './rate-limiter.js';
 export {
@@ -123,11 +123,11 @@ export {
   type FailureCharge,
   type RetryPolicy,
 } from './retry-policy.js';
-export { cut, shortError, type ShortError } from './short-error.js';
+export { cut, isSameError, shortError, type ShortError } from './short-error.js';
 export type { SourceBatch } from './source-batch.js';
 export { isRenumbered, RENUMBERED_FIELD, type SourceIdentity } from './source-identity.js';
 export type { OpenRequest, RetentionStatus, Source, SourceStatus, SourceStream } from './source.js';
-export { Strand, type StrandState } from './strand.js';
+export { Strand, type HeadAttempts, type StrandState } from './strand.js';
 export { decodeTextFile } from './text-file.js';
 export { readThrown, type Thrown } from './thrown.js';
 export { bytesOf, millisecondsOf, requireDuration, type Duration, type Size } from './units.js';

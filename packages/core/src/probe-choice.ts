@@ -1,29 +1,52 @@
+import type { OutboxEvent } from './event.js';
 import type { Strand } from './strand.js';
 
-/** A probe is made for a key that an operator names, or else for the one that its sequence number selects. */
+/** A probe is made for the named key if that is ready, or else for the one that its sequence number selects. */
 export interface Probe {
   readonly sequence: number;
   readonly key: string | null;
 }
 
+/** The rules that take turns among the keys in the window. */
+export const PROBE_RULES = 3;
+
 /**
- * Selects the ready strand for a probe of the circuit breaker. Probes in queue order would not get past a run of poison
- * keys, so the rule rotates:
+ * Selects the ready strand for a probe of the circuit breaker. Probes in queue order would not get past a run of failing
+ * keys. So every other one goes to a key from beyond the window, if there is one, and the others rotate among:
  *
- * - the newest untried key, which finds healthy events behind the poison and those that have just arrived;
+ * - the newest untried key, which finds healthy events behind the failing ones and those that have just arrived;
  * - a random untried key, which finds those in between;
  * - the most tried key, which finds a handler that needs several attempts for every event.
  *
  * When all keys have been tried, the first two rules take them in queue order, so that every key is reached.
  *
  * @param ready in queue order
- * @param random a number in [0, 1)
  */
-export function chooseProbe(ready: readonly Strand[], probe: Probe, random: number): Strand | undefined {
-  const named = ready.find(({ key }) => key === probe.key);
-  if (named !== undefined) return named;
-  const rule = probe.sequence % 4;
-  if (rule === 3) return ready.reduce((most, strand) => (strand.attempt > most.attempt ? strand : most));
-  const untried = ready.filter(({ attempt }) => attempt === 0);
-  return (rule === 0 ? untried.at(-1) : untried[Math.floor(random * untried.length)]) ?? ready[0];
+export function chooseProbe(
+  ready: readonly Strand[],
+  { key, sequence }: Probe,
+  random: () => number,
+): Strand | undefined {
+  const named = ready.find((strand) => strand.key === key);
+  const ahead = sequence % 2 === 1 ? ready.find(({ origin }) => origin === 'ahead') : undefined;
+  if (named !== undefined || ahead !== undefined || ready.length === 0) return named ?? ahead;
+  const rule = sequence % PROBE_RULES;
+  if (rule === 2) return ready.reduce((most, strand) => (strand.attempt > most.attempt ? strand : most));
+  const untried = ready.filter(({ attempt, origin }) => attempt === 0 && origin !== 'ahead');
+  return (rule === 0 ? untried.at(-1) : randomByGroup(untried, random)) ?? ready[0];
+}
+
+/** Events of one transaction and type tend to fail together, so a random choice gives each such group the same chance. */
+export function probeGroupOf({ transaction, type }: OutboxEvent): string {
+  return `${transaction.id} ${type ?? ''}`;
+}
+
+function randomByGroup(strands: readonly Strand[], random: () => number): Strand | undefined {
+  const groups = new Map<string, Strand[]>();
+  for (const strand of strands) {
+    const name = probeGroupOf(strand.head.event);
+    if (groups.get(name)?.push(strand) === undefined) groups.set(name, [strand]);
+  }
+  const group = [...groups.values()][Math.floor(random() * groups.size)] ?? [];
+  return group[Math.floor(random() * group.length)];
 }

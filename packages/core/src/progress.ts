@@ -9,6 +9,8 @@ export class Progress {
   bytes = 0;
   /** Events settled since the start. */
   settled = 0;
+  /** Dead letters that a handler has finished since the start. They were settled when they were stored. */
+  redelivered = 0;
   readonly #watermark: Watermark;
 
   constructor(start: Position) {
@@ -16,11 +18,9 @@ export class Progress {
   }
 
   /** Registers the next event of the log as unsettled. */
-  track(event: OutboxEvent): Entry {
-    const entry = new Entry(event);
+  track(entry: Entry): void {
     this.#watermark.append(entry);
-    this.bytes += event.bytes;
-    return entry;
+    this.bytes += entry.event.bytes;
   }
 
   /** Registers the next position of the log as needing no work. */

@@ -58,7 +58,7 @@ export class ReadyQueue {
     return strands;
   }
 
-  /** Takes out those that fit, in one pass over all. Only operator commands and probes need it. */
+  /** Takes out those that fit, in one pass over all. Only holds need it. */
   withdraw(fits: (strand: Strand) => boolean): Strand[] {
     const withdrawn: Strand[] = [];
     let strand = this.#first;

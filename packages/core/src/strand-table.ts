@@ -1,13 +1,20 @@
 import { BackoffHeap } from './backoff-heap.js';
 import { invariant } from './errors.js';
+import type { OutboxEvent } from './event.js';
 import { LiveStrands } from './live-strands.js';
-import { chooseProbe, type Probe } from './probe-choice.js';
 import type { Progress } from './progress.js';
 import { ReadyQueue } from './ready-queue.js';
-import { Strand, type Entry, type StrandState } from './strand.js';
+import {
+  Entry,
+  Strand,
+  type HeadAttempts,
+  type Lane,
+  type StrandOrigin,
+  type StrandState,
+} from './strand.js';
 
 export interface StrandCounts {
-  /** Keys that have live events. */
+  /** Keys that have events in memory, from the log or the dead-letter table. */
   readonly strands: number;
   /** Keys in a handler call. */
   readonly running: number;
@@ -22,17 +29,20 @@ export interface StrandCounts {
 }
 
 /**
- * The live strands, by key and by state. Every change of state goes through this class, so a strand is in the ready queue
+ * The strands, by key and by state. Every change of state goes through this class, so a strand is in its lane's ready queue
  * exactly when it is `ready`, and in the backoff heap exactly when it is in `backoff`. A held key is in neither.
  */
 export class StrandTable {
+  /** Watched strands that have ended, or have begun a backoff or a hold. Whoever watches them empties the list. */
+  readonly stopped: Strand[] = [];
   readonly #progress: Progress;
   readonly #heldKeys: ReadonlySet<string>;
   readonly #byKey = new LiveStrands();
-  readonly #ready = new ReadyQueue();
+  readonly #live = new ReadyQueue();
+  readonly #stored = new ReadyQueue();
   readonly #backoff = new BackoffHeap();
   readonly #counts = { running: 0, stuck: 0, backoff: 0, exhausted: 0, halted: 0, held: 0 };
-  /** Ready strands whose head has failed before. */
+  /** Ready strands of the live lane whose head has failed before. */
   #retrying = 0;
 
   constructor(progress: Progress, heldKeys: ReadonlySet<string>) {
@@ -53,21 +63,26 @@ export class StrandTable {
     return this.#byKey.values();
   }
 
-  /** The number of live events of a key. */
+  /** The number of a key's events that are in the window. */
   depth(key: string): number {
-    return this.#byKey.get(key)?.length ?? 0;
+    const strand = this.#byKey.get(key);
+    return strand?.origin === 'log' ? strand.length : 0;
   }
 
   get hasReady(): boolean {
-    return this.#ready.size > 0;
+    return this.#live.size > 0 || this.#stored.size > 0;
+  }
+
+  queueOf(lane: Lane): Pick<ReadyQueue, 'size' | 'first' | 'toArray'> {
+    return this.#queueOf(lane);
   }
 
   /**
-   * Strands that wait for a first attempt. Retries are left out: they can fall due faster than they are handled, and
+   * Live strands that wait for a first attempt. Retries are left out: they can fall due faster than they are handled, and
    * backpressure on them would never end.
    */
   get ready(): number {
-    return this.#ready.size - this.#retrying;
+    return this.#live.size - this.#retrying;
   }
 
   get running(): number {
@@ -84,61 +99,64 @@ export class StrandTable {
 
   append(entry: Entry): void {
     const { key } = entry.event;
-    let strand = this.#byKey.get(key);
-    if (strand === undefined) {
-      strand = new Strand(key);
-      this.#byKey.add(strand);
-      if (this.#isHeld(key)) this.#enter(strand, 'held');
-      else this.#ready.push(strand);
-    }
-    strand.push(entry);
+    (this.#byKey.get(key) ?? this.#add(new Strand(key))).push(entry);
   }
 
-  /** Makes the first ready strand running. */
-  startNext(): Strand {
-    const strand = this.#ready.shift();
+  /** Gives a key without a strand copies of its next events. The strand is watched. */
+  load(key: string, events: readonly OutboxEvent[], origin: Exclude<StrandOrigin, 'log'>): Strand {
+    invariant(events.length > 0 && !this.has(key), () => `the key ${JSON.stringify(key)} cannot be loaded`);
+    const strand = new Strand(key, origin);
+    strand.isWatched = true;
+    for (const event of events) strand.push(new Entry(event));
+    return this.#add(strand);
+  }
+
+  /** Removes a strand of copies. False if it is running, or is gone already. */
+  unload(strand: Strand): boolean {
+    const { origin, state, key } = strand;
+    invariant(origin !== 'log', () => `the events of key ${JSON.stringify(key)} would be lost`);
+    if (state === 'running' || state === 'stuck' || this.get(key) !== strand) return false;
+    this.#leave(strand);
+    this.#remove(strand);
+    return true;
+  }
+
+  /** Lets a strand that has not run yet continue the attempts of an unloaded one. */
+  resume(strand: Strand, attempts: HeadAttempts): void {
+    this.#count(strand, -1);
+    strand.attempts = attempts;
+    this.#count(strand, 1);
+  }
+
+  /** Makes the first ready strand of a lane running. */
+  startNext(lane: Lane): Strand {
+    const strand = this.#queueOf(lane).shift();
     invariant(strand !== null, 'no strand is ready');
     this.#enter(strand, 'running');
     return strand;
   }
 
-  /** The front of the ready queue, from which `nextReady` leads to the others. There must be one. */
-  get firstReady(): Strand {
-    const strand = this.#ready.first;
-    invariant(strand !== null, 'no strand is ready');
-    return strand;
-  }
-
   /** Makes the ready strands of a batch running. They are given in queue order. */
-  startAll(parts: readonly { readonly strand: Strand }[]): void {
-    this.#ready.remove(parts);
+  startAll(lane: Lane, parts: readonly { readonly strand: Strand }[]): void {
+    this.#queueOf(lane).remove(parts);
     for (const { strand } of parts) this.#enter(strand, 'running');
-  }
-
-  /** Makes the ready strand running that suits a probe of the circuit breaker. */
-  startProbe(probe: Probe, random: number): Strand {
-    const strand = chooseProbe(this.#ready.toArray(), probe, random);
-    invariant(strand !== undefined, 'no strand is ready');
-    this.move(strand, 'running');
-    return strand;
   }
 
   /** Settles the events in flight, then requeues the strand, or deletes it if it is empty. */
   settleInFlight(strand: Strand): void {
-    const count = strand.inFlight;
-    for (let i = 0; i < count; i += 1) this.#progress.settle(strand.shift());
+    this.#settle(strand, strand.inFlight);
     strand.inFlight = 0;
     if (strand.length > 0) {
       this.requeue(strand);
     } else {
-      this.#count(strand, -1);
-      this.#byKey.delete(strand);
+      this.#remove(strand);
+      if (strand.isWatched) this.stopped.push(strand);
     }
   }
 
   /** Settles the first events of a running strand, which keeps running for the next one. */
   settleFirst(strand: Strand, count: number): void {
-    for (let i = 0; i < count; i += 1) this.#progress.settle(strand.shift());
+    this.#settle(strand, count);
     strand.inFlight = 1;
     if (count > 0) strand.attempt = 1;
   }
@@ -154,16 +172,15 @@ export class StrandTable {
     this.move(strand, this.#isHeld(strand.key) ? 'held' : 'ready');
   }
 
-  /** Moving a ready strand scans the ready queue; only operator commands and probes do that. */
   move(strand: Strand, next: StrandState): void {
-    if (strand.state === 'ready') this.#ready.withdraw((other) => other === strand);
-    else if (strand.state === 'backoff') this.#backoff.remove(strand);
+    this.#leave(strand);
     this.#enter(strand, next);
   }
 
-  /** Takes all held keys out of the ready queue in one scan. */
+  /** Takes all held keys out of the ready queues in one scan. */
   withdrawHeld(): void {
-    for (const strand of this.#ready.withdraw(({ key }) => this.#isHeld(key))) this.#enter(strand, 'held');
+    for (const queue of [this.#live, this.#stored])
+      for (const strand of queue.withdraw(({ key }) => this.#isHeld(key))) this.#enter(strand, 'held');
   }
 
   /** Makes ready every strand whose backoff is over. Returns when the next one is due, or null. */
@@ -177,20 +194,53 @@ export class StrandTable {
     return this.#heldKeys.size > 0 && this.#heldKeys.has(key);
   }
 
-  /** The strand must be in neither queue. */
+  #queueOf(lane: Lane): ReadyQueue {
+    return lane === 'live' ? this.#live : this.#stored;
+  }
+
+  #add(strand: Strand): Strand {
+    this.#byKey.add(strand);
+    if (this.#isHeld(strand.key)) this.#enter(strand, 'held');
+    else this.#queueOf(strand.lane).push(strand);
+    return strand;
+  }
+
+  #remove(strand: Strand): void {
+    this.#count(strand, -1);
+    this.#byKey.delete(strand);
+  }
+
+  #settle(strand: Strand, count: number): void {
+    const { origin } = strand;
+    for (let i = 0; i < count; i += 1) {
+      const entry = strand.shift();
+      if (origin === 'log') this.#progress.settle(entry);
+    }
+    if (origin === 'ahead') this.#progress.settled += count;
+    else if (origin === 'table' && strand.state !== 'exhausted') this.#progress.redelivered += count;
+  }
+
+  /** Takes a strand out of its queue, which costs a scan. The path of a healthy event never does that. */
+  #leave(strand: Strand): void {
+    if (strand.state === 'ready') this.#queueOf(strand.lane).remove([{ strand }]);
+    else if (strand.state === 'backoff') this.#backoff.remove(strand);
+  }
+
+  /** The strand must be in no queue. */
   #enter(strand: Strand, next: StrandState): void {
     if (strand.state === 'backoff') strand.tryAgainAt(NaN);
     this.#count(strand, -1);
     strand.become(next);
     this.#count(strand, 1);
-    if (next === 'ready') this.#ready.push(strand);
+    if (next === 'ready') this.#queueOf(strand.lane).push(strand);
     else if (next === 'backoff') this.#backoff.push(strand);
+    if (strand.isWatched && (next === 'backoff' || next === 'held')) this.stopped.push(strand);
   }
 
-  #count({ state, attempt }: Strand, change: 1 | -1): void {
+  #count({ state, attempt, origin }: Strand, change: 1 | -1): void {
     // Every event is counted as running, so that case avoids the slower access by a computed name.
     if (state === 'running') this.#counts.running += change;
     else if (state !== 'ready') this.#counts[state] += change;
-    else if (attempt > 0) this.#retrying += change;
+    else if (attempt > 0 && origin !== 'table') this.#retrying += change;
   }
 }

@@ -40,6 +40,29 @@ export class Entry extends Mark {
  */
 export type StrandState = 'ready' | 'running' | 'stuck' | 'backoff' | 'exhausted' | 'halted' | 'held';
 
+/**
+ * Where the events of a strand come from:
+ *
+ * - `log`: they were admitted, and hold back the watermark until they are settled.
+ * - `table`: they are a page of the key's dead letters.
+ * - `ahead`: one event from beyond the window, for a probe of the circuit breaker.
+ *
+ * The last two are copies. Such a strand can be unloaded whenever it is not running, and loaded again later.
+ */
+export type StrandOrigin = 'log' | 'table' | 'ahead';
+
+/** Strands from the table queue separately, so that a large release does not stand in front of live events. */
+export type Lane = 'live' | 'stored';
+
+/** What a strand knows about the calls for its head. It outlasts the strand when that is unloaded. */
+export interface HeadAttempts {
+  readonly attempt: number;
+  readonly inFlight: number;
+  readonly alone: number;
+  readonly aloneFrom: number;
+  readonly failures: HeadFailures | null;
+}
+
 /** Which states may follow which. */
 const SUCCESSORS: Readonly<Record<StrandState, readonly StrandState[]>> = {
   ready: ['running', 'held', 'exhausted'],
@@ -52,7 +75,7 @@ const SUCCESSORS: Readonly<Record<StrandState, readonly StrandState[]>> = {
 };
 
 /**
- * The FIFO of one live key. Its head is the oldest event of the key that is not settled; the head and the
+ * The FIFO of one key. Its head is the oldest event of the key that is not settled; the head and the
  * events that went out in the same batch are in flight while the strand is `running`, and nothing else of the
  * key can be. It is deleted when empty, so there are as many strands as keys with work.
  */
@@ -77,7 +100,32 @@ export class Strand {
   /** The end of a backoff for a head that was deferred and has not failed. */
   #deferredUntil: number | null = null;
 
-  constructor(readonly key: string) {}
+  /** `StrandTable.stopped` lists it when it ends or must wait. */
+  isWatched = false;
+
+  constructor(
+    readonly key: string,
+    public origin: StrandOrigin = 'log',
+  ) {}
+
+  get lane(): Lane {
+    return this.origin === 'table' ? 'stored' : 'live';
+  }
+
+  get attempts(): HeadAttempts {
+    const { attempt, inFlight } = this;
+    return { attempt, inFlight, alone: this.#alone, aloneFrom: this.#aloneFrom, failures: this.#failures };
+  }
+
+  /** Continues the attempts that another strand has made for the same head. */
+  set attempts({ attempt, inFlight, alone, aloneFrom, failures }: HeadAttempts) {
+    this.attempt = attempt;
+    this.inFlight = Math.min(inFlight, this.#length);
+    this.#alone = alone;
+    this.#aloneFrom = aloneFrom;
+    this.#failures = failures;
+    this.tryAgainAt(NaN);
+  }
 
   get state(): StrandState {
     return this.#state;

@@ -118,7 +118,6 @@ describe('a paused executor', () => {
     const strand = take(executor);
     executor.holds.paused = true;
     executor.succeed(strand);
-    executor.limit(5, 1);
     expect([executor.holds.paused, executor.take()]).toEqual([true, null]);
     executor.admit(event('c', 3));
     executor.holds.paused = false;

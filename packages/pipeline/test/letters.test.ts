@@ -309,7 +309,7 @@ describe('a released key', () => {
     await setup.stop();
   });
 
-  it('is retried by the policy of the pipeline, and its key takes no place of the others', async () => {
+  it('with parking.concurrency, does not use the concurrency of live keys', async () => {
     const letters = new FakeLetters();
     const setup = await new Setup(letters, { concurrency: 1 }).start();
     setup.bad.add('1');
@@ -317,7 +317,8 @@ describe('a released key', () => {
     await settled(setup, 2);
     await setup.stop();
     const slow = gate();
-    const other = await new Setup(letters, { concurrency: 1 }, offsetAt(2)).start((event) =>
+    const options = { concurrency: 1, parking: { concurrency: 1, poll: 10 } };
+    const other = await new Setup(letters, options, offsetAt(2)).start((event) =>
       event.key === 'a' ? slow.promise : undefined,
     );
     letters.releasedKeys.add('a');

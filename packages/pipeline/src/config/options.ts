@@ -62,8 +62,8 @@ export interface ParkingOptions {
    */
   readonly schedule: { readonly initialDelay: Duration; readonly maxDelay: Duration } | null;
   /**
-   * Released keys that are handled at once, beside `concurrency`. Default: 4, and more while `concurrency` is not used up.
-   * If only `concurrency` is set, events that overflow by default run within that.
+   * Handler calls for dead letters that may run at once, in addition to `concurrency`. By default dead letters share
+   * `concurrency` with live events.
    */
   readonly concurrency: number;
   /** Starts with a changed key mapping although dead letters wait. The error `PIPELINE_KEY_MAPPING` gives the value. */

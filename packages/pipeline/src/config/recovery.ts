@@ -19,24 +19,20 @@ export interface RecoveryConfig {
   readonly slowRetry: SlowRetry | null;
   /** Slow, failing and held keys overflow to the dead-letter table. */
   readonly isolates: boolean;
-  /** Redelivery may use idle `concurrency` as well as `parking.concurrency`. */
-  readonly borrows: boolean;
-  /** Events that overflowed by default count against `concurrency`, as they would have had they stayed live. */
-  readonly overflowSharesConcurrency: boolean;
+  /** `parking.concurrency`, or null if dead letters share `concurrency` with live events. */
+  readonly storedConcurrency: number | null;
 }
 
 const DEFAULT_DELAYS = { initialDelay: 30_000, maxDelay: 900_000 };
 
 /** @param options valid options as the user wrote them, without defaults */
 export function recoveryOf(options: AnyPipelineOptions, schedule: ParkingSchedule | null): RecoveryConfig {
-  const { concurrency, deadLetters, maxPerKey, overflow, onFailure, parking } = options;
+  const { deadLetters, maxPerKey, overflow, onFailure, parking } = options;
   const keepsPolicy = onFailure !== 'skip' || deadLetters?.skipFailed !== undefined;
   return {
     slowRetry: slowRetryOf(options, parking?.schedule === undefined ? undefined : schedule),
     isolates: deadLetters !== undefined && maxPerKey === undefined && overflow !== 'pause' && keepsPolicy,
-    borrows: parking?.concurrency === undefined,
-    overflowSharesConcurrency:
-      concurrency !== undefined && parking?.concurrency === undefined && overflow === undefined,
+    storedConcurrency: parking?.concurrency ?? null,
   };
 }
 

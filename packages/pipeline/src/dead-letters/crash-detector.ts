@@ -1,14 +1,14 @@
-import { identityOf, type CrashRecord, type OutboxEvent } from '@strandline/core';
+import { identityOf, type CrashRecord, type OutboxEvent, type Strand } from '@strandline/core';
 import { eventsIn, NOT_CALLED, type AnyHandler } from '../engine/handlers.js';
 import type { SessionContext } from '../engine/session-context.js';
 import { HandlerCrashError } from '../support/errors.js';
 import type { DeadLetterTable } from './table.js';
 
-/** Consecutive crashes at one watermark that make the events there suspects. */
+/** Consecutive crashes without progress that make the pending events suspects. */
 const SUSPICIOUS = 3;
 
 /**
- * Finds the event whose handler ends the process. After repeated crashes at one watermark, events run one at a time, each
+ * Finds the event whose handler ends the process. After repeated crashes without progress, events run one at a time, each
  * recorded in the table before its call. The one on record after the next crash fails without being called.
  */
 export class CrashDetector {
@@ -19,6 +19,9 @@ export class CrashDetector {
   /** Calls still to run alone. It starts at one window, the most that the crashed owner had admitted. */
   #left = 0;
   #culprit: string | null;
+  /** Dead letters that have crashed the process before. */
+  readonly #watched = new WeakSet<OutboxEvent>();
+  #isWatching = false;
 
   constructor(context: SessionContext, table: DeadLetterTable, { suspect, inARow }: CrashRecord) {
     this.#context = context;
@@ -27,7 +30,7 @@ export class CrashDetector {
     this.#culprit = suspect;
     if (suspect === null && inARow < SUSPICIOUS) return;
     this.#left = context.config.window.events;
-    context.executor.limit(1, 1);
+    context.executor.slots.isExclusive = true;
     context.log.warn(
       { unclean: inARow, suspect },
       'the process crashed repeatedly at the same position; running events one at a time to find the cause',
@@ -38,22 +41,41 @@ export class CrashDetector {
     return this.#left > 0;
   }
 
-  /** The handler for live events. It is wrapped only in a session that starts with suspects. */
+  /** The head runs alone and on record, so that one more crash is enough to identify it. */
+  watch(strand: Strand): void {
+    this.#isWatching = true;
+    this.#watched.add(strand.head.event);
+    strand.isolate(0, 1);
+  }
+
   handler(): AnyHandler {
     const handle = this.#context.config.handle as AnyHandler;
-    if (!this.active) return handle;
     return (input, ctx) => {
+      if (!this.active && !this.#isWatching) return handle(input, ctx);
       const [head] = eventsIn(input);
-      if (!this.active || head === undefined) return handle(input, ctx);
-      return this.recorded(head, () => handle(input, ctx)).finally(() => {
-        this.#left -= 1;
-        if (!this.active) this.#clear();
+      if (head === undefined || !(this.active || this.#watched.has(head))) return handle(input, ctx);
+      return this.#recorded(head, () => handle(input, ctx)).finally(() => {
+        if (this.#left === 1) this.end();
+        else if (this.active) this.#left -= 1;
       });
     };
   }
 
+  abort(): void {
+    this.#aborted.abort();
+  }
+
+  /** No suspects are left. */
+  end(): void {
+    const { executor, log } = this.#context;
+    this.#left = 0;
+    log.info({}, 'crash detection ended; resuming normal concurrency');
+    executor.slots.isExclusive = false;
+    this.#context.advance();
+  }
+
   /** Makes a call with its event on record. Returns `NOT_CALLED` if ownership was lost or the key held during the write. */
-  async recorded(event: OutboxEvent, call: () => unknown): Promise<unknown> {
+  async #recorded(event: OutboxEvent, call: () => unknown): Promise<unknown> {
     const { executor, guard } = this.#context;
     const identity = nameOf(event);
     if (identity === this.#culprit) {
@@ -68,22 +90,6 @@ export class CrashDetector {
     } finally {
       await this.#table.call((store, fence) => store.suspect(fence, null));
     }
-  }
-
-  settled(): void {
-    if (this.active && this.#context.executor.progress.unsettled === 0) this.#clear();
-  }
-
-  abort(): void {
-    this.#aborted.abort();
-  }
-
-  #clear(): void {
-    const { config, executor, log } = this.#context;
-    this.#left = 0;
-    log.info({}, 'crash detection ended; resuming normal concurrency');
-    executor.limit(config.concurrency, config.batch?.max ?? 1);
-    this.#context.advance();
   }
 }
 

@@ -1,20 +1,21 @@
 import { setMaxListeners } from 'node:events';
-import type { Position } from '@strandline/core';
+import type { Position, Strand } from '@strandline/core';
 import type { Committer } from '../engine/committer.js';
 import type { HaltedKeys } from '../engine/halted-keys.js';
 import type { SessionContext } from '../engine/session-context.js';
 import { Tasks } from '../support/promises.js';
-import { Attempts } from './attempts.js';
+import { AheadProbes } from './ahead-probes.js';
 import { CatchUp } from './catch-up.js';
 import { CrashDetector } from './crash-detector.js';
 import { FollowerWriter } from './follower-writer.js';
 import { HeadWriter } from './head-writer.js';
 import { Isolation } from './isolation.js';
-import { LetterCaller } from './letter-caller.js';
-import { Redelivery } from './redelivery.js';
+import { LoadedPages } from './loaded-pages.js';
+import { LookAhead, type SettledAhead } from './look-ahead.js';
+import { ReleasedKeys } from './released-keys.js';
 import { Releaser } from './releaser.js';
-import { RetryRounds } from './retry-rounds.js';
-import { Schedule } from './schedule.js';
+import { CHECK_EVERY } from './slow-keys.js';
+import { StoredKeys, type StoredKey } from './stored-keys.js';
 import { DeadLetterTable, type ClaimedTable } from './table.js';
 
 export interface DeadLetterStatus {
@@ -30,89 +31,146 @@ export interface DeadLetterStatus {
   readonly suspecting: boolean;
 }
 
-/** A session's dead-letter components. `heads` and `followers` put events into the table, and `releaser` takes them out. */
+interface SessionParts {
+  readonly committer: Committer;
+  readonly halted: HaltedKeys;
+  readonly settledAhead: SettledAhead;
+}
+
+/**
+ * A session's dead-letter components. `heads` and `followers` put events into the table, and the releaser loads them back
+ * into their strands. None of them calls the handler.
+ */
 export class DeadLetterQueue {
   readonly table: DeadLetterTable;
   readonly catchUp: CatchUp;
   readonly heads: HeadWriter;
   readonly followers: FollowerWriter;
-  readonly releaser: Releaser;
   readonly crashes: CrashDetector;
-  readonly #caller: LetterCaller;
+  readonly probes: AheadProbes;
+  readonly #context: SessionContext;
+  readonly #keys = new StoredKeys();
+  readonly #released: ReleasedKeys;
+  readonly #pages: LoadedPages;
+  readonly #releaser: Releaser;
+  readonly #lookAhead: LookAhead;
   readonly #isolation: Isolation;
   readonly #writes = new Tasks();
   readonly #stopping = new AbortController();
+  #timer: NodeJS.Timeout | undefined;
+  #redelivered = 0;
+  #isEnding = false;
 
-  constructor(context: SessionContext, claimed: ClaimedTable, committer: Committer, halted: HaltedKeys) {
+  constructor(context: SessionContext, claimed: ClaimedTable, session: SessionParts) {
     const stopping = this.#stopping.signal;
     // Each waiting key listens, and Node takes more than ten listeners for a leak.
     setMaxListeners(Infinity, stopping);
-    this.table = new DeadLetterTable(context, claimed, stopping);
-    this.catchUp = new CatchUp(context, claimed, stopping);
-    this.followers = new FollowerWriter(context, this.table, this.#writes, claimed.keys);
-    this.crashes = new CrashDetector(context, this.table, claimed.crashes);
-    const caller = new LetterCaller(context, this.crashes, stopping);
-    const { table, catchUp, followers, crashes } = this;
-    const schedule = new Schedule(context.config);
-    const parts = { table, catchUp, followers, schedule, rounds: new RetryRounds(), stopping };
-    const attempts = new Attempts(context, { ...parts, caller });
-    const redelivery = new Redelivery(context, { ...parts, attempts });
-    this.releaser = new Releaser(context, { ...parts, committer, redelivery });
-    const { released } = this.releaser;
-    this.heads = new HeadWriter(context, { ...parts, released, halted, writes: this.#writes });
-    this.#isolation = new Isolation(context, {
-      ...parts,
-      crashes,
-      heads: this.heads,
-      permits: caller.permits,
-    });
-    this.#caller = caller;
+    const table = new DeadLetterTable(context, claimed, stopping);
+    const base = { ...session, table, stopping, keys: this.#keys, writes: this.#writes };
+    const catchUp = new CatchUp(context, claimed, base);
+    const followers = new FollowerWriter(context, base);
+    const crashes = new CrashDetector(context, table, claimed.crashes);
+    const released = new ReleasedKeys(context, { ...base, followers, changed: this.settled });
+    const parts = { ...base, catchUp, followers, crashes, released };
+    this.#context = context;
+    this.table = table;
+    this.catchUp = catchUp;
+    this.followers = followers;
+    this.crashes = crashes;
+    this.heads = new HeadWriter(context, parts);
+    this.#released = released;
+    this.#pages = new LoadedPages(context, parts);
+    this.#releaser = new Releaser(context, { ...parts, pages: this.#pages });
+    this.#lookAhead = new LookAhead(context, parts);
+    this.probes = new AheadProbes(context, this.#lookAhead, session.settledAhead);
+    this.#isolation = new Isolation(context, { ...parts, heads: this.heads, lookAhead: this.#lookAhead });
   }
 
   start(): void {
-    this.releaser.released.start();
-    this.#isolation.start();
+    if (this.#stopping.signal.aborted) return;
+    this.#released.start();
+    this.#timer = setInterval(this.#check, CHECK_EVERY);
   }
 
   status(): DeadLetterStatus {
-    const releasing = this.releaser.keys;
+    const keys = this.#keys;
+    const waiting = [...keys.in('released'), ...keys.in('queued'), ...keys.in('parking')];
     return {
-      releasing,
-      overflowing: this.followers.countOverflowing(releasing),
+      releasing: [...keys.in('delivering')].map(({ key }) => key),
+      overflowing: waiting.filter(({ standing }) => standing === 'overflowing').length,
       fullKeys: this.followers.fullKeys,
       lettersAvailable: this.table.available,
       suspecting: this.crashes.active,
     };
   }
 
-  settled(): void {
-    this.releaser.recheck();
-    this.#caller.permits.serve();
-    this.crashes.settled();
+  /** Null for a live key. */
+  stateOf(key: string): StoredKey['standing'] {
+    return this.#keys.get(key)?.standing ?? null;
   }
 
+  /** Applies the failure policy to a strand that is out of retries. */
+  exhausted(strand: Strand, error: unknown): void {
+    if (strand.origin === 'log') this.heads.exhausted(strand, error);
+    else if (strand.origin === 'table') this.#pages.exhausted(strand, error);
+    else this.probes.stopped(strand);
+  }
+
+  readonly settled = (): void => {
+    const { counters, executor } = this.#context;
+    const { progress, strands } = executor;
+    counters.lettersHandled += progress.redelivered - this.#redelivered;
+    this.#redelivered = progress.redelivered;
+    if (strands.stopped.length > 0) for (const strand of strands.stopped.splice(0)) this.#stopped(strand);
+    if (this.#stopping.signal.aborted) this.#pages.sweep();
+    this.#releaser.recheck();
+    if (this.crashes.active && progress.unsettled === 0 && !this.#hasReleasedKeys()) this.crashes.end();
+  };
+
   saved(watermark: Position): void {
-    this.releaser.recheck();
+    this.#releaser.recheck();
     this.table.pruneIfDue(watermark);
   }
 
-  /** Starts no more redeliveries, and stops waiting for the log or an unreachable table. */
+  /** Loads no more dead letters, and stops waiting for the log or an unreachable table. */
   stopTaking(): void {
     this.#stopping.abort();
-    this.#isolation.stop();
+    clearInterval(this.#timer);
+    this.#lookAhead.cancel();
+    this.#pages.sweep();
     this.followers.stopCollecting();
-  }
-
-  abort(reason: unknown): void {
-    this.crashes.abort();
-    this.#caller.abort(reason);
   }
 
   /** For a session that is ending: resolves when no dead letter is being handled or stored. */
   async idle(): Promise<void> {
+    this.#isEnding = true;
+    this.#lookAhead.cancel();
     this.followers.stopCollecting();
-    await this.#isolation.close();
-    await this.releaser.tasks.idle();
+    await this.#lookAhead.tasks.idle();
+    await this.#releaser.tasks.idle();
     await this.#writes.idle();
   }
+
+  #stopped(strand: Strand): void {
+    if (strand.origin === 'table') this.#pages.stopped(strand);
+    else if (strand.origin === 'ahead') this.probes.stopped(strand);
+    else this.#released.recheck(this.#keys.get(strand.key));
+  }
+
+  #hasReleasedKeys(): boolean {
+    const keys = this.#keys;
+    if (keys.in('queued').size + keys.in('delivering').size > 0) return true;
+    const { holds } = this.#context.executor;
+    return [...keys.in('released'), ...keys.in('ahead')].some(({ key }) => !holds.has(key));
+  }
+
+  readonly #check = (): void => {
+    this.#pages.sweep();
+    this.#released.recheckAll();
+    this.#releaser.recheck();
+    if (this.#isEnding) return;
+    if (!this.crashes.active) this.probes.check();
+    this.#isolation.check();
+    this.#lookAhead.cancelIfUnused();
+  };
 }

@@ -1,4 +1,16 @@
-import { cut, readThrown, timedBy, type Failure, type LetterError, type Strand } from '@strandline/core';
+import {
+  cut,
+  readThrown,
+  timedBy,
+  withAttempt,
+  type Failure,
+  type LetterError,
+  type Strand,
+} from '@strandline/core';
+import type { PipelineConfig } from '../config/config.js';
+import { slowRetryDelay } from '../config/recovery.js';
+import { mayHeal } from '../engine/refusals.js';
+import type { StoredKey } from './stored-keys.js';
 
 /** Characters that are kept: errors of some libraries carry whole documents. */
 const LONGEST_MESSAGE = 4_096;
@@ -33,7 +45,7 @@ function stacks(thrown: unknown, said: string): string[] {
   return all.length === 0 ? [`Error: ${said}`] : all;
 }
 
-/** The stored form of a live head's failures, with monotonic times converted to wall-clock times. */
+/** The stored form of a head's failures, with monotonic times converted to wall-clock times. */
 export function failureOf(strand: Strand, error: unknown): Failure {
   const now = Date.now() - performance.now();
   const at = (time: number): string => new Date(now + time).toISOString();
@@ -49,4 +61,33 @@ export function failureOf(strand: Strand, error: unknown): Failure {
 /** Null for a head that has not failed. */
 export function lastFailureOf(strand: Strand): Failure | null {
   return Number.isNaN(strand.firstFailedAt) ? null : failureOf(strand, strand.lastError);
+}
+
+/** The failure of a dead letter, continued by the attempts since its release. */
+export function joinFailures(earlier: Failure | null, later: Failure): Failure {
+  if (earlier === null) return later;
+  const { attempts, firstFailedAt } = earlier;
+  let { history } = earlier;
+  for (const entry of later.history) {
+    history = withAttempt(history, attempts + entry.first, entry.firstFailedAt, entry.error);
+    history = withAttempt(history, attempts + entry.last, entry.lastFailedAt, entry.error);
+  }
+  return { ...later, attempts: attempts + later.attempts, firstFailedAt, history };
+}
+
+/**
+ * Counts a round in which the key has run out of retries. Returns the time of its release in ISO 8601, or null if it waits
+ * for an operator. That time is stored and survives a restart; only the doubling of the delay starts again.
+ */
+export function scheduleRetry(
+  { recovery, retry }: PipelineConfig,
+  stored: StoredKey,
+  error: unknown,
+): string | null {
+  const { slowRetry } = recovery;
+  const heals = mayHeal(retry, error);
+  stored.isPoison ||= heals;
+  if (slowRetry === null || !(heals || slowRetry.permanent)) return null;
+  stored.failedRounds += 1;
+  return new Date(Date.now() + slowRetryDelay(slowRetry, stored.failedRounds - 1)).toISOString();
 }

@@ -1,47 +1,43 @@
-import type { NewLetter, ParkedKey, ParkedStrand, Strand } from '@strandline/core';
+import type { NewLetter, ParkedStrand, Strand } from '@strandline/core';
 import type { SessionContext } from '../engine/session-context.js';
 import type { Tasks } from '../support/promises.js';
 import { emit } from '../telemetry/channels.js';
+import { RELEASED, type StoredKeys } from './stored-keys.js';
 import { WRITE_CHUNK, type DeadLetterTable } from './table.js';
 
-/** Keys that are written concurrently. */
-const CONCURRENCY = 4;
+/** Keys that are written concurrently. The store merges their writes. */
+const CONCURRENCY = 1_000;
 /** The longest time, in milliseconds, for which a busy key's events collect. */
 const COLLECT = 100;
+
+interface FollowerWriterParts {
+  readonly keys: StoredKeys;
+  readonly table: DeadLetterTable;
+  readonly writes: Tasks;
+}
 
 /** Stores the events that arrive for parked keys, in order. An event is settled only once it is stored. */
 export class FollowerWriter {
   readonly #context: SessionContext;
   readonly #table: DeadLetterTable;
   readonly #writes: Tasks;
-  /** Keys whose events pass through the table without having failed, and whether any has been stored. */
-  readonly #overflowing = new Map<string, boolean>();
+  readonly #keys: StoredKeys;
   readonly #full = new Set<string>();
   readonly #collecting: ParkedStrand[] = [];
   #timer: NodeJS.Timeout | undefined;
   #stopped = false;
   #storing = 0;
 
-  constructor(context: SessionContext, table: DeadLetterTable, writes: Tasks, claimed: readonly ParkedKey[]) {
+  constructor(context: SessionContext, { keys, table, writes }: FollowerWriterParts) {
     this.#context = context;
     this.#table = table;
     this.#writes = writes;
-    for (const { key, state } of claimed) if (state === 'released') this.#overflowing.set(key, true);
+    this.#keys = keys;
   }
 
   /** Parked keys for which the table has no capacity. */
   get fullKeys(): readonly string[] {
     return [...this.#full].sort();
-  }
-
-  /** Overflowing keys of which the table has taken nothing. It does not list them as released, but they may be live again. */
-  get refusedKeys(): readonly string[] {
-    return this.fullKeys.filter((key) => this.#overflowing.get(key) === false);
-  }
-
-  /** The number of overflowing keys, without those in `except`. */
-  countOverflowing(except: readonly string[]): number {
-    return this.#overflowing.size - except.filter((key) => this.#overflowing.has(key)).length;
   }
 
   /** Starts every write that may start now. */
@@ -63,10 +59,15 @@ export class FollowerWriter {
     this.pump();
   }
 
-  /** Resumes the suspended writes of these keys. */
-  resume(keys: readonly string[]): void {
-    for (const key of keys) this.#context.executor.parked.resume(key);
+  /** Resumes the suspended writes of a key. */
+  resume(key: string): void {
+    this.#context.executor.parked.resume(key);
     this.pump();
+  }
+
+  /** Tries again to store the events that the table had no capacity for. The releaser does so for the keys that it has. */
+  resumeFull(): void {
+    for (const key of this.#full) if (this.#keys.get(key)?.state.is !== 'delivering') this.resume(key);
   }
 
   /** Parks a key that has not failed: its further events are stored, and handled from the table. */
@@ -89,22 +90,13 @@ export class FollowerWriter {
     this.#beginOverflow(strand.key);
   }
 
-  headOverflowed(key: string): void {
-    this.#overflowing.set(key, true);
-  }
-
-  headParked(key: string): void {
-    this.#overflowing.delete(key);
-  }
-
   unparked(key: string): void {
-    this.#overflowing.delete(key);
     this.#full.delete(key);
   }
 
   #beginOverflow(key: string): void {
     const { labels } = this.#context;
-    this.#overflowing.set(key, false);
+    this.#keys.set(key, RELEASED).isOverflow = true;
     emit('strandline:key:parked', () => ({ ...labels, key }));
   }
 
@@ -138,13 +130,12 @@ export class FollowerWriter {
   async #store(strand: ParkedStrand): Promise<void> {
     const { executor, log } = this.#context;
     const { key, storing } = strand;
-    const reason = this.#overflowing.has(key) ? 'overflow' : 'behind';
+    const reason = this.#keys.get(key)?.isOverflow === true ? 'overflow' : 'behind';
     const letters = strand.first(storing).map(({ event }): NewLetter => ({ event, reason, failure: null }));
     const result = await this.#table.park(key, letters, 'behind');
     this.#storing -= 1;
     if (result === 'stored') {
       this.#full.delete(key);
-      if (this.#overflowing.has(key)) this.#overflowing.set(key, true);
       this.#table.reportStored(key, reason, storing);
       this.#collectIfBusy(strand);
       executor.parked.stored(strand);

@@ -2,38 +2,34 @@ import type { DeadLetter } from '@strandline/core';
 import type { DeadLetterTable } from './table.js';
 
 /**
- * Marks one key's dead letters as handled, several at a time, because a transaction for each would cost more than most
- * handlers. As with the offset, a crash redelivers those that were not yet marked.
+ * Marks dead letters as handled, many at a time, because a transaction for each would cost more than most handlers. As with
+ * the offset, a crash redelivers those that were not yet marked.
  */
 export class HandledBuffer {
   readonly #table: DeadLetterTable;
-  readonly #interval: number;
   #letters: DeadLetter[] = [];
-  #timer: NodeJS.Timeout | undefined;
-  #writing: Promise<boolean> = Promise.resolve(true);
+  #lastWrite: Promise<boolean> = Promise.resolve(true);
+  /** The last write has not begun, and takes whatever is added until then. */
+  #isOpen = false;
 
-  /** @param interval the longest wait before a write, in milliseconds */
-  constructor(table: DeadLetterTable, interval: number) {
+  constructor(table: DeadLetterTable) {
     this.#table = table;
-    this.#interval = interval;
   }
 
   add(letter: DeadLetter): void {
     this.#letters.push(letter);
-    this.#timer ??= setTimeout(() => void this.flush(), this.#interval);
   }
 
-  /** Whether everything added so far is marked. After a false, no more of the key may be handled. */
+  /** Resolves with whether everything added so far is marked. After a false the session is ending. */
   flush(): Promise<boolean> {
-    clearTimeout(this.#timer);
-    this.#timer = undefined;
-    const letters = this.#letters;
-    if (letters.length === 0) return this.#writing;
-    this.#letters = [];
-    this.#writing = this.#writing.then(
-      async (ok) =>
-        ok && (await this.#table.write((store, fence) => store.handled(fence, letters))) === 'stored',
-    );
-    return this.#writing;
+    if (this.#isOpen || this.#letters.length === 0) return this.#lastWrite;
+    this.#isOpen = true;
+    this.#lastWrite = this.#lastWrite.then(async (ok) => {
+      const letters = this.#letters;
+      this.#letters = [];
+      this.#isOpen = false;
+      return ok && (await this.#table.write((store, fence) => store.handled(fence, letters))) === 'stored';
+    });
+    return this.#lastWrite;
   }
 }

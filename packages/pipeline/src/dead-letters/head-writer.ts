@@ -1,4 +1,4 @@
-import { readThrown, type LetterResult, type NewLetter, type Strand } from '@strandline/core';
+import { invariant, readThrown, type LetterResult, type NewLetter, type Strand } from '@strandline/core';
 import type { HaltedKeys } from '../engine/halted-keys.js';
 import type { SessionContext } from '../engine/session-context.js';
 import { errorFields } from '../support/error-fields.js';
@@ -6,11 +6,10 @@ import { HandlerCrashError } from '../support/errors.js';
 import type { Tasks } from '../support/promises.js';
 import { emit } from '../telemetry/channels.js';
 import type { CatchUp } from './catch-up.js';
-import { failureOf, lastFailureOf } from './failure.js';
-import type { FollowerWriter } from './follower-writer.js';
+import { failureOf, lastFailureOf, scheduleRetry } from './failure.js';
 import type { ReleasedKeys } from './released-keys.js';
-import type { RetryRounds } from './retry-rounds.js';
-import type { Schedule } from './schedule.js';
+import { saveAttempts, type SavedAttempts } from './saved-attempts.js';
+import { PARKED, RELEASED, type StoredKey, type StoredKeys } from './stored-keys.js';
 import { WRITE_CHUNK, type DeadLetterTable } from './table.js';
 
 const OUTCOMES = {
@@ -21,11 +20,9 @@ const OUTCOMES = {
 interface HeadWriterParts {
   readonly table: DeadLetterTable;
   readonly catchUp: CatchUp;
-  readonly followers: FollowerWriter;
+  readonly keys: StoredKeys;
   readonly released: ReleasedKeys;
-  readonly rounds: RetryRounds;
   readonly halted: HaltedKeys;
-  readonly schedule: Schedule;
   readonly writes: Tasks;
 }
 
@@ -36,8 +33,6 @@ type Written = Promise<LetterResult | null>;
 export class HeadWriter {
   readonly #context: SessionContext;
   readonly #parts: HeadWriterParts;
-  /** How far the parking of a key has come, for `restore` after the table turns out to be full. */
-  readonly #begun = new Map<string, 'followers diverted' | 'partly stored'>();
 
   constructor(context: SessionContext, parts: HeadWriterParts) {
     this.#context = context;
@@ -82,10 +77,10 @@ export class HeadWriter {
   overflow(strand: Strand, refused: () => void): void {
     const { failures, strands } = this.#context.executor;
     const failure = lastFailureOf(strand);
-    this.#parts.rounds.adopt(strand, failure, this.#context.gate.spentBy(strand));
+    const attempts = saveAttempts(this.#context, strand, true);
     failures.giveUp(strand);
-    void this.#store(strand, { event: strand.head.event, reason: 'overflow', failure }, 'park', () => {
-      this.#parts.rounds.forget(strand.key);
+    const letter: NewLetter = { event: strand.head.event, reason: 'overflow', failure };
+    void this.#finish(this.#park(strand, letter, attempts), () => {
       this.restore(strand);
       strands.requeue(strand);
       refused();
@@ -97,13 +92,23 @@ export class HeadWriter {
    * then only be parked, or they would be handled twice.
    */
   restore(strand: Strand): boolean {
-    if (this.#begun.get(strand.key) === 'partly stored') return false;
-    if (this.#begun.delete(strand.key)) this.#context.executor.parked.restoreFollowers(strand);
+    const { keys } = this.#parts;
+    const stored = keys.get(strand.key);
+    if (stored?.state.is !== 'parking') return true;
+    const { before, isPartlyStored } = stored.state;
+    if (isPartlyStored) return false;
+    if (before === 'live') {
+      this.#context.executor.parked.restoreFollowers(strand);
+      keys.delete(stored);
+    } else keys.set(strand.key, { is: before });
     return true;
   }
 
   #store(strand: Strand, letter: NewLetter, how: 'park' | 'skip', whenFull: () => void): Written {
-    const written = how === 'park' ? this.#park(strand, letter) : this.#skip(strand, letter);
+    return this.#finish(how === 'park' ? this.#park(strand, letter) : this.#skip(strand, letter), whenFull);
+  }
+
+  #finish(written: Written, whenFull: () => void): Written {
     const done = written.then((result) => {
       if (result === 'full') whenFull();
       this.#context.advance();
@@ -121,31 +126,48 @@ export class HeadWriter {
     return result;
   }
 
-  async #park(strand: Strand, letter: NewLetter): Written {
-    const { executor, labels } = this.#context;
-    const { catchUp, followers, released, schedule } = this.#parts;
+  /** @param attempts of a head that overflows */
+  async #park(strand: Strand, letter: NewLetter, attempts: SavedAttempts | null = null): Written {
+    const { config, executor, labels } = this.#context;
+    const { catchUp, keys, released } = this.#parts;
     const { key } = strand;
     // All events before the dead letters of an earlier session must be here, to be stored in front of them.
     if (catchUp.isAhead(key) && !(await catchUp.untilReached(key))) return null;
+    const wasParked = keys.get(key)?.state.is === 'parked';
+    const stored = this.#begin(key);
     const hasFailed = letter.reason === 'failed' || letter.reason === 'crash';
-    const retryAt = hasFailed ? schedule.failed(key, strand.lastError) : null;
+    const retryAt = hasFailed ? scheduleRetry(config, stored, strand.lastError) : null;
+    if (hasFailed) released.retryAfterOutage(key, strand.lastError);
+    const isOverflow = letter.reason === 'overflow' && !wasParked;
+    stored.isOverflow ||= isOverflow;
     const result = await (executor.parked.has(key)
       ? this.#parkInFront(strand, letter, retryAt)
       : this.#parkFirst(strand, letter, retryAt));
     if (result !== 'stored') return result;
-    this.#begun.delete(key);
-    if (letter.reason === 'overflow') followers.headOverflowed(key);
-    else followers.headParked(key);
-    released.invalidate(key);
+    keys.set(key, isOverflow ? RELEASED : PARKED);
+    stored.isOverflow = isOverflow;
+    stored.attempts = isOverflow ? attempts : null;
     emit('strandline:key:parked', () => ({ ...labels, key }));
     return result;
+  }
+
+  #begin(key: string, isPartlyStored = false): StoredKey {
+    const { keys } = this.#parts;
+    const state = keys.get(key)?.state;
+    if (state?.is === 'parking')
+      return keys.set(key, { ...state, isPartlyStored: state.isPartlyStored || isPartlyStored });
+    const before = state?.is ?? 'live';
+    invariant(
+      before === 'live' || before === 'parked' || before === 'released',
+      () => `the key ${JSON.stringify(key)} has live events while it is ${before}`,
+    );
+    return keys.set(key, { is: 'parking', before, isPartlyStored });
   }
 
   /** The head becomes the key's first dead letter. */
   async #parkFirst(strand: Strand, letter: NewLetter, retryAt: string | null): Written {
     const { parked, failures } = this.#context.executor;
     parked.divertFollowers(strand);
-    this.#begun.set(strand.key, 'followers diverted');
     const result = await this.#parts.table.park(strand.key, [letter], 'behind', retryAt);
     if (result !== 'stored') return result;
     this.#report(strand, letter, 'parked');
@@ -167,7 +189,7 @@ export class HeadWriter {
       const chunk = live.slice(Math.max(0, end - WRITE_CHUNK), end);
       const result = await table.park(strand.key, chunk, 'front', retryAt);
       if (result !== 'stored') return result;
-      this.#begun.set(strand.key, 'partly stored');
+      this.#begin(strand.key, true);
     }
     this.#report(strand, letter, 'parked');
     if (behind.length > 0) table.reportStored(strand.key, reason, behind.length);

@@ -1,18 +1,17 @@
 import type { Strand } from '@strandline/core';
 import type { SessionContext } from '../engine/session-context.js';
-import type { CallPermits } from './call-permits.js';
 import type { CatchUp } from './catch-up.js';
 import type { CrashDetector } from './crash-detector.js';
 import type { FollowerWriter } from './follower-writer.js';
 import type { HeadWriter } from './head-writer.js';
-import { LookAhead } from './look-ahead.js';
-import { CHECK_EVERY, SLOW_EVENT, SlowKeys, type SlowKey } from './slow-keys.js';
+import type { LookAhead } from './look-ahead.js';
+import { SLOW_EVENT, SlowKeys, type SlowKey } from './slow-keys.js';
 import { WRITE_CHUNK, type DeadLetterTable } from './table.js';
 
 /** The share of the window, in events or bytes, that slow keys may hold. */
 const TOLERATED = 0.25;
-/** Heads being stored at once. Each takes a transaction. */
-const HEADS = 500;
+/** Heads being stored at once. */
+const HEADS = 2_000;
 /** Milliseconds for which no head moves after the table has refused one, because that cuts its backoff short. */
 const AFTER_REFUSAL = 60_000;
 /** Other keys are clearly present when the pipeline handles this many times the events of its slow keys. */
@@ -30,8 +29,7 @@ interface IsolationParts {
   readonly catchUp: CatchUp;
   readonly followers: FollowerWriter;
   readonly heads: HeadWriter;
-  readonly permits: CallPermits;
-  readonly stopping: AbortSignal;
+  readonly lookAhead: LookAhead;
   readonly crashes: CrashDetector;
 }
 
@@ -43,49 +41,28 @@ export class Isolation {
   readonly #context: SessionContext;
   readonly #parts: IsolationParts;
   readonly #slowKeys: SlowKeys;
-  readonly #lookAhead: LookAhead;
-  #wasOutage = false;
   #headsAt = 0;
-  #timer: NodeJS.Timeout | undefined;
 
   constructor(context: SessionContext, parts: IsolationParts) {
     this.#context = context;
     this.#parts = parts;
     this.#slowKeys = new SlowKeys(context);
-    this.#lookAhead = new LookAhead(context, parts.catchUp);
   }
 
-  start(): void {
-    if (!this.#context.config.recovery.isolates || this.#parts.stopping.aborted) return;
-    this.#timer = setInterval(this.#check, CHECK_EVERY);
-  }
-
-  stop(): void {
-    clearInterval(this.#timer);
-    this.#lookAhead.cancel();
-  }
-
-  /** Stops, and resolves once a search of the log has closed its reader. */
-  close(): Promise<void> {
-    this.stop();
-    return this.#lookAhead.tasks.idle();
-  }
-
-  readonly #check = (): void => {
-    const { executor, config } = this.#context;
-    const { progress, strands } = executor;
-    const isOutage = this.#context.gate.openFor > 0;
-    const isOver = this.#wasOutage && !isOutage;
-    this.#wasOutage = isOutage;
-    if (isOver || this.#shareOf(progress.unsettled, progress.bytes) < TOLERATED || this.#allKeysWait()) {
+  /** To be called every `CHECK_EVERY`. */
+  check(): void {
+    const { executor, config, gate } = this.#context;
+    const { progress, strands, slots } = executor;
+    if (!config.recovery.isolates) return;
+    if (this.#shareOf(progress.unsettled, progress.bytes) < TOLERATED || this.#allKeysWait()) {
       this.#slowKeys.reset();
-      this.#lookAhead.cancel();
       return;
     }
+    const isOutage = gate.openFor > 0;
     const isSaturated =
-      strands.hasReady ||
+      strands.queueOf('live').size > 0 ||
       executor.batches?.isSearching === true ||
-      executor.slots.running + this.#parts.permits.taken >= config.concurrency;
+      slots.running >= config.concurrency;
     const slow = this.#slowKeys
       .check(isSaturated && !isOutage)
       .filter(({ strand }) => !this.#parts.catchUp.isAhead(strand.key));
@@ -96,29 +73,21 @@ export class Isolation {
       slow.map(({ strand }) => strand),
       isOutage,
     );
-    if (move.strands.length === 0 || !this.#othersWait(slow, isOutage)) return;
-    this.#lookAhead.cancel();
-    this.#overflow(move);
-  };
+    if (move.strands.length > 0 && (isOutage || this.#othersWait(slow))) this.#overflow(move);
+  }
 
   /** The cause of the backlog is not in any key, or the table cannot help. */
   #allKeysWait(): boolean {
-    const { executor, gate, guard } = this.#context;
-    const { table, crashes } = this.#parts;
+    const { executor, gate, guard, isLogPaused } = this.#context;
+    const { table, crashes, lookAhead } = this.#parts;
     if (executor.holds.paused || guard.unconfirmed || !table.available || crashes.active) return true;
-    // While keys are left that the circuit breaker has not probed, it does not need more.
-    return gate.openFor > 0 ? executor.strands.ready > 0 : gate.isPaused;
+    const isBlind = gate.openFor > BLIND_OUTAGE && isLogPaused && lookAhead.search() === 'unreadable';
+    return gate.isPaused && !isBlind;
   }
 
-  /**
-   * Several keys that are all slow look the same as a plain backlog, and keys that all fail the same as an outage. They
-   * overflow only if another key is known to run beside them, or is found behind them in the log.
-   */
-  #othersWait(slow: readonly SlowKey[], isOutage: boolean): boolean {
-    if (!isOutage && isEvident(slow)) return true;
-    const answer = this.#lookAhead.findOtherKey(new Set(slow.map(({ strand }) => strand.key)));
-    if (answer !== 'unreadable') return answer === 'found';
-    return !isOutage || this.#context.gate.openFor > BLIND_OUTAGE;
+  /** Keys that are all slow look the same as a plain backlog, so they overflow only if another key runs or waits beside them. */
+  #othersWait(slow: readonly SlowKey[]): boolean {
+    return isEvident(slow) || this.#parts.lookAhead.search() !== 'searching';
   }
 
   /** Heads move only when a later check finds that moving the other events was not enough. */
@@ -128,10 +97,10 @@ export class Isolation {
       ({ key, length, inFlight }) => length > Math.max(1, inFlight) && !parked.has(key),
     );
     if (queued.length > 0 || performance.now() < this.#headsAt) return { strands: queued, withHeads: false };
-    // Behind an open breaker, a failing key is ready and waits for a probe.
     const waiting = slow.filter(
-      ({ state, length }) =>
-        (state === 'backoff' || state === 'held' || (isOutage && state === 'ready')) && length <= WRITE_CHUNK,
+      ({ state, length, attempt }) =>
+        (state === 'backoff' || state === 'held' || (state === 'ready' && (attempt > 0 || isOutage))) &&
+        length <= WRITE_CHUNK,
     );
     return { strands: waiting.slice(0, Math.max(0, HEADS - strands.counts().exhausted)), withHeads: true };
   }

@@ -1,36 +1,91 @@
+import { isUndeliverable, SNAPSHOT_PREFIX, type OutboxEvent, type Position } from '@strandline/core';
 import type { SessionContext } from '../engine/session-context.js';
 import { errorFields } from '../support/error-fields.js';
 import { Tasks } from '../support/promises.js';
 import type { CatchUp } from './catch-up.js';
+import { KeySample } from './key-sample.js';
+import type { StoredKeys } from './stored-keys.js';
+
+/** Milliseconds after which a search ends if nobody has asked for it, and after which one that has failed is repeated. */
+const UNUSED = 2_000;
+const RETRY = 60_000;
 
 export type LookAheadAnswer = 'searching' | 'found' | 'unreadable';
 
-interface Search {
-  readonly abort: AbortController;
-  keys: ReadonlySet<string>;
-  answer: LookAheadAnswer;
+/** The events beyond the window that are settled already. They are saved as completed ranges of the offset. */
+export interface SettledAhead {
+  covers(position: Position): boolean;
+  add(position: Position): void;
 }
 
-/** Searches the log beyond the window with a reader of its own, which keeps no events. */
+interface LookAheadParts {
+  readonly keys: StoredKeys;
+  readonly catchUp: CatchUp;
+  readonly settledAhead: SettledAhead;
+}
+
+class Search {
+  readonly abort = new AbortController();
+  readonly sample: KeySample;
+  /** The last event that was added to the sample. */
+  last: OutboxEvent | null = null;
+  failedAt: number | null = null;
+
+  constructor(maxBytes: number) {
+    this.sample = new KeySample(maxBytes);
+  }
+}
+
+/**
+ * Searches the log beyond the window, with a reader of its own, for keys that wait only for the window. It keeps a sample of
+ * their oldest pending events, and follows the end of the log.
+ */
 export class LookAhead {
   readonly tasks = new Tasks();
   readonly #context: SessionContext;
-  readonly #catchUp: CatchUp;
+  readonly #parts: LookAheadParts;
   #search: Search | null = null;
+  #askedAt = 0;
 
-  constructor(context: SessionContext, catchUp: CatchUp) {
+  constructor(context: SessionContext, parts: LookAheadParts) {
     this.#context = context;
-    this.#catchUp = catchUp;
+    this.#parts = parts;
   }
 
-  /** Starts or continues the search for an event whose key is neither parked nor one of `keys`. It waits at the log's end. */
-  findOtherKey(keys: ReadonlySet<string>): LookAheadAnswer {
+  /** Null unless a search is under way. */
+  get sample(): KeySample | null {
+    return this.#search?.sample ?? null;
+  }
+
+  /** Starts or continues the search. */
+  search(): LookAheadAnswer {
+    this.#askedAt = performance.now();
+    // The rest of a snapshot or repair comes before the log, and no reader of the log would see it.
+    if (this.#parts.catchUp.position.startsWith(SNAPSHOT_PREFIX)) return 'unreadable';
+    if (this.#askedAt - (this.#search?.failedAt ?? Infinity) > RETRY) this.cancel();
     if (this.#search === null) {
-      this.#search = { abort: new AbortController(), keys, answer: 'searching' };
+      this.#search = new Search(this.#context.config.window.bytes / 8);
       this.tasks.add(this.#run(this.#search));
     }
-    this.#search.keys = keys;
-    return this.#search.answer;
+    const { last, failedAt } = this.#search;
+    if (last !== null && this.isPending(last)) return 'found';
+    return failedAt === null ? 'searching' : 'unreadable';
+  }
+
+  /** Whether the event is neither admitted nor settled. */
+  isPending({ position }: OutboxEvent): boolean {
+    const { catchUp, settledAhead } = this.#parts;
+    return this.#context.stream.compare(position, catchUp.position) > 0 && !settledAhead.covers(position);
+  }
+
+  /** Whether the key has no events in the window or in the table, and is not held. */
+  isIdle(key: string): boolean {
+    const { holds, strands } = this.#context.executor;
+    return !strands.has(key) && this.#parts.keys.get(key) === undefined && !holds.has(key);
+  }
+
+  cancelIfUnused(): void {
+    if (this.#search !== null && performance.now() - this.#askedAt > UNUSED) this.cancel();
   }
 
   cancel(): void {
@@ -39,33 +94,46 @@ export class LookAhead {
   }
 
   async #run(search: Search): Promise<void> {
-    const { log } = this.#context;
     try {
-      search.answer = await this.#read(search);
+      await this.#read(search);
     } catch (error) {
-      search.answer = 'unreadable';
       if (!search.abort.signal.aborted)
-        log.info({ err: errorFields(error) }, 'cannot search the log for keys that wait behind slow ones');
+        this.#context.log.info(
+          { err: errorFields(error) },
+          'cannot search the log for keys that wait beyond the window',
+        );
     }
+    search.failedAt = performance.now();
   }
 
-  async #read(search: Search): Promise<LookAheadAnswer> {
-    const { config, executor, stream, log } = this.#context;
+  async #read(search: Search): Promise<void> {
+    const { config, stream, log } = this.#context;
     const { signal } = search.abort;
-    const from = { after: this.#catchUp.position, identity: stream.identity };
+    const from = { after: this.#parts.catchUp.position, identity: stream.identity };
     const reader = await config.source.reader({ pipeline: config.name, from, signal, log });
     const close = (): void => void reader.close().catch(() => undefined);
-    const isOther = (key: string): boolean =>
-      !search.keys.has(key) && !executor.strands.has(key) && !executor.parked.has(key);
     signal.addEventListener('abort', close);
     try {
       signal.throwIfAborted();
       for await (const { events } of reader.read({ undeliverable: 'include' }))
-        if (events.some(({ key }) => isOther(key))) return 'found';
-      return 'unreadable';
+        if (!events.every((event) => this.#consider(search, event))) return;
     } finally {
       signal.removeEventListener('abort', close);
       await reader.close();
     }
+  }
+
+  /** False at an undeliverable event: the pipeline stops there, and no later event may run before it. */
+  #consider(search: Search, event: OutboxEvent): boolean {
+    const { sample } = search;
+    if (isUndeliverable(event)) return !this.isPending(event);
+    const { key } = event;
+    if (sample.hasSeen(key) || !this.isPending(event) || this.#context.config.filter?.rejects(event) === true)
+      return true;
+    sample.see(key);
+    if (!this.isIdle(key)) return true;
+    sample.add(event);
+    search.last = event;
+    return true;
   }
 }

@@ -1,45 +1,33 @@
 import type { SessionContext } from '../engine/session-context.js';
 import type { FollowerWriter } from './follower-writer.js';
+import { RELEASED, type StoredKey, type StoredKeys } from './stored-keys.js';
 import type { DeadLetterTable } from './table.js';
 
-/** Keys listed per poll, besides those that could not start at the previous one. */
-const LISTED = 1_000;
-/** Keys for which the end of their live events triggers an early poll. */
-const AWAITED = 16;
-
-export interface ReleasedKey {
-  readonly key: string;
-  /** The count of settled events at a time when the key had no live ones left. */
-  readonly settled: number;
-}
+/** New keys that a poll can list. */
+const LISTED = 2_000;
 
 interface ReleasedKeysParts {
+  readonly keys: StoredKeys;
   readonly table: DeadLetterTable;
   readonly followers: FollowerWriter;
   readonly stopping: AbortSignal;
-  /** Keys that are being redelivered. */
-  readonly active: ReadonlySet<string>;
-  readonly mustWait: (key: string) => boolean;
-  /** Called after each poll. */
-  readonly listed: () => void;
+  /** Called when keys may have been queued. */
+  readonly changed: () => void;
 }
 
-/** Polls the table for released keys, and queues those that may start. A queued key is parked and has no live events. */
+/** Learns from the table which keys were released, and queues those that may start. A queued key has no strand. */
 export class ReleasedKeys {
   readonly #context: SessionContext;
   readonly #parts: ReleasedKeysParts;
-  readonly #queue = new Map<string, ReleasedKey>();
-  /** Keys for which the answer to the current poll may be out of date. */
-  readonly #stale = new Set<string>();
-  /** Released keys that still have live events. */
-  readonly #awaited = new Set<string>();
-  /** Keys of the last poll that could not start. */
-  #blocked = 0;
+  /** Failing keys queue separately, so that their number does not delay the others. */
+  readonly #healthy: StoredKey[] = [];
+  readonly #failing: StoredKey[] = [];
+  /** Keys that are released as soon as they are parked. */
+  readonly #refunded = new Set<string>();
+  #taken = 0;
   /** The table has more released keys than the last poll listed. */
   #truncated = false;
   #timer: NodeJS.Timeout | undefined;
-  #polling = false;
-  #soon = false;
 
   constructor(context: SessionContext, parts: ReleasedKeysParts) {
     this.#context = context;
@@ -49,88 +37,93 @@ export class ReleasedKeys {
     });
   }
 
-  get size(): number {
-    return this.#queue.size;
+  get queued(): number {
+    return this.#healthy.length + this.#failing.length;
   }
 
   start(): void {
-    clearTimeout(this.#timer);
-    if (this.#parts.stopping.aborted) return;
-    this.#timer = setTimeout(() => void this.#tick(), this.#soon ? 0 : this.#context.config.parking.poll);
+    this.#pollAfter(this.#context.config.parking.poll);
   }
 
-  take(): ReleasedKey | null {
-    const [first] = this.#queue.values();
-    if (first === undefined) return null;
-    this.#queue.delete(first.key);
-    return first;
+  /** The next key, or undefined. While the breaker is open it is a random one, so that every key may become a probe. */
+  take(): StoredKey | undefined {
+    this.#taken += 1;
+    const isEven = this.#taken % 2 === 0;
+    const queue =
+      this.#failing.length === 0 || (isEven && this.#healthy.length > 0) ? this.#healthy : this.#failing;
+    if (this.#truncated && this.queued < LISTED / 2) this.#pollAfter(0);
+    if (this.#context.gate.openFor === 0) return queue.shift();
+    return queue.splice(Math.floor(Math.random() * queue.length), 1)[0];
   }
 
-  /** Puts a key that was taken at the end of the queue. */
-  requeue(released: ReleasedKey): void {
-    this.#queue.set(released.key, released);
+  /** Releases a key. It is queued now or once nothing keeps it waiting. */
+  release(key: string): void {
+    // New events queue behind the dead letters. Live ones come first, however long they take.
+    this.#context.executor.parked.divert(key);
+    this.recheck(this.#parts.keys.set(key, RELEASED));
   }
 
-  /** The key is no longer released, whatever a poll in progress answers. */
-  invalidate(key: string): void {
-    this.#queue.delete(key);
-    if (this.#polling) this.#stale.add(key);
-    if (this.#truncated && this.#queue.size === 0) this.#pollSoon();
+  /** Queues a released key if it may start. */
+  recheck(stored: StoredKey | undefined): void {
+    const { holds, progress, strands } = this.#context.executor;
+    if (stored?.state.is !== 'released') return;
+    const { key, attempts } = stored;
+    const live = strands.get(key);
+    if (live !== undefined) live.isWatched = true;
+    if (live !== undefined || !holds.mayRun(key) || (attempts?.dueAt ?? 0) > performance.now()) return;
+    this.enqueue(stored, progress.settled);
   }
 
-  /** Events were settled. */
-  recheck(): void {
-    if (this.#awaited.size === 0) return;
-    for (const key of this.#awaited) {
-      if (this.#context.executor.strands.has(key)) continue;
-      this.#awaited.delete(key);
-      this.#pollSoon();
+  enqueue(stored: StoredKey, settled: number): void {
+    const { key, attempts } = stored;
+    this.#parts.keys.set(key, { is: 'queued', settled });
+    (stored.isPoison || (attempts?.calls.attempt ?? 0) > 0 ? this.#failing : this.#healthy).push(stored);
+  }
+
+  recheckAll(): void {
+    const { keys } = this.#parts;
+    for (const key of this.#refunded) {
+      const state = keys.get(key)?.state.is;
+      if (state === 'parking' || state === 'delivering') continue;
+      this.#refunded.delete(key);
+      if (state === 'parked') this.release(key);
     }
+    for (const stored of keys.in('released')) this.recheck(stored);
   }
 
-  #pollSoon(): void {
-    if (this.#soon) return;
-    this.#soon = true;
-    if (!this.#polling) this.start();
+  /** For a key that is about to be parked: releases it again if its error turns out to have been the start of an outage. */
+  retryAfterOutage(key: string, error: unknown): void {
+    this.#context.gate.refundAfterOutage(error, () => this.#refunded.add(key));
   }
 
-  async #tick(): Promise<void> {
-    this.#polling = true;
-    this.#soon = false;
-    await this.#poll();
-    this.#polling = false;
-    this.#stale.clear();
-    this.#parts.listed();
-    this.start();
+  #pollAfter(delay: number): void {
+    clearTimeout(this.#timer);
+    if (delay === 0) this.#truncated = false;
+    if (!this.#parts.stopping.aborted) this.#timer = setTimeout(() => void this.#poll(), delay);
   }
 
   async #poll(): Promise<void> {
-    const { holds } = this.#context.executor;
-    const { table, followers, active } = this.#parts;
+    const { executor, gate } = this.#context;
+    const { followers, changed } = this.#parts;
     // An operator may have freed capacity in the table.
-    followers.resume(followers.fullKeys.filter((key) => !active.has(key)));
-    if (this.#queue.size >= LISTED || holds.paused) return;
-    const limit = LISTED + Math.max(holds.size, this.#blocked);
-    const keys = (await table.call((store, fence) => store.released(fence, limit))) ?? [];
-    this.#awaited.clear();
-    this.#blocked = 0;
-    this.#truncated = keys.length >= limit;
-    for (const key of [...keys, ...followers.refusedKeys]) {
-      if (active.has(key) || this.#stale.has(key)) continue;
-      if (!this.#enqueue(key)) this.#blocked += 1;
-    }
+    followers.resumeFull();
+    if (!executor.holds.paused && (this.queued < LISTED || gate.openFor > 0)) await this.#list();
+    this.start();
+    this.recheckAll();
+    changed();
   }
 
-  #enqueue(key: string): boolean {
-    const { holds, parked, progress, strands } = this.#context.executor;
-    if (this.#parts.mustWait(key) || !holds.mayRun(key)) return false;
-    // New events queue behind the dead letters. Live ones come first, however long they take.
-    parked.divert(key);
-    if (strands.has(key)) {
-      if (this.#awaited.size < AWAITED) this.#awaited.add(key);
-      return false;
-    }
-    if (!this.#queue.has(key)) this.requeue({ key, settled: progress.settled });
-    return true;
+  async #list(): Promise<void> {
+    const { keys, table } = this.#parts;
+    // The table lists the keys that are known to be released as well.
+    const limit = LISTED + 2 * (keys.size - keys.in('parked').size);
+    // The answer may be out of date for these.
+    const changes = (keys.changes = new Set<string>());
+    this.#truncated = false;
+    const listed = (await table.call((store, fence) => store.released(fence, limit))) ?? [];
+    keys.changes = null;
+    this.#truncated = listed.length >= limit;
+    for (const key of listed)
+      if (!changes.has(key) && (keys.get(key)?.state.is ?? 'parked') === 'parked') this.release(key);
   }
 }

@@ -1,167 +1,148 @@
-import type { DeadLetter, Position } from '@strandline/core';
 import type { Committer } from '../engine/committer.js';
 import type { SessionContext } from '../engine/session-context.js';
-import { precedesLog } from '../support/earlier-position.js';
 import { Condition, Tasks } from '../support/promises.js';
 import { emit } from '../telemetry/channels.js';
 import type { CatchUp } from './catch-up.js';
 import type { FollowerWriter } from './follower-writer.js';
-import { HandledBuffer } from './handled-buffer.js';
+import type { LoadedPages } from './loaded-pages.js';
 import { PageBudget } from './page-budget.js';
-import type { PageOutcome, Redelivery } from './redelivery.js';
-import { ReleasedKeys, type ReleasedKey } from './released-keys.js';
-import type { RetryRounds } from './retry-rounds.js';
-import type { Schedule } from './schedule.js';
+import type { ReleasedKeys } from './released-keys.js';
+import { PARKED, RELEASED, type StoredKey, type StoredKeys } from './stored-keys.js';
 import type { DeadLetterTable } from './table.js';
 
+/** Keys that are loaded while all calls are paused: enough to choose probes from. */
+const KEYS_WHILE_PAUSED = 16;
+/** Pages after which a key makes way for queued ones. */
+const TURN = 2;
+/** Milliseconds for which the new events of a key that has nearly caught up stay in the window. */
+const CATCH_UP = 1_000;
+
 interface ReleaserParts {
+  readonly keys: StoredKeys;
   readonly table: DeadLetterTable;
   readonly catchUp: CatchUp;
   readonly followers: FollowerWriter;
-  readonly redelivery: Redelivery;
-  readonly rounds: RetryRounds;
-  readonly schedule: Schedule;
+  readonly released: ReleasedKeys;
+  readonly pages: LoadedPages;
   readonly committer: Committer;
   readonly stopping: AbortSignal;
 }
 
-/** Why the work on a key ends. `yielded`: to queued keys. `stopped`: also for a hold, or to wait for the log. */
-type End = Exclude<PageOutcome, 'done'> | 'live' | 'yielded';
+/** Why a key's turn ends. `yielded`: to queued keys. `waits`: for a hold, a backoff, the log or the next session. */
+type End = 'live' | 'parked' | 'yielded' | 'waits';
 
 /**
- * Works through the dead letters of released keys, page by page and in order. New events of such a key queue behind them in
- * the table, and the key is live again once none are left.
+ * Reads the dead letters of released keys, page by page and in order. New events of such a key queue behind them in the
+ * table, and the key is live again once none are left.
  */
 export class Releaser {
   readonly tasks = new Tasks();
-  readonly released: ReleasedKeys;
   readonly #context: SessionContext;
   readonly #parts: ReleaserParts;
   readonly #budget: PageBudget;
-  readonly #active = new Set<string>();
-  /**
-   * The furthest position handled for each key. The key stays parked until the log has passed it; otherwise the log's copy
-   * would run once more, after later events.
-   */
-  readonly #furthest = new Map<string, Position>();
   readonly #progress = new Condition();
 
   constructor(context: SessionContext, parts: ReleaserParts) {
-    const { table, followers, stopping, catchUp, rounds } = parts;
     this.#context = context;
     this.#parts = parts;
     this.#budget = new PageBudget(context.config);
-    this.released = new ReleasedKeys(context, {
-      table,
-      followers,
-      stopping,
-      active: this.#active,
-      mustWait: (key) => catchUp.isAhead(key) || rounds.isInBackoff(key),
-      listed: this.#fill,
-    });
-    stopping.addEventListener('abort', () => {
+    parts.stopping.addEventListener('abort', () => {
       this.#progress.notify();
     });
   }
 
-  get keys(): readonly string[] {
-    return [...this.#active];
-  }
-
-  /** Events were settled or saved. */
+  /** Events were settled or saved, or keys were queued. */
   recheck(): void {
-    this.released.recheck();
     this.#progress.notify();
-  }
-
-  readonly #fill = (): void => {
-    while (this.#active.size < this.#budget.keys && !this.#isStopping()) {
-      const next = this.released.take();
-      if (next === null) return;
-      this.tasks.add(this.#release(next));
-    }
-  };
-
-  readonly #isCrowded = (): boolean => this.released.size > 0;
-
-  async #release({ key, settled }: ReleasedKey): Promise<void> {
-    const { table, committer } = this.#parts;
-    const handled = new HandledBuffer(table, this.#context.config.commitInterval);
-    let end: End = 'stopped';
-    this.#active.add(key);
-    // The key's earlier live events must be saved first, or a crash would redeliver them after its dead letters.
-    if (await this.#until(() => committer.savedSettled >= settled)) end = await this.#drain(key, handled);
-    await handled.flush();
-    this.#active.delete(key);
-    if (end === 'yielded') this.released.requeue({ key, settled });
-    else if (end !== 'stopped') this.released.invalidate(key);
-    this.#context.advance();
     this.#fill();
   }
 
-  async #drain(key: string, handled: HandledBuffer): Promise<End> {
-    const { table, followers, redelivery } = this.#parts;
-    const done = (letter: DeadLetter): void => {
-      this.#passed(letter);
-    };
-    let count = 0;
-    while (!this.#isStopping()) {
-      const page = await table.call((store, fence) => store.read(fence, key, this.#budget.letters));
+  #fill(): void {
+    const { keys, released } = this.#parts;
+    if (released.queued === 0 || this.#isStopping()) return;
+    const most = Math.min(this.#budget.keys, this.#context.gate.isPaused ? KEYS_WHILE_PAUSED : Infinity);
+    while (keys.in('delivering').size < most) {
+      const stored = released.take();
+      if (stored?.state.is !== 'queued') return;
+      const { settled } = stored.state;
+      keys.set(stored.key, { is: 'delivering' });
+      this.tasks.add(this.#takeTurn(stored, settled));
+    }
+  }
+
+  async #takeTurn(stored: StoredKey, settled: number): Promise<void> {
+    const { keys, committer, followers, released } = this.#parts;
+    const { key } = stored;
+    // The key's earlier live events must be saved first, or a crash would redeliver them after its dead letters.
+    const end = (await this.#until(() => committer.savedSettled >= settled))
+      ? await this.#deliver(stored)
+      : 'waits';
+    if (end === 'parked') stored.isOverflow = false;
+    if (end !== 'live') {
+      keys.set(key, end === 'parked' ? PARKED : RELEASED);
+      followers.resume(key);
+    }
+    if (end === 'yielded') released.enqueue(stored, settled);
+    this.#context.advance();
+  }
+
+  async #deliver(stored: StoredKey): Promise<End> {
+    const { executor } = this.#context;
+    const { keys, table, pages, followers, released } = this.#parts;
+    const { key } = stored;
+    let catchingUp: NodeJS.Timeout | undefined;
+    for (let count = 0; !this.#isStopping() && executor.holds.mayRun(key);) {
+      if (count >= TURN && released.queued > 0) return clear(catchingUp, 'yielded');
+      const limit = this.#budget.letters(keys.in('delivering').size + released.queued);
+      const page = await table.call((store, fence) => store.read(fence, key, limit));
+      clearTimeout(catchingUp);
       if (page === null) break;
       if (page.length === 0) {
-        if (this.#waitsForLog(key)) {
-          // The next poll takes the key up again.
-          followers.resume([key]);
-          break;
-        }
-        if (await this.#unpark(key, count)) return 'live';
+        if (this.#waitsForLog(stored)) break;
+        if (await this.#unpark(stored)) return 'live';
+        followers.resume(key);
         continue;
+      }
+      // The key may have been at its limit in the table.
+      followers.resume(key);
+      // If its new events kept entering the table, a busy key would never find that empty.
+      if (count > 0 && page.length < limit && released.queued === 0) {
+        executor.parked.suspend(key);
+        catchingUp = setTimeout(() => {
+          followers.resume(key);
+        }, CATCH_UP);
       }
       this.#budget.read(page);
       this.#fill();
-      if (count > 0 && this.#isCrowded()) return 'yielded';
-      const end = await redelivery.run(page, { handled, done, isCrowded: this.#isCrowded });
-      if (end !== 'done') return end;
-      count += page.length;
-      if (!(await handled.flush())) break;
-      // The key may have been at its limit in the table.
-      followers.resume([key]);
+      const end = await pages.run(stored, page);
+      if (end !== 'done') return clear(catchingUp, end === 'parked' ? end : 'waits');
+      count += 1;
     }
-    return 'stopped';
-  }
-
-  #passed({ event: { key, position } }: DeadLetter): void {
-    if (precedesLog(position)) return;
-    const before = this.#furthest.get(key);
-    if (before === undefined || this.#context.stream.compare(position, before) > 0)
-      this.#furthest.set(key, position);
+    return clear(catchingUp, 'waits');
   }
 
   /** Suspends the key's writes, and makes it live if the table confirms that no dead letter came in between. */
-  async #unpark(key: string, handled: number): Promise<boolean> {
+  async #unpark(stored: StoredKey): Promise<boolean> {
     const { executor, history, labels, log } = this.#context;
-    const { table, followers, rounds, schedule } = this.#parts;
+    const { keys, table, followers } = this.#parts;
+    const { key } = stored;
     executor.parked.suspend(key);
     if (!(await this.#until(() => !executor.parked.isStoring(key)))) return false;
-    if ((await table.write((store, fence) => store.unpark(fence, key))) !== true) {
-      followers.resume([key]);
-      return false;
-    }
+    if ((await table.write((store, fence) => store.unpark(fence, key))) !== true) return false;
     executor.parked.unpark(key);
-    this.released.invalidate(key);
-    this.#furthest.delete(key);
+    keys.delete(stored);
     followers.unparked(key);
-    rounds.forget(key);
-    schedule.succeeded(key);
     history.add(key, { what: 'live again' });
     emit('strandline:key:released', () => ({ ...labels, key }));
-    log.info({ key, handled }, 'a parked key is live again: all its dead letters were handled');
+    log.info(
+      { key, handled: stored.handled },
+      'a parked key is live again: all its dead letters were handled',
+    );
     return true;
   }
 
-  #waitsForLog(key: string): boolean {
-    const furthest = this.#furthest.get(key);
-    return furthest !== undefined && !this.#parts.catchUp.hasStored(key, furthest);
+  #waitsForLog({ key, furthest }: StoredKey): boolean {
+    return furthest !== null && !this.#parts.catchUp.hasStored(key, furthest);
   }
 
   #isStopping(): boolean {
@@ -173,4 +154,9 @@ export class Releaser {
     while (!condition() && !this.#isStopping()) await this.#progress.wait();
     return !this.#isStopping();
   }
+}
+
+function clear(timer: NodeJS.Timeout | undefined, end: End): End {
+  clearTimeout(timer);
+  return end;
 }

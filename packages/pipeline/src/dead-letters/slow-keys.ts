@@ -46,12 +46,12 @@ export class SlowKeys {
 
   /** To be called every `CHECK_EVERY`. */
   check(isSaturated: boolean): SlowKey[] {
-    const { executor, counters } = this.#context;
-    const ofAll = executor.progress.settled + counters.lettersHandled;
+    const { executor } = this.#context;
+    const ofAll = executor.progress.settled + executor.progress.redelivered;
     const slow: SlowKey[] = [];
     this.#checks += 1;
     for (const strand of executor.strands.values()) {
-      if (isSaturated && this.#needsOneBatch(strand)) continue;
+      if (strand.origin !== 'log' || (isSaturated && this.#needsOneBatch(strand))) continue;
       const since = this.#observations.get(strand);
       if (since !== undefined) {
         const elapsed = (this.#checks - since.check) * CHECK_EVERY;
@@ -68,10 +68,12 @@ export class SlowKeys {
   }
 
   /** Across keys, such a key only waits for its call like any other, however many events it has. */
-  #needsOneBatch({ state, length, inFlight }: Strand): boolean {
+  #needsOneBatch({ state, length, inFlight, attempt }: Strand): boolean {
     const { batches } = this.#context.executor;
     if (batches === null) return false;
-    return state === 'ready' ? length <= batches.max : state === 'running' && length === inFlight;
+    return state === 'ready'
+      ? attempt === 0 && length <= batches.max
+      : state === 'running' && length === inFlight;
   }
 
   #ifSlow(
@@ -88,7 +90,8 @@ export class SlowKeys {
     const bytes = strand.events().reduce((sum, event) => sum + event.bytes, 0);
     const key = { strand, bytes, rate: handled / elapsed, rateOfAll: handledByAll / elapsed };
     // A key that waits for something other than a handler gains nothing from a free one.
-    if (!isSaturated || (handled === 0 && BLOCKED.has(strand.state))) return key;
+    const isBlocked = BLOCKED.has(strand.state) || !Number.isNaN(strand.firstFailedAt);
+    if (!isSaturated || (handled === 0 && isBlocked)) return key;
     const share = Math.max(strand.length / progress.unsettled, bytes / progress.bytes);
     // The key's next call may be just ahead.
     const nextCall = batches?.max ?? 1;

@@ -1,6 +1,10 @@
 import {
   FailingHead,
   isRetryable,
+  isSameError,
+  PROBE_RULES,
+  shortError,
+  type ShortError,
   type FailureCharge,
   type OutboxEvent,
   type PermitWaiter,
@@ -11,32 +15,31 @@ import type { PipelineConfig } from '../config/config.js';
 import type { CallQueue } from './call-queue.js';
 import type { BreakerStatus, Destination } from './destination.js';
 import type { TurnContext } from './handler-context.js';
+import { isRefused } from './refusals.js';
+import type { SkipTrial } from './skip-trial.js';
 
 export interface GateCharge extends FailureCharge {
   /** An outage or a rate limit caused the failure, so it has spent no attempt. */
   readonly excused: boolean;
 }
 
-/**
- * A session's access to the destination. The dispatcher and the dead-letter redelivery ask it before each handler call and
- * report the outcome.
- */
+/** A session's access to the destination. The dispatcher asks it before each handler call, and reports the outcome. */
 export class CallGate {
+  /** What the breaker knows about each event that has failed. */
+  readonly heads = new WeakMap<OutboxEvent, FailingHead>();
   readonly #config: PipelineConfig;
   readonly #queue: CallQueue;
   readonly #destination: Destination;
   readonly #dispatcher: PermitWaiter;
-  /** All redeliveries share one position in the queue, so that many of them cannot crowd out the live keys. */
-  readonly #redelivery: PermitWaiter = { wake: this.#grantRedeliveries.bind(this) };
-  readonly #redeliveries = new Set<(call: number) => void>();
-  readonly #heads = new WeakMap<OutboxEvent, FailingHead>();
+  readonly #trial: SkipTrial | null;
   #probes = 0;
   /** The key that an operator wants probed. */
   #urgent: string | null = null;
 
   /** @param dispatch called when the dispatcher, having been refused, may start a call */
-  constructor(config: PipelineConfig, queue: CallQueue, dispatch: () => void) {
+  constructor(config: PipelineConfig, queue: CallQueue, dispatch: () => void, trial: SkipTrial | null) {
     this.#config = config;
+    this.#trial = trial;
     this.#queue = queue;
     this.#destination = queue.destination;
     this.#dispatcher = { wake: dispatch };
@@ -67,12 +70,15 @@ export class CallGate {
 
   /** Null unless the dispatcher's next call is a probe. */
   nextProbe(): Probe | null {
-    return this.#destination.isOpen ? { sequence: this.#probes, key: this.#urgent } : null;
+    if (!this.#destination.isOpen) return null;
+    const trial = this.#probes % PROBE_RULES === PROBE_RULES - 1 ? this.#trial?.key : null;
+    return { sequence: this.#probes, key: this.#urgent ?? trial ?? null };
   }
 
   /** The dispatcher starts a call. Returns its number, for `TurnContext.call`. */
   begin(): number {
     this.#probes = this.#destination.isOpen ? this.#probes + 1 : 0;
+    if (this.#probes === 0) this.#trial?.reset();
     this.#urgent = null;
     return this.#destination.begin();
   }
@@ -92,40 +98,32 @@ export class CallGate {
     this.#queue.leave(this.#dispatcher);
   }
 
-  /** Waits until a dead letter may be redelivered. Resolves with the number of the call, or null if `signal` aborts first. */
-  permit(signal: AbortSignal): Promise<number | null> {
-    if (signal.aborted) return Promise.resolve(null);
-    if (this.#redeliveries.size === 0 && this.#queue.allows(this.#redelivery))
-      return Promise.resolve(this.#destination.begin());
-    return new Promise((resolve) => {
-      const end = (call: number | null): void => {
-        this.#redeliveries.delete(end);
-        signal.removeEventListener('abort', abort);
-        if (this.#redeliveries.size === 0) this.#queue.leave(this.#redelivery);
-        resolve(call);
-      };
-      const abort = (): void => {
-        end(null);
-      };
-      this.#redeliveries.add(end);
-      signal.addEventListener('abort', abort);
-      this.serve();
-    });
+  /** If the error is a refusal, and the breaker opens before the next success, calls `retry` when it closes again. */
+  refundAfterOutage(error: unknown, retry: () => void): void {
+    if (isRefused(this.#config.retry, error)) this.#destination.afterOutage(retry);
   }
 
   /** The event has used up its retries before, or was singled out in a batch, so its failures cannot open the breaker. */
   failedBefore(event: OutboxEvent): void {
-    this.#heads.set(event, new FailingHead(true));
+    this.#headOf(event).isPoison = true;
+  }
+
+  /** A dead letter cannot open the breaker with the error that it was stored with. */
+  storedWith(event: OutboxEvent, error: ShortError): void {
+    this.#headOf(event).storedError = error;
   }
 
   /** @param event the first one of a batch */
-  succeeded(event: OutboxEvent, { call, attempt }: TurnContext): void {
-    this.#destination.succeeded(call, attempt > 1 ? this.#heads.get(event) : undefined);
+  succeeded(event: OutboxEvent, { call, attempt, didWork }: TurnContext): void {
+    const head = attempt > 1 ? this.heads.get(event) : undefined;
+    // An ignored event that has failed before depends on something that works again, such as the database of an inbox.
+    if (didWork || head !== undefined) this.#destination.succeeded(call, head);
+    else this.#destination.ignored(call);
   }
 
   /** The call was deferred, or not made after all. */
   withdrawn({ call }: TurnContext): void {
-    this.#destination.ended(call);
+    this.#destination.withdrawn(call);
   }
 
   /** A timeout counts towards opening the breaker at once, because the handler may never end. */
@@ -138,38 +136,32 @@ export class CallGate {
     if (rateLimited === 'pipeline') this.#destination.throttle(notBefore);
   }
 
-  /** @param attempt of this event; other events of a batch may have had more */
-  failed(event: OutboxEvent, ctx: TurnContext, error: unknown, attempt: number): GateCharge {
+  /** @param hasSuccessor another event waits for the strand's head */
+  failed(strand: Strand, ctx: TurnContext, error: unknown, hasSuccessor: boolean): GateCharge {
     const { retry, countsEveryCall } = this.#config;
-    const head = this.#headOf(event);
+    const { key, attempt } = strand;
+    const head = this.#headOf(strand.head.event);
     // A halted event that is retried starts with a full set.
     if (attempt === 1) head.attempts = 0;
-    this.#destination.ended(ctx.call);
+    if (head.storedError !== null) head.isPoison ||= isSameError(head.storedError, shortError(error));
     this.obeyRateLimit(ctx);
-    const retryable = isRetryable(retry, error);
-    const blameless =
-      retryable && (ctx.rateLimited !== null || this.#destination.failed(ctx.call, event.key, head, error));
+    const isTransient = isRetryable(retry, error);
+    const isEvidence = ctx.rateLimited === null && (isTransient || isRefused(retry, error));
+    if (isEvidence) this.#destination.ended(ctx.call);
+    else this.withdrawn(ctx);
+    const isOutage = isEvidence && this.#destination.failed(ctx.call, key, head, error);
+    const retryable = isTransient || isOutage;
     if (countsEveryCall) return { retryable, attempts: attempt, excused: false };
-    if (!blameless) head.attempts += 1;
-    return { retryable, attempts: head.attempts, excused: blameless };
-  }
-
-  /** How many of the head's calls have spent an attempt. */
-  spentBy({ head, attempt }: Strand): number {
-    if (this.#config.countsEveryCall) return attempt;
-    return Math.min(attempt, this.#heads.get(head.event)?.attempts ?? 0);
+    const isOnTrial =
+      isOutage && this.#destination.isOpen && this.#trial?.failed(strand, hasSuccessor) === true;
+    const excused = retryable && (isOutage || ctx.rateLimited !== null) && !isOnTrial;
+    if (!excused) head.attempts += 1;
+    return { retryable, attempts: head.attempts, excused };
   }
 
   #headOf(event: OutboxEvent): FailingHead {
-    const head = this.#heads.get(event) ?? new FailingHead();
-    this.#heads.set(event, head);
+    const head = this.heads.get(event) ?? new FailingHead();
+    this.heads.set(event, head);
     return head;
-  }
-
-  #grantRedeliveries(): void {
-    for (const grant of this.#redeliveries) {
-      if (!this.#queue.allows(this.#redelivery)) return;
-      grant(this.#destination.begin());
-    }
   }
 }

@@ -3,7 +3,7 @@ import { LONGEST_TIMEOUT } from '../config/validation.js';
 import type { Destination } from './destination.js';
 
 /**
- * Those that wait to call the destination: the dispatcher and the dead-letter redelivery of each partition. They get one call
+ * The dispatchers that wait to call the destination, one for each partition. They get one call
  * at a time in order of arrival, so that a partition with only poison keys cannot take every probe.
  */
 export class CallQueue {

@@ -13,6 +13,9 @@ import { errorFields } from '../support/error-fields.js';
 /** Milliseconds between log lines about one outage or one run of rate-limited calls. */
 const REMIND_EVERY = 60_000;
 
+/** Refusals that are remembered. Any further ones are left to the slow schedule. */
+const REFUSALS = 10_000;
+
 /** Times are ISO 8601 UTC. */
 export interface BreakerStatus {
   /** `recovering`: closed, with the concurrency still ramping up. */
@@ -46,6 +49,8 @@ export class Destination {
   #lastError: ShortError | null = null;
   #openings = 0;
   readonly #remindAt = { outage: -Infinity, throttle: -Infinity };
+  /** Retries for the keys that were given up for a refusal since the last success. */
+  #refunds: (() => void)[] = [];
   /** Numbers the calls when there is no breaker to do it. */
   #calls = 0;
 
@@ -106,7 +111,11 @@ export class Destination {
     const { openFor } = this;
     this.#ramp.ended(call, true);
     this.#breaker?.succeeded(call, head);
-    if (openFor === 0 || this.isOpen) return;
+    if (this.isOpen) return;
+    const refunds = this.#refunds;
+    if (refunds.length > 0) this.#refunds = [];
+    if (openFor === 0) return;
+    for (const retry of refunds) retry();
     this.#since = Date.now();
     this.#recovering = true;
     this.#ramp.start(Math.max(performance.now(), this.#throttledUntil ?? -Infinity));
@@ -116,7 +125,7 @@ export class Destination {
   /** Returns true if the failure is put down to an outage. */
   failed(call: number, key: string, head: FailingHead, error: unknown): boolean {
     const wasOpen = this.isOpen;
-    const excused = this.#breaker?.failed(call, key, head, performance.now()) ?? false;
+    const excused = this.#breaker?.failed(call, head, performance.now()) ?? false;
     if (!this.isOpen) return excused;
     this.#lastError = shortError(error);
     if (!wasOpen) {
@@ -134,9 +143,26 @@ export class Destination {
     return excused;
   }
 
-  /** The call has ended without success. */
+  /** The call has failed. */
   ended(call: number): void {
     this.#ramp.ended(call, false);
+  }
+
+  /** The call says nothing about the destination. */
+  withdrawn(call: number): void {
+    this.ended(call);
+    this.#breaker?.ignore(call, false);
+  }
+
+  /** The handler has ignored the call's events, so it has not called the destination. */
+  ignored(call: number): void {
+    this.ended(call);
+    this.#breaker?.ignore(call, true);
+  }
+
+  /** Calls `retry` if the next success closes the breaker. */
+  afterOutage(retry: () => void): void {
+    if (this.#breaker !== null && this.#refunds.length < REFUSALS) this.#refunds.push(retry);
   }
 
   /** Starts no call for `delay` milliseconds, then ramps up. */

@@ -25,6 +25,7 @@ export class Dispatcher {
   readonly #batchOutcomes: BatchOutcomes;
   readonly #linger: Linger;
   readonly #watch: TurnWatch;
+  readonly #storedWatch: TurnWatch;
   #taking = true;
   /** Unix milliseconds; 0 while no slice is open. */
   #sliceStart = 0;
@@ -44,6 +45,7 @@ export class Dispatcher {
     const linger = labels.replay === null ? config.batch?.across && config.batch.linger : undefined;
     this.#linger = new Linger(linger, dispatch);
     this.#watch = new TurnWatch(labels, labels.replay === null ? 'live' : 'replay', scope.acrossKeys);
+    this.#storedWatch = new TurnWatch(labels, 'letter', scope.acrossKeys);
     this.inFlight = new InFlight(context, (strand, batch, ctx, value, threw) => {
       this.#settle(strand, batch, ctx, value, threw);
       this.pump();
@@ -54,6 +56,7 @@ export class Dispatcher {
   pump(): void {
     if (!this.#yielded) this.#startCalls();
     this.#context.shared?.permits.serve();
+    this.#context.shared?.releases.serve();
     this.gate.serve();
   }
 
@@ -109,16 +112,17 @@ export class Dispatcher {
   }
 
   #startBatch(batches: CrossKeyBatches, wall: number): boolean {
-    if (!batches.canTake || this.#lingers(batches) || !this.gate.allows()) return false;
-    const batch = batches.take(this.gate.nextProbe());
+    const hasLive = batches.canTake('live') && !this.#lingers(batches);
+    if (!(hasLive || batches.canTake('stored')) || !this.gate.allows()) return false;
+    const batch = batches.take(this.gate.nextProbe(), !hasLive);
     const first = batch?.strands[0];
     if (batch === null || first === undefined) return false;
-    this.#linger.started(batch);
+    if (batch.lane === 'live') this.#linger.started(batch);
     this.#call(first, batch, batch.events(), wall);
     return true;
   }
 
-  /** Whether the next batch waits for more events. */
+  /** Whether the next batch of live events waits for more events. */
   #lingers(batches: CrossKeyBatches): boolean {
     const { executor, isLogPaused } = this.#context;
     const hasRunningCalls = executor.slots.running > 0;
@@ -141,7 +145,8 @@ export class Dispatcher {
         : new BatchCallContext(event, events, attempt, scope);
     ctx.call = this.gate.begin();
     const input = events ?? event;
-    const watched = this.#watch.begin(event, attempt, events, wall);
+    const watch = strand.origin === 'table' ? this.#storedWatch : this.#watch;
+    const watched = watch.begin(event, attempt, events, wall);
     ctx.watched = watched;
     let value: unknown;
     let threw = false;

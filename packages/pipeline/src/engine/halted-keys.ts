@@ -1,6 +1,7 @@
-import { isRetryable, type Strand } from '@strandline/core';
+import type { Strand } from '@strandline/core';
 import { slowRetryDelay } from '../config/recovery.js';
 import { failureFields } from './failures.js';
+import { mayHeal } from './refusals.js';
 import type { SessionContext } from './session-context.js';
 
 interface Halt {
@@ -28,9 +29,16 @@ export class HaltedKeys {
     problem = 'handler failed permanently',
     resume: (strand: Strand) => void = this.retry,
   ): void {
-    const { executor, log } = this.#context;
+    const { executor, gate, log } = this.#context;
+    const { head } = strand;
+    const retry = (): void => {
+      if (!this.#stopped && strand.length > 0 && strand.state === 'halted' && strand.head === head)
+        resume(strand);
+    };
     executor.failures.halt(strand);
-    const retryIn = this.#schedule(strand, error, resume);
+    // The breaker closes in the middle of another call's outcome.
+    gate.refundAfterOutage(error, () => setImmediate(retry));
+    const retryIn = this.#schedule(strand, error, retry);
     const remedy =
       retryIn === null
         ? 'Fix the cause, then retry the key from the console or restart the pipeline'
@@ -55,17 +63,17 @@ export class HaltedKeys {
   }
 
   /** Returns the delay in milliseconds, or null if the key waits for an operator. */
-  #schedule(strand: Strand, error: unknown, resume: (strand: Strand) => void): number | null {
+  #schedule(strand: Strand, error: unknown, resume: () => void): number | null {
     const { recovery, retry } = this.#context.config;
     const { head } = strand;
     const earlier = this.#halts.get(head);
     if (earlier !== undefined) this.#cancel(earlier.timer);
-    if (recovery.slowRetry?.halted !== true || this.#stopped || !isRetryable(retry, error)) return null;
+    if (recovery.slowRetry?.halted !== true || this.#stopped || !mayHeal(retry, error)) return null;
     const rounds = earlier === undefined ? 0 : earlier.rounds + 1;
     const delay = slowRetryDelay(recovery.slowRetry, rounds);
     const timer = setTimeout(() => {
       this.#cancel(timer);
-      if (strand.length > 0 && strand.state === 'halted' && strand.head === head) resume(strand);
+      resume();
     }, delay);
     this.#timers.add(timer);
     this.#halts.set(head, { rounds, timer });

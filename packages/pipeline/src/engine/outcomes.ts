@@ -84,13 +84,15 @@ export class Outcomes {
   }
 
   #charge(strand: Strand, ctx: TurnContext, error: unknown): GateCharge {
-    const { gate, expectsFailure } = this.#context;
+    const { executor, gate, expectsFailure, isLogPaused } = this.#context;
+    const hasSuccessor =
+      strand.length > 1 || (strand.origin === 'log' && (isLogPaused || executor.parked.has(strand.key)));
     if (
       expectsFailure === undefined ||
       ctx.rateLimited !== null ||
       !strand.inFlightEvents().some(expectsFailure)
     )
-      return gate.failed(strand.head.event, ctx, error, strand.attempt);
+      return gate.failed(strand, ctx, error, hasSuccessor);
     gate.withdrawn(ctx);
     return { retryable: false, attempts: strand.attempt, excused: true };
   }

@@ -10,6 +10,7 @@ import { Destination } from './destination.js';
 import { handlerScope, type HandlerScope } from './handler-context.js';
 import { OwnershipGuard } from './ownership-guard.js';
 import { SharedWindow } from './shared-window.js';
+import { SkipTrial } from './skip-trial.js';
 
 /** The only way for a component to call up into its session. */
 export interface SessionSignals {
@@ -29,7 +30,7 @@ export interface SharedLimits {
   readonly window: SharedWindow;
   /** All partitions call the same destination, so they have one circuit breaker. */
   readonly calls: CallQueue;
-  /** Handler calls for dead letters. */
+  /** Handler calls for dead letters, if `parking.concurrency` is set. */
   readonly releases: Permits;
 }
 
@@ -90,10 +91,16 @@ export class SessionContext {
     this.history = options.history ?? new KeyHistory();
     this.shared = shared;
     this.expectsFailure = options.expectsFailure;
+    const waiter = { wake: signals.dispatch };
+    const { storedConcurrency } = config.recovery;
     this.executor = new Executor({
       start: stream.offset.watermark,
       concurrency: config.concurrency,
-      shared: shared && { permits: shared.permits, waiter: { wake: signals.dispatch } },
+      shared: shared && { permits: shared.permits, waiter },
+      stored:
+        storedConcurrency === null
+          ? undefined
+          : { concurrency: storedConcurrency, shared: shared && { permits: shared.releases, waiter } },
       batch: config.batch?.max ?? 1,
       acrossKeys: config.batch?.across && {
         maxBytes: config.batch.maxBytes,
@@ -105,7 +112,8 @@ export class SessionContext {
     });
     const prove = stream.proveOwnership?.bind(stream) ?? null;
     this.guard = new OwnershipGuard({ log, prove, confirmed: signals.dispatch });
-    this.gate = new CallGate(config, shared?.calls ?? callQueue(config, log), signals.dispatch);
+    const trial = config.onFailure === 'skip' && replayOf === undefined ? new SkipTrial() : null;
+    this.gate = new CallGate(config, shared?.calls ?? callQueue(config, log), signals.dispatch, trial);
     this.scope = handlerScope(config, log, replayOf);
     this.labels = { pipeline: this.scope.eventsOf, replay: replayOf === undefined ? null : config.name };
   }

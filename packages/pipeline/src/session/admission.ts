@@ -6,7 +6,7 @@ import type { SessionContext } from '../engine/session-context.js';
 import type { Recorder } from '../history/recorder.js';
 import { yieldToEventLoop } from '../support/promises.js';
 import { emit } from '../telemetry/channels.js';
-import { AlreadySettled } from './already-settled.js';
+import type { AlreadySettled } from './already-settled.js';
 import type { Backpressure } from './backpressure.js';
 import { skipAdvice } from './skip-advice.js';
 
@@ -24,6 +24,7 @@ interface Components {
   readonly committer: Committer;
   readonly deadLetters: DeadLetterQueue | null;
   readonly recorder: Recorder | null;
+  readonly earlier: AlreadySettled;
 }
 
 /** Reads the stream into the executor, leaving out events that an earlier owner has settled. */
@@ -37,14 +38,16 @@ export class Admission {
   readonly #recorder: Recorder | null;
   readonly #earlier: AlreadySettled;
 
-  constructor(context: SessionContext, { backpressure, committer, deadLetters, recorder }: Components) {
-    const { stream } = context;
+  constructor(
+    context: SessionContext,
+    { backpressure, committer, deadLetters, recorder, earlier }: Components,
+  ) {
     this.#context = context;
     this.#backpressure = backpressure;
     this.#deadLetters = deadLetters;
     this.#committer = committer;
     this.#recorder = recorder;
-    this.#earlier = new AlreadySettled(stream.offset, (a, b) => stream.compare(a, b));
+    this.#earlier = earlier;
   }
 
   /** Everything that committed before this time, by the database's clock, is settled. Null when unknown. */
@@ -87,6 +90,10 @@ export class Admission {
     this.#backpressure.publish(null);
   }
 
+  #lookUp(event: OutboxEvent): ReturnType<AlreadySettled['lookUp']> {
+    return this.#earlier.passed ? 'new' : this.#earlier.lookUp(event.position);
+  }
+
   async #admit({ events, passed }: SourceBatch): Promise<void> {
     const { config, executor, counters, labels, signals } = this.#context;
     const catchUp = this.#deadLetters?.catchUp;
@@ -94,24 +101,27 @@ export class Admission {
     let filtered = 0;
     for (const event of events) {
       catchUp?.reached(event);
-      const known = this.#earlier.passed ? 'new' : this.#earlier.lookUp(event.position);
+      let known = this.#lookUp(event);
+      let isFiltered = false;
       if (known === 'new') {
         if (isUndeliverable(event)) {
           signals.dispatch();
           throw event.undeliverable(skipAdvice(config, event.position));
         }
-        const isFiltered = config.filter?.rejects(event) === true;
+        isFiltered = config.filter?.rejects(event) === true;
+        if (!isFiltered && this.#backpressure.blocks(event.key)) {
+          await this.#backpressure.waitForCapacity(event.key);
+          if (this.#backpressure.isStopped()) return;
+          // A probe of the circuit breaker may have settled it meanwhile.
+          known = this.#lookUp(event);
+        }
+      }
+      if (known === 'new') {
         if (isFiltered) {
           executor.progress.pass(event.position);
           counters.filtered += 1;
           filtered += 1;
-        } else {
-          if (this.#backpressure.blocks(event.key)) {
-            await this.#backpressure.waitForCapacity(event.key);
-            if (this.#backpressure.isStopped()) return;
-          }
-          executor.admit(event);
-        }
+        } else (this.#deadLetters?.probes ?? executor).admit(event);
         this.#recorder?.add(event, isFiltered);
         this.newest = event;
       } else {

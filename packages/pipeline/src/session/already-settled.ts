@@ -8,7 +8,7 @@ import type { Offset, Position, PositionRange } from '@strandline/core';
 export class AlreadySettled {
   readonly #compare: (a: Position, b: Position) => number;
   readonly #watermark: Position;
-  readonly #ranges: readonly PositionRange[];
+  readonly #ranges: PositionRange[];
   /** The first range that the stream has not passed. */
   #next = 0;
   /** The stream stands inside that range. */
@@ -18,7 +18,7 @@ export class AlreadySettled {
   constructor(offset: Offset, compare: (a: Position, b: Position) => number) {
     this.#compare = compare;
     this.#watermark = offset.watermark;
-    this.#ranges = offset.completed;
+    this.#ranges = [...offset.completed];
   }
 
   /** Ranges that the stream has not passed: they still belong to the completed set. */
@@ -38,6 +38,28 @@ export class AlreadySettled {
     const newest = own.at(-1);
     if (!this.#inside || next === undefined || newest === undefined) return [...own, ...rest];
     return [...own.slice(0, -1), { first: newest.first, last: next.last }, ...rest.slice(1)];
+  }
+
+  /** Whether a position that the stream has not reached is settled. */
+  covers(position: Position): boolean {
+    const range = this.#ranges[this.#indexOf(position)];
+    return range !== undefined && this.#compare(position, range.first) >= 0;
+  }
+
+  /** Records an event that this owner has settled before the stream has reached it. It must not be covered yet. */
+  add(position: Position): void {
+    this.#ranges.splice(this.#indexOf(position), 0, { first: position, last: position });
+  }
+
+  /** The first remaining range that does not end before the position. */
+  #indexOf(position: Position): number {
+    let [low, high] = [this.#next, this.#ranges.length];
+    while (low < high) {
+      const middle = (low + high) >> 1;
+      if (this.#compare(this.#ranges[middle]?.last ?? position, position) < 0) low = middle + 1;
+      else high = middle;
+    }
+    return low;
   }
 
   /** The stream has passed all that is known: whatever comes next is new. */

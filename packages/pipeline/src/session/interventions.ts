@@ -149,7 +149,8 @@ export class Interventions {
   /** Throws `PIPELINE_KEY_UNKNOWN` and `PIPELINE_KEY_STATE`. */
   #strandOf(key: string, position: string | undefined): Strand {
     const { executor } = this.#context;
-    const strand = executor.strands.get(key);
+    const found = executor.strands.get(key);
+    const strand = found?.origin === 'log' ? found : undefined;
     if (strand === undefined && executor.parked.has(key))
       throw wrongState(
         key,

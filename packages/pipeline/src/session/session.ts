@@ -17,6 +17,7 @@ import type { OpenedHistory } from '../history/open-history.js';
 import { Recorder } from '../history/recorder.js';
 import type { Counters } from '../telemetry/counters.js';
 import { Admission } from './admission.js';
+import { AlreadySettled } from './already-settled.js';
 import { Backpressure } from './backpressure.js';
 import { ControlSync } from './control-sync.js';
 import { Interventions } from './interventions.js';
@@ -83,10 +84,13 @@ export class Session implements SessionView {
     const prerequisite = this.#checkpointer ?? recorder;
     this.committer = new Committer(context, () => this.admission.checkpoint(), this.#confirm, prerequisite);
     this.halted = new HaltedKeys(context);
-    this.deadLetters = claimed && new DeadLetterQueue(context, claimed, this.committer, this.halted);
-    this.backpressure = new Backpressure(context, this.committer, this.deadLetters);
-    const { backpressure, committer, deadLetters } = this;
-    this.admission = new Admission(context, { backpressure, committer, deadLetters, recorder });
+    const { committer, halted, stream } = this;
+    const earlier = new AlreadySettled(stream.offset, (a, b) => stream.compare(a, b));
+    this.deadLetters =
+      claimed && new DeadLetterQueue(context, claimed, { committer, halted, settledAhead: earlier });
+    this.backpressure = new Backpressure(context, committer, this.deadLetters);
+    const { backpressure, deadLetters } = this;
+    this.admission = new Admission(context, { backpressure, committer, deadLetters, recorder, earlier });
     const handle = this.deadLetters?.crashes.handler() ?? context.config.handle;
     this.dispatcher = new Dispatcher(context, handle, (strand, error) => {
       const ending = failWith?.(strand, error);
@@ -95,7 +99,7 @@ export class Session implements SessionView {
         this.executor.failures.halt(strand);
         this.shutdown.begin(ending);
       } else if (this.deadLetters === null) this.halted.halt(strand, error);
-      else this.deadLetters.heads.exhausted(strand, error);
+      else this.deadLetters.exhausted(strand, error);
     });
     this.controls = controls === undefined ? null : new ControlSync(context, controls, this.backpressure);
     this.keeper = options.replayOf === undefined ? new OffsetKeeper(context, this.committer) : null;
@@ -122,8 +126,9 @@ export class Session implements SessionView {
 
   /** Settle: the watermark may have moved, so there may be something to commit, and capacity to admit more. */
   readonly #settled = (): void => {
-    this.committer.hurry();
+    // First, because it adds the event of a successful probe to what a commit saves.
     this.deadLetters?.settled();
+    this.committer.hurry();
     this.interventions.settled();
     this.backpressure.settled();
   };

@@ -135,7 +135,7 @@ export class Shutdown {
   #abort(reason: unknown): void {
     this.#stopTaking();
     this.#components.dispatcher.inFlight.abort(reason);
-    this.#components.deadLetters?.abort(reason);
+    this.#components.deadLetters?.crashes.abort();
   }
 
   async #close(graceful: boolean): Promise<void> {

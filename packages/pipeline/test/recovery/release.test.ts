@@ -24,8 +24,8 @@ it('releases more keys than one poll lists without waiting for the next poll', a
 });
 
 it.each<[Options, number]>([
-  [{}, 32],
-  [{ concurrency: 2 }, 4],
+  [{}, 28],
+  [{ concurrency: 2 }, 2],
   [{ parking: { concurrency: 3 } }, 3],
 ])('with %j makes %i calls at once', async (options, most) => {
   const world = await parked(keysOf('k', 100), options);
@@ -36,15 +36,16 @@ it.each<[Options, number]>([
   expect(world.isComplete).toBe(true);
 });
 
-it('gives borrowed concurrency back to live keys', async () => {
+it('shares the concurrency evenly with live keys', async () => {
   const world = await parked(keysOf('k', 300));
   world.behave = () => take(100);
   await world.desk.retry('shop', {});
   await pass(750);
   world.put(keysOf('live', 320));
-  await pass(1_200);
-  expect(world.countOf('live')).toBe(320);
-  expect(world.mostAtOnce).toBe(36);
+  await pass(1_000);
+  expect(world.countOf('live')).toBeGreaterThanOrEqual(144);
+  expect(world.countOf('k')).toBeGreaterThanOrEqual(144);
+  expect(world.mostAtOnce).toBe(32);
 });
 
 it.each([

@@ -1,0 +1,126 @@
+import { invariant, type OutboxEvent, type Strand } from '@strandline/core';
+import type { SessionContext } from '../engine/session-context.js';
+import type { LookAhead, SettledAhead } from './look-ahead.js';
+import { resumeAttempts, saveAttempts, type SavedAttempts } from './saved-attempts.js';
+
+/** Milliseconds for which only the window is probed. A short outage then costs no second reader of the log. */
+const WINDOW_FIRST = 500;
+/** Keys whose attempts are remembered. */
+const REMEMBERED = 1_000;
+
+/**
+ * Supplies an open circuit breaker with events from beyond a full window, so that it finds a healthy key behind any number
+ * of failing ones. Such an event is the oldest pending one of its key. It enters a strand like any other, and leaves it
+ * after one call: settled, or to be read from the log in its turn.
+ */
+export class AheadProbes {
+  readonly #context: SessionContext;
+  readonly #lookAhead: LookAhead;
+  readonly #settledAhead: SettledAhead;
+  /** The strands that are loaded, and their events. There are several only while probes are slow. */
+  readonly #loaded = new Map<Strand, OutboxEvent>();
+  /** By key, the probes that have failed. */
+  readonly #failed = new Map<string, SavedAttempts & { readonly isFinal: boolean }>();
+  #loads = 0;
+  #exhausted = 0;
+
+  constructor(context: SessionContext, lookAhead: LookAhead, settledAhead: SettledAhead) {
+    this.#context = context;
+    this.#lookAhead = lookAhead;
+    this.#settledAhead = settledAhead;
+  }
+
+  /** Keeps one event ready for the next probe while that is needed, and none otherwise. */
+  check(): void {
+    const { counters, executor, gate, isLogPaused } = this.#context;
+    const isNeeded = gate.openFor > WINDOW_FIRST && isLogPaused && !executor.holds.paused;
+    if (!isNeeded) {
+      for (const strand of this.#loaded.keys()) this.stopped(strand);
+      return;
+    }
+    // A key that was skipped out of the window is idle now, which the search has not seen.
+    if (counters.exhausted !== this.#exhausted && !this.#hasCandidate()) this.#lookAhead.cancel();
+    this.#exhausted = counters.exhausted;
+    this.#lookAhead.search();
+    if ([...this.#loaded.keys()].some(({ state }) => state === 'ready')) return;
+    const event = this.#next();
+    if (event === undefined) return;
+    const strand = executor.strands.load(event.key, [event], 'ahead');
+    this.#loaded.set(strand, event);
+    this.#resume(strand);
+    this.#context.signals.dispatch();
+  }
+
+  /** Admits an event of the log. It may be one that a probe is using, or has failed with. */
+  admit(event: OutboxEvent): void {
+    const { executor, stream } = this.#context;
+    const probe = this.#loaded.size > 0 ? executor.strands.get(event.key) : undefined;
+    if (probe?.origin === 'ahead') {
+      invariant(
+        stream.compare(probe.head.position, event.position) === 0,
+        'a probe has passed an event of its key',
+      );
+      this.#loaded.delete(probe);
+      executor.adopt(probe);
+      return;
+    }
+    executor.admit(event);
+    if (this.#failed.size === 0 || !this.#failed.has(event.key)) return;
+    const strand = executor.strands.get(event.key);
+    if (strand?.head.event === event) this.#resume(strand);
+    this.#failed.delete(event.key);
+  }
+
+  /** The event of a probe is settled, or cannot run now. */
+  stopped(strand: Strand): void {
+    const event = this.#loaded.get(strand);
+    if (event === undefined) return;
+    if (strand.length === 0) {
+      this.#loaded.delete(strand);
+      this.#failed.delete(event.key);
+      if (this.#lookAhead.isPending(event)) this.#settledAhead.add(event.position);
+      // The key's next event is its oldest pending one now, and the search has passed it.
+      if (this.#context.gate.openFor === 0 || !this.#hasCandidate()) this.#lookAhead.cancel();
+      return;
+    }
+    // Where every call counts, the remaining attempts belong to the event's turn in the log.
+    const isFinal = strand.state === 'exhausted' || this.#context.config.countsEveryCall;
+    const attempts = { ...saveAttempts(this.#context, strand), isFinal };
+    if (!this.#context.executor.strands.unload(strand)) return;
+    this.#loaded.delete(strand);
+    if (strand.attempt === 0 && attempts.dueAt === 0) return;
+    this.#failed.delete(event.key);
+    this.#failed.set(event.key, attempts);
+    const [oldest] = this.#failed.keys();
+    if (this.#failed.size > REMEMBERED && oldest !== undefined) this.#failed.delete(oldest);
+  }
+
+  #resume(strand: Strand): void {
+    const attempts = this.#failed.get(strand.key);
+    if (attempts !== undefined) resumeAttempts(this.#context, strand, attempts);
+  }
+
+  #hasCandidate(): boolean {
+    return this.#candidates().length > 0;
+  }
+
+  /** The first of the least tried candidates. */
+  #next(): OutboxEvent | undefined {
+    const callsOf = ({ key }: OutboxEvent): number => this.#failed.get(key)?.calls.attempt ?? 0;
+    const [event] = this.#candidates().toSorted((a, b) => callsOf(a) - callsOf(b));
+    if (event !== undefined) this.#loads += 1;
+    return event;
+  }
+
+  /** The newest events and the random ones take turns to come first. */
+  #candidates(): OutboxEvent[] {
+    const lookAhead = this.#lookAhead;
+    const now = performance.now();
+    const { newest = [], random = [] } =
+      lookAhead.sample?.events((event) => lookAhead.isPending(event)) ?? {};
+    return (this.#loads % 2 === 0 ? [...newest, ...random] : [...random, ...newest]).filter(({ key }) => {
+      const failed = this.#failed.get(key);
+      return lookAhead.isIdle(key) && (failed === undefined || (!failed.isFinal && failed.dueAt <= now));
+    });
+  }
+}

@@ -1,0 +1,66 @@
+import { crc32 } from 'node:zlib';
+import { probeGroupOf, recordOf, restoreEvent, type OutboxEvent } from '@strandline/core';
+
+const NEWEST = 8;
+const RANDOM = 256;
+/** The size of the Bloom filter, 2 MiB. After a million keys it takes about 1% of new keys for known ones. */
+const BITS = 2 ** 24;
+
+/** A sample, in bounded memory, of the first events of the keys in a log: the newest ones, and random ones. */
+export class KeySample {
+  readonly #maxBytes: number;
+  /** It may take a new key for a known one, but never the reverse, which would break the key's order. */
+  readonly #seen = new Uint8Array(BITS / 8);
+  #newest: OutboxEvent[] = [];
+  #random: OutboxEvent[] = [];
+  #offered = 0;
+  #group = '';
+  #inGroup = 0;
+
+  constructor(maxBytes: number) {
+    this.#maxBytes = maxBytes;
+  }
+
+  hasSeen(key: string): boolean {
+    return bitsOf(key).every((bit) => ((this.#seen[bit >>> 3] ?? 0) & (1 << (bit & 7))) !== 0);
+  }
+
+  see(key: string): void {
+    for (const bit of bitsOf(key)) this.#seen[bit >>> 3] = (this.#seen[bit >>> 3] ?? 0) | (1 << (bit & 7));
+  }
+
+  add(event: OutboxEvent): void {
+    const group = probeGroupOf(event);
+    this.#inGroup = group === this.#group ? this.#inGroup + 1 : 1;
+    this.#group = group;
+    this.#newest.push(event);
+    this.#trim(this.#newest, NEWEST);
+    // A group of n events is offered about ln(n) times, so a bulk job does not crowd out the transactions around it.
+    if (Math.random() * this.#inGroup >= 1) return;
+    this.#offered += 1;
+    const index = Math.floor(Math.random() * this.#offered);
+    if (index >= RANDOM) return;
+    // A copy, because an event keeps the whole buffer that it was decoded from.
+    this.#random.splice(index, 0, restoreEvent(recordOf(event)));
+    if (this.#random.length > RANDOM) this.#random.pop();
+    this.#trim(this.#random, RANDOM);
+  }
+
+  /** Removes the events that are no longer `usable`, and returns the others: newest first, and in random order. */
+  events(usable: (event: OutboxEvent) => boolean): Record<'newest' | 'random', readonly OutboxEvent[]> {
+    this.#newest = this.#newest.filter(usable);
+    this.#random = this.#random.filter(usable);
+    return { newest: this.#newest.toReversed(), random: this.#random };
+  }
+
+  #trim(events: OutboxEvent[], most: number): void {
+    let bytes = events.reduce((sum, event) => sum + event.bytes, 0);
+    while (events.length > most || (events.length > 1 && bytes > this.#maxBytes))
+      bytes -= events.shift()?.bytes ?? 0;
+  }
+}
+
+function bitsOf(key: string): number[] {
+  const hash = crc32(key);
+  return [hash % BITS, (Math.imul(hash, 0x9e3779b1) >>> 8) % BITS];
+}

@@ -1,0 +1,105 @@
+import type { Position } from '@strandline/core';
+import type { SavedAttempts } from './saved-attempts.js';
+
+/**
+ * The state of a key that has dead letters, or is getting its first one.
+ *
+ *     ahead ──the log reaches its dead letters──► parked or released
+ *     (live), parked, released ──its live head is given up or overflows──► parking ──► parked or released
+ *     (live) ──overflow──► released ◄──an operator, the schedule or the end of an outage── parked
+ *     released ──► queued ──► delivering ──► (live), parked, released or queued
+ */
+export type KeyState =
+  /** The log may still deliver events that precede its dead letters, and those run live. */
+  | { readonly is: 'ahead'; readonly first: Position; readonly reached?: () => void }
+  /** Its live head is being stored. If the table is full it can return to `before`, unless some of its events are stored. */
+  | {
+      readonly is: 'parking';
+      readonly before: 'live' | 'parked' | 'released';
+      readonly isPartlyStored: boolean;
+    }
+  /** It waits for an operator or for its schedule. */
+  | { readonly is: 'parked' }
+  /** It waits for its live events, a hold, a backoff or the log. */
+  | { readonly is: 'released' }
+  /** It waits for its turn, and for the first `settled` events of the session to be saved. */
+  | { readonly is: 'queued'; readonly settled: number }
+  /** Its dead letters are being loaded into its strand, page by page. */
+  | { readonly is: 'delivering' };
+
+export const PARKED: KeyState = { is: 'parked' };
+export const RELEASED: KeyState = { is: 'released' };
+
+/** Everything that a session knows about such a key. It is deleted when the key is live again. */
+export class StoredKey {
+  /** Set only by `StoredKeys`. */
+  state: KeyState = PARKED;
+  /** Its events pass through the table without having failed. */
+  isOverflow = false;
+  /** How often its first dead letter has run out of retries. The delay of the slow schedule doubles with it. */
+  failedRounds = 0;
+  /** That dead letter has used up its retries in this session, which an outage does not cause. */
+  isPoison = false;
+  /** The attempts of its first dead letter, while that is not in memory. */
+  attempts: SavedAttempts | null = null;
+  /** Its dead letters that were handled or skipped in this session. */
+  handled = 0;
+  /** The furthest position handled. The key is not live before the log has passed it, or the log's copy would run again. */
+  furthest: Position | null = null;
+
+  constructor(readonly key: string) {}
+
+  /** How reports show it. A key stays `parked` between the attempts of a scheduled retry. */
+  get standing(): 'parked' | 'releasing' | 'overflowing' | null {
+    const { is } = this.state;
+    if (is === 'ahead') return null;
+    if (is === 'delivering') return 'releasing';
+    const isParked = is === 'parked' || (is === 'parking' ? !this.isOverflow : this.isPoison);
+    return isParked ? 'parked' : 'overflowing';
+  }
+}
+
+/** The records of a session, by key and by state. */
+export class StoredKeys {
+  /** While it is set, it collects the keys whose state changes. */
+  changes: Set<string> | null = null;
+  readonly #byKey = new Map<string, StoredKey>();
+  readonly #byState: Readonly<Record<KeyState['is'], Set<StoredKey>>> = {
+    ahead: new Set(),
+    parking: new Set(),
+    parked: new Set(),
+    released: new Set(),
+    queued: new Set(),
+    delivering: new Set(),
+  };
+
+  get size(): number {
+    return this.#byKey.size;
+  }
+
+  get(key: string): StoredKey | undefined {
+    return this.#byKey.get(key);
+  }
+
+  in(state: KeyState['is']): ReadonlySet<StoredKey> {
+    return this.#byState[state];
+  }
+
+  /** The one setter of the state. It creates the record of a live key. */
+  set(key: string, state: KeyState): StoredKey {
+    const stored = this.#byKey.get(key) ?? new StoredKey(key);
+    this.#byKey.set(key, stored);
+    this.#byState[stored.state.is].delete(stored);
+    this.#byState[state.is].add(stored);
+    stored.state = state;
+    this.changes?.add(key);
+    return stored;
+  }
+
+  /** The key is live. */
+  delete(stored: StoredKey): void {
+    this.#byKey.delete(stored.key);
+    this.#byState[stored.state.is].delete(stored);
+    this.changes?.add(stored.key);
+  }
+}

@@ -1,0 +1,220 @@
+import { PermanentError, type OutboxEvent } from '@strandline/core';
+import { describe, expect, it } from 'vitest';
+import { gate } from '../fixtures.js';
+import { keysOf, pass, take, useManualClock, World, type Options } from './world.js';
+
+useManualClock();
+
+const SMALL = { window: { events: 100 } };
+const isBad = ({ key }: OutboxEvent): boolean => key.startsWith('bad');
+const fail = (): Promise<never> => Promise.reject(new Error('500'));
+
+async function passUntil(condition: () => boolean, longest: number): Promise<void> {
+  for (let left = longest; left > 0 && !condition(); left -= 50) await pass(50);
+}
+
+async function withBadKeys(options: Options = {}): Promise<World> {
+  const world = await new World().start({ ...SMALL, ...options });
+  world.behave = (event) => (isBad(event) ? fail() : undefined);
+  return world;
+}
+
+describe('healthy keys behind more failing keys than the window holds', () => {
+  it.each<[string, Options]>([
+    ['the defaults', {}],
+    ['retry.attempts', { retry: { attempts: 30 } }],
+    ['retry.attempts without a limit', { retry: { attempts: Infinity } }],
+    ['retry.maxElapsed', { retry: { maxElapsed: 3_600_000 } }],
+    ['no breaker', { breaker: false }],
+    ["onFailure: 'skip'", { onFailure: 'skip' }],
+    ['batches across keys', { batch: { across: 'keys' } }],
+  ])('are delivered within seconds with %s', async (_, options) => {
+    const world = await withBadKeys(options);
+    world.put(keysOf('bad', 300));
+    world.put(keysOf('good', 10), 2);
+    await passUntil(() => world.countOf('good') === 20, 12_000);
+    expect(world.handled.filter(({ key }) => key === 'good0').map(({ id }) => id)).toEqual(['301', '311']);
+    expect(world.countOf('good')).toBe(20);
+  });
+
+  it('need not be more than one', async () => {
+    const world = await withBadKeys();
+    world.put(keysOf('bad', 400));
+    world.put(['good'], 50);
+    await passUntil(() => world.countOf('good') === 50, 15_000);
+    expect(world.countOf('good')).toBe(50);
+    world.behave = () => undefined;
+    await passUntil(() => world.isComplete, 40_000);
+    expect(world.isComplete).toBe(true);
+  });
+});
+
+describe('an event from beyond the window', () => {
+  it('is not delivered again after a restart', async () => {
+    const world = await withBadKeys();
+    world.put([...keysOf('bad', 300), 'good']);
+    await passUntil(() => world.countOf('good') > 0, 5_000);
+    expect(world.session.executor.progress.unsettled).toBe(100);
+    await world.stop();
+    world.behave = () => undefined;
+    await world.start(SMALL);
+    await pass(5_000);
+    expect(world.isComplete).toBe(true);
+  });
+
+  it('keeps its key waiting if the log reaches it during its call', async () => {
+    const world = await withBadKeys();
+    const slow = gate();
+    world.behave = (event) => (isBad(event) ? fail() : slow.promise);
+    world.put([...keysOf('bad', 150), 'good', 'good']);
+    await pass(5_000);
+    world.behave = () => undefined;
+    await pass(5_000);
+    expect(world.calls.filter(({ event }) => !isBad(event))).toHaveLength(1);
+    expect(world.session.executor.progress.unsettled).toBe(2);
+    slow.open();
+    await pass(1_000);
+    expect(world.isComplete).toBe(true);
+  });
+
+  it('is never of a held key, or of one with events in the window', async () => {
+    const world = await withBadKeys();
+    world.session.executor.holds.add(['held']);
+    world.put([...keysOf('bad', 100), 'held', 'bad0']);
+    await pass(60_000);
+    expect(world.calls.filter(({ event }) => Number(event.id) > 100)).toEqual([]);
+  });
+
+  it('counts its calls against retry.attempts', async () => {
+    const world = await withBadKeys({ retry: { attempts: 7 } });
+    world.put(keysOf('bad', 120));
+    await pass(120_000);
+    expect(world.calls).toHaveLength(120 * 7);
+  });
+
+  it('is parked in its turn if it fails permanently', async () => {
+    const world = await withBadKeys();
+    const refuse = (event: OutboxEvent): unknown =>
+      event.key === 'no' && Promise.reject(new PermanentError('no'));
+    world.behave = (event) => (isBad(event) ? fail() : refuse(event));
+    world.put([...keysOf('bad', 100), 'no']);
+    await pass(20_000);
+    expect(await world.waiting()).toBe(0);
+    world.behave = refuse;
+    await pass(5_000);
+    expect([world.countOf('bad'), await world.waiting()]).toEqual([100, 1]);
+  });
+});
+
+it('delivers a healthy released key behind keys that fail as they did before a restart', async () => {
+  const options = { retry: { attempts: 1 } };
+  const world = await new World().start(options);
+  world.behave = fail;
+  world.put([...keysOf('bad', 300), 'good']);
+  await pass(500);
+  await world.stop();
+  await world.start();
+  world.behave = (event) => (isBad(event) ? fail() : undefined);
+  await world.desk.retry('shop', {});
+  await passUntil(() => world.countOf('good') > 0, 3_000);
+  expect([world.countOf('good'), world.kept.said('circuit breaker opened')]).toEqual([1, []]);
+});
+
+describe('a refusal', () => {
+  const refuse = (): Promise<never> =>
+    Promise.reject(Object.assign(new PermanentError('401'), { isRefusal: true }));
+
+  it.each<[string, Options]>([
+    ['dead letters', {}],
+    ["onFailure: 'park'", { onFailure: 'park' }],
+    ['no dead letters', { deadLetters: undefined }],
+  ])('of all keys is an outage, with %s', async (_, options) => {
+    const world = await new World().start(options);
+    world.behave = refuse;
+    world.put(keysOf('k', 255), 2);
+    await pass(10_000);
+    expect(world.calls.length).toBeLessThan(100);
+    world.behave = () => undefined;
+    await pass(5_000);
+    expect(world.isComplete).toBe(true);
+  });
+
+  it('of one key parks it at once, and is tried again on the slow schedule', async () => {
+    const world = await new World().start();
+    world.behave = (event) => (isBad(event) ? refuse() : undefined);
+    world.put(['bad', 'good']);
+    await pass(29_000);
+    expect([world.calls.length, await world.waiting()]).toEqual([2, 1]);
+    world.behave = () => undefined;
+    await pass(3_000);
+    expect(world.isComplete).toBe(true);
+  });
+});
+
+describe("with onFailure: 'skip'", () => {
+  const KEYS = keysOf('k', 12);
+
+  it.each([1, 4])(
+    '%i bad events on each of many keys are skipped, and their successors delivered',
+    async (each) => {
+      const world = await new World().start({
+        onFailure: 'skip',
+        retry: { initialDelay: 10, maxDelay: 300 },
+      });
+      world.behave = ({ id }) => (Number(id) <= 12 * each ? fail() : undefined);
+      world.put(KEYS, each + 3);
+      await pass(15_000 * each * each);
+      expect(world.handled).toHaveLength(36);
+      expect(await world.desk.counts('shop')).toMatchObject({ skipped: 12 * each });
+    },
+  );
+
+  it('an outage costs the events of one key at a time', async () => {
+    const world = await new World().start({ onFailure: 'skip' });
+    world.behave = fail;
+    world.put(KEYS, 20);
+    await pass(300_000);
+    expect((await world.desk.counts('shop')).skipped).toBeLessThan(10);
+  });
+
+  it('an outage costs nothing while no event waits behind a failing one', async () => {
+    const world = await new World().start({ onFailure: 'skip' });
+    world.behave = fail;
+    world.put(KEYS);
+    await pass(300_000);
+    world.behave = () => undefined;
+    await pass(35_000);
+    expect(world.isComplete).toBe(true);
+  });
+});
+
+it('lets a busy key become live again while its events keep arriving', async () => {
+  const world = await new World().start({ batch: { across: 'keys' } });
+  world.behave = () => Promise.reject(new PermanentError('no'));
+  world.put(['busy'], 600);
+  await pass(2_000);
+  world.behave = ({ id }) => (Number(id) % 10 === 0 ? take(20) : undefined);
+  await world.desk.retry('shop', {});
+  for (let step = 0; step < 900; step += 1) {
+    world.put(['busy']);
+    await pass(5);
+  }
+  expect(world.session.executor.parked.size).toBe(0);
+  await pass(1_000);
+  expect(world.isComplete).toBe(true);
+});
+
+it('does not deliver dead letters that were discarded during an outage', async () => {
+  const world = await new World().start();
+  world.behave = () => Promise.reject(new PermanentError('no'));
+  world.put(keysOf('k', 12));
+  await pass(500);
+  world.behave = fail;
+  await world.desk.retry('shop', {});
+  await pass(10_000);
+  await world.desk.discard('shop', 'k3');
+  await pass(2_000);
+  world.behave = () => undefined;
+  await pass(35_000);
+  expect(world.handled.map(({ key }) => key).toSorted()).toEqual(keysOf('k', 12).toSpliced(3, 1).toSorted());
+});
