@@ -4,11 +4,14 @@ import {
   delayPart,
   inboxPart,
   queuesPart,
+  releaseFewKeysPart,
+  releaseManyKeysPart,
   webhookPart,
 } from '../real-work/parts.js';
 import { DRAINS, HANDLERS, KEYS } from '../workloads/workloads.js';
 import type { Benchmark } from './benchmark.js';
 import { draining } from './drain.js';
+import { failingKeys } from './failing-keys.js';
 import { historyKey } from './history-key.js';
 import { history } from './history.js';
 import { isolation } from './isolation.js';
@@ -121,6 +124,11 @@ export const BENCHMARKS = {
     minutes: 6,
     run: outage,
   },
+  'failing-keys': {
+    about: 'the time until healthy keys are delivered behind 10,000 failing keys',
+    minutes: 3,
+    run: failingKeys,
+  },
   lifecycle: {
     about: 'the time of takeovers and stops, and of live delivery during a replay',
     minutes: 2,
@@ -140,6 +148,17 @@ export const BENCHMARKS = {
     about: '100,000 keys of one event, parked and released',
     minutes: 15,
     run: releaseKeys,
+  },
+  'release-few-keys': {
+    about:
+      '100,000 dead letters of 100 keys, released in batches beside the same events from the log, with fsync on',
+    minutes: 4,
+    run: releaseFewKeysPart,
+  },
+  'release-many-keys': {
+    about: 'the same with 25,000 keys',
+    minutes: 5,
+    run: releaseManyKeysPart,
   },
   verify: {
     about: 'the time and memory of verify with 1,000,000 and 10,000,000 events (Postgres, fsync on)',

@@ -1,6 +1,7 @@
 import { once } from 'node:events';
 import { DRIVERS } from '../databases/drivers.js';
 import { waitOnly } from '../readers/bare-waits.js';
+import { readBehindFailingKeys } from '../readers/failing.js';
 import { flood } from '../readers/flooding.js';
 import { readWithLiveKeys } from '../readers/live-keys.js';
 import { readNoting } from '../readers/noting.js';
@@ -11,6 +12,7 @@ import { readWithStrandline } from '../readers/strandline.js';
 import { readThreaded } from '../readers/threaded.js';
 import { readWithTrouble } from '../readers/troubled.js';
 import { runVerify } from '../readers/verifying.js';
+import { parkAll } from '../real-work/release-lane.js';
 import { runLane } from '../real-work/run-lane.js';
 import { writePaced } from '../writer/paced-writer.js';
 import type { Order, Report } from './jobs.js';
@@ -33,6 +35,10 @@ function carryOut(order: Order): Promise<unknown> {
       return readWithStrandline(order.settings, ready);
     case 'realWork':
       return runLane(order.settings);
+    case 'parkAll':
+      return parkAll(order.settings);
+    case 'failing':
+      return readBehindFailingKeys(order.settings);
     case 'threaded':
       return readThreaded(order.settings, ready);
     case 'troubled':

@@ -1,4 +1,5 @@
 import type { BareWaitsSettings } from '../readers/bare-waits.js';
+import type { FailingReading, FailingSettings } from '../readers/failing.js';
 import type { FloodingSettings } from '../readers/flooding.js';
 import type { LiveKeysReading, LiveKeysSettings } from '../readers/live-keys.js';
 import type { NotingSettings } from '../readers/noting.js';
@@ -18,6 +19,8 @@ export interface Jobs {
   readonly strandline: { readonly settings: StrandlineSettings; readonly result: StrandlineReading };
   readonly recording: { readonly settings: RecordingSettings; readonly result: Reading };
   readonly realWork: { readonly settings: RealWorkSettings; readonly result: Reading };
+  readonly parkAll: { readonly settings: RealWorkSettings; readonly result: null };
+  readonly failing: { readonly settings: FailingSettings; readonly result: FailingReading };
   readonly threaded: { readonly settings: ThreadedSettings; readonly result: Reading };
   readonly troubled: { readonly settings: TroubledSettings; readonly result: Reading };
   readonly releasing: { readonly settings: ReleasingSettings; readonly result: ReleasingReading };

@@ -12,7 +12,7 @@ type Query = (sql: string, values?: unknown[]) => Promise<unknown>;
 /** The effect of every workload: add each event to its key's row in `totals`, exactly once. */
 export interface EffectsDatabase extends AsyncDisposable {
   query(sql: string): Promise<Record<string, unknown>[]>;
-  /** Recreates the empty tables. */
+  /** Recreates the empty tables, and drops those of the dead letters. */
   reset(): Promise<void>;
   inbox(): Handle<OutboxEvent>;
   batchInbox(select: Selection): Handle<readonly OutboxEvent[]>;
@@ -25,7 +25,8 @@ export interface EffectsDatabase extends AsyncDisposable {
 /** One for each call at the pipeline's default concurrency. */
 export const CONNECTIONS = 32;
 
-const DROP = 'drop table if exists totals, seen, strandline_inbox';
+const DROP = `drop table if exists totals, seen, strandline_inbox,
+  strandline_dead_letters, strandline_parked_keys, strandline_letter_owners`;
 const TOTALS = 'create table totals (k bigint primary key, n int not null)';
 const SEEN = 'create table seen (id bigint primary key)';
 

@@ -4,9 +4,15 @@ import type { Poison } from './poison.js';
 
 /** The handler of a whole pipeline, with default settings. */
 export type PipelineLane =
-  | { readonly kind: 'no-op' | 'inbox' }
+  | { readonly kind: 'no-op' | 'no-op batches' | 'inbox' }
   | { readonly kind: 'batchInbox'; readonly poison?: Poison }
   | { readonly kind: 'webhook' | 'webhookBatch'; readonly receiver: string };
+
+/** The same pipeline, with the whole backlog in the dead-letter table. */
+export interface ReleaseLane {
+  readonly kind: 'release';
+  readonly of: PipelineLane;
+}
 
 /** The same SQL with no log and no pipeline. */
 export type BareLane = { readonly kind: 'bulk'; readonly connections: number } | { readonly kind: 'loop' };
@@ -17,7 +23,7 @@ export interface QueueLane {
 }
 
 /** One way to do the work of a backlog. */
-export type Lane = PipelineLane | BareLane | QueueLane;
+export type Lane = PipelineLane | ReleaseLane | BareLane | QueueLane;
 
 export interface RealWorkSettings extends ReaderSettings {
   readonly offsets: OffsetsSettings;

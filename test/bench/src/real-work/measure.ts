@@ -10,12 +10,14 @@ import type { Lane, QueueLane } from './lane.js';
 import { isPoisonRow } from './poison.js';
 import type { Receiver } from './receiver.js';
 
-const EVENTS_PER_KEY = 4;
+export const EVENTS_PER_KEY = 4;
 
 export interface Comparison<Name extends string> {
   /** The name of its database. */
   readonly name: string;
   readonly rows: number;
+  /** Default: a quarter of the rows. */
+  readonly keys?: number;
   readonly lanes: Readonly<Record<Name, Lane>>;
   /** Of the webhook lanes. */
   readonly receiver?: Receiver;
@@ -26,9 +28,8 @@ export interface Comparison<Name extends string> {
 /** Runs every lane on one backlog in every round, each round beginning with the next lane, and checks order and totals. */
 export async function compare<Name extends string>(
   stage: Stage,
-  { name, rows, lanes, receiver, route }: Comparison<Name>,
+  { name, rows, keys = Math.ceil(rows / EVENTS_PER_KEY), lanes, receiver, route }: Comparison<Name>,
 ): Promise<Record<Name, Reading[]>> {
-  const keys = Math.ceil(rows / EVENTS_PER_KEY);
   await using backlog = await written(stage, {
     name,
     rows,
@@ -50,14 +51,17 @@ export async function compare<Name extends string>(
       stage.progress(`${name}, round ${String(round + 1)}: ${laneName}`);
       const lane = lanes[laneName];
       await effects.reset();
-      const reading = await backlog.withReader((reader) => {
+      const reading = await backlog.withReader(async (reader) => {
         const settings = { ...readerOf(stage, backlog, reader), url, lane, offsets: stage.offsets };
+        if (lane.kind === 'release') await startJob('parkAll', settings).result;
         const run = (): Promise<Reading> => startJob('realWork', settings).result;
         return lane.kind === 'queue' ? withJobs(lane, backlog.url, reader, run) : run();
       });
       check(`${name}, ${laneName}`, reading, backlog.rowsPerKey);
-      if ('receiver' in lane) receiver?.check(backlog.rowsPerKey);
-      else if (lane.kind !== 'no-op') await checkTotals(effects, backlog, 'poison' in lane);
+      const work = lane.kind === 'release' ? lane.of : lane;
+      if ('receiver' in work) receiver?.check(backlog.rowsPerKey);
+      else if (!work.kind.startsWith('no-op')) await checkTotals(effects, backlog, 'poison' in work);
+      if (lane.kind === 'release') await checkNoneWaits(effects);
       readings[laneName].push(reading);
     }
   }
@@ -74,6 +78,11 @@ async function checkTotals(effects: EffectsDatabase, backlog: Backlog, hasPoison
   for (const { k, n } of await effects.query('select k, n from totals')) subtract(Number(k), Number(n));
   const wrong = missing.filter((count) => count !== 0).length;
   if (wrong > 0) throw new FaultError(`${String(wrong)} keys have the wrong total.`);
+}
+
+async function checkNoneWaits(effects: EffectsDatabase): Promise<void> {
+  const left = await effects.query("select id from strandline_dead_letters where state <> 'handled' limit 1");
+  if (left.length > 0) throw new FaultError('A released dead letter was not recorded as handled.');
 }
 
 /** Loads the backlog into a job queue for the duration of `run`. */

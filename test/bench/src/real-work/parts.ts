@@ -9,13 +9,14 @@ import { ratios } from '../report/statistics.js';
 import { speed } from '../workloads/figures.js';
 import { DelayedNetwork } from './delayed-network.js';
 import type { Lane } from './lane.js';
-import { compare } from './measure.js';
+import { compare, EVENTS_PER_KEY } from './measure.js';
 import { Receiver } from './receiver.js';
 
 /** Backlogs as shares of `--rows`, so that the slower lanes take about as long as the others. */
 const INBOX_SHARE = 0.1;
 const WEBHOOK_SHARE = 0.5;
 const QUEUE_SHARE = 0.25;
+const RELEASE_SHARE = 0.5;
 /** Of `--memory-rows`. */
 const MEMORY_SHARE = 0.25;
 
@@ -138,16 +139,69 @@ export const batchMemoryPart = durable('batch-memory', async (shared) => {
   ];
 });
 
+export const releaseFewKeysPart = releasePart(
+  'release-few-keys',
+  1_000,
+  'releaseFewKeys',
+  'releaseFewKeysMemory',
+);
+export const releaseManyKeysPart = releasePart(
+  'release-many-keys',
+  4,
+  'releaseManyKeys',
+  'releaseManyKeysMemory',
+);
+
+/** Releases a parked backlog in batches across keys, beside the same pipeline reading it from the log. */
+function releasePart(
+  benchmark: string,
+  eventsPerKey: number,
+  rateGoal: GoalName,
+  memoryGoal: GoalName,
+): (stage: Stage) => Promise<Findings> {
+  const measure = async (stage: Stage): Promise<Figure[]> => {
+    const sized = (name: string, rows: number): { name: string; rows: number; keys: number } => ({
+      name: `${benchmark.replaceAll('-', '_')}_${name}`,
+      rows,
+      keys: Math.ceil(rows / eventsPerKey),
+    });
+    const rows = Math.round(stage.rows * RELEASE_SHARE);
+    const noOp = { kind: 'no-op batches' } as const;
+    const released = { kind: 'release', of: { kind: 'batchInbox' } } as const;
+    const lanes = { live: BATCHES, released, noOp, noOpReleased: { kind: 'release', of: noOp } } as const;
+    const found = await compare(stage, { ...sized('all', rows), lanes });
+    const quarter = await compare(stage, { ...sized('quarter', Math.round(rows / 4)), lanes: { released } });
+    const peaks = found.released.map(({ peakMib }) => peakMib);
+    return [
+      ...rate('batchInbox from the log', found.live),
+      ...rate('batchInbox, released', found.released),
+      ratio(stage, 'of the rate from the log', found.released, found.live, rateGoal),
+      { name: '  resident set, peak', unit: 'MiB', rounds: peaks },
+      {
+        name: '  above that with a quarter of the dead letters',
+        unit: 'MiB',
+        rounds: peaks.map((peak, round) => peak - (quarter.released[round]?.peakMib ?? NaN)),
+        goal: goalOf(memoryGoal, stage.database.name),
+      },
+      ...rate('no-op batches from the log', found.noOp),
+      ...rate('no-op batches, released', found.noOpReleased),
+      ratio(stage, 'of the rate from the log', found.noOpReleased, found.noOp),
+    ];
+  };
+  return durable(benchmark, measure, eventsPerKey);
+}
+
 /** A part that runs on its own server, whose commits wait for the disk. */
 function durable(
   benchmark: string,
   measure: (stage: Stage) => Promise<Figure[]>,
+  eventsPerKey = EVENTS_PER_KEY,
 ): (stage: Stage) => Promise<Findings> {
   return async (shared) => {
     await using database = await startDatabase(shared.database.name, 'durable');
     return {
       benchmark,
-      about: `${database.label} with fsync on, 4 events a key, 200 B of JSON, default settings; offsets: ${shared.offsets.kind}`,
+      about: `${database.label} with fsync on, ${grouped(eventsPerKey)} events a key, 200 B of JSON, default settings; offsets: ${shared.offsets.kind}`,
       figures: await measure({ ...shared, database }),
     };
   };

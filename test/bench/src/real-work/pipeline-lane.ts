@@ -1,4 +1,11 @@
-import { definePipeline, webhook, webhookBatch, type OutboxEvent, type Pipeline } from 'strandline';
+import {
+  definePipeline,
+  webhook,
+  webhookBatch,
+  type OutboxEvent,
+  type Pipeline,
+  type PipelineOptions,
+} from 'strandline';
 import { DRIVERS } from '../databases/drivers.js';
 import { ordinalOf } from '../databases/payload.js';
 import { lettersAt, offsetsFor, QUIET, SILENT } from '../readers/pipeline-parts.js';
@@ -8,7 +15,7 @@ import type { PipelineLane, RealWorkSettings } from './lane.js';
 import { decidedOf, isPoison, selectionFor } from './poison.js';
 
 const SECRET = `whsec_${Buffer.alloc(32, 7).toString('base64')}`;
-const ACROSS_KEYS = { across: 'keys' } as const;
+export const ACROSS_KEYS = { across: 'keys' } as const;
 
 export async function runPipeline(
   lane: PipelineLane,
@@ -17,27 +24,34 @@ export async function runPipeline(
   record: ReadingRecord,
 ): Promise<void> {
   const streaming = DRIVERS[settings.database].whenStreaming();
-  await using pipeline = pipelineFor(lane, settings, effects, (event) => {
-    record.see(Number(event.key), ordinalOf(event.payloadText ?? ''));
-  });
+  await using pipeline = pipelineFor(lane, settings, effects, record);
   await pipeline.start();
   await Promise.race([streaming, pipeline.finished]);
   record.start();
   await Promise.race([record.allSeen, pipeline.finished]);
 }
 
-function pipelineFor(
-  lane: PipelineLane,
+export function commonOptions(
   settings: RealWorkSettings,
-  effects: EffectsDatabase,
-  see: (event: OutboxEvent) => void,
-): Pipeline {
-  const common = {
+): Pick<PipelineOptions, 'name' | 'source' | 'offsets' | 'deadLetters' | 'log'> {
+  return {
     name: settings.reader,
     source: DRIVERS[settings.database].source(settings, 'committed'),
     offsets: offsetsFor(settings.offsets),
     deadLetters: lettersAt(settings.url),
     log: QUIET,
+  };
+}
+
+export function pipelineFor(
+  lane: PipelineLane,
+  settings: RealWorkSettings,
+  effects: EffectsDatabase,
+  record: ReadingRecord,
+): Pipeline {
+  const common = commonOptions(settings);
+  const see = (event: OutboxEvent): void => {
+    record.see(Number(event.key), ordinalOf(event.payloadText ?? ''));
   };
   const single = (handle: Handle<OutboxEvent>): Pipeline =>
     definePipeline({ ...common, handle: followedBy(handle, see) });
@@ -49,6 +63,8 @@ function pipelineFor(
   switch (lane.kind) {
     case 'no-op':
       return single(() => Promise.resolve());
+    case 'no-op batches':
+      return batched(() => Promise.resolve());
     case 'inbox':
       return single(effects.inbox());
     case 'webhook':
