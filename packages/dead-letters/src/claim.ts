@@ -1,6 +1,7 @@
 import type { CrashRecord, LetterFence, ParkedKey } from '@strandline/core';
 import { CHUNK } from './chunks.js';
 import type { Session } from './dialect.js';
+import { headsOf } from './first-letters.js';
 import { stateOf } from './key-row.js';
 import { toProgressColumn } from './owner-progress.js';
 import { fencedOwner, lockOwner, type Owner } from './owner-row.js';
@@ -74,12 +75,12 @@ async function parkedKeys(
       [pipeline, after, CHUNK],
     );
     const hashes = rows.map((row) => row['key_hash'] as Buffer<ArrayBuffer>);
-    const heads = await firstLetters(session, tables, hashes);
+    const heads = await headsOf(session, tables, hashes);
     rows.forEach((row, index) => {
       // A key whose letters somebody has deleted by hand has nothing to wait for.
-      const head = heads.get(index);
+      const head = heads[index];
       if (head === undefined) return;
-      const { id, position } = head;
+      const [id, position] = [integerOf(head, 'id'), textOf(head, 'log_position')];
       const state = stateOf(textOrNull(row, 'release_at'));
       if (state === 'released') oldestReleased = Math.min(oldestReleased ?? id, id);
       keys.push({ key: textOf(row, 'event_key'), state, letters: integerOf(row, 'waiting'), position });
@@ -88,29 +89,6 @@ async function parkedKeys(
     if (last === undefined || hashes.length < CHUNK) return { keys, oldestReleased };
     after = last;
   }
-}
-
-/**
- * The first waiting dead letter of each key, by the key's index. One index lookup for each: a subquery that depends on the
- * key makes MySQL read the whole table for each, when most letters are of one key.
- */
-export async function firstLetters(
-  session: Session,
-  { letters }: Tables,
-  hashes: readonly Buffer[],
-): Promise<Map<number, { readonly id: number; readonly position: string }>> {
-  if (hashes.length === 0) return new Map();
-  const looks = hashes.map(
-    (_, index) => `(select ${String(index)} as n, id, log_position from ${letters}
-      where key_hash = ? and state = 'waiting' order by place limit 1)`,
-  );
-  const { rows } = await session.run(looks.join(' union all '), hashes);
-  return new Map(
-    rows.map((row) => [
-      integerOf(row, 'n'),
-      { id: integerOf(row, 'id'), position: textOf(row, 'log_position') },
-    ]),
-  );
 }
 
 /** Notes what is run alone. */

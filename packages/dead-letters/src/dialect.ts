@@ -76,6 +76,8 @@ export interface Dialect {
   insertNew(table: string, columns: readonly string[], rows: number): string;
   /** An insert into all columns, of no row. */
   copyNothing(table: string): string;
+  /** The condition that `key_hash` is one of so many values. */
+  keyHashIn(count: number): string;
   /** Whether a text column is exactly the value `?`. */
   equals(column: string): string;
   trouble(error: unknown): Trouble;

@@ -1,5 +1,6 @@
 import type { DeadLetter, Failure, LetterResult } from '@strandline/core';
 import type { Session, Value } from './dialect.js';
+import { marks } from './insert.js';
 import { KeyRows } from './key-row.js';
 import { FAILURE, failureOf, toFailureColumns } from './letter-rows.js';
 import { runForList, updateRows } from './multi-row.js';
@@ -51,7 +52,8 @@ async function waitingAmong(
   // Found by id alone: without statistics, Postgres may prefer an index that begins with the pipeline.
   const rows = await runForList(
     session,
-    { sql: `select id, pipeline, state, ${FAILURE.join(', ')} from ${letters} where id in`, values: [] },
+    (count) =>
+      `select id, pipeline, state, ${FAILURE.join(', ')} from ${letters} where id in (${marks(count)})`,
     requests.map(({ letter }) => letter.id),
   );
   const waiting = rows.filter((row) => integerOf(row, 'pipeline') === owner.id && row['state'] === 'waiting');

@@ -5,5 +5,5 @@ export function insertInto(table: string, columns: readonly string[], rows: numb
 
 /** `?, ?, ?` */
 export function marks(count: number): string {
-  return Array.from({ length: count }, () => '?').join(', ');
+  return '?, '.repeat(count).slice(0, -2);
 }

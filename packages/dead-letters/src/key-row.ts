@@ -23,19 +23,24 @@ export function stateOf(releaseAt: string | null): ParkedKeyState {
   return releaseAt !== null && releaseAt <= new Date().toISOString() ? 'released' : 'parked';
 }
 
+/** Selects rows of the keys table by the owner's id and so many hashes. */
+export function ofKeys({ dialect }: Tables, count: number): string {
+  return `pipeline = ? and ${dialect.keyHashIn(count)}`;
+}
+
 /** The rows of some keys within one transaction: read together, changed in memory, and saved together. */
 export class KeyRows {
   readonly #session: Session;
-  readonly #table: string;
+  readonly #tables: Tables;
   readonly #owner: Owner;
   /** By the key's hash in hexadecimal. */
   readonly #stored = new Map<string, KeyRow>();
   readonly #hashes: ReadonlyMap<string, Buffer>;
   readonly #changed = new Map<string, KeyRow>();
 
-  private constructor(session: Session, table: string, owner: Owner, keys: readonly string[]) {
+  private constructor(session: Session, tables: Tables, owner: Owner, keys: readonly string[]) {
     this.#session = session;
-    this.#table = table;
+    this.#tables = tables;
     this.#owner = owner;
     this.#hashes = new Map(keys.map((key) => [key, hashOf(owner.pipeline, key)]));
   }
@@ -47,9 +52,10 @@ export class KeyRows {
     owner: Owner,
     keys: readonly string[],
   ): Promise<KeyRows> {
-    const read = new KeyRows(session, tables.keys, owner, keys);
-    const sql = `select key_hash, waiting, release_at from ${tables.keys} where pipeline = ? and key_hash in`;
-    for (const row of await runForList(session, { sql, values: [owner.id] }, [...read.#hashes.values()])) {
+    const read = new KeyRows(session, tables, owner, keys);
+    const sql = (count: number): string =>
+      `select key_hash, waiting, release_at from ${tables.keys} where ${ofKeys(tables, count)}`;
+    for (const row of await runForList(session, sql, [...read.#hashes.values()], [owner.id])) {
       const found = { waiting: integerOf(row, 'waiting'), releaseAt: textOrNull(row, 'release_at') };
       read.#stored.set((row['key_hash'] as Buffer).toString('hex'), found);
     }
@@ -74,8 +80,15 @@ export class KeyRows {
       else updated.push(values);
     }
     const columns = ['key_hash', 'waiting', 'release_at'];
-    await insertRows(this.#session, this.#table, [...columns, 'pipeline', 'event_key'], inserted);
-    await updateRows(this.#session, this.#table, columns, updated, { sql: 'pipeline = ? and', values: [id] });
+    await insertRows(this.#session, this.#tables.keys, [...columns, 'pipeline', 'event_key'], inserted);
+    await updateRows(
+      this.#session,
+      this.#tables.keys,
+      columns,
+      updated,
+      (count) => ofKeys(this.#tables, count),
+      [id],
+    );
   }
 
   #storedRow(key: string): KeyRow | null {

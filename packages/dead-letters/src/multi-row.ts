@@ -1,5 +1,5 @@
 import { chunksOf, chunksOfBytes } from './chunks.js';
-import type { Question, Row, Session, Value } from './dialect.js';
+import type { Row, Session, Value } from './dialect.js';
 import { insertInto, marks } from './insert.js';
 
 /** Characters of one statement, approximately: far below the longest packet that current servers allow. */
@@ -7,11 +7,16 @@ const STATEMENT = 1024 * 1024;
 
 type Values = readonly Value[];
 
-/** Runs a statement that ends in `in` for each chunk of the list, and returns the rows of all. */
-export async function runForList(session: Session, { sql, values }: Question, list: Values): Promise<Row[]> {
+/** Runs a statement for each chunk of a list, and returns the rows of all. The list follows the other `values`. */
+export async function runForList(
+  session: Session,
+  sql: (count: number) => string,
+  list: Values,
+  values: Values = [],
+): Promise<Row[]> {
   const found: Row[] = [];
   for (const chunk of chunksOf(list)) {
-    const { rows } = await session.run(`${sql} (${marks(chunk.length)})`, [...values, ...chunk]);
+    const { rows } = await session.run(sql(chunk.length), [...values, ...chunk]);
     found.push(...rows);
   }
   return found;
@@ -31,24 +36,26 @@ export async function insertRows(
  * Gives each row its own values. `case` is the one form of this that all three servers accept.
  *
  * @param columns the first one identifies a row, and the others are set
- * @param scope a further condition that ends in `and`
+ * @param where selects the rows; their identifiers follow its other `values`
  */
 export async function updateRows(
   session: Session,
   table: string,
   [id = '', ...columns]: readonly string[],
   rows: readonly Values[],
-  scope: Question = { sql: '', values: [] },
+  where: (count: number) => string = (count) => `${id} in (${marks(count)})`,
+  values: Values = [],
 ): Promise<void> {
   for (const chunk of chunksOfBytes(rows, sizeOf, STATEMENT)) {
     const cases = 'when ? then ? '.repeat(chunk.length);
     // Postgres takes the type of the parameters from the `else` branch.
     const changes = columns.map((column) => `${column} = case ${id} ${cases} else ${column} end`);
     const pairs = columns.flatMap((_, at) => chunk.flatMap((row) => [row[0] ?? null, row[at + 1] ?? null]));
-    await session.run(
-      `update ${table} set ${changes.join(', ')} where ${scope.sql} ${id} in (${marks(chunk.length)})`,
-      [...pairs, ...scope.values, ...chunk.map((row) => row[0] ?? null)],
-    );
+    await session.run(`update ${table} set ${changes.join(', ')} where ${where(chunk.length)}`, [
+      ...pairs,
+      ...values,
+      ...chunk.map((row) => row[0] ?? null),
+    ]);
   }
 }
 

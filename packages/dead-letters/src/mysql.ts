@@ -67,6 +67,8 @@ export class Mysql implements Dialect {
       // A session whose client is gone without a word must not keep its locks. Values are escaped with backslashes.
       `set session autocommit = 1, sql_mode = 'STRICT_ALL_TABLES,NO_ENGINE_SUBSTITUTION',
         innodb_lock_wait_timeout = ${String(seconds)}, wait_timeout = ${String(3 * seconds)}`,
+      // From 200 values on, a list is planned by statistics. After a burst those are stale, and the table is scanned.
+      'set session eq_range_index_dive_limit = 0',
     ];
   }
 
@@ -108,6 +110,10 @@ export class Mysql implements Dialect {
 
   copyNothing(table: string): string {
     return `insert into ${table} select * from ${table} where 1 = 0`;
+  }
+
+  keyHashIn(count: number): string {
+    return `key_hash in (${marks(count)})`;
   }
 
   /** The collation takes no notice of blanks at the end. */

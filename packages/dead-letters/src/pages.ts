@@ -1,5 +1,6 @@
 import type { DeadLetter, LetterFence } from '@strandline/core';
 import type { Question, Row } from './dialect.js';
+import { firstLetters } from './first-letters.js';
 import { marks } from './insert.js';
 import { fromRow, SELECTED } from './letter-rows.js';
 import { integerOf } from './row.js';
@@ -41,17 +42,16 @@ export async function readWaiting(
   requests: readonly KeyPage[],
 ): Promise<DeadLetter[][]> {
   const share = Math.ceil(BATCH_LETTERS / requests.length);
-  const lookups = requests.map(
-    (_, index) => `(select ${String(index)} as n, id, bytes, place from ${tables.letters}
-      where key_hash = ? and state = 'waiting' order by place limit ?)`,
+  const lookups = requests.map(({ key, limit }) => ({
+    hash: hashOf(pipeline, key),
+    limit: Math.min(limit, share),
+  }));
+  const rowsOf = await firstLetters(
+    (sql, values) => transactions.rows(sql, values),
+    tables,
+    'bytes',
+    lookups,
   );
-  const found = await transactions.rows(
-    lookups.join(' union all '),
-    requests.flatMap(({ key, limit }) => [hashOf(pipeline, key), Math.min(limit, share)]),
-  );
-  const rowsOf = requests.map((): Row[] => []);
-  for (const row of found.toSorted((a, b) => integerOf(a, 'place') - integerOf(b, 'place')))
-    rowsOf[integerOf(row, 'n')]?.push(row);
   const idsOf = rowsOf.map((rows) => idsWithin(rows, PAGE_BYTES / requests.length));
   const byId = await readLetters(transactions, tables, idsOf.flat(), {
     sql: `and state = 'waiting' and exists (select 1 from ${tables.owners} where pipeline_hash = ? and epoch <= ?)`,

@@ -1,5 +1,6 @@
 import type { LetterLimits, LetterReason, LetterResult, NewLetter } from '@strandline/core';
 import type { Session, Value } from './dialect.js';
+import { marks } from './insert.js';
 import { AT_ONCE, KeyRows, type KeyRow } from './key-row.js';
 import { identityHash, INSERTED, toRow } from './letter-rows.js';
 import { insertRows, runForList } from './multi-row.js';
@@ -103,7 +104,8 @@ async function storedAmong(
 ): Promise<Set<string>> {
   const rows = await runForList(
     session,
-    { sql: `select id, identity_hash, state, handled_in from ${table} where identity_hash in`, values: [] },
+    (count) =>
+      `select id, identity_hash, state, handled_in from ${table} where identity_hash in (${marks(count)})`,
     letters.map(({ identity }) => identity),
   );
   const stored = new Set<string>();
@@ -112,6 +114,6 @@ async function storedAmong(
     if (row['state'] === 'handled' && integerOf(row, 'handled_in') < epoch) outdated.push(String(row['id']));
     else stored.add((row['identity_hash'] as Buffer).toString('hex'));
   }
-  await runForList(session, { sql: `delete from ${table} where id in`, values: [] }, outdated);
+  await runForList(session, (count) => `delete from ${table} where id in (${marks(count)})`, outdated);
   return stored;
 }

@@ -1,6 +1,6 @@
 import { quoteName, type PostgresEndpoint, type SessionSettings } from '@strandline/sql-kit';
 import type { Dialect, Link, Question, Session, TableNames, Trouble } from './dialect.js';
-import { insertInto } from './insert.js';
+import { insertInto, marks } from './insert.js';
 import type { Timeouts } from './options.js';
 import { PostgresLink } from './postgres-link.js';
 import { VERSION } from './tables.js';
@@ -60,6 +60,11 @@ export class Postgres implements Dialect {
 
   copyNothing(table: string): string {
     return `insert into ${table} overriding system value select * from ${table} where 1 = 0`;
+  }
+
+  /** The inner subquery hides the length of the list. Without statistics, a long one makes the planner read all keys of the pipeline. */
+  keyHashIn(count: number): string {
+    return `key_hash in (select unnest((select array[${marks(count)}]::bytea[])))`;
   }
 
   equals(column: string): string {

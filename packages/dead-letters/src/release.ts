@@ -1,8 +1,9 @@
 import type { DeadLetter, LetterResult } from '@strandline/core';
 import { chunksOf } from './chunks.js';
-import { firstLetters } from './claim.js';
 import type { Session } from './dialect.js';
+import { headsOf } from './first-letters.js';
 import { marks } from './insert.js';
+import { ofKeys } from './key-row.js';
 import { runForList } from './multi-row.js';
 import { saveCounts, type Owner } from './owner-row.js';
 import { integerOf } from './row.js';
@@ -48,16 +49,17 @@ export async function handled(
 /** Keys whose counts fall by the same number share their statements. */
 async function countDownAll(
   session: Session,
-  { keys }: Tables,
+  tables: Tables,
   owner: Owner,
   counts: ReadonlyMap<string, number>,
 ): Promise<void> {
-  const sql = `update ${keys} set waiting = waiting - ? where pipeline = ? and key_hash in`;
+  const sql = (count: number): string =>
+    `update ${tables.keys} set waiting = waiting - ? where ${ofKeys(tables, count)}`;
   for (const fewer of new Set(counts.values())) {
     const hashes = [...counts].flatMap(([key, count]) =>
       count === fewer ? hashOf(owner.pipeline, key) : [],
     );
-    await runForList(session, { sql, values: [fewer, owner.id] }, hashes);
+    await runForList(session, sql, hashes, [fewer, owner.id]);
   }
 }
 
@@ -69,14 +71,14 @@ export async function unpark(
   keys: readonly string[],
 ): Promise<boolean[]> {
   const hashes = keys.map((key) => hashOf(owner.pipeline, key));
-  const waiting = await firstLetters(session, tables, hashes);
-  const empty = hashes.filter((_, index) => !waiting.has(index));
+  const heads = await headsOf(session, tables, hashes);
+  const empty = hashes.filter((_, index) => heads[index] === undefined);
   if (empty.length > 0) {
-    const rowsOfKeys = `${tables.keys} where pipeline = ? and key_hash in (${marks(empty.length)})`;
+    const rowsOfKeys = `${tables.keys} where ${ofKeys(tables, empty.length)}`;
     const { rows } = await session.run(`select waiting from ${rowsOfKeys}`, [owner.id, ...empty]);
     await session.run(`delete from ${rowsOfKeys}`, [owner.id, ...empty]);
     const missing = rows.reduce((sum, row) => sum + integerOf(row, 'waiting'), 0);
     if (missing !== 0) await saveCounts(session, tables, { ...owner, held: owner.held - missing });
   }
-  return keys.map((_, index) => !waiting.has(index));
+  return heads.map((head) => head === undefined);
 }

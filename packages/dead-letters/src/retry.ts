@@ -95,7 +95,7 @@ async function release(
   await session.run(
     `update ${keys} k set release_at = ?, waiting = (select count(*) from ${letters} l
       where l.key_hash = k.key_hash and l.state = 'waiting')
-     where k.pipeline = ? and k.key_hash in (${marks(found.length)})`,
+     where k.pipeline = ? and k.${dialect.keyHashIn(found.length)}`,
     [AT_ONCE, owner.id, ...found.map(({ hash }) => hash)],
   );
 }

@@ -1,4 +1,4 @@
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 
 /**
  * Texts of events and of errors can hold what a text column can't: NUL on Postgres, and half a surrogate pair, which
@@ -16,6 +16,7 @@ export function toStored(text: string): string {
 }
 
 export function fromStored(text: string): string {
+  if (!text.includes('\u0001')) return text;
   return text.replaceAll(STORED, (_, digits: string) => String.fromCharCode(Number.parseInt(digits, 16)));
 }
 
@@ -30,5 +31,5 @@ export function toStoredOrNull(text: string | null): string | null {
  */
 export function hashOf(...texts: readonly (string | number)[]): Buffer {
   // JSON escapes halves of surrogate pairs, which have no UTF-8.
-  return createHash('sha256').update(JSON.stringify(texts)).digest();
+  return hash('sha256', JSON.stringify(texts), 'buffer');
 }
