@@ -50,8 +50,12 @@ describe('ignored events in batches do not hide an outage', () => {
   const down = (): never => {
     throw new Error('down');
   };
+  const effect = routeEffect({ a: down }, IGNORE);
 
-  test.each<[string, Router]>([['route', route({ a: down }, IGNORE)]])('of %s', async (_, router) => {
+  test.each<[string, Router]>([
+    ['route', route({ a: down }, IGNORE)],
+    ['routeEffect', (input, ctx) => effect(null, input, ctx)],
+  ])('of %s', async (_, router) => {
     const handle = (input: unknown, ctx: HandlerContext): unknown =>
       router(
         (input as OutboxEvent[]).map((one) => ({ ...one, type: one.key.charAt(0) })),
