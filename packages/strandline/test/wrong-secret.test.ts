@@ -38,7 +38,7 @@ test.each([
     deadLetters: new MemoryDeadLetters().store(),
     log: testContext().log,
     ...optionsFor(`http://127.0.0.1:${String((receiver.address() as AddressInfo).port)}/`),
-  } as Parameters<typeof definePipeline>[0]);
+  });
   onTestFinished(() => pipeline.stop());
   await pipeline.start();
   await vi.waitUntil(() => pipeline.status().breaker?.state === 'open', WAIT);
