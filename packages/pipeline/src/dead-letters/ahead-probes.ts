@@ -1,4 +1,4 @@
-import { invariant, type OutboxEvent, type Strand } from '@strandline/core';
+import { invariant, OwnershipLostError, type OutboxEvent, type Strand } from '@strandline/core';
 import type { SessionContext } from '../engine/session-context.js';
 import type { LookAhead, SettledAhead } from './look-ahead.js';
 import { resumeAttempts, saveAttempts, type SavedAttempts } from './saved-attempts.js';
@@ -23,6 +23,9 @@ export class AheadProbes {
   readonly #failed = new Map<string, SavedAttempts & { readonly isFinal: boolean }>();
   #loads = 0;
   #exhausted = 0;
+  #reconnects = 0;
+  /** Events that probes have settled, and that the log may not have reached. */
+  #settled: OutboxEvent[] = [];
 
   constructor(context: SessionContext, lookAhead: LookAhead, settledAhead: SettledAhead) {
     this.#context = context;
@@ -34,6 +37,7 @@ export class AheadProbes {
   check(): void {
     const { counters, executor, gate, isLogPaused } = this.#context;
     const isNeeded = gate.openFor > WINDOW_FIRST && isLogPaused && !executor.holds.paused;
+    if (isNeeded || this.#loaded.size > 0 || this.#settled.length > 0) this.#checkReconnect();
     if (!isNeeded) {
       for (const strand of this.#loaded.keys()) this.stopped(strand);
       return;
@@ -49,6 +53,11 @@ export class AheadProbes {
     this.#loaded.set(strand, event);
     this.#resume(strand);
     this.#context.signals.dispatch();
+  }
+
+  /** Called before a batch of the log is admitted. */
+  beforeAdmission(): void {
+    if (this.#loaded.size > 0 || this.#settled.length > 0) this.#checkReconnect();
   }
 
   /** Admits an event of the log. It may be one that a probe is using, or has failed with. */
@@ -79,6 +88,7 @@ export class AheadProbes {
       this.#loaded.delete(strand);
       this.#failed.delete(event.key);
       if (this.#lookAhead.isPending(event)) this.#settledAhead.add(event.position);
+      this.#settled.push(event);
       // The key's next event is its oldest pending one now, and the search has passed it.
       if (this.#context.gate.openFor === 0 || !this.#hasCandidate()) this.#lookAhead.cancel();
       return;
@@ -93,6 +103,26 @@ export class AheadProbes {
     this.#failed.set(event.key, attempts);
     const [oldest] = this.#failed.keys();
     if (this.#failed.size > REMEMBERED && oldest !== undefined) this.#failed.delete(oldest);
+  }
+
+  /**
+   * A failover may have discarded the commit of a probe. The stream checks only what it has read itself, but a new session
+   * checks the completed ranges of the offset too.
+   */
+  #checkReconnect(): void {
+    const { stream, signals } = this.#context;
+    const { reconnects } = stream.status();
+    this.#settled = this.#settled.filter((event) => this.#lookAhead.isBeyondWindow(event));
+    if (reconnects === this.#reconnects) return;
+    this.#reconnects = reconnects;
+    this.#lookAhead.cancel();
+    for (const strand of this.#loaded.keys()) this.stopped(strand);
+    if (this.#loaded.size > 0 || this.#settled.length > 0)
+      signals.lost(
+        new OwnershipLostError(
+          'The source has reconnected before it reached the event of a probe, so the session begins again.',
+        ),
+      );
   }
 
   #resume(strand: Strand): void {

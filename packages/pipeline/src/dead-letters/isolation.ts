@@ -16,8 +16,8 @@ const HEADS = 2_000;
 const AFTER_REFUSAL = 60_000;
 /** Other keys are clearly present when the pipeline handles this many times the events of its slow keys. */
 const OUTPACED = 10;
-/** Milliseconds of outage after which failing keys overflow, if the log cannot be searched for other keys. */
-const BLIND_OUTAGE = 600_000;
+/** If the log cannot be searched, an open breaker lets one window overflow in this many milliseconds, to reach new keys. */
+const BLIND_STEP = 60_000;
 
 interface Move {
   readonly strands: readonly Strand[];
@@ -42,6 +42,7 @@ export class Isolation {
   readonly #parts: IsolationParts;
   readonly #slowKeys: SlowKeys;
   #headsAt = 0;
+  #settledBeforeOutage = 0;
 
   constructor(context: SessionContext, parts: IsolationParts) {
     this.#context = context;
@@ -54,6 +55,7 @@ export class Isolation {
     const { executor, config, gate } = this.#context;
     const { progress, strands, slots } = executor;
     if (!config.recovery.isolates) return;
+    if (gate.openFor === 0) this.#settledBeforeOutage = progress.settled;
     if (this.#shareOf(progress.unsettled, progress.bytes) < TOLERATED || this.#allKeysWait()) {
       this.#slowKeys.reset();
       return;
@@ -78,10 +80,12 @@ export class Isolation {
 
   /** The cause of the backlog is not in any key, or the table cannot help. */
   #allKeysWait(): boolean {
-    const { executor, gate, guard, isLogPaused } = this.#context;
+    const { config, executor, gate, guard, isLogPaused } = this.#context;
     const { table, crashes, lookAhead } = this.#parts;
     if (executor.holds.paused || guard.unconfirmed || !table.available || crashes.active) return true;
-    const isBlind = gate.openFor > BLIND_OUTAGE && isLogPaused && lookAhead.search() === 'unreadable';
+    const moved = executor.progress.settled - this.#settledBeforeOutage;
+    const mayMove = moved < config.window.events * Math.floor(gate.openFor / BLIND_STEP);
+    const isBlind = mayMove && isLogPaused && lookAhead.search() === 'unreadable';
     return gate.isPaused && !isBlind;
   }
 

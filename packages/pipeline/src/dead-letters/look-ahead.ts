@@ -72,10 +72,13 @@ export class LookAhead {
     return failedAt === null ? 'searching' : 'unreadable';
   }
 
+  isBeyondWindow({ position }: OutboxEvent): boolean {
+    return this.#context.stream.compare(position, this.#parts.catchUp.position) > 0;
+  }
+
   /** Whether the event is neither admitted nor settled. */
-  isPending({ position }: OutboxEvent): boolean {
-    const { catchUp, settledAhead } = this.#parts;
-    return this.#context.stream.compare(position, catchUp.position) > 0 && !settledAhead.covers(position);
+  isPending(event: OutboxEvent): boolean {
+    return this.isBeyondWindow(event) && !this.#parts.settledAhead.covers(event.position);
   }
 
   /** Whether the key has no events in the window or in the table, and is not held. */

@@ -69,6 +69,7 @@ export class Admission {
     let sinceYield = 0;
     while (!this.#backpressure.isStopped()) {
       const next = await batches.next();
+      this.#deadLetters?.probes.beforeAdmission();
       if (next.done === true || this.#backpressure.isStopped()) return;
       await this.#admit(next.value);
       if (this.#recorder?.isFull === true) await this.#waitForHistory(this.#recorder);

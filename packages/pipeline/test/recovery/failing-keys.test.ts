@@ -1,4 +1,4 @@
-import { PermanentError, type OutboxEvent } from '@strandline/core';
+import { OwnershipLostError, PermanentError, type OutboxEvent } from '@strandline/core';
 import { describe, expect, it } from 'vitest';
 import { gate } from '../fixtures.js';
 import { keysOf, pass, take, useManualClock, World, type Options } from './world.js';
@@ -37,6 +37,18 @@ describe('healthy keys behind more failing keys than the window holds', () => {
     expect(world.countOf('good')).toBe(20);
   });
 
+  it('are reached a window a minute if the log cannot be searched', async () => {
+    const world = await withBadKeys();
+    world.log.reader = () => Promise.reject(new Error('all replication slots are in use'));
+    world.put([...keysOf('bad', 250), 'good']);
+    await pass(59_000);
+    expect(await world.waiting()).toBe(0);
+    await pass(59_000);
+    expect(await world.waiting()).toBe(100);
+    await passUntil(() => world.countOf('good') === 1, 15_000);
+    expect(world.countOf('good')).toBe(1);
+  });
+
   it('need not be more than one', async () => {
     const world = await withBadKeys();
     world.put(keysOf('bad', 400));
@@ -60,6 +72,19 @@ describe('an event from beyond the window', () => {
     await world.start(SMALL);
     await pass(5_000);
     expect(world.isComplete).toBe(true);
+  });
+
+  it('ends the session if the source reconnects before it, because a failover may have lost its commit', async () => {
+    const world = await withBadKeys();
+    world.put([...keysOf('bad', 300), 'good']);
+    await passUntil(() => world.countOf('good') > 0, 5_000);
+    const { stream } = world.session;
+    const status = { ...stream.status(), reconnects: 1 };
+    stream.status = () => status;
+    const ended = expect(world.ended).rejects.toThrow(OwnershipLostError);
+    await pass(1_000);
+    await ended;
+    expect(world.saved?.completed.at(-1)).toEqual({ first: 'p301', last: 'p301' });
   });
 
   it('keeps its key waiting if the log reaches it during its call', async () => {

@@ -47,7 +47,7 @@ export class World {
   session!: Session;
   readonly #offsets = new FakeStore();
   #stream!: ScriptedStream;
-  #ended: Promise<void> = Promise.resolve();
+  ended: Promise<void> = Promise.resolve();
   #running = 0;
 
   async start(options: Options = {}): Promise<this> {
@@ -68,13 +68,13 @@ export class World {
     this.#stream = new ScriptedStream(offset);
     this.#stream.give([...this.log.events]);
     this.session = new Session({ config, stream: this.#stream, log, claimed });
-    this.#ended = this.session.run();
+    this.ended = this.session.run();
     return this;
   }
 
   async stop(): Promise<void> {
     this.session.shutdown.stop();
-    await Promise.all([this.#ended, pass(1_000)]);
+    await Promise.all([this.ended, pass(1_000)]);
   }
 
   /** Appends one event of each key, `times` over. */
@@ -85,6 +85,10 @@ export class World {
     );
     this.log.append(...events);
     this.#stream.give(events);
+  }
+
+  get saved(): Offset | undefined {
+    return this.#offsets.saved;
   }
 
   countOf(prefix: string): number {
