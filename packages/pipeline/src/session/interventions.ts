@@ -70,7 +70,7 @@ export class Interventions {
   /** Retries a head in backoff at once, or a halted one with a full set of attempts. An open breaker probes with it. */
   retry(key: string, options: InterventionOptions): Intervention {
     const { executor, gate, history, log } = this.#context;
-    const strand = this.#strandOf(key, options.position);
+    const strand = this.#strandOf(key, options.position, 'any');
     const { attempt, state } = strand;
     const { position } = strand.head.event;
     if (executor.holds.has(key)) throw notRetried(key, 'held');
@@ -146,11 +146,11 @@ export class Interventions {
     }
   }
 
-  /** Throws `PIPELINE_KEY_UNKNOWN` and `PIPELINE_KEY_STATE`. */
-  #strandOf(key: string, position: string | undefined): Strand {
+  /** Only an admitted event can be parked or skipped. Throws `PIPELINE_KEY_UNKNOWN` and `PIPELINE_KEY_STATE`. */
+  #strandOf(key: string, position: string | undefined, origin: 'log' | 'any' = 'log'): Strand {
     const { executor } = this.#context;
     const found = executor.strands.get(key);
-    const strand = found?.origin === 'log' ? found : undefined;
+    const strand = origin === 'any' || found?.origin === 'log' ? found : undefined;
     if (strand === undefined && executor.parked.has(key))
       throw wrongState(
         key,

@@ -10,7 +10,10 @@ import { event, FakeStore, keptLog, offsetAt } from '../fixtures.js';
 import { ScriptedLog } from '../scripted-log.js';
 import { ScriptedStream } from '../scripted-source.js';
 
-export type Options = Partial<Omit<PipelineOptions, 'batch'>> & { readonly batch?: BatchOptions };
+export type Options = Partial<Omit<PipelineOptions, 'batch' | 'deadLetters'>> & {
+  readonly batch?: BatchOptions;
+  readonly deadLetters?: PipelineOptions['deadLetters'] | undefined;
+};
 
 export function useManualClock(): void {
   beforeEach(() => {
