@@ -60,6 +60,13 @@ describe.each(['postgres', 'mysql'] as const)('the console on %s', (kind) => {
 
     await stage.breakDown('order-45');
     await stage.park('order-46', 'order-47');
+    await stage.outbox.insert(Array.from({ length: 11 }, () => ({ key: 'order-46' })));
+    await page.goto('/#/orders/key?key=order-46');
+    await history.getByText(/^1\d dead letters for events/).waitFor(SOON);
+    await panel(page, 'This key is parked')
+      .getByText(/the carrier refuses order-46/)
+      .waitFor();
+    expect(await page.getByRole('heading', { level: 2 }).first().textContent()).toBe('This key is parked');
     await page.getByRole('link', { name: 'Overview', exact: true }).click();
     const errors = panel(page, 'Errors');
     const refusals = errors.getByRole('row').filter({ hasText: 'the carrier refuses *' });
@@ -69,7 +76,9 @@ describe.each(['postgres', 'mysql'] as const)('the console on %s', (kind) => {
     await button(errors, 'Retry all').click();
     await page.getByText('3 keys will run again, in order.').waitFor();
     await waitUntil('all drain', () =>
-      ['order-45', 'order-46', 'order-47'].every((key) => stage.timesHandled(key) === 1),
+      Object.entries({ 'order-45': 1, 'order-46': 12, 'order-47': 1 }).every(
+        ([key, times]) => stage.timesHandled(key) === times,
+      ),
     );
     expect(await opened.faults.all()).toEqual([]);
   });

@@ -50,6 +50,14 @@ test.each<DatabaseKind>(['postgres', 'mysql', 'mariadb'])(
     const status = await folder.ask(['status']);
     expect(status.code).toBe(1);
     expect(status.stdout).toContain('3 keys parked');
+    const codes = [
+      { code: 'NOTHING_SUCCEEDS', severity: 'critical' },
+      { code: 'KEYS_PARKED', severity: 'warning' },
+    ];
+    expect(await api('')).toMatchObject({ health: { problems: codes } });
+    expect(JSON.parse((await folder.ask(['status', '--json'])).stdout)).toMatchObject({
+      pipelines: [{ problemDetails: codes }],
+    });
     expect(await api('/errors')).toMatchObject({ groups: [{ parked: 3 }], partial: false });
 
     const listing = (await folder.ask(['dead-letters', 'list'])).stdout;

@@ -32,7 +32,7 @@ export interface AdminOptions {
   readonly token?: string | undefined;
   /** Nothing can be changed. */
   readonly readOnly?: boolean;
-  /** Milliseconds with work and without progress from which on `/healthz` fails. Default 60,000. */
+  /** Milliseconds after which a stall, a run of failures or a growing backlog fails `/healthz`. Default 60,000. */
   readonly stalledAfter?: number;
   /** What a scrape of `/metrics` is answered. */
   readonly metrics?: { render(): Promise<{ readonly contentType: string; readonly body: string }> };
@@ -42,8 +42,6 @@ export interface AdminOptions {
   readonly page?: Page;
 }
 
-/** A minute: longer than a retry's delay or a handler usually takes, shorter than it takes to be missed. */
-const STALLED_AFTER = 60_000;
 /** Bytes: keys and positions are the largest that a request carries, and each of their characters may be escaped. */
 const LARGEST_BODY = 1_024 * 1_024;
 /** … and in an address, where each takes up to nine. */
@@ -61,13 +59,13 @@ export class AdminServer implements AsyncDisposable {
   readonly #server: Server;
 
   constructor(options: AdminOptions) {
-    const { pipelines, address, log, stalledAfter = STALLED_AFTER, examine = null } = options;
+    const { pipelines, address, log, stalledAfter, examine = null } = options;
     this.#address = address;
     this.#log = log;
     if (options.token !== undefined) checkToken(options.token);
     this.hasApi = isLoopback(address) || options.token !== undefined;
     this.#watch = new HealthWatch(pipelines, stalledAfter);
-    const health = (): ReturnType<HealthWatch['health']> => this.#watch.health();
+    const health: ApiParts['health'] = (pipeline) => this.#watch.health(pipeline);
     this.#history = new History(pipelines, log);
     const history = this.#history;
     const parts: ApiParts = { pipelines, health, history, audit: new AuditLog(), log, examine };
@@ -124,7 +122,10 @@ export class AdminServer implements AsyncDisposable {
     const app = new Hono();
     app.notFound((context) => context.json(nowhere(), 404));
     app.onError(problemsTo(this.#log));
-    app.route('/', healthRoutes(parts.health));
+    app.route(
+      '/',
+      healthRoutes(() => parts.pipelines.map(parts.health)),
+    );
     // Like health they hold neither keys nor payloads: who scrapes needs no token.
     if (metrics !== undefined) {
       app.get('/metrics', async (context) => {

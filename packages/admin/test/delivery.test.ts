@@ -2,22 +2,23 @@ import type { PipelineStatus } from '@strandline/pipeline';
 import { afterEach, describe, expect, test, vi } from 'vitest';
 import { healthRoutes } from '../src/health/routes.js';
 import { HealthWatch } from '../src/health/watch.js';
-import { looked } from './looked.js';
+import { detailsOf, looked } from './looked.js';
 
 afterEach(() => {
   vi.useRealTimers();
 });
 
-/** The answers of the probes after two minutes of these statuses. */
+/** The answers of the probes after two minutes of these statuses. The pipeline is of a release that measures no trends. */
 async function after(statusAt: (second: number) => Partial<PipelineStatus>) {
   vi.useFakeTimers();
   const start = Date.now();
   const status = (): PipelineStatus => looked(statusAt(Math.round((Date.now() - start) / 1_000)));
-  const watch = new HealthWatch([{ name: 'orders', status }], 60_000);
+  const pipeline = { status, details: () => detailsOf(status()) };
+  const watch = new HealthWatch([pipeline], 60_000);
   watch.start();
   vi.advanceTimersByTime(120_000);
   watch.stop();
-  const routes = healthRoutes(() => watch.health());
+  const routes = healthRoutes(() => [watch.health(pipeline)]);
   const codes: number[] = [];
   for (const path of ['/livez', '/readyz', '/healthz']) codes.push((await routes.request(path)).status);
   return { codes, body: (await (await routes.request('/healthz')).json()) as { degraded: boolean } };
@@ -37,6 +38,10 @@ describe('only /healthz fails', () => {
     ['everything is parked', (n) => ({ settled: n + 5, succeeded: 5, parkedEvents: n, parked: n })],
     ['everything was parked, and the outbox is idle', () => ({ settled: 9, parkedEvents: 9, parked: 9 })],
     ['everything is skipped', (n) => ({ settled: n, skippedEvents: n })],
+    [
+      'the only key is parked, and its events keep arriving',
+      (n) => ({ settled: n, parkedEvents: n, parked: 1 }),
+    ],
     ['the breaker stays open', () => ({ breaker: breaker('open') })],
   ])('when %s', async (_, statusAt) => {
     const { codes, body } = await after(statusAt);
@@ -50,7 +55,7 @@ describe('/healthz passes, and is degraded', () => {
   const hung = { key: 'secret', id: '1', position: 'p', attempt: 1, age: 1 };
   test.each<[string, (second: number) => Partial<PipelineStatus>]>([
     ['events succeed beside parked ones', (n) => ({ succeeded: n, parkedEvents: n, parked: n })],
-    ['one poison key is all the traffic', (n) => ({ parkedEvents: n, parked: 1 })],
+    ['one poison key was all the traffic', (n) => ({ parkedEvents: Math.min(n, 5), parked: 1 })],
     ['the breaker has only just opened', (n) => ({ breaker: breaker(n < 110 ? 'closed' : 'open') })],
     ['one handler is hung', (n) => ({ succeeded: n, settled: n, hungCalls: [hung] })],
   ])('when %s', async (_, statusAt) => {

@@ -1,4 +1,4 @@
-import type { PipelineStatus } from '@strandline/pipeline';
+import { NO_DETAILS, type InstanceDetails, type PipelineStatus } from '@strandline/pipeline';
 
 /** A pipeline that runs, has nothing to do, and lacks nothing. */
 export function looked(parts: Partial<PipelineStatus> = {}): PipelineStatus {
@@ -24,7 +24,12 @@ export function looked(parts: Partial<PipelineStatus> = {}): PipelineStatus {
       prune: null,
       threads: null,
     },
-    ...{ window: { events: 10_000, bytes: 67_108_864 }, settledBefore: null, oldestCommit: null },
+    ...{
+      window: { events: 10_000, bytes: 67_108_864 },
+      settledBefore: null,
+      oldestCommit: null,
+      newestCommit: null,
+    },
     ...{
       unsettled: 0,
       bytes: 0,
@@ -45,5 +50,15 @@ export function looked(parts: Partial<PipelineStatus> = {}): PipelineStatus {
     hungCalls: [],
     breaker: null,
     ...parts,
+  };
+}
+
+/** The report that goes with a status. */
+export function detailsOf(status: PipelineStatus): InstanceDetails {
+  const { source, releasing } = status;
+  return {
+    ...{ ...NO_DETAILS, ...status, prune: null, partitions: null, fullKeys: [] },
+    source: source && { lagEvents: null, ...source },
+    releasing: releasing.length,
   };
 }

@@ -277,7 +277,7 @@ describe('who runs a pipeline', () => {
       instances: [instance('a', 'failed', { epoch: 3, details: { ...details, error } })],
     });
     expect(problems[0]).toBe(
-      'the pipeline failed on host-a (pid 7): PostgresSourceError PG_SLOT_LOST: The slot is gone.',
+      'the pipeline failed on host-a (pid 7): PostgresSourceError PG_SLOT_LOST: The slot is gone. Follow the remedy in its log, then restart it',
     );
   });
 
@@ -350,7 +350,7 @@ describe('what is away', () => {
       { place: 'offsets', code: 'OFFSETS_UNAVAILABLE', message: 'Redis is away. Start it.' },
     ]);
     expect(report.problems).toEqual([
-      'cannot query the offset store: OFFSETS_UNAVAILABLE: Redis is away. Start it.',
+      'cannot query the offset store: OFFSETS_UNAVAILABLE: Redis is away. Start it. Run strandline doctor',
     ]);
     expect(text(report)).toMatch(/saved +unknown\n/);
     expect(text(report)).toContain('8.0 KiB retained by the server');
@@ -361,7 +361,9 @@ describe('what is away', () => {
       log: () => Promise.reject(new Error('connect postgres://a:hunter2@db/shop\nrefused')),
       instances: [instance('a', 'running', { epoch: 3, details })],
     });
-    expect(report.problems).toEqual(['cannot query the source: Error: connect postgres://***@db/shop']);
+    expect(report.problems).toEqual([
+      'cannot query the source: Error: connect postgres://***@db/shop. Run strandline doctor',
+    ]);
     expect(text(report)).toContain('shop  running on host-a');
     expect(text(report)).toContain('0 events, bytes unknown, 0 s\n');
   });
@@ -398,6 +400,7 @@ describe('what holds it up', () => {
     expect(shown).toMatch(/hot +512 events\n/);
     expect(shown).not.toContain('\u001b');
     expect(report.problems).toEqual([
+      '2 keys parked: parked events are not delivered. See strandline dead-letters list, then strandline retry-all',
       '1 key halted: the offset cannot advance. Fix the cause, then run strandline retry-all',
       '1 key reached the dead-letter limit: the offset cannot advance. Retry or discard dead letters',
     ]);
@@ -429,15 +432,19 @@ describe('the dead-letter table', () => {
     },
   };
 
-  test('tells what is parked', () => {
-    const report = reportOf({ ...seen, letters: { value: { keys: 2, waiting: 10, skipped: 1 } } });
+  test('does not call keys parked that are being retried', () => {
+    const report = reportOf({
+      ...seen,
+      letters: { value: { keys: 2, waiting: 10, skipped: 1 } },
+      parkedKeys: 0,
+    });
     expect(report).toMatchObject({
       problems: [],
       letters: { keys: 2, waiting: 10, skipped: 1 },
       offset: { age: 60 },
     });
     expect(text(report)).toMatch(
-      /parked +10 dead letters waiting in 2 keys, 1 skipped event, 1 key being retried\n/,
+      /stored +10 dead letters waiting in 2 keys, 1 skipped event, 1 key being retried\n/,
     );
   });
 
@@ -447,8 +454,8 @@ describe('the dead-letter table', () => {
     const instances = { value: [instance('a', 'running', { epoch: 3, details: troubled })] };
     const report = reportOf({ ...seen, instances, letters: null, parkedKeys: 2 });
     expect(report.problems).toEqual([
-      expect.stringContaining('2 keys parked'),
       expect.stringContaining('the circuit breaker is open'),
+      expect.stringContaining('2 keys parked'),
       expect.stringContaining('32 handlers hung'),
     ]);
     expect(text(report)).toMatch(/events +9 succeeded, 10 parked, 0 skipped/);
@@ -460,8 +467,32 @@ describe('the dead-letter table', () => {
       ...seen,
       letters: { away: { code: 'LETTERS_UNAVAILABLE', message: 'It is away.' } },
     });
-    expect(report.problems).toEqual(['cannot query the dead-letter table: LETTERS_UNAVAILABLE: It is away.']);
-    expect(text(report)).toMatch(/parked +2 keys\n/);
+    expect(report.problems).toEqual([
+      'cannot query the dead-letter table: LETTERS_UNAVAILABLE: It is away. Run strandline doctor',
+      expect.stringMatching(/^1 key parked/),
+    ]);
+    expect(text(report)).toMatch(/stored +1 key parked, 1 key being retried\n/);
+  });
+});
+
+describe('trends', () => {
+  const trends = {
+    stalledAfter: 5,
+    stalledFor: 0,
+    breakerOpenFor: 0,
+    failingFor: 6,
+    logGrowingFor: 0,
+    pendingGrowingFor: 0,
+  };
+  const codes = async (parts: Partial<InstanceDetails>): Promise<string[]> => {
+    const instances = [instance('a', 'running', { epoch: 3, details: { ...details, ...parts } })];
+    return (await reported({ instances })).problemDetails.map(({ code, severity }) => `${severity} ${code}`);
+  };
+
+  test("are judged by the owner's limit, and may be absent", async () => {
+    expect(await codes({ trends })).toEqual(['critical NOTHING_SUCCEEDS']);
+    expect(await codes({ trends: { ...trends, stalledAfter: 60 } })).toEqual([]);
+    expect(await codes({ parked: 2, overflowing: 2 })).toEqual(['info KEYS_CATCHING_UP']);
   });
 });
 

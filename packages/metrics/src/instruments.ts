@@ -276,6 +276,8 @@ const GAUGES: readonly Instrument[] = [
       if (!isOwner(look)) return [];
       const { strands: live, running, stuck, backoff, exhausted, halted, held, parked } = look.status;
       const [full, releasing] = [look.status.fullKeys.length, look.status.releasing.length];
+      // An older release, which a config may import, reports no overflow.
+      const overflowing = (look.status as Partial<typeof look.status>).overflowing ?? 0;
       return each('state', {
         live,
         running,
@@ -284,9 +286,10 @@ const GAUGES: readonly Instrument[] = [
         exhausted,
         halted,
         held,
-        parked,
+        parked: Math.max(0, parked - releasing - overflowing),
         full,
         releasing,
+        overflowing,
       });
     },
   },
@@ -350,8 +353,8 @@ const GAUGES: readonly Instrument[] = [
     kind: 'gauge',
     unit: '{key}',
     labels: [],
-    help: 'Keys with events waiting in the dead-letter table',
-    read: ({ server }) => one(server?.letters?.keys),
+    help: 'Keys that wait for an operator or a scheduled retry. Released and overflowing keys do not count',
+    read: ({ server }) => one(server?.letters?.parkedKeys),
   },
   {
     name: 'strandline_log_retained_bytes',

@@ -1,6 +1,6 @@
 import type { LetterCounts, Logger, LogState } from '@strandline/core';
 import { unlessAborted, withDeadline } from '@strandline/core/timing';
-import type { Pipeline } from '@strandline/pipeline';
+import type { Pipeline, PipelineDesk } from '@strandline/pipeline';
 
 /** Milliseconds between looks: each opens a session on the server. */
 export const LOOK_EVERY = 15_000;
@@ -14,7 +14,7 @@ export interface ServerLook {
   /** Bytes that the log may grow, or the server remove, before what the pipeline needs may be gone. */
   readonly purgeDistance: number | null;
   /** What is in the dead-letter table; null without one. */
-  readonly letters: LetterCounts | null;
+  readonly letters: (LetterCounts & { readonly parkedKeys: number }) | null;
   /** When the one of them that answered longest ago has, or was first asked, by `performance.now()`. */
   readonly at: number;
 }
@@ -100,8 +100,15 @@ export class ServerLooks {
     };
   }
 
-  async #letters(): Promise<LetterCounts | null> {
-    return (await this.#pipeline.deadLetters?.counts()) ?? null;
+  async #letters(): Promise<ServerLook['letters']> {
+    const { deadLetters } = this.#pipeline;
+    if (deadLetters === null) return null;
+    // An older release, which a config may import, cannot count parked keys apart.
+    const [counts, parked] = await Promise.all([
+      deadLetters.counts(),
+      (deadLetters as Partial<PipelineDesk>).parkedKeys?.(),
+    ]);
+    return { ...counts, parkedKeys: parked ?? counts.keys };
   }
 }
 

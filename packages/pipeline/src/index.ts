@@ -46,6 +46,10 @@ export type { OffsetDesk, OffsetLogView, OffsetView, Review } from './operations
 export type { SkipOptions, SkippedEvent } from './operations/skip-event.js';
 export type { OffsetMove } from './operations/offset-move.js';
 export { mergeDetails } from './status/aggregate.js';
+export { NO_DETAILS } from './status/observer.js';
+export type { Problem, ProblemCode, Severity } from './status/problem-codes.js';
+export { parkedKeysOf, problemsOf, type StoreFacts } from './status/problems.js';
+export { TrendMonitor } from './status/trends.js';
 export { hashedKey } from './telemetry/logger.js';
 export { definePipeline } from './api/define-pipeline.js';
 export type { Pipeline } from './api/pipeline.js';

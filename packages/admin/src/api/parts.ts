@@ -14,7 +14,7 @@ import { withShortKeys, withWholeKey } from './short-keys.js';
 /** What the routes work with. */
 export interface ApiParts {
   readonly pipelines: readonly Pipeline[];
-  readonly health: () => readonly PipelineHealth[];
+  readonly health: (pipeline: Pipeline) => PipelineHealth;
   readonly history: Pick<History, 'of'>;
   readonly audit: AuditLog;
   readonly log: Logger;

@@ -33,20 +33,8 @@ export function pipelineView(
     window,
     look: { ...pipeline.details() },
     sample: history.of(name).at(-1) ?? null,
-    health: mutable(health().find((one) => one.pipeline === name)) ?? {
-      pipeline: name,
-      state,
-      ready: false,
-      advancing: true,
-      reasons: ['the first health check has not run yet'],
-    },
+    health: health(pipeline),
   };
-}
-
-function mutable<T extends { readonly reasons: readonly string[] }>(
-  health: T | undefined,
-): (Omit<T, 'reasons'> & { reasons: string[] }) | undefined {
-  return health === undefined ? undefined : { ...health, reasons: [...health.reasons] };
 }
 
 export const pipelineDetailsSchema = pipelineSchema.extend({

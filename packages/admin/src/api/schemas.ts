@@ -26,7 +26,17 @@ export const healthSchema = z
     state: text,
     ready: z.boolean(),
     advancing: z.boolean(),
-    reasons: z.array(text),
+    problems: z
+      .array(
+        z.object({
+          code: text,
+          severity: z.enum(['critical', 'warning', 'info']),
+          message: text,
+          action: text,
+        }),
+      )
+      .readonly(),
+    reasons: z.array(text).readonly(),
     delivering: z.boolean().optional(),
     succeeded: number.optional(),
     parkedKeys: number.optional(),
@@ -132,7 +142,14 @@ export const keySchema = z
     waiting: z.array(
       z.object({ id: text, type: text.nullable(), position: text, committedAt: text, inFlight: z.boolean() }),
     ),
-    parked: z.object({ notStored: number, releasing: z.boolean(), full: z.boolean() }).nullable(),
+    parked: z
+      .object({
+        notStored: number,
+        releasing: z.boolean(),
+        overflowing: z.boolean().optional(),
+        full: z.boolean(),
+      })
+      .nullable(),
     held: heldKeySchema.nullable(),
     paused: orderSchema.nullable(),
     letters: z

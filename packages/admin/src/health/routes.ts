@@ -4,7 +4,7 @@ import type { PipelineHealth } from './verdict.js';
 /**
  * - `/livez`: this process answers, so its event loop turns.
  * - `/readyz`: every pipeline is owned or stood by for, its source is connected and its offset can be saved.
- * - `/healthz`: that, and none is stalled, behind an open circuit breaker, or parking everything.
+ * - `/healthz`: no pipeline has a critical problem.
  *
  * 200 or 503, with the reasons. They carry no key and no payload, so that a probe needs no token.
  */
@@ -15,28 +15,18 @@ export function healthRoutes(health: () => readonly PipelineHealth[]): Hono {
     context.header('cache-control', 'no-store');
   });
   routes.get('/livez', (context) => context.json({ status: 'ok' }));
-  routes.get('/readyz', (context) => {
-    const pipelines = health();
-    return context.json(
-      ...answer(
-        pipelines,
-        pipelines.every(({ ready }) => ready),
-      ),
-    );
-  });
-  routes.get('/healthz', (context) => {
-    const pipelines = health();
-    return context.json(
-      ...answer(
-        pipelines,
-        pipelines.every(({ ready, advancing, delivering }) => ready && advancing && delivering !== false),
-      ),
-    );
-  });
+  routes.get('/readyz', (context) => context.json(...answer(health(), ({ ready }) => ready)));
+  routes.get('/healthz', (context) =>
+    context.json(...answer(health(), ({ reasons }) => reasons.length === 0)),
+  );
   return routes;
 }
 
-function answer(pipelines: readonly PipelineHealth[], well: boolean): [object, 200 | 503] {
-  const degraded = pipelines.some(({ reasons, warnings = [] }) => reasons.length + warnings.length > 0);
+function answer(
+  pipelines: readonly PipelineHealth[],
+  passes: (health: PipelineHealth) => boolean,
+): [object, 200 | 503] {
+  const well = pipelines.every(passes);
+  const degraded = pipelines.some(({ reasons, warnings }) => reasons.length + warnings.length > 0);
   return [{ status: well ? 'ok' : 'failing', degraded, pipelines }, well ? 200 : 503];
 }

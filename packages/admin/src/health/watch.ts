@@ -1,60 +1,51 @@
-import type { Pipeline } from '@strandline/pipeline';
-import { DeliveryWatch } from './delivery.js';
-import { ProgressOfAll } from './progress.js';
+import { NO_DETAILS, TrendMonitor, type Pipeline, type PipelineStatus } from '@strandline/pipeline';
 import { healthOf, type PipelineHealth } from './verdict.js';
 
-/** Milliseconds between looks. */
-const EVERY = 1_000;
+const SAMPLE_INTERVAL = 1_000;
 
-export type Watched = Pick<Pipeline, 'name' | 'status'>;
+export type Watched = Pick<Pipeline, 'status' | 'details' | 'setStalledAfter'>;
 
-/** Looks at the pipelines of this process once a second, and tells how they are. */
+/** Reports the health of this process's pipelines. Those of an older release do not measure their trends, so it does. */
 export class HealthWatch {
-  readonly #stalledAfter: number;
-  readonly #watched: readonly {
-    readonly pipeline: Watched;
-    readonly progress: ProgressOfAll;
-    readonly delivery: DeliveryWatch;
-  }[];
+  readonly #monitors = new Map<Watched, TrendMonitor>();
   #timer: NodeJS.Timeout | undefined;
 
-  /** @param stalledAfter milliseconds with work and without progress from which on a pipeline counts as stalled */
-  constructor(pipelines: readonly Watched[], stalledAfter: number) {
-    this.#stalledAfter = stalledAfter;
-    this.#watched = pipelines.map((pipeline) => ({
-      pipeline,
-      progress: new ProgressOfAll(),
-      delivery: new DeliveryWatch(),
-    }));
+  /** @param stalledAfter milliseconds; without it, each pipeline keeps its own */
+  constructor(pipelines: readonly Watched[], stalledAfter?: number) {
+    for (const pipeline of pipelines) {
+      if (pipeline.setStalledAfter === undefined)
+        this.#monitors.set(pipeline, new TrendMonitor(stalledAfter));
+      else if (stalledAfter !== undefined) pipeline.setStalledAfter(stalledAfter);
+    }
   }
 
   start(): void {
-    this.#look();
     this.#timer = setInterval(() => {
-      this.#look();
-    }, EVERY).unref();
+      for (const [pipeline, monitor] of this.#monitors) monitor.sample(statusOf(pipeline), performance.now());
+    }, SAMPLE_INTERVAL).unref();
   }
 
   stop(): void {
     clearInterval(this.#timer);
   }
 
-  health(): PipelineHealth[] {
-    const now = performance.now();
-    return this.#watched.map(({ pipeline, progress, delivery }) => {
-      const status = pipeline.status();
-      const health = healthOf(status, progress.standing(now), this.#stalledAfter);
-      const verdict = delivery.verdict(status, now, this.#stalledAfter);
-      return { ...health, ...verdict, reasons: [...health.reasons, ...verdict.reasons] };
-    });
+  health(pipeline: Watched): PipelineHealth {
+    const details = { ...NO_DETAILS, ...pipeline.details() };
+    const trends = details.trends ?? this.#monitors.get(pipeline)?.trends(performance.now());
+    return healthOf(statusOf(pipeline), { ...details, trends });
   }
+}
 
-  #look(): void {
-    const now = performance.now();
-    for (const { pipeline, progress, delivery } of this.#watched) {
-      const status = pipeline.status();
-      progress.look(status, now);
-      delivery.update(status, now);
-    }
-  }
+/** Fills in the fields that an older release lacks. */
+function statusOf(pipeline: Watched): PipelineStatus {
+  const status = pipeline.status();
+  const defaults = {
+    succeeded: status.settled,
+    parkedEvents: 0,
+    skippedEvents: 0,
+    ignored: 0,
+    overflowing: 0,
+    hungCalls: [],
+  };
+  return { ...defaults, ...status };
 }

@@ -19,7 +19,7 @@ export interface AdminSettings {
   readonly token?: string;
   /** Rejects requests that change state. Default false. */
   readonly readOnly?: boolean;
-  /** `/healthz` fails after this long with pending work and no progress. Default 1 minute. */
+  /** `/healthz` fails when a stall, a run of failures or the growth of a backlog lasts this long. Default 1 minute. */
   readonly stalledAfter?: Duration;
 }
 

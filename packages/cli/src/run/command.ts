@@ -44,7 +44,7 @@ export function addRun(program: Command, ended: (exitCode: number) => void): voi
     .addOption(
       new Option(
         '--stalled-after <duration>',
-        'fail /healthz after this long without progress on pending events',
+        'fail /healthz when a stall, failures or backlog growth last this long',
       )
         .argParser(parseStalledAfter)
         .default(60_000, '1m'),

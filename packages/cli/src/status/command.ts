@@ -22,7 +22,7 @@ Unreachable servers are reported, and the rest is still shown. The owner updates
 Exit codes:
   0    every pipeline has an owner, and is delivering or idle
   1    a line marked ! needs attention: no owner, an unreachable server, parked, halted or held keys,
-       hung handlers or an open circuit breaker
+       or any other critical problem or warning in docs/reference/problems.md
   2    invalid arguments or config
 `;
 

@@ -1,16 +1,18 @@
 import type { HeldKey, LetterCounts, Order } from '@strandline/core';
 import {
   mergeDetails,
+  problemsOf,
   shortKey,
   splitHolds,
   type InstanceDetails,
+  type Problem,
   type ReplayHoldView,
 } from '@strandline/pipeline';
 import { sortInstances, type Instances } from './instances.js';
 import { lagOf, type Lag } from './lag.js';
 import type { Seen } from './look.js';
 import { valueOf, type Looked, type Unasked } from './looked.js';
-import { problemsOf } from './problems.js';
+import { storeFactsOf } from './store-facts.js';
 
 /** Held keys that are named. */
 const NAMED = 10;
@@ -47,7 +49,9 @@ export interface StatusReport extends Instances {
   /** The replays that keep live events waiting. */
   readonly replayHolds: readonly ReplayHoldView[] | null;
   readonly unasked: readonly Unasked[];
-  /** What somebody should look at, in sentences: empty when all is well. */
+  /** All problems with their codes, the worst first. */
+  readonly problemDetails: readonly Problem[];
+  /** The critical problems and warnings, as sentences. Any of them makes the exit code 1. */
   readonly problems: readonly string[];
 }
 
@@ -58,6 +62,7 @@ export function reportOf(seen: Seen): StatusReport {
   const controls = valueOf(seen.controls);
   const holds = controls && splitHolds(controls.held);
   const instances = sortInstances(valueOf(seen.instances) ?? [], offset?.epoch ?? null);
+  const details = detailsOf(instances);
   const rest = {
     ...instances,
     pipeline,
@@ -69,7 +74,7 @@ export function reportOf(seen: Seen): StatusReport {
       savedAt: offset.savedAt,
       age: Math.max(0, Math.round((at - Date.parse(offset.savedAt)) / 100) / 10),
     },
-    lag: lagOf(offset, log, detailsOf(instances)),
+    lag: lagOf(offset, log, details),
     log: log && { head: log.head, earliest: log.earliest, retainedBytes: log.retainedBytes },
     letters: seen.letters && valueOf(seen.letters),
     parkedKeys: seen.parkedKeys ?? null,
@@ -87,7 +92,18 @@ export function reportOf(seen: Seen): StatusReport {
       })) ?? null,
     unasked: unaskedOf(seen),
   };
-  return { ...rest, problems: problemsOf(rest) };
+  // An owner that drains still counts as running, and its report has reached the store.
+  const process = {
+    state: 'running',
+    owned: details?.source !== null,
+    notOpened: null,
+    offsetsReached: true,
+  } as const;
+  const problemDetails = problemsOf({ ...process, details, stores: storeFactsOf(rest) });
+  const problems = problemDetails
+    .filter(({ severity }) => severity !== 'info')
+    .map(({ message, action }) => `${message.replace(/\.$/, '')}. ${action}`);
+  return { ...rest, problemDetails, problems };
 }
 
 /** What its owners tell, as one; null where nobody tells. */

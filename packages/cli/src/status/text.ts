@@ -1,10 +1,10 @@
-import type { InstanceDetails } from '@strandline/pipeline';
+import { parkedKeysOf, type InstanceDetails } from '@strandline/pipeline';
 import type { Ansis } from 'ansis';
 import { amount, printable, table } from '../text.js';
 import { orderText } from '../control/answers.js';
 import { deliveryFacts } from './delivery.js';
 import type { Instance } from './instances.js';
-import { errorText, partitionsText } from './problems.js';
+import { errorText, partitionsText } from './store-facts.js';
 import { detailsOf, type StatusReport } from './report.js';
 import { bytesText, secondsText } from '../units.js';
 
@@ -160,19 +160,23 @@ function sourceText({
   ].join(', ');
 }
 
-function lettersOf({ letters, ...report }: StatusReport): (readonly [string, string])[] {
+function lettersOf({ letters, parkedKeys, ...report }: StatusReport): (readonly [string, string])[] {
   const details = detailsOf(report);
-  const parked = details === null ? 0 : details.parked;
-  if (letters === null) return parked === 0 ? [] : [['parked', amount(parked, 'key')]];
-  const { keys, waiting, skipped } = letters;
-  const releasing = details === null ? 0 : details.releasing;
-  return [
-    [
-      'parked',
-      `${amount(waiting, 'dead letter')} waiting in ${amount(keys, 'key')}, ` +
-        `${amount(skipped, 'skipped event')}${releasing === 0 ? '' : `, ${amount(releasing, 'key')} being retried`}`,
-    ],
+  const keys = [
+    [parkedKeys ?? (details === null ? 0 : parkedKeysOf(details)), 'parked'],
+    [details?.releasing ?? 0, 'being retried'],
+    [details?.overflowing ?? 0, 'overflowing'],
+  ] as const;
+  const counts = [
+    ...(letters === null
+      ? []
+      : [
+          `${amount(letters.waiting, 'dead letter')} waiting in ${amount(letters.keys, 'key')}`,
+          amount(letters.skipped, 'skipped event'),
+        ]),
+    ...keys.flatMap(([count, state]) => (count === 0 ? [] : `${amount(count, 'key')} ${state}`)),
   ];
+  return counts.length === 0 ? [] : [['stored', counts.join(', ')]];
 }
 
 function pruneOf(details: InstanceDetails | null): (readonly [string, string])[] {

@@ -52,11 +52,15 @@ function lineBoard(output: Output): Board {
 }
 
 /** What is something else without anything having happened: ages, and rates. */
-const PASSING = new Set(['at', 'age', 'seconds', 'watermarkAge', 'nextTryIn', 'rates', 'problems']);
+const PASSING = new Set(['at', 'age', 'seconds', 'watermarkAge', 'nextTryIn', 'rates', 'trends', 'problems']);
 
 function withoutTime(report: StatusReport): unknown {
+  // Messages contain durations.
+  const problemDetails = report.problemDetails.map(({ code, severity }) => [code, severity]);
   return JSON.parse(
-    JSON.stringify(report, (name, value: unknown) => (PASSING.has(name) ? undefined : value)),
+    JSON.stringify({ ...report, problemDetails }, (name, value: unknown) =>
+      PASSING.has(name) ? undefined : value,
+    ),
   );
 }
 

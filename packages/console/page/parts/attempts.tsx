@@ -1,5 +1,6 @@
 import type { JSX } from 'preact';
 import type { StrandAnswer } from '@strandline/admin';
+import { errorText } from '../text/errors.ts';
 import { clock } from '../text/times.ts';
 import { ErrorChange } from './error-change.tsx';
 
@@ -23,14 +24,13 @@ export function Attempts({ history }: { readonly history: History }): JSX.Elemen
                 ? `Attempt ${String(first)}, ${clock(firstFailedAt)}`
                 : `Attempts ${String(first)} to ${String(last)}, ${clock(firstFailedAt)} to ${clock(lastFailedAt)}`}
             </span>
-            <ErrorChange before={before === undefined ? null : textOf(before.error)} error={textOf(error)} />
+            <ErrorChange
+              before={before === undefined ? null : errorText(before.error)}
+              error={errorText(error)}
+            />
           </li>
         );
       })}
     </ol>
   );
-}
-
-function textOf({ name, code, message }: History[number]['error']): string {
-  return `${code ?? name}: ${message}`;
 }

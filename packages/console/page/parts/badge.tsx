@@ -29,6 +29,7 @@ const TONES: Readonly<Record<string, Tone>> = {
   held: 'warn',
   parked: 'warn',
   warn: 'warn',
+  warning: 'warn',
   draining: 'warn',
   stopping: 'warn',
   stuck: 'bad',
@@ -37,8 +38,13 @@ const TONES: Readonly<Record<string, Tone>> = {
   failed: 'bad',
   fail: 'bad',
   full: 'bad',
+  critical: 'bad',
 };
 
+export function toneOf(state: string): Tone {
+  return TONES[state] ?? 'calm';
+}
+
 export function StateBadge({ state }: { readonly state: string }): JSX.Element {
-  return <Badge tone={TONES[state] ?? 'calm'}>{state}</Badge>;
+  return <Badge tone={toneOf(state)}>{state}</Badge>;
 }

@@ -42,9 +42,9 @@ export function HealthView({ pipeline }: { readonly pipeline: PipelineAnswer }):
           </Badge>{' '}
           {health.delivering === false && <Badge tone="bad">not delivering</Badge>}
         </p>
-        {[...health.reasons, ...(health.warnings ?? [])].map((reason) => (
-          <p key={reason} class="why">
-            {reason}
+        {health.problems.map(({ code, severity, message, action }) => (
+          <p key={code}>
+            <StateBadge state={severity} /> <code>{code}</code> {message}. <span class="dim">{action}.</span>
           </p>
         ))}
       </Panel>

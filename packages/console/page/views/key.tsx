@@ -16,6 +16,7 @@ import { usePolled } from '../state/polled.ts';
 import { amount, count } from '../text/numbers.ts';
 import { ago, clock, due, span } from '../text/times.ts';
 import { visible } from '../text/visible.ts';
+import { summaryOf, type KeySummary } from './key-summary.ts';
 import { RecordedEvents } from './recorded-events.tsx';
 import { Timeline } from './timeline.tsx';
 import { WaitingEvents } from './waiting-events.tsx';
@@ -74,8 +75,10 @@ function Tools({ pipeline, answer, letters }: Seen): JSX.Element {
 function Life({ pipeline, answer, letters }: Seen): JSX.Element {
   const { key, owned, strand, parked, held, paused, lettersError } = answer;
   const holdsUp = strand === null ? null : holdsUpText(strand);
+  const summary = summaryOf(answer);
   return (
     <>
+      <Summary {...summary} />
       {!owned && (
         <p class="notice-line">
           Another process owns the pipeline, or this key’s partition. Open its console for the live state.
@@ -93,14 +96,7 @@ function Life({ pipeline, answer, letters }: Seen): JSX.Element {
       <Panel title="Current state">
         <Facts
           facts={[
-            [
-              'State',
-              strand === null ? (
-                <StateBadge state={letters > 0 || parked !== null ? storedState(answer) : 'idle'} />
-              ) : (
-                <StateBadge state={strand.state} />
-              ),
-            ],
+            ['State', <StateBadge state={summary.state} />],
             [
               'Held by',
               held === null ? (
@@ -138,13 +134,6 @@ function Life({ pipeline, answer, letters }: Seen): JSX.Element {
                 ] as const)),
           ]}
         />
-        {strand !== null && strand.lastError !== null && (
-          <p class="why last-error">
-            <Foreign
-              text={`${strand.lastError.code ?? strand.lastError.name}: ${strand.lastError.message}`}
-            />
-          </p>
-        )}
       </Panel>
       {letters > 0 && (
         <p>
@@ -161,9 +150,17 @@ function Life({ pipeline, answer, letters }: Seen): JSX.Element {
   );
 }
 
-/** A key whose dead letters all overflowed without failing is delivered automatically. */
-function storedState({ letters }: KeyAnswer): string {
-  const waiting = (letters ?? []).filter(({ state }) => state === 'waiting');
-  const overflowed = waiting.every(({ reason, error }) => reason === 'overflow' && error === null);
-  return waiting.length > 0 && overflowed ? 'overflowing' : 'parked';
+/** Why the key is not being delivered, and what to do about it. */
+function Summary({ state, failure, next }: KeySummary): JSX.Element | null {
+  if (failure === null && next === null) return null;
+  return (
+    <Panel title={state === 'parked' ? 'This key is parked' : 'This key is waiting'}>
+      {failure !== null && (
+        <p class="why last-error">
+          <Foreign text={`Event ${failure.event} failed with ${failure.error}`} />
+        </p>
+      )}
+      {next !== null && <p>{next}</p>}
+    </Panel>
+  );
 }

@@ -91,7 +91,7 @@ export function KeysView({
             {LISTS[one].title}
           </a>
         ))}
-        <a href={href({ view: 'letters', pipeline: name, filter: ALL_LETTERS })}>Parked</a>
+        <a href={href({ view: 'letters', pipeline: name, filter: ALL_LETTERS })}>Dead letters</a>
       </nav>
       <form
         class="filters single"

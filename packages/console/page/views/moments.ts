@@ -1,4 +1,5 @@
 import type { KeyAnswer } from '@strandline/admin';
+import { errorText } from '../text/errors.ts';
 
 /** What happened at one moment of a key's life. */
 export interface Moment {
@@ -45,17 +46,40 @@ export function momentsOf({ happenings, letters, held }: KeyAnswer): Moment[] {
       ? { ...told, attempt: { position, first: attempt, last: attempt } }
       : told;
   });
-  const stored = (letters ?? []).map(({ parkedAt, reason, state, event, error }): Moment => ({
-    at: parkedAt,
-    what: state,
-    text: `dead letter for event ${event.id}, stored because ${REASONS[reason] ?? reason}`,
-    error: error === null ? null : errorText(error),
-  }));
+  const stored = runsOf(letters ?? []).map(
+    ([{ parkedAt, reason, state, event, error }, ...others]): Moment => {
+      const last = others.at(-1)?.event.id;
+      const events =
+        last === undefined
+          ? `dead letter for event ${event.id}`
+          : `${String(others.length + 1)} dead letters for events ${event.id} to ${last}`;
+      return {
+        at: parkedAt,
+        what: state,
+        text: `${events}, stored because ${REASONS[reason] ?? reason}`,
+        error: error && errorText(error),
+      };
+    },
+  );
   const holds =
     held === null || happenings.some(({ what }) => what === 'held')
       ? []
       : [{ at: held.at, what: 'held', text: `by ${held.by}`, error: null }];
   return [...told, ...stored, ...holds].sort((a, b) => Date.parse(b.at) - Date.parse(a.at));
+}
+
+type Letter = NonNullable<KeyAnswer['letters']>[number];
+
+/** Groups consecutive dead letters with the same state, reason and error. */
+function runsOf(letters: readonly Letter[]): [Letter, ...Letter[]][] {
+  const signature = ({ state, reason, error }: Letter): string => JSON.stringify([state, reason, error]);
+  const runs: [Letter, ...Letter[]][] = [];
+  for (const letter of letters) {
+    const run = runs.at(-1);
+    if (run !== undefined && signature(run[0]) === signature(letter)) run.push(letter);
+    else runs.push([letter]);
+  }
+  return runs;
 }
 
 const REASONS: Readonly<Record<string, string>> = {
@@ -65,15 +89,3 @@ const REASONS: Readonly<Record<string, string>> = {
   crash: 'its handler crashed the process',
   operator: 'an operator parked or skipped it',
 };
-
-function errorText({
-  name,
-  code,
-  message,
-}: {
-  readonly name: string;
-  readonly code: string | null;
-  readonly message: string;
-}): string {
-  return `${code ?? name}: ${message}`;
-}

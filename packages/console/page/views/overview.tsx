@@ -2,7 +2,7 @@ import type { JSX } from 'preact';
 import type { PipelineAnswer, StrandListAnswer } from '@strandline/admin';
 import { pausePipeline, resumePipeline } from '../actions/pipelines.ts';
 import { get, ofPipeline } from '../api/client.ts';
-import { concernsOf, NAMED, parkedKeys, verdictOf } from '../attention/attention.ts';
+import { concernsOf, NAMED, verdictOf } from '../attention/attention.ts';
 import { StateBadge } from '../parts/badge.tsx';
 import { ChangeButton } from '../parts/button.tsx';
 import { ConcernList } from '../parts/concern-list.tsx';
@@ -34,7 +34,7 @@ export function OverviewView({ pipeline }: { readonly pipeline: PipelineAnswer }
     return [...stuck.strands, ...failing.strands.filter(({ key }) => !keys.has(key))];
   });
   const concerns = concernsOf(pipeline, answer ?? [], now.value);
-  const verdict = verdictOf(pipeline, concerns);
+  const verdict = verdictOf(pipeline);
   return (
     <>
       <PageTitle
@@ -78,7 +78,7 @@ export function OverviewView({ pipeline }: { readonly pipeline: PipelineAnswer }
             ['Watermark age', look.watermarkAge === null ? '–' : seconds(look.watermarkAge)],
             ['Keys in backoff', count(look.backoff)],
             ['Keys held', count(look.held)],
-            ['Keys parked', count(parkedKeys(look))],
+            ['Keys parked', count(pipeline.health.parkedKeys)],
             ['Reconnects', count(look.source?.reconnects)],
             ['Offset store', pipeline.offsets],
             [

@@ -1,11 +1,11 @@
 import type { JSX } from 'preact';
 import type { PipelineAnswer } from '@strandline/admin';
-import { concernsOf, verdictOf } from '../attention/attention.ts';
+import { verdictOf } from '../attention/attention.ts';
 import { Badge, StateBadge } from '../parts/badge.tsx';
 import { PageTitle } from '../parts/page-title.tsx';
 import { Foreign } from '../parts/text.tsx';
 import { href } from '../place/route.ts';
-import { looks, now } from '../state/live.ts';
+import { looks } from '../state/live.ts';
 import { bytes, count, rate } from '../text/numbers.ts';
 
 /** All pipelines of the process, where it has several. */
@@ -39,7 +39,7 @@ export function PipelinesView(): JSX.Element {
 
 function Row({ pipeline }: { readonly pipeline: PipelineAnswer }): JSX.Element {
   const { name, state, look, sample } = pipeline;
-  const verdict = verdictOf(pipeline, concernsOf(pipeline, null, now.value));
+  const verdict = verdictOf(pipeline);
   return (
     <tr>
       <td>

@@ -67,7 +67,7 @@ export function RecordedEvents({
                     <Foreign text={visible(id, 60)} />
                   </td>
                   <td data-label="State">
-                    <Badge tone={TONES[state]}>{state}</Badge>
+                    <Badge tone={TONES[state]}>{state === 'parked' ? 'dead letter' : state}</Badge>
                   </td>
                   <td data-label="Committed">{clock(committedAt)}</td>
                   <td data-label="Position" class="wide position">

@@ -43,6 +43,7 @@ import { InstanceReporter, type InstanceView } from '../status/instance-reporter
 import type { KeyView } from '../status/key-view.js';
 import type { PipelineStatus } from '../status/status.js';
 import type { StrandList, StrandQuery } from '../status/strand-list.js';
+import { TrendMonitor } from '../status/trends.js';
 import { emit } from '../telemetry/channels.js';
 import type { Totals } from '../telemetry/counters.js';
 import type { GroupingLog } from '../telemetry/grouping-log.js';
@@ -83,6 +84,7 @@ class PipelineFacade implements Pipeline {
   readonly #replays: Replays;
   readonly #verifying: VerifyOperations;
   readonly #reporter: InstanceReporter;
+  readonly #monitor = new TrendMonitor();
   #reconnectsSeen = 0;
 
   constructor(configured: PipelineConfig) {
@@ -118,6 +120,9 @@ class PipelineFacade implements Pipeline {
       pipeline: name,
       log,
       snapshot: this.#report,
+      tick: () => {
+        this.#monitor.sample(this.status(), performance.now());
+      },
     });
     this.#replays = new Replays(
       config,
@@ -184,7 +189,11 @@ class PipelineFacade implements Pipeline {
   }
 
   details(): InstanceDetails {
-    return this.#runner.details();
+    return { ...this.#runner.details(), trends: this.#monitor.trends(performance.now()) };
+  }
+
+  setStalledAfter(milliseconds: number): void {
+    this.#monitor.stalledAfter = milliseconds;
   }
 
   totals(): Totals {

@@ -70,6 +70,11 @@ export interface Pipeline extends AsyncDisposable {
    */
   details(): InstanceDetails;
   /**
+   * Sets how long a stall, a run of failures or a growing backlog may last before it is a problem. Default one minute.
+   * The admin server calls it with its `stalledAfter`. Absent from older releases, which a config may import.
+   */
+  setStalledAfter?(milliseconds: number): void;
+  /**
    * Handles part of the log again, in order per key, whether the pipeline runs here, elsewhere or not at all.
    * A replay has its own name and offset, and leaves the pipeline's offset and dead letters unchanged.
    * Repeating an interrupted replay resumes it. Resolves once the replay is running; stopping the pipeline

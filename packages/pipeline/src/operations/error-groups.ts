@@ -1,4 +1,5 @@
 import { readThrown, shortError, type LetterOverview, type ShortError } from '@strandline/core';
+import type { SessionView } from '../session/view.js';
 import { yieldToEventLoop } from '../support/promises.js';
 import { shortKey } from '../support/short-key.js';
 import { errorPattern } from '../telemetry/error-pattern.js';
@@ -40,7 +41,8 @@ export async function errorGroups(
   deadLetters: DeadLetterOperations | null,
 ): Promise<ErrorGroups> {
   const tally = new Tally();
-  for (const { executor } of runner.sessions()) {
+  const sessions = runner.sessions();
+  for (const { executor } of sessions) {
     const failing = [...executor.strands.values()].filter(
       ({ firstFailedAt }) => !Number.isNaN(firstFailedAt),
     );
@@ -54,7 +56,7 @@ export async function errorGroups(
     }
   }
   try {
-    await deadLetters?.query((overview, name) => addParked(tally, overview, name));
+    await deadLetters?.query((overview, name) => addParked(tally, overview, name, sessions));
   } catch {
     // The status reports the table's failure. It must not hide the errors of live keys.
     tally.partial = true;
@@ -62,19 +64,34 @@ export async function errorGroups(
   return { groups: tally.groups(), partial: tally.partial };
 }
 
-async function addParked(tally: Tally, overview: LetterOverview, pipeline: string): Promise<void> {
+async function addParked(
+  tally: Tally,
+  overview: LetterOverview,
+  pipeline: string,
+  sessions: readonly SessionView[],
+): Promise<void> {
   // A key can have several dead letters that failed, after a skipped one was put back.
   const seen = new Set<string>();
   for (let after: string | null = null; seen.size < MOST_PARKED;) {
     const page = await overview.failures(pipeline, after);
     if (page.length === 0) return;
     for (const { id, key, eventId, error } of page) {
-      if (!seen.has(shortKey(key))) tally.add('parked', key, eventId, error);
+      const state = seen.has(shortKey(key)) ? null : storedState(key, sessions);
+      if (state !== null) tally.add(state, key, eventId, error);
       seen.add(shortKey(key));
       after = id;
     }
   }
   tally.partial = true;
+}
+
+/** A released or overflowing key is being retried. Null if it was already counted by its strand. */
+function storedState(key: string, sessions: readonly SessionView[]): KeyState | null {
+  for (const { executor, deadLetters } of sessions) {
+    if (!Number.isNaN(executor.strands.get(key)?.firstFailedAt ?? NaN)) return null;
+    if ((deadLetters?.stateOf(key) ?? 'parked') !== 'parked') return 'retrying';
+  }
+  return 'parked';
 }
 
 class Tally {

@@ -3,7 +3,7 @@ import type { PipelineConfig } from '../config/config.js';
 import { joinPositions, splitPosition } from '../partitions/aggregate-position.js';
 import { sum, sumFields, sumOrNull } from '../support/sums.js';
 import type { PauseReason, PipelineState } from '../telemetry/states.js';
-import { LONGEST_POSITION, type InstanceDetails } from './instance-details.js';
+import { LONGEST_POSITION, NO_TRENDS, type InstanceDetails, type Trends } from './instance-details.js';
 import { NAMED } from './notable-keys.js';
 import { NO_DETAILS } from './observer.js';
 import type { Rates } from './rates.js';
@@ -48,6 +48,7 @@ export function aggregateStatus(
     prune: null,
     threads: threads?.status() ?? null,
     oldestCommit: known(owned, 'oldestCommit').sort()[0] ?? null,
+    newestCommit: null,
     partitions: [...partitions].map(([partition, status]) => partitionStatus(partition, status)),
   };
 }
@@ -75,6 +76,7 @@ export function mergeDetails(all: readonly InstanceDetails[]): InstanceDetails {
     watermark: mergeWatermarks(known(all, 'watermark')),
     watermarkAge: common.settledBefore === null ? null : Math.max(0, ...known(all, 'watermarkAge')),
     source: mergeSources(known(all, 'source')),
+    trends: mergeTrends(known(all, 'trends')),
     rates: mergeRates(known(all, 'rates')),
     oldest: largest(known(all, 'oldest'), 'age')[0] ?? null,
     turns: largest(known(all, 'turns').flat(), 'age'),
@@ -105,8 +107,21 @@ function commonFields(all: readonly Pick<InstanceDetails, Common>[]): Pick<Runne
 }
 
 function partitionStatus(partition: number, status: RunnerStatus): PartitionStatus {
-  const { state, paused, watermark, savedWatermark, epoch, unsettled, settled, strands, source } = status;
-  return { partition, state, paused, watermark, savedWatermark, epoch, unsettled, settled, strands, source };
+  const { state, paused, watermark, savedWatermark, epoch, unsettled, settled, ignored, strands, source } =
+    status;
+  return {
+    partition,
+    state,
+    paused,
+    watermark,
+    savedWatermark,
+    epoch,
+    unsettled,
+    settled,
+    ignored,
+    strands,
+    source,
+  };
 }
 
 function mergeWatermarks(watermarks: readonly string[]): string | null {
@@ -133,6 +148,16 @@ function mergeSources<State>(all: readonly SourceFigures<State>[]): Required<Sou
 
 function mergeBreakers(all: readonly NonNullable<InstanceDetails['breaker']>[]): InstanceDetails['breaker'] {
   return BREAKER_ORDER.flatMap((state) => all.filter((one) => one.state === state))[0] ?? all[0] ?? null;
+}
+
+/** The longest of each duration. */
+function mergeTrends(all: readonly Trends[]): Trends {
+  const [first = NO_TRENDS] = all;
+  const longest = Object.keys(NO_TRENDS).map((field) => [
+    field,
+    Math.max(...known([first, ...all], field as keyof Trends)),
+  ]);
+  return Object.fromEntries(longest) as Trends;
 }
 
 function mergeRates(all: readonly Rates[]): Rates | null {

@@ -29,6 +29,32 @@ const pruneSchema = z.object({
   error: z.object({ code: text.nullable(), message: text }).nullable(),
 });
 
+/** For how long each condition has held, or 0. The process measures them once, for all readers. */
+const trendsSchema = z.object({
+  /** The duration from which a condition is a problem. */
+  stalledAfter: number,
+  /** Work is waiting, and none of it settles. */
+  stalledFor: number,
+  breakerOpenFor: number,
+  /** Events keep failing or becoming dead letters, and none succeeds. */
+  failingFor: number,
+  logGrowingFor: number,
+  /** Events in the window, and dead letters of released and overflowing keys. */
+  pendingGrowingFor: number,
+});
+
+export type Trends = Readonly<z.infer<typeof trendsSchema>>;
+
+export const NO_TRENDS: Trends = {
+  // Longer than a retry's delay or a handler call usually takes.
+  stalledAfter: 60,
+  stalledFor: 0,
+  breakerOpenFor: 0,
+  failingFor: 0,
+  logGrowingFor: 0,
+  pendingGrowingFor: 0,
+};
+
 const detailsSchema = z.object({
   /** Why the log is not being read on. */
   paused: text.nullable(),
@@ -90,6 +116,8 @@ const detailsSchema = z.object({
     })
     .nullable()
     .default(null),
+  /** Absent from the report of an older version. */
+  trends: trendsSchema.optional(),
   /** Events per second over the last ten. */
   rates: z.object({ admitted: number, settled: number }).nullable(),
   /** The oldest event that is not settled; its age since its transaction committed. */
@@ -110,6 +138,7 @@ const detailsSchema = z.object({
   ),
   /** Keys with most events here. */
   hot: z.array(z.object({ key: text, events: number })),
+  /** Keys that wait for an operator or a scheduled retry. */
   parkedKeys: z.array(text),
   /** Parked keys that hold the log: the dead-letter table has no room for them. */
   fullKeys: z.array(text),

@@ -21,6 +21,8 @@ export interface InstanceReporterOptions {
   readonly pipeline: string;
   readonly log: Logger;
   readonly snapshot: () => InstanceView;
+  /** Called every second, even while the store does not answer. */
+  readonly tick?: () => void;
 }
 
 /**
@@ -46,6 +48,7 @@ export class InstanceReporter {
 
   start(): void {
     this.#timer = setInterval(() => {
+      this.#options.tick?.();
       if (this.#pending === null) this.#report();
     }, EVERY).unref();
     this.#report();

@@ -50,8 +50,16 @@ export interface KeyView {
   readonly strand: StrandView | null;
   /** Its oldest pending events, at most 100. `strand.depth` is the total. */
   readonly waiting: readonly WaitingEvent[];
-  /** Set if its events go to the dead-letter table. `notStored` counts those that are not stored yet. */
-  readonly parked: { readonly notStored: number; readonly releasing: boolean; readonly full: boolean } | null;
+  /**
+   * Set if its events go to the dead-letter table. `notStored` counts those that are not stored yet. A key that is
+   * `releasing` or `overflowing` is being delivered from there, and needs no operator.
+   */
+  readonly parked: {
+    readonly notStored: number;
+    readonly releasing: boolean;
+    readonly overflowing: boolean;
+    readonly full: boolean;
+  } | null;
   /** Its hold; null if it is not held. */
   readonly held: HeldKey | null;
   /** The pipeline's pause; null if it is not paused. */
@@ -94,6 +102,7 @@ export function liveViewOf(
         : {
             notStored: parked.length,
             releasing: letters?.releasing.includes(key) === true,
+            overflowing: session.deadLetters?.stateOf(key) === 'overflowing',
             full: letters?.fullKeys.includes(key) === true,
           },
   };

@@ -100,7 +100,10 @@ export class Observer {
       rates: this.#rates.snapshot(executor, now),
       oldest: oldestOf(session),
       turns: this.#turnsOf(session, now),
-      parkedKeys: someOf(executor.parked.keys()),
+      parkedKeys: someOf(
+        executor.parked.keys(),
+        (key) => (deadLetters?.stateOf(key) ?? 'parked') === 'parked',
+      ),
       fullKeys: someOf(fullKeys),
     };
   }
@@ -146,10 +149,10 @@ function ageOf(time: string): number {
   return seconds(Math.max(0, Date.now() - Date.parse(time)));
 }
 
-function someOf(keys: Iterable<string>): string[] {
+function someOf(keys: Iterable<string>, matches: (key: string) => boolean = () => true): string[] {
   const some: string[] = [];
   for (const key of keys) {
-    some.push(canonicalKey(key));
+    if (matches(key)) some.push(canonicalKey(key));
     if (some.length === NAMED) break;
   }
   return some;

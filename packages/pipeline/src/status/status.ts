@@ -54,6 +54,8 @@ export interface PipelineStatus extends ExecutorCounts, Outcomes, DeadLetterStat
   readonly settledBefore: string | null;
   /** The commit time of the oldest unsettled event, by the same clock; null if there is none. */
   readonly oldestCommit: string | null;
+  /** The commit time of the last event read, by the same clock; null before the first, and with partitions. */
+  readonly newestCommit: string | null;
   /** With a partitioned source: this process's partitions, in order. The other fields aggregate them. */
   readonly partitions?: readonly PartitionStatus[];
 }
@@ -68,6 +70,7 @@ export interface PartitionStatus extends Pick<
   | 'epoch'
   | 'unsettled'
   | 'settled'
+  | 'ignored'
   | 'strands'
   | 'source'
 > {
@@ -122,6 +125,7 @@ export function statusOf(
     ...(session?.deadLetters?.status() ?? NO_DEAD_LETTERS),
     settledBefore: session?.admission.settledBefore ?? null,
     oldestCommit: session?.executor.progress.oldest?.transaction.commitTime ?? null,
+    newestCommit: session?.admission.newest?.transaction.commitTime ?? null,
     ...(session?.executor.counts() ?? NO_COUNTS),
   };
 }

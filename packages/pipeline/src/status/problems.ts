@@ -1,0 +1,232 @@
+import { NO_TRENDS, type InstanceDetails } from './instance-details.js';
+import { PROBLEMS, type Problem, type ProblemCode, type Severity } from './problem-codes.js';
+import type { PipelineStatus } from './status.js';
+
+/** The state of a pipeline, as far as the caller can see it. A problem's message has a key only if `stores` has it. */
+export interface ProblemFacts extends Pick<
+  PipelineStatus,
+  'state' | 'owned' | 'notOpened' | 'offsetsReached'
+> {
+  /** The report of this process or, with `stores`, of the owners; null if there is none. */
+  readonly details: InstanceDetails | null;
+  readonly stores?: StoreFacts;
+}
+
+/** What a command has read from the stores and the source. Where it is known, it takes precedence over a report. */
+export interface StoreFacts {
+  readonly errors: readonly { readonly store: string; readonly error: string }[];
+  /** Who paused the pipeline, when and why. */
+  readonly pausedBy: string | null;
+  readonly heldKeys: number | null;
+  readonly replayHolds: readonly {
+    readonly replay: string;
+    readonly key: string | null;
+    readonly entry: string;
+    readonly at: string;
+  }[];
+  readonly parkedKeys: number | null;
+  /** Null if there is an owner, or the reports cannot be read. */
+  readonly noOwner: 'never ran' | 'stopped' | 'standbys only' | null;
+  readonly failures: readonly { readonly process: string; readonly error: string | null }[];
+  readonly hasUnreadableOwner: boolean;
+  /** Such as `partitions 2-3`. */
+  readonly unownedPartitions: string | null;
+}
+
+const ORDER: readonly Severity[] = ['critical', 'warning', 'info'];
+
+const NO_OWNER = {
+  'never ran': 'no process is running the pipeline, and none ever has',
+  stopped: 'no process is running the pipeline',
+  'standbys only': 'there are standbys but no owner is reporting',
+};
+
+const READING_PAUSED: Readonly<Record<string, string>> = {
+  window: 'reading is paused because the window is full',
+  handlers: 'reading is paused until handlers catch up',
+  key: 'reading is paused because one key has too many queued events',
+  offsets: 'reading is paused until the offset can be saved',
+};
+
+/** The problems of a pipeline, the worst first. Health checks, `strandline status` and the console all show this list. */
+export function problemsOf(facts: ProblemFacts): Problem[] {
+  const { details, stores } = facts;
+  const keys = [...keyProblems(facts)];
+  const problems = [
+    ...(stores === undefined ? [] : storeProblems(stores)),
+    ...(details === null ? [] : readinessProblems(details, facts)),
+    ...(details === null
+      ? []
+      : deliveryProblems(
+          details,
+          keys.some(({ severity }) => severity !== 'info'),
+        )),
+    ...keys,
+    ...(details === null ? [] : notices(details)),
+  ];
+  return problems.sort((a, b) => ORDER.indexOf(a.severity) - ORDER.indexOf(b.severity));
+}
+
+/** Keys that wait for an operator or a scheduled retry. `parked` also counts those that only pass through the table. */
+export function parkedKeysOf({ parked, releasing, overflowing }: InstanceDetails): number {
+  return Math.max(0, parked - releasing - overflowing);
+}
+
+function* storeProblems(stores: StoreFacts): Generator<Problem> {
+  const { errors, failures, noOwner, hasUnreadableOwner, unownedPartitions } = stores;
+  for (const { store, error } of errors) yield problem('QUERY_FAILED', `cannot query ${store}: ${error}`);
+  for (const { process, error } of failures)
+    yield problem('FAILED', `the pipeline failed on ${process}${error === null ? '' : `: ${error}`}`);
+  if (noOwner !== null) {
+    const action = 'If this outlasts a takeover, check that the owner can reach the offset store';
+    yield problem('NO_OWNER', NO_OWNER[noOwner], noOwner === 'standbys only' ? { action } : {});
+  }
+  if (unownedPartitions !== null) yield problem('PARTITIONS_UNOWNED', `no process owns ${unownedPartitions}`);
+  if (hasUnreadableOwner)
+    yield problem('REPORT_UNREADABLE', 'cannot read the status of the owner, which runs a different release');
+}
+
+function* readinessProblems(details: InstanceDetails, facts: ProblemFacts): Generator<Problem> {
+  const { state, owned, notOpened, offsetsReached } = facts;
+  const { source, error } = details;
+  if (state !== 'running' && state !== 'standby') {
+    // Only the code: an error's message may contain a key.
+    const code = typeof error?.code === 'string' ? ` (${error.code})` : '';
+    yield problem(state === 'failed' ? 'FAILED' : 'NOT_RUNNING', `the pipeline is ${state}${code}`);
+    return;
+  }
+  if (notOpened !== null) yield problem('REOPENING', `the pipeline failed to open (${notOpened}); retrying`);
+  else if (state === 'running' && !owned)
+    yield problem('REOPENING', 'the process lost ownership of the pipeline; reopening');
+  if (source?.state === 'reconnecting')
+    yield problem('SOURCE_UNREACHABLE', 'the source is unreachable; reconnecting');
+  if (!details.offsetsAvailable) yield problem('OFFSETS_UNREACHABLE', 'the offset cannot be saved');
+  else if (!offsetsReached) yield problem('OFFSETS_UNREACHABLE', 'the offset store is unreachable');
+}
+
+/** @param areKeysBlocked some keys cannot be delivered, which explains a backlog behind them */
+function* deliveryProblems(details: InstanceDetails, areKeysBlocked: boolean): Generator<Problem> {
+  const { breaker, succeeded, skippedEvents, trends = null } = details;
+  const { stalledAfter, stalledFor, breakerOpenFor, failingFor, logGrowingFor, pendingGrowingFor } =
+    trends ?? NO_TRENDS;
+  const lasts = (duration: number): boolean => duration > 0 && duration >= stalledAfter;
+  if (lasts(breakerOpenFor))
+    yield problem('BREAKER_OPEN', `the circuit breaker has been open for ${span(breakerOpenFor)}`);
+  else if (breaker?.state === 'open')
+    yield problem('BREAKER_OPEN', 'the circuit breaker is open: calls fail across keys', {
+      severity: 'warning',
+    });
+  if (lasts(failingFor) && !lasts(breakerOpenFor))
+    yield problem(
+      'NOTHING_SUCCEEDS',
+      `no event has succeeded for ${span(failingFor)}: events are failing, or waiting as dead letters`,
+    );
+  else if (succeeded === 0 && skippedEvents > 1)
+    yield problem('NOTHING_SUCCEEDS', `no event has succeeded, and ${String(skippedEvents)} were skipped`, {
+      severity: 'warning',
+    });
+  if (lasts(stalledFor))
+    yield problem('STALLED', `no pending event has settled for ${span(stalledFor)}${causesOfStall(details)}`);
+  if (lasts(logGrowingFor))
+    yield problem('BACKLOG_GROWING', `the backlog in the log has been growing for ${span(logGrowingFor)}`);
+  else if (lasts(pendingGrowingFor)) {
+    const where =
+      details.releasing + details.overflowing > 0 ? 'the window and the dead-letter table' : 'the window';
+    const message = `the backlog in ${where} has been growing for ${span(pendingGrowingFor)}`;
+    yield problem('BACKLOG_GROWING', message, areKeysBlocked ? { severity: 'warning' } : {});
+  }
+}
+
+function causesOfStall({ running, backoff, exhausted, paused }: InstanceDetails): string {
+  const causes = [
+    running > 0 && `${count(running, 'handler is', 'handlers are')} running`,
+    backoff > 0 && `${count(backoff, 'key is', 'keys are')} waiting to retry`,
+    exhausted > 0 && `${count(exhausted, 'key is', 'keys are')} waiting to be stored as dead letters`,
+    READING_PAUSED[paused ?? ''],
+  ].filter(Boolean);
+  return causes.length === 0 ? '' : `: ${causes.join(', ')}`;
+}
+
+/** Reasons why some keys, or all, are not being delivered. */
+function* keyProblems({ details, stores }: ProblemFacts): Generator<Problem> {
+  const { pausedBy = null, replayHolds = [] } = stores ?? {};
+  if (pausedBy !== null || (stores === undefined && details?.paused === 'operator'))
+    yield problem(
+      'PAUSED',
+      pausedBy === null ? 'an operator has paused the pipeline' : `the pipeline was paused ${pausedBy}`,
+    );
+  for (const { replay, key, entry, at } of replayHolds) {
+    const message = `the replay ${replay} has held ${key === null ? 'all keys' : `key ${key}`} since ${at}: live events wait until it has finished`;
+    const action = `If it has stopped, resume it, or abandon it with strandline keys release ${entry}`;
+    yield problem('REPLAY_HOLD', message, { action });
+  }
+  if (stores === undefined && details?.paused === 'replay')
+    yield problem('REPLAY_HOLD', 'a replay holds all keys: live events wait until it has finished');
+  const held = stores?.heldKeys ?? details?.held ?? 0;
+  if (held > 0)
+    yield problem('KEYS_HELD', `${count(held, 'key')} held: held events keep the offset from advancing`);
+  const parked = stores?.parkedKeys ?? (details === null ? 0 : parkedKeysOf(details));
+  if (parked > 0)
+    yield problem('KEYS_PARKED', `${count(parked, 'key')} parked: parked events are not delivered`);
+  if (details === null) return;
+
+  const { halted, full, hung, hungFor, failing } = details;
+  if (halted > 0) yield problem('KEYS_HALTED', `${count(halted, 'key')} halted: the offset cannot advance`);
+  if (full > 0)
+    yield problem(
+      'DEAD_LETTERS_FULL',
+      `${count(full, 'key')} reached the dead-letter limit: the offset cannot advance`,
+    );
+  if (!details.lettersAvailable)
+    yield problem('DEAD_LETTERS_UNREACHABLE', 'the dead-letter table is unreachable: keys that need it wait');
+  if (hung > 0)
+    yield problem('HANDLERS_HUNG', `${count(hung, 'handler')} hung, the longest for ${span(hungFor)}`);
+  const retrying = failing.filter(({ state }) => state !== 'halted' && state !== 'held');
+  const [longest] = retrying;
+  if (longest !== undefined) {
+    const keys = Math.max(retrying.length, details.backoff + details.exhausted);
+    const isBrief = longest.age < (details.trends ?? NO_TRENDS).stalledAfter;
+    const message = `${count(keys, 'key')} failing, the longest for ${span(longest.age)}`;
+    yield problem('KEYS_FAILING', message, isBrief ? { severity: 'info' } : {});
+  }
+}
+
+function* notices({
+  breaker,
+  paused,
+  suspecting,
+  releasing,
+  overflowing,
+}: InstanceDetails): Generator<Problem> {
+  const reading = READING_PAUSED[paused ?? ''];
+  if (reading !== undefined) yield problem('READING_PAUSED', reading);
+  if (breaker?.state === 'recovering')
+    yield problem('BREAKER_RECOVERING', 'the circuit breaker has closed, and delivery is ramping up');
+  if (typeof breaker?.throttledUntil === 'string')
+    yield problem('THROTTLED', `the destination asked to wait until ${breaker.throttledUntil}`);
+  if (suspecting)
+    yield problem(
+      'CRASH_SEARCH',
+      'the process crashed repeatedly: events run one at a time to find the cause',
+    );
+  if (releasing + overflowing > 0) {
+    const keys = count(releasing + overflowing, 'key');
+    yield problem(
+      'KEYS_CATCHING_UP',
+      `${keys} being delivered through the dead-letter table, after an overflow or a retry`,
+    );
+  }
+}
+
+function problem(code: ProblemCode, message: string, overrides: Partial<Problem> = {}): Problem {
+  const [severity, action] = PROBLEMS[code];
+  return { code, severity, message, action, ...overrides };
+}
+
+function count(number: number, one: string, many = `${one}s`): string {
+  return `${String(number)} ${number === 1 ? one : many}`;
+}
+
+function span(seconds: number): string {
+  return seconds < 600 ? `${String(Math.round(seconds))} s` : `${String(Math.round(seconds / 60))} min`;
+}
