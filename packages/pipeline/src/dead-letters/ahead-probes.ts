@@ -21,6 +21,7 @@ export class AheadProbes {
   readonly #loaded = new Map<Strand, OutboxEvent>();
   /** By key, the probes that have failed. */
   readonly #failed = new Map<string, SavedAttempts & { readonly isFinal: boolean }>();
+  #lastAdmittedKey = '';
   #loads = 0;
   #exhausted = 0;
   #reconnects = 0;
@@ -36,6 +37,7 @@ export class AheadProbes {
   /** Keeps one event ready for the next probe while that is needed, and none otherwise. */
   check(): void {
     const { counters, executor, gate, isLogPaused } = this.#context;
+    gate.activeKey = gate.openFor > 0 ? this.#activeKeyInWindow() : null;
     const isNeeded = gate.openFor > WINDOW_FIRST && isLogPaused && !executor.holds.paused;
     if (isNeeded || this.#loaded.size > 0 || this.#settled.length > 0) this.#checkReconnect();
     if (!isNeeded) {
@@ -63,6 +65,7 @@ export class AheadProbes {
   /** Admits an event of the log. It may be one that a probe is using, or has failed with. */
   admit(event: OutboxEvent): void {
     const { executor, stream } = this.#context;
+    this.#lastAdmittedKey = event.key;
     const probe = this.#loaded.size > 0 ? executor.strands.get(event.key) : undefined;
     if (probe?.origin === 'ahead') {
       invariant(
@@ -130,6 +133,12 @@ export class AheadProbes {
     if (attempts !== undefined) resumeAttempts(this.#context, strand, attempts);
   }
 
+  /** Of the untried keys in the window, the one that has had an event most recently. */
+  #activeKeyInWindow(): string | null {
+    const keys = [this.#lastAdmittedKey, ...(this.#lookAhead.sample?.activeKeys ?? [])];
+    return keys.findLast((key) => this.#context.executor.strands.get(key)?.attempt === 0) ?? null;
+  }
+
   #hasCandidate(): boolean {
     return this.#candidates().length > 0;
   }
@@ -142,13 +151,18 @@ export class AheadProbes {
     return event;
   }
 
-  /** The newest events and the random ones take turns to come first. */
+  /** The lists of the sample take turns to come first. */
   #candidates(): OutboxEvent[] {
     const lookAhead = this.#lookAhead;
     const now = performance.now();
-    const { newest = [], random = [] } =
-      lookAhead.sample?.events((event) => lookAhead.isPending(event)) ?? {};
-    return (this.#loads % 2 === 0 ? [...newest, ...random] : [...random, ...newest]).filter(({ key }) => {
+    const {
+      newest = [],
+      random = [],
+      active = [],
+    } = lookAhead.sample?.events((event) => lookAhead.isPending(event)) ?? {};
+    const lists = [newest, random, active];
+    const first = this.#loads % lists.length;
+    return [...lists.slice(first), ...lists.slice(0, first)].flat().filter(({ key }) => {
       const failed = this.#failed.get(key);
       return lookAhead.isIdle(key) && (failed === undefined || (!failed.isFinal && failed.dueAt <= now));
     });

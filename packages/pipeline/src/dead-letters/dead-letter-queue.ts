@@ -169,7 +169,7 @@ export class DeadLetterQueue {
     this.#released.recheckAll();
     this.#releaser.recheck();
     if (this.#isEnding) return;
-    if (!this.crashes.active) this.probes.check();
+    this.probes.check();
     this.#isolation.check();
     this.#lookAhead.cancelIfUnused();
   };

@@ -131,12 +131,14 @@ export class LookAhead {
     const { sample } = search;
     if (isUndeliverable(event)) return !this.isPending(event);
     const { key } = event;
-    if (sample.hasSeen(key) || !this.isPending(event) || this.#context.config.filter?.rejects(event) === true)
+    const isNew = !sample.hasSeen(key);
+    if (isNew && (!this.isPending(event) || this.#context.config.filter?.rejects(event) === true))
       return true;
-    sample.see(key);
-    if (!this.isIdle(key)) return true;
-    sample.add(event);
-    search.last = event;
+    if (isNew) sample.see(key);
+    if (isNew && this.isIdle(key)) {
+      sample.add(event);
+      search.last = event;
+    } else sample.repeat(key);
     return true;
   }
 }

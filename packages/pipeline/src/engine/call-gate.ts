@@ -27,6 +27,8 @@ export interface GateCharge extends FailureCharge {
 export class CallGate {
   /** What the breaker knows about each event that has failed. */
   readonly heads = new WeakMap<OutboxEvent, FailingHead>();
+  /** An untried key in the window that still receives events, and so is likely to be healthy. */
+  activeKey: string | null = null;
   readonly #config: PipelineConfig;
   readonly #queue: CallQueue;
   readonly #destination: Destination;
@@ -72,7 +74,8 @@ export class CallGate {
   nextProbe(): Probe | null {
     if (!this.#destination.isOpen) return null;
     const trial = this.#probes % PROBE_RULES === PROBE_RULES - 1 ? this.#trial?.key : null;
-    return { sequence: this.#probes, key: this.#urgent ?? trial ?? null };
+    const active = this.#probes % (2 * PROBE_RULES) === 0 ? this.activeKey : null;
+    return { sequence: this.#probes, key: this.#urgent ?? trial ?? active };
   }
 
   /** The dispatcher starts a call. Returns its number, for `TurnContext.call`. */
