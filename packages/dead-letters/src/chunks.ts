@@ -1,5 +1,7 @@
 /** Rows of one statement. */
 export const CHUNK = 200;
+/** Ids or hashes in one list. From 1,000 on, MariaDB turns a list into a subquery. */
+export const LIST = 800;
 
 export function chunksOf<T>(items: readonly T[], size = CHUNK): T[][] {
   const chunks: T[][] = [];

@@ -1,5 +1,5 @@
 import type { DeadLetter, Failure, LetterFence, LetterResult } from '@strandline/core';
-import { CHUNK } from './chunks.js';
+import { LIST } from './chunks.js';
 import { Coalescer, type Coalesced } from './coalescer.js';
 import type { Session } from './dialect.js';
 import { saveFailures, type FailureRequest } from './failed.js';
@@ -15,6 +15,8 @@ import type { Transactions } from './transactions.js';
 
 /** Rows that concurrent calls write in one transaction. Operators and checkpoints wait for it. */
 const TRANSACTION_ROWS = 1_000;
+/** Keys that share one page of dead letters. */
+const READ_KEYS = 400;
 
 /** The calls that the owner makes for individual keys. Concurrent ones share their statements and transaction. */
 export interface KeyCalls {
@@ -49,7 +51,7 @@ export function keyCalls(transactions: Transactions, tables: Tables, writes: Own
       serve: fenced(park),
     }),
     read: coalescer.coalesce({
-      maxRows: CHUNK,
+      maxRows: READ_KEYS,
       keysOf: ({ key }) => [key],
       serve: (fence, requests: readonly KeyPage[]) => readWaiting(transactions, tables, fence, requests),
     }),
@@ -64,7 +66,7 @@ export function keyCalls(transactions: Transactions, tables: Tables, writes: Own
       bytesOf: ({ failure }) => bytesOf(failure),
       serve: fenced(saveFailures),
     }),
-    unpark: coalescer.coalesce({ maxRows: CHUNK, keysOf: (key) => [key], serve: fenced(unpark) }),
+    unpark: coalescer.coalesce({ maxRows: LIST, keysOf: (key) => [key], serve: fenced(unpark) }),
   };
 }
 

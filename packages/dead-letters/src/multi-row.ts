@@ -1,4 +1,4 @@
-import { chunksOf, chunksOfBytes } from './chunks.js';
+import { chunksOf, chunksOfBytes, LIST } from './chunks.js';
 import type { Row, Session, Value } from './dialect.js';
 import { insertInto, marks } from './insert.js';
 
@@ -15,7 +15,7 @@ export async function runForList(
   values: Values = [],
 ): Promise<Row[]> {
   const found: Row[] = [];
-  for (const chunk of chunksOf(list)) {
+  for (const chunk of chunksOf(list, LIST)) {
     const { rows } = await session.run(sql(chunk.length), [...values, ...chunk]);
     found.push(...rows);
   }

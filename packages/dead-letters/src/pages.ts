@@ -11,7 +11,7 @@ import type { Transactions } from './transactions.js';
 /** Bytes of a page, about; one letter may be larger. */
 const PAGE_BYTES = 8 * 1024 * 1024;
 /** Dead letters that the keys of one batch share. */
-const BATCH_LETTERS = 2_000;
+const BATCH_LETTERS = 4_000;
 
 /** A request for the next waiting dead letters of a key. */
 export interface KeyPage {

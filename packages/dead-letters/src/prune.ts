@@ -1,5 +1,5 @@
 import type { DeadLetterStore, DiscardedEvent } from '@strandline/core';
-import { chunksOf } from './chunks.js';
+import { chunksOf, LIST } from './chunks.js';
 import { marks } from './insert.js';
 import { fencedOwner } from './owner-row.js';
 import { textOf } from './row.js';
@@ -31,7 +31,7 @@ export async function prune(
     const owner = await fencedOwner(session, tables, fence);
     if (owner === 'fenced') return 0;
     let deleted = 0;
-    for (const chunk of chunksOf(ids)) {
+    for (const chunk of chunksOf(ids, LIST)) {
       const { changed } = await session.run(
         `delete from ${tables.letters} where id in (${marks(chunk.length)}) and state in ('handled', 'discarded')`,
         chunk,
@@ -48,7 +48,7 @@ async function discardedAmong(
   ids: readonly string[],
 ): Promise<DiscardedEvent[]> {
   const events: DiscardedEvent[] = [];
-  for (const chunk of chunksOf(ids)) {
+  for (const chunk of chunksOf(ids, LIST)) {
     const rows = await transactions.rows(
       `select event_id, event_key from ${letters} where id in (${marks(chunk.length)}) and state = 'discarded'`,
       chunk,

@@ -1,5 +1,5 @@
 import type { DeadLetter, LetterResult } from '@strandline/core';
-import { chunksOf } from './chunks.js';
+import { chunksOf, LIST } from './chunks.js';
 import type { Session } from './dialect.js';
 import { headsOf } from './first-letters.js';
 import { marks } from './insert.js';
@@ -20,7 +20,7 @@ export async function handled(
   const keyOf = new Map(requests.flat().map(({ id, event }) => [id, event.key]));
   const waited = new Map<string, number>();
   let count = 0;
-  for (const chunk of chunksOf([...keyOf.keys()])) {
+  for (const chunk of chunksOf([...keyOf.keys()], LIST)) {
     // Found by id alone: without statistics, Postgres may prefer an index that begins with the pipeline.
     const { rows } = await session.run(
       `select id, pipeline, state from ${tables.letters} where id in (${marks(chunk.length)})`,
@@ -73,12 +73,22 @@ export async function unpark(
   const hashes = keys.map((key) => hashOf(owner.pipeline, key));
   const heads = await headsOf(session, tables, hashes);
   const empty = hashes.filter((_, index) => heads[index] === undefined);
-  if (empty.length > 0) {
-    const rowsOfKeys = `${tables.keys} where ${ofKeys(tables, empty.length)}`;
-    const { rows } = await session.run(`select waiting from ${rowsOfKeys}`, [owner.id, ...empty]);
-    await session.run(`delete from ${rowsOfKeys}`, [owner.id, ...empty]);
-    const missing = rows.reduce((sum, row) => sum + integerOf(row, 'waiting'), 0);
-    if (missing !== 0) await saveCounts(session, tables, { ...owner, held: owner.held - missing });
-  }
+  if (empty.length > 0) await deleteKeys(session, tables, owner, empty);
   return heads.map((head) => head === undefined);
+}
+
+async function deleteKeys(
+  session: Session,
+  tables: Tables,
+  owner: Owner,
+  hashes: readonly Buffer[],
+): Promise<void> {
+  const rowsOfKeys = `${tables.keys} where ${ofKeys(tables, hashes.length)}`;
+  const values = [owner.id, ...hashes];
+  const { changed } = await session.run(`delete from ${rowsOfKeys} and waiting = 0`, values);
+  if (changed === hashes.length) return;
+  const { rows } = await session.run(`select waiting from ${rowsOfKeys}`, values);
+  await session.run(`delete from ${rowsOfKeys}`, values);
+  const missing = rows.reduce((sum, row) => sum + integerOf(row, 'waiting'), 0);
+  if (missing !== 0) await saveCounts(session, tables, { ...owner, held: owner.held - missing });
 }

@@ -1,6 +1,6 @@
 import type { LetterFilter } from '@strandline/core';
 import { changeAll } from './change-all.js';
-import { chunksOf } from './chunks.js';
+import { chunksOf, LIST } from './chunks.js';
 import type { Session } from './dialect.js';
 import { conditionsOf } from './filter.js';
 import { marks } from './insert.js';
@@ -22,13 +22,20 @@ export async function retry(
   owner: Owner,
   filter: LetterFilter,
 ): Promise<string[]> {
-  const found: Found[] = [];
   const { state } = filter;
-  if (state === undefined || state === 'waiting')
-    found.push(...(await withWaiting(session, tables, owner, filter)));
-  if (state === undefined || state === 'skipped')
-    found.push(...(await putBack(session, tables, owner, filter)));
-  for (const chunk of chunksOf(found)) await release(session, tables, owner, chunk);
+  const waiting =
+    state === undefined || state === 'waiting' ? await withWaiting(session, tables, owner, filter) : [];
+  const skipped =
+    state === undefined || state === 'skipped' ? await putBack(session, tables, owner, filter) : [];
+  // A key that had only skipped dead letters has no row.
+  for (const chunk of chunksOf(skipped)) {
+    await session.run(
+      tables.dialect.insertNew(tables.keys, ['pipeline', 'key_hash', 'event_key', 'waiting'], chunk.length),
+      chunk.flatMap(({ key, hash }) => [owner.id, hash, toStored(key), 0]),
+    );
+  }
+  const found = [...waiting, ...skipped];
+  for (const chunk of chunksOf(found, LIST)) await release(session, tables, owner, chunk);
   return [...new Set(found.map(({ key }) => key))];
 }
 
@@ -81,17 +88,13 @@ async function putBack(
   return found;
 }
 
-/** Makes the rows of keys that have none, counts what waits, and releases them. */
+/** Counts the waiting dead letters of the keys, and releases them. */
 async function release(
   session: Session,
   { keys, letters, dialect }: Tables,
   owner: Owner,
   found: readonly Found[],
 ): Promise<void> {
-  await session.run(
-    dialect.insertNew(keys, ['pipeline', 'key_hash', 'event_key', 'waiting'], found.length),
-    found.flatMap(({ key, hash }) => [owner.id, hash, toStored(key), 0]),
-  );
   await session.run(
     `update ${keys} k set release_at = ?, waiting = (select count(*) from ${letters} l
       where l.key_hash = k.key_hash and l.state = 'waiting')
