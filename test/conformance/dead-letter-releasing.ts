@@ -127,21 +127,6 @@ export function describeReleasing(each: Each): void {
       expect(await store.released(fence, 10)).toEqual(['due']);
     });
 
-    each('shows in the overview of failures, if the store has one', async (claimed) => {
-      const { store, desk, fence } = claimed;
-      await parked(claimed, 'a', 1, 2);
-      await parked(claimed, 'b', 3, 3);
-      await store.park(fence, 'c', lettersOf('c', 4, 4), 'behind', ROOMY, '2999-01-01T00:00:00Z');
-      expect(await desk.retry(PIPELINE, { key: 'b' })).toEqual(['b']);
-      if (desk.overview === undefined) return;
-      const failures = await desk.overview.failures(PIPELINE, null);
-      expect(failures.map(({ key, released }) => [key, released])).toEqual([
-        ['a', false],
-        ['b', true],
-        ['c', false],
-      ]);
-    });
-
     each('concurrent reads get their own pages, however many dead letters a key has', async (claimed) => {
       const { store, fence } = claimed;
       await parked(claimed, 'long', 11, 60);

@@ -7,8 +7,6 @@ export interface LetterFailure {
   readonly key: string;
   readonly eventId: string;
   readonly error: ShortError;
-  /** Whether its key is released, and so waits for nobody. Absent if the store does not know. */
-  readonly released?: boolean;
 }
 
 /** Queries over all of a pipeline's dead letters that read no payloads. */

@@ -1,6 +1,5 @@
 import type { LetterFailure, LetterOverview } from '@strandline/core';
 import { marks } from './insert.js';
-import { stateOf } from './key-row.js';
 import { integerOf, textOf, textOrNull } from './row.js';
 import type { Tables } from './tables.js';
 import { hashOf, toStored } from './text.js';
@@ -32,9 +31,7 @@ export class SqlLetterOverview implements LetterOverview {
 
   async failures(pipeline: string, after: string | null): Promise<readonly LetterFailure[]> {
     const rows = await this.#transactions.rows(
-      `select id, event_key, event_id, error_name, error_code, error_message,
-          (select release_at from ${this.#tables.keys} k where k.pipeline = l.pipeline and k.key_hash = l.key_hash) as release_at
-        from ${this.#tables.letters} l
+      `select id, event_key, event_id, error_name, error_code, error_message from ${this.#tables.letters}
         where ${this.#ofPipeline} and state = 'waiting' and error_name is not null and id > ? order by id limit ?`,
       [hashOf(pipeline), after ?? '0', FAILURES_PAGE],
     );
@@ -42,7 +39,6 @@ export class SqlLetterOverview implements LetterOverview {
       id: String(row['id']),
       key: textOf(row, 'event_key'),
       eventId: textOf(row, 'event_id'),
-      released: stateOf(textOrNull(row, 'release_at')) === 'released',
       error: {
         name: textOf(row, 'error_name'),
         code: textOrNull(row, 'error_code'),
