@@ -514,6 +514,17 @@ describe('an event whose handler ends the process', () => {
     await next.stop();
   });
 
+  it('is still looked for if the log is slow to deliver it', async () => {
+    const letters = new FakeLetters();
+    letters.crashes = { unclean: true, inARow: 3, suspect: null };
+    const setup = await new Setup(letters).start();
+    await until('the table was polled twice', () => letters.polls > 1);
+    setup.stream.give(events('a'), 2);
+    await settled(setup, 2);
+    expect(letters.suspected).toHaveLength(2);
+    await setup.stop();
+  });
+
   it('is not looked for after restarts in order, nor after one or two that were not', async () => {
     const letters = new FakeLetters();
     letters.crashes = { unclean: true, inARow: 2, suspect: null };

@@ -55,7 +55,7 @@ export class CrashDetector {
       const [head] = eventsIn(input);
       if (head === undefined || !(this.active || this.#watched.has(head))) return handle(input, ctx);
       return this.#recorded(head, () => handle(input, ctx)).finally(() => {
-        if (this.#left === 1) this.end();
+        if (this.#left === 1) this.#end();
         else if (this.active) this.#left -= 1;
       });
     };
@@ -65,8 +65,12 @@ export class CrashDetector {
     this.#aborted.abort();
   }
 
-  /** No suspects are left. */
-  end(): void {
+  /** Nothing is pending. Before the first call that says nothing, because the log may be slow to deliver the suspects. */
+  drained(): void {
+    if (this.#left < this.#context.config.window.events) this.#end();
+  }
+
+  #end(): void {
     const { executor, log } = this.#context;
     this.#left = 0;
     log.info({}, 'crash detection ended; resuming normal concurrency');

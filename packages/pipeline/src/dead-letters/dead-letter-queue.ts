@@ -109,6 +109,11 @@ export class DeadLetterQueue {
     return this.#keys.get(key)?.standing ?? null;
   }
 
+  /** An operator in this process may have released keys. */
+  pollNow(): void {
+    this.#released.pollNow();
+  }
+
   /** Applies the failure policy to a strand that is out of retries. */
   exhausted(strand: Strand, error: unknown): void {
     if (strand.origin === 'log') this.heads.exhausted(strand, error);
@@ -124,7 +129,7 @@ export class DeadLetterQueue {
     if (strands.stopped.length > 0) for (const strand of strands.stopped.splice(0)) this.#stopped(strand);
     if (this.#stopping.signal.aborted) this.#pages.sweep();
     this.#releaser.recheck();
-    if (this.crashes.active && progress.unsettled === 0 && !this.#hasReleasedKeys()) this.crashes.end();
+    if (this.crashes.active && progress.unsettled === 0 && !this.#hasReleasedKeys()) this.crashes.drained();
   };
 
   saved(watermark: Position): void {

@@ -101,7 +101,7 @@ export class LoadedPages {
     const includesStored = isResumed && attempts.includesStored;
     const page = { stored, letters, strand, loadedAt: performance.now(), includesStored, end, marked: 0 };
     this.#pages.set(strand, page);
-    this.#markTimer ??= setInterval(this.#markAll, config.commitInterval);
+    this.#markTimer ??= setInterval(this.#markAll, config.commitInterval).unref();
     this.#unloadIfWaiting(page);
     this.#dispatchSoon();
   }

@@ -45,6 +45,11 @@ export class ReleasedKeys {
     this.#pollAfter(this.#context.config.parking.poll);
   }
 
+  /** Does nothing while a poll is under way. */
+  pollNow(): void {
+    if (this.#parts.keys.changes === null) this.#pollAfter(0);
+  }
+
   /** The next key, or undefined. While the breaker is open it is a random one, so that every key may become a probe. */
   take(): StoredKey | undefined {
     this.#taken += 1;

@@ -1,10 +1,11 @@
+import type { DeadLetter } from '@strandline/core';
 import type { Committer } from '../engine/committer.js';
 import type { SessionContext } from '../engine/session-context.js';
 import { Condition, Tasks } from '../support/promises.js';
 import { emit } from '../telemetry/channels.js';
 import type { CatchUp } from './catch-up.js';
 import type { FollowerWriter } from './follower-writer.js';
-import type { LoadedPages } from './loaded-pages.js';
+import type { LoadedPages, PageEnd } from './loaded-pages.js';
 import { PageBudget } from './page-budget.js';
 import type { ReleasedKeys } from './released-keys.js';
 import { PARKED, RELEASED, type StoredKey, type StoredKeys } from './stored-keys.js';
@@ -12,6 +13,8 @@ import type { DeadLetterTable } from './table.js';
 
 /** Keys that are loaded while all calls are paused: enough to choose probes from. */
 const KEYS_WHILE_PAUSED = 16;
+/** Up to this many keys, a short page is taken for a key's last one. */
+const FEW_KEYS = 16;
 /** Pages after which a key makes way for queued ones. */
 const TURN = 2;
 /** Milliseconds for which the new events of a key that has nearly caught up stay in the window. */
@@ -87,38 +90,39 @@ export class Releaser {
   }
 
   async #deliver(stored: StoredKey): Promise<End> {
-    const { executor } = this.#context;
-    const { keys, table, pages, followers, released } = this.#parts;
+    const { keys, table, followers, released } = this.#parts;
     const { key } = stored;
-    let catchingUp: NodeJS.Timeout | undefined;
-    for (let count = 0; !this.#isStopping() && executor.holds.mayRun(key);) {
-      if (count >= TURN && released.queued > 0) return clear(catchingUp, 'yielded');
+    for (let count = 0; !this.#isStopping() && this.#context.executor.holds.mayRun(key); count += 1) {
+      if (count >= TURN && released.queued > 0) return 'yielded';
       const limit = this.#budget.letters(keys.in('delivering').size + released.queued);
       const page = await table.call((store, fence) => store.read(fence, key, limit));
-      clearTimeout(catchingUp);
       if (page === null) break;
-      if (page.length === 0) {
-        if (this.#waitsForLog(stored)) break;
-        if (await this.#unpark(stored)) return 'live';
-        followers.resume(key);
-        continue;
-      }
-      // The key may have been at its limit in the table.
+      // A store cuts the pages of many keys short. A wrong guess costs one write, because `unpark` checks the table.
+      const areFew = keys.in('delivering').size + released.queued <= FEW_KEYS;
+      const seemsLast = page.length === 0 || (page.length < limit && (stored.handled === 0 || areFew));
+      const end = page.length === 0 ? 'done' : await this.#run(stored, page, seemsLast);
+      if (end !== 'done') return end === 'parked' ? end : 'waits';
+      if (page.length === 0 && this.#waitsForLog(stored)) break;
+      if (seemsLast && !this.#waitsForLog(stored) && (await this.#unpark(stored))) return 'live';
+      // Its writes were suspended, or it was at its limit in the table.
       followers.resume(key);
-      // If its new events kept entering the table, a busy key would never find that empty.
-      if (count > 0 && page.length < limit && released.queued === 0) {
-        executor.parked.suspend(key);
-        catchingUp = setTimeout(() => {
-          followers.resume(key);
-        }, CATCH_UP);
-      }
-      this.#budget.read(page);
-      this.#fill();
-      const end = await pages.run(stored, page);
-      if (end !== 'done') return clear(catchingUp, end === 'parked' ? end : 'waits');
-      count += 1;
     }
-    return clear(catchingUp, 'waits');
+    return 'waits';
+  }
+
+  /** If its new events kept entering the table, a busy key would never find that empty. So they wait during its last page. */
+  async #run(stored: StoredKey, page: readonly DeadLetter[], seemsLast: boolean): Promise<PageEnd> {
+    const { pages, followers, released } = this.#parts;
+    const resume = (): void => {
+      followers.resume(stored.key);
+    };
+    const timer = seemsLast && released.queued === 0 ? setTimeout(resume, CATCH_UP) : undefined;
+    if (timer !== undefined) this.#context.executor.parked.suspend(stored.key);
+    this.#budget.read(page);
+    this.#fill();
+    const end = await pages.run(stored, page);
+    clearTimeout(timer);
+    return end;
   }
 
   /** Suspends the key's writes, and makes it live if the table confirms that no dead letter came in between. */
@@ -154,9 +158,4 @@ export class Releaser {
     while (!condition() && !this.#isStopping()) await this.#progress.wait();
     return !this.#isStopping();
   }
-}
-
-function clear(timer: NodeJS.Timeout | undefined, end: End): End {
-  clearTimeout(timer);
-  return end;
 }

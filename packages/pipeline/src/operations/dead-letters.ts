@@ -149,7 +149,9 @@ export class DeadLetterOperations implements PipelineDesk {
 
   async #change<T>(change: (client: DeadLetterDesk, name: string) => Promise<T>): Promise<T[]> {
     if (!this.#closed) await this.#context.identity.check();
-    return this.#each(change);
+    const results = await this.#each(change);
+    for (const { interventions } of this.#context.runner.sessions()) interventions.tableChanged();
+    return results;
   }
 
   /** Sequential, because the client has one connection. */

@@ -21,7 +21,9 @@ export function receiptsOf(sessions: readonly Session[]): readonly Receipt[] {
   return first.flatMap(({ entry, key }) => {
     const hold = receiptOf(entry);
     if (!others.every((holds) => holds.some((other) => receiptOf(other.entry) === hold))) return [];
-    const running = sessions.flatMap(runningKeys).filter((one) => one === (key ?? one));
+    const running = sessions
+      .flatMap(({ dispatcher }) => dispatcher.inFlight.keys())
+      .filter((one) => one === (key ?? one));
     return running.length > MOST_BUSY ? [] : [{ hold, busy: running.map((one) => busyDigest(entry, one)) }];
   });
 }
@@ -32,8 +34,4 @@ export function receiptsIn(details: unknown): readonly Receipt[] {
 
 export function busyDigest({ at }: HeldKey, key: string): string {
   return hashedKey(key, at);
-}
-
-function runningKeys({ dispatcher, deadLetters }: Session): readonly string[] {
-  return [...dispatcher.inFlight.keys(), ...(deadLetters?.status().releasing ?? [])];
 }

@@ -56,6 +56,7 @@ const NOT_RETRIED: Readonly<Record<Exclude<StrandState, 'backoff' | 'halted'>, r
 /** Operator commands on the head of a live strand. None of them touches an event whose handler is running. */
 export class Interventions {
   readonly #context: SessionContext;
+  readonly #deadLetters: DeadLetterQueue | null;
   readonly #heads: HeadWriter | undefined;
   readonly #controls: ControlSync | null;
   readonly #callEnded = new Condition();
@@ -63,6 +64,7 @@ export class Interventions {
 
   constructor(context: SessionContext, deadLetters: DeadLetterQueue | null, controls: ControlSync | null) {
     this.#context = context;
+    this.#deadLetters = deadLetters;
     this.#heads = deadLetters?.heads;
     this.#controls = controls;
   }
@@ -110,6 +112,11 @@ export class Interventions {
     const result = (await within(Math.max(0, deadline - performance.now()), stored)) ? await stored : null;
     if (result === 'full') throw tableFull(key, position);
     return { key, position, outcome: result === 'stored' ? 'done' : 'under way' };
+  }
+
+  /** The dead-letter table was changed by a command in this process. */
+  tableChanged(): void {
+    this.#deadLetters?.pollNow();
   }
 
   settled(): void {
