@@ -88,12 +88,17 @@ async function run({ pool, url, until, closed }) {
   await post('bookmarks', { name: 'before-deploy' });
   const replayAt = until - 45_000;
   let replayed = false;
+  let held = false;
   while (!closed.aborted) {
     await move();
     if (!replayed && Date.now() > replayAt) {
       replayed = true;
       await post('bookmarks', { name: 'after-deploy' });
       await post('replays', { from: { bookmark: 'before-deploy' }, by: 'ada' });
+    }
+    // After the replay, which would wait for a held key.
+    if (!held && Date.now() > until - 10_000) {
+      held = true;
       await post('keys/hold', { key: '203', by: 'ada', note: 'asked the customer for an address' });
     }
     await delay(EVERY);

@@ -432,7 +432,7 @@ describe('the dead-letter table', () => {
     },
   };
 
-  test('does not call keys parked that are being retried', () => {
+  test('does not call keys parked that are being delivered', () => {
     const report = reportOf({
       ...seen,
       letters: { value: { keys: 2, waiting: 10, skipped: 1 } },
@@ -444,7 +444,7 @@ describe('the dead-letter table', () => {
       offset: { age: 60 },
     });
     expect(text(report)).toMatch(
-      /stored +10 dead letters waiting in 2 keys, 1 skipped event, 1 key being retried\n/,
+      /stored +10 dead letters waiting in 2 keys, 1 skipped event, 1 key being delivered\n/,
     );
   });
 
@@ -471,7 +471,7 @@ describe('the dead-letter table', () => {
       'cannot query the dead-letter table: LETTERS_UNAVAILABLE: It is away. Run strandline doctor',
       expect.stringMatching(/^1 key parked/),
     ]);
-    expect(text(report)).toMatch(/stored +1 key parked, 1 key being retried\n/);
+    expect(text(report)).toMatch(/stored +1 key parked, 1 key being delivered\n/);
   });
 });
 

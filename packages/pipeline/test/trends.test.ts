@@ -76,6 +76,7 @@ describe('an alarm', () => {
       'released keys that keep failing',
       () => ({ parked: 2, releasing: ['a', 'b'], backoff: 2 }),
     ],
+    ['failingFor', 'overflowing keys that wait in the table', () => ({ parked: 2, overflowing: 2 })],
     [
       'pendingGrowingFor',
       'a window that fills',

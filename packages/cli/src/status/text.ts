@@ -164,7 +164,7 @@ function lettersOf({ letters, parkedKeys, ...report }: StatusReport): (readonly 
   const details = detailsOf(report);
   const keys = [
     [parkedKeys ?? (details === null ? 0 : parkedKeysOf(details)), 'parked'],
-    [details?.releasing ?? 0, 'being retried'],
+    [details?.releasing ?? 0, 'being delivered'],
     [details?.overflowing ?? 0, 'overflowing'],
   ] as const;
   const counts = [

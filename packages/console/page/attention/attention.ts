@@ -59,7 +59,8 @@ function ofStrand(strand: StrandAnswer, now: number): Concern {
   const next = [holdsUp && `Blocks ${holdsUp}.`, nextTryAt && `Next retry ${due(nextTryAt, now)}.`]
     .filter(Boolean)
     .join(' ');
-  return { label: state, strand, what, why: lastError && errorText(lastError), next, leadsTo: 'key' };
+  const label = ['ready', 'running', 'backoff'].includes(state) ? 'failing' : state;
+  return { label, strand, what, why: lastError && errorText(lastError), next, leadsTo: 'key' };
 }
 
 const STRAND_WORDS: Readonly<Record<string, (failing: string) => string>> = {

@@ -30,6 +30,7 @@ const TONES: Readonly<Record<string, Tone>> = {
   parked: 'warn',
   warn: 'warn',
   warning: 'warn',
+  failing: 'warn',
   draining: 'warn',
   stopping: 'warn',
   stuck: 'bad',

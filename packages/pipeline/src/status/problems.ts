@@ -1,4 +1,5 @@
 import { NO_TRENDS, type InstanceDetails } from './instance-details.js';
+import { NAMED } from './notable-keys.js';
 import { PROBLEMS, type Problem, type ProblemCode, type Severity } from './problem-codes.js';
 import type { PipelineStatus } from './status.js';
 
@@ -120,6 +121,9 @@ function* deliveryProblems(details: InstanceDetails, areKeysBlocked: boolean): G
     yield problem(
       'NOTHING_SUCCEEDS',
       `no event has succeeded for ${span(failingFor)}: events are failing, or waiting as dead letters`,
+      details.paused === 'operator' || details.paused === 'replay'
+        ? { action: 'End the pause or the replay first' }
+        : {},
     );
   else if (succeeded === 0 && skippedEvents > 1)
     yield problem('NOTHING_SUCCEEDS', `no event has succeeded, and ${String(skippedEvents)} were skipped`, {
@@ -133,7 +137,8 @@ function* deliveryProblems(details: InstanceDetails, areKeysBlocked: boolean): G
     const where =
       details.releasing + details.overflowing > 0 ? 'the window and the dead-letter table' : 'the window';
     const message = `the backlog in ${where} has been growing for ${span(pendingGrowingFor)}`;
-    yield problem('BACKLOG_GROWING', message, areKeysBlocked ? { severity: 'warning' } : {});
+    const action = 'Resolve the other warnings first: events are probably collecting behind blocked keys';
+    yield problem('BACKLOG_GROWING', message, areKeysBlocked ? { severity: 'warning', action } : {});
   }
 }
 
@@ -186,7 +191,8 @@ function* keyProblems({ details, stores }: ProblemFacts): Generator<Problem> {
   if (longest !== undefined) {
     const keys = Math.max(retrying.length, details.backoff + details.exhausted);
     const isBrief = longest.age < (details.trends ?? NO_TRENDS).stalledAfter;
-    const message = `${count(keys, 'key')} failing, the longest for ${span(longest.age)}`;
+    // The report names only the first few.
+    const message = `${failing.length < NAMED ? '' : 'at least '}${count(keys, 'key')} failing, the longest for ${span(longest.age)}`;
     yield problem('KEYS_FAILING', message, isBrief ? { severity: 'info' } : {});
   }
 }

@@ -43,6 +43,8 @@ class SessionTrends {
   #atLastSuccess = { succeeded: 0, parkedEvents: 0, skippedEvents: 0 };
   #firstFailure = NaN;
   #lastFailure = NaN;
+  /** The last sample showed a state of failure, and not just the arrival of an event. */
+  #isStillFailing = false;
 
   constructor(epoch: number | null) {
     this.epoch = epoch;
@@ -67,7 +69,7 @@ class SessionTrends {
     return {
       stalledFor: seconds(now - Math.min(now, ...this.#stalledSince.values())),
       breakerOpenFor: seconds(now - this.#openSince),
-      failingFor: seconds(this.#lastFailure - this.#firstFailure),
+      failingFor: seconds((this.#isStillFailing ? now : this.#lastFailure) - this.#firstFailure),
       logGrowingFor: seconds(this.#backlog.logGrowingFor),
       pendingGrowingFor: seconds(this.#backlog.pendingGrowingFor),
     };
@@ -89,7 +91,8 @@ class SessionTrends {
       status.parkedEvents > last.parkedEvents ||
       (releasing.length + overflowing > 0 && hasSettledWork(status, last));
     // A long backoff is spent in the table, where the key has no strand to be counted by.
-    const isFailing = areSeveralLost || isRetrying || wasStored || releasing.length + overflowing > 1;
+    this.#isStillFailing = areSeveralLost || isRetrying || releasing.length + overflowing > 1;
+    const isFailing = this.#isStillFailing || wasStored;
     const isOver = !isFailing && (status.parked + status.strands === 0 || now - this.#lastFailure >= period);
     if (hasSucceeded || isOver) this.#firstFailure = this.#lastFailure = NaN;
     else if (isFailing) {
