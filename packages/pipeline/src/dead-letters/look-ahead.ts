@@ -27,11 +27,14 @@ interface LookAheadParts {
 class Search {
   readonly abort = new AbortController();
   readonly sample: KeySample;
-  /** The last event that was added to the sample. */
+  /** The last event of a key that was idle when it was read. */
   last: OutboxEvent | null = null;
   failedAt: number | null = null;
 
-  constructor(maxBytes: number) {
+  constructor(
+    maxBytes: number,
+    readonly phase: string,
+  ) {
     this.sample = new KeySample(maxBytes);
   }
 }
@@ -62,9 +65,13 @@ export class LookAhead {
     this.#askedAt = performance.now();
     // The rest of a snapshot or repair comes before the log, and no reader of the log would see it.
     if (this.#parts.catchUp.position.startsWith(SNAPSHOT_PREFIX)) return 'unreadable';
-    if (this.#askedAt - (this.#search?.failedAt ?? Infinity) > RETRY) this.cancel();
+    // Other keys are idle once the breaker has opened or closed, and the search has passed their events.
+    const { state, openings } = this.#context.gate.status();
+    const phase = `${String(openings)} ${String(state === 'open')}`;
+    if (this.#search?.phase !== phase || this.#askedAt - (this.#search.failedAt ?? Infinity) > RETRY)
+      this.cancel();
     if (this.#search === null) {
-      this.#search = new Search(this.#context.config.window.bytes / 8);
+      this.#search = new Search(this.#context.config.window.bytes / 8, phase);
       this.tasks.add(this.#run(this.#search));
     }
     const { last, failedAt } = this.#search;
@@ -132,13 +139,13 @@ export class LookAhead {
     if (isUndeliverable(event)) return !this.isPending(event);
     const { key } = event;
     const isNew = !sample.hasSeen(key);
-    if (isNew && (!this.isPending(event) || this.#context.config.filter?.rejects(event) === true))
+    const isIdle = this.isIdle(key);
+    if ((isNew || isIdle) && (!this.isPending(event) || this.#context.config.filter?.rejects(event) === true))
       return true;
+    if (isIdle) search.last = event;
     if (isNew) sample.see(key);
-    if (isNew && this.isIdle(key)) {
-      sample.add(event);
-      search.last = event;
-    } else sample.repeat(key);
+    if (isNew && isIdle) sample.add(event);
+    else sample.repeat(key);
     return true;
   }
 }

@@ -37,3 +37,15 @@ it('probes keys from beyond the window during crash detection', async () => {
   await pass(5_000);
   expect(world.countOf('good')).toBe(1);
 });
+
+// The last failing keys fill the window, so that only the healthy key is left beyond it.
+it.each([
+  ['in the window', [...keysOf('bad', 39).toSpliced(20, 0, 'good'), 'good']],
+  ['beyond the window', [...keysOf('bad', 77), ...Array.from({ length: 8 }, () => 'good')]],
+])('overflows failing keys for a later event of a healthy key that was seen %s', async (_, keys) => {
+  const options = { window: { events: 40 }, concurrency: 1, retry: { attempts: Infinity } };
+  const world = await withBadKeys().start(options);
+  world.put(keys);
+  await pass(15_000);
+  expect(world.handled.at(-1)?.id).toBe(String(keys.length));
+});
