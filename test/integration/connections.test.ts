@@ -242,7 +242,7 @@ describe('MariaDB with TLS', () => {
     server = await startMariadb({
       exclusive: true,
       origin: 'local',
-      settings: { 'ssl-cert': file('cert'), 'ssl-key': file('key') },
+      settings: { ssl: 'ON', 'ssl-cert': file('cert'), 'ssl-key': file('key') },
     });
     admin = await server.createDatabase('shop');
     await run(

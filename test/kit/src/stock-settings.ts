@@ -6,5 +6,10 @@ import type { MysqlServerName } from '@strandline/servers';
  */
 export const stockSettings: Readonly<Partial<Record<MysqlServerName, Readonly<Record<string, string>>>>> = {
   mysql: { 'gtid-mode': 'OFF', 'enforce-gtid-consistency': 'OFF', 'default-time-zone': 'SYSTEM' },
-  mariadb: { 'gtid-strict-mode': 'OFF', 'log-slave-updates': 'OFF', 'default-time-zone': 'SYSTEM' },
+  mariadb: {
+    'gtid-strict-mode': 'OFF',
+    'log-slave-updates': 'OFF',
+    'default-time-zone': 'SYSTEM',
+    ssl: 'ON',
+  },
 };

@@ -34,7 +34,8 @@ export const mariadbKind: MysqlKind = {
   image: 'mariadb',
   imagePasswordVariable: 'MARIADB_ROOT_PASSWORD',
   local: {
-    settings: {},
+    // With TLS, 11.4 and later generate a 4096-bit key at each start, which takes longer than the rest of it.
+    settings: { ssl: 'OFF' },
     initialisation: ['--bootstrap', '--innodb-log-file-size=64M'],
     initialStatements,
     identityFile: undefined,
@@ -43,7 +44,7 @@ export const mariadbKind: MysqlKind = {
     follow: ({ host, port, user, password }) => [
       `CHANGE MASTER TO MASTER_HOST = ${mysql.escape(host)}, MASTER_PORT = ${String(port)},
         MASTER_USER = ${mysql.escape(user)}, MASTER_PASSWORD = ${mysql.escape(password)},
-        MASTER_USE_GTID = slave_pos, MASTER_CONNECT_RETRY = 1`,
+        MASTER_USE_GTID = slave_pos, MASTER_CONNECT_RETRY = 1, MASTER_SSL = 0`,
       'SET GLOBAL read_only = ON',
       'START SLAVE',
     ],

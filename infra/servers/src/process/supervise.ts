@@ -26,6 +26,8 @@ export class SupervisedServer {
     const supervisor = fork(supervisorScript, [JSON.stringify(spec)], {
       cwd: spec.directory,
       detached: true,
+      // Loading extra certificates is most of Node's start, and neither the supervisor nor a server uses them.
+      env: { ...process.env, NODE_EXTRA_CA_CERTS: undefined },
       execArgv: [], // a test runner's loaders are of no use there
       stdio: ['ignore', log, log, 'ipc'],
     });
