@@ -17,6 +17,10 @@ import type { RowDataPacket } from 'mysql2/promise';
 import { fileOffsets, mysql, type MysqlOptions, type Pipeline } from 'strandline';
 import { expect, vi } from 'vitest';
 import { loadConfig } from '../../packages/cli/src/load-config.js';
+import { CONFIG } from './strandline-command.js';
+
+/** Node loads a config that names the build by its URL. Otherwise the command compiles each copy, to redirect the import. */
+const STRANDLINE = new URL('../../packages/strandline/dist/index.js', import.meta.url).href;
 
 const COLUMNS = 'id bigint primary key auto_increment, k varchar(64) not null, payload text';
 
@@ -56,7 +60,7 @@ export class InitProject implements AsyncDisposable {
     process.chdir(project.#folder);
     try {
       const mapping = '--table outbox --key k --no-dead-letters --apply'.split(' ');
-      await strandline(['init', '--url', url, '--role', name, ...mapping, ...flags]);
+      await strandline(['init', '--url', url, '--role', name, ...mapping, '--out', CONFIG, ...flags]);
     } finally {
       process.chdir(before);
     }
@@ -223,14 +227,15 @@ export class InitProject implements AsyncDisposable {
   /** The generated config with a recording handler, under a new name because a module is loaded only once. */
   #writeConfig(): string {
     const self = `globalThis.initProjects[${String(this.#index)}]`;
-    const text = this.#read('strandline.config.ts')
+    const text = this.#read(CONFIG)
+      .replace("from 'strandline'", `from ${JSON.stringify(STRANDLINE)}`)
       .replace("env('DATABASE_URL')", JSON.stringify(this.#url))
       .replace(/directory: '.*'/, `directory: ${JSON.stringify(this.#offsets)}`)
       .replace(/firstStart: .*/, `$& ...${self}.options,`)
       .replace('handle(event', `log: ${self}.log, $&`)
       .replace(/ctx\.log\.info\(.*\);/, `${self}.events.push(event);`);
     this.#configs += 1;
-    const file = path.join(this.#folder, `run${String(this.#configs)}.config.ts`);
+    const file = path.join(this.#folder, `run${String(this.#configs)}.config.mjs`);
     writeFileSync(file, text);
     return file;
   }

@@ -1,7 +1,7 @@
 import { rowsInTurn, testOutbox, waitUntil, type TestOutbox } from '@strandline/test-kit';
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
-import { CommandFolder, CONFIG, type StrandlineCommand } from './strandline-command.js';
+import { CommandFolder, CONFIG, type Answered } from './strandline-command.js';
 
 const PAYLOAD = 'the-payload-of-4711';
 const KEYS = 3;
@@ -65,10 +65,8 @@ class Shop implements AsyncDisposable {
     await waitUntil('all are handled', () => this.lines('handled').length === events);
   }
 
-  async asks(...args: string[]): Promise<StrandlineCommand & { readonly code: number | null }> {
-    const command = this.folder.start(args);
-    const code = await command.exitCode();
-    return Object.assign(command, { code });
+  asks(...args: string[]): Promise<Answered> {
+    return this.folder.ask(args);
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -141,41 +139,42 @@ describe.each(['postgres', 'mysql'] as const)('on %s', (kind) => {
     }
     expect(shop.lines('replayed', 'k1')).toHaveLength(10);
   });
-
-  test(
-    'strandline tail tells what commits, in commit order, without payloads',
-    { timeout: PATIENCE },
-    async () => {
-      await using outbox = await testOutbox(kind);
-      await using shop = new Shop(outbox);
-      await shop.runs(9);
-
-      const told = await shop.asks('tail', '--from', 'earliest', '--key', 'k1', '--limit', '3', '--json');
-      expect(told.code, told.stderr).toBe(0);
-      const events = told.stdout
-        .trimEnd()
-        .split('\n')
-        .map((line) => JSON.parse(line) as Record<string, string>);
-      expect(events.map(({ id }) => `k1 ${String(id)}`)).toEqual(shop.lines('handled', 'k1'));
-      expect(told.stdout).not.toContain(PAYLOAD);
-      const after = events[0]?.['position'] ?? '';
-      const full = await shop.asks('tail', `--from=${after}`, '--limit=1', '--payload');
-      expect(full.stdout).toMatch(new RegExp(`k2  .*${PAYLOAD}`));
-
-      const live = shop.folder.start(['tail', '--from', 'earliest']);
-      await waitUntil('it has told all', () => live.stdout.split('\n').length > 10);
-      await outbox.insert([{ key: 'new' }]);
-      await waitUntil('it has told the new one', () => live.stdout.includes('  new  '));
-      live.child.kill('SIGINT');
-      expect(await live.exitCode(), live.stderr).toBe(0);
-
-      // As `tail | head` does it.
-      const cutOff = shop.folder.start(['tail', '--from', 'earliest']);
-      cutOff.child.stdout.destroy();
-      expect(await cutOff.exitCode(), cutOff.stderr).toBe(0);
-      const wrong = await shop.asks('tail', '--from', 'no-such-bookmark');
-      expect([wrong.code, wrong.stdout]).toEqual([1, '']);
-      expect(wrong.stderr).toContain('REPLAY_BOOKMARK');
-    },
-  );
 });
+
+// replay.test.ts has the tail of each database.
+test(
+  'strandline tail tells what commits, in commit order, without payloads',
+  { timeout: PATIENCE },
+  async () => {
+    await using outbox = await testOutbox('postgres');
+    await using shop = new Shop(outbox);
+    await shop.runs(9);
+
+    const told = await shop.asks('tail', '--from', 'earliest', '--key', 'k1', '--limit', '3', '--json');
+    expect(told.code, told.stderr).toBe(0);
+    const events = told.stdout
+      .trimEnd()
+      .split('\n')
+      .map((line) => JSON.parse(line) as Record<string, string>);
+    expect(events.map(({ id }) => `k1 ${String(id)}`)).toEqual(shop.lines('handled', 'k1'));
+    expect(told.stdout).not.toContain(PAYLOAD);
+    const after = events[0]?.['position'] ?? '';
+    const full = await shop.asks('tail', `--from=${after}`, '--limit=1', '--payload');
+    expect(full.stdout).toMatch(new RegExp(`k2  .*${PAYLOAD}`));
+
+    const live = shop.folder.start(['tail', '--from', 'earliest']);
+    await waitUntil('it has told all', () => live.stdout.split('\n').length > 10);
+    await outbox.insert([{ key: 'new' }]);
+    await waitUntil('it has told the new one', () => live.stdout.includes('  new  '));
+    live.child.kill('SIGINT');
+    expect(await live.exitCode(), live.stderr).toBe(0);
+
+    // As `tail | head` does it.
+    const cutOff = shop.folder.start(['tail', '--from', 'earliest']);
+    cutOff.child.stdout.destroy();
+    expect(await cutOff.exitCode(), cutOff.stderr).toBe(0);
+    const wrong = await shop.asks('tail', '--from', 'no-such-bookmark');
+    expect([wrong.code, wrong.stdout]).toEqual([1, '']);
+    expect(wrong.stderr).toContain('REPLAY_BOOKMARK');
+  },
+);

@@ -8,6 +8,11 @@ import { Readable } from 'node:stream';
 
 const root = path.resolve(import.meta.dirname, '..', '..');
 
+/** A command listens for these until its process ends. */
+const PROCESS_EVENTS = ['SIGTERM', 'SIGINT', 'uncaughtException'] as const;
+
+const listenersOf = (name: string): (() => void)[] => process.rawListeners(name) as (() => void)[];
+
 /** The command as it was built, with the packages that it was built on. */
 export function binOf(name: 'cli' | 'strandline'): string {
   return path.join(root, 'packages', name, 'bin', 'strandline.js');
@@ -52,7 +57,12 @@ export class CommandFolder implements AsyncDisposable {
   }
 
   start(args: readonly string[], options: CommandOptions = {}): StrandlineCommand {
-    const command = new StrandlineCommand(this.#path, args, options);
+    const command = new StrandlineCommand(this.#path, args, {
+      // These processes end before optimized code pays off, and need no certificates. Both are a quarter of a start.
+      program: [process.execPath, '--no-opt', binOf('cli')],
+      ...options,
+      env: { NODE_EXTRA_CA_CERTS: undefined, ...options.env },
+    });
     this.started.push(command);
     return command;
   }
@@ -74,6 +84,7 @@ export class CommandFolder implements AsyncDisposable {
     const config = this.file(`asked-${String(this.#asked)}-${CONFIG}`);
     copyFileSync(this.file(CONFIG), config);
     const before = { directory: process.cwd(), env: { ...process.env } };
+    const listeners = new Set(PROCESS_EVENTS.flatMap((name) => listenersOf(name)));
     try {
       process.chdir(this.#path);
       Object.assign(process.env, { LOG_LEVEL: '', ...env, STRANDLINE_CONFIG: config });
@@ -85,6 +96,8 @@ export class CommandFolder implements AsyncDisposable {
     } finally {
       process.chdir(before.directory);
       restoreEnvironment(before.env);
+      for (const name of PROCESS_EVENTS)
+        for (const listener of listenersOf(name)) if (!listeners.has(listener)) process.off(name, listener);
     }
     return answer;
   }

@@ -223,19 +223,8 @@ export class VerifyProject implements AsyncDisposable {
     await this.stop();
   }
 
-  /** In this process, which must not keep the command's listeners. */
-  async command(line: string): Promise<Answered> {
-    const signals = ['SIGTERM', 'SIGINT'] as const;
-    const before = new Set<unknown>([
-      ...signals.flatMap((name) => process.listeners(name)),
-      ...process.listeners('uncaughtException'),
-    ]);
-    const answer = await this.folder.ask(line.split(' '));
-    for (const name of signals)
-      for (const listener of process.listeners(name)) if (!before.has(listener)) process.off(name, listener);
-    for (const listener of process.listeners('uncaughtException'))
-      if (!before.has(listener)) process.off('uncaughtException', listener);
-    return answer;
+  command(line: string): Promise<Answered> {
+    return this.folder.ask(line.split(' '));
   }
 
   /** `strandline verify --json`, with the ids of the missing rows. */

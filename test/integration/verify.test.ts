@@ -304,6 +304,8 @@ test('after a move to another cluster, a confirmed repair continues behind the d
     ...offset,
     identity: { ...offset.identity, system: '1' },
     watermark: 'FFFF/10:0',
+    // A repair watches a recent offset for 8 s, in case its owner still runs. replay-sequence covers that.
+    savedAt: '2020-01-01T00:00:00.000Z',
   }));
   const error = (await app.start().catch((thrown: unknown) => thrown)) as StrandlineError;
   expect(error).toMatchObject({

@@ -1,11 +1,14 @@
 import { setTimeout as delay } from 'node:timers/promises';
 
+/** Milliseconds to which an expensive check can stretch the pause after it. */
+const LONGEST_PAUSE = 100;
+
 export interface WaitOptions {
   /** A count of finished work. The deadline starts again when it grows, so it detects a stall and not a slow machine. */
   readonly progress?: () => number;
   /** Default 20 s: far more than a quiet machine needs, and enough for one under load. */
   readonly deadlineMs?: number;
-  /** Between two looks; default 10 ms. */
+  /** The shortest pause between two checks; default 10 ms. */
   readonly everyMs?: number;
 }
 
@@ -21,6 +24,7 @@ export async function waitUntil<T>(
   let giveUpAt = Date.now() + deadlineMs;
   let done = progress?.() ?? 0;
   for (;;) {
+    const startedAt = performance.now();
     const seen = await look();
     if (seen) return seen;
     if (progress !== undefined && progress() > done) {
@@ -28,7 +32,8 @@ export async function waitUntil<T>(
       giveUpAt = Date.now() + deadlineMs;
     }
     if (Date.now() > giveUpAt) throw new Error(`Waited ${String(deadlineMs)} ms in vain until ${what}.`);
-    await delay(everyMs);
+    // A check that opens a connection would otherwise keep a core busy, and slow down the work that it waits for.
+    await delay(Math.max(everyMs, Math.min(LONGEST_PAUSE, 4 * (performance.now() - startedAt))));
   }
 }
 
