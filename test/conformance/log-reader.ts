@@ -5,11 +5,16 @@ import { describeReading } from './log-reader-reading.js';
 import { describeStarts } from './log-reader-starts.js';
 import type { LogOrder } from './source.js';
 
-/** The suite that the readers of every `Source` pass, and what it says of its log. */
+/**
+ * The suite that the readers of every `Source` pass, and what it says of its log.
+ *
+ * @param scope `positions` leaves out the cases that only read on from a start
+ */
 export function describeLogReader(
   kind: string,
   setUp: () => Promise<LogReaderDriver>,
   order: LogOrder = 'commits',
+  scope: 'all' | 'positions' = 'all',
 ): void {
   const each: EachBeside = (name, run) => {
     it(name, async () => {
@@ -21,7 +26,7 @@ export function describeLogReader(
 
   describe(`${kind}: a reader beside the owner`, () => {
     describeStarts(each);
-    describeReading(each, order);
+    if (scope === 'all') describeReading(each, order);
     describeReach(each, order);
   });
 }

@@ -4,11 +4,9 @@ import { drawDbaPlan } from '../chaos/src/dba/plan.js';
 import { dbaText, hasFindings } from '../chaos/src/dba/report.js';
 import { runDbaPlan } from '../chaos/src/dba/run.js';
 
+// The failover and continuity suites have a case for each restore and promotion. `npm run chaos` draws all endings.
 test.each([
   ['postgres', 'unpublish-table'],
-  ['postgres', 'restore'],
-  ['postgres', 'promote'],
-  ['mysql', 'restore'],
   ['mysql', 'promote'],
 ] as const)(
   '%s, routine DDL and then %s: every row is delivered, or the pipeline stops with the right error',

@@ -5,10 +5,10 @@ import { DATABASES } from '../chaos/src/names.js';
 import { drawPlan } from '../chaos/src/plan.js';
 import { runPlan } from '../chaos/src/run.js';
 
-/** With the start of the servers and the quiet end it makes three quarters of a minute each. `npm run chaos` runs for hours. */
-const MINUTES = 0.5;
+/** The shortest run in which every seed has three faults. `npm run chaos` runs for hours. */
+const MINUTES = 0.35;
 
-describe.each(DATABASES)('%s: half a minute of chaos', (database) => {
+describe.each(DATABASES)('%s: a short run of chaos', (database) => {
   test(
     'loses nothing, swaps nothing, has one owner at a time, and comes to rest',
     { timeout: 300_000 },

@@ -1,12 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import {
-  databaseKinds,
-  PipelineRuns,
-  rowsInTurn,
-  TcpProxy,
-  testOutbox,
-  testRedis,
-} from '@strandline/test-kit';
+import { sourceKinds, PipelineRuns, rowsInTurn, TcpProxy, testOutbox, testRedis } from '@strandline/test-kit';
 import { expect, test } from 'vitest';
 
 const SILENCE = 1_500;
@@ -14,7 +7,7 @@ const SILENCE = 1_500;
 const moments = [200, SILENCE * 1.5] as const;
 
 /** A process ends by itself when nothing holds it: a socket that waits for a server that is gone would, for ever. */
-test.each(databaseKinds.flatMap((kind) => moments.map((after) => [kind, after] as const)))(
+test.each(sourceKinds.flatMap((kind) => moments.map((after) => [kind, after] as const)))(
   '%s: a pipeline stops in order, and its process ends, %i ms after the network to all its servers went dead',
   { timeout: 120_000 },
   async (kind, after) => {

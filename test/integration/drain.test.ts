@@ -1,6 +1,6 @@
 import { startRedis } from '@strandline/servers';
 import {
-  databaseKinds,
+  sourceKinds,
   faultless,
   idsOf,
   MemoryHistory,
@@ -28,7 +28,7 @@ async function milliseconds(work: () => Promise<unknown>): Promise<number> {
   return performance.now() - start;
 }
 
-describe.each(databaseKinds)(
+describe.each(sourceKinds)(
   '%s: a pipeline that stops finishes what is in flight, starts nothing new, saves and releases',
   (kind) => {
     test.each(['SIGTERM', 'stop()'])('on %s', async (how) => {
@@ -230,7 +230,7 @@ describe('handlers that take longer than drainTimeout', () => {
   });
 });
 
-describe.each(databaseKinds)('%s: it stops promptly', (kind) => {
+describe.each(sourceKinds)('%s: it stops promptly', (kind) => {
   test('while the server is out of reach', async () => {
     await using outbox = await testOutbox(kind);
     await using proxy = await TcpProxy.start(outbox.url);

@@ -1,4 +1,4 @@
-import { databaseKinds, testDatabase, testOutbox, uniqueName, waitUntil } from '@strandline/test-kit';
+import { sourceKinds, testDatabase, testOutbox, uniqueName, waitUntil } from '@strandline/test-kit';
 import { once } from 'node:events';
 import { cpSync, readFileSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
@@ -49,7 +49,7 @@ function jdbcUrl(url: string, scheme: string): string {
   return `jdbc:${scheme}://${host}${pathname}?user=${username}&password=${password}`;
 }
 
-test.each(databaseKinds)(
+test.each(sourceKinds)(
   'strandline.yaml posts the filtered events of %s, and verify misses none',
   async (kind) => {
     await using outbox = await testOutbox(kind);

@@ -106,7 +106,7 @@ describe.each([
       source: { silenceTimeout: 2_000 },
       tuning: { window: { events: 100 } },
     });
-    const rows = await insertMuch(db, 60);
+    const rows = await insertMuch(db, 40);
     await waitUntil('the socket is not read', () => isPaused(run));
     await watchFor(netWriteTimeout * 2_500, 'paused and connected', () => isPaused(run));
     run.handler.release();

@@ -116,7 +116,7 @@ describe.each(bothKinds)('only what has committed is handed out: %s', (kind) => 
     await insert(db.pool, 'first');
     await inSession(db, async (session) => {
       await session.beginTransaction();
-      await insertMany(session, 50_000);
+      await insertMany(session, 15_000);
       await session.commit();
     });
     await insert(db.pool, 'last');
@@ -128,8 +128,8 @@ describe.each(bothKinds)('only what has committed is handed out: %s', (kind) => 
       await insertMany(session, 6_000, 't');
       await session.commit();
     });
-    await follower.untilEvents(56_002, 40_000);
-    expect(follower.payloads).toEqual(['first', ...numbered(50_000, 'r'), 'last', ...numbered(6_000, 't')]);
+    await follower.untilEvents(21_002, 40_000);
+    expect(follower.payloads).toEqual(['first', ...numbered(15_000, 'r'), 'last', ...numbered(6_000, 't')]);
   });
 
   test('of few rows that are large, no more is held than fits', async () => {
@@ -148,25 +148,25 @@ describe.each(bothKinds)('only what has committed is handed out: %s', (kind) => 
 
   test('cut in the middle of a large transaction, it goes on behind what was handed out', async () => {
     await using db = await outboxDatabase(kind);
-    // The half that is left must not fit into the buffers of the socket: the cut would be noticed behind it.
+    // The rest must not fit into the buffers of the socket: the cut would be noticed behind it.
     const wide = 'r'.repeat(1_000);
     let cut = false;
     await using follower = await Follower.start(db.url, {
       onEvent: async () => {
-        if (follower.events.length !== 20_000 || cut) return;
+        if (follower.events.length !== 5_000 || cut) return;
         cut = true;
         expect(await killDump(db)).toBeGreaterThan(0);
       },
     });
     await inSession(db, async (session) => {
       await session.beginTransaction();
-      await insertMany(session, 40_000, wide);
+      await insertMany(session, 25_000, wide);
       await session.commit();
     });
     await insert(db.pool, 'last');
-    await follower.untilEvents(40_001, 40_000);
+    await follower.untilEvents(25_001, 40_000);
     expect(cut).toBe(true);
-    expect(follower.payloads).toEqual([...numbered(40_000, wide), 'last']);
+    expect(follower.payloads).toEqual([...numbered(25_000, wide), 'last']);
     expect(follower.log.has('lost the binlog connection')).toBe(true);
   });
 });

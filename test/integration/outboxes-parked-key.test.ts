@@ -1,4 +1,4 @@
-import { databaseKinds, waitUntil } from '@strandline/test-kit';
+import { sourceKinds, waitUntil } from '@strandline/test-kit';
 import { fileOffsets, type OutboxEvent, type Pipeline } from 'strandline';
 import { describe, expect, test } from 'vitest';
 import { Services, type Service } from './init-services.js';
@@ -95,7 +95,7 @@ const MIXED: readonly Row[] = [
   ['outbox', 3, 'order'],
 ];
 
-describe.each(databaseKinds)('dead letters after a change of outboxes on %s', (kind) => {
+describe.each(sourceKinds)('dead letters after a change of outboxes on %s', (kind) => {
   describe.each([
     { change: 'added', before: ONE, after: BOTH },
     { change: 'removed', before: BOTH, after: ONE },

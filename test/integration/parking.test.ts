@@ -1,5 +1,6 @@
 import {
   databaseKinds,
+  sourceKinds,
   TcpProxy,
   testDatabase,
   testMysqlDatabase,
@@ -17,7 +18,7 @@ async function elsewhere(kind: DatabaseKind): Promise<{ readonly url: string } &
   return kind === 'postgres' ? testMysqlDatabase('mysql') : testDatabase();
 }
 
-describe.each(databaseKinds)('%s: an event that no retry can help', (kind) => {
+describe.each(sourceKinds)('%s: an event that no retry can help', (kind) => {
   test('is parked by default, in full, and what follows of its key behind it; other keys go on', async () => {
     await using shop = await FailingShop.open(kind);
     const { history } = shop;

@@ -1,4 +1,4 @@
-import { databaseKinds, waitUntil } from '@strandline/test-kit';
+import { databaseKinds, sourceKinds, waitUntil } from '@strandline/test-kit';
 import { fileOffsets, type PruneReport } from 'strandline';
 import { describe, expect, test } from 'vitest';
 import { OUTBOX_COLUMNS, Services, type Service } from './init-services.js';
@@ -64,7 +64,10 @@ describe.each(databaseKinds)('pruning with a shared SQL store on %s', (kind) => 
     await (await billing.define()).destroy();
     expect(await prune(mails, 'settled')).toMatchObject({ rowsDeleted: 1, heldBack: [] });
   });
+});
 
+// The case above reads the store's checkpoints on each database. These differ only in what the store holds.
+describe.each(sourceKinds)('pruning beside other pipelines on %s', (kind) => {
   test('keeps the rows in a gap of a pipeline in another offset store', async () => {
     await using shop = await Services.create(kind);
     const mails = await pruning(shop);

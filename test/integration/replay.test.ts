@@ -1,5 +1,12 @@
 import type { OutboxEvent } from '@strandline/core';
-import { databaseKinds, rowsInTurn, testOutbox, waitUntil, type TestOutbox } from '@strandline/test-kit';
+import {
+  databaseKinds,
+  sourceKinds,
+  rowsInTurn,
+  testOutbox,
+  waitUntil,
+  type TestOutbox,
+} from '@strandline/test-kit';
 import { PermanentError, type Handler, type Pipeline } from 'strandline';
 import { describe, expect, test } from 'vitest';
 import { Pipelines } from './pipelines.js';
@@ -112,7 +119,7 @@ class Live implements AsyncDisposable {
   }
 }
 
-describe.each(databaseKinds)('%s: a replay', (kind) => {
+describe.each(sourceKinds)('%s: a replay', (kind) => {
   test('between two bookmarks is what the handler saw, key by key, while the live pipeline goes on', async () => {
     await using outbox = await testOutbox(kind);
     await using live = await Live.start(outbox, 210);
