@@ -82,14 +82,12 @@ export class ScriptedPartitions {
   /** Resolves when something may have come, or the signal aborts. */
   news(signal: AbortSignal): Promise<void> {
     return new Promise((resolve) => {
-      this.#wakers.add(resolve);
-      signal.addEventListener(
-        'abort',
-        () => {
-          resolve();
-        },
-        { once: true },
-      );
+      const wake = (): void => {
+        signal.removeEventListener('abort', wake);
+        resolve();
+      };
+      this.#wakers.add(wake);
+      signal.addEventListener('abort', wake);
     });
   }
 }
