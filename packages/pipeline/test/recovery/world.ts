@@ -90,7 +90,7 @@ export class World {
     this.#stream.give(events);
   }
 
-  get saved(): Offset | undefined {
+  get saved(): Offset | null {
     return this.#offsets.saved;
   }
 
