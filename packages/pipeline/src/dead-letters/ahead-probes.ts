@@ -14,6 +14,8 @@ const REMEMBERED = 1_000;
  * after one call: settled, or to be read from the log in its turn.
  */
 export class AheadProbes {
+  /** The key whose head has last run out of retries. If that was skipped, its successor is the best probe. */
+  exhaustedKey = '';
   readonly #context: SessionContext;
   readonly #lookAhead: LookAhead;
   readonly #settledAhead: SettledAhead;
@@ -155,14 +157,12 @@ export class AheadProbes {
   #candidates(): OutboxEvent[] {
     const lookAhead = this.#lookAhead;
     const now = performance.now();
-    const {
-      newest = [],
-      random = [],
-      active = [],
-    } = lookAhead.sample?.events((event) => lookAhead.isPending(event)) ?? {};
+    const isPending = (event: OutboxEvent): boolean => lookAhead.isPending(event);
+    const { newest = [], random = [], active = [] } = lookAhead.sample?.events(isPending) ?? {};
     const lists = [newest, random, active];
     const first = this.#loads % lists.length;
-    return [...lists.slice(first), ...lists.slice(0, first)].flat().filter(({ key }) => {
+    const successor = [lookAhead.sample?.firstOf(this.exhaustedKey) ?? []].flat().filter(isPending);
+    return [successor, ...lists.slice(first), ...lists.slice(0, first)].flat().filter(({ key }) => {
       const failed = this.#failed.get(key);
       return lookAhead.isIdle(key) && (failed === undefined || (!failed.isFinal && failed.dueAt <= now));
     });

@@ -116,6 +116,7 @@ export class DeadLetterQueue {
 
   /** Applies the failure policy to a strand that is out of retries. */
   exhausted(strand: Strand, error: unknown): void {
+    this.probes.exhaustedKey = strand.key;
     if (strand.origin === 'log') this.heads.exhausted(strand, error);
     else if (strand.origin === 'table') this.#pages.exhausted(strand, error);
     else this.probes.stopped(strand);

@@ -44,9 +44,7 @@ export class KeySample {
     const group = probeGroupOf(event);
     this.#inGroup = group === this.#group ? this.#inGroup + 1 : 1;
     this.#group = group;
-    // A copy, because an event keeps the whole buffer that it was decoded from.
-    const copy = restoreEvent(recordOf(event));
-    this.#keep(copy);
+    const copy = this.remember(event);
     this.#newest.push(copy);
     this.#trim(this.#newest, NEWEST);
     // A group of n events is offered about ln(n) times, so a bulk job does not crowd out the transactions around it.
@@ -57,6 +55,17 @@ export class KeySample {
     this.#random.splice(index, 0, copy);
     if (this.#random.length > RANDOM) this.#random.pop();
     this.#trim(this.#random, RANDOM);
+  }
+
+  /** Keeps a key's first event for `firstOf`. Returns a copy, because an event retains the whole buffer that it came in. */
+  remember(event: OutboxEvent): OutboxEvent {
+    const copy = restoreEvent(recordOf(event));
+    this.#keep(copy);
+    return copy;
+  }
+
+  firstOf(key: string): OutboxEvent | undefined {
+    return this.#recent.get(key) ?? this.#older.get(key);
   }
 
   /** Notes an event that is not the first pending one of its key. */
@@ -70,7 +79,7 @@ export class KeySample {
   events(
     usable: (event: OutboxEvent) => boolean,
   ): Record<'newest' | 'random' | 'active', readonly OutboxEvent[]> {
-    const active = this.activeKeys.flatMap((key) => this.#recent.get(key) ?? this.#older.get(key) ?? []);
+    const active = this.activeKeys.flatMap((key) => this.firstOf(key) ?? []);
     this.#newest = this.#newest.filter(usable);
     this.#random = this.#random.filter(usable);
     return {

@@ -144,6 +144,7 @@ export class LookAhead {
       return true;
     if (isIdle) search.last = event;
     if (isNew) sample.see(key);
+    if (isNew && !isIdle) sample.remember(event);
     if (isNew && isIdle) sample.add(event);
     else sample.repeat(key);
     return true;

@@ -49,3 +49,15 @@ it.each([
   await pass(15_000);
   expect(world.handled.at(-1)?.id).toBe(String(keys.length));
 });
+
+it("probes the successor of a skipped event beyond the window, with onFailure: 'skip'", async () => {
+  const world = await new World().start({
+    window: { events: 40 },
+    onFailure: 'skip',
+    retry: { maxDelay: 100 },
+  });
+  world.behave = ({ id }) => Number(id) <= 120 && Promise.reject(new Error('500'));
+  world.put(keysOf('k', 120), 2);
+  await pass(8_000);
+  expect(world.handled).toHaveLength(120);
+});
