@@ -1,16 +1,13 @@
+import { burstScenarioOf } from './burst-scenario.js';
 import { tally } from './figures.js';
 import { found } from './found.js';
 import { scenarioOf } from './outage-scenario.js';
 import type { Scenario } from './scenario.js';
 import type { Kept } from './shrink.js';
-import { Simulation } from './simulation.js';
+import { Simulation, type Definition } from './simulation.js';
 import { World } from './world/world.js';
 
-/** Live delivery under crashes, slow stores and failing handlers. */
-export const delivery = new Simulation<Scenario>({
-  runs: { default: 100_000, mutant: 20_000 },
-  found,
-  scenarioOf,
+const common: Omit<Definition<Scenario>, 'runs' | 'found' | 'scenarioOf'> = {
   worldOf: (scenario, tell) => new World(scenario, tell),
   figuresOf: ({ commits, faults }) => ({
     rows: commits.reduce((sum, { keys }) => sum + keys.length, 0),
@@ -20,6 +17,24 @@ export const delivery = new Simulation<Scenario>({
   partsOf: ({ commits, faults }) => commits.length + faults.length + 4,
   without,
   ruleOf: (error) => error && 'any',
+};
+
+/** Live delivery under crashes, slow stores and failing handlers. */
+export const delivery = new Simulation<Scenario>({
+  ...common,
+  runs: { default: 100_000, mutant: 20_000 },
+  found,
+  scenarioOf,
+});
+
+/** The same world and rules, with more failing keys than the window holds. Each schedule takes far longer. */
+export const bursts = new Simulation<Scenario>({
+  ...common,
+  runs: { default: 1_000, mutant: 300 },
+  found: [],
+  scenarioOf: burstScenarioOf,
+  // Without its healthy keys, a burst would fail for another reason.
+  ruleOf: (error) => error?.message.split(':')[0] ?? null,
 });
 
 function without(scenario: Scenario, kept: Kept): Scenario {

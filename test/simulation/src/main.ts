@@ -2,12 +2,13 @@ import { availableParallelism } from 'node:os';
 import { parseArgs } from 'node:util';
 import { testSeed } from '@strandline/test-kit/seed';
 import type { BrokenSeed, Figures } from './figures.js';
+import { recordSeeds } from './mutants.js';
 import { isSimulationName, simulations, type SimulationName } from './simulations.js';
 import { playOnThreads } from './threads.js';
 
 const { values } = parseArgs({
   options: {
-    /** `delivery` or `recovery`. Default: both. */
+    /** `delivery`, `bursts` or `recovery`. Default: all. */
     only: { type: 'string' },
     seed: { type: 'string', default: String(testSeed) },
     runs: { type: 'string' },
@@ -16,6 +17,8 @@ const { values } = parseArgs({
     found: { type: 'boolean', default: false },
     /** Plays every schedule, and counts the failures by rule. */
     'keep-going': { type: 'boolean', default: false },
+    /** Plays the mutations instead, and records a seed that finds each. */
+    'record-mutations': { type: 'boolean', default: false },
     /** Prints the figures of each simulation as a line of JSON, and nothing else. */
     json: { type: 'boolean', default: false },
   },
@@ -27,7 +30,13 @@ const keepGoing = values['keep-going'];
 const names = Object.keys(simulations)
   .filter(isSimulationName)
   .filter((name) => (values.only ?? name) === name);
-if (names.length === 0) refuse(`--only takes delivery or recovery, not ${String(values.only)}.`);
+if (names.length === 0) refuse(`--only takes delivery, bursts or recovery, not ${String(values.only)}.`);
+
+if (values['record-mutations']) {
+  const survivors = await recordSeeds(print);
+  print(`mutations that were not found: ${String(survivors.length)}`, ...survivors);
+  process.exit(survivors.length === 0 ? 0 : 1);
+}
 
 for (const name of names) {
   const runs =

@@ -2,7 +2,7 @@ import { spawn } from 'node:child_process';
 import { cp, mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import path from 'node:path';
 import type { Figures } from './figures.js';
-import type { Mutation } from './mutations.js';
+import { mutations, type Mutation } from './mutations.js';
 import type { SimulationName } from './simulations.js';
 
 /** test/simulation, from `src/` and from `dist/` alike. */
@@ -18,42 +18,84 @@ const PACKAGES: Readonly<Record<string, string>> = {
   simulation: here,
 };
 
-/** Plays schedules on a copy of the build in which one line is changed: what was found once, and then seeds from one on. */
-export async function playMutant(simulation: SimulationName, mutation: Mutation): Promise<Figures> {
-  const parent = path.join(root, '.cache', 'mutants');
-  await mkdir(parent, { recursive: true });
-  const folder = await mkdtemp(path.join(parent, 'mutant-'));
-  try {
-    const scope = path.join(folder, 'node_modules', '@strandline');
-    for (const [name, from] of Object.entries(PACKAGES)) {
-      await cp(path.join(from, 'dist'), path.join(scope, name, 'dist'), { recursive: true, filter: isRun });
-      await cp(path.join(from, 'package.json'), path.join(scope, name, 'package.json'));
-    }
-    await change(scope, mutation);
-    const main = path.join(scope, 'simulation', 'dist', 'mutant-main.js');
-    const args = [simulation, String(mutation.seed ?? 1)];
-    return JSON.parse(await output(main, args)) as Figures;
-  } finally {
-    await rm(folder, { recursive: true });
+/** For each mutation's name, a seed that finds it. A mutation that a regression schedule finds has none. */
+type Seeds = Readonly<Record<string, number>>;
+
+const SEEDS_FILE = path.join(here, 'mutation-seeds.json');
+
+/** A copy of the build, in which one mutation at a time is played. */
+export class MutantBuild implements AsyncDisposable {
+  readonly #folder: string;
+  readonly #scope: string;
+  readonly #seeds: Seeds;
+
+  private constructor(folder: string, seeds: Seeds) {
+    this.#folder = folder;
+    this.#scope = path.join(folder, 'node_modules', '@strandline');
+    this.#seeds = seeds;
   }
+
+  static async create(): Promise<MutantBuild> {
+    const parent = path.join(root, '.cache', 'mutants');
+    await mkdir(parent, { recursive: true });
+    const seeds = JSON.parse(await readFile(SEEDS_FILE, 'utf8')) as Seeds;
+    const build = new MutantBuild(await mkdtemp(path.join(parent, 'mutant-')), seeds);
+    for (const [name, from] of Object.entries(PACKAGES)) {
+      const to = path.join(build.#scope, name);
+      await cp(path.join(from, 'dist'), path.join(to, 'dist'), { recursive: true, filter: isRun });
+      await cp(path.join(from, 'package.json'), path.join(to, 'package.json'));
+    }
+    return build;
+  }
+
+  /** Plays until a schedule fails: the recorded seed, the regression schedules, and then the seeds from 1. */
+  async play(simulation: SimulationName, { name, file, line, becomes }: Mutation): Promise<Figures> {
+    const [packageName = '', ...rest] = file.split('/');
+    const target = path.join(this.#scope, packageName, 'dist', ...rest);
+    const source = await readFile(target, 'utf8');
+    const count = source.split(line).length - 1;
+    if (count !== 1)
+      throw new Error(`${file} has this line ${String(count)} times, and it has to be there once: ${line}`);
+    await writeFile(
+      target,
+      source.replace(line, () => becomes),
+    );
+    try {
+      const main = path.join(this.#scope, 'simulation', 'dist', 'mutant-main.js');
+      const seed = this.#seeds[name];
+      return JSON.parse(
+        await output(main, [simulation, ...(seed === undefined ? [] : [String(seed)])]),
+      ) as Figures;
+    } finally {
+      await writeFile(target, source);
+    }
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return rm(this.#folder, { recursive: true });
+  }
+}
+
+/** Plays every mutation and rewrites the recorded seeds. Returns the names of the mutations that nothing has found. */
+export async function recordSeeds(print: (line: string) => void): Promise<string[]> {
+  await using build = await MutantBuild.create();
+  const seeds: Record<string, number> = {};
+  const survivors: string[] = [];
+  for (const simulation of Object.keys(mutations) as SimulationName[])
+    for (const mutation of mutations[simulation]) {
+      const { runs, broken } = await build.play(simulation, mutation);
+      const [first] = broken;
+      print(`${mutation.name}: ${first?.error ?? 'not found'} (${String(runs)} schedules)`);
+      if (first === undefined) survivors.push(mutation.name);
+      else if (first.name === undefined) seeds[mutation.name] = first.seed;
+    }
+  await writeFile(SEEDS_FILE, `${JSON.stringify(seeds, null, 2)}\n`);
+  return survivors;
 }
 
 /** Declarations and maps are most of a build, and nothing runs them. */
 function isRun(file: string): boolean {
   return !file.endsWith('.d.ts') && !file.endsWith('.map');
-}
-
-async function change(scope: string, { file, line, becomes }: Mutation): Promise<void> {
-  const [name = '', ...rest] = file.split('/');
-  const target = path.join(scope, name, 'dist', ...rest);
-  const source = await readFile(target, 'utf8');
-  const places = source.split(line).length - 1;
-  if (places !== 1)
-    throw new Error(`${file} has this line ${String(places)} times, and it has to be there once: ${line}`);
-  await writeFile(
-    target,
-    source.replace(line, () => becomes),
-  );
 }
 
 function output(main: string, args: readonly string[]): Promise<string> {

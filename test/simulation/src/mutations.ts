@@ -1,3 +1,5 @@
+import type { SimulationName } from './simulations.js';
+
 /** One line of the product, changed on purpose: a schedule has to find it. */
 export interface Mutation {
   readonly name: string;
@@ -6,11 +8,9 @@ export interface Mutation {
   /** Stands exactly once in the file. */
   readonly line: string;
   readonly becomes: string;
-  /** The first seed that finds it, where hundreds come before: it is played first, and the others if it finds nothing any more. */
-  readonly seed?: number;
 }
 
-export const mutations: readonly Mutation[] = [
+const delivery: readonly Mutation[] = [
   {
     name: 'the watermark is what was received, not what is settled',
     file: 'core/watermark.js',
@@ -32,8 +32,8 @@ export const mutations: readonly Mutation[] = [
   {
     name: 'one event more than was handled is settled',
     file: 'core/strand-table.js',
-    line: 'const count = strand.inFlight;',
-    becomes: 'const count = Math.min(strand.length, strand.inFlight + 1);',
+    line: 'this.#settle(strand, strand.inFlight);',
+    becomes: 'this.#settle(strand, Math.min(strand.length, strand.inFlight + 1));',
   },
   {
     name: 'a head in backoff is passed over',
@@ -52,8 +52,9 @@ export const mutations: readonly Mutation[] = [
   {
     name: 'a key that runs is ready for another turn',
     file: 'core/strand-table.js',
-    line: 'strand.push(entry);',
-    becomes: 'strand.push(entry); if (strand.state === "running") this.#ready.push(strand);',
+    line: 'const { key } = entry.event;',
+    becomes:
+      'const { key } = entry.event; if (this.get(key)?.state === "running") this.#live.push(this.get(key));',
   },
   {
     name: 'a turn that takes too long lets the next one of its key begin',
@@ -83,13 +84,13 @@ export const mutations: readonly Mutation[] = [
   {
     name: 'the breaker never opens',
     file: 'core/circuit-breaker.js',
-    line: 'if (this.#failing.size < this.#threshold)',
+    line: 'if (streak.keys < this.#threshold)',
     becomes: 'if (true)',
   },
   {
     name: 'an outage spends attempts',
     file: 'pipeline/engine/call-gate.js',
-    line: 'if (!blameless)',
+    line: 'if (!excused)',
     becomes: 'if (true)',
   },
   {
@@ -121,13 +122,12 @@ export const mutations: readonly Mutation[] = [
     file: 'core/circuit-breaker.js',
     line: 'if (call > this.#lastBeforeOpening)',
     becomes: 'if (false)',
-    seed: 1067,
   },
   {
     name: 'a parked key waits for an operator after a retryable error',
-    file: 'pipeline/dead-letters/schedule.js',
-    line: 'if (slowRetry === null || !(retryable || slowRetry.permanent))',
-    becomes: 'if (slowRetry === null || !slowRetry.permanent)',
+    file: 'pipeline/dead-letters/failure.js',
+    line: '!(heals || slowRetry.permanent)',
+    becomes: '!slowRetry.permanent',
   },
   {
     name: 'a deferred key is never woken',
@@ -146,7 +146,6 @@ export const mutations: readonly Mutation[] = [
     file: 'pipeline/session/already-settled.js',
     line: 'const rest = this.remaining;',
     becomes: 'const rest = [];',
-    seed: 526,
   },
   {
     name: 'the event at the watermark is delivered again',
@@ -185,13 +184,6 @@ export const mutations: readonly Mutation[] = [
     becomes: 'if (guard.unconfirmedAt(wall) && false)',
   },
   {
-    name: 'an owner in doubt goes on with letters',
-    file: 'pipeline/dead-letters/letter-caller.js',
-    line: 'await guard.untilConfirmed(this.#stopping);',
-    becomes: '',
-    seed: 4624,
-  },
-  {
     name: 'a suspect is called though doubt has come up while it was noted',
     file: 'pipeline/dead-letters/crash-detector.js',
     line: 'await guard.untilConfirmed(this.#aborted.signal);',
@@ -208,7 +200,6 @@ export const mutations: readonly Mutation[] = [
     file: 'offsets-local/memory-offsets.js',
     line: 'if (held !== undefined && held.epoch > offset.epoch)',
     becomes: 'if (false)',
-    seed: 125,
   },
   {
     name: 'a late commit is taken for a new one',
@@ -225,26 +216,26 @@ export const mutations: readonly Mutation[] = [
   {
     name: 'letters of an earlier run park their key before the log has come to them',
     file: 'pipeline/dead-letters/catch-up.js',
-    line: 'if (precedesLog(position) || stream.compare(position, watermark) <= 0)',
+    line: 'if (precedesLog(position))',
     becomes: 'if (true)',
   },
   {
     name: 'letters are handled beside live events of their key',
     file: 'pipeline/dead-letters/released-keys.js',
-    line: 'if (strands.has(key))',
-    becomes: 'if (false)',
+    line: 'if (live !== undefined || !holds.mayRun(key) ||',
+    becomes: 'if (!holds.mayRun(key) ||',
   },
   {
     name: 'letters are handled while what was live before them is not saved',
     file: 'pipeline/dead-letters/releaser.js',
-    line: 'if (await this.#until(() => committer.savedSettled >= settled))',
-    becomes: 'if (true)',
+    line: 'committer.savedSettled >= settled',
+    becomes: 'true',
   },
   {
     name: 'a key is live again before the log has brought its letters',
     file: 'pipeline/dead-letters/releaser.js',
-    line: 'if (this.#waitsForLog(key))',
-    becomes: 'if (false)',
+    line: 'return furthest !== null &&',
+    becomes: 'return false &&',
   },
   {
     name: 'what the log has passed before the start is waited for',
@@ -256,7 +247,7 @@ export const mutations: readonly Mutation[] = [
   {
     name: 'a key that comes to live takes its turn though it is held',
     file: 'core/strand-table.js',
-    line: 'if (this.#isHeld(key))',
+    line: 'if (this.#isHeld(strand.key))',
     becomes: 'if (false)',
   },
   {
@@ -284,29 +275,40 @@ export const mutations: readonly Mutation[] = [
     becomes: 'holds.add(this.#temporary.keys());',
   },
   {
-    name: 'letters are handled though their key is held',
-    file: 'pipeline/dead-letters/letter-caller.js',
-    line: '!this.#stopping.aborted && executor.holds.mayRun(event.key)',
-    becomes: '!this.#stopping.aborted',
-  },
-  {
     name: 'what an operator skips takes what follows with it',
     file: 'core/failed-heads.js',
     line: 'strand.inFlight = 1;',
     becomes: 'strand.inFlight = strand.length;',
   },
   {
-    name: 'a letter that failed makes room for the next one',
-    file: 'pipeline/dead-letters/redelivery.js',
-    line: 'if (!(await this.#giveUp(first, outcome, release)))',
-    becomes: 'if (!(await this.#giveUp(first, outcome, release)) && false)',
-    seed: 464,
+    name: 'a dead letter that has failed is marked as handled',
+    file: 'pipeline/dead-letters/loaded-pages.js',
+    line: 'const retryAt = skips ?',
+    becomes: 'this.#handled.add(letter); const retryAt = skips ?',
+  },
+  {
+    name: 'a whole page is marked as handled after its first dead letter',
+    file: 'pipeline/dead-letters/loaded-pages.js',
+    line: 'page.letters.slice(page.marked, page.strand.settled)',
+    becomes: 'page.letters.slice(page.marked)',
+  },
+  {
+    name: 'an unloaded strand stays in its queue',
+    file: 'core/strand-table.js',
+    line: 'this.#leave(strand);\n        this.#remove(strand);',
+    becomes: 'this.#remove(strand);',
+  },
+  {
+    name: 'a page is unloaded during its call',
+    file: 'pipeline/dead-letters/loaded-pages.js',
+    line: "if (state !== 'ready' && state !== 'backoff' && state !== 'held')",
+    becomes: 'if (false)',
   },
   {
     name: 'a batch takes a key that stays in the ready queue',
     file: 'core/strand-table.js',
-    line: 'this.#ready.remove(parts);',
-    becomes: 'this.#ready.remove(parts.slice(0, 1));',
+    line: '.remove(parts);',
+    becomes: '.remove(parts.slice(0, 1));',
   },
   {
     name: 'a batch ignores its byte limit',
@@ -323,8 +325,8 @@ export const mutations: readonly Mutation[] = [
   {
     name: 'a split batch spends an attempt',
     file: 'core/cross-key-batches.js',
-    line: 'this.#searches.push(batch.parts);',
-    becomes: 'for (const strand of batch.strands) strand.attempt += 1; this.#searches.push(batch.parts);',
+    line: "this.end(batch, 'threw');",
+    becomes: "this.end(batch, 'threw'); for (const strand of batch.strands) strand.attempt += 1;",
   },
   {
     name: 'a successful half settles the other half of its last key',
@@ -351,22 +353,88 @@ export const mutations: readonly Mutation[] = [
     becomes: 'this.#afterReturn(result, ctx);',
   },
   {
-    name: 'a reported dead letter counts as handled',
-    file: 'pipeline/dead-letters/letter-caller.js',
-    line: 'if (called && ctx instanceof BatchCallContext && ctx.hasFailures)',
-    becomes: 'if (false)',
-    seed: 2098,
+    name: 'a key with dead letters is probed from beyond the window',
+    file: 'pipeline/dead-letters/look-ahead.js',
+    line: ' && this.#parts.keys.get(key) === undefined',
+    becomes: '',
   },
 ];
 
-/** Faults in the recovery code, which the recovery simulation has to find. */
-export const recoveryMutations: readonly Mutation[] = [
+const bursts: readonly Mutation[] = [
+  {
+    name: 'nothing is probed beyond the window',
+    file: 'pipeline/dead-letters/ahead-probes.js',
+    line: 'const isNeeded = gate.openFor > WINDOW_FIRST',
+    becomes: 'const isNeeded = false',
+  },
+  {
+    name: 'a successful probe from beyond the window is delivered again',
+    file: 'pipeline/dead-letters/ahead-probes.js',
+    line: 'this.#settledAhead.add(event.position);',
+    becomes: ';',
+  },
+  {
+    name: 'a probe from beyond the window passes an earlier event of its key',
+    file: 'pipeline/dead-letters/look-ahead.js',
+    line: 'const isNew = !sample.hasSeen(key);',
+    becomes: 'const isNew = true;',
+  },
+  {
+    name: 'later events do not make a key a probe',
+    file: 'pipeline/dead-letters/look-ahead.js',
+    line: 'sample.repeat(key);',
+    becomes: ';',
+  },
+  {
+    name: 'the attempts of a probe start again in the window',
+    file: 'pipeline/dead-letters/ahead-probes.js',
+    line: 'if (strand?.head.event === event)',
+    becomes: 'if (false)',
+  },
+  {
+    name: 'the attempts of an unloaded page start again',
+    file: 'pipeline/dead-letters/loaded-pages.js',
+    line: 'stored.attempts = attempts;',
+    becomes: '',
+  },
+  {
+    name: 'saved attempts are not resumed',
+    file: 'pipeline/dead-letters/saved-attempts.js',
+    line: 'executor.strands.resume(strand, saved.calls);',
+    becomes: '',
+  },
+  {
+    name: 'failing heads never overflow',
+    file: 'pipeline/dead-letters/isolation.js',
+    line: 'if (queued.length > 0 || performance.now() < this.#headsAt)',
+    becomes: 'if (true)',
+  },
+  {
+    name: 'an outage overflows to the table',
+    file: 'pipeline/dead-letters/isolation.js',
+    line: 'return gate.isPaused && !isBlind;',
+    becomes: 'return false;',
+  },
+  {
+    name: 'no bad event is skipped behind an open breaker',
+    file: 'pipeline/engine/call-gate.js',
+    line: ' && !isOnTrial',
+    becomes: '',
+  },
+  {
+    name: 'the successor of a skipped event is not probed',
+    file: 'pipeline/dead-letters/look-ahead.js',
+    line: 'sample.remember(event);',
+    becomes: ';',
+  },
+];
+
+const recovery: readonly Mutation[] = [
   {
     name: 'an offset that is ahead of the SQL store applies',
     file: 'pipeline/checkpoint/progress.js',
     line: 'if (named === checkpoint?.id)',
     becomes: 'if (checkpoint !== null)',
-    seed: 31,
   },
   {
     name: 'a lost offset is taken for a reset',
@@ -379,49 +447,42 @@ export const recoveryMutations: readonly Mutation[] = [
     file: 'pipeline/checkpoint/progress.js',
     line: 'identity: newest, watermark, completed }',
     becomes: 'identity: newest, watermark }',
-    seed: 205,
   },
   {
     name: 'a resume at the checkpoint forgets which events were handled',
     file: 'pipeline/checkpoint/progress.js',
     line: '...(isComparable && saved.identity),',
     becomes: '',
-    seed: 139,
   },
   {
     name: 'a fenced checkpoint is taken for a stored one',
     file: 'pipeline/checkpoint/checkpointer.js',
     line: "identity, watermark })) === 'fenced')",
     becomes: "identity, watermark })) === 'never')",
-    seed: 125,
   },
   {
     name: 'settled events need no checkpoint',
     file: 'pipeline/checkpoint/checkpointer.js',
     line: 'if (version !== this.#stored.version || this.#isDue(watermark))',
     becomes: 'if (this.#isDue(watermark))',
-    seed: 31,
   },
   {
     name: 'an idle offset never names its checkpoint',
     file: 'pipeline/checkpoint/checkpointer.js',
     line: 'return this.#acknowledged === null || ',
     becomes: 'return ',
-    seed: 341,
   },
   {
     name: 'the log is released beyond the checkpoint',
     file: 'pipeline/session/session.js',
     line: 'this.#checkpointer?.watermark ?? saved;',
     becomes: 'saved;',
-    seed: 24,
   },
   {
     name: 'dead letters keep the positions of another log',
     file: 'pipeline/checkpoint/earlier-letters.js',
     line: "if (relation.kind === 'same' || store.reposition === undefined)",
     becomes: 'if (true)',
-    seed: 94,
   },
   {
     name: 'lost holds are not put back',
@@ -440,7 +501,6 @@ export const recoveryMutations: readonly Mutation[] = [
     file: 'pipeline/history/generations.js',
     line: 'isCut ? cutAt(span, at) : span',
     becomes: 'span',
-    seed: 438,
   },
   {
     name: 'a span that was cut grows again',
@@ -477,7 +537,6 @@ export const recoveryMutations: readonly Mutation[] = [
     file: 'pipeline/verify/plan-repair.js',
     line: 'doubts: followsGap ? doubts : []',
     becomes: 'doubts: []',
-    seed: 11,
   },
   {
     name: 'a reused id counts as delivered',
@@ -496,7 +555,6 @@ export const recoveryMutations: readonly Mutation[] = [
     file: 'pipeline/verify/late-rows.js',
     line: 'this.example = id;',
     becomes: ';',
-    seed: 127,
   },
   {
     name: 'rows that wait in the log are older than the history',
@@ -509,14 +567,12 @@ export const recoveryMutations: readonly Mutation[] = [
     file: 'pipeline/replay/recorded-log.js',
     line: 'const isLossy = !isOrigin &&',
     becomes: 'const isLossy = false &&',
-    seed: 21,
   },
   {
     name: 'a replay leaves out a deleted row silently',
     file: 'pipeline/replay/route.js',
     line: 'omissions.add(unrestorableError(first, count - 1));',
     becomes: '',
-    seed: 38,
   },
   {
     name: 'a skipped event stops a replay',
@@ -529,7 +585,6 @@ export const recoveryMutations: readonly Mutation[] = [
     file: 'pipeline/prune/pruning.js',
     line: 'checkpoints: deadLetters?.checkpoints,',
     becomes: '',
-    seed: 81,
   },
   {
     name: 'pruning deletes rows that the history lacks',
@@ -538,3 +593,10 @@ export const recoveryMutations: readonly Mutation[] = [
     becomes: 'if (false)',
   },
 ];
+
+/** The faults that each simulation has to find. */
+export const mutations: Readonly<Record<SimulationName, readonly Mutation[]>> = {
+  delivery,
+  bursts,
+  recovery,
+};

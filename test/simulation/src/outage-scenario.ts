@@ -85,6 +85,6 @@ function calm(base: Scenario): Scenario {
   };
 }
 
-function named(prefix: string, count: number): string[] {
+export function named(prefix: string, count: number): string[] {
   return Array.from({ length: count }, (_, n) => `${prefix}${String(n)}`);
 }

@@ -119,8 +119,7 @@ export class Promises {
 
   /** It is going to be released: from now on it may go on. */
   letGo(key: string): void {
-    this.#tell(() => `released: ${key}`);
-    this.#holds.delete(key);
+    if (this.#holds.delete(key)) this.#tell(() => `released: ${key}`);
   }
 
   isOwner(machine: Machine): boolean {
@@ -264,6 +263,10 @@ export class Promises {
   /** Whether all is done that nobody holds up. */
   isDoneBut(keys: ReadonlySet<string>): boolean {
     return this.#waitingBut(keys) === undefined;
+  }
+
+  hasSucceeded(row: Row): boolean {
+    return this.#of(row).hasSucceeded;
   }
 
   /** Every row must have been handled whose key nobody holds up. */

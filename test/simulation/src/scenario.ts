@@ -63,10 +63,20 @@ export interface Scenario {
   /** Whether a transaction's end has a position of its own, or is reported as that of its last row. */
   readonly ownEnd: boolean;
   readonly options: ScenarioOptions;
-  /** Whether the dead-letter store keeps checkpoints, as the SQL stores do. */
+  /** Whether the dead-letter store keeps checkpoints and can skip a stored event, as the SQL stores do. */
   readonly checkpoints?: boolean;
   readonly unattended?: Unattended;
   readonly batching?: Batching;
+  readonly burst?: Burst;
+}
+
+/** What replaces the short delays and the failure policy of `options` in a burst of failing keys. */
+export interface Burst {
+  /** The option `retry`. */
+  readonly retry: Readonly<Partial<Record<'attempts' | 'maxElapsed' | 'initialDelay' | 'maxDelay', number>>>;
+  readonly onFailure: 'park' | 'skip' | undefined;
+  /** Only the first event of each poison key fails, so its later events are healthy. */
+  readonly onlyFirst: boolean;
 }
 
 /** Batch features beyond `options.batch`, which is the size. */
@@ -82,8 +92,11 @@ export interface Batching {
  * retries a key unless it has met a permanent error.
  */
 export interface Unattended {
-  /** `outage`: nothing may be parked. `poison`: the poison keys must be, and must not hold up the others. */
-  readonly kind: 'outage' | 'poison' | 'mixed';
+  /**
+   * `outage`: nothing may be parked. `poison`: the poison keys must be, and must not hold up the others. `burst`: the poison
+   * keys exceed the window, and must not hold up the others.
+   */
+  readonly kind: 'outage' | 'poison' | 'burst' | 'mixed';
   /** They fail with a retryable error until they are parked or halted. */
   readonly poisonKeys: readonly string[];
   /** The option `breaker.keys`. */

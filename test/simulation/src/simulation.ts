@@ -34,9 +34,10 @@ export class Simulation<Scenario extends { readonly seed: number }> {
     return figures;
   }
 
-  async playFound(): Promise<Figures> {
+  async playFound(enough = Infinity): Promise<Figures> {
     const figures = noFigures();
     for (const { name, scenario } of this.#definition.found) {
+      if (figures.broken.length >= enough) break;
       const { broken, ...rest } = await this.#playOne(scenario);
       add(figures, { ...rest, broken: broken.map((one) => ({ ...one, name })) });
     }

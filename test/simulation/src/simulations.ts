@@ -1,7 +1,7 @@
-import { delivery } from './delivery.js';
+import { bursts, delivery } from './delivery.js';
 import { recovery } from './recovery/recovery.js';
 
-export const simulations = { delivery, recovery } as const;
+export const simulations = { delivery, bursts, recovery } as const;
 
 export type SimulationName = keyof typeof simulations;
 

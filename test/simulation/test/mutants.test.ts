@@ -1,13 +1,20 @@
 import { testSeed } from '@strandline/test-kit';
-import { describe, expect, test } from 'vitest';
-import { playMutant } from '../src/mutants.js';
-import { mutations, recoveryMutations } from '../src/mutations.js';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { MutantBuild } from '../src/mutants.js';
+import { mutations } from '../src/mutations.js';
 import { SHORT_RUN, simulate, violations } from './simulate.js';
 
+let build: MutantBuild;
+beforeAll(async () => {
+  build = await MutantBuild.create();
+});
+afterAll(() => build[Symbol.asyncDispose]());
+
 describe.each([
-  { name: 'delivery', runs: 8_000, planted: mutations },
-  { name: 'recovery', runs: 1_000, planted: recoveryMutations },
-] as const)('$name', ({ name, runs, planted }) => {
+  { name: 'delivery', runs: 8_000 },
+  { name: 'bursts', runs: 100 },
+  { name: 'recovery', runs: 1_000 },
+] as const)('$name', ({ name, runs }) => {
   test(`the unchanged code passes ${String(runs)} more schedules`, async () => {
     const figures = await simulate(
       name,
@@ -20,8 +27,8 @@ describe.each([
     expect(figures.runs).toBe(runs);
   });
 
-  test.each(planted)('a fault of one line is found: $name', async (mutation) => {
-    const { broken } = await playMutant(name, mutation);
+  test.each(mutations[name])('a fault of one line is found: $name', async (mutation) => {
+    const { broken } = await build.play(name, mutation);
     expect(broken.length).toBeGreaterThan(0);
   });
 });

@@ -8,7 +8,11 @@ import type { SimulationName } from '../src/simulations.js';
 const main = path.resolve(import.meta.dirname, '..', 'dist', 'main.js');
 
 /** Schedules of the short run. The long run continues where it ends. */
-export const SHORT_RUN: Readonly<Record<SimulationName, number>> = { delivery: 2_000, recovery: 400 };
+export const SHORT_RUN: Readonly<Record<SimulationName, number>> = {
+  delivery: 2_000,
+  bursts: 40,
+  recovery: 400,
+};
 
 export async function simulate(name: SimulationName, ...args: readonly string[]): Promise<Figures> {
   // Violations are printed on stdout, whatever the exit code.

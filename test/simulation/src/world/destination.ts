@@ -1,4 +1,4 @@
-import type { Unattended } from '../scenario.js';
+import type { Scenario } from '../scenario.js';
 import type { Row } from './log.js';
 
 /** The longest delay between probes with the simulation's retry policy, in milliseconds. */
@@ -13,17 +13,22 @@ export class Destination {
   readonly poisonKeys: Set<string>;
   /** Keys that have met a permanent error or an operator's decision. In an unattended scenario only these get help. */
   readonly needOperator = new Set<string>();
+  readonly #onlyFirst: boolean;
   #refused = 0;
 
-  constructor(plan: Unattended | undefined) {
-    this.poisonKeys = new Set(plan?.poisonKeys);
+  constructor({ unattended, burst }: Scenario) {
+    this.poisonKeys = new Set(unattended?.poisonKeys);
+    this.#onlyFirst = burst?.onlyFirst === true;
   }
+
+  readonly isPoison = ({ event, nth }: Row): boolean =>
+    this.poisonKeys.has(event.key) && (nth === 0 || !this.#onlyFirst);
 
   /** The rows that fail in a call that starts now, with their errors. */
   refusals(rows: readonly Row[]): Map<Row, Error> {
     const isDown = this.outages > 0;
     if (isDown) this.#refused += 1;
-    const refused = rows.filter(({ event }) => isDown || this.poisonKeys.has(event.key));
+    const refused = rows.filter((row) => isDown || this.isPoison(row));
     return new Map(refused.map((row) => [row, new Error(isDown ? 'unreachable' : 'poison')]));
   }
 

@@ -19,6 +19,7 @@ interface Call {
 
 /** The share of the calls with reported failures that also throw. */
 const REPORT_AND_THROW = 0.3;
+const DEFAULT_ATTEMPTS = 10;
 
 /** The handler of one process: it does what is drawn for each call, and says what it does. */
 export class Handlers {
@@ -30,6 +31,8 @@ export class Handlers {
   readonly #blamed = new Set<string>();
   /** For each row, the keys of the last batch that threw with it. They may be waiting for its next call. */
   readonly #suspects = new Map<Row, readonly string[]>();
+  /** The attempt of each row's last call, and the ownership session of that call. */
+  readonly #attempts = new Map<Row, { readonly attempt: number; readonly session: number }>();
 
   constructor(world: World, member: Member) {
     this.#world = world;
@@ -51,6 +54,7 @@ export class Handlers {
     for (const group of groups) promises.started(this.#member, this.#member.mayNotStart, group);
     promises.holds(this.#member.pipeline.status().unsettled, this.#mostUnsettled);
     this.#checkBatch(rows, ctx.attempt);
+    if (head !== undefined) this.#checkAttempt(head, ctx.attempt);
     return this.#work({ events, rows, ctx }, nth);
   };
 
@@ -61,6 +65,19 @@ export class Handlers {
     const healthy = attempt > 1 ? rows.find(({ event }) => !this.#blamed.has(event.key)) : undefined;
     if (healthy !== undefined)
       promises.broken ??= `the healthy key ${healthy.event.key} has spent an attempt`;
+  }
+
+  /** An event keeps its attempts when it moves between the log, the window and the table, until they are used up. */
+  #checkAttempt(row: Row, attempt: number): void {
+    const { promises, scenario } = this.#world;
+    // Elsewhere operators and the splitting of batches reset them.
+    if (scenario.burst === undefined || scenario.options.batch > 1) return;
+    const session = promises.seen.terms;
+    const last = this.#attempts.get(row);
+    const limit = scenario.burst.retry.attempts ?? DEFAULT_ATTEMPTS;
+    this.#attempts.set(row, { attempt, session });
+    if (last?.session === session && last.attempt < limit && attempt <= last.attempt)
+      promises.broken ??= `attempts are forgotten: row ${String(row.n)} has attempt ${String(attempt)} after ${String(last.attempt)}`;
   }
 
   #work(call: Call, nth: number): unknown {

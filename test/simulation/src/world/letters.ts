@@ -21,6 +21,7 @@ export function simulatedLetters(world: World, member: Member): DeadLetterStore 
     return result;
   };
   const { checkpoints } = store;
+  const skipFailed = store.skipFailed?.bind(store);
   return {
     name: 'simulated',
     ...(checkpoints && {
@@ -35,6 +36,15 @@ export function simulatedLetters(world: World, member: Member): DeadLetterStore 
           }),
       },
     }),
+    ...(checkpoints &&
+      skipFailed && {
+        skipFailed: (fence, letter, failure) =>
+          calls.call(() =>
+            noted(skipFailed(fence, letter, failure), () => {
+              promises.leftOut(letter.event);
+            }),
+          ),
+      }),
     claim: (fence, watermark) => calls.call(() => store.claim(fence, watermark)),
     park: (fence, key, letters, where, limits, retryAt) =>
       calls.call(() =>

@@ -63,7 +63,7 @@ export class Member implements Machine {
 
 /** What all processes of a scenario are told; each has its own ends of what they share. */
 export function configOf(world: World): PipelineConfig {
-  const { options, unattended, batching } = world.scenario;
+  const { options, unattended, batching, burst } = world.scenario;
   const nobody = new Member(world, 0, 0, null);
   const common = {
     name: PIPELINE,
@@ -100,7 +100,8 @@ export function configOf(world: World): PipelineConfig {
   };
   const across = batching?.acrossKeys && { across: 'keys', ...batching.acrossKeys };
   const batch = options.batch === 1 ? undefined : { max: options.batch, ...across };
-  const drawn = { ...common, ...defaults, batch };
+  const inBurst = burst && { retry: burst.retry, onFailure: burst.onFailure, parking: undefined };
+  const drawn = { ...common, ...defaults, ...inBurst, batch };
   return parsePipelineOptions(drawn as PipelineOptions);
 }
 

@@ -1,6 +1,14 @@
-import { OwnershipLostError, type OpenRequest, type Source, type SourceStream } from '@strandline/core';
+import {
+  OwnershipLostError,
+  type LogReader,
+  type LogReaderRequest,
+  type OpenRequest,
+  type Source,
+  type SourceStream,
+} from '@strandline/core';
 import { LOG_START } from './log.js';
 import type { Member } from './member.js';
+import { Reader } from './reader.js';
 import { Stream } from './stream.js';
 import type { World } from './world.js';
 
@@ -40,8 +48,10 @@ export class SimulatedSource implements Source {
     }
   }
 
-  reader(): never {
-    throw new Error('nothing is replayed here');
+  async reader({ from }: LogReaderRequest): Promise<LogReader> {
+    await this.#answer();
+    if (typeof from === 'string' || 'time' in from) throw new Error('nothing is replayed here');
+    return new Reader(this.#world, this.#member, from.after);
   }
 
   inspect(): never {

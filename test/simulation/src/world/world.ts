@@ -8,7 +8,7 @@ import { ALL_KEYS, Promises, type Seen } from '../promises.js';
 import { Draws } from '../draws.js';
 import type { PlannedFault, Scenario } from '../scenario.js';
 import { Destination } from './destination.js';
-import { Log } from './log.js';
+import { Log, type Row } from './log.js';
 import { configOf, Member, PARKING_CONCURRENCY, PIPELINE } from './member.js';
 import { Server } from './server.js';
 import { UnfinishedWork } from './unfinished-work.js';
@@ -23,6 +23,8 @@ const QUIET = 60_000;
 const UNATTENDED = 900_000;
 /** Milliseconds in which nothing may wait that nothing holds up. */
 const ISOLATED = 10_000;
+/** Milliseconds more for each window of events in a burst. A probe for each of its keys would take 15 to 40 s. */
+const PER_WINDOW = 4_000;
 
 const NOBODY: ReadonlySet<string> = new Set();
 
@@ -70,7 +72,7 @@ export class World {
     this.chance = () => random.unit();
     this.log = new Log(scenario.ownEnd);
     this.server = new Server(this.log);
-    this.destination = new Destination(scenario.unattended);
+    this.destination = new Destination(scenario);
     this.promises = new Promises(
       this.log,
       () => this.clock.now,
@@ -109,6 +111,7 @@ export class World {
     this.promises.quietSince = this.clock.now;
     if (this.scenario.unattended === undefined) await this.#isolated();
     if (this.scenario.unattended?.kind === 'poison') await this.#poisonIsSetAside();
+    if (this.scenario.unattended?.kind === 'burst') await this.#burstIsPassed();
     await this.#finish();
   }
 
@@ -267,6 +270,23 @@ export class World {
     this.#raise();
     // Waiting for the slow retry takes as long as thirty other schedules, so an operator usually steps in.
     if (this.chance() > 0.1) for (const key of poisonKeys) this.destination.needOperator.add(key);
+    poisonKeys.clear();
+  }
+
+  /** The healthy events are handled while the poison keys still fail. Then those recover, and an operator retries them. */
+  async #burstIsPassed(): Promise<void> {
+    const { poisonKeys, isPoison, needOperator } = this.destination;
+    const { rows } = this.log;
+    const allowed = ISOLATED + PER_WINDOW * Math.ceil(rows.length / this.scenario.options.window);
+    const healthy = rows.filter((row) => !isPoison(row));
+    const waiting = (): Row | undefined => healthy.find((row) => !this.promises.hasSucceeded(row));
+    await this.#until(() => waiting() === undefined, allowed);
+    const row = waiting();
+    if (row !== undefined)
+      this.promises.broken ??= `a healthy event waits behind failing keys: row ${String(row.n)} of ${row.event.key}, after ${String(allowed)} ms`;
+    this.#raise();
+    this.#say(() => 'the poison keys recover');
+    for (const key of poisonKeys) needOperator.add(key);
     poisonKeys.clear();
   }
 
@@ -446,7 +466,8 @@ export class World {
 
   #help(): void {
     // What was ordered over the network may have come late.
-    for (const key of [ALL_KEYS, ...this.scenario.keys]) void this.#order(key, false);
+    const ordered = this.scenario.faults.flatMap((fault) => (fault.kind === 'hold here' ? [fault.key] : []));
+    for (const key of [ALL_KEYS, ...ordered]) void this.#order(key, false);
     const helped =
       this.scenario.unattended === undefined ? this.scenario.keys : [...this.destination.needOperator];
     if (helped.length === 0) return;
