@@ -165,7 +165,7 @@ export function describeReleasing(each: Each): void {
       expect(await store.unpark(fence, 'a')).toBe(true);
       expect(await desk.counts(PIPELINE)).toEqual({ keys: 0, waiting: 0, skipped: 0 });
       const states = (await desk.list(PIPELINE, {}, { after: null, limit: 10 })).map(({ state }) => state);
-      expect(states).toEqual(['handled', 'discarded', 'discarded', 'discarded']);
+      expect(states).toEqual(['handled', 'discarded', 'handled', 'discarded']);
     });
   });
 

@@ -169,7 +169,7 @@ describe('what operators have ordered', () => {
     expect(report.problems).toEqual([
       'the pipeline was paused by ann@shop-1 at 2026-01-01T00:00:00.000Z: the bank has called. To resume it, run ' +
         'strandline resume',
-      '12 keys held: held events keep the offset from advancing. See strandline keys list, then strandline keys release',
+      '12 keys held: held events wait until they are released. See strandline keys list, then strandline keys release',
     ]);
     expect(report).toMatchObject({ pausedBy: order, heldKeys: { count: 12 } });
     expect(text(report)).toContain('key 9  by ann@shop-1 at 2026-01-01T00:00:00.000Z: the bank has called\n');

@@ -22,7 +22,7 @@ const LATE_RECOVERY = 30;
 
 /** The failures since the last success. */
 class Streak {
-  keys = 0;
+  readonly keys = new Set<string>();
   failures = 0;
   /** The number of the earliest failed call, and of the calls that have since ended as neither success nor failure. */
   firstCall = Infinity;
@@ -138,7 +138,7 @@ export class CircuitBreaker {
    * Records a retryable failure or a timeout. Returns true if it is put down to an outage and so spends no attempt.
    * Opening also refunds the attempts of the heads that caused it.
    */
-  failed(call: number, head: FailingHead, now: number): boolean {
+  failed(call: number, key: string, head: FailingHead, now: number): boolean {
     if (head.firstCall <= this.#explained) head.firstCall = call;
     if (head.streak?.isOutage === true) [head.attempts, head.streak] = [0, null];
     if (this.#openedAt !== null || call <= this.#lastBeforeClosing) return true;
@@ -150,14 +150,19 @@ export class CircuitBreaker {
       return false;
     }
     const streak = (this.#streak ??= new Streak());
-    if (head.streak !== streak) streak.keys += 1;
+    streak.keys.add(key);
     head.streak = streak;
     streak.failures += 1;
     streak.firstCall = Math.min(streak.firstCall, head.firstCall);
-    if (streak.keys < this.#threshold) return false;
+    if (streak.keys.size < this.#threshold) return false;
     if (streak.failures < FAILED_SHARE * (this.#lastCall - streak.firstCall - streak.neutral)) return false;
     this.#open(streak, now);
     return true;
+  }
+
+  /** Whether other keys have failed like this head since the last success, so that an outage may be beginning. */
+  isSuspect({ streak }: FailingHead): boolean {
+    return streak !== null && streak === this.#streak && streak.keys.size > 1;
   }
 
   /** Closes the breaker and returns true if it has been open for `maxOpen`. */
@@ -170,6 +175,7 @@ export class CircuitBreaker {
 
   #open(streak: Streak, now: number): void {
     streak.isOutage = true;
+    streak.keys.clear();
     this.#streak = null;
     this.#firstOfOutage = streak.firstCall;
     this.#openedAt = now;

@@ -193,7 +193,7 @@ export interface DeadLetterStore {
    */
   read(fence: LetterFence, key: string, limit: number): Promise<readonly DeadLetter[]>;
   /**
-   * Marks released dead letters as handled, even if they were skipped meanwhile. One call may have about 10,000
+   * Marks released dead letters as handled, even if they were skipped or discarded meanwhile. One call may have about 10,000
    * of them, of any number of keys.
    */
   handled(fence: LetterFence, letters: readonly DeadLetter[]): Promise<LetterResult>;

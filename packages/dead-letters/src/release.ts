@@ -10,7 +10,7 @@ import { integerOf } from './row.js';
 import type { Tables } from './tables.js';
 import { hashOf } from './text.js';
 
-/** Marks dead letters of any keys as handled, including those that an operator has skipped meanwhile. */
+/** Marks dead letters of any keys as handled, including those that an operator has skipped or discarded meanwhile. */
 export async function handled(
   session: Session,
   tables: Tables,
@@ -30,8 +30,9 @@ export async function handled(
     for (const row of rows) {
       const [id, state] = [String(row['id']), row['state']];
       const key = keyOf.get(id) ?? '';
-      if (integerOf(row, 'pipeline') !== owner.id || (state !== 'waiting' && state !== 'skipped')) continue;
+      if (integerOf(row, 'pipeline') !== owner.id || state === 'handled') continue;
       ids.push(id);
+      if (state !== 'discarded') count += 1;
       if (state === 'waiting') waited.set(key, (waited.get(key) ?? 0) + 1);
     }
     if (ids.length === 0) continue;
@@ -39,7 +40,6 @@ export async function handled(
       `update ${tables.letters} set state = 'handled', handled_in = ? where id in (${marks(ids.length)})`,
       [owner.epoch, ...ids],
     );
-    count += ids.length;
   }
   if (count > 0) await saveCounts(session, tables, { ...owner, held: owner.held - count });
   await countDownAll(session, tables, owner, waited);

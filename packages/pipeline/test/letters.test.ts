@@ -282,7 +282,7 @@ describe('a released key', () => {
     setup.letters.releasedKeys.add('a');
     await until(
       'it is parked again',
-      () => setup.kept.said('failed permanently; its key is parked again').length > 0,
+      () => setup.kept.said('the key is parked at this dead letter').length > 0,
     );
     expect(setup.letters.idsWaiting('a')).toEqual(['2', '3']);
     expect(setup.letters.waiting('a')[0]?.failure).toMatchObject({ attempts: 1 });

@@ -144,7 +144,7 @@ export class LetterTable {
   handled(held: StoredPipeline, letters: readonly DeadLetter[]): LetterResult {
     for (const { id } of letters) {
       const letter = byId(held, id);
-      if (letter === undefined || !isHeld(letter)) continue;
+      if (letter === undefined || letter.state === 'handled') continue;
       letter.state = 'handled';
       letter.handledIn = held.epoch;
     }

@@ -45,6 +45,7 @@ function statusOf(pipeline: Watched): PipelineStatus {
     skippedEvents: 0,
     ignored: 0,
     overflowing: 0,
+    heldReleased: 0,
     hungCalls: [],
   };
   return { ...defaults, ...status };

@@ -19,10 +19,12 @@ import { StoredKeys, type StoredKey } from './stored-keys.js';
 import { DeadLetterTable, type ClaimedTable } from './table.js';
 
 export interface DeadLetterStatus {
-  /** Keys whose dead letters are being redelivered. */
+  /** Keys whose dead letters are being redelivered, or that were released and wait for their turn. */
   readonly releasing: readonly string[];
   /** Keys in `parked`, but not in `releasing`, that need no operator: their events only pass through the table. */
   readonly overflowing: number;
+  /** Releasing or overflowing keys that are held, and have no event in memory. */
+  readonly heldReleased: number;
   /** Parked keys that hold back the log, because the dead-letter table is full. */
   readonly fullKeys: readonly string[];
   /** Whether the dead-letter table is reachable. */
@@ -94,10 +96,16 @@ export class DeadLetterQueue {
 
   status(): DeadLetterStatus {
     const keys = this.#keys;
-    const waiting = [...keys.in('released'), ...keys.in('queued'), ...keys.in('parking')];
+    const { holds, strands } = this.#context.executor;
+    const moving = (['delivering', 'queued', 'released', 'parking'] as const).flatMap((state) => [
+      ...keys.in(state),
+    ]);
     return {
-      releasing: [...keys.in('delivering')].map(({ key }) => key),
-      overflowing: waiting.filter(({ standing }) => standing === 'overflowing').length,
+      releasing: moving.filter(({ standing }) => standing === 'releasing').map(({ key }) => key),
+      overflowing: moving.filter(({ standing }) => standing === 'overflowing').length,
+      heldReleased: moving.filter(
+        ({ key, standing }) => standing !== 'parked' && holds.has(key) && !strands.has(key),
+      ).length,
       fullKeys: this.followers.fullKeys,
       lettersAvailable: this.table.available,
       suspecting: this.crashes.active,
@@ -172,6 +180,7 @@ export class DeadLetterQueue {
 
   readonly #check = (): void => {
     this.#pages.sweep();
+    this.#pages.check();
     this.#released.recheckAll();
     this.#releaser.recheck();
     if (this.#isEnding) return;

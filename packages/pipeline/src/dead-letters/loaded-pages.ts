@@ -11,7 +11,7 @@ import { resumeAttempts, saveAttempts } from './saved-attempts.js';
 import type { StoredKey } from './stored-keys.js';
 import type { DeadLetterTable } from './table.js';
 
-/** A page does not wait longer than this many milliseconds in memory, because an operator may change the table. */
+/** Milliseconds that a page may wait in memory, and after which it is compared with the table, which an operator may change. */
 const LONGEST_WAIT = 1_000;
 
 /** `unloaded`: the rest of the page cannot run now. */
@@ -28,6 +28,8 @@ interface Page {
   readonly end: (end: PageEnd) => void;
   /** Dead letters that the strand has finished, and that are marked in the table or about to be. */
   marked: number;
+  /** When it was last known to match the table. Infinity while that is being checked, and null if it does not. */
+  checkedAt: number | null;
 }
 
 interface LoadedPagesParts {
@@ -77,6 +79,14 @@ export class LoadedPages {
     for (const page of this.#pages.values()) this.#unloadIfWaiting(page);
   }
 
+  /** Finds the pages whose dead letters an operator has skipped or discarded since they were read. */
+  check(): void {
+    const now = performance.now();
+    for (const page of this.#pages.values())
+      if (page.checkedAt !== null && now - page.checkedAt >= LONGEST_WAIT)
+        this.#parts.writes.add(this.#check(page));
+  }
+
   /** Applies `onFailure` to the head of a page. Its event is in the table already, so a halt parks the key too. */
   exhausted(strand: Strand, error: unknown): void {
     const page = this.#pages.get(strand);
@@ -99,11 +109,26 @@ export class LoadedPages {
     if (suspect === 0) this.#parts.crashes.watch(strand);
     stored.attempts = null;
     const includesStored = isResumed && attempts.includesStored;
-    const page = { stored, letters, strand, loadedAt: performance.now(), includesStored, end, marked: 0 };
+    const loadedAt = performance.now();
+    const page = { stored, letters, strand, loadedAt, includesStored, end, marked: 0, checkedAt: loadedAt };
     this.#pages.set(strand, page);
     this.#markTimer ??= setInterval(this.#markAll, config.commitInterval).unref();
     this.#unloadIfWaiting(page);
     this.#dispatchSoon();
+  }
+
+  /** Both commands remove the key's first waiting dead letter, which is the page's head or one that is not marked yet. */
+  async #check(page: Page): Promise<void> {
+    const { strand, letters } = page;
+    page.checkedAt = Infinity;
+    const found = await this.#parts.table.call((store, fence) => store.read(fence, strand.key, 1));
+    if (found === null || !this.#pages.has(strand)) return;
+    const isCurrent = letters.slice(0, page.marked + 1).some(({ id }) => id === found[0]?.id);
+    page.checkedAt = isCurrent ? performance.now() : null;
+    if (isCurrent) return;
+    // Only a call that is under way still ends.
+    strand.cut(Math.max(1, strand.inFlight));
+    this.#unloadIfWaiting(page);
   }
 
   /** The pages of one query arrive one by one, and should share batches. */
@@ -125,11 +150,11 @@ export class LoadedPages {
     stored.attempts = attempts;
   }
 
-  #mustWait({ strand: { key, state, dueAt }, loadedAt }: Page): boolean {
+  #mustWait({ strand: { key, state, dueAt }, loadedAt, checkedAt }: Page): boolean {
     const { executor, gate } = this.#context;
     const { released, stopping } = this.#parts;
     if (state !== 'ready' && state !== 'backoff' && state !== 'held') return false;
-    if (stopping.aborted || !executor.holds.mayRun(key)) return true;
+    if (stopping.aborted || checkedAt === null || !executor.holds.mayRun(key)) return true;
     const now = performance.now();
     if (state === 'backoff') return released.queued > 0 || dueAt - now >= LONGEST_WAIT;
     return gate.isPaused && now - loadedAt >= LONGEST_WAIT;
@@ -197,7 +222,7 @@ export class LoadedPages {
       if (isStored)
         log.error(
           { ...fields, retryAt },
-          'a retried dead letter failed permanently; its key is parked again at the same event',
+          'handler failed permanently: the key is parked at this dead letter',
         );
       executor.strands.unload(strand);
       this.#end(page, isStored ? 'parked' : 'unloaded');

@@ -55,7 +55,8 @@ export class StoredKey {
     if (is === 'ahead') return null;
     if (is === 'delivering') return 'releasing';
     const isParked = is === 'parked' || (is === 'parking' ? !this.isOverflow : this.isPoison);
-    return isParked ? 'parked' : 'overflowing';
+    if (isParked) return 'parked';
+    return this.isOverflow ? 'overflowing' : 'releasing';
   }
 }
 

@@ -153,7 +153,9 @@ export class CallGate {
     if (isEvidence) this.#destination.ended(ctx.call);
     else this.withdrawn(ctx);
     const isOutage = isEvidence && this.#destination.failed(ctx.call, key, head, error);
-    const retryable = isTransient || isOutage;
+    // A key that a refusal has parked is released again if the breaker opens, but a skip cannot be undone.
+    const mustBeSure = isEvidence && this.#trial !== null && this.#destination.isSuspect(head);
+    const retryable = isTransient || isOutage || mustBeSure;
     if (countsEveryCall) return { retryable, attempts: attempt, excused: false };
     const isOnTrial =
       isOutage && this.#destination.isOpen && this.#trial?.failed(strand, hasSuccessor) === true;

@@ -125,7 +125,7 @@ export class Destination {
   /** Returns true if the failure is put down to an outage. */
   failed(call: number, key: string, head: FailingHead, error: unknown): boolean {
     const wasOpen = this.isOpen;
-    const excused = this.#breaker?.failed(call, head, performance.now()) ?? false;
+    const excused = this.#breaker?.failed(call, key, head, performance.now()) ?? false;
     if (!this.isOpen) return excused;
     this.#lastError = shortError(error);
     if (!wasOpen) {
@@ -141,6 +141,10 @@ export class Destination {
       this.#log.warn(fields, 'circuit breaker is still open: probes fail');
     }
     return excused;
+  }
+
+  isSuspect(head: FailingHead): boolean {
+    return this.#breaker?.isSuspect(head) === true;
   }
 
   /** The call has failed. */

@@ -95,6 +95,7 @@ const detailsSchema = z.object({
   full: number,
   releasing: number,
   overflowing: number.default(0),
+  heldReleased: number.default(0),
   /** Events settled by this owner. */
   settled: number,
   /** What became of them; see `Outcomes`. Null and 0 in the report of an older version. */

@@ -33,6 +33,7 @@ export const NO_DETAILS: InstanceDetails = {
   full: 0,
   releasing: 0,
   overflowing: 0,
+  heldReleased: 0,
   rates: null,
   oldest: null,
   partial: false,
@@ -75,7 +76,7 @@ export class Observer {
     const { settledBefore } = session.admission;
     const now = performance.now();
     const { state, lagBytes, lagEvents = null, reconnects } = session.stream.status();
-    const { fullKeys, releasing, overflowing, lettersAvailable, suspecting } =
+    const { fullKeys, releasing, overflowing, heldReleased, lettersAvailable, suspecting } =
       deadLetters?.status() ?? NO_DEAD_LETTERS;
     const hung = session.counters.hung.list();
     return {
@@ -97,6 +98,7 @@ export class Observer {
       full: fullKeys.length,
       releasing: releasing.length,
       overflowing,
+      heldReleased,
       rates: this.#rates.snapshot(executor, now),
       oldest: oldestOf(session),
       turns: this.#turnsOf(session, now),

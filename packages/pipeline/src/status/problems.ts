@@ -167,9 +167,9 @@ function* keyProblems({ details, stores }: ProblemFacts): Generator<Problem> {
   }
   if (stores === undefined && details?.paused === 'replay')
     yield problem('REPLAY_HOLD', 'a replay holds all keys: live events wait until it has finished');
-  const held = stores?.heldKeys ?? details?.held ?? 0;
+  const held = stores?.heldKeys ?? (details === null ? 0 : details.held + details.heldReleased);
   if (held > 0)
-    yield problem('KEYS_HELD', `${count(held, 'key')} held: held events keep the offset from advancing`);
+    yield problem('KEYS_HELD', `${count(held, 'key')} held: held events wait until they are released`);
   const parked = stores?.parkedKeys ?? (details === null ? 0 : parkedKeysOf(details));
   if (parked > 0)
     yield problem('KEYS_PARKED', `${count(parked, 'key')} parked: parked events are not delivered`);
@@ -203,6 +203,7 @@ function* notices({
   suspecting,
   releasing,
   overflowing,
+  heldReleased,
 }: InstanceDetails): Generator<Problem> {
   const reading = READING_PAUSED[paused ?? ''];
   if (reading !== undefined) yield problem('READING_PAUSED', reading);
@@ -215,8 +216,8 @@ function* notices({
       'CRASH_SEARCH',
       'the process crashed repeatedly: events run one at a time to find the cause',
     );
-  if (releasing + overflowing > 0) {
-    const keys = count(releasing + overflowing, 'key');
+  if (releasing + overflowing > heldReleased) {
+    const keys = count(releasing + overflowing - heldReleased, 'key');
     yield problem(
       'KEYS_CATCHING_UP',
       `${keys} being delivered through the dead-letter table, after an overflow or a retry`,

@@ -94,6 +94,7 @@ export const NO_COUNTS: ExecutorCounts = {
 export const NO_DEAD_LETTERS: DeadLetterStatus = {
   releasing: [],
   overflowing: 0,
+  heldReleased: 0,
   fullKeys: [],
   lettersAvailable: true,
   suspecting: false,

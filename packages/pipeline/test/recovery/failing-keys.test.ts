@@ -164,6 +164,24 @@ describe('a refusal', () => {
     expect(world.isComplete).toBe(true);
   });
 
+  it("of all keys costs one event with onFailure: 'skip'", async () => {
+    const world = await new World().start({ onFailure: 'skip' });
+    world.behave = refuse;
+    world.put(keysOf('k', 40), 2);
+    await pass(10_000);
+    world.behave = () => undefined;
+    await pass(10_000);
+    expect([world.handled.length, (await world.desk.counts('shop')).skipped]).toEqual([79, 1]);
+  });
+
+  it("of one key is skipped at once, however often, with onFailure: 'skip'", async () => {
+    const world = await new World().start({ onFailure: 'skip' });
+    world.behave = refuse;
+    world.put(['bad'], 30);
+    await pass(100);
+    expect([world.calls.length, (await world.desk.counts('shop')).skipped]).toEqual([30, 30]);
+  });
+
   it('of one key parks it at once, and is tried again on the slow schedule', async () => {
     const world = await new World().start();
     world.behave = (event) => (isBad(event) ? refuse() : undefined);

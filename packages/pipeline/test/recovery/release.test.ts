@@ -83,7 +83,7 @@ it('does not hammer the destination or spend attempts during an outage', async (
   await world.desk.retry('shop', {});
   await pass(120_000);
   expect(world.calls.length).toBeLessThan(200);
-  expect(world.kept.said('parked again')).toEqual([]);
+  expect(world.kept.said('the key is parked at')).toEqual([]);
   world.behave = () => undefined;
   await pass(15_000);
   expect(world.isComplete).toBe(true);
@@ -95,4 +95,42 @@ it('obeys rateLimit', async () => {
   await pass(2_000);
   expect((world.calls.at(-1)?.at ?? 0) - (world.calls[0]?.at ?? 0)).toBeGreaterThan(250);
   expect(world.isComplete).toBe(true);
+});
+
+it.each([
+  ['discard', ['1', '2']],
+  ['skipHead', ['1', '2', '3', '4', '5']],
+] as const)('obeys an operator who uses %s while a key is being delivered', async (command, expected) => {
+  const world = await parked(['a', 'a', 'a', 'a', 'a']);
+  world.behave = ({ id }) => (id === '2' ? take(5_000) : undefined);
+  await world.desk.retry('shop', {});
+  await pass(2_000);
+  await world.desk[command]('shop', 'a');
+  await pass(5_000);
+  expect(world.handled.map(({ id }) => id)).toEqual(expected);
+  const recorded = await world.desk.list('shop', { state: 'handled' }, { after: null, limit: 10 });
+  expect(recorded.map(({ event }) => event.id)).toEqual(expected);
+  expect(world.session.executor.parked.size).toBe(0);
+});
+
+it('does not deliver a discarded dead letter that was waiting for a free call', async () => {
+  const world = await parked(['slow', 'other'], { concurrency: 1 });
+  world.behave = () => take(5_000);
+  await world.desk.retry('shop', {});
+  await pass(2_000);
+  await world.desk.discard('shop', 'other');
+  await pass(10_000);
+  expect(world.handled.map(({ key }) => key)).toEqual(['slow']);
+});
+
+it('reports a released key that is held', async () => {
+  const world = await parked(['a']);
+  world.session.executor.holds.add(['a']);
+  await world.desk.retry('shop', {});
+  await pass(2_000);
+  expect(world.session.deadLetters?.status()).toMatchObject({
+    releasing: ['a'],
+    overflowing: 0,
+    heldReleased: 1,
+  });
 });
