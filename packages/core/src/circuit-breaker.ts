@@ -16,9 +16,11 @@ const PROBE_BACKOFF = 1.25;
 const ESCALATION = 10;
 /** The breaker stays closed while less than this share of the calls has failed: the others are running, and may succeed yet. */
 const FAILED_SHARE = 0.25;
-/** Consecutive successes that restore the threshold: directly after closing, and after any later failure. */
+/** Consecutive successes that restore the threshold: directly after closing, and after a new key has failed. */
 const CLEAN_RECOVERY = 3;
-const LATE_RECOVERY = 30;
+const LATE_RECOVERY = 10;
+/** Milliseconds without a newly failing key that restore it too: the run of failing keys is over. */
+const QUIET = 10_000;
 
 /** The failures since the last success. */
 class Streak {
@@ -57,7 +59,7 @@ export class FailingHead {
  * - A successful probe raises the threshold, so that a long run of untried poison keys is worked through with few pauses.
  *
  * Both are undone by signs that the outage was real: the first when one of the failed heads succeeds, the second after a
- * run of successes.
+ * run of successes or a quiet period.
  */
 export class CircuitBreaker {
   readonly #policy: BreakerPolicy;
@@ -65,6 +67,8 @@ export class CircuitBreaker {
   #threshold: number;
   #successesToRestore = 0;
   #openedAt: number | null = null;
+  /** When a key last failed for the first time, or a probe began. */
+  #activeAt = 0;
   #probeDelay = 0;
   #nextProbeAt = 0;
   // These are call numbers, which order the calls by their start.
@@ -105,6 +109,7 @@ export class CircuitBreaker {
   probed(now: number): void {
     this.#probeDelay = Math.min(this.#policy.maxProbeDelay, this.#probeDelay * PROBE_BACKOFF);
     this.#nextProbeAt = now + this.#probeDelay;
+    this.#activeAt = now;
   }
 
   /** @param head given if the event had failed before */
@@ -143,12 +148,12 @@ export class CircuitBreaker {
     if (head.streak?.isOutage === true) [head.attempts, head.streak] = [0, null];
     if (this.#openedAt !== null || call <= this.#lastBeforeClosing) return true;
     if (this.#threshold === Infinity) return false;
-    if (this.#successesToRestore > 0) this.#successesToRestore = LATE_RECOVERY;
     // The numbers are equal when other events of the same batch have succeeded.
     if (head.isPoison || head.firstCall <= this.#lastSuccess) {
       this.ignore(call, false);
       return false;
     }
+    if (head.firstCall === call) this.#newKeyFailed(now);
     const streak = (this.#streak ??= new Streak());
     streak.keys.add(key);
     head.streak = streak;
@@ -171,6 +176,12 @@ export class CircuitBreaker {
     this.#threshold = Infinity;
     this.#close(1);
     return true;
+  }
+
+  #newKeyFailed(now: number): void {
+    if (now - this.#activeAt > QUIET) this.#threshold = this.#policy.keys;
+    if (this.#successesToRestore > 0) this.#successesToRestore = LATE_RECOVERY;
+    this.#activeAt = now;
   }
 
   #open(streak: Streak, now: number): void {

@@ -61,6 +61,21 @@ describe('healthy keys behind more failing keys than the window holds', () => {
   });
 });
 
+it.each([
+  ['a run of successes', 20, 0],
+  ['a quiet period', 1, 12_000],
+])('after failing keys and %s, an outage stays in the log', async (_, healthy, quiet) => {
+  const world = await withBadKeys();
+  world.put([...keysOf('bad', 300), ...keysOf('good', healthy)]);
+  await passUntil(() => world.countOf('good') === healthy && world.session.backpressure.reason === null, 15_000);
+  await pass(quiet);
+  world.behave = fail;
+  world.put(keysOf('new', 400));
+  await pass(10_000);
+  expect(world.session.dispatcher.gate.status().state).toBe('open');
+  expect(world.calls.filter(({ event }) => event.key.startsWith('new')).length).toBeLessThan(100);
+});
+
 describe('an event from beyond the window', () => {
   it('is not delivered again after a restart', async () => {
     const world = await withBadKeys();
