@@ -152,12 +152,12 @@ export const BENCHMARKS = {
   'release-few-keys': {
     about:
       '100,000 dead letters of 100 keys, released in batches beside the same events from the log, with fsync on',
-    minutes: 4,
+    minutes: 6,
     run: releaseFewKeysPart,
   },
   'release-many-keys': {
     about: 'the same with 25,000 keys',
-    minutes: 5,
+    minutes: 10,
     run: releaseManyKeysPart,
   },
   verify: {
