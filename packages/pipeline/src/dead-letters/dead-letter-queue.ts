@@ -33,6 +33,12 @@ export interface DeadLetterStatus {
   readonly suspecting: boolean;
 }
 
+/** What a report shows of a failing key. */
+export type FailingKey = Pick<
+  Strand,
+  'key' | 'state' | 'length' | 'attempt' | 'firstFailedAt' | 'dueAt' | 'lastError'
+>;
+
 interface SessionParts {
   readonly committer: Committer;
   readonly halted: HaltedKeys;
@@ -110,6 +116,27 @@ export class DeadLetterQueue {
       lettersAvailable: this.table.available,
       suspecting: this.crashes.active,
     };
+  }
+
+  /** The keys that wait in the table for their next attempt. Those that count as parked are left out. */
+  *failingKeys(): Generator<FailingKey> {
+    const { holds } = this.#context.executor;
+    for (const state of ['released', 'queued'] as const)
+      for (const { key, attempts, standing } of this.#keys.in(state)) {
+        const failures = attempts?.calls.failures ?? null;
+        if (attempts === null || failures === null || standing === 'parked') continue;
+        const { calls, dueAt } = attempts;
+        const { firstAt: firstFailedAt, lastError } = failures;
+        yield {
+          key,
+          state: holds.has(key) ? 'held' : 'backoff',
+          length: 1,
+          attempt: calls.attempt,
+          firstFailedAt,
+          dueAt,
+          lastError,
+        };
+      }
   }
 
   /** Null for a live key. */

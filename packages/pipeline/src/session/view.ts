@@ -20,7 +20,7 @@ export interface SessionView {
     readonly gate: View<CallGate, 'status'>;
   };
   readonly committer: View<Committer, 'watermark' | 'unsaved' | 'available'>;
-  readonly deadLetters: View<DeadLetterQueue, 'status' | 'stateOf'> | null;
+  readonly deadLetters: View<DeadLetterQueue, 'status' | 'stateOf' | 'failingKeys'> | null;
 }
 
 export interface ExecutorView extends View<Executor, 'counts'> {

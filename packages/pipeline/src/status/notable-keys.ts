@@ -1,4 +1,5 @@
-import { shortError, type Strand } from '@strandline/core';
+import { shortError } from '@strandline/core';
+import type { FailingKey } from '../dead-letters/dead-letter-queue.js';
 import type { InstanceDetails } from './instance-details.js';
 import { canonicalKey } from '../support/short-key.js';
 import { Top } from '../support/top.js';
@@ -17,9 +18,9 @@ export interface NotableKeys extends Pick<InstanceDetails, 'failing' | 'hot'> {
 }
 
 /** The keys that fail longest and those with most events. @param now on the clock of the executor's times */
-export function notableKeys(strands: Iterable<Strand>, now: number): NotableKeys {
-  const failing = new Top<Strand>(NAMED);
-  const hot = new Top<Strand>(NAMED);
+export function notableKeys(strands: Iterable<FailingKey>, now: number): NotableKeys {
+  const failing = new Top<FailingKey>(NAMED);
+  const hot = new Top<FailingKey>(NAMED);
   let looked = 0;
   let partial = false;
   for (const strand of strands) {

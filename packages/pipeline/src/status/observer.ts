@@ -1,5 +1,6 @@
 import { cut, shortError } from '@strandline/core';
 import type { PruneFigures } from '../prune/figures.js';
+import type { FailingKey } from '../dead-letters/dead-letter-queue.js';
 import type { SessionView } from '../session/view.js';
 import { canonicalKey } from '../support/short-key.js';
 import { NO_OUTCOMES } from '../telemetry/counters.js';
@@ -85,7 +86,7 @@ export class Observer {
       hung: hung.length,
       hungFor: seconds(hung[0]?.age ?? 0),
       breaker: breakerOf(session),
-      ...notableKeys(executor.strands.values(), now),
+      ...notableKeys(keysOf(session), now),
       paused: session.backpressure.reason,
       watermark: cut(executor.progress.watermark, LONGEST_POSITION),
       settledBefore,
@@ -127,6 +128,11 @@ export class Observer {
     }
     return turns;
   }
+}
+
+function* keysOf({ executor, deadLetters }: SessionView): Generator<FailingKey> {
+  yield* executor.strands.values();
+  yield* deadLetters?.failingKeys() ?? [];
 }
 
 /** Without the error: a report may be stored where error texts must not be. */

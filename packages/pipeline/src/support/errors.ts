@@ -120,8 +120,7 @@ export class HandlerCrashError extends PermanentError {
   readonly code = 'HANDLER_CRASH';
   constructor(times: number) {
     super(
-      `The process crashed ${String(times)} times in a row at the same ` +
-        'position, the last time while only this event was running.',
+      `The process crashed ${times > 1 ? `${String(times)} times in a row, the last time ` : ''}while only this event was running.`,
     );
   }
 }

@@ -78,6 +78,9 @@ it('moves heads too when they alone fill the window, and keeps their attempts', 
   await pass(5_000);
   expect(world.countOf('good')).toBe(GOOD.length);
   expect(world.calls).toHaveLength(bad.length + GOOD.length);
+  const failing = [...(world.session.deadLetters?.failingKeys() ?? [])];
+  expect(failing.length + world.session.executor.counts().backoff).toBe(bad.length);
+  expect(failing[0]).toMatchObject({ state: 'backoff', attempt: 1, lastError: { message: 'no' } });
   await pass(60_000);
   expect(world.calls).toHaveLength(3 * bad.length + GOOD.length);
   expect(await world.desk.list('shop', { key: 'bad0' }, { after: null, limit: 5 })).toMatchObject([
