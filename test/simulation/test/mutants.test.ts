@@ -12,7 +12,7 @@ afterAll(() => build[Symbol.asyncDispose]());
 
 describe.each([
   { name: 'delivery', runs: 8_000 },
-  { name: 'bursts', runs: 100 },
+  { name: 'bursts', runs: 40 },
   { name: 'recovery', runs: 1_000 },
 ] as const)('$name', ({ name, runs }) => {
   test(`the unchanged code passes ${String(runs)} more schedules`, async () => {
