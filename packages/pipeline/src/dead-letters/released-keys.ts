@@ -108,11 +108,11 @@ export class ReleasedKeys {
   }
 
   async #poll(): Promise<void> {
-    const { executor, gate } = this.#context;
+    const { gate } = this.#context;
     const { followers, changed } = this.#parts;
     // An operator may have freed capacity in the table.
     followers.resumeFull();
-    if (!executor.holds.paused && (this.queued < LISTED || gate.openFor > 0)) await this.#list();
+    if (this.queued < LISTED || gate.openFor > 0) await this.#list();
     this.start();
     this.recheckAll();
     changed();

@@ -82,8 +82,9 @@ class SessionTrends {
     if (hasSucceeded) this.#atLastSuccess = status;
     const parked = status.parkedEvents - this.#atLastSuccess.parkedEvents;
     const skipped = status.skippedEvents - this.#atLastSuccess.skippedEvents;
+    const isPaused = status.paused === 'operator' || status.paused === 'replay';
     // One poison key on a quiet pipeline is no outage, whether it is parked or is being retried from the table.
-    const areSeveralLost = (parked > 1 && status.parked - overflowing > 1) || skipped > 1;
+    const areSeveralLost = (parked > 1 && status.parked - overflowing - (isPaused ? releasing.length : 0) > 1) || skipped > 1;
     const isRetrying =
       status.backoff + status.exhausted + status.halted + status.hungCalls.length >
       Math.min(1, releasing.length);
@@ -91,7 +92,8 @@ class SessionTrends {
       status.parkedEvents > last.parkedEvents ||
       (releasing.length + overflowing > 0 && hasSettledWork(status, last));
     // A long backoff is spent in the table, where the key has no strand to be counted by.
-    this.#isStillFailing = areSeveralLost || isRetrying || releasing.length + overflowing > 1;
+    const resting = isPaused ? 0 : releasing.length + overflowing - status.heldReleased;
+    this.#isStillFailing = areSeveralLost || isRetrying || resting > 1;
     const isFailing = this.#isStillFailing || wasStored;
     const isOver = !isFailing && (status.parked + status.strands === 0 || now - this.#lastFailure >= period);
     if (hasSucceeded || isOver) this.#firstFailure = this.#lastFailure = NaN;

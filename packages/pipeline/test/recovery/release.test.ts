@@ -134,3 +134,11 @@ it('reports a released key that is held', async () => {
     heldReleased: 1,
   });
 });
+
+it('does not count keys as parked that were released during a pause', async () => {
+  const world = await parked(['a', 'b']);
+  world.session.executor.holds.paused = true;
+  await world.desk.retry('shop', {});
+  await pass(2_000);
+  expect([world.session.deadLetters?.status().releasing, world.calls]).toEqual([['a', 'b'], []]);
+});
