@@ -170,6 +170,19 @@ export function describeReleasing(each: Each): void {
   });
 
   describe('pruning', () => {
+    each('removes handled dead letters in one step, and counts them once', async (claimed) => {
+      const { store, desk, fence } = claimed;
+      await parked(claimed, 'a', 1, 4);
+      const letters = await store.read(fence, 'a', 3);
+      await desk.skipHead(PIPELINE, 'a');
+      for (let repeat = 0; repeat < 2; repeat += 1)
+        expect(await store.remove?.(fence, letters)).toBe('stored');
+      expect(await desk.counts(PIPELINE)).toEqual({ keys: 1, waiting: 1, skipped: 0 });
+      const left = await desk.list(PIPELINE, {}, { after: null, limit: 10 });
+      expect(left.map(({ event }) => event.id)).toEqual(['4']);
+      expect(await store.remove?.({ ...fence, epoch: fence.epoch - 1 }, left)).toBe('fenced');
+    });
+
     each('forgets what was handled or discarded and is settled, oldest first', async (claimed) => {
       const { store, desk, fence } = claimed;
       await parked(claimed, 'a', 1, 4);

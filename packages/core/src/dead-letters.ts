@@ -197,6 +197,8 @@ export interface DeadLetterStore {
    * of them, of any number of keys.
    */
   handled(fence: LetterFence, letters: readonly DeadLetter[]): Promise<LetterResult>;
+  /** `handled` and `prune` in one step, for dead letters whose positions are settled. It costs less than updating them. */
+  remove?(fence: LetterFence, letters: readonly DeadLetter[]): Promise<LetterResult>;
   /**
    * Records that a released dead letter failed again. Its key is parked, until `retryAt` (ISO 8601) if that
    * is set.

@@ -9,7 +9,7 @@ import type { Owner } from './owner-row.js';
 import type { OwnerWrites } from './owner-writes.js';
 import { readWaiting, type KeyPage } from './pages.js';
 import { park, type ParkRequest } from './park.js';
-import { handled, unpark } from './release.js';
+import { handled, unpark, type HandledRequest } from './release.js';
 import type { Tables } from './tables.js';
 import type { Transactions } from './transactions.js';
 
@@ -22,7 +22,7 @@ const READ_KEYS = 400;
 export interface KeyCalls {
   readonly park: Coalesced<ParkRequest, LetterResult>;
   readonly read: Coalesced<KeyPage, readonly DeadLetter[]>;
-  readonly handled: Coalesced<readonly DeadLetter[], LetterResult>;
+  readonly handled: Coalesced<HandledRequest, LetterResult>;
   readonly failed: Coalesced<FailureRequest, LetterResult>;
   readonly unpark: Coalesced<string, boolean | 'fenced'>;
 }
@@ -57,7 +57,7 @@ export function keyCalls(transactions: Transactions, tables: Tables, writes: Own
     }),
     handled: coalescer.coalesce({
       maxRows: TRANSACTION_ROWS,
-      keysOf: (letters) => letters.map(({ event }) => event.key),
+      keysOf: ({ letters }) => letters.map(({ event }) => event.key),
       serve: fenced(handled),
     }),
     failed: coalescer.coalesce({

@@ -10,14 +10,21 @@ import { integerOf } from './row.js';
 import type { Tables } from './tables.js';
 import { hashOf } from './text.js';
 
-/** Marks dead letters of any keys as handled, including those that an operator has skipped or discarded meanwhile. */
+/** Dead letters of any keys that were handled, including those that an operator has skipped or discarded meanwhile. */
+export interface HandledRequest {
+  readonly letters: readonly DeadLetter[];
+  /** Their rows can be deleted instead of marked. */
+  readonly areSettled: boolean;
+}
+
 export async function handled(
   session: Session,
   tables: Tables,
   owner: Owner,
-  requests: readonly (readonly DeadLetter[])[],
+  requests: readonly HandledRequest[],
 ): Promise<LetterResult[]> {
-  const keyOf = new Map(requests.flat().map(({ id, event }) => [id, event.key]));
+  const removes = requests.every(({ areSettled }) => areSettled);
+  const keyOf = new Map(requests.flatMap(({ letters }) => letters).map(({ id, event }) => [id, event.key]));
   const waited = new Map<string, number>();
   let count = 0;
   for (const chunk of chunksOf([...keyOf.keys()], LIST)) {
@@ -36,10 +43,13 @@ export async function handled(
       if (state === 'waiting') waited.set(key, (waited.get(key) ?? 0) + 1);
     }
     if (ids.length === 0) continue;
-    await session.run(
-      `update ${tables.letters} set state = 'handled', handled_in = ? where id in (${marks(ids.length)})`,
-      [owner.epoch, ...ids],
-    );
+    const rowsOfIds = `where id in (${marks(ids.length)})`;
+    if (removes) await session.run(`delete from ${tables.letters} ${rowsOfIds}`, ids);
+    else
+      await session.run(`update ${tables.letters} set state = 'handled', handled_in = ? ${rowsOfIds}`, [
+        owner.epoch,
+        ...ids,
+      ]);
   }
   if (count > 0) await saveCounts(session, tables, { ...owner, held: owner.held - count });
   await countDownAll(session, tables, owner, waited);

@@ -97,7 +97,11 @@ export class SqlDeadLetters implements DeadLetterStore {
   }
 
   handled(fence: LetterFence, letters: readonly DeadLetter[]): Promise<LetterResult> {
-    return this.#calls.handled(fence, letters);
+    return this.#calls.handled(fence, { letters, areSettled: false });
+  }
+
+  remove(fence: LetterFence, letters: readonly DeadLetter[]): Promise<LetterResult> {
+    return this.#calls.handled(fence, { letters, areSettled: true });
   }
 
   failed(

@@ -151,6 +151,12 @@ export class LetterTable {
     return 'stored';
   }
 
+  remove(held: StoredPipeline, letters: readonly DeadLetter[]): LetterResult {
+    const ids = new Set(letters.map(({ id }) => id));
+    for (const [identity, { id }] of held.letters) if (ids.has(String(id))) held.letters.delete(identity);
+    return 'stored';
+  }
+
   failed(
     held: StoredPipeline,
     { id, event }: DeadLetter,

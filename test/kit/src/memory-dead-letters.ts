@@ -56,6 +56,8 @@ export class MemoryDeadLetters {
         }),
       handled: (fence, letters) =>
         done(() => this.#table.write(fence, (held) => this.#table.handled(held, letters))),
+      remove: (fence, letters) =>
+        done(() => this.#table.write(fence, (held) => this.#table.remove(held, letters))),
       failed: (fence, letter, failure, retryAt) =>
         done(() => this.#table.write(fence, (held) => this.#table.failed(held, letter, failure, retryAt))),
       skipFailed: (fence, { id }, failure) =>

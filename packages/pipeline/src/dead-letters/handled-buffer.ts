@@ -28,7 +28,7 @@ export class HandledBuffer {
       const letters = this.#letters;
       this.#letters = [];
       this.#isOpen = false;
-      return ok && (await this.#table.write((store, fence) => store.handled(fence, letters))) === 'stored';
+      return ok && (await this.#table.handled(letters)) === 'stored';
     });
     return this.#lastWrite;
   }

@@ -2,6 +2,7 @@ import {
   OwnershipLostError,
   StrandlineError,
   type CrashRecord,
+  type DeadLetter,
   type DeadLetterStore,
   type LetterFence,
   type LetterResult,
@@ -24,6 +25,8 @@ const DELAYS = [100, 200, 500, 1_000, 2_000, 5_000];
 /** Milliseconds between deletions of handled dead letters, and the rows deleted per transaction. */
 const PRUNE_EVERY = 10_000;
 const PRUNE_CHUNK = 1_000;
+/** From this many on, handled dead letters are deleted at once if possible. Fewer stay visible until the next deletion. */
+const BULK = 100;
 /** Dead letters stored per transaction. */
 export const WRITE_CHUNK = 500;
 
@@ -58,6 +61,8 @@ export class DeadLetterTable {
   readonly #context: SessionContext;
   readonly #claimed: ClaimedTable;
   readonly #stopping: AbortSignal;
+  /** The log will not deliver events up to here again. Null while that is unknown. */
+  #settledTo: Position | null = null;
   #prunedAt = 0;
   #pruning: Promise<void> | null = null;
   #closed = false;
@@ -125,6 +130,14 @@ export class DeadLetterTable {
     return this.write((store, fence) => store.skip(fence, this.#asStored(letter), limits).catch(asFull));
   }
 
+  handled(letters: readonly DeadLetter[]): Promise<LetterResult | null> {
+    const removes = letters.length >= BULK && letters.every(({ event }) => this.#isSettled(event.position));
+    return this.write(
+      (store, fence) =>
+        (removes ? store.remove?.(fence, letters) : undefined) ?? store.handled(fence, letters),
+    );
+  }
+
   reportStored(key: string, reason: StoredReason, count: number): void {
     const { counters, labels } = this.#context;
     counters.lettersStored[reason] += count;
@@ -135,9 +148,10 @@ export class DeadLetterTable {
   pruneIfDue(watermark: Position): void {
     if (this.#claimed.renumbered?.liesAhead(watermark) === true) return;
     const now = performance.now();
+    this.#settledTo = watermark;
     if (this.#pruning !== null || now - this.#prunedAt < PRUNE_EVERY) return;
     this.#prunedAt = now;
-    this.#pruning = this.#prune(watermark).finally(() => {
+    this.#pruning = this.#prune().finally(() => {
       this.#pruning = null;
     });
   }
@@ -158,18 +172,20 @@ export class DeadLetterTable {
 
   readonly #asStored = (letter: NewLetter): NewLetter => this.#claimed.renumbered?.asStored(letter) ?? letter;
 
-  async #prune(watermark: Position): Promise<void> {
-    const { config, stream, log } = this.#context;
+  readonly #isSettled = (position: Position): boolean =>
+    precedesLog(position) ||
+    (this.#settledTo !== null && this.#context.stream.compare(position, this.#settledTo) <= 0);
+
+  async #prune(): Promise<void> {
+    const { config, log } = this.#context;
     const history = config.history?.store;
     const { store, fence } = this.#claimed;
-    const isSettled = (position: Position): boolean =>
-      precedesLog(position) || stream.compare(position, watermark) <= 0;
     try {
       let pruned = PRUNE_CHUNK;
       while (pruned === PRUNE_CHUNK && !this.#closed)
         pruned = await store.prune(
           fence,
-          isSettled,
+          this.#isSettled,
           PRUNE_CHUNK,
           history?.markDiscarded.bind(history, fence),
         );

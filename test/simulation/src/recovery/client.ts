@@ -15,6 +15,7 @@ const WRITES: ReadonlySet<string> = new Set([
     'park',
     'skip',
     'handled',
+    'remove',
     'failed',
     'unpark',
     'save',

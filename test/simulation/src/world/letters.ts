@@ -65,6 +65,12 @@ export function simulatedLetters(world: World, member: Member): DeadLetterStore 
           for (const { event } of letters) promises.letterHandled(event);
         }),
       ),
+    remove: (fence, letters) =>
+      calls.call(() =>
+        noted(store.remove?.(fence, letters) ?? store.handled(fence, letters), () => {
+          for (const { event } of letters) promises.letterHandled(event);
+        }),
+      ),
     failed: (fence, letter, failure, retryAt) =>
       calls.call(() => store.failed(fence, letter, failure, retryAt)),
     unpark: (fence, key) => calls.call(() => store.unpark(fence, key)),
