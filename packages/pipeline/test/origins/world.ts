@@ -99,7 +99,7 @@ export class World {
       drainTimeout: 1_000,
       handle: () => undefined,
       ...options,
-    } as AnyPipelineOptions);
+    } as unknown as AnyPipelineOptions);
     return this.#pipeline;
   }
 
