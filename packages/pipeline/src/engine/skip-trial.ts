@@ -1,5 +1,8 @@
 import type { Strand } from '@strandline/core';
 
+/** Heads that the first key may lose before another key takes over. */
+const FIRST_HEADS = 4;
+
 /**
  * With `onFailure: 'skip'`, a healthy event may wait behind a bad one of its own key, where no probe can reach it. So while
  * the circuit breaker is open, one key at a time keeps spending attempts. Its head is skipped, and its next event shows
@@ -9,7 +12,7 @@ export class SkipTrial {
   key: string | null = null;
   /** Heads that the key may still lose. Each key gets twice as many as the last, to get past runs of any length. */
   #headsLeft = 0;
-  #heads = 1;
+  #heads = FIRST_HEADS;
 
   /**
    * A probe has failed. Returns true if it spends an attempt.
@@ -31,6 +34,6 @@ export class SkipTrial {
   /** The breaker is closed. */
   reset(): void {
     this.key = null;
-    this.#heads = 1;
+    this.#heads = FIRST_HEADS;
   }
 }

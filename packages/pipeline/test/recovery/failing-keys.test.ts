@@ -221,7 +221,7 @@ describe("with onFailure: 'skip'", () => {
       });
       world.behave = ({ id }) => (Number(id) <= 12 * each ? fail() : undefined);
       world.put(KEYS, each + 3);
-      await pass(15_000 * each * each);
+      await pass(15_000 * each);
       expect(world.handled).toHaveLength(36);
       expect(await world.desk.counts('shop')).toMatchObject({ skipped: 12 * each });
     },
