@@ -18,6 +18,7 @@ export function looked(parts: Partial<PipelineStatus> = {}): PipelineStatus {
       stuckTurns: [],
       releasing: [],
       overflowing: 0,
+      heldReleased: 0,
       fullKeys: [],
       lettersAvailable: true,
       suspecting: false,

@@ -38,6 +38,7 @@ const details: InstanceDetails = {
   ...{
     releasing: 0,
     overflowing: 0,
+    heldReleased: 0,
     settled: 9,
     turns: [],
     failing: [],

@@ -53,6 +53,7 @@ function pipeline(
       ...{
         releasing: 0,
         overflowing: 0,
+        heldReleased: 0,
         settled: 0,
         rates: null,
         oldest: null,
