@@ -54,7 +54,9 @@ export class StoredKey {
     const { is } = this.state;
     if (is === 'ahead') return null;
     if (is === 'delivering') return 'releasing';
-    const isParked = is === 'parked' || (is === 'parking' ? !this.isOverflow : this.isPoison && (this.attempts?.calls.attempt ?? 0) > 0);
+    const isParked =
+      is === 'parked' ||
+      (is === 'parking' ? !this.isOverflow : this.isPoison && (this.attempts?.calls.attempt ?? 0) > 0);
     if (isParked) return 'parked';
     return this.isOverflow ? 'overflowing' : 'releasing';
   }

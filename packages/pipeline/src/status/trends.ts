@@ -84,7 +84,8 @@ class SessionTrends {
     const skipped = status.skippedEvents - this.#atLastSuccess.skippedEvents;
     const isPaused = status.paused === 'operator' || status.paused === 'replay';
     // One poison key on a quiet pipeline is no outage, whether it is parked or is being retried from the table.
-    const areSeveralLost = (parked > 1 && status.parked - overflowing - (isPaused ? releasing.length : 0) > 1) || skipped > 1;
+    const areSeveralLost =
+      (parked > 1 && status.parked - overflowing - (isPaused ? releasing.length : 0) > 1) || skipped > 1;
     const isRetrying =
       status.backoff + status.exhausted + status.halted + status.hungCalls.length >
       Math.min(1, releasing.length);

@@ -67,7 +67,10 @@ it.each([
 ])('after failing keys and %s, an outage stays in the log', async (_, healthy, quiet) => {
   const world = await withBadKeys();
   world.put([...keysOf('bad', 300), ...keysOf('good', healthy)]);
-  await passUntil(() => world.countOf('good') === healthy && world.session.backpressure.reason === null, 15_000);
+  await passUntil(
+    () => world.countOf('good') === healthy && world.session.backpressure.reason === null,
+    15_000,
+  );
   await pass(quiet);
   world.behave = fail;
   world.put(keysOf('new', 400));

@@ -17,7 +17,7 @@ async function failing(options: Options, error: Error = new Error('503')): Promi
 
 describe.each<[string, Options]>([
   ['parked', {}],
-  ['halted', { deadLetters: undefined } as unknown as Options],
+  ['halted', { deadLetters: undefined }],
   ['halted at a full table', { parking: { limits: { perKey: 1, inAll: 1 } } }],
 ])('a key that is %s', (name, options) => {
   it('by a retryable error is tried again after 30, 60 and 120 seconds, and goes on in order', async () => {
@@ -41,7 +41,7 @@ describe.each<[string, Options]>([
 
 describe.each<[string, Options]>([
   ['parked', {}],
-  ['halted', { deadLetters: undefined } as unknown as Options],
+  ['halted', { deadLetters: undefined }],
 ])('a %s key waits for an operator', (_, base) => {
   it.each<[string, Options, Error | undefined, number]>([
     ['after a permanent error', {}, new PermanentError('no'), 1],
@@ -84,7 +84,7 @@ it('does not release a key that an operator has parked', async () => {
 });
 
 it('does not retry a halted key while an operator holds it', async () => {
-  const world = await failing({ deadLetters: undefined } as unknown as Options);
+  const world = await failing({ deadLetters: undefined });
   world.session.executor.holds.add(['a']);
   await pass(3 * MINUTE);
   expect(world.calls).toHaveLength(10);
