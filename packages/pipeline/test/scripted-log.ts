@@ -90,8 +90,11 @@ export class ScriptedReader implements LogReader {
 
   async *read(): AsyncGenerator<SourceBatch> {
     let at = Number(this.start.slice(1));
+    let index = 0;
     while (this.closed === 0) {
-      const next = this.log.events.find((event) => compare(event.position, position(at)) > 0);
+      const { events } = this.log;
+      while (index < events.length && compare(events[index]?.position ?? '', position(at)) <= 0) index += 1;
+      const next = events[index];
       if (next !== undefined) {
         at = Number(next.position.slice(1));
         this.given += 1;
