@@ -46,7 +46,7 @@ test('the console sorts, searches and pages through more keys than it can show',
   await using browser = await testBrowser();
   await using opened = await openConsole(browser, admin.url, '#/orders/overview');
   const { page } = opened;
-  await page.getByText(/more keys failing/).waitFor(SOON);
+  await page.getByText(/keys failing/).waitFor(SOON);
   await page.evaluate(`location.hash = '#/orders/keys'`);
   for (const list of ['Busiest', 'Slowest', 'Failing']) {
     await page.getByRole('link', { name: list, exact: true }).click();

@@ -188,7 +188,7 @@ describe.each(['postgres', 'mysql'] as const)('strandline dead-letters on %s', (
 
       // One that fails again is parked again at the same place; what comes meanwhile is behind it.
       expect(await shop.tells('retry', '--key', 'a')).toMatchObject({ released: ['a'] });
-      await run.says('a retried dead letter failed permanently');
+      await run.says('the key is parked at this dead letter');
       const [a10] = await shop.insert('a');
       shop.isRepaired('a');
       expect(await shop.tells('retry', '--error', 'no stock of a', '--older-than', '0s')).toMatchObject({

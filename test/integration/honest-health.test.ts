@@ -55,9 +55,12 @@ test.each<DatabaseKind>(['postgres', 'mysql', 'mariadb'])(
       { code: 'KEYS_PARKED', severity: 'warning' },
     ];
     expect(await api('')).toMatchObject({ health: { problems: codes } });
-    expect(JSON.parse((await folder.ask(['status', '--json'])).stdout)).toMatchObject({
-      pipelines: [{ problemDetails: codes }],
+    // The owner's report, which the command reads, is up to a second old.
+    const report = await waitUntil('the report has the failures', async () => {
+      const { stdout } = await folder.ask(['status', '--json']);
+      return stdout.includes('NOTHING_SUCCEEDS') && stdout;
     });
+    expect(JSON.parse(report)).toMatchObject({ pipelines: [{ problemDetails: codes }] });
     expect(await api('/errors')).toMatchObject({ groups: [{ parked: 3 }], partial: false });
 
     const listing = (await folder.ask(['dead-letters', 'list'])).stdout;

@@ -238,7 +238,7 @@ describe('a pipeline on a topic of Kafka', () => {
       return /streaming, 0 records to read\n.* parked:\n +bad\n/s.test(stdout) && stdout;
     });
     expect(status).toMatch(/ running +partitions 0-1: /);
-    expect(status).toMatch(/ parked +2 dead letters waiting in 1 key, 0 skipped events\n/);
+    expect(status).toMatch(/ parked +2 dead letters waiting in 1 key, 0 skipped events, 1 key parked\n/);
     expect(status).toMatch(/^shop {2}running in 1 process\n/);
     expect(status).toMatch(/ saved +0:1 1:2, .* epoch 1\n/);
     expect(status).toMatch(/ lag +0 events, 0 s\n/);

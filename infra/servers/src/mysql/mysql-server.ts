@@ -1,4 +1,5 @@
 import { randomBytes } from 'node:crypto';
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { RowDataPacket } from 'mysql2/promise';
 import { connectionStringIn, firstThatApplies, tryGiven } from '../origins/choose.js';
 import { pullImage } from '../origins/docker-container.js';
@@ -130,6 +131,8 @@ class RunningMysql implements MysqlServer {
   readonly dataDirectory: string | undefined;
   readonly handle: ServerHandle;
   #version = '';
+  /** When it last began to serve, in Unix milliseconds. */
+  #servedAt = 0;
 
   constructor({ kind, name }: MysqlKind, url: string, process: ServerProcess | undefined) {
     this.kind = kind;
@@ -151,6 +154,7 @@ class RunningMysql implements MysqlServer {
   /** Resolves when the server serves. */
   async ask(): Promise<void> {
     this.#version = await versionOf(this.url);
+    this.#servedAt = Date.now();
   }
 
   createDatabase(name: string): Promise<string> {
@@ -161,8 +165,10 @@ class RunningMysql implements MysqlServer {
     return dropMysqlDatabase(this.url, name);
   }
 
-  start(): Promise<void> {
-    return this.handle.start();
+  /** Clients tell two runs of a server apart by their start times, which it reports in whole seconds. */
+  async start(): Promise<void> {
+    await sleep(Math.max(0, this.#servedAt + 1_000 - Date.now()));
+    await this.handle.start();
   }
 
   async stop(): Promise<void> {

@@ -176,7 +176,8 @@ function lettersOf({ letters, parkedKeys, ...report }: StatusReport): (readonly 
         ]),
     ...keys.flatMap(([count, state]) => (count === 0 ? [] : `${amount(count, 'key')} ${state}`)),
   ];
-  return counts.length === 0 ? [] : [['stored', counts.join(', ')]];
+  const isMoving = keys.some(([count, state]) => count > 0 && state !== 'parked');
+  return counts.length === 0 ? [] : [[isMoving ? 'stored' : 'parked', counts.join(', ')]];
 }
 
 function pruneOf(details: InstanceDetails | null): (readonly [string, string])[] {
