@@ -2,7 +2,7 @@
  * The test commands. Each installs and builds first.
  *
  *   npm test               static checks, unit suites, a short simulation, and the promises on real servers
- *   npm run test:full      every other suite
+ *   npm run test:full      the linter, and every other suite
  *   npm test -- NAME …     the matching suites of either group and nothing else; the arguments go to vitest
  */
 import { spawn } from 'node:child_process';
@@ -36,18 +36,12 @@ const deferred = 'mariadb|wide rows|however many gaps|an earlier owner had settl
 
 const groups = {
   quick: {
-    'static checks and unit suites': tasks(
-      'check:lint',
-      'check:format',
-      'check:types',
-      'test',
-      'test:workspace',
-    ),
+    'static checks and unit suites': tasks('check:format', 'check:types', 'test', 'test:workspace'),
     'simulation and promises': [...projects('simulation', 'promises'), '-t', `^(?!.*(${deferred}))`],
   },
   full: {
     // The build checks the types of the packages, and check:types those of the console page.
-    'types of the tests': tasks('check:test-types'),
+    'lint, and types of the tests': tasks('check:lint', 'check:test-types'),
     'remaining promises': [...projects('promises'), '-t', deferred],
     'remaining suites': projects('integration', 'servers', 'mutants'),
   },
