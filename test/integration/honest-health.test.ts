@@ -58,9 +58,9 @@ test.each<DatabaseKind>(['postgres', 'mysql', 'mariadb'])(
     // The owner's report, which the command reads, is up to a second old.
     const report = await waitUntil('the report has the failures', async () => {
       const { stdout } = await folder.ask(['status', '--json']);
-      return stdout.includes('NOTHING_SUCCEEDS') && stdout;
+      return stdout.includes('NOTHING_SUCCEEDS') && (JSON.parse(stdout) as object);
     });
-    expect(JSON.parse(report)).toMatchObject({ pipelines: [{ problemDetails: codes }] });
+    expect(report).toMatchObject({ pipelines: [{ problemDetails: codes }] });
     expect(await api('/errors')).toMatchObject({ groups: [{ parked: 3 }], partial: false });
 
     const listing = (await folder.ask(['dead-letters', 'list'])).stdout;
