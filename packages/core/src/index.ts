@@ -119,7 +119,6 @@ export {
   delayCeiling,
   isRetryable,
   nextDelay,
-  retryDelay,
   type FailureCharge,
   type RetryPolicy,
 } from './retry-policy.js';
