@@ -18,7 +18,7 @@ async function park(app: VerifyProject, pipeline: Pipeline, id: number): Promise
   await app.insert([id], 'a');
   await waitUntil(
     'the dead letter is saved',
-    () => pipeline.status().parked === 1 && pipeline.status().unsaved === 0,
+    () => pipeline.status().parkedEvents > 0 && pipeline.status().unsaved === 0,
   );
 }
 

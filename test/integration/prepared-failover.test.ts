@@ -65,7 +65,7 @@ async function loseOwnWrites(app: VerifyProject, failover: Failover): Promise<vo
   await app.untilHandled(2);
   await waitUntil(
     'both are settled and saved',
-    () => pipeline.status().parked === 1 && pipeline.status().unsaved === 0,
+    () => pipeline.status().parkedEvents > 0 && pipeline.status().unsaved === 0,
   );
   app.fail();
   await failover.promote();

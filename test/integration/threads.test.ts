@@ -144,7 +144,7 @@ describe('a thread that ends', () => {
     const rows = Array.from({ length: 40 }, (_, i) => row(`k${String(i % 8)}`, sleep(3)));
     await shop.outbox.insert([...rows, row('poison', { what: 'exit', attempts: 100 }), ...rows]);
     await shop.history.untilSucceeded(80);
-    await waitUntil('the poison is parked', () => pipeline.status().parked === 1);
+    await waitUntil('the poison is parked', () => pipeline.status().parkedEvents > 0);
     const parked = (await pipeline.deadLetters?.list({ key: 'poison' })) ?? [];
     expect(parked[0]?.failure).toMatchObject({ attempts: 3, error: { code: 'THREAD_DIED' } });
     // Its handler was on the stack, so each death is its own: three, and no more.

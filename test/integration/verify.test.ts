@@ -134,7 +134,7 @@ describe.each(sourceKinds)('on %s', (kind) => {
     app.fail(1, 4);
     const first = await app.start();
     await app.insert([1], 'a');
-    await waitUntil('the key is parked', () => first.status().parked === 1);
+    await waitUntil('the key is parked', () => first.status().parkedEvents > 0);
     await app.stop();
     await app.insert([2], 'a');
     await app.insert([3, 4, 5], 'b');
@@ -293,7 +293,7 @@ test('after a move to another cluster, a confirmed repair continues behind the d
   app.fail(1);
   const first = await app.start();
   await app.insert([1], 'a');
-  await waitUntil('the key is parked', () => first.status().parked === 1);
+  await waitUntil('the key is parked', () => first.status().parkedEvents > 0);
   await app.stop();
   await app.insert([2], 'a');
   await app.insert([3], 'b');
