@@ -73,6 +73,7 @@ export interface PipelineConfig extends BreakerConfig {
   readonly handlerParts: readonly HandlerParts[];
   readonly onReplayStart: ((start: ReplayStart) => unknown) | undefined;
   readonly history?: HistoryConfig | undefined;
+  readonly onGap: 'stop' | 'repair';
   readonly prune: PruneConfig | undefined;
 }
 

@@ -175,6 +175,11 @@ interface CommonOptions {
   onReplayStart?(start: ReplayStart): unknown;
   /** Records every event, for replays beyond the log and for `verify`. Needs `deadLetters`. Default: off. */
   readonly history?: HistoryOptions;
+  /**
+   * What to do when the slot or binlog is lost. `repair` delivers the missing rows from the table, in the order of a column
+   * instead of commit order, and then continues. It still stops where that is not safe. Needs `history`. Default: `stop`.
+   */
+  readonly onGap?: 'stop' | 'repair';
   /** Deletes outbox rows that every pipeline on the table has settled. Default: off. */
   readonly prune?: PruneOptions;
   /**

@@ -130,7 +130,16 @@ const schema = z
     handlers: z.record(z.string(), moduleOrFunction).default({}),
     onReplayStart: functionOf.optional(),
     history: historySchema.optional(),
+    onGap: z.enum(['stop', 'repair']).default('stop'),
     prune: pruneSchema.optional(),
+  })
+  .refine(({ onGap, history }) => onGap === 'stop' || history !== undefined, {
+    path: ['onGap'],
+    error: 'needs history: {}, which shows the rows that are missing',
+  })
+  .refine(({ onGap, source }) => onGap === 'stop' || hasMethods(source, ['outbox', 'recovery']), {
+    path: ['onGap'],
+    error: 'needs a source with an outbox table',
   })
   .refine(({ history, deadLetters }) => history === undefined || hasMethods(deadLetters, ['history']), {
     path: ['history'],
