@@ -9,6 +9,12 @@ export interface RowReference {
   readonly transaction: Transaction;
 }
 
+/** A row, and the row of the same key that an `insertion` scan has before it. */
+export interface RowSuccession {
+  readonly id: string;
+  readonly previous: string | null;
+}
+
 /**
  * - `insertion`: all rows, in the reader's `order`.
  * - `all`: all rows, in any order.
@@ -32,6 +38,11 @@ export interface OutboxReader {
   existing(ids: readonly string[]): Promise<readonly string[]>;
   /** The order of an `insertion` scan, for people: `created_at, id`. It approximates the commit order. */
   readonly order: string;
+  /**
+   * Why `order` may not be the order in which these rows were inserted, and what would give it; null if it is. The text
+   * has ids, but no other values. A reader without this method vouches for the order of all rows.
+   */
+  readonly orderProblem?: ((rows: readonly RowSuccession[]) => Promise<string | null>) | undefined;
   /** The ids of rows in one consistent snapshot, in pages. A scan is not retried. */
   scan(rows: ScannedRows): AsyncIterable<readonly string[]>;
   /** A position at or after every row that this reader has seen so far. */

@@ -1,8 +1,8 @@
-import type { OutboxEvent, Position, RowReference, ScannedRows } from '@strandline/core';
+import type { OutboxEvent, Position, RowReference, RowSuccession, ScannedRows } from '@strandline/core';
 import type { OutboxSession } from './sql-outbox-reader.js';
 
 /** The queries of one table. They take and return ids as the table stores them. */
-export type TableQueries = Pick<OutboxSession, 'rows' | 'ids' | 'scan'>;
+export type TableQueries = Pick<OutboxSession, 'rows' | 'ids' | 'scan' | 'orderProblem'>;
 
 /** The tables that exist now, by the prefix of their event ids. That of the `outbox` option has the empty prefix. */
 export type TablesByPrefix = ReadonlyMap<string, () => TableQueries>;
@@ -39,6 +39,25 @@ export class CombinedSession implements OutboxSession {
   async *scan(rows: ScannedRows): AsyncGenerator<string[]> {
     for (const [prefix, open] of await this.#parts.tables())
       for await (const ids of open().scan(rows)) yield ids.map((id) => prefix + id);
+  }
+
+  /** Tables share their keys, and a scan has one table after another. */
+  async orderProblem(rows: readonly RowSuccession[]): Promise<string | null> {
+    const tables = await this.#parts.tables();
+    const groups = new Map<string, RowSuccession[]>();
+    for (const { id, previous } of rows) {
+      const prefix = prefixOf(id, tables);
+      if (previous !== null && prefixOf(previous, tables) !== prefix)
+        return `Rows ${previous} and ${id} have the same key in different tables, so their order is unknown. Give each table keys of its own.`;
+      const group = groups.get(prefix) ?? [];
+      groups.set(prefix, group);
+      group.push({ id: id.slice(prefix.length), previous: previous?.slice(prefix.length) ?? null });
+    }
+    for (const [prefix, group] of groups) {
+      const problem = (await tables.get(prefix)?.().orderProblem?.(group)) ?? null;
+      if (problem !== null) return problem;
+    }
+    return null;
   }
 
   logEnd(): Promise<Position> {

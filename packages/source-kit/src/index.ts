@@ -5,6 +5,7 @@ export { ColumnReader, uuidDigits, type FieldReader, type FieldValue } from './f
 export { HighestIds, type HighestId } from './highest-ids.js';
 export { IdSet, type Ids } from './id-set.js';
 export { leastUlid, leastUuid } from './id-times.js';
+export { orderProblem, type SortedRow } from './order-problem.js';
 export { insertionOrder, type OrderCandidate } from './insertion-order.js';
 export { formatJsonPath, parseJsonPath, type JsonPath } from './json-path.js';
 export { tableKeyMapping } from './key-mapping.js';

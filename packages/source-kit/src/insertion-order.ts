@@ -2,21 +2,40 @@ import { hasIdPath, type OutboxTable } from './outbox-options.js';
 
 export interface OrderCandidate {
   readonly name: string;
-  readonly kind: 'integer' | 'time' | 'other';
+  /** `serial`: an integer that the server assigns. */
+  readonly kind: 'serial' | 'integer' | 'time' | 'other';
+}
+
+export interface InsertionOrder {
+  /** Empty if no column gives the order. */
+  readonly columns: readonly string[];
+  /** Whether rows can be equal in all of them. */
+  readonly canTie: boolean;
 }
 
 /** Names of a column that holds the time of the insert, unlike `processed_at` or `updated_at`. */
 const CREATION_TIME = /^(date_?)?(creat|insert|occurr|added)|^(time_?stamp|ts)$/i;
+/** Names that only begin like one, such as `created_by` and `creator_id`. */
+const NOT_A_TIME = /creator|occurrences|by(_?user)?$|id$|count$/i;
 
-/**
- * The columns whose order comes closest to the order of insertion: `snapshotOrder`, an integer id, or a creation time.
- * Empty if the table has none of these.
- */
-export function insertionOrder(outbox: OutboxTable, columns: readonly OrderCandidate[]): readonly string[] {
-  if (outbox.snapshotOrder !== undefined)
-    return [...new Set([...outbox.snapshotOrder, ...(hasIdPath(outbox) ? [] : [outbox.id])])];
-  const id = columns.find(({ name }) => name.toLowerCase() === outbox.id.toLowerCase());
-  if (id?.kind === 'integer') return [outbox.id];
-  const time = columns.find(({ name, kind }) => kind !== 'other' && CREATION_TIME.test(name));
-  return time === undefined ? [] : [time.name];
+/** The columns that come closest to the order of insertion: `snapshotOrder`, an integer id, a serial, or a creation time. */
+export function insertionOrder(
+  outbox: Pick<OutboxTable, 'id' | 'snapshotOrder' | 'selectors'>,
+  candidates: readonly OrderCandidate[],
+): InsertionOrder {
+  const kindOf = (column: string): string | undefined =>
+    candidates.find(({ name }) => name.toLowerCase() === column.toLowerCase())?.kind;
+  const isIdInteger = kindOf(outbox.id) === 'integer' || kindOf(outbox.id) === 'serial';
+  if (outbox.snapshotOrder !== undefined) {
+    const columns = [...new Set([...outbox.snapshotOrder, ...(isIdInteger ? [outbox.id] : [])])];
+    const isUnique = (name: string): boolean =>
+      kindOf(name) === 'serial' || (name === outbox.id && !hasIdPath(outbox));
+    return { columns, canTie: !columns.some(isUnique) };
+  }
+  const counter = isIdInteger ? outbox.id : candidates.find(({ kind }) => kind === 'serial')?.name;
+  if (counter !== undefined) return { columns: [counter], canTie: false };
+  const time = candidates.find(
+    ({ name, kind }) => kind !== 'other' && CREATION_TIME.test(name) && !NOT_A_TIME.test(name),
+  );
+  return { columns: time === undefined ? [] : [time.name], canTie: true };
 }

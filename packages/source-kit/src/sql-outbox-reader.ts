@@ -4,6 +4,7 @@ import {
   type OutboxReader,
   type Position,
   type RowReference,
+  type RowSuccession,
   type ScannedRows,
 } from '@strandline/core';
 
@@ -11,6 +12,7 @@ import {
 export interface OutboxSession {
   readonly table: string;
   readonly order: string;
+  readonly orderProblem: OutboxReader['orderProblem'];
   /** For each row that was found, by its exact id, a function that makes its event. */
   rows(ids: readonly string[]): Promise<ReadonlyMap<string, (reference: RowReference) => OutboxEvent>>;
   /** May include ids that the server considers equal to one that was asked for. */
@@ -32,6 +34,7 @@ export interface OutboxDriver {
 export class SqlOutboxReader implements OutboxReader {
   readonly table: string;
   readonly order: string;
+  readonly orderProblem: OutboxReader['orderProblem'];
   readonly #driver: OutboxDriver;
   readonly #closing = new AbortController();
   /** Aborts with the caller's signal, and on `close`. */
@@ -45,6 +48,7 @@ export class SqlOutboxReader implements OutboxReader {
   private constructor(driver: OutboxDriver, session: OutboxSession) {
     this.table = session.table;
     this.order = session.order;
+    this.orderProblem = session.orderProblem && ((rows) => this.#orderProblem(rows));
     this.#driver = driver;
     this.#session = session;
     this.#signal = AbortSignal.any([driver.signal, this.#closing.signal]);
@@ -82,6 +86,10 @@ export class SqlOutboxReader implements OutboxReader {
     this.#signal.removeEventListener('abort', this.#abort);
     this.#closing.abort();
     return this.#disconnect();
+  }
+
+  #orderProblem(rows: readonly RowSuccession[]): Promise<string | null> {
+    return this.#ask(async (session) => (await session.orderProblem?.(rows)) ?? null);
   }
 
   /** The server or a proxy may have closed an idle connection, so a transient failure is tried once more. */

@@ -3,8 +3,10 @@ import {
   filteredOut,
   hasIdPath,
   insertionOrder,
+  orderProblem,
   type OrderCandidate,
   type OutboxSession,
+  type SortedRow,
 } from '@strandline/source-kit';
 import { mysqlLiteral, quoteName, quoteTable } from '@strandline/sql-kit';
 import type { ServerFacts } from '../catalog/server.js';
@@ -22,6 +24,11 @@ import { logEnd } from '../prune/log-end.js';
 
 type Cells = readonly (Buffer | null)[];
 
+interface Selected {
+  readonly name: string;
+  readonly codec: Pick<MappedColumn['codec'], 'select'>;
+}
+
 interface Connected extends MappedTable {
   readonly sql: Session;
   readonly patient: PatientQueries;
@@ -32,6 +39,7 @@ interface Connected extends MappedTable {
 export class MysqlOutboxSession implements OutboxSession {
   readonly table: string;
   readonly order: string;
+  readonly orderProblem: OutboxSession['orderProblem'];
   readonly #connected: Connected;
   readonly #mapper: RowMapper;
   readonly #id: MappedColumn;
@@ -43,12 +51,15 @@ export class MysqlOutboxSession implements OutboxSession {
     this.#connected = connected;
     this.#mapper = new RowMapper(outbox, table.label, table.columns, config.nullKey, table.charsets);
     this.#id = this.#mapper.id;
-    const columns = insertionOrder(outbox, table.columns.map(candidateOf));
     const counter = table.autoIncrementColumn;
-    const ordered =
-      outbox.snapshotOrder !== undefined || columns.includes(outbox.id) || counter === undefined;
+    const candidates = table.columns.map((column) => candidateOf(column, counter));
+    const { columns, canTie } = insertionOrder(outbox, candidates);
     const id = hasIdPath(outbox) ? (table.indexedId?.name ?? outbox.id) : outbox.id;
-    const order = [...new Set(ordered ? [...columns, id] : [counter])];
+    const order = [...new Set(canTie ? [...columns, id] : columns)];
+    if (canTie && id !== counter) {
+      const read = (ids: readonly string[]): Promise<Map<string, SortedRow>> => this.#sorted(columns, ids);
+      this.orderProblem = (rows) => orderProblem({ table: this.table, columns, read }, rows);
+    }
     this.order = order.join(', ');
     this.#orderBy = order.map(quoteName).join(', ');
   }
@@ -82,7 +93,18 @@ export class MysqlOutboxSession implements OutboxSession {
     return Promise.resolve();
   }
 
-  #select(columns: readonly MappedColumn[]): string {
+  async #sorted(columns: readonly string[], ids: readonly string[]): Promise<Map<string, SortedRow>> {
+    const codec = { select: (column: string): string => `hex(cast(${column} as binary))` };
+    const rows = await this.#byId([this.#id, ...columns.map((name) => ({ name, codec }))], ids);
+    return new Map(
+      rows.map((cells) => [
+        this.#idOf(cells) ?? '',
+        { values: cells.slice(1).map((cell) => cell?.toString() ?? null) },
+      ]),
+    );
+  }
+
+  #select(columns: readonly Selected[]): string {
     // The client refuses some column names, and `order by` would prefer an alias to the column.
     const cells = columns.map(
       ({ name, codec }, index) => `${codec.select(quoteName(name))} as "strandline cell ${String(index)}"`,
@@ -91,7 +113,7 @@ export class MysqlOutboxSession implements OutboxSession {
   }
 
   /** The server filters the ids that are strings in a JSON column. All others are compared here. */
-  async #byIdPath(columns: readonly MappedColumn[], ids: readonly string[]): Promise<Cells[]> {
+  async #byIdPath(columns: readonly Selected[], ids: readonly string[]): Promise<Cells[]> {
     const { table, patient } = this.#connected;
     const steps = (this.#connected.outbox.selectors?.id.path ?? []).map(String);
     // The servers disagree about escapes in member names, and about indexes into values that are not arrays.
@@ -108,14 +130,14 @@ export class MysqlOutboxSession implements OutboxSession {
   }
 
   /** A repair or replay can outlast a schema change. The reader then reconnects, and reads the catalog again. */
-  async #byId(columns: readonly MappedColumn[], ids: readonly string[]): Promise<Cells[]> {
+  async #byId(columns: readonly Selected[], ids: readonly string[]): Promise<Cells[]> {
     const { sql, table, outbox } = this.#connected;
     const rows = await (hasIdPath(outbox) ? this.#byIdPath(columns, ids) : this.#byIdColumn(columns, ids));
     await checkUnchanged(sql, table);
     return rows;
   }
 
-  #byIdColumn(columns: readonly MappedColumn[], ids: readonly string[]): Promise<Cells[]> {
+  #byIdColumn(columns: readonly Selected[], ids: readonly string[]): Promise<Cells[]> {
     const type = this.#connected.table.columns[this.#id.index]?.type ?? '';
     const list = ids.map((id) => idLiteral(id, type)).join(', ');
     return this.#connected.patient.bytes(
@@ -136,7 +158,8 @@ export class MysqlOutboxSession implements OutboxSession {
   }
 }
 
-function candidateOf({ name, type }: ColumnType): OrderCandidate {
+function candidateOf({ name, type }: ColumnType, counter: string | undefined): OrderCandidate {
+  if (name === counter) return { name, kind: 'serial' };
   if (isSerial(type)) return { name, kind: 'integer' };
   return { name, kind: /^(timestamp|datetime)/.test(type) ? 'time' : 'other' };
 }

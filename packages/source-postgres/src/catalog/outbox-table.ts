@@ -24,6 +24,8 @@ export interface ColumnFacts {
   readonly typeOid: number;
   readonly typeName: string;
   readonly isGenerated?: boolean;
+  /** A sequence gives it its values. */
+  readonly isSerial?: boolean;
 }
 
 /** A table with its mapping. */
@@ -54,6 +56,8 @@ const FIND_TABLES = `
          (select json_agg(json_build_object(
                    'name', attname, 'typeName', format_type(atttypid, -1),
                    'isDropped', attisdropped, 'isGenerated', attgenerated <> '',
+                   'isSerial', attidentity <> '' or exists (
+                     select from pg_attrdef where adrelid = attrelid and adnum = attnum and pg_get_expr(adbin, adrelid) like 'nextval(%'),
                    'isPrimary', exists (select from pg_index where indrelid = attrelid and indisprimary and attnum = any (indkey)),
                    'typeOid', (
                      with recursive chain (oid) as (select atttypid union all select y.typbasetype from chain join pg_type y using (oid))

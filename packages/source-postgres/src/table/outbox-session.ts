@@ -1,8 +1,9 @@
-import type { OutboxEvent, Position, RowReference, ScannedRows } from '@strandline/core';
+import type { OutboxEvent, Position, RowReference, RowSuccession, ScannedRows } from '@strandline/core';
 import {
   filteredOut,
   hasIdPath,
   insertionOrder,
+  orderProblem,
   uuidDigits,
   type OrderCandidate,
   type OutboxSession,
@@ -20,6 +21,7 @@ import { LargeObjectMapper } from '../protocol/large-objects.js';
 import { BASE_TYPES } from '../protocol/row-mapper.js';
 import { logEnd } from '../prune/log-end.js';
 import { postgresError } from '../config/errors.js';
+import { storedRow, SYSTEM_COLUMNS, tieBreakersOf, wasStoredFirst, type StoredRow } from './stored-order.js';
 
 /** Rows in one fetch: of ids, and of the larger JSON documents that contain them. */
 const ID_PAGE = 10_000;
@@ -31,6 +33,7 @@ const NOT_COMPARABLE = new Set(['42883', '42704', '22P02']);
 export class PostgresOutboxSession implements OutboxSession {
   readonly table: string;
   readonly order: string;
+  readonly orderProblem: OutboxSession['orderProblem'];
   readonly #sql: pg.Client;
   readonly #outbox: OutboxTable;
   readonly #facts: TableFacts;
@@ -50,11 +53,11 @@ export class PostgresOutboxSession implements OutboxSession {
     this.#outbox = outbox;
     this.#facts = facts;
     this.#mapper = new LargeObjectMapper(outbox, facts.name, facts.columns, config.nullKey);
-    const columns = insertionOrder(outbox, facts.columns.map(candidateOf));
-    const complete = columns.includes(outbox.id);
-    // Transaction ids are assigned in the order of first writes, and one transaction's rows are mostly stored in order.
-    this.order = [...columns, ...(complete ? [] : ['xmin', 'ctid'])].join(', ');
-    this.#orderBy = [...columns.map(quoteName), ...(complete ? [] : ['age(xmin) desc', 'ctid'])].join(', ');
+    const { columns, canTie } = insertionOrder(outbox, facts.columns.map(candidateOf));
+    const tieBreakers = canTie ? tieBreakersOf(outbox) : [];
+    this.order = [...columns, ...tieBreakers.map(({ name }) => name)].join(', ');
+    this.#orderBy = [...columns.map(quoteName), ...tieBreakers.map(({ sql: term }) => term)].join(', ');
+    if (canTie) this.orderProblem = (rows) => this.#orderProblem(columns, rows);
   }
 
   async rows(ids: readonly string[]): Promise<Map<string, (reference: RowReference) => OutboxEvent>> {
@@ -98,6 +101,21 @@ export class PostgresOutboxSession implements OutboxSession {
 
   close(): Promise<void> {
     return endClient(this.#sql);
+  }
+
+  async #orderProblem(columns: readonly string[], rows: readonly RowSuccession[]): Promise<string | null> {
+    // A row does not show that it was updated. The statistics show whether any row was, on this server.
+    const { rowCount: updatedTables } = await this.#sql.query(
+      `select from (select $1::regclass union select relid from pg_partition_tree($1::regclass)) as t (id)
+       where pg_stat_get_tuples_updated(id) > 0`,
+      [this.#facts.sqlName],
+    );
+    const read = async (ids: readonly string[]): Promise<Map<string, StoredRow>> => {
+      const found = await this.#byId([this.#outbox.id, ...SYSTEM_COLUMNS, ...columns], ids);
+      return new Map(found.map(([id, ...cells]) => [this.#idOf(id) ?? '', storedRow(cells)]));
+    };
+    const storage = updatedTables === 0 ? { breaksTie: wasStoredFirst } : {};
+    return orderProblem({ table: this.table, columns, read, ...storage }, rows);
   }
 
   async #published(): Promise<string> {
@@ -161,8 +179,9 @@ export class PostgresOutboxSession implements OutboxSession {
   }
 }
 
-function candidateOf({ name, typeName }: TableFacts['columns'][number]): OrderCandidate {
-  if (/^(smallint|integer|bigint)$/.test(typeName)) return { name, kind: 'integer' };
+function candidateOf({ name, typeName, isSerial }: TableFacts['columns'][number]): OrderCandidate {
+  if (/^(smallint|integer|bigint)$/.test(typeName))
+    return { name, kind: isSerial === true ? 'serial' : 'integer' };
   return { name, kind: typeName.startsWith('timestamp') ? 'time' : 'other' };
 }
 
