@@ -1,0 +1,125 @@
+import {
+  startMariadb,
+  startMysql,
+  startReplica,
+  type MysqlReplica,
+  type MysqlServer,
+} from '@strandline/servers';
+import { waitUntil } from '../wait-until.js';
+import type { FailoverStage } from './failover-stage.js';
+import { runSql } from './sql-session.js';
+
+type Kind = MysqlServer['kind'];
+
+/** Milliseconds after which a primary would stop waiting for its replica. */
+const NEVER = '3600000';
+
+const DIALECTS = {
+  mysql: {
+    start: startMysql,
+    settings: {
+      'default-time-zone': 'SYSTEM',
+      'plugin-load-add': 'semisync_source.so;semisync_replica.so',
+      'rpl-semi-sync-replica-enabled': 'ON',
+      'rpl-semi-sync-source-timeout': NEVER,
+    },
+    semiSync: 'rpl_semi_sync_source_enabled',
+    isApplied: (status: Record<string, unknown>) =>
+      `select gtid_subset('${String(status['Retrieved_Gtid_Set'])}', @@global.gtid_executed) as applied`,
+  },
+  mariadb: {
+    start: startMariadb,
+    settings: {
+      'default-time-zone': 'SYSTEM',
+      'gtid-strict-mode': 'OFF',
+      'rpl-semi-sync-slave-enabled': 'ON',
+      'rpl-semi-sync-master-timeout': NEVER,
+      'rpl-semi-sync-master-wait-point': 'AFTER_SYNC',
+    },
+    semiSync: 'rpl_semi_sync_master_enabled',
+    isApplied: (status: Record<string, unknown>) =>
+      `select master_gtid_wait('${String(status['Gtid_IO_Pos'])}', 0) = 0 as applied`,
+  },
+} as const;
+
+/** A MySQL or MariaDB primary, and a new semi-synchronous replica for each failover. */
+export class MysqlChain implements AsyncDisposable {
+  readonly #servers: MysqlServer[];
+  #primary: MysqlServer;
+
+  private constructor(primary: MysqlServer) {
+    this.#primary = primary;
+    this.#servers = [primary];
+  }
+
+  static async start(kind: Kind): Promise<MysqlChain> {
+    const { start, settings } = DIALECTS[kind];
+    return new MysqlChain(await start({ origin: 'local', exclusive: true, settings }));
+  }
+
+  get primary(): MysqlServer {
+    return this.#primary;
+  }
+
+  /** The old primary stays up, read-only, with its connections open. */
+  async switchOver(stage: FailoverStage): Promise<void> {
+    const replica = await this.#addReplica();
+    await runSql(this.#primary.url, 'set global read_only = on');
+    await replica.catchUp();
+    await this.#promote(stage, replica);
+  }
+
+  /** Kills the primary, and promotes a replica that has every commit that was visible. */
+  async failOver(stage: FailoverStage): Promise<void> {
+    const replica = await this.#addReplica();
+    const { semiSync, isApplied } = DIALECTS[replica.kind];
+    await runSql(this.#primary.url, `set global ${semiSync} = on`);
+    await replica.catchUp();
+    await stage.untilWritten();
+    await this.#primary.kill();
+    await waitUntil('the replica has applied its relay log', async () => {
+      const [status = {}] = await runSql(replica.url, 'show replica status');
+      if ((status['Replica_IO_Running'] ?? status['Slave_IO_Running']) === 'Yes') return false;
+      return Number((await runSql(replica.url, isApplied(status)))[0]?.['applied']) === 1;
+    });
+    await this.#promote(stage, replica);
+  }
+
+  /** A failover to a replica that lacks everything that commits during `meanwhile`. */
+  async failOverLosing(stage: FailoverStage, meanwhile: () => Promise<void>): Promise<void> {
+    const replica = await this.#addReplica();
+    await runSql(replica.url, 'stop replica');
+    await meanwhile();
+    await this.#primary.kill();
+    await this.#promote(stage, replica);
+  }
+
+  /** Cuts the pipeline off until events that it has not read are purged. No replica can be added afterwards. */
+  async purgeBinlog(stage: FailoverStage): Promise<void> {
+    stage.address.cut();
+    await stage.untilWritten();
+    const newest = String((await stage.sql('flush binary logs', 'show binary logs')).at(-1)?.['Log_name']);
+    await stage.until(
+      'the older files are purged',
+      async () => (await stage.sql(`purge binary logs to '${newest}'`, 'show binary logs')).length === 1,
+    );
+    stage.address.mend();
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await Promise.all(this.#servers.map((server) => server[Symbol.asyncDispose]()));
+  }
+
+  async #addReplica(): Promise<MysqlReplica> {
+    const { settings } = DIALECTS[this.#primary.kind];
+    const replica = await startReplica(this.#primary, { origin: 'local', settings });
+    this.#servers.push(replica);
+    return replica;
+  }
+
+  async #promote(stage: FailoverStage, replica: MysqlReplica): Promise<void> {
+    await replica.promote();
+    this.#primary = replica;
+    stage.moveTo(replica);
+  }
+}

@@ -1,0 +1,131 @@
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import path from 'node:path';
+import { parseEnv } from 'node:util';
+import { PARKED_KEY, SHOP, adminUrl, shopUrl } from './shop.js';
+import { isPostgres } from './sql-session.js';
+
+const ROOT = path.resolve(import.meta.dirname, '..', '..', '..', '..');
+const BIN = path.join(ROOT, 'packages', 'cli', 'bin', 'strandline.js');
+const CONFIG = 'strandline.config.mjs';
+/** The parked key's handler fails while this file exists. */
+const BROKEN = 'broken';
+
+/** One run of the built `strandline` command. */
+export class CommandProcess {
+  stdout = '';
+  stderr = '';
+  /** Null while it runs, and -1 after a signal. */
+  code: number | null = null;
+  readonly exited: Promise<this>;
+  readonly #kill: (signal: NodeJS.Signals) => void;
+
+  constructor(folder: string, args: readonly string[], env: NodeJS.ProcessEnv) {
+    const child = spawn(process.execPath, [BIN, ...args], {
+      cwd: folder,
+      // Loading extra certificates is a noticeable part of each start.
+      env: {
+        ...process.env,
+        LOG_LEVEL: '',
+        NODE_EXTRA_CA_CERTS: undefined,
+        npm_lifecycle_event: undefined,
+        ...env,
+      },
+      stdio: ['ignore', 'pipe', 'pipe'],
+    });
+    child.stdout.setEncoding('utf8').on('data', (text: string) => (this.stdout += text));
+    child.stderr.setEncoding('utf8').on('data', (text: string) => (this.stderr += text));
+    this.#kill = (signal) => void child.kill(signal);
+    this.exited = once(child, 'close').then(() => {
+      this.code = child.exitCode ?? -1;
+      return this;
+    });
+  }
+
+  stop(signal: NodeJS.Signals): Promise<this> {
+    this.#kill(signal);
+    return this.exited;
+  }
+}
+
+/** A folder with the config that `strandline init` writes for the shop. It is inside the repository, to import `strandline`. */
+export class ShopProject implements AsyncDisposable {
+  readonly #folder: string;
+  readonly #started: CommandProcess[] = [];
+  #env: NodeJS.ProcessEnv = {};
+
+  constructor() {
+    mkdirSync(path.join(ROOT, '.cache'), { recursive: true });
+    this.#folder = mkdtempSync(path.join(ROOT, '.cache', 'shop-'));
+  }
+
+  /** Runs `init --apply`, and replaces only the handler. */
+  async init(serverUrl: string, redisUrl: string): Promise<void> {
+    await this.succeed(
+      ...['init', '--url', adminUrl(serverUrl), '--redis', redisUrl, '--name', SHOP],
+      ...['--table', 'outbox', '--key', 'k', '--out', CONFIG, '--apply'],
+    );
+    this.#env = { REDIS_URL: redisUrl, ...parseEnv(readFileSync(this.file('.env.strandline'), 'utf8')) };
+    writeFileSync(this.file(BROKEN), '');
+    this.edit('import {', `${effectCode(serverUrl)}\nimport {`);
+    this.edit(/ctx\.log\.info\(.*\);/, 'return apply(event, ctx);');
+  }
+
+  file(name: string): string {
+    return path.join(this.#folder, name);
+  }
+
+  /** Changes the config for the commands that start afterwards. */
+  edit(pattern: string | RegExp, replacement: string): void {
+    const text = readFileSync(this.file(CONFIG), 'utf8');
+    const changed = text.replace(pattern, () => replacement);
+    if (changed === text) throw new Error(`The config does not contain ${String(pattern)}:\n${text}`);
+    writeFileSync(this.file(CONFIG), changed);
+  }
+
+  /** From now on the parked key would have effects if its handler were called. */
+  fixHandler(): void {
+    rmSync(this.file(BROKEN));
+  }
+
+  start(...args: readonly string[]): CommandProcess {
+    const command = new CommandProcess(this.#folder, args, this.#env);
+    this.#started.push(command);
+    return command;
+  }
+
+  /** Throws with the command's output unless it exits with 0. */
+  async succeed(...args: readonly string[]): Promise<CommandProcess> {
+    const command = await this.start(...args).exited;
+    if (command.code === 0) return command;
+    throw new Error(
+      `strandline ${args[0] ?? ''} exited with ${String(command.code)}:\n${command.stdout}${command.stderr}`,
+    );
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await Promise.all(this.#started.map((command) => command.stop('SIGKILL')));
+    rmSync(this.#folder, { recursive: true, force: true });
+  }
+}
+
+/** The inbox uses the application's role. Version 0 marks an old row, which has no effect. */
+function effectCode(serverUrl: string): string {
+  const url = JSON.stringify(shopUrl(serverUrl));
+  const [driver, pool] = isPostgres(serverUrl)
+    ? ['pg', `new driver.Pool({ connectionString: ${url}, allowExitOnIdle: true }).on('error', () => {})`]
+    : ['mysql2/promise', `driver.createPool(${url})`];
+  return `import { existsSync } from 'node:fs';
+import driver from '${driver}';
+import { inbox, PermanentError } from 'strandline';
+
+const effect = inbox(${pool}, (tx, { key, payload }) =>
+  tx.query(\`insert into effects (k, version) values ('\${key}', \${Number(payload)})\`));
+
+function apply(event, ctx) {
+  if (event.key === '${PARKED_KEY}' && existsSync('${BROKEN}')) throw new PermanentError('The handler is broken.');
+  if (Number(event.payload) > 0) return effect(event, ctx);
+}
+`;
+}
