@@ -18,12 +18,21 @@ export type LogRelation =
   /** Another cluster, a reset binlog, or a restore to an unknown point: no position is known to be valid. */
   | { readonly kind: 'unrelated' };
 
+/** Held while one process plans a repair. The server releases it when that process dies or stops responding. */
+export interface RepairLock {
+  /** Asks the server. Never rejects. */
+  isHeld(): Promise<boolean>;
+  release(): Promise<void>;
+}
+
 /** What `verify` needs from a source to continue after a gap. */
 export interface LogRecovery {
-  /** For an error of this source's `reader`; null if it is not about a gap. */
+  /** For an error of this source's `reader` or stream; null if it is not about a gap. */
   gapOf(error: unknown): GapKind | null;
   /** Changes nothing, and needs neither the slot nor a free one. Absent if the source's log is never replaced. */
   relate?(saved: OffsetSeed): Promise<LogRelation>;
+  /** Waits for the pipeline's repair lock. Without it, concurrent repairs can make each other start over. */
+  lock?(): Promise<RepairLock>;
   /**
    * Gives up the old log and returns a position from which everything that commits later can be read. On Postgres this
    * replaces the slot. No process may own the log meanwhile.

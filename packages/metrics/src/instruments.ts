@@ -125,6 +125,22 @@ const COUNTERS: readonly Instrument[] = [
     read: ({ totals }) => each('outcome', { gained: totals.ownershipsGained, lost: totals.ownershipsLost }),
   },
   {
+    name: 'strandline_repairs_total',
+    kind: 'counter',
+    unit: '{repair}',
+    labels: [],
+    help: 'Gaps in the log that this process repaired automatically',
+    read: ({ totals }) => one(totals.repairs),
+  },
+  {
+    name: 'strandline_repaired_rows_total',
+    kind: 'counter',
+    unit: '{row}',
+    labels: [],
+    help: 'Missing rows that those repairs found',
+    read: ({ totals }) => one(totals.repairedRows),
+  },
+  {
     name: 'strandline_source_reconnects_total',
     kind: 'counter',
     unit: '{connection}',

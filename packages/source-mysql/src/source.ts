@@ -54,7 +54,7 @@ import { MysqlStream } from './stream/stream.js';
 import { streamError } from './continuity/stream-errors.js';
 import { connectOutbox } from './table/connect-outbox.js';
 import { queryError } from './table/outbox-session.js';
-import { gapOf, restartLog } from './table/recovery.js';
+import { gapOf, restartLog, takeRepairLock } from './table/recovery.js';
 import { anchorOf, findSourceTables, tablesOf } from './catalog/source-tables.js';
 
 /** Milliseconds before everything is looked at anew when another process got in between. */
@@ -189,7 +189,11 @@ export class MysqlSource implements Source {
         throw request.signal.aborted ? error : explain(error, connector);
       }
     };
-    return Promise.resolve({ gapOf, relate: relateTo, restart });
+    const lock: LogRecovery['lock'] = () =>
+      takeRepairLock(connector, this.#config, request).catch((error: unknown) => {
+        throw request.signal.aborted ? error : explain(error, connector);
+      });
+    return Promise.resolve({ gapOf, relate: relateTo, lock, restart });
   }
 
   async #open(anyServer: Connector, open: OpenRequest): Promise<SourceStream> {

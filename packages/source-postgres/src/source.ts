@@ -48,6 +48,7 @@ import { relateLog } from './continuity/relate.js';
 import { connectOutbox } from './table/connect-outbox.js';
 import { queryError } from './table/outbox-session.js';
 import { gapOf, restartLog } from './table/recovery.js';
+import { takeRepairLock } from './table/repair-lock.js';
 
 /** Milliseconds before everything is looked at anew when another process got in between. */
 const START_OVER_DELAY = 100;
@@ -120,7 +121,9 @@ export class PostgresSource implements Source {
       this.#look(open, (request) => restartLog({ ...request, config: this.#config }, open.signal));
     const relate: LogRecovery['relate'] = (saved) =>
       this.#look(open, (request) => relateLog(request, saved, open.signal));
-    return Promise.resolve({ gapOf, relate, restart });
+    const lock: LogRecovery['lock'] = () =>
+      this.#look(open, (request) => takeRepairLock(request, open.signal));
+    return Promise.resolve({ gapOf, relate, lock, restart });
   }
 
   /** For who looks on: nothing is created for it. */

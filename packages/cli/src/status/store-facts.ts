@@ -28,6 +28,8 @@ export function storeFactsOf(report: Known): StoreFacts {
     report;
   const hasNoOwner = owner === null && !unasked.some(({ place }) => place === 'offsets');
   const idle = offset === null ? 'never ran' : 'stopped';
+  const isRepairing = [...standbys, ...others].some(({ details }) => details?.repairing === true);
+  const waiting = standbys.length > 0 ? 'standbys only' : idle;
   const failed = hasNoOwner ? others.filter(({ state }) => state === 'failed') : [];
   return {
     errors: unasked.map(({ place, code, message }) => ({
@@ -38,7 +40,7 @@ export function storeFactsOf(report: Known): StoreFacts {
     heldKeys: heldKeys?.count ?? null,
     replayHolds: replayHolds ?? [],
     parkedKeys,
-    noOwner: hasNoOwner ? (standbys.length > 0 ? 'standbys only' : idle) : null,
+    noOwner: hasNoOwner ? (isRepairing ? 'repairing' : waiting) : null,
     failures: failed.map(({ host, pid, details }) => ({
       process: `${host} (pid ${String(pid)})`,
       error: details?.error ? errorText(details.error) : null,

@@ -46,6 +46,7 @@ export function statusText(report: StatusReport, ink: Ansis): string {
     ...(details === null ? [] : [...workOf(details), ...deliveryFacts(details)]),
     ...lettersOf(report),
     ...pruneOf(details),
+    ...repairsOf(details),
     ['bookmarks', bookmarks === null ? UNKNOWN : String(bookmarks)],
   ];
   return [
@@ -56,6 +57,12 @@ export function statusText(report: StatusReport, ink: Ansis): string {
     ...heldOf(report),
     ...problems.map((problem) => `  ${ink.red('!')} ${printable(problem)}\n`),
   ].join('');
+}
+
+function repairsOf(details: InstanceDetails | null): (readonly [string, string])[] {
+  if (details === null || details.lastRepair === null) return [];
+  const { at, code, rows } = details.lastRepair;
+  return [['repairs', `${String(details.repairs)}, the last at ${at}: ${amount(rows, 'row')} after ${code}`]];
 }
 
 function ownerText(owners: readonly Instance[], ink: Ansis): string {

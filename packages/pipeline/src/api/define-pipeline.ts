@@ -50,6 +50,7 @@ import type { GroupingLog } from '../telemetry/grouping-log.js';
 import { KeyHistory } from '../telemetry/key-history.js';
 import { defaultLogger, logOf } from '../telemetry/logger.js';
 import type { PipelineState } from '../telemetry/states.js';
+import { OnGap } from '../verify/on-gap.js';
 import type { RepairOptions, RepairReport, VerifyOptions, VerifyReport } from '../verify/report.js';
 import { configure } from './configure.js';
 import type { Pipeline } from './pipeline.js';
@@ -95,7 +96,9 @@ class PipelineFacade implements Pipeline {
     const lifecycle = new Lifecycle({ name, log, changed: this.#stateChanged, close: () => this.#close() });
     const history = new KeyHistory();
     const options = { config, log, lifecycle, history };
-    const runner = partitioned ? new PartitionedRunner(options, partitioned) : new LogRunner(options);
+    const runner = partitioned
+      ? new PartitionedRunner(options, partitioned)
+      : new LogRunner({ ...options, gaps: new OnGap(config, lifecycle.signal, log) });
     const { offsets } = runner;
     const parts = { name, source, offsets, log, history, runner, lifecycle, signal: lifecycle.signal };
     const identity = new IdentityGuard(parts, config);

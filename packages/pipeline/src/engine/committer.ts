@@ -6,11 +6,15 @@ import {
   type PositionRange,
   type SourceIdentity,
 } from '@strandline/core';
+import { within } from '@strandline/core/timing';
 import { storedAs } from '../config/config.js';
 import { errorFields } from '../support/error-fields.js';
 import { isRetryable } from '../support/errors.js';
 import { emit } from '../telemetry/channels.js';
 import type { SessionContext } from './session-context.js';
+
+/** Milliseconds after which a SQL store that has not answered may be cut off. */
+const SLOW_STORE = 1_000;
 
 /** The rest of an offset, read at the same instant as its watermark. */
 export interface Checkpoint {
@@ -145,9 +149,7 @@ export class Committer {
     };
     try {
       const checkpoint = this.#checkpoint();
-      const fields =
-        (await this.#prerequisite?.beforeCommit(watermark, this.#revision).catch(this.#saveWhatWasRead)) ??
-        {};
+      const fields = this.#prerequisite === null ? {} : await this.#prepare(this.#prerequisite, watermark);
       const result = await this.#send({ watermark, completed: checkpoint.completed }, fields);
       report(result, null);
       this.#onResult(result, watermark);
@@ -162,6 +164,20 @@ export class Committer {
     } catch (error) {
       report('failed', error);
       this.#onError(error);
+    }
+  }
+
+  async #prepare(prerequisite: CommitPrerequisite, watermark: Position): Promise<SourceIdentity> {
+    const storing = prerequisite.beforeCommit(watermark, this.#revision);
+    try {
+      while (!(await within(SLOW_STORE, storing))) {
+        await this.#saveWhatWasRead();
+        this.#revision += 1;
+      }
+      return await storing;
+    } catch (error) {
+      await this.#saveWhatWasRead();
+      throw error;
     }
   }
 
@@ -184,11 +200,10 @@ export class Committer {
    * The offset cannot advance, but the source's identity says which events were read. A SQL store often fails because its
    * server is failing over, and the next owner must be able to tell whether those events were lost with it.
    */
-  readonly #saveWhatWasRead = async (error: unknown): Promise<never> => {
+  async #saveWhatWasRead(): Promise<void> {
     const fields = this.#prerequisite?.unchanged?.();
     if (fields !== undefined) await this.#send(this.#sent, fields).catch(() => undefined);
-    throw error;
-  };
+  }
 
   #onResult(result: CommitResult, watermark: Position): void {
     const { log, signals } = this.#context;

@@ -12,6 +12,7 @@ import { Expiry } from './expiry.js';
 import { LogWriter } from './log-writer.js';
 import type { OpenedHistory } from './open-history.js';
 import type { OwnedHistory } from './owned-history.js';
+import { RecentEvents, type RecentEvent } from './recent-events.js';
 import { isFromTable, MARK_FIELD } from './spans.js';
 import { TableWriter } from './table-writer.js';
 
@@ -27,6 +28,7 @@ export class Recorder {
   readonly #owned: OwnedHistory;
   readonly #expiry: Expiry;
   readonly #payloads: boolean;
+  readonly #recent: RecentEvents;
   #writer: LogWriter | TableWriter;
   #queue: HistoryEntry[] = [];
   /** The size of the content in the queue. */
@@ -40,6 +42,7 @@ export class Recorder {
     this.#context = context;
     this.#owned = owned;
     this.#writer = writer;
+    this.#recent = new RecentEvents(context.stream.offset.watermark);
     this.#payloads = context.config.history?.payloads ?? false;
     this.#expiry = new Expiry(context, owned);
   }
@@ -64,6 +67,12 @@ export class Recorder {
 
   get needsCommit(): boolean {
     return this.isFull;
+  }
+
+  /** The last events that were read and not filtered, stored or not. The list is complete after a position. */
+  recent(): { readonly after: Position; readonly events: readonly RecentEvent[] } {
+    const events = [...this.#recent.list(), ...this.#queue.filter(({ filtered }) => filtered !== true)];
+    return { after: this.#recent.after, events };
   }
 
   /** Grows with each write. */
@@ -124,6 +133,7 @@ export class Recorder {
     await this.#record(entries, watermark);
     await this.#owned.saveSettled();
     this.#queue = this.#queue.slice(count);
+    this.#recent.add(entries);
     if (this.#payloads) for (const { content } of entries) this.#bytes -= content?.bytes ?? 0;
   }
 

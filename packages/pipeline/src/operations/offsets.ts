@@ -228,11 +228,16 @@ function viewOf(offset: Offset | null, state: LogState): OffsetLogView {
 const AT_REST: ReadonlySet<string> = new Set(['idle', 'stopped', 'failed']);
 
 /** Throws `PIPELINE_RUNNING` while the pipeline runs or stands by, here or in any process that says so. */
-export async function mustNotRun(context: OperationsContext): Promise<void> {
+export async function mustNotRun(
+  context: OperationsContext,
+  harmless: readonly string[] = [],
+): Promise<void> {
   const { name, offsets } = context;
   const { state } = context.lifecycle;
   if (!AT_REST.has(state)) throw running(name, `is ${state} in this process`);
-  const active = (await offsets.instances.list(name)).filter((report) => !AT_REST.has(report.state));
+  const active = (await offsets.instances.list(name)).filter(
+    (report) => !AT_REST.has(report.state) && !harmless.includes(report.state),
+  );
   if (active.length > 0) throw running(name, `is active in ${active.map(describe).join(', ')}`);
 }
 

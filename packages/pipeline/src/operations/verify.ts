@@ -6,7 +6,7 @@ import { Comparison } from '../verify/comparison.js';
 import { openContext, type VerifyContext } from '../verify/context.js';
 import { deliverRepair, type Delivery } from '../verify/deliver-repair.js';
 import { CHANGED_IDS, verdictOf } from '../verify/findings.js';
-import { planRepair, type PlannedRepair } from '../verify/plan-repair.js';
+import { planRepair, withRepairLock, type PlannedRepair, type PlanRequest } from '../verify/plan-repair.js';
 import type { RepairOptions, RepairReport, VerifyOptions, VerifyReport } from '../verify/report.js';
 import type { OperationsContext } from './context.js';
 import { mustNotRun } from './offsets.js';
@@ -67,9 +67,20 @@ export class VerifyOperations {
 
   async #repairOnce(
     context: VerifyContext,
-    options: RepairOptions,
+    { review = refuseRisks, ...options }: RepairOptions,
   ): Promise<Delivery & Omit<PlannedRepair, 'at'>> {
-    const { at, ...planned } = await planRepair(context, options, () => mustNotRun(this.#context));
+    const approve: PlanRequest['approve'] = async ({ report }, _, isAgain) => {
+      if (isAgain) return;
+      // A supervisor may keep starting processes that stop at the gap.
+      const harmless = report.gap === null ? [] : ['starting'];
+      await mustNotRun(this.#context, harmless);
+      await review(report);
+      // The review may have taken long.
+      await mustNotRun(this.#context, harmless);
+    };
+    const { at, ...planned } = await withRepairLock(context, (locked) =>
+      planRepair(locked, { ...options, approve }),
+    );
     if (at === null) return { ...planned, rows: 0, settled: 0, state: 'completed' };
     return { ...planned, ...(await deliverRepair(this.#config, context, at, options.onProgress)) };
   }
@@ -94,4 +105,13 @@ export class VerifyOperations {
     this.#tasks.add(result.catch(() => undefined));
     return result;
   }
+}
+
+function refuseRisks({ gap, risks }: VerifyReport): void {
+  if (risks.length === 0) return;
+  throw pipelineError(
+    'VERIFY_CONFIRMATION',
+    `The repair needs confirmation. ${[...risks, ...(gap?.kind === 'unusable' ? [gap.problem] : [])].join(' ')}`,
+    'Check that this is the right database, and pass a review function to confirm.',
+  );
 }

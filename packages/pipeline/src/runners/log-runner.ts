@@ -6,9 +6,11 @@ import { checkpointsOf } from '../checkpoint/progress.js';
 import { storedAs } from '../config/config.js';
 import { openHandlers } from '../engine/handlers.js';
 import type { SharedLimits } from '../engine/session-context.js';
+import { listsOf } from '../history/notes.js';
 import { Pruning } from '../prune/pruning.js';
 import { startBaseline, type Baseline } from '../repair/baseline.js';
 import { openStream } from '../repair/open-stream.js';
+import { readRepairRecord, type RepairRecord } from '../repair/record.js';
 import { Session } from '../session/session.js';
 import type { InstanceDetails } from '../status/instance-details.js';
 import { Observer } from '../status/observer.js';
@@ -16,6 +18,7 @@ import { statusOf, type RunnerStatus } from '../status/status.js';
 import { errorFields } from '../support/error-fields.js';
 import { emit } from '../telemetry/channels.js';
 import { Counters, type Totals } from '../telemetry/counters.js';
+import { readBy, type GapPolicy } from './gap-policy.js';
 import type { Lifecycle } from './lifecycle.js';
 import { claimStore, type Ownership } from './ownership.js';
 import type { Runner, RunnerOptions } from './runner.js';
@@ -29,6 +32,7 @@ export interface LogRunnerOptions extends RunnerOptions {
   readonly shared?: SharedLimits;
   /** Delivers the rows of an unfinished repair, and nothing from the log. */
   readonly repairOnly?: boolean;
+  readonly gaps?: GapPolicy;
 }
 
 /** Runs one log, or one partition: waits for ownership, runs a session, and starts over when ownership is lost. */
@@ -45,6 +49,10 @@ export class LogRunner implements Runner {
   #owned = false;
   /** The error code of the last attempt to open, while it is being retried. */
   #notOpened: string | null = null;
+  #isRepairing = false;
+  #lastRepair: RepairRecord | null = null;
+  /** Where the last session ended at a gap. */
+  #gapAt: string | null = null;
 
   constructor(options: LogRunnerOptions) {
     this.#options = options;
@@ -53,11 +61,17 @@ export class LogRunner implements Runner {
   }
 
   async run(): Promise<void> {
-    const { config, log, lifecycle, parent } = this.#options;
+    const { config, log, lifecycle, parent, gaps } = this.#options;
     if (parent === undefined) await openHandlers(config, log, lifecycle.signal);
-    while (!lifecycle.signal.aborted) {
-      const ownership = await this.#acquireWithRetries();
-      if (ownership !== null) await this.#runSession(ownership);
+    try {
+      while (!lifecycle.signal.aborted) {
+        const ownership = await this.#acquireWithRetries();
+        if (ownership !== null) await this.#runSession(ownership);
+      }
+    } catch (error) {
+      if (error instanceof StrandlineError)
+        await gaps?.explain(error, this.#session && readBy(this.#session));
+      throw error;
     }
   }
 
@@ -81,13 +95,20 @@ export class LogRunner implements Runner {
   status(): RunnerStatus {
     const { config, lifecycle } = this.#options;
     const prune = this.#pruning?.figures ?? null;
-    const own = { state: lifecycle.state, owned: this.#owned, notOpened: this.#notOpened, prune };
+    const own = {
+      state: lifecycle.state,
+      owned: this.#owned,
+      notOpened: this.#notOpened,
+      prune,
+      ...this.#repairs(),
+    };
     return statusOf(config, own, this.#session);
   }
 
   details(): InstanceDetails {
     const [session = null] = this.sessions();
-    return this.#observer.snapshot(session, this.#options.lifecycle.failure, this.#pruning?.figures);
+    const details = this.#observer.snapshot(session, this.#options.lifecycle.failure, this.#pruning?.figures);
+    return { ...details, ...this.#repairs() };
   }
 
   totals(): Totals {
@@ -112,11 +133,12 @@ export class LogRunner implements Runner {
     }
   }
 
-  /** Takes the log and its offset, then the SQL store. Null when another process took over in between. */
+  /** Takes the log and its offset, then the SQL store. Null to start over, as when another process took over. */
   async #acquire(): Promise<Ownership | null> {
     const { config, lifecycle, log } = this.#options;
     const claim = new OffsetClaim(config);
-    const stream = await this.#openStream(claim);
+    const stream = await this.#openStream(claim).catch((error: unknown) => this.#repair(error, claim));
+    if (stream === null) return null;
     try {
       const { progress } = claim;
       const ownership = await claimStore({
@@ -129,6 +151,8 @@ export class LogRunner implements Runner {
       });
       const { recording } = ownership;
       this.#baseline = recording && (await startBaseline(config, stream.offset, recording.continues, log));
+      const lists = listsOf(config);
+      if (lists !== undefined) this.#lastRepair = await readRepairRecord(lists, config.name);
       return ownership;
     } catch (error) {
       await stream.close();
@@ -164,6 +188,38 @@ export class LogRunner implements Runner {
     }
   }
 
+  /** Rethrows an error that is not about a gap to repair. */
+  async #repair(error: unknown, claim: OffsetClaim): Promise<null> {
+    const { gaps } = this.#options;
+    if (!(error instanceof StrandlineError) || (await gaps?.mayRepair(error)) !== true) throw error;
+    this.#isRepairing = true;
+    try {
+      const rows = (await gaps?.repair(error, claim.progress.saved)) ?? null;
+      if (rows === null) return null;
+      this.#gapAt = null;
+      this.#counters.repairs += 1;
+      this.#counters.repairedRows += rows;
+      return null;
+    } finally {
+      this.#isRepairing = false;
+    }
+  }
+
+  /** Whether to open the source again, which finds the gap and repairs it. A gap that only reading finds would recur. */
+  async #reopensAfter(error: unknown, { executor }: Session): Promise<boolean> {
+    if (!(error instanceof StrandlineError) || (await this.#options.gaps?.mayRepair(error)) !== true)
+      return false;
+    const recurs = this.#gapAt === executor.progress.watermark;
+    this.#gapAt = executor.progress.watermark;
+    return !recurs;
+  }
+
+  #repairs(): Pick<RunnerStatus, 'repairing' | 'repairs' | 'lastRepair'> {
+    const last = this.#lastRepair;
+    const lastRepair = last && { at: last.at, code: last.code, rows: last.rows };
+    return { repairing: this.#isRepairing, repairs: last?.number ?? 0, lastRepair };
+  }
+
   async #runSession(ownership: Ownership): Promise<void> {
     const { config, log, history, shared, lifecycle } = this.#options;
     const { name: pipeline, source, offsets, prune } = config;
@@ -184,9 +240,9 @@ export class LogRunner implements Runner {
     try {
       await session.run();
     } catch (error) {
-      if (!(error instanceof OwnershipLostError)) throw error;
+      if (error instanceof OwnershipLostError) how = 'taken';
+      else if (!(await this.#reopensAfter(error, session))) throw error;
       log.warn({ err: errorFields(error) }, 'lost ownership of the pipeline');
-      how = 'taken';
     } finally {
       lifecycle.signal.removeEventListener('abort', this.#stopSession);
       this.#owned = false;

@@ -59,6 +59,7 @@ export class Session implements SessionView {
   readonly keeper: OffsetKeeper | null;
   readonly interventions: Interventions;
   readonly shutdown: Shutdown;
+  readonly recorder: Recorder | null;
   readonly #checkpointer: Checkpointer | null;
 
   constructor({ claimed, recording, checkpoint, controls, failWith, ...options }: SessionOptions) {
@@ -76,6 +77,7 @@ export class Session implements SessionView {
     this.executor = context.executor;
     this.counters = context.counters;
     const recorder = recording ? new Recorder(context, recording) : null;
+    this.recorder = recorder;
     // The controls are connected last, and are first read at a commit.
     const obeyed = (): Controls => this.controls?.current ?? NO_CONTROLS;
     this.#checkpointer = checkpoint

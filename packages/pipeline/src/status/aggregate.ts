@@ -7,7 +7,7 @@ import { LONGEST_POSITION, NO_TRENDS, type InstanceDetails, type Trends } from '
 import { NAMED } from './notable-keys.js';
 import { NO_DETAILS } from './observer.js';
 import type { Rates } from './rates.js';
-import { NO_COUNTS, type PartitionStatus, type RunnerStatus } from './status.js';
+import { NO_COUNTS, NO_REPAIRS, type PartitionStatus, type RunnerStatus } from './status.js';
 
 /** When partitions differ, the earliest in these lists is reported: the one that most needs attention. */
 const PAUSE_ORDER: readonly PauseReason[] = ['operator', 'replay', 'offsets', 'window', 'key', 'handlers'];
@@ -45,6 +45,7 @@ export function aggregateStatus(
     releasing: owned.flatMap(({ releasing }) => releasing),
     ...sumFields(owned, ['overflowing', 'heldReleased']),
     fullKeys: owned.flatMap(({ fullKeys }) => fullKeys),
+    ...NO_REPAIRS,
     prune: null,
     threads: threads?.status() ?? null,
     oldestCommit: known(owned, 'oldestCommit').sort()[0] ?? null,
@@ -86,6 +87,7 @@ export function mergeDetails(all: readonly InstanceDetails[]): InstanceDetails {
     parkedKeys: all.flatMap(({ parkedKeys }) => parkedKeys).slice(0, NAMED),
     fullKeys: all.flatMap(({ fullKeys }) => fullKeys).slice(0, NAMED),
     partial: all.some(({ partial }) => partial),
+    ...NO_REPAIRS,
     prune: null,
     partitions: partitions.length === 0 ? null : partitions.flat().sort((a, b) => a - b),
     error: known(all, 'error')[0] ?? null,

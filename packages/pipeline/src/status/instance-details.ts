@@ -149,6 +149,10 @@ const detailsSchema = z.object({
   prune: pruneSchema.nullable().default(null),
   /** The partitions that this process has; null where the log has none. Told by newer versions only. */
   partitions: z.array(number).nullable().default(null),
+  /** See `PipelineStatus`. */
+  repairing: z.boolean().default(false),
+  repairs: number.default(0),
+  lastRepair: z.object({ at: text, code: text, rows: number }).nullable().default(null),
   /** What it has failed with. */
   error: errorSchema.nullable(),
 });

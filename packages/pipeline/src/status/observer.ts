@@ -13,12 +13,13 @@ import {
 } from './instance-details.js';
 import { NAMED, notableKeys, seconds } from './notable-keys.js';
 import { RateMeter } from './rates.js';
-import { NO_COUNTS, NO_DEAD_LETTERS } from './status.js';
+import { NO_COUNTS, NO_DEAD_LETTERS, NO_REPAIRS } from './status.js';
 import { TurnAges } from './turn-ages.js';
 
 export const NO_DETAILS: InstanceDetails = {
   ...NO_COUNTS,
   ...NO_OUTCOMES,
+  ...NO_REPAIRS,
   hung: 0,
   hungFor: 0,
   breaker: null,
@@ -82,6 +83,7 @@ export class Observer {
     const hung = session.counters.hung.list();
     return {
       ...executor.counts(),
+      ...NO_REPAIRS,
       ...session.counters.sessionOutcomes(executor.progress.settled),
       hung: hung.length,
       hungFor: seconds(hung[0]?.age ?? 0),

@@ -27,7 +27,7 @@ export interface StoreFacts {
   }[];
   readonly parkedKeys: number | null;
   /** Null if there is an owner, or the reports cannot be read. */
-  readonly noOwner: 'never ran' | 'stopped' | 'standbys only' | null;
+  readonly noOwner: 'never ran' | 'stopped' | 'standbys only' | 'repairing' | null;
   readonly failures: readonly { readonly process: string; readonly error: string | null }[];
   readonly hasUnreadableOwner: boolean;
   /** Such as `partitions 2-3`. */
@@ -35,6 +35,11 @@ export interface StoreFacts {
 }
 
 const ORDER: readonly Severity[] = ['critical', 'warning', 'info'];
+
+/** Milliseconds. */
+const REPAIR_SHOWN_FOR = 86_400_000;
+
+const REPAIRING = 'the log has a gap; comparing the outbox with the history';
 
 const NO_OWNER = {
   'never ran': 'no process is running the pipeline, and none ever has',
@@ -78,7 +83,8 @@ function* storeProblems(stores: StoreFacts): Generator<Problem> {
   for (const { store, error } of errors) yield problem('QUERY_FAILED', `cannot query ${store}: ${error}`);
   for (const { process, error } of failures)
     yield problem('FAILED', `the pipeline failed on ${process}${error === null ? '' : `: ${error}`}`);
-  if (noOwner !== null) {
+  if (noOwner === 'repairing') yield problem('REPAIRING', REPAIRING);
+  else if (noOwner !== null) {
     const action = 'If this outlasts a takeover, check that the owner can reach the offset store';
     yield problem('NO_OWNER', NO_OWNER[noOwner], noOwner === 'standbys only' ? { action } : {});
   }
@@ -90,6 +96,10 @@ function* storeProblems(stores: StoreFacts): Generator<Problem> {
 function* readinessProblems(details: InstanceDetails, facts: ProblemFacts): Generator<Problem> {
   const { state, owned, notOpened, offsetsReached } = facts;
   const { source, error } = details;
+  if (details.repairing) {
+    yield problem('REPAIRING', REPAIRING);
+    return;
+  }
   if (state !== 'running' && state !== 'standby') {
     // Only the code: an error's message may contain a key.
     const code = typeof error?.code === 'string' ? ` (${error.code})` : '';
@@ -204,7 +214,15 @@ function* notices({
   releasing,
   overflowing,
   heldReleased,
+  lastRepair,
 }: InstanceDetails): Generator<Problem> {
+  if (lastRepair !== null && Date.now() - Date.parse(lastRepair.at) < REPAIR_SHOWN_FOR) {
+    const { at, code, rows } = lastRepair;
+    yield problem(
+      'GAP_REPAIRED',
+      `a gap in the log (${code}) was repaired at ${at}, with ${count(rows, 'row')} from the table`,
+    );
+  }
   const reading = READING_PAUSED[paused ?? ''];
   if (reading !== undefined) yield problem('READING_PAUSED', reading);
   if (breaker?.state === 'recovering')

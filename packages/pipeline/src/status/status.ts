@@ -34,6 +34,11 @@ export interface PipelineStatus extends ExecutorCounts, Outcomes, DeadLetterStat
   readonly offsetsReached: boolean;
   /** The error code of the last failed attempt to open the pipeline, while it is retrying; otherwise null. */
   readonly notOpened: string | null;
+  /** This process is planning an automatic repair, or waits for another that does. */
+  readonly repairing: boolean;
+  /** The automatic repairs of all processes, and the latest one with its error code, as of the last ownership. */
+  readonly repairs: number;
+  readonly lastRepair: { readonly at: string; readonly code: string; readonly rows: number } | null;
   readonly source: SourceStatus | null;
   /** Handlers that have not ended within `handlerTimeout`, oldest first. */
   readonly stuckTurns: readonly StuckTurn[];
@@ -100,11 +105,13 @@ export const NO_DEAD_LETTERS: DeadLetterStatus = {
   suspecting: false,
 };
 
+export const NO_REPAIRS = { repairing: false, repairs: 0, lastRepair: null } as const;
+
 export type RunnerStatus = Omit<PipelineStatus, 'offsetsReached'>;
 
 export function statusOf(
   { name, window, threads }: Pick<PipelineConfig, 'name' | 'window' | 'threads'>,
-  runner: Pick<PipelineStatus, 'state' | 'owned' | 'notOpened' | 'prune'>,
+  runner: Pick<PipelineStatus, 'state' | 'owned' | 'notOpened' | 'prune' | keyof typeof NO_REPAIRS>,
   session: SessionView | null,
 ): RunnerStatus {
   return {

@@ -179,3 +179,14 @@ export function threadEndedError({
 export function isRetryable(error: unknown): boolean {
   return error instanceof StrandlineError && (error.transient || error.code === 'OFFSETS_AUTH');
 }
+
+/** An error's message without its remedy. */
+export function problemOf({ message, remedy }: StrandlineError): string {
+  return message.replace(remedy, '').trim();
+}
+
+/** Changes the error itself, so that it keeps the class and the code that programs and runbooks go by. */
+export function addToProblem(error: StrandlineError, sentences: string): StrandlineError {
+  if (sentences !== '') error.message = `${problemOf(error)} ${sentences} ${error.remedy}`;
+  return error;
+}

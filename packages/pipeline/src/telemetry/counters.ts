@@ -37,6 +37,9 @@ export interface Totals {
   /** Ownership sessions that have begun. */
   readonly ownershipsGained: number;
   readonly ownershipsLost: number;
+  /** Automatic repairs that this process has planned, and their rows. */
+  readonly repairs: number;
+  readonly repairedRows: number;
   /** Reconnections of the source. */
   readonly reconnects: number;
 }
@@ -78,6 +81,8 @@ export class Counters {
   timeouts = 0;
   lettersHandled = 0;
   ownershipsLost = 0;
+  repairs = 0;
+  repairedRows = 0;
   readonly lettersStored = { failed: 0, behind: 0, overflow: 0, crash: 0, operator: 0, skipped: 0 };
   readonly commits = { saved: 0, stale: 0, fenced: 0, restored: 0, failed: 0 };
   readonly hung = new HungCalls();
@@ -136,6 +141,8 @@ export class Counters {
       timeouts,
       lettersHandled,
       ownershipsLost,
+      repairs: this.repairs,
+      repairedRows: this.repairedRows,
       lettersStored: { ...this.lettersStored },
       commits: { ...this.commits },
       paused: { ...this.#paused },

@@ -1,4 +1,4 @@
-import type { LogRelation, OffsetChange } from '@strandline/core';
+import type { LogRelation, OffsetChange, Position } from '@strandline/core';
 import { moveEarlierLetters } from '../checkpoint/earlier-letters.js';
 import { replacing } from '../checkpoint/fields.js';
 import { relationTo } from '../history/generations.js';
@@ -15,42 +15,73 @@ import {
 import { Comparison, type Compared } from './comparison.js';
 import type { CheckedOffset, VerifyContext } from './context.js';
 import { distinct } from './gaps.js';
-import type { RepairOptions, VerifyReport } from './report.js';
+import type { VerifyOptions, VerifyReport } from './report.js';
 
 export interface PlannedRepair {
   readonly found: VerifyReport;
   /** Where the saved offset is now; null if there is nothing to deliver. */
   readonly at: RepairPosition | null;
+  /** The rows of a new plan. */
+  readonly rows: number;
   /** An unfinished repair was found, and nothing was planned. */
   readonly continued: boolean;
+}
+
+export interface PlanRequest extends Pick<VerifyOptions, 'onMissing' | 'accept'> {
+  /** Throws to refuse the repair. Called before anything is changed, and again if the log had to be restarted. */
+  readonly approve: (compared: Compared, comparison: Comparison, isAgain: boolean) => Promise<void>;
+  /** Called just before the offset leaves the watermark `after`. */
+  readonly planned?: (rows: number, after: Position) => Promise<void>;
+}
+
+export interface LockedContext extends VerifyContext {
+  /** Throws a transient error if another process may be repairing by now. */
+  readonly confirmLock: () => Promise<void>;
+}
+
+/** One process at a time plans a repair, or they would replace each other's slot. */
+export async function withRepairLock<T>(
+  context: VerifyContext,
+  work: (locked: LockedContext) => Promise<T>,
+): Promise<T> {
+  const lock = await context.recovery.lock?.();
+  const confirmLock = async (): Promise<void> => {
+    if ((await lock?.isHeld()) === false)
+      throw pipelineError(
+        'VERIFY_UNAVAILABLE',
+        'The connection that held the lock of the repair was closed. Nothing was delivered.',
+        'Repair again.',
+        { transient: true },
+      );
+  };
+  try {
+    return await work({ ...context, confirmLock });
+  } finally {
+    await lock?.release();
+  }
 }
 
 /**
  * Stores the list of missing rows and moves the offset to its start, or finds an unfinished repair. The offset changes last,
  * atomically: after a crash before that, the gap is found again.
- *
- * @param mustNotRun throws while a process runs the pipeline
  */
 export async function planRepair(
-  context: VerifyContext,
-  { onMissing, accept, review = refuseRisks }: RepairOptions,
-  mustNotRun: () => Promise<void>,
+  context: LockedContext,
+  { onMissing, accept, approve, planned }: PlanRequest,
 ): Promise<PlannedRepair> {
   let comparison = new Comparison(context);
   try {
     let compared = await comparison.run(onMissing);
     const { report: found, log } = compared;
     const unfinished = log.gap === null ? parseRepairPosition(log.offset.watermark) : null;
-    if (unfinished !== null) return { found, at: unfinished, continued: true };
+    if (unfinished !== null) return { found, at: unfinished, rows: 0, continued: true };
     if (accept === true && found.unknown > 0) await comparison.acceptUnknown();
     if (log.gap === null && found.missing === found.undeliverable) {
       await noteRepaired(context, compared, null);
-      return { found, at: null, continued: false };
+      return { found, at: null, rows: 0, continued: false };
     }
-    await mustNotRun();
-    await review(found);
-    // The review may have taken long.
-    await mustNotRun();
+    await approve(compared, comparison, false);
+    await context.confirmLock();
 
     let { resume } = log;
     if (resume === null) {
@@ -60,15 +91,18 @@ export async function planRepair(
       comparison = new Comparison(context);
       const again = await comparison.run(undefined, { ...log, resume });
       compared = { ...again, gapDoubts: distinct([...compared.gapDoubts, ...again.gapDoubts]) };
+      await approve(compared, comparison, true);
     }
     const plan = new RepairPlan(context.lists, context.pipeline);
     const at = { plan: plan.id, row: 0, log: resume.watermark };
     // Also an empty plan runs: the session that it needs records the new start in the history.
-    await plan.write(deliverableIds(comparison));
+    const rows = await plan.write(deliverableIds(comparison));
+    await context.confirmLock();
     await noteRepaired(context, compared, plan.id);
+    await planned?.(rows, log.offset.watermark);
     await replaceOffset(context, log.offset, { ...resume, watermark: repairPosition(at) });
     await plan.removeOthers();
-    return { found, at, continued: false };
+    return { found, at, rows, continued: false };
   } finally {
     await comparison.close();
   }
@@ -134,14 +168,5 @@ async function replaceOffset(
     'PIPELINE_OFFSET_MOVED',
     `The offset of the pipeline ${pipeline} changed while the repair was planned. Nothing was delivered.`,
     'Stop all of its processes, and repair again.',
-  );
-}
-
-function refuseRisks({ gap, risks }: VerifyReport): void {
-  if (risks.length === 0) return;
-  throw pipelineError(
-    'VERIFY_CONFIRMATION',
-    `The repair needs confirmation. ${[...risks, ...(gap?.kind === 'unusable' ? [gap.problem] : [])].join(' ')}`,
-    'Check that this is the right database, and pass a review function to confirm.',
   );
 }

@@ -1,5 +1,9 @@
-import type { GapKind, OffsetSeed } from '@strandline/core';
+import type { GapKind, OffsetSeed, OpenRequest, RepairLock } from '@strandline/core';
+import { anchorOf, findSourceTables } from '../catalog/source-tables.js';
+import type { MysqlConfig } from '../config/config.js';
 import { MysqlSourceError, type MysqlErrorCode } from '../config/errors.js';
+import { withSession, type Connector } from '../connection/connection.js';
+import { Ownership } from '../connection/lock.js';
 import { identityOf } from '../continuity/identity.js';
 import { formatPosition } from '../position/position.js';
 import type { LiveLogOptions } from '../protocol/live-log-options.js';
@@ -21,6 +25,36 @@ const GAPS: Partial<Record<MysqlErrorCode, GapKind>> = {
 
 export function gapOf(error: unknown): GapKind | null {
   return error instanceof MysqlSourceError && !error.transient ? (GAPS[error.code] ?? null) : null;
+}
+
+/** A lock like the owner's, under a name that no pipeline can have. */
+export async function takeRepairLock(
+  connector: Connector,
+  config: MysqlConfig,
+  { pipeline, signal }: Pick<OpenRequest, 'pipeline' | 'signal'>,
+): Promise<RepairLock> {
+  const { label } = anchorOf(await withSession(connector, (sql) => findSourceTables(sql, config)));
+  const name = `${pipeline}/repair`;
+  const lock = await Ownership.take(
+    connector,
+    config.silenceTimeout,
+    label,
+    name,
+    'wait',
+    () => undefined,
+    signal,
+  );
+  return {
+    isHeld: () =>
+      lock.confirm().then(
+        () => true,
+        () => false,
+      ),
+    release: () => {
+      lock.release();
+      return Promise.resolve();
+    },
+  };
 }
 
 /** The server keeps nothing for a reader, so there is nothing to replace. */

@@ -12,6 +12,7 @@ const GAPS: Partial<Record<PostgresErrorCode, GapKind>> = {
   PG_HISTORY_GONE: 'lost',
   PG_SLOT_MISSING: 'lost',
   PG_SLOT_LOST: 'lost',
+  PG_SLOT_ADVANCED: 'lost',
   PG_OFFSET_FOREIGN: 'unusable',
   PG_TIMELINE: 'unusable',
   PG_RESTORED: 'unusable',

@@ -65,6 +65,7 @@ export class Client {
         offsets: process.remote({ code: 'OFFSETS_UNAVAILABLE', failing }, () => offsets.store),
         deadLetters: process.remote({ code: 'LETTERS_UNAVAILABLE', failing, served }, () => store),
         ...((world.hasHistory || name !== PIPELINE) && { history }),
+        ...(world.hasHistory && name === PIPELINE && { onGap: setup.onGap }),
         ...(setup.onReplayStart && { onReplayStart }),
         handle: (event: OutboxEvent) => (name === PIPELINE ? this.#handle(event) : this.#note(name, event)),
         handlers: { rebuild: (event: OutboxEvent) => this.#rebuild(event) },

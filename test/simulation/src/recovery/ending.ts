@@ -17,7 +17,7 @@ export async function finish(world: World): Promise<void> {
   if (faults.isLossUnreported) oracle.broken('lost commits are not reported', 'the saved offset covered one');
   if (!world.hasHistory) return;
   const wasIntact =
-    !faults.mayStop && !faults.wasOffsetSet && oracle.excuses.size === 0 && !world.wasHistoryOff;
+    !faults.needsOperator && !faults.wasOffsetSet && oracle.excuses.size === 0 && !world.wasHistoryOff;
   const first = await verdict(world);
   if (wasIntact && first !== 'complete') oracle.broken('verify raises a false alarm', first);
   // Only a repair tells a replay that the part of the log behind a moved offset had no events.

@@ -17,9 +17,23 @@ export class Faults {
   wasOffsetSet = false;
   readonly #world: World;
   #hasFailedOver = false;
+  #hasLostLog = false;
+  #hadHistoryAtLoss = true;
+  #wasTruncated = false;
 
   constructor(world: World) {
     this.#world = world;
+  }
+
+  /** Whether the pipeline may stop for an operator. A lost log is no reason if it can be repaired safely. */
+  get needsOperator(): boolean {
+    const { scenario, seen, wasHistoryOff, storeRestores } = this.#world;
+    const { onGap, deletesRows } = scenario.setup;
+    // Only a delivered row that is still there shows that the outbox keeps its rows.
+    const keepsRows = !deletesRows && seen.pruned === 0 && !this.#wasTruncated && this.#hadHistoryAtLoss;
+    const isSafe =
+      onGap === 'repair' && keepsRows && !wasHistoryOff && !this.wasOffsetSet && storeRestores === 0;
+    return this.mayStop || (this.#hasLostLog && !isSafe);
   }
 
   schedule(fault: Timed<Fault>): void {
@@ -76,7 +90,9 @@ export class Faults {
       case 'lose log':
       case 'move':
         return () => {
-          this.mayStop = true;
+          this.mayStop ||= kind === 'move';
+          this.#hasLostLog = true;
+          this.#hadHistoryAtLoss &&= this.#world.store.history.all(PIPELINE).length > 0;
           this.#damaged();
           if (kind === 'move') database.move();
           else database.loseLog();
@@ -84,6 +100,7 @@ export class Faults {
       case 'reuse ids':
         return () => {
           this.#damaged();
+          this.#wasTruncated = true;
           database.truncate();
           if (this.#world.isInRepair) this.#world.oracle.repairing();
         };

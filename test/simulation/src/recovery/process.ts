@@ -17,7 +17,7 @@ export interface Link {
 
 /** Methods that return another part of a store, and methods that need no server. */
 const PARTS: ReadonlySet<string> = new Set(['history', 'idLists', 'state', 'desk']);
-const LOCAL: ReadonlySet<string> = new Set(['gapOf', 'relationOf']);
+const LOCAL: ReadonlySet<string> = new Set(['relationOf']);
 
 type Method = (...args: unknown[]) => unknown;
 

@@ -76,6 +76,9 @@ export interface Setup {
   readonly oldRows: number;
   readonly onFailure: 'park' | 'skip';
   readonly onReplayStart: boolean;
+  readonly onGap: 'stop' | 'repair';
+  /** A second process of the pipeline stands by. */
+  readonly standby: boolean;
   /** A second pipeline reads the outbox, with the same SQL store and an offset store of its own. */
   readonly neighbour: boolean;
   /** The share of store calls that are lost, or applied without a reply. */
@@ -96,6 +99,8 @@ export const PLAIN_SETUP: Omit<Setup, 'log'> = {
   oldRows: 0,
   onFailure: 'park',
   onReplayStart: false,
+  onGap: 'stop',
+  standby: false,
   neighbour: false,
   failingCalls: 0,
   slowest: 2,
@@ -108,8 +113,10 @@ const SPAN = 4_000;
 
 export function recoveryScenarioOf(seed: number): RecoveryScenario {
   const random = new Random(seed ^ 0x7ec0);
-  const setup = drawSetup(random);
+  const gaps = new Random(seed ^ 0x6a95);
+  const setup = drawSetup(random, gaps);
   const faults = times(random.pick([0, 1, 1, 1, 2, 2, 3, 4]), () => drawFault(random, setup));
+  if (setup.onGap === 'repair') faults.push(...drawLostLogs(gaps, faults));
   const commands = times(random.between(0, 4), () => ({
     at: random.between(0, SPAN),
     ...drawCommand(random),
@@ -125,8 +132,11 @@ export function recoveryScenarioOf(seed: number): RecoveryScenario {
   return { seed, setup, commits: inOrder(commits), faults: inOrder(faults), commands: inOrder(commands) };
 }
 
-function drawSetup(random: Random): Setup {
+function drawSetup(random: Random, gaps: Random): Setup {
+  const onGap = gaps.chance(0.35) ? 'repair' : 'stop';
   return {
+    onGap,
+    standby: onGap === 'repair' && gaps.chance(0.5),
     log: random.pick(['slot', 'binlog']),
     sharedStore: random.chance(0.6),
     stateTables: random.chance(0.5),
@@ -166,6 +176,18 @@ function drawFault(random: Random, { sharedStore, neighbour }: Setup): Timed<Fau
     kind === 'restore store' ||
     kind === 'restore offsets';
   return goesBack ? { at, kind, down, lag } : { at, kind, down };
+}
+
+/** Failovers that lose the slot, and faults during the repair that follows a lost log. */
+function drawLostLogs(random: Random, faults: readonly Timed<Fault>[]): Timed<Fault>[] {
+  const failovers = faults.filter(({ kind }) => kind.endsWith('failover') && random.chance(0.7));
+  const [{ at, down } = { at: random.between(100, SPAN), down: random.pick([0, 100]) }] = failovers;
+  const during = times(random.pick([0, 0, 1, 2]), (): Timed<Fault> => ({
+    at: at + random.between(20, 300),
+    kind: random.pick(['crash', 'crash', 'lose log', 'lose offsets']),
+    down: 0,
+  }));
+  return [{ at, kind: 'lose log', down }, ...during];
 }
 
 function drawCommand(random: Random): Command {

@@ -6,39 +6,47 @@ import type { World } from './world.js';
 const RESTART = 40;
 const STOP_TIMEOUT = 2_000;
 
-/** The supervisor of a pipeline's process. It restarts after a crash or a transient error, but not after any other. */
+/** The supervisor of a pipeline's processes. It restarts after a crash or a transient error, but not after any other. */
 export class Service {
   /** The error that has stopped the pipeline until an operator steps in. */
   failure: StrandlineError | null = null;
   readonly #world: World;
   readonly #name: string;
   readonly #stopped: (error: StrandlineError) => void;
-  #client: Client | null = null;
+  readonly #size: number;
+  readonly #clients = new Set<Client>();
   /** The number of reasons to keep it down. */
   #down = 1;
 
-  constructor(world: World, name: string, stopped: (error: StrandlineError) => void = () => undefined) {
+  constructor(
+    world: World,
+    name: string,
+    size: number,
+    stopped: (error: StrandlineError) => void = () => undefined,
+  ) {
     this.#world = world;
     this.#name = name;
     this.#stopped = stopped;
+    this.#size = size;
   }
 
   get isRunning(): boolean {
-    return this.#client?.pipeline.status().owned === true;
+    return [...this.#clients].some(({ pipeline }) => pipeline.status().owned);
   }
 
-  /** Kills the process, and keeps it down until `resume`. */
+  /** Kills the processes, and keeps them down until `resume`. */
   kill(): void {
     this.#down += 1;
-    this.#end(this.#client);
+    for (const client of this.#clients) this.#end(client);
   }
 
-  /** Shuts the process down gracefully, and keeps it down until `resume`. */
+  /** Shuts the processes down gracefully, and keeps them down until `resume`. */
   async stop(): Promise<void> {
-    const client = this.#client;
     this.#down += 1;
-    if (client !== null) await this.#world.runIn(client, STOP_TIMEOUT, (pipeline) => pipeline.stop());
-    this.#end(client);
+    for (const client of this.#clients) {
+      await this.#world.runIn(client, STOP_TIMEOUT, (pipeline) => pipeline.stop());
+      this.#end(client);
+    }
   }
 
   resume(): void {
@@ -48,13 +56,14 @@ export class Service {
 
   #startSoon(): void {
     this.#world.clock.after(RESTART, () => {
-      if (this.#down > 0 || this.failure !== null || this.#client !== null) return;
+      if (this.#down > 0 || this.failure !== null || this.#clients.size >= this.#size) return;
       const client = new Client(this.#world, this.#name, this.#name);
       const { pipeline, process } = client;
       const failed = (error: unknown): void => {
         this.#failed(client, error);
       };
-      this.#client = client;
+      this.#clients.add(client);
+      if (this.#clients.size < this.#size) this.#startSoon();
       this.#world.clock.answer(process, 0, () => {
         pipeline.finished.catch(failed);
         pipeline.start().catch(failed);
@@ -63,18 +72,17 @@ export class Service {
   }
 
   #failed(client: Client, error: unknown): void {
-    if (client !== this.#client) return;
+    if (!this.#clients.has(client)) return;
     this.#world.say(() => `${client.process.name} has failed: ${String(error)}`);
     this.#end(client);
-    if (!this.#world.isExpected(error) || error.transient) return;
+    if (!this.#world.isExpected(error) || error.transient || this.failure !== null) return;
     this.failure = error;
     this.#stopped(error);
   }
 
-  #end(client: Client | null): void {
-    if (client === null || client !== this.#client) return;
+  #end(client: Client): void {
+    if (!this.#clients.delete(client)) return;
     client.process.isDead = true;
-    this.#client = null;
     void this.#expireReports();
     this.#startSoon();
   }

@@ -7,6 +7,7 @@ import type {
   OpenRequest,
   OutboxPruner,
   OutboxReader,
+  RepairLock,
   Source,
   SourceStream,
 } from '@strandline/core';
@@ -113,10 +114,9 @@ export class RecoverySource implements Source {
     return this.#connect(outboxPruner(this.#world));
   }
 
-  recovery({ pipeline }: Named): Promise<LogRecovery> {
+  async recovery({ pipeline, signal }: Pick<LogReaderRequest, 'pipeline' | 'signal'>): Promise<LogRecovery> {
     const { database } = this.#world;
-    return this.#connect({
-      gapOf,
+    const { relate: relateTo, restart } = await this.#connect({
       relate: (saved: OffsetSeed) => Promise.resolve(relate(database, saved)),
       restart: () =>
         Promise.resolve({
@@ -124,6 +124,29 @@ export class RecoverySource implements Source {
           watermark: positionOf(database.createSlot(pipeline)),
         }),
     });
+    return { gapOf, relate: relateTo, restart, lock: () => this.#lock(signal) };
+  }
+
+  async #lock(signal: AbortSignal): Promise<RepairLock> {
+    const world = this.#world;
+    const process = this.#process;
+    const holder = (): World['repairLock'] => {
+      const lock = world.repairLock;
+      return lock?.process.isDead === false && lock.incarnation === world.database.incarnation ? lock : null;
+    };
+    while (holder() !== null) {
+      await process.wait(STANDBY_POLL);
+      signal.throwIfAborted();
+    }
+    const own = { process, incarnation: world.database.incarnation };
+    world.repairLock = own;
+    return {
+      isHeld: () => process.call(LINK, () => holder() === own),
+      release: () =>
+        process.call(LINK, () => {
+          if (world.repairLock === own) world.repairLock = null;
+        }),
+    };
   }
 
   async #connect<T extends object>(server: T): Promise<T> {

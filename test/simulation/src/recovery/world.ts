@@ -43,13 +43,15 @@ export class World implements Facts {
   readonly faults: Faults = new Faults(this);
   readonly operator: Operator = new Operator(this);
   readonly service: Service;
-  readonly neighbour: Service = new Service(this, NEIGHBOUR);
+  readonly neighbour: Service = new Service(this, NEIGHBOUR, 1);
   readonly seen = { calls: 0, repaired: 0, stops: 0, verdicts: 0, replays: 0, completeReplays: 0, pruned: 0 };
   /** Every row that has committed, by its number, and those that a failover has discarded. */
   readonly rows: Row[] = [];
   readonly discarded = new Set<Row>();
   /** The process that holds the lock on each pipeline's log. */
   readonly owners = new Map<string, Process>();
+  /** The holder of the repair lock, and the incarnation of the server on which it took it. */
+  repairLock: { readonly process: Process; readonly incarnation: number } | null = null;
   /** When each hold was acknowledged. */
   readonly holds = new Map<string, number>();
   /** The live handler's table in the SQL store. */
@@ -79,11 +81,11 @@ export class World implements Facts {
     this.#hasHistory = scenario.setup.history;
     this.wasHistoryOff = !this.#hasHistory;
     this.oracle.unrecordedBelow = this.#hasHistory ? 0 : Infinity;
-    this.service = new Service(this, PIPELINE, (error) => {
+    this.service = new Service(this, PIPELINE, scenario.setup.standby ? 2 : 1, (error) => {
       const { code } = error;
       this.seen.stops += 1;
       this.faults.reported(code);
-      if (!this.faults.mayStop) this.oracle.broken('the pipeline stops needlessly', error.message);
+      if (!this.faults.needsOperator) this.oracle.broken('the pipeline stops needlessly', error.message);
       this.operator.recover(code);
     });
   }

@@ -1,0 +1,43 @@
+import type { Offset, Position, StrandlineError } from '@strandline/core';
+import type { RecentEvent } from '../history/recent-events.js';
+import type { Session } from '../session/session.js';
+
+/** What the last session of this process has read. */
+export interface ReadEvents {
+  /** The offset as that session would have saved it last. */
+  readonly offset: Offset;
+  /** The list is complete after this position. */
+  readonly after: Position;
+  /** Without those for which the handler was never called. */
+  readonly events: readonly RecentEvent[];
+}
+
+/** What a runner does about a gap in its log. It is implemented above the runners, because a repair needs `verify`. */
+export interface GapPolicy {
+  /** Whether the error is about a gap that `repair` should try. */
+  mayRepair(error: StrandlineError): Promise<boolean>;
+  /**
+   * Resolves when the pipeline should be opened again: with the rows to deliver, or with null if another process has dealt
+   * with the gap. Throws a transient error, or the given one with the reason why it was not repaired.
+   *
+   * @param failedAt the saved offset with which the source failed to open
+   */
+  repair(error: StrandlineError, failedAt: Offset | null): Promise<number | null>;
+  /** Adds what is known about a gap to the error that stops the pipeline. Never rejects. */
+  explain(error: StrandlineError, read: ReadEvents | null): Promise<void>;
+}
+
+/** Null without a history. */
+export function readBy({ recorder, stream, executor }: Session): ReadEvents | null {
+  if (recorder === null) return null;
+  const { after, events } = recorder.recent();
+  const uncalled = new Set<Position>();
+  for (const { position } of executor.progress.unsettledEvents()) uncalled.add(position);
+  for (const { head, attempt } of executor.strands.values())
+    if (attempt > 0) uncalled.delete(head.event.position);
+  return {
+    offset: { ...stream.offset, identity: stream.identity, watermark: executor.progress.watermark },
+    after,
+    events: events.filter(({ position }) => !uncalled.has(position)),
+  };
+}

@@ -1,0 +1,108 @@
+import { StrandlineError, type GapKind, type Logger, type Offset } from '@strandline/core';
+import type { PipelineConfig } from '../config/config.js';
+import { writeRepairRecord } from '../repair/record.js';
+import type { GapPolicy, ReadEvents } from '../runners/gap-policy.js';
+import { errorFields } from '../support/error-fields.js';
+import { addToProblem, pipelineError, problemOf } from '../support/errors.js';
+import { openContext, type VerifyContext } from './context.js';
+import { describeLostEvents } from './lost-events.js';
+import { planRepair, withRepairLock, type LockedContext } from './plan-repair.js';
+import { UNUSABLE_LOG, whyUnsafe } from './safety.js';
+
+class NoGap extends Error {
+  override readonly message = 'A second reader finds no gap in the log.';
+}
+
+/** The `onGap` option: plans the same repair as `verify --repair` where that is safe, and explains a stop otherwise. */
+export class OnGap implements GapPolicy {
+  readonly #config: PipelineConfig;
+  readonly #signal: AbortSignal;
+  readonly #log: Logger;
+  #noGapAt: string | undefined | null = null;
+
+  constructor(config: PipelineConfig, signal: AbortSignal, log: Logger) {
+    this.#config = config;
+    this.#signal = signal;
+    this.#log = log;
+  }
+
+  async mayRepair(error: StrandlineError): Promise<boolean> {
+    return this.#config.onGap === 'repair' && (await this.#kindOf(error)) === 'lost';
+  }
+
+  async repair(error: StrandlineError, failedAt: Offset | null): Promise<number | null> {
+    let context: VerifyContext | undefined;
+    try {
+      context = await openContext(this.#config, this.#signal, this.#log);
+      return await withRepairLock(context, (locked) => this.#plan(locked, error, failedAt));
+    } catch (cause) {
+      if (!(cause instanceof StrandlineError) || cause.transient || cause === error) throw cause;
+      throw notRepaired(error, cause.message);
+    } finally {
+      await context?.outbox.close();
+    }
+  }
+
+  async explain(error: StrandlineError, read: ReadEvents | null): Promise<void> {
+    const config = this.#config;
+    try {
+      if (config.history === undefined || (await this.#kindOf(error)) !== 'unusable') return;
+      if (config.onGap === 'repair') notRepaired(error, UNUSABLE_LOG);
+      const opening = { pipeline: config.name, signal: this.#signal, log: this.#log };
+      addToProblem(error, await describeLostEvents({ ...config, history: config.history, opening }, read));
+    } catch (cause) {
+      this.#log.warn({ err: errorFields(cause) }, 'cannot list the events that the database may have lost');
+    }
+  }
+
+  async #plan(
+    context: LockedContext,
+    error: StrandlineError,
+    failedAt: Offset | null,
+  ): Promise<number | null> {
+    const { offsets, lists, pipeline, log } = context;
+    const saved = await offsets.load(pipeline);
+    if (saved?.epoch !== failedAt?.epoch || saved?.watermark !== failedAt?.watermark) return null;
+    const code = String(error.code);
+    log.warn({ code, problem: problemOf(error) }, 'the log has a gap; comparing the outbox with the history');
+    try {
+      const { found, at, rows } = await planRepair(context, {
+        approve: async (compared, comparison) => {
+          if (compared.report.gap === null) throw new NoGap();
+          const reason = await whyUnsafe(context, compared, comparison);
+          if (reason !== null) throw notRepaired(error, reason);
+        },
+        planned: (count, after) => writeRepairRecord(lists, pipeline, { code, rows: count, after }),
+      });
+      if (at === null || found.gap === null) throw new NoGap();
+      log.warn(
+        { code, rows, order: found.order, position: at.log },
+        'repairing the gap: the missing rows are delivered from the table, and then the log continues',
+      );
+      return rows;
+    } catch (cause) {
+      // The address may have led to two servers. The same result twice is a fault that no repair cures.
+      if (cause instanceof NoGap) {
+        if (this.#noGapAt === saved?.watermark) throw notRepaired(error, cause.message);
+        this.#noGapAt = saved?.watermark;
+        return null;
+      }
+      if (!(cause instanceof StrandlineError) || cause.code !== 'PIPELINE_OFFSET_MOVED') throw cause;
+      // A former owner that is cut off from the database can still save its offset, and would defeat every attempt.
+      const latest = await offsets.load(pipeline);
+      if (latest !== null && latest.revision > 0 && latest.epoch === saved?.epoch)
+        await offsets.claim(pipeline, latest);
+      throw pipelineError(cause.code, problemOf(cause), 'It is planned again.', { cause, transient: true });
+    }
+  }
+
+  async #kindOf(error: StrandlineError): Promise<GapKind | null> {
+    const { source, name: pipeline } = this.#config;
+    const recovery = await source.recovery?.({ pipeline, signal: this.#signal, log: this.#log });
+    return recovery?.gapOf(error.code === 'PIPELINE_STORE_BEHIND' ? error.cause : error) ?? null;
+  }
+}
+
+function notRepaired(error: StrandlineError, reason: string): StrandlineError {
+  return addToProblem(error, `The automatic repair was refused. ${reason}`);
+}
