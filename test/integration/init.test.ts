@@ -240,6 +240,9 @@ describe('strandline init', () => {
     });
     expect(JSON.parse((await strandline(...args)).stdout)).toMatchObject({ steps: adviceOn(kind) });
     expect(folder.read('strandline.config.ts')).toContain("strandline_outbox'");
+    expect(folder.read('strandline.config.ts')).toMatch(
+      /order of created_at, not in commit order.*\n.*\n {2}onGap: 'repair',\n/,
+    );
   });
 
   test('names the flag that is missing, and answers 2', async () => {

@@ -139,6 +139,8 @@ export class VerifyProject implements AsyncDisposable {
       'import {',
       `import { appendFileSync, readFileSync } from 'node:fs';\nconst FOLDER = ${JSON.stringify(folder.file(''))} + '/';\nimport { PermanentError,`,
     );
+    // These tests repair by hand, unless they set the option.
+    this.edit(/( {2}onGap: 'repair',\n)?(?= {2}\/\/ After this many)/, '');
     this.edit('  handle(event', '  async handle(event');
     this.edit(/ctx\.log\.info\(.*\);/, HANDLER);
   }

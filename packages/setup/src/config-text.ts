@@ -4,6 +4,7 @@ import { DEAD_LETTER_SCHEMA } from './dead-letter-schema.js';
 import type { Flavour } from './facts.js';
 import type { MappedField } from './field.js';
 import type { KeyChoice } from './guess/key.js';
+import type { GapChoice } from './guess/on-gap.js';
 
 export interface ConfigRequest {
   readonly flavour: Flavour;
@@ -15,6 +16,7 @@ export interface ConfigRequest {
   readonly key: Pick<KeyChoice, 'why'> & { readonly alternatives: readonly KeyChoice[] };
   /** The application deletes outbox rows, so the history has to keep their payloads. */
   readonly deletesRows?: boolean;
+  readonly onGap?: GapChoice;
 }
 
 /** The text of `strandline.config.ts`. It holds no secret: those are read from the environment. */
@@ -45,7 +47,7 @@ ${startLines(request)}
   }),
 
 ${offsetsLines(request.offsets)}
-${letterLines(request, source)}
+${[letterLines(request, source), ...gapLines(request)].join('\n')}
   // After this many milliseconds ctx.signal aborts, and the call no longer counts against the concurrency limit.
   handlerTimeout: 60_000,
 ${handleLines(request.webhook)}
@@ -58,8 +60,8 @@ const PAYLOAD_FORMATS = {
   auto: '// event.payload is parsed if the row holds JSON, and is the text or the bytes otherwise.',
 };
 
-function outboxLines({ choice, key }: ConfigRequest): string {
-  const { table, several, mapping, snapshotWhere, snapshotOrder } = choice;
+function outboxLines({ choice, key, onGap }: ConfigRequest): string {
+  const { table, several, mapping, snapshotWhere, snapshotOrder = onGap?.snapshotOrder } = choice;
   const { type, payload, payloadFormat, headers } = mapping;
   return [
     `table: ${listText(several?.patterns ?? [formatTableName(table)])},`,
@@ -84,7 +86,7 @@ function outboxLines({ choice, key }: ConfigRequest): string {
     ...(snapshotOrder === undefined
       ? []
       : [
-          '// Existing rows are delivered in this order, because their commit order is unknown.',
+          '// Rows that are read from the table are delivered in this order, because their commit order is unknown.',
           `snapshotOrder: [${snapshotOrder.map(text).join(', ')}],`,
         ]),
   ]
@@ -128,6 +130,13 @@ function letterLines({ choice, deletesRows = false }: ConfigRequest, source: 'po
   // Records each event in that database for 7 days, for replay and verify: at most 200 bytes an event, plus any payloads.
   // Without payloads a replay reads the outbox rows, so set payloads: true if rows are deleted or updated sooner.
   history: { retention: 7 * 24 * 3_600_000, payloads: ${String(deletesRows)} },`;
+}
+
+function gapLines({ onGap }: ConfigRequest): string[] {
+  return [
+    ...(onGap?.explanation ?? []).map((line) => `  // ${comment(line)}`),
+    ...(onGap?.action === 'repair' ? ["  onGap: 'repair',"] : []),
+  ];
 }
 
 function handleLines(webhook: boolean): string {

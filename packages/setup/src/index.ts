@@ -26,6 +26,7 @@ export { payloadMapping } from './guess/payload-format.js';
 export { previewOf, sampleValues, type Preview } from './preview.js';
 export { withSamples } from './sample.js';
 export { tableText } from './table-text.js';
+export { chooseOnGap, type GapChoice } from './guess/on-gap.js';
 export { openDatabase } from './open-database.js';
 export { OUTBOX_MAPPING, outboxTableIn } from './outbox-table.js';
 export { newPassword, newWebhookSecret } from './password.js';

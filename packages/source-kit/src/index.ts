@@ -6,7 +6,7 @@ export { HighestIds, type HighestId } from './highest-ids.js';
 export { IdSet, type Ids } from './id-set.js';
 export { leastUlid, leastUuid } from './id-times.js';
 export { orderProblem, type SortedRow } from './order-problem.js';
-export { insertionOrder, type OrderCandidate } from './insertion-order.js';
+export { insertionOrder, NOT_A_TIME, type OrderCandidate } from './insertion-order.js';
 export { formatJsonPath, parseJsonPath, type JsonPath } from './json-path.js';
 export { tableKeyMapping } from './key-mapping.js';
 export { sourceOnDemand } from './on-demand.js';

@@ -1,5 +1,6 @@
 import path from 'node:path';
 import {
+  chooseOnGap,
   configText,
   hasPassword,
   openDatabase,
@@ -139,6 +140,8 @@ function reportOf({ options, place, survey, decision, steps }: Planned): InitRep
   const { choice, offsets, webhook, key, candidate, tables } = decision;
   const { flavour, version, user, tableCount } = survey;
   const deletesRows = (candidate?.table.writes?.deleted ?? 0) > 0;
+  const isOther = (table: TableFacts): boolean => tableText(table) !== tableText(choice.table);
+  const onGap = chooseOnGap(choice, candidate === null ? [] : [candidate.table, ...tables.filter(isOther)]);
   const text = configText({
     flavour,
     choice,
@@ -146,6 +149,7 @@ function reportOf({ options, place, survey, decision, steps }: Planned): InitRep
     webhook: webhook !== null,
     key,
     deletesRows,
+    onGap,
   });
   return {
     server: { flavour, version, target: place.target, user, tables: tableCount },
@@ -157,6 +161,7 @@ function reportOf({ options, place, survey, decision, steps }: Planned): InitRep
       .filter(({ table }) => !tables.includes(table))
       .map(({ table, score }) => ({ table: tableText(table), score })),
     history: choice.deadLetters ? { payloads: deletesRows } : null,
+    onGap: { action: onGap.action, explanation: onGap.explanation },
     config: { file: options.out, result: 'dry run', text },
     steps,
     envFile: null,

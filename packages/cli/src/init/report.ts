@@ -4,6 +4,7 @@ import {
   keyLabel,
   shellText,
   tableText,
+  type GapChoice,
   type Preview,
   type Step,
   type Survey,
@@ -49,6 +50,7 @@ export interface InitReport {
   readonly others: readonly { readonly table: string; readonly score: number }[];
   /** Null when the config has no SQL store to record in. */
   readonly history: { readonly payloads: boolean } | null;
+  readonly onGap: Pick<GapChoice, 'action' | 'explanation'>;
   readonly config: { readonly file: string; readonly result: Written | 'dry run'; readonly text: string };
   readonly steps: readonly ReportedStep[];
   readonly envFile: { readonly file: string; readonly result: Written } | null;

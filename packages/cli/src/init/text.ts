@@ -8,7 +8,7 @@ const WIDTH = 100;
 
 /** What was found: the server, the outbox, and what each column was taken for. */
 export function foundText(
-  { server, outbox, preview, others, notes, history }: InitReport,
+  { server, outbox, preview, others, notes, history, onGap }: InitReport,
   ink: Ansis,
 ): string {
   const score = outbox.score === null ? 'to be created' : `score ${String(outbox.score)} of 100`;
@@ -50,6 +50,8 @@ export function foundText(
         ]),
     ...(preview === null ? [] : [previewText(preview, ink)]),
     ...(history === null ? [] : [historyText(history, ink)]),
+    `\n${ink.bold('After a gap')}  ${onGap.action}\n`,
+    ...onGap.explanation.map((line) => `  ${printable(line)}\n`),
   ].join('');
 }
 

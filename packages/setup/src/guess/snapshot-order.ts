@@ -1,3 +1,4 @@
+import { NOT_A_TIME } from '@strandline/source-kit';
 import type { TableFacts } from '../facts.js';
 import type { MappedField } from '../field.js';
 import { seenColumns } from './guessed.js';
@@ -11,7 +12,8 @@ export function guessSnapshotOrder(table: TableFacts, id: MappedField): readonly
   if (columns.some(({ name, kind }) => name === id && kind === 'integer')) return [];
   const serial = columns.find(({ column }) => column.isSerial === true);
   const time = columns.find(
-    ({ plain, kind }) => (kind === 'time' || kind === 'integer') && CREATION_TIME.test(plain),
+    ({ plain, kind }) =>
+      (kind === 'time' || kind === 'integer') && CREATION_TIME.test(plain) && !NOT_A_TIME.test(plain),
   );
   const name = serial?.name ?? knownLayout(table)?.snapshotOrder[0] ?? time?.name;
   return name === undefined ? null : [name];

@@ -1,5 +1,6 @@
 import { execFile, spawn, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
@@ -28,6 +29,9 @@ export class Service implements AsyncDisposable {
       ...['--table', 'outbox', '--variables', '.env', '--out', 'strandline.config.mjs'],
     ];
     await promisify(execFile)(process.execPath, [COMMAND, ...args], { cwd: folder, env: ENVIRONMENT });
+    // The operations check the stops, and their remedies as printed.
+    const config = `${folder}/strandline.config.mjs`;
+    writeFileSync(config, readFileSync(config, 'utf8').replace("onGap: 'repair'", "onGap: 'stop'"));
     return new Service(folder);
   }
 
