@@ -1,17 +1,22 @@
 import type { HandlerContext, OutboxEvent } from '@strandline/core';
 import { startMariadb, startMysql, startPostgres } from '@strandline/servers';
 import { databaseKinds, waitUntil } from '@strandline/test-kit';
-import { PermanentError, route, type Handler, type Pipeline } from 'strandline';
+import { DeferError, PermanentError, route, type Handler, type Pipeline } from 'strandline';
 import { expect, test } from 'vitest';
 import { HistoryStage } from './history-stage.js';
-import { context, InboxDatabase, increment, outboxEvent, silent } from './inbox-database.js';
+import { context, InboxDatabase, increment, outboxEvent, silent, type TestEffect } from './inbox-database.js';
 import { moduleOf, row, ThreadsShop } from './threads-shop.js';
 
 const startServer = { postgres: startPostgres, mysql: startMysql, mariadb: startMariadb } as const;
 const CHANGED = { code: 'INBOX_SERVER_CHANGED' };
 
+function notYet(error: unknown): false {
+  expect(error).toBeInstanceOf(DeferError);
+  return false;
+}
+
 test.each(databaseKinds)(
-  '%s: an inbox refuses the rest of a session after its server restarts',
+  '%s: an inbox refuses the rest of a session after its server restarts, and waits for a read-only one',
   async (kind) => {
     await using server = await startServer[kind]({ exclusive: true });
     await using database = await InboxDatabase.create(kind, server.url);
@@ -41,6 +46,25 @@ test.each(databaseKinds)(
     await expect(handle(outboxEvent('6'), old)).rejects.toMatchObject(CHANGED);
     await unchecked(outboxEvent('6'), old);
     expect(await database.counter('k')).toBe(7);
+
+    // As in a switchover: the open connections become read-only, and new ones are writable.
+    const used: number[] = [];
+    const demote: TestEffect = async (tx) => {
+      used.push(await tx.session());
+      if (used.length > 1) return;
+      await tx.run(
+        kind === 'postgres' ? 'SET default_transaction_read_only = on' : 'SET SESSION TRANSACTION READ ONLY',
+      );
+    };
+    const demoted = database.handlerOn(database.open(1, url).pool, demote);
+    await demoted(outboxEvent('7'), context());
+    await expect(demoted(outboxEvent('8'), context())).rejects.toBeInstanceOf(DeferError);
+    await waitUntil('the delay is over', () => demoted(outboxEvent('8'), context()).then(() => true, notYet));
+    expect(new Set(used).size).toBe(2);
+    // The same error from another database of the effect is an ordinary failure.
+    const foreign = Object.assign(new Error('read-only'), { code: '25006', errno: 1290 });
+    const failing = database.handlerOn(pool, () => Promise.reject(foreign));
+    await expect(failing(outboxEvent('9'), context())).rejects.toBe(foreign);
   },
 );
 

@@ -52,6 +52,8 @@ export interface SourceStatus {
   /** Records not delivered yet, for a log that counts records instead of bytes; otherwise null or absent. */
   readonly lagEvents?: number | null;
   readonly reconnects: number;
+  /** Present while the server accepts no writes and replicates none, so that no event can arrive. */
+  readonly readOnly?: true;
   /** Null or absent if no retention is configured. */
   readonly retention?: RetentionStatus | null;
 }

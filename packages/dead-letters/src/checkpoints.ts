@@ -4,6 +4,7 @@ import { existingTables } from './migrate.js';
 import { DEAD_LETTER_GROUP } from './migrations.js';
 import { progressOf } from './owner-progress.js';
 import type { OwnerWrites } from './owner-writes.js';
+import type { PrimaryTracker } from './primary-tracker.js';
 import { integerOf, textOf } from './row.js';
 import type { Tables } from './tables.js';
 import { hashOf } from './text.js';
@@ -14,15 +15,19 @@ export class SqlCheckpoints implements CheckpointStore {
   readonly #transactions: Transactions;
   readonly #tables: Tables;
   readonly #writes: OwnerWrites;
+  readonly #primary: PrimaryTracker;
   #hasTable = false;
 
-  constructor(transactions: Transactions, tables: Tables, writes: OwnerWrites) {
+  constructor(transactions: Transactions, tables: Tables, writes: OwnerWrites, primary: PrimaryTracker) {
+    this.#primary = primary;
     this.#transactions = transactions;
     this.#tables = tables;
     this.#writes = writes;
   }
 
+  /** A session begins with this call, and must not resume from what a former primary has. */
   async load(pipeline: string): Promise<StoredOwner | null> {
+    await this.#primary.check();
     return (await this.#select('where pipeline_hash = ?', [hashOf(pipeline)]))[0] ?? null;
   }
 
@@ -31,6 +36,7 @@ export class SqlCheckpoints implements CheckpointStore {
   }
 
   async server(): Promise<string> {
+    await this.#primary.check();
     const [row] = await this.#transactions.rows(`select ${this.#tables.dialect.server} as server`, []);
     return String(row?.['server']);
   }

@@ -4,6 +4,7 @@ import type { Dialect, Link, Session } from './dialect.js';
 import { closedError, LettersError, unavailable } from './errors.js';
 import { explain } from './failures.js';
 import type { Timeouts } from './options.js';
+import type { PrimaryTracker } from './primary-tracker.js';
 
 /** Milliseconds that a goodbye may take. */
 const GOODBYE = 1_000;
@@ -13,7 +14,7 @@ const GOODBYE = 1_000;
  * runs one after the other. A statement that is not answered in time, and a transaction whose end is not known, end
  * it: what comes next must not be sent behind them.
  *
- *     none ──► open ──► lost (broken, silent, of a node that takes no writes) ──► open …
+ *     none ──► open ──► lost (broken, silent, of a read-only node or a former primary) ──► open …
  *     any ──close()──► closed
  */
 export class Connection {
@@ -21,12 +22,14 @@ export class Connection {
   readonly #timeouts: Timeouts;
   /** For errors about tables. */
   readonly #ddl: readonly string[];
+  readonly #primary: PrimaryTracker;
   readonly #closing = new AbortController();
   #link: Link | null = null;
   #last: Promise<unknown> = Promise.resolve();
   #closed: Promise<void> | undefined;
 
-  constructor(dialect: Dialect, timeouts: Timeouts, ddl: readonly string[]) {
+  constructor(dialect: Dialect, timeouts: Timeouts, ddl: readonly string[], primary: PrimaryTracker) {
+    this.#primary = primary;
     this.#dialect = dialect;
     this.#timeouts = timeouts;
     this.#ddl = ddl;
@@ -48,16 +51,22 @@ export class Connection {
 
   /** A link that is open; whether it had been used before tells what its first failure may mean. */
   async link(): Promise<{ readonly link: Link; readonly isReused: boolean }> {
-    if (this.#link !== null) return { link: this.#link, isReused: true };
     const { signal } = this.#closing;
+    if (this.#link !== null) await unlessAborted(this.#primary.checkIfDue(), signal);
+    if (this.#link !== null) return { link: this.#link, isReused: true };
     const link = await this.#dialect.link(signal).catch((error: unknown) => {
       signal.throwIfAborted();
       throw this.#explained(error, true);
     });
-    link.onLost(() => {
+    const drop = (): void => {
       this.drop(link);
-    });
+    };
     this.#link = link;
+    link.onLost(drop);
+    await unlessAborted(this.#primary.add(link, drop), signal).catch((error: unknown) => {
+      drop();
+      throw error;
+    });
     return { link, isReused: false };
   }
 
@@ -82,6 +91,7 @@ export class Connection {
 
   drop(link: Link): void {
     if (this.#link === link) this.#link = null;
+    this.#primary.remove(link);
     link.destroy();
   }
 
@@ -107,7 +117,7 @@ export class Connection {
     if (link === null) return;
     this.#link = null;
     await within(GOODBYE, link.end());
-    link.destroy();
+    this.drop(link);
   }
 
   #answer<T>(work: Promise<T>, milliseconds: number): Promise<T> {

@@ -9,6 +9,7 @@ import { Mysql } from './mysql.js';
 import type { ValidOptions } from './options.js';
 import { pipelineRows } from './pipeline-rows.js';
 import { Postgres } from './postgres.js';
+import { PrimaryTracker } from './primary-tracker.js';
 import { tablesOf, type Tables } from './tables.js';
 import { Transactions } from './transactions.js';
 
@@ -17,6 +18,7 @@ export class Database {
   readonly tables: Tables;
   /** The connection of the dead letters, which groups share by default. */
   readonly transactions: Transactions;
+  readonly primary: PrimaryTracker;
   readonly #options: ValidOptions;
   readonly #groups: readonly FeatureGroup[];
   readonly #used = new Map<FeatureGroup, GroupAccess>();
@@ -27,6 +29,7 @@ export class Database {
     this.#options = options;
     this.#groups = groups;
     this.tables = tablesOf(options, dialectOf(options));
+    this.primary = new PrimaryTracker(this.tables.dialect, options.statementTimeout);
     this.transactions = this.#connect();
   }
 
@@ -79,12 +82,15 @@ export class Database {
   }
 
   async close(): Promise<void> {
-    await Promise.all([this.transactions, ...this.#dedicated].map((transactions) => transactions.close()));
+    const closed = [this.transactions, ...this.#dedicated].map((transactions) => transactions.close());
+    this.primary.close();
+    await Promise.all(closed);
   }
 
   #connect(): Transactions {
     const { dialect } = this.tables;
-    return new Transactions(new Connection(dialect, this.#options, dialect.ddl(this.tables)), dialect);
+    const connection = new Connection(dialect, this.#options, dialect.ddl(this.tables), this.primary);
+    return new Transactions(connection, dialect);
   }
 }
 

@@ -63,6 +63,8 @@ export interface Dialect {
   readonly begin: string;
   /** An expression whose value changes when another server takes over. */
   readonly server: string;
+  /** A condition that is false on a replica. */
+  readonly isPrimary: string;
   quoteName(name: string): string;
   /** The statements that make the tables where they are missing, in an order in which the last one makes the set whole. */
   ddl(tables: TableNames): readonly string[];

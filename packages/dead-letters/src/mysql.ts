@@ -42,6 +42,8 @@ export class Mysql implements Dialect {
   readonly name: string;
   readonly begin = 'start transaction read write';
   readonly server = '@@server_id';
+  /** Newer versions of MariaDB have names for the values. */
+  readonly isPrimary = "concat(@@read_only) in ('0', 'OFF')";
   readonly kind = 'mysql';
   readonly textType = TEXT;
   readonly quoteName = backquoteName;

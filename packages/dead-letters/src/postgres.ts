@@ -22,6 +22,7 @@ export class Postgres implements Dialect {
   readonly begin: string;
   /** Unlike the timeline, the start time can be read on every managed service. */
   readonly server = 'extract(epoch from pg_postmaster_start_time())::text';
+  readonly isPrimary = 'not pg_is_in_recovery()';
   readonly kind = 'postgres';
   readonly textType = 'text';
   readonly quoteName = quoteName;

@@ -56,7 +56,12 @@ export class SqlDeadLetters implements DeadLetterStore {
     this.#transactions = database.transactions;
     this.#tables = database.tables;
     this.#writes = new OwnerWrites(database.transactions, database.tables);
-    this.checkpoints = new SqlCheckpoints(database.transactions, database.tables, this.#writes);
+    this.checkpoints = new SqlCheckpoints(
+      database.transactions,
+      database.tables,
+      this.#writes,
+      database.primary,
+    );
     this.#calls = keyCalls(database.transactions, database.tables, this.#writes);
     this.#openDesk = openDesk;
   }

@@ -28,6 +28,8 @@ export interface Session<Tx> {
   readonly tx: Tx;
   /** Names the server and its start time, once `record` has returned. Null if that is unknown. */
   readonly server: string | null;
+  /** The driver's connection, as the pool's events name it. */
+  readonly connection: object;
   /** Whether a setting of the connection was changed. */
   readonly needsRestore: boolean;
   /**
@@ -43,6 +45,8 @@ export interface Session<Tx> {
    */
   commit(): Promise<void>;
   rollback(): Promise<void>;
+  /** Whether an error is due to this connection being read-only, and not to another one that the effect has used. */
+  isReadOnly(error: unknown): Promise<boolean>;
   /** Makes the connection again what it was when the pool gave it. */
   restore(): Promise<void>;
   /** Deletes the oldest records that are no longer needed, and tells how many. */

@@ -93,7 +93,9 @@ function open<Tx>(pool: unknown, effect: unknown, options: InboxOptions): Inbox<
   const valid = validate(options);
   if (typeof effect !== 'function') throw configError('The inbox effect must be a function.');
   const known = recognised(pool);
-  const watch = valid.detectFailover ? ServerWatch.of(known) : null;
+  const watch = valid.detectFailover
+    ? ServerWatch.of(known, isPostgresPool(known) ? 'connect' : 'connection')
+    : null;
   // The overloads say which connection belongs to which pool.
   return (isPostgresPool(known)
     ? new Inbox(new PostgresDatabase(known, valid), valid, watch)

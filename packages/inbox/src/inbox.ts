@@ -4,6 +4,7 @@ import { diagnoseInbox } from './diagnose.js';
 import { digestOf } from './digest.js';
 import type { ValidOptions } from './options.js';
 import { Pruner } from './pruner.js';
+import { ReadOnlyBackoff } from './read-only-backoff.js';
 import type { ServerWatch } from './server-watch.js';
 import { Sessions } from './sessions.js';
 import { unlessAborted } from './unless-aborted.js';
@@ -15,6 +16,7 @@ export class Inbox<Tx> {
   readonly #sessions: Sessions<Tx>;
   readonly #pruner: Pruner;
   readonly #watch: ServerWatch | null;
+  readonly #readOnly = new ReadOnlyBackoff();
   /** The check of the table while it runs, true once it has passed, and null when it is due. */
   #prepared: Promise<void> | true | null = null;
   /** The last replay run that skipped a recorded event. */
@@ -30,7 +32,8 @@ export class Inbox<Tx> {
 
   /**
    * Runs the effect for the events that are not recorded yet. Errors of the effect and of the server, deadlocks included,
-   * are passed on unchanged: the pipeline's retry policy decides, because the effect may have done more than SQL.
+   * are passed on unchanged: the pipeline's retry policy decides, because the effect may have done more than SQL. Only a
+   * read-only database defers the events instead.
    */
   async run(
     events: readonly OutboxEvent[],
@@ -40,10 +43,11 @@ export class Inbox<Tx> {
     const { signal } = ctx;
     const sessions = this.#sessions;
     this.#watch?.check(ctx, null);
+    this.#readOnly.check();
     if (this.#prepared !== true) await unlessAborted(signal, () => this.#prepare());
     const lease = await unlessAborted(
       signal,
-      () => sessions.open(),
+      () => sessions.open((connection) => this.#watch?.isStale(ctx, connection) === true),
       (late) => void sessions.release(late.session),
     );
     const { session } = lease;
@@ -52,9 +56,9 @@ export class Inbox<Tx> {
       if (fresh.length > 0) await effect(session.tx, fresh);
       await session.commit();
     } catch (error) {
-      await sessions.rollBackAndRelease(session);
-      throw error;
+      throw await this.#rollBack(session, error, ctx);
     }
+    this.#readOnly.committed();
     if (!this.#pruner.isDue(ctx)) sessions.done(lease);
     else {
       const inbox = this.#name ?? ctx.pipeline;
@@ -83,10 +87,16 @@ export class Inbox<Tx> {
     } catch (error) {
       if (this.#database.isMissingTable(error)) this.#prepared = null;
       // The insert may still be waiting for another transaction, and no statement can pass it.
-      if (signal.aborted) session.destroy();
-      else await this.#sessions.rollBackAndRelease(session);
+      if (!signal.aborted) throw await this.#rollBack(session, error, ctx);
+      session.destroy();
       throw error;
     }
+  }
+
+  /** @returns the error to throw */
+  async #rollBack(session: Session<Tx>, error: unknown, ctx: HandlerContext): Promise<unknown> {
+    const outcome = await this.#sessions.rollBackAndRelease(session, error);
+    return outcome === 'read-only' ? this.#readOnly.refused(error, ctx) : error;
   }
 
   /** An inbox with a `name` shares its records between live events and replays. One without keeps them for each run. */

@@ -1,5 +1,5 @@
 import { backquoteTable } from '@strandline/sql-kit';
-import type { Pool, PoolConnection, ResultSetHeader } from 'mysql2/promise';
+import type { Pool, PoolConnection, ResultSetHeader, RowDataPacket } from 'mysql2/promise';
 import { errorField, without, type Database, type Pruning, type Records, type Session } from './database.js';
 import type { InboxFacts } from './diagnose.js';
 import { commitError, InboxEndedError, rolledBackError } from './errors.js';
@@ -11,8 +11,10 @@ import type { ValidOptions } from './options.js';
 const NO_SUCH_TABLE = 1146;
 /** RELEASE of a savepoint that is no more. */
 const NO_SAVEPOINT = 1305;
+/** ER_OPTION_PREVENTS_STATEMENT, which other options cause too, ER_CANT_EXECUTE_IN_READ_ONLY_TRANSACTION, ER_READ_ONLY_MODE. */
+const READ_ONLY: ReadonlySet<unknown> = new Set([1290, 1792, 1836]);
 /** A COMMIT that the server refused: lock wait, deadlock (a cluster's certification), rolled back during commit. */
-const REFUSED: ReadonlySet<unknown> = new Set([1205, 1213, 3101]);
+const REFUSED: ReadonlySet<unknown> = new Set([1205, 1213, 3101, ...READ_ONLY]);
 
 export class MysqlDatabase implements Database<PoolConnection> {
   readonly #pool: Pool;
@@ -64,6 +66,11 @@ class MysqlSession implements Session<PoolConnection> {
     this.#table = table;
   }
 
+  /** The pool wraps the same connection anew each time. */
+  get connection(): object {
+    return this.tx.connection;
+  }
+
   async record(records: Records, also?: Records): Promise<readonly string[]> {
     this.server ??= (await this.#servers?.of(this.tx)) ?? null;
     // Not START TRANSACTION: a deadlock ends that transaction, and if the effect catches the error and continues, each
@@ -95,6 +102,15 @@ class MysqlSession implements Session<PoolConnection> {
 
   async rollback(): Promise<void> {
     await this.tx.query('ROLLBACK');
+  }
+
+  async isReadOnly(error: unknown): Promise<boolean> {
+    if (!READ_ONLY.has(errorField(error, 'errno'))) return false;
+    const [rows] = await this.tx.query<RowDataPacket[][]>({
+      sql: "SHOW VARIABLES WHERE variable_name IN ('read_only', 'innodb_read_only', 'transaction_read_only', 'tx_read_only')",
+      rowsAsArray: true,
+    });
+    return rows.some(([, value]) => String(value) !== 'OFF');
   }
 
   async restore(): Promise<void> {

@@ -8,6 +8,7 @@ import { PostgresRecords } from './postgres-records.js';
 import { lookPostgres, postgresDdl, preparePostgres } from './postgres-table.js';
 
 const UNDEFINED_TABLE = '42P01';
+const READ_ONLY = '25006';
 const IN_FAILED_TRANSACTION = '25P02';
 /** RELEASE without a transaction, and in another one than the savepoint's. */
 const NO_TRANSACTION = new Set(['25P01', '3B001']);
@@ -66,6 +67,10 @@ class PostgresSession implements Session<PoolClient> {
     tx.on('error', ignore);
   }
 
+  get connection(): object {
+    return this.tx;
+  }
+
   async record(records: Records, also?: Records): Promise<readonly string[]> {
     const { existing, server } = await this.#records.insert(this.tx, records, also);
     this.server = server;
@@ -87,6 +92,12 @@ class PostgresSession implements Session<PoolClient> {
 
   async rollback(): Promise<void> {
     await this.tx.query('ROLLBACK');
+  }
+
+  async isReadOnly(error: unknown): Promise<boolean> {
+    if (errorField(error, 'code') !== READ_ONLY) return false;
+    const { rows } = await this.tx.query<{ transaction_read_only: string }>('SHOW transaction_read_only');
+    return rows[0]?.transaction_read_only === 'on';
   }
 
   restore(): Promise<void> {

@@ -1,9 +1,17 @@
 import type { HandlerContext } from '@strandline/core';
+import type { EventEmitter } from 'node:events';
 import { serverChangedError } from './errors.js';
 
 /** Sessions that are remembered. Nothing announces the end of one, and a process has one for each partition. */
 const SESSIONS = 10_000;
 const CHANGED = Symbol('changed');
+
+interface WatchedSession {
+  /** Of its first transaction. */
+  server: string | typeof CHANGED | null;
+  /** Connections with a lower sequence number were opened before it began. */
+  readonly since: number;
+}
 
 /** By pool, because a key's events can go to several inboxes. */
 const watches = new WeakMap<object, ServerWatch>();
@@ -13,12 +21,36 @@ const watches = new WeakMap<object, ServerWatch>();
  * can reach the new server before the pipeline notices. A key's next event would then be applied ahead of the lost one.
  */
 export class ServerWatch {
-  readonly #servers = new Map<string, string | typeof CHANGED>();
+  readonly #sessions = new Map<string, WatchedSession>();
+  /** The sequence number that was current when a connection was opened. Each session increases it. */
+  readonly #openedAt = new WeakMap<object, number>();
+  #sequence = 0;
+  #hasSeenOpening = false;
 
-  static of(pool: object): ServerWatch {
-    const watch = watches.get(pool) ?? new ServerWatch();
+  /** @param event the pool's event for a new connection */
+  static of(pool: Pick<EventEmitter, 'on'>, event: string): ServerWatch {
+    const known = watches.get(pool);
+    if (known !== undefined) return known;
+    const watch = new ServerWatch();
     watches.set(pool, watch);
+    pool.on(event, (connection: object) => {
+      watch.#hasSeenOpening = true;
+      watch.#openedAt.set(connection, watch.#sequence);
+    });
     return watch;
+  }
+
+  /**
+   * Whether a connection is older than the call's session, unless that is the first one. The session may have begun with
+   * a switchover, and a former primary that stays up would accept the effects.
+   */
+  isStale({ sessionId }: HandlerContext, connection: object): boolean {
+    if (sessionId === undefined) return false;
+    const { since } = this.#session(sessionId);
+    // A wrapper of a pool may emit no events, and its new connections must not all be closed.
+    if (!this.#openedAt.has(connection))
+      this.#openedAt.set(connection, this.#hasSeenOpening ? 0 : this.#sequence);
+    return since > 1 && (this.#openedAt.get(connection) ?? 0) < since;
   }
 
   /**
@@ -26,16 +58,12 @@ export class ServerWatch {
    * @throws InboxError `INBOX_SERVER_CHANGED`, and from then on for every call of the session
    */
   check(ctx: HandlerContext, server: string | null): void {
-    const { sessionId } = ctx;
-    if (sessionId === undefined) return;
-    const first = this.#servers.get(sessionId);
+    if (ctx.sessionId === undefined) return;
+    const session = this.#session(ctx.sessionId);
+    const first = (session.server ??= server);
     if (first === CHANGED) throw serverChangedError();
     if (server === null || server === first) return;
-    if (first === undefined) {
-      this.#bind(sessionId, server);
-      return;
-    }
-    this.#servers.set(sessionId, CHANGED);
+    session.server = CHANGED;
     ctx.log.warn(
       { before: first, now: server },
       'The database of the inbox has failed over or restarted. Recent effects may have been lost, unless the inbox shares ' +
@@ -44,9 +72,14 @@ export class ServerWatch {
     throw serverChangedError();
   }
 
-  #bind(sessionId: string, server: string): void {
-    const [oldest] = this.#servers.keys();
-    if (oldest !== undefined && this.#servers.size >= SESSIONS) this.#servers.delete(oldest);
-    this.#servers.set(sessionId, server);
+  #session(id: string): WatchedSession {
+    const known = this.#sessions.get(id);
+    if (known !== undefined) return known;
+    const [oldest] = this.#sessions.keys();
+    if (oldest !== undefined && this.#sessions.size >= SESSIONS) this.#sessions.delete(oldest);
+    this.#sequence += 1;
+    const session = { server: null, since: this.#sequence };
+    this.#sessions.set(id, session);
+    return session;
   }
 }

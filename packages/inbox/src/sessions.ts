@@ -23,13 +23,16 @@ export class Sessions<Tx> {
     this.#database = database;
   }
 
-  async open(): Promise<Lease<Tx>> {
-    return (
-      this.#idle.pop() ?? {
+  /** @param isStale whether a connection must be closed instead of used */
+  async open(isStale: (connection: object) => boolean): Promise<Lease<Tx>> {
+    for (;;) {
+      const lease = this.#idle.pop() ?? {
         session: await this.#database.open(),
         expiresAt: performance.now() + LONGEST_LEASE,
-      }
-    );
+      };
+      if (!isStale(lease.session.connection)) return lease;
+      lease.session.destroy();
+    }
   }
 
   /** For a connection that has no transaction open. */
@@ -51,15 +54,18 @@ export class Sessions<Tx> {
     session.release();
   }
 
-  /** Never rejects. */
-  async rollBackAndRelease(session: Session<Tx>): Promise<void> {
-    try {
-      await session.rollback();
-    } catch {
-      session.destroy();
-      return;
-    }
-    await this.release(session);
+  /** Ends a failed transaction. A read-only connection is closed, because the next one may reach the primary. Never rejects. */
+  async rollBackAndRelease(
+    session: Session<Tx>,
+    error: unknown,
+  ): Promise<'released' | 'broken' | 'read-only'> {
+    const outcome = await session
+      .rollback()
+      .then(async () => ((await session.isReadOnly(error)) ? 'read-only' : 'released'))
+      .catch(() => 'broken' as const);
+    if (outcome === 'released') await this.release(session);
+    else session.destroy();
+    return outcome;
   }
 
   #keep(lease: Lease<Tx>): void {

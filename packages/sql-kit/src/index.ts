@@ -17,6 +17,12 @@ export type {
   VersionedSchema,
 } from './migrations/schema.js';
 export { migrationScript } from './migrations/script.js';
+export {
+  ADDRESS_CHECK_INTERVAL,
+  findNewPrimary,
+  watchAddress,
+  type ReachedServer,
+} from './connect/address-watch.js';
 export { codeOf, messageOf } from './connect/failures.js';
 export { MysqlEndpoint } from './connect/mysql-endpoint.js';
 export { endClient, PostgresEndpoint, type SessionSettings } from './connect/postgres-endpoint.js';

@@ -71,6 +71,7 @@ const detailsSchema = z.object({
       /** Told by newer versions only, of logs that count records. */
       lagEvents: number.nullable().default(null),
       reconnects: number,
+      readOnly: z.literal(true).optional(),
     })
     .nullable(),
   offsetsAvailable: z.boolean(),

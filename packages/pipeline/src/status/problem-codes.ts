@@ -19,6 +19,7 @@ export const PROBLEMS = {
   REOPENING: ['critical', 'If this lasts, run strandline doctor'],
   REPAIRING: ['critical', 'Wait: delivery resumes when the missing rows are known'],
   SOURCE_UNREACHABLE: ['critical', 'Check its server, the network and the credentials'],
+  SOURCE_READ_ONLY: ['critical', 'Point the address at the primary, or start replication on this server'],
   OFFSETS_UNREACHABLE: ['critical', 'Check the offset store and its credentials'],
   BREAKER_OPEN: ['critical', 'Repair the destination; delivery resumes when a probe succeeds'],
   NOTHING_SUCCEEDS: [

@@ -81,6 +81,11 @@ export class Ownership {
     return this.#loss.signal;
   }
 
+  /** The connection that holds the lock. */
+  get session(): Session {
+    return this.#session;
+  }
+
   /**
    * Resolves when the server says that the lock is held yet.
    * @throws the reason of `lost`

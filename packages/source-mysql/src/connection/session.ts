@@ -1,4 +1,4 @@
-import { withDeadline } from '@strandline/core/timing';
+import { withDeadline, within } from '@strandline/core/timing';
 import type { Connection as CallbackConnection } from 'mysql2';
 import type { Connection, QueryOptions } from 'mysql2/promise';
 import type { Socket } from 'node:net';
@@ -103,6 +103,14 @@ export class Session {
       connection.off('error', fail);
       this.#waiting.delete(fail);
     }
+  }
+
+  /** Logs out first. MariaDB writes a warning to its error log for each connection that ends without that. */
+  async end(): Promise<void> {
+    const closed = new Promise((resolve) => this.#stream.once('close', resolve));
+    this.#connection.end().catch(() => undefined);
+    if (!this.#stream.destroyed) await within(1_000, closed);
+    this.destroy();
   }
 
   /**

@@ -17,11 +17,23 @@ export async function mayCatchUp(
   { missingOrigins, newOrigins }: SharedGtids,
 ): Promise<boolean> {
   const channels = await replicaChannels(sql, facts);
-  const isWritable = (await queryVariables(sql, 'global', ['read_only'])).get('read_only') === 'OFF';
-  if (isWritable && !(channels?.some(isRunning) ?? (await hasRunningChannel(sql)))) return false;
+  if ((await isWritable(sql)) && !(channels?.some(isRunning) ?? (await hasRunningChannel(sql)))) return false;
   if (channels?.some((channel) => missingOrigins.includes(sourceOf(channel))) === true) return true;
   const own = facts.flavour === 'mysql' ? facts.server : facts.serverId;
   return newOrigins.every((origin) => origin === own || missingOrigins.includes(origin));
+}
+
+export async function isWritable(sql: Session): Promise<boolean> {
+  return (await queryVariables(sql, 'global', ['read_only'])).get('read_only') === 'OFF';
+}
+
+/** Whether transactions can reach the server's binlog: from clients, from a source, or from the members of a cluster. */
+export async function receivesWrites(sql: Session, facts: ServerFacts): Promise<boolean> {
+  if (await isWritable(sql)) return true;
+  const cluster = await queryVariables(sql, 'global', ['wsrep_on', 'group_replication_group_name']);
+  if (cluster.get('wsrep_on') === 'ON' || (cluster.get('group_replication_group_name') ?? '') !== '')
+    return true;
+  return (await replicaChannels(sql, facts))?.some(isReplicating) ?? hasRunningChannel(sql);
 }
 
 /** Transient, because a failover that is under way looks the same. */
@@ -37,6 +49,13 @@ export function replicaBehind(missing: string, position: string): Error {
 function isRunning(channel: Settings): boolean {
   return [...channel].some(
     ([name, value]) => /^(replica|slave)_(io|sql)_running$/.test(name) && value !== 'No',
+  );
+}
+
+function isReplicating(channel: Settings): boolean {
+  return ['io', 'sql'].every(
+    (thread) =>
+      (channel.get(`replica_${thread}_running`) ?? channel.get(`slave_${thread}_running`)) === 'Yes',
   );
 }
 

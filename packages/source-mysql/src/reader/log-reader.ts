@@ -15,6 +15,7 @@ import type { MysqlIdentity } from '../continuity/identity.js';
 import type { LiveLogOptions } from '../protocol/live-log-options.js';
 import { LogFiles } from '../catalog/log-files.js';
 import { LogFollower } from '../stream/log-follower.js';
+import { PrimaryWatch } from '../stream/primary-watch.js';
 import { explainHistory } from './log-history.js';
 import { PositionOrder } from '../position/position-order.js';
 import { formatPosition, parseLogPosition, placePosition } from '../position/position.js';
@@ -40,6 +41,7 @@ export class MysqlLogReader implements LogReader {
   readonly #order: PositionOrder;
   readonly #files: LogFiles;
   readonly #log: LogFollower;
+  readonly #primary: PrimaryWatch;
   readonly #batches: AsyncGenerator<SourceBatch>;
   readonly #signal: AbortSignal;
   #start: Position;
@@ -103,6 +105,13 @@ export class MysqlLogReader implements LogReader {
       check: () => undefined,
       explain: (error) => explainHistory(error, live),
     });
+    this.#primary = new PrimaryWatch({
+      config: live.config,
+      current: () => this.#log.server,
+      onMoved: (reason) => {
+        this.#log.reconnect(reason);
+      },
+    });
     this.#batches = this.#log.read();
     this.#signal = signal;
     if (signal.aborted) this.#end();
@@ -151,6 +160,7 @@ export class MysqlLogReader implements LogReader {
 
   readonly #end = (): void => {
     this.#signal.removeEventListener('abort', this.#end);
+    this.#primary.close();
     this.#log.close();
   };
 

@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Position, SourceBatch } from '@strandline/core';
+import type { ServerFacts } from '../catalog/server.js';
 import { isTransient } from '../connection/connect-errors.js';
 import { connectLog, type ConnectedLog } from './connect-log.js';
 import { ContinuityWatch } from '../continuity/continuity-watch.js';
@@ -45,6 +46,8 @@ export class LogFollower {
   /** Where the server last refused the dump. */
   #refusedAt: Position | null = null;
   #resume: LogPosition | null;
+  /** Why the current connection is to be replaced. */
+  #interruption: Error | null = null;
   #reconnecting = false;
   #reconnects = 0;
 
@@ -86,6 +89,17 @@ export class LogFollower {
     return this.#reconnects;
   }
 
+  /** The server of the latest connection, and a session with it while one is open. */
+  get server(): { readonly facts: ServerFacts; readonly sql: Session | null } {
+    return { facts: this.#connected?.continuity.facts ?? this.#request.live.facts, sql: this.#sql };
+  }
+
+  /** Has `read` replace its connection. */
+  reconnect(reason: string): void {
+    this.#interruption = new Error(`Connection closed: ${reason}`);
+    this.wake();
+  }
+
   /** Has `read` call `check` at once. */
   wake(): void {
     this.#pending.wake();
@@ -120,6 +134,7 @@ export class LogFollower {
     this.#watch = watch;
     const isVisible = live.config.visibility === 'committed' ? gate.isVisible : always;
     while (!this.#isClosed()) {
+      if (this.#interruption !== null) throw this.#interruption;
       if (watch.due) await watch.check(this.#position);
       check();
       const taken = this.#pending.take(isVisible);
@@ -173,6 +188,7 @@ export class LogFollower {
       signal: this.#closing.signal,
     });
     this.#live = this.#connected.log;
+    this.#interruption = null;
     return this.#connected;
   }
 

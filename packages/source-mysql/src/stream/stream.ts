@@ -14,6 +14,7 @@ import type { ConnectedLog } from './connect-log.js';
 import type { MysqlIdentity } from '../continuity/identity.js';
 import type { LiveLogOptions } from '../protocol/live-log-options.js';
 import { LogFollower } from './log-follower.js';
+import { PrimaryWatch } from './primary-watch.js';
 import type { ReadTracker } from './read-tracker.js';
 import type { Ownership } from '../connection/lock.js';
 import { PositionOrder } from '../position/position-order.js';
@@ -41,6 +42,7 @@ export class MysqlStream implements SourceStream {
   readonly #parts: StreamParts;
   readonly #order: PositionOrder;
   readonly #log: LogFollower;
+  readonly #primary: PrimaryWatch;
   #inSnapshot: boolean;
   #closed = false;
 
@@ -66,6 +68,13 @@ export class MysqlStream implements SourceStream {
         // A process that stood still can hear first that the next owner's reader has taken the place of its own.
         await ownership.confirm();
         return error;
+      },
+    });
+    this.#primary = new PrimaryWatch({
+      config: live.config,
+      current: () => ({ facts: live.facts, sql: ownership.session }),
+      onMoved: (reason) => {
+        ownership.forfeit(new OwnershipLostError(reason));
       },
     });
     this.lost.addEventListener('abort', () => {
@@ -110,11 +119,17 @@ export class MysqlStream implements SourceStream {
   }
 
   status(): SourceStatus {
-    return { state: this.#state(), lagBytes: null, reconnects: this.#log.reconnects };
+    return {
+      state: this.#state(),
+      lagBytes: null,
+      reconnects: this.#log.reconnects,
+      ...(this.#primary.isReadOnly && { readOnly: true }),
+    };
   }
 
   async close(): Promise<void> {
     this.#closed = true;
+    this.#primary.close();
     this.#log.close();
     this.#parts.snapshot?.close();
     this.#parts.ownership.release();

@@ -16,6 +16,7 @@ import { walFacts } from '../position/wal-facts.js';
 import type { Checkpoint } from '../continuity/checkpoint.js';
 import type { Continuity } from '../continuity/continuity.js';
 import { Gate } from './gate.js';
+import { PrimaryWatch } from './primary-watch.js';
 
 /**
  * Milliseconds between our status messages. Each asks for a keepalive, which tells that the server lives and
@@ -62,6 +63,7 @@ export class LiveLog {
   readonly #log: Logger;
   #statusTimer: NodeJS.Timeout | undefined;
   #serverTimer: NodeJS.Timeout | undefined;
+  #primary: PrimaryWatch | undefined;
   #failure: Failure | null = null;
   #paused = false;
   #measuring = false;
@@ -199,6 +201,10 @@ export class LiveLog {
     return this.#paused;
   }
 
+  get isReadOnly(): boolean {
+    return this.#primary?.isReadOnly === true;
+  }
+
   /** Bytes of log that was not decoded here yet, as last measured. */
   get lagBytes(): number {
     const { lsn } = this.#decoder.resumePoint;
@@ -280,6 +286,16 @@ export class LiveLog {
     this.#serverTimer = setInterval(() => {
       void this.#checkServer();
     }, SERVER_EVERY);
+    this.#primary = new PrimaryWatch({
+      config: request.config,
+      sql: this.sql,
+      startedAt: this.session.server.startedAt,
+      // The next connection finds the new primary, as it does after a crash.
+      onMoved: (reason) => {
+        this.fail(new Error(`Connection terminated: ${reason}`));
+      },
+      signal: this.#closed.signal,
+    });
   }
 
   /** The end of the log, which keepalives tell too, but none is read during a backlog; and what may be released of it. */

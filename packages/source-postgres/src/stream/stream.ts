@@ -157,6 +157,7 @@ export class PostgresStream implements SourceStream {
       state: this.#state(),
       lagBytes: this.#live.lagBytes,
       reconnects: this.#reconnects,
+      ...(this.#live.isReadOnly && { readOnly: true }),
       retention: this.#parts.release.retention,
     };
   }

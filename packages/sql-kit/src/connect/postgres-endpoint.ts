@@ -1,4 +1,4 @@
-import { withDeadline, within } from '@strandline/core/timing';
+import { unlessAborted, withDeadline, within } from '@strandline/core/timing';
 import type pg from 'pg';
 import { postgresLiteral, quoteName } from '../quote.js';
 import { ConnectionError } from '../url/errors.js';
@@ -11,6 +11,7 @@ import {
 import { Endpoint } from './endpoint.js';
 import { codeOf, messageOf, tlsFailureOf } from './failures.js';
 import { withMethodCheck, withPasswordRetry } from './postgres-login.js';
+import { supersedes, timelineOf, type Timeline } from './postgres-timelines.js';
 
 export interface PostgresSession {
   readonly client: pg.Client;
@@ -18,11 +19,18 @@ export interface PostgresSession {
   readonly config: () => pg.ClientConfig;
 }
 
+interface HostSession extends PostgresSession {
+  readonly host: Address;
+}
+
 /** Settings that override the configured ones. The timeout applies to each host separately. */
 export type SessionSettings = pg.ClientConfig & { readonly connectionTimeoutMillis: number };
 
 const ROLES = `select case when pg_catalog.pg_is_in_recovery() then 'standby' else 'primary' end as role,
   case pg_catalog.current_setting('transaction_read_only') when 'on' then 'read-only' else 'read-write' end as access`;
+
+/** Milliseconds that the other hosts get to say whether they were promoted. */
+const COMPARISON_TIMEOUT = 2_000;
 
 /** A Postgres database on one host, or on whichever of several hosts has the requested role. */
 export class PostgresEndpoint extends Endpoint<PostgresSettings> {
@@ -38,6 +46,7 @@ export class PostgresEndpoint extends Endpoint<PostgresSettings> {
   /** Tried first, so that sessions stay on one server and a dead host delays only one of them. */
   #lastHost: Address | undefined;
   #hasWarned = false;
+  #nextComparison = 0;
 
   /** Throws `SQL_URL`. */
   constructor(given: string | pg.ClientConfig) {
@@ -57,25 +66,16 @@ export class PostgresEndpoint extends Endpoint<PostgresSettings> {
 
   /** Opens a session. Rejects with a `ConnectionError`, the driver's error or the signal's reason. */
   async connect(session: SessionSettings, signal?: AbortSignal): Promise<PostgresSession> {
+    const opened = await this.#connectFirst(session, signal);
     const { hosts, role } = this.settings;
-    const options = withPasswordRetry(this.currentOptions());
-    const ordered = new Set(this.#lastHost === undefined ? hosts : [this.#lastHost, ...hosts]);
-    const failures = new Map<string, unknown>();
-    for (const wanted of role === 'prefer-standby' ? (['standby', 'any'] as const) : [role]) {
-      for (const host of ordered) {
-        try {
-          const opened = await this.#negotiate({ ...options, ...host, ...session }, wanted, signal);
-          this.#lastHost = host;
-          this.hasConnected = true;
-          return opened;
-        } catch (error) {
-          signal?.throwIfAborted();
-          const address = this.#addressOf(host);
-          failures.set(address, this.explain(error, address));
-        }
-      }
-    }
-    throw failureOfAll(failures, role);
+    const wantsPrimary = hosts.length > 1 && (role === 'primary' || role === 'read-write');
+    if (!wantsPrimary || performance.now() < this.#nextComparison) return opened;
+    const successor = await this.#findSuccessor(opened, session, signal);
+    if (successor === undefined && signal?.aborted !== true) return opened;
+    await endClient(opened.client);
+    signal?.throwIfAborted();
+    this.#lastHost = successor;
+    return this.#connectFirst(session, signal);
   }
 
   /**
@@ -89,6 +89,72 @@ export class PostgresEndpoint extends Endpoint<PostgresSettings> {
     await client.query(
       `select set_config('search_path', concat_ws(', ', ${postgresLiteral(path)}, nullif(current_setting('search_path'), '')), false)`,
     );
+  }
+
+  /** A former primary that stays up still calls itself a primary. The one that replaced it has a later timeline. */
+  async #findSuccessor(
+    { client, host }: HostSession,
+    session: SessionSettings,
+    signal?: AbortSignal,
+  ): Promise<Address | undefined> {
+    const { hosts } = this.settings;
+    const timeout = Math.min(COMPARISON_TIMEOUT, session.connectionTimeoutMillis);
+    const ended = new AbortController();
+    const end = (): void => {
+      ended.abort();
+    };
+    const timer = setTimeout(end, timeout);
+    signal?.addEventListener('abort', end);
+    const timelines = await Promise.all(
+      hosts.map((other) =>
+        (other === host
+          ? unlessAborted(timelineOf(client), ended.signal)
+          : this.#timelineAt(other, session, ended.signal)
+        ).catch(() => null),
+      ),
+    );
+    clearTimeout(timer);
+    signal?.removeEventListener('abort', end);
+    // A silent host must not delay every connection.
+    if (ended.signal.aborted) this.#nextComparison = performance.now() + 2 * timeout;
+    const own = hosts.indexOf(host);
+    const newest = timelines.reduce(
+      (best, timeline, index) => (supersedes(timeline, timelines[best] ?? null) ? index : best),
+      own,
+    );
+    return newest === own ? undefined : hosts[newest];
+  }
+
+  async #timelineAt(host: Address, session: SessionSettings, signal: AbortSignal): Promise<Timeline | null> {
+    const options = { ...withPasswordRetry(this.currentOptions()), ...host, ...session };
+    const { client } = await this.#negotiate(options, this.settings.role, signal);
+    try {
+      return await unlessAborted(timelineOf(client), signal);
+    } finally {
+      await endClient(client);
+    }
+  }
+
+  async #connectFirst(session: SessionSettings, signal?: AbortSignal): Promise<HostSession> {
+    const { hosts, role } = this.settings;
+    const options = withPasswordRetry(this.currentOptions());
+    const ordered = new Set(this.#lastHost === undefined ? hosts : [this.#lastHost, ...hosts]);
+    const failures = new Map<string, unknown>();
+    for (const wanted of role === 'prefer-standby' ? (['standby', 'any'] as const) : [role]) {
+      for (const host of ordered) {
+        try {
+          const opened = await this.#negotiate({ ...options, ...host, ...session }, wanted, signal);
+          this.#lastHost = host;
+          this.hasConnected = true;
+          return { ...opened, host };
+        } catch (error) {
+          signal?.throwIfAborted();
+          const address = this.#addressOf(host);
+          failures.set(address, this.explain(error, address));
+        }
+      }
+    }
+    throw failureOfAll(failures, role);
   }
 
   async #negotiate(

@@ -1,0 +1,252 @@
+import type { DeadLetterStore, Offset, OutboxEvent, Source } from '@strandline/core';
+import { problemsOf } from '@strandline/pipeline';
+import { startMariadb, startMysql, startReplica, withConnection } from '@strandline/servers';
+import { TcpProxy, TestLog, waitUntil } from '@strandline/test-kit';
+import mysql2, { type RowDataPacket } from 'mysql2/promise';
+import pg from 'pg';
+import {
+  deadLetters,
+  definePipeline,
+  inbox,
+  memoryOffsets,
+  mysql,
+  postgres,
+  type Handler,
+  type Pipeline,
+} from 'strandline';
+import { expect, test } from 'vitest';
+import { Cluster } from './postgres-cluster.js';
+import { run } from './postgres-deployment.js';
+
+const OUTBOX = { table: 'outbox', id: 'id', key: 'k' };
+const TABLES = ['create table outbox (id int primary key, k text)', 'create table effects (id int)'];
+const insert = (id: number): string => `insert into outbox values (${String(id)}, 'k')`;
+const inShop = (url: string): string => Object.assign(new URL(url), { pathname: 'shop' }).href;
+
+const sourceAt = (url: string): Source =>
+  url.startsWith('postgres')
+    ? postgres({ url, outbox: OUTBOX })
+    : mysql({ url, outbox: OUTBOX, start: 'now', undecidedXa: 'ignore' });
+const storeAt = (url: string): DeadLetterStore =>
+  deadLetters(url.startsWith('postgres') ? { postgres: { url } } : { mysql: { url } });
+
+async function query(url: string, ...statements: string[]): Promise<Record<string, unknown>[]> {
+  if (url.startsWith('postgres')) return run(url, ...statements);
+  return withConnection(url, async (connection) => {
+    let rows: RowDataPacket[] = [];
+    for (const statement of statements) [rows] = await connection.query<RowDataPacket[]>(statement);
+    return rows;
+  });
+}
+
+/** The processes of one pipeline. Their source, SQL store and inbox share an address. */
+class Service implements AsyncDisposable {
+  readonly processes: Pipeline[] = [];
+  readonly log = new TestLog();
+  readonly #storage = new Map<string, Offset>();
+  readonly #pools: { end(): Promise<void> }[] = [];
+  #failure: Error | null = null;
+
+  /** @param poolUrl for the inbox, because pg takes no list of hosts */
+  constructor(
+    readonly name: string,
+    readonly url: string,
+    readonly poolUrl = url,
+  ) {}
+
+  async start(writes = true): Promise<Pipeline> {
+    const { name, url, log } = this;
+    const pipeline = definePipeline({
+      name,
+      log,
+      source: sourceAt(url),
+      offsets: memoryOffsets({ storage: this.#storage }),
+      retry: { attempts: 1 },
+      ...(writes
+        ? { deadLetters: storeAt(url), history: { retention: '1d' }, handle: this.#inbox() }
+        : { handle: () => undefined }),
+    });
+    this.processes.push(pipeline);
+    pipeline.finished.catch((error: unknown) => (this.#failure = error as Error));
+    await pipeline.start();
+    return pipeline;
+  }
+
+  get problems(): string[] {
+    return this.processes.flatMap((pipeline) =>
+      problemsOf({ ...pipeline.status(), details: pipeline.details() }).map(({ code }) => code),
+    );
+  }
+
+  get sessionsLost(): number {
+    return this.processes.reduce((sum, pipeline) => sum + pipeline.totals().ownershipsLost, 0);
+  }
+
+  until(what: string, isDone: () => Promise<boolean> | boolean): Promise<unknown> {
+    const check = (): Promise<boolean> | boolean => {
+      if (this.#failure !== null) throw this.#failure;
+      return isDone();
+    };
+    return waitUntil(what, check, { deadlineMs: 60_000 });
+  }
+
+  /** Waits until a server has exactly these effects, and the checkpoint that the offset names. */
+  async applied(url: string, ...ids: number[]): Promise<void> {
+    const effects = async (): Promise<unknown[]> =>
+      (await query(url, 'select id from effects order by id')).map(({ id }) => id);
+    await this.until(`${ids.join()} are applied`, async () => (await effects()).length >= ids.length);
+    expect(await effects()).toEqual(ids);
+    const store = storeAt(url);
+    await this.until('the checkpoint is on that server', async () => {
+      const saved = this.#storage.get(this.name);
+      const owner = await store.checkpoints?.load(this.name);
+      return owner?.epoch === saved?.epoch && this.processes.every((one) => one.status().unsettled === 0);
+    }).finally(() => store.close());
+  }
+
+  async stop(): Promise<void> {
+    await Promise.all(this.processes.splice(0).map((pipeline) => pipeline.stop()));
+    for (const pool of this.#pools.splice(0)) await pool.end();
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.stop();
+  }
+
+  #inbox(): Handler {
+    const effect = ({ id }: OutboxEvent): string => `insert into effects values (${id})`;
+    if (this.url.startsWith('postgres')) {
+      const pool = new pg.Pool({ connectionString: this.poolUrl, idleTimeoutMillis: 0 });
+      this.#pools.push(pool.on('error', () => undefined));
+      return inbox(pool, (tx, event) => tx.query(effect(event)));
+    }
+    const pool = mysql2.createPool(this.poolUrl);
+    this.#pools.push(pool);
+    return inbox(pool, (tx, event) => tx.query(effect(event)));
+  }
+}
+
+/** Resolves when a reader without ownership, as that of `tail`, has seen a row. */
+async function tailUntil(url: string, pipeline: string, id: string): Promise<{ seen: Promise<void> }> {
+  const signal = AbortSignal.timeout(60_000);
+  const reader = await sourceAt(url).reader({ pipeline, from: 'now', signal, log: new TestLog() });
+  const read = async (): Promise<void> => {
+    for await (const { events } of reader.read()) if (events.some((event) => event.id === id)) return;
+    throw new Error(`The reader did not see row ${id}.`);
+  };
+  const seen = read();
+  seen.catch(() => undefined);
+  return { seen };
+}
+
+test.each([
+  ['mariadb', 'read-only', startMariadb],
+  ['mysql', 'writable', startMysql],
+])(
+  '%s: every connection follows the address while the old primary stays up and %s',
+  async (_, old, start) => {
+    await using primary = await start({ origin: 'local', exclusive: true });
+    await using replica = await startReplica(primary, { origin: 'local' });
+    const [before, after] = [await primary.createDatabase('shop'), inShop(replica.url)];
+    // A superuser could write to a read-only server.
+    await query(before, ...TABLES, "create user app identified by 'app'", 'grant all on shop.* to app');
+    await query(before, 'grant replication slave, replication client on *.* to app');
+    const asApp = (url: string): string =>
+      Object.assign(new URL(url), { username: 'app', password: 'app' }).href;
+    await using address = await TcpProxy.start(asApp(before));
+    await using service = new Service('orders', address.url);
+    await service.start();
+    await service.start();
+    await replica.catchUp();
+    await using onReplica = new Service('reports', asApp(after));
+    await onReplica.start(false);
+    await query(before, insert(1));
+    await service.applied(before, 1);
+    // A reader stops if it has read what the old primary wrote after the promotion.
+    const tail = old === 'read-only' ? await tailUntil(address.url, 'orders', '2') : null;
+
+    if (old === 'read-only') {
+      await query(before, 'set global read_only = on');
+      await service.until('the demotion is reported', () => service.problems.includes('SOURCE_READ_ONLY'));
+      expect(onReplica.problems).toEqual([]);
+    }
+    await replica.catchUp();
+    await replica.promote();
+    address.redirect(after);
+    await query(after, insert(2));
+
+    await service.applied(after, 1, 2);
+    await tail?.seen;
+    await service.until('no problem is left', () => service.problems.length === 0);
+    const locks = "select id from information_schema.processlist where info like 'select get_lock%'";
+    await service.until(
+      'the standby waits on the new primary',
+      async () => (await query(after, locks)).length > 0,
+    );
+    expect(service.processes.filter((pipeline) => pipeline.status().owned)).toHaveLength(1);
+    expect(onReplica.sessionsLost).toBe(0);
+  },
+  120_000,
+);
+
+test('postgres: every connection follows an address or a list of hosts while the old primary stays up', async () => {
+  using cluster = new Cluster();
+  await using primary = await cluster.start('primary', { max_wal_senders: '20' });
+  const names = ['moved', 'listed', 'fenced'];
+  for (const name of names) await query(await primary.createDatabase(name), ...TABLES);
+  const on = (server: { url: string }, pathname: string): string =>
+    Object.assign(new URL(server.url), { pathname }).href;
+  // A copy of the files has the slots, as a synchronized standby does.
+  for (const name of names) {
+    await using first = new Service(name, on(primary, name));
+    await first.start(false);
+  }
+  await primary.stop();
+  cluster.copyAsStandby('primary', 'standby');
+  await primary.start();
+  await using standby = await cluster.start('standby', {
+    max_wal_senders: '20',
+    primary_conninfo: primary.url,
+    hot_standby_feedback: 'on',
+  });
+  await using address = await TcpProxy.start(primary.url);
+  const [one, two] = [new URL(primary.url).host, new URL(standby.url).host];
+  await using moved = new Service('moved', on(address, 'moved'));
+  await using listed = new Service(
+    'listed',
+    on(primary, 'listed').replace(one, `${one},${two}`),
+    on(address, 'listed'),
+  );
+  await using fenced = new Service('fenced', on(primary, 'fenced'));
+  await fenced.start(false);
+  for (const service of [moved, listed]) {
+    await service.start();
+    await service.start();
+    await query(on(primary, service.name), insert(1));
+    await service.applied(on(primary, service.name), 1);
+  }
+  const tail = await tailUntil(moved.url, 'moved', '2');
+  expect(fenced.problems).toEqual([]);
+
+  await query(primary.url, 'alter database fenced set default_transaction_read_only = on');
+  const [end] = await run(primary.url, 'select pg_current_wal_flush_lsn() as lsn');
+  const replayed = `select where pg_last_wal_replay_lsn() >= '${end?.['lsn'] ?? ''}'`;
+  await waitUntil('the standby has caught up', async () => (await run(standby.url, replayed)).length > 0);
+  address.redirect(standby.url);
+  await query(standby.url, 'select pg_promote()');
+  for (const service of [moved, listed]) await query(on(standby, service.name), insert(2));
+
+  for (const service of [moved, listed]) {
+    await service.applied(on(standby, service.name), 1, 2);
+    await service.until('no problem is left', () => service.problems.length === 0);
+    expect(service.processes.filter((pipeline) => pipeline.status().owned)).toHaveLength(1);
+  }
+  // It stops if it has read what the old primary wrote after the promotion.
+  await tail.seen.catch((error: unknown) => {
+    expect(String(error)).toContain('A failover discarded the log');
+  });
+  await fenced.until('the fence is reported', () => fenced.problems.includes('SOURCE_READ_ONLY'));
+  expect(await run(primary.url, 'select slot_name from pg_replication_slots where active')).toEqual([
+    { slot_name: 'strandline_fenced' },
+  ]);
+}, 120_000);
