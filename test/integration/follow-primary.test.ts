@@ -97,11 +97,12 @@ class Service implements AsyncDisposable {
     await this.until(`${ids.join()} are applied`, async () => (await effects()).length >= ids.length);
     expect(await effects()).toEqual(ids);
     const store = storeAt(url);
+    await using _ = { [Symbol.asyncDispose]: () => store.close() };
     await this.until('the checkpoint is on that server', async () => {
       const saved = this.#storage.get(this.name);
       const owner = await store.checkpoints?.load(this.name);
       return owner?.epoch === saved?.epoch && this.processes.every((one) => one.status().unsettled === 0);
-    }).finally(() => store.close());
+    });
   }
 
   async stop(): Promise<void> {

@@ -45,8 +45,8 @@ export interface Session<Tx> {
    */
   commit(): Promise<void>;
   rollback(): Promise<void>;
-  /** Whether an error is due to this connection being read-only, and not to another one that the effect has used. */
-  isReadOnly(error: unknown): Promise<boolean>;
+  /** Asks the server whether this connection refuses writes. */
+  isReadOnly(): Promise<boolean>;
   /** Makes the connection again what it was when the pool gave it. */
   restore(): Promise<void>;
   /** Deletes the oldest records that are no longer needed, and tells how many. */
@@ -72,6 +72,14 @@ export interface Database<Tx> {
 /** A field of a driver's error, whatever that is. */
 export function errorField(error: unknown, field: 'code' | 'errno' | 'severity' | 'sqlState'): unknown {
   return typeof error === 'object' && error !== null ? (error as Record<string, unknown>)[field] : undefined;
+}
+
+/** ER_OPTION_PREVENTS_STATEMENT, ER_CANT_EXECUTE_IN_READ_ONLY_TRANSACTION and ER_READ_ONLY_MODE. */
+const MYSQL_READ_ONLY: ReadonlySet<unknown> = new Set([1290, 1792, 1836]);
+
+/** The error may also come from another connection that the effect has used, and 1290 from other options. */
+export function suggestsReadOnly(error: unknown): boolean {
+  return errorField(error, 'code') === '25006' || MYSQL_READ_ONLY.has(errorField(error, 'errno'));
 }
 
 export function without(digests: readonly string[], others: readonly string[]): readonly string[] {

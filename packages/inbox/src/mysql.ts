@@ -1,6 +1,14 @@
 import { backquoteTable } from '@strandline/sql-kit';
 import type { Pool, PoolConnection, ResultSetHeader, RowDataPacket } from 'mysql2/promise';
-import { errorField, without, type Database, type Pruning, type Records, type Session } from './database.js';
+import {
+  errorField,
+  suggestsReadOnly,
+  without,
+  type Database,
+  type Pruning,
+  type Records,
+  type Session,
+} from './database.js';
 import type { InboxFacts } from './diagnose.js';
 import { commitError, InboxEndedError, rolledBackError } from './errors.js';
 import { insertRecords, selectExisting } from './mysql-records.js';
@@ -11,10 +19,8 @@ import type { ValidOptions } from './options.js';
 const NO_SUCH_TABLE = 1146;
 /** RELEASE of a savepoint that is no more. */
 const NO_SAVEPOINT = 1305;
-/** ER_OPTION_PREVENTS_STATEMENT, which other options cause too, ER_CANT_EXECUTE_IN_READ_ONLY_TRANSACTION, ER_READ_ONLY_MODE. */
-const READ_ONLY: ReadonlySet<unknown> = new Set([1290, 1792, 1836]);
 /** A COMMIT that the server refused: lock wait, deadlock (a cluster's certification), rolled back during commit. */
-const REFUSED: ReadonlySet<unknown> = new Set([1205, 1213, 3101, ...READ_ONLY]);
+const REFUSED: ReadonlySet<unknown> = new Set([1205, 1213, 3101]);
 
 export class MysqlDatabase implements Database<PoolConnection> {
   readonly #pool: Pool;
@@ -96,7 +102,7 @@ class MysqlSession implements Session<PoolConnection> {
     try {
       await this.tx.query('COMMIT');
     } catch (error) {
-      throw REFUSED.has(errorField(error, 'errno')) ? error : commitError(error);
+      throw REFUSED.has(errorField(error, 'errno')) || suggestsReadOnly(error) ? error : commitError(error);
     }
   }
 
@@ -104,13 +110,12 @@ class MysqlSession implements Session<PoolConnection> {
     await this.tx.query('ROLLBACK');
   }
 
-  async isReadOnly(error: unknown): Promise<boolean> {
-    if (!READ_ONLY.has(errorField(error, 'errno'))) return false;
+  async isReadOnly(): Promise<boolean> {
     const [rows] = await this.tx.query<RowDataPacket[][]>({
       sql: "SHOW VARIABLES WHERE variable_name IN ('read_only', 'innodb_read_only', 'transaction_read_only', 'tx_read_only')",
       rowsAsArray: true,
     });
-    return rows.some(([, value]) => String(value) !== 'OFF');
+    return rows.map(String).some((row) => !row.endsWith(',OFF'));
   }
 
   async restore(): Promise<void> {

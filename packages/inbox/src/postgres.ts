@@ -8,7 +8,6 @@ import { PostgresRecords } from './postgres-records.js';
 import { lookPostgres, postgresDdl, preparePostgres } from './postgres-table.js';
 
 const UNDEFINED_TABLE = '42P01';
-const READ_ONLY = '25006';
 const IN_FAILED_TRANSACTION = '25P02';
 /** RELEASE without a transaction, and in another one than the savepoint's. */
 const NO_TRANSACTION = new Set(['25P01', '3B001']);
@@ -94,8 +93,7 @@ class PostgresSession implements Session<PoolClient> {
     await this.tx.query('ROLLBACK');
   }
 
-  async isReadOnly(error: unknown): Promise<boolean> {
-    if (errorField(error, 'code') !== READ_ONLY) return false;
+  async isReadOnly(): Promise<boolean> {
     const { rows } = await this.tx.query<{ transaction_read_only: string }>('SHOW transaction_read_only');
     return rows[0]?.transaction_read_only === 'on';
   }

@@ -28,12 +28,12 @@ export class ServerWatch {
   #hasSeenOpening = false;
 
   /** @param event the pool's event for a new connection */
-  static of(pool: Pick<EventEmitter, 'on'>, event: string): ServerWatch {
+  static of(pool: Partial<Pick<EventEmitter, 'on'>>, event: string): ServerWatch {
     const known = watches.get(pool);
     if (known !== undefined) return known;
     const watch = new ServerWatch();
     watches.set(pool, watch);
-    pool.on(event, (connection: object) => {
+    pool.on?.(event, (connection: object) => {
       watch.#hasSeenOpening = true;
       watch.#openedAt.set(connection, watch.#sequence);
     });

@@ -1,4 +1,4 @@
-import type { Database, Session } from './database.js';
+import { suggestsReadOnly, type Database, type Session } from './database.js';
 
 /** Milliseconds after which a connection returns to the pool even under load, so that the pool's other users get it. */
 const LONGEST_LEASE = 100;
@@ -61,7 +61,7 @@ export class Sessions<Tx> {
   ): Promise<'released' | 'broken' | 'read-only'> {
     const outcome = await session
       .rollback()
-      .then(async () => ((await session.isReadOnly(error)) ? 'read-only' : 'released'))
+      .then(async () => (suggestsReadOnly(error) && (await session.isReadOnly()) ? 'read-only' : 'released'))
       .catch(() => 'broken' as const);
     if (outcome === 'released') await this.release(session);
     else session.destroy();
