@@ -9,6 +9,7 @@ import { unhurried } from '../connection/connection.js';
 import { formatLsn, type Lsn } from '../position/lsn.js';
 import type { SessionRequest } from './session.js';
 import { withSlotCopies } from './slot-copies.js';
+import type { TableSwap } from './table-swap.js';
 
 /** Bytes of log per statement. The server buffers the decoded output of a statement in a temporary file. */
 const STEP = 256n * 1024n * 1024n;
@@ -21,6 +22,8 @@ export interface AuditRequest {
   readonly tables: readonly TableFacts[];
   /** The table of the `outbox` option as it was at `from`. Null for tables of `outboxes`, which go by name alone. */
   readonly former: { readonly name: string; readonly oid: number } | null;
+  /** Set if the table has replaced `former`, and was published first. */
+  readonly swap?: TableSwap | null;
   /** A slot that reaches back to `from`. */
   readonly slot: string;
   readonly from: Lsn;
@@ -134,13 +137,14 @@ function gapStatement(audit: AuditRequest, step: Step): string {
  * Outbox inserts per transaction. test_decoding names a table as it was called at the time, and a partition by its own
  * name. A name that no longer exists counts if it could have been a partition, or the outbox in another schema.
  */
-function loggedInserts({ tables, former }: AuditRequest, slot: string, upTo: Lsn, rewrites: boolean): string {
+function loggedInserts(audit: AuditRequest, slot: string, upTo: Lsn, rewrites: boolean): string {
+  const { tables, former } = audit;
   // Among tenants, a name that no longer exists is most likely a dropped one.
-  const formerNames =
+  const vanished =
     former === null
       ? 'false'
-      : `name = ${postgresLiteral(former.name.replaceAll('"', ''))} or (name not in (select name from tables)
-          and (${String(tables.some(({ partitioned }) => partitioned))} or split_part(name, '.', 2) in (select relname from outbox)))`;
+      : `name not in (select name from tables)
+          and (${String(tables.some(({ partitioned }) => partitioned))} or split_part(name, '.', 2) in (select relname from outbox))`;
   return `
     select xid::text, count(*), max(lsn) as lsn, string_agg(distinct name, ', ') as names
     from (
@@ -149,9 +153,22 @@ function loggedInserts({ tables, former }: AuditRequest, slot: string, upTo: Lsn
       from pg_logical_slot_get_changes(${postgresLiteral(slot)}, '${formatLsn(upTo)}', null,
         'skip-empty-xacts', 'on', 'include-rewrites', '${String(rewrites)}') offset 0) changes
     where name in (select name from outbox)
-      or name in (select name from tables join family using (oid) where relispartition)
-      or ${formerNames}
+      or name = ${former === null ? 'null' : postgresLiteral(former.name.replaceAll('"', ''))}
+      or ((name in (select name from tables join family using (oid) where relispartition) or ${vanished})
+        and not ${outsideOutbox(audit)})
     group by 1`;
+}
+
+/** An SQL condition: the insert went into a table that was not the outbox yet, or no longer. */
+function outsideOutbox({ tables, swap = null }: AuditRequest): string {
+  if (swap === null) return 'false';
+  const age = (xid: string): string => `age(${postgresLiteral(xid)}::xid)`;
+  const isInNewTable = `name in (with recursive ${family({ tables, former: null })} select name from tables join family using (oid))`;
+  // Unless the former table was published throughout, any other name may be that of a partition of it.
+  return swap.isFormerIntact
+    ? `(age(xid) >= ${age(swap.renamed)} or (name in (select name from tables) and not ${isInNewTable}))`
+    : `case when ${isInNewTable} then age(xid) between ${age(swap.renamed)} and ${age(swap.created)}
+        else age(xid) = ${age(swap.renamed)} and name not in (select name from tables) end`;
 }
 
 /** Insert messages per transaction for the outbox, which is recognized as the decoder does it: by oid or by name. */

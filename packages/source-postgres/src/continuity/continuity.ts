@@ -9,6 +9,7 @@ import { auditLog, waitForWriters } from './audit.js';
 import type { Access, Checkpoint } from './checkpoint.js';
 import { checkHistory, type History } from './history.js';
 import type { Session, SessionRequest } from './session.js';
+import { findSwap } from './table-swap.js';
 
 const AUDIT_NEEDS =
   'The check needs two free replication slots and the test_decoding plugin, and runs again at the next start.';
@@ -67,7 +68,8 @@ async function checkCoverage(
       );
       await waitForWriters(sql, audit, log);
     }
-    const result = await auditLog(request, { ...audit, seek: 'unpublished' });
+    const swap = wasReplaced(from, session) ? await findSwap(sql, before, now) : null;
+    const result = await auditLog(request, { ...audit, swap, seek: 'unpublished' });
     const what = `The publication ${publication} or the table ${table.name} was altered or replaced`;
     if (result.outcome === 'gap') {
       throw gap(
