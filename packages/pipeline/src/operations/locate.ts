@@ -107,10 +107,9 @@ export interface Reach {
 
 export const UNKNOWN: Reach = { bytes: null, reachable: null };
 
-export function reachOf(given: Position, state: LogState): Reach {
+export function reachOf(given: Position, state: LogState, earliest: Position | null = state.earliest): Reach {
   const position = parseRepairPosition(given)?.log ?? given;
-  const { head, earliest } = state;
-  const fromHead = order(state, position, head);
+  const fromHead = order(state, position, state.head);
   if (fromHead === null) return UNKNOWN;
   const fromEarliest = earliest === null ? -1 : order(state, position, earliest);
   const reachable = fromEarliest === null ? null : fromEarliest >= 0 && fromHead <= 0;

@@ -1,4 +1,5 @@
 import {
+  SNAPSHOT_PREFIX,
   StrandlineError,
   type InstanceReport,
   type LogState,
@@ -94,10 +95,19 @@ export class OffsetOperations implements OffsetDesk {
 
   async show(): Promise<OffsetView> {
     const { name, offsets } = this.#context;
+    // A running pipeline saves its offset and then releases the log. So the start of the log is read before the offset,
+    // and its end afterwards.
+    const { state: before, trouble } = await this.#look();
     const offset = await offsets.load(name);
     const replaced = await offsets.replaced(name);
-    const { state, trouble } = await this.#look();
-    return { offset, replaced, log: state && viewOf(offset, state), trouble };
+    if (before === null) return { offset, replaced, log: null, trouble };
+    const after = await this.#look();
+    return {
+      offset,
+      replaced,
+      log: after.state && viewOf(offset, after.state, before.earliest),
+      trouble: after.trouble,
+    };
   }
 
   async set(
@@ -218,10 +228,11 @@ export class OffsetOperations implements OffsetDesk {
   }
 }
 
-function viewOf(offset: Offset | null, state: LogState): OffsetLogView {
-  const { head, earliest } = state;
-  const { bytes, reachable } = offset === null ? UNKNOWN : reachOf(offset.watermark, state);
-  return { head, earliest, bytesBehind: bytes, reachable };
+function viewOf(offset: Offset | null, state: LogState, earliest: Position | null): OffsetLogView {
+  // A position in the start snapshot precedes the whole log, and says nothing about how much of it is needed.
+  const isInLog = offset !== null && !offset.watermark.startsWith(SNAPSHOT_PREFIX);
+  const { bytes, reachable } = isInLog ? reachOf(offset.watermark, state, earliest) : UNKNOWN;
+  return { head: state.head, earliest, bytesBehind: bytes, reachable };
 }
 
 /** States in which a process does not and will not hand out events. */

@@ -51,11 +51,27 @@ describe('the offset of a pipeline is shown', () => {
     ['ahead of it', offsetAt(101), 10, false],
     ['in a log of which nothing can be read', offsetAt(50), null, false],
     ['in another log', offsetAt(50, { watermark: 'file;4' }), 10, null],
+    ['in the start snapshot', offsetAt(50, { watermark: 'snapshot:start' }), 10, null],
     ['nowhere', null, 10, null],
   ])('%s', async (_, offset, earliest, reachable) => {
     const { pipeline, source } = deskWorld(offset);
     source.earliest = earliest;
     expect((await pipeline.offset.show()).log?.reachable).toBe(reachable);
+  });
+
+  it('within the log, although an owner saves and releases the log between any two queries', async () => {
+    const { pipeline, source, store } = deskWorld(offsetAt(100));
+    const inspect = source.inspect.bind(source);
+    const advance = (): void => {
+      source.head += 10;
+      store.saved = offsetAt(source.head);
+      source.earliest = source.head;
+    };
+    source.inspect = () => {
+      advance();
+      return inspect().finally(advance);
+    };
+    expect((await pipeline.offset.show()).log?.reachable).toBe(true);
   });
 
   it('also when the log is away', async () => {
