@@ -97,10 +97,9 @@ describe.each(['mysql', 'mariadb'] as const)('%s', (kind) => {
     await patient.run(`grant select on \`${patient.outbox.db.name}\`.outbox to '${patient.user}'@'%'`);
     for (const check of ['mysql-replication-slave', 'mysql-replication-client']) await patient.cure(check);
     await patient.cure('mysql-lock-tables', { start: 'snapshot' });
-    const left = problems(await patient.diagnose());
-    for (const check of Object.keys(left).filter((name) => !(name in advice))) {
-      // One grant can answer several findings.
-      if (check in problems(await patient.diagnose())) await patient.cure(check);
+    if (kind === 'mysql') {
+      expect((await patient.diagnose()).get('mysql-offset')?.found).toMatch(/^MYSQL_PRIVILEGE/);
+      await patient.cure('mysql-undecided-xa');
     }
     expect(problems(await patient.diagnose({ start: 'snapshot' }))).toEqual(advice);
   });

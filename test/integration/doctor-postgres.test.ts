@@ -1,6 +1,6 @@
 import type { DiagnosisRequest, Finding } from '@strandline/core';
 import { startPgBouncer, startPostgres, type PostgresServer } from '@strandline/servers';
-import { PostgresTestOutbox, TestLog, uniqueName } from '@strandline/test-kit';
+import { PostgresTestOutbox, TestLog, uniqueName, waitUntil } from '@strandline/test-kit';
 import pg from 'pg';
 import { definePipeline, memoryOffsets, postgres } from 'strandline';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
@@ -198,12 +198,15 @@ describe('the slot', () => {
     await pipeline.stop();
     if (saved === null) throw new Error('nothing was saved');
 
+    await waitUntil('the slot is released', async () =>
+      (await diagnose()).get('postgres-slot-reader')?.found.includes('inactive'),
+    );
     const other = { ...saved, identity: { ...saved.identity, database: 'another' } };
     expect((await diagnose({ offset: other })).get('postgres-offset')?.result).toBe('fail');
     const behind = await diagnose({ offset: { ...saved, watermark: '0/1:0' } });
     expect(behind.get('postgres-offset')).toMatchObject({
       result: 'fail',
-      found: expect.stringContaining('past the offset') as string,
+      found: expect.stringContaining('PG_SLOT_ADVANCED') as string,
     });
 
     const slot = outbox.db.slot();

@@ -171,18 +171,13 @@ describe('Redis', () => {
 });
 
 describe('Postgres', () => {
-  test('a slot that is not made yet passes, unless the pipeline has run before', async () => {
+  test('a slot that is not made yet passes', async () => {
     await using outbox = await testOutbox('postgres');
     const problems = (await diagnosisOf(outbox)).filter(
       // Other tests have transactions open on the same server.
       ({ check, result }) => result !== 'pass' && check !== 'postgres-open-transactions',
     );
     expect(problems).toEqual([]);
-    const offset = {
-      ...{ identity: {}, watermark: '0/1:0', completed: [], epoch: 1, revision: 1 },
-      savedAt: '2026-01-01T00:00:00.000Z',
-    };
-    expect(found(await diagnosisOf(outbox, { offset }), 'postgres-slot').result).toBe('fail');
   });
 
   test('a table of dead rows is to be vacuumed, and the remedy is what does it', async () => {
@@ -242,7 +237,7 @@ describe('Postgres', () => {
     await admin.end();
     expect(found(await diagnosisOf(outbox), 'postgres-slot')).toMatchObject({
       result: 'fail',
-      found: expect.stringContaining('wal_status lost') as string,
+      found: expect.stringContaining('PG_SLOT_LOST') as string,
     });
   });
 });

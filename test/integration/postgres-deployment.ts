@@ -1,4 +1,4 @@
-import type { Offset } from '@strandline/core';
+import type { Finding, Offset } from '@strandline/core';
 import { openDatabase, placeOf, urlOf } from '@strandline/setup';
 import { TestLog, uniqueName, waitUntil } from '@strandline/test-kit';
 import pg from 'pg';
@@ -12,6 +12,7 @@ import {
   type StrandlineError,
 } from 'strandline';
 import { expect } from 'vitest';
+import { examine } from '../../packages/cli/src/doctor/examine.js';
 
 export const PLAIN = 'create table outbox (id int, key text, payload text)';
 export const PARTITIONED = `${PLAIN} partition by list (id); create table rest partition of outbox default`;
@@ -106,6 +107,16 @@ export class Deployment implements AsyncDisposable {
       log: this.log,
       handle: (event) => this.events.push(event),
     });
+  }
+
+  /** The findings of `strandline doctor`. */
+  async doctor(): Promise<readonly Finding[]> {
+    await using pipeline = this.define();
+    return (await examine(pipeline)).findings;
+  }
+
+  get pipeline(): Pipeline {
+    return this.#pipeline ?? expect.fail('the pipeline was not started');
   }
 
   /** A refusal is reported by `failure` or `delivers`. */

@@ -70,7 +70,15 @@ test('after a failover, pipelines continue on the standby unless it lacks an eve
   await restarted.start();
   await restarted.sql(row(4));
   await restarted.delivers(1, 3, 4);
-  await ahead.follow(await ahead.failure('PG_TIMELINE'), 'the slot holds');
+  const lost = await ahead.failure('PG_TIMELINE');
+  expect(await ahead.doctor()).toContainEqual(
+    expect.objectContaining({
+      result: 'fail',
+      found: expect.stringMatching(/^PG_TIMELINE/) as string,
+      remedy: lost.remedy,
+    }),
+  );
+  await ahead.follow(lost, 'the slot holds');
   await ahead.delivers(1, 2, 3);
 }, 120_000);
 

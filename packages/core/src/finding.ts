@@ -1,3 +1,5 @@
+import type { StrandlineError } from './errors.js';
+
 /** The result of one `strandline doctor` check. */
 export interface Finding {
   /** The stable name of the check, such as `redis-eviction`. */
@@ -80,4 +82,9 @@ export function warn(found: string, remedy: string): Verdict {
 
 export function fail(found: string, remedy: string): Verdict {
   return { result: 'fail', found, remedy };
+}
+
+/** Fails with the code, the cause and the remedy of an error that would stop the pipeline. */
+export function failWith({ code, message, remedy }: StrandlineError): Verdict {
+  return fail(`${code}: ${message.slice(0, message.length - remedy.length).trim()}`, remedy);
 }

@@ -7,7 +7,7 @@ export { NO_CONTROLS, type Controls, type ControlStore, type HeldKey, type Order
 export { CALL_RECORD, callRecordOf, type CallRecord } from './call-record.js';
 export type { CrossKeyBatches } from './cross-key-batches.js';
 export { DeferError, deferralOf } from './deferral.js';
-export type { DiagnosisRequest } from './diagnosis.js';
+export type { DiagnosisRequest, StartDiagnosis } from './diagnosis.js';
 export type {
   CrashRecord,
   DeadLetter,
@@ -44,6 +44,7 @@ export { Executor, type ExecutorCounts, type ExecutorOptions, type FailureDecisi
 export {
   answerOf,
   fail,
+  failWith,
   findingsOf,
   pass,
   warn,

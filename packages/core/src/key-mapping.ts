@@ -12,8 +12,8 @@ export interface KeyMapping {
 
 /** Records the key mapping of each pipeline. Both calls throw `LETTERS_SCHEMA` if its table cannot be created or used. */
 export interface KeyMappingStore {
-  /** The recorded description; null if there is none. */
-  load(pipeline: string): Promise<string | null>;
+  /** The recorded description; null if there is none. Creates the table, unless `readOnly` is set. */
+  load(pipeline: string, options?: { readonly readOnly: boolean }): Promise<string | null>;
   /** Does nothing if a later epoch has saved one. */
   save(fence: { readonly pipeline: string; readonly epoch: number }, description: string): Promise<void>;
 }

@@ -54,6 +54,8 @@ export interface SourceStatus {
   readonly reconnects: number;
   /** Present while the server accepts no writes and replicates none, so that no event can arrive. */
   readonly readOnly?: true;
+  /** Why the server sends no events although it is connected. Absent while it does send them. */
+  readonly withheld?: string | undefined;
   /** Null or absent if no retention is configured. */
   readonly retention?: RetentionStatus | null;
 }

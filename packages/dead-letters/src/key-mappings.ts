@@ -35,8 +35,9 @@ export class SqlKeyMappings implements KeyMappingStore {
     this.#table = access.table(TABLE);
   }
 
-  async load(pipeline: string): Promise<string | null> {
-    await this.#access.migrate({ apply: true });
+  async load(pipeline: string, { readOnly } = { readOnly: false }): Promise<string | null> {
+    const { from } = await this.#access.migrate({ apply: !readOnly });
+    if (readOnly && from === null) return null;
     const [row] = await this.#access.rows(`select mapping from ${this.#table} where pipeline_hash = ?`, [
       hashOf(pipeline),
     ]);

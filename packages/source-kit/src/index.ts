@@ -1,5 +1,6 @@
 export { Asking, QUESTION_LIMIT, unlessUnasked, type Explain } from './asking.js';
 export { isDocument, isJsonDocument, openDocument, scalarText, utf8Text } from './document.js';
+export { dryStart, DryRunEnd, endDryRun, type StartOutcome, type StartRequest } from './dry-start.js';
 export { isPhpSerialized } from './php-serialized.js';
 export { ColumnReader, uuidDigits, type FieldReader, type FieldValue } from './field-reader.js';
 export { HighestIds, type HighestId } from './highest-ids.js';

@@ -19,7 +19,14 @@ import {
   type SourceResources,
   type SourceStream,
 } from '@strandline/core';
-import { listTables, mappingsOf, SqlOutboxReader } from '@strandline/source-kit';
+import {
+  DryRunEnd,
+  dryStart,
+  listTables,
+  mappingsOf,
+  SqlOutboxReader,
+  type StartRequest,
+} from '@strandline/source-kit';
 import type { MysqlConfig } from './config/config.js';
 import { connectError, isTransient } from './connection/connect-errors.js';
 import {
@@ -130,7 +137,11 @@ export class MysqlSource implements Source {
     const { signal } = request;
     const connector = createConnector(this.#config.connection, this.#config, signal);
     try {
-      return await withSession(connector, (sql) => diagnose(sql, { ...request, config: this.#config }));
+      return await withSession(connector, (sql) =>
+        diagnose(sql, { ...request, config: this.#config }, () =>
+          dryStart(request, (open) => this.#dryOpen(open)),
+        ),
+      );
     } catch (error) {
       throw signal.aborted ? error : explain(error, connector);
     }
@@ -194,6 +205,21 @@ export class MysqlSource implements Source {
         throw request.signal.aborted ? error : explain(error, connector);
       });
     return Promise.resolve({ gapOf, relate: relateTo, lock, restart });
+  }
+
+  /** The steps of `#open`, without the lock. A dump under the owner's server id would evict the owner's. */
+  async #dryOpen(open: StartRequest): Promise<void> {
+    const connector = createConnector(this.#config.connection, this.#config, open.signal);
+    try {
+      const live = await withSession(connector, (sql) => this.#prepare(connector, sql, open));
+      await startingPoint(
+        { ...live, serverId: randomServerId(live.serverId) },
+        identityOf(live.facts, live),
+        open,
+      );
+    } catch (error) {
+      throw error instanceof DryRunEnd ? error : explain(error, connector);
+    }
   }
 
   async #open(anyServer: Connector, open: OpenRequest): Promise<SourceStream> {

@@ -53,7 +53,7 @@ function facts({ facts = {}, variables = {}, options = {} }: Changes): MysqlFact
     prepared: { answer: 0 },
     keptHours: { answer: null },
     owner: { answer: null },
-    reach: { answer: null },
+    start: { code: null, verdict: null },
     ...facts,
   };
 }
@@ -111,14 +111,7 @@ it.each<readonly [string, Finding['result'], string, Changes]>([
     'not told',
     { facts: { prepared: { unasked: 'denied', remedy: 'grant xa_recover_admin' } } },
   ],
-  ['mysql-start', 'fail', 'no start', { facts: { config: { ...facts({}).config, start: null } } }],
   ['mysql-start', 'warn', 'left in', { facts: { offset } }],
-  [
-    'mysql-offset',
-    'fail',
-    'purged',
-    { facts: { offset, reach: { code: 'MYSQL_PURGED', problem: 'gone', remedy: 'raise it' } } },
-  ],
   [
     'mysql-table',
     'fail',

@@ -20,8 +20,17 @@ import {
   type SourceResources,
   type SourceStream,
 } from '@strandline/core';
-import { HighestIds, isRenumbered, mappingsOf, SqlOutboxReader } from '@strandline/source-kit';
-import { connectError, isTransient } from './connection/connect-errors.js';
+import {
+  DryRunEnd,
+  dryStart,
+  endDryRun,
+  HighestIds,
+  isRenumbered,
+  mappingsOf,
+  SqlOutboxReader,
+  type StartRequest,
+} from '@strandline/source-kit';
+import { connectError, errorCodeOf, isTransient } from './connection/connect-errors.js';
 import type { PostgresConfig } from './config/config.js';
 import { createConnector, endClient } from './connection/connection.js';
 import { diagnose } from './diagnose/index.js';
@@ -41,6 +50,7 @@ import { startingPoint, type StartingPoint } from './stream/starting-point.js';
 import { PostgresStream } from './stream/stream.js';
 import { streamError } from './stream/stream-errors.js';
 import { slotAdvanced } from './catalog/slot.js';
+import { refuseSynchronous } from './catalog/synchronous-names.js';
 import { StartOverError } from './config/errors.js';
 import { compareIdentity } from './continuity/compare-identity.js';
 import { checkContinuity } from './continuity/continuity.js';
@@ -62,12 +72,14 @@ export class PostgresSource implements Source {
     this.#config = config;
   }
 
-  async open(open: OpenRequest): Promise<SourceStream> {
-    const request = this.#sessionRequest(open);
+  async open(open: StartRequest): Promise<SourceStream> {
+    const request = { ...this.#sessionRequest(open), dryRun: open.dryRun === true };
     for (;;) {
       try {
         return await this.#open(request, open);
       } catch (error) {
+        // 53400: a dry run decodes a copy of the slot, which a start does not need.
+        if (request.dryRun && (error instanceof DryRunEnd || errorCodeOf(error) === '53400')) throw error;
         const again = error instanceof StartOverError || isSlotInUse(error);
         if (open.signal.aborted || !again) throw explain(error, request);
         await sleep(START_OVER_DELAY, undefined, { signal: open.signal });
@@ -93,7 +105,9 @@ export class PostgresSource implements Source {
 
   async diagnose(asked: DiagnosisRequest): Promise<readonly Finding[]> {
     // With `create` as it is set: what the first start would make need not be there.
-    return this.#look(asked, (request) => diagnose({ ...request, config: this.#config }, asked));
+    return this.#look(asked, (request) =>
+      diagnose({ ...request, config: this.#config }, asked, () => dryStart(asked, (open) => this.open(open))),
+    );
   }
 
   async pruner(asked: PrunerRequest): Promise<OutboxPruner | null> {
@@ -150,7 +164,7 @@ export class PostgresSource implements Source {
         connector: request.connector,
         slot: request.slot,
         sql: session.sql,
-        mode: this.#config.standby,
+        mode: request.dryRun === true ? 'wait' : this.#config.standby,
         pipeline: open.pipeline,
         standby: (owner) => {
           open.standby(owner);
@@ -165,6 +179,8 @@ export class PostgresSource implements Source {
       const continuity = await checkContinuity(session, request, from, access);
       const { lsn } = continuity;
       if (confirmed > lsn) throw slotAdvanced(request.slot, confirmed, logPosition(lsn, 0));
+      await refuseSynchronous(session.sql);
+      endDryRun(request);
       const unfinished = start.offset !== null && inSnapshot(start.offset.watermark) ? start.offset : null;
       const renumbered = start.offset !== null && isRenumbered(from.identity, session.identity);
       // A completed range that ends in a table of a snapshot would never end if that table were dropped.

@@ -1,10 +1,12 @@
 import { findingsOf, type Finding, type Offset } from '@strandline/core';
 import { describe, expect, it } from 'vitest';
+import type { ListedSlot } from '../src/catalog/standby-flush.js';
 import { parsePostgresOptions, type PostgresOptions } from '../src/config/config.js';
 import type {
   PostgresFacts,
   ServerState,
   SlotState,
+  StandbySlot,
   TableState,
   VacuumState,
 } from '../src/diagnose/facts.js';
@@ -22,7 +24,7 @@ interface Changes {
 
 const SLOT: SlotState = {
   ...{ type: 'logical', plugin: 'pgoutput', database: 'shop', temporary: false, twoPhase: false },
-  ...{ failover: false, invalidation: null, status: 'reserved', confirmed: 16n, safeBytes: null },
+  ...{ failover: false, invalidation: null, status: 'reserved', safeBytes: null },
   ...{ retainedBytes: 1_048_576, reader: null },
 };
 
@@ -48,6 +50,7 @@ function facts({ facts = {}, server, settings, table, slot, options }: Changes):
     }),
     ...{ slotName: 'strandline_orders', publicationName: 'strandline_orders' },
     ...{ namePrefix: 'strandline/orders/', offset: OFFSET, service: null },
+    ...{ start: { code: null, verdict: null }, repairsGaps: false, otherHosts: [] },
     server: {
       ...{ version: 180_004, versionText: '18.4', host: 'db', port: 5432, role: '"app"', database: 'shop' },
       ...{ inRecovery: false, encoding: 'UTF8', mayCreate: true, isSuperuser: false, seesActivity: true },
@@ -75,7 +78,7 @@ function facts({ facts = {}, server, settings, table, slot, options }: Changes):
     },
     publication: {
       answer: {
-        ...{ name: 'strandline_orders', oid: '100', membership: '101', viaRoot: true, allTables: false },
+        ...{ name: 'strandline_orders', viaRoot: true, allTables: false },
         ...{ inserts: true, updates: false, deletes: false, truncates: false },
         entry: { columns: null, filter: null },
       },
@@ -83,7 +86,7 @@ function facts({ facts = {}, server, settings, table, slot, options }: Changes):
     publications: { answer: [] },
     slots: { answer: { used: 1, senders: 1, ours: { ...SLOT, ...slot } } },
     transactions: { answer: { open: [], prepared: [] } },
-    standbys: { answer: { count: 0, physicalSlots: [] } },
+    standbys: { answer: { count: 0, activeSlots: [], listed: [] } },
     vacuum: { answer: VACUUM },
     ...facts,
   };
@@ -98,21 +101,18 @@ const open = (age: number | null): Pick<PostgresFacts, 'transactions'> => ({
   transactions: { answer: { open: [{ pid: 5, age }], prepared: [] } },
 });
 
-const standbySlots = (listed: string): Changes => ({
-  settings: { synchronized_standby_slots: listed },
+const standbySlots = (...listed: ListedSlot[]): Changes => ({
+  settings: { synchronized_standby_slots: listed.map(({ name }) => name).join() },
   slot: { failover: true },
-  facts: {
-    standbys: {
-      answer: {
-        count: 2,
-        physicalSlots: [
-          { name: 'up', active: true },
-          { name: 'down', active: false },
-        ],
-      },
-    },
-  },
+  facts: { standbys: { answer: { count: 2, activeSlots: ['up'], listed } } },
 });
+const UP: ListedSlot = { name: 'up', state: 'active' };
+
+const standbyWith = (slot: StandbySlot | null, repairsGaps = false): Changes => ({
+  slot: { failover: true },
+  facts: { repairsGaps, otherHosts: [{ address: 'db2:5432', slot: { answer: slot } }] },
+});
+const COPY: StandbySlot = { state: 'synced', isReady: true, retainedBytes: 0 };
 
 it('nothing is to be done where all is as it must be', () => {
   expect(findingsOf(POSTGRES_CHECKS, facts({})).filter(({ result }) => result !== 'pass')).toEqual([]);
@@ -173,7 +173,6 @@ it.each<readonly [string, Finding['result'], string, Changes]>([
     'not to be made',
     { facts: { publication: { answer: null }, offset: null, slots: noSlot }, options: { create: false } },
   ],
-  ['postgres-slot', 'fail', 'gone', { facts: { slots: noSlot } }],
   ['postgres-slot', 'fail', 'lost', { slot: { status: 'lost' } }],
   ['postgres-slot', 'fail', 'invalidated', { slot: { invalidation: 'idle_timeout' } }],
   ['postgres-slot', 'fail', 'unreserved', { slot: { status: 'unreserved' } }],
@@ -187,31 +186,6 @@ it.each<readonly [string, Finding['result'], string, Changes]>([
   ['postgres-slot-kind', 'fail', 'another database', { slot: { database: 'other' } }],
   ['postgres-slot-reader', 'fail', 'a stranger', { slot: { reader: { pid: 5, name: 'debezium' } } }],
   ['postgres-slot-reader', 'pass', 'ours', { slot: { reader: { pid: 5, name: 'strandline/orders/ab' } } }],
-  ['postgres-offset', 'fail', 'moved past it', { slot: { confirmed: 64n } }],
-  [
-    'postgres-offset',
-    'pass',
-    'moved past what was read of it, by the pipeline itself',
-    { slot: { confirmed: 64n, reader: { pid: 5, name: 'strandline/orders/ab' } } },
-  ],
-  [
-    'postgres-offset',
-    'fail',
-    'another server',
-    { facts: { replication: { answer: { system: '8', timeline: 1, walSenderTimeout: 0 } } } },
-  ],
-  [
-    'postgres-offset',
-    'fail',
-    'another publication',
-    { facts: { offset: { ...OFFSET, identity: { ...OFFSET.identity, publication: '9' } } } },
-  ],
-  [
-    'postgres-offset',
-    'warn',
-    'another entry in the publication',
-    { facts: { offset: { ...OFFSET, identity: { ...OFFSET.identity, membership: '9' } } } },
-  ],
   ['postgres-slots-free', 'fail', 'none', { facts: { slots: noSlot, offset: null } }],
   ['postgres-senders-free', 'fail', 'none', { settings: { max_wal_senders: '1' } }],
   ['postgres-senders-free', 'warn', 'one', { settings: { max_wal_senders: '2' } }],
@@ -219,24 +193,40 @@ it.each<readonly [string, Finding['result'], string, Changes]>([
     'postgres-slot-failover',
     'warn',
     'not brought along',
-    { facts: { standbys: { answer: { count: 1, physicalSlots: [] } } } },
+    { facts: { standbys: { answer: { count: 1, activeSlots: [], listed: [] } } } },
   ],
   [
     'postgres-slot-failover',
     'pass',
     'brought along',
-    { facts: { standbys: { answer: { count: 1, physicalSlots: [] } } }, slot: { failover: true } },
+    { facts: { standbys: { answer: { count: 1, activeSlots: [], listed: [] } } }, slot: { failover: true } },
   ],
   [
     'postgres-slot-failover',
     'warn',
     'unknown to the version',
-    { facts: { standbys: { answer: { count: 2, physicalSlots: [] } } }, slot: { failover: null } },
+    { facts: { standbys: { answer: { count: 2, activeSlots: [], listed: [] } } }, slot: { failover: null } },
   ],
-  ['postgres-standby-slots', 'warn', 'none is listed', standbySlots('')],
-  ['postgres-standby-slots', 'pass', 'the standby is listed', standbySlots('"up"')],
-  ['postgres-standby-slots', 'fail', 'a listed standby is down', standbySlots('up, down')],
-  ['postgres-standby-slots', 'fail', 'a listed slot does not exist', standbySlots('typo')],
+  ['postgres-slot-failover', 'pass', 'a listed standby has a copy', standbyWith(COPY)],
+  ['postgres-slot-failover', 'warn', 'a listed standby has no copy', standbyWith(null)],
+  ['postgres-slot-failover', 'warn', 'the copy is not ready', standbyWith({ ...COPY, isReady: false })],
+  ['postgres-slot-failover', 'pass', 'no copy, but gaps are repaired', standbyWith(null, true)],
+  ['postgres-slot-leftover', 'pass', 'a copy', standbyWith(COPY)],
+  ['postgres-slot-leftover', 'warn', 'a tool may advance it', standbyWith({ ...COPY, state: 'unsynced' })],
+  [
+    'postgres-slot-leftover',
+    'warn',
+    'a listed host is down',
+    { facts: { otherHosts: [{ address: 'db2:5432', slot: { unasked: 'refused', remedy: 'Start it.' } }] } },
+  ],
+  ['postgres-standby-slots', 'warn', 'none is listed', standbySlots()],
+  ['postgres-standby-slots', 'pass', 'the standby is listed', standbySlots(UP)],
+  [
+    'postgres-standby-slots',
+    'fail',
+    'one of two is down',
+    standbySlots(UP, { name: 'down', state: 'inactive' }),
+  ],
   ['postgres-slot-limit', 'warn', 'there is one', { settings: { max_slot_wal_keep_size: '4096' } }],
   ['postgres-slot-idle', 'warn', 'there is one', { settings: { idle_replication_slot_timeout: '3600' } }],
   ['postgres-slot-idle', 'warn', 'of the service', { facts: { service: 'neon' } }],

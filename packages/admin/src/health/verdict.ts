@@ -34,6 +34,7 @@ export interface PipelineHealth {
 /** The field that a critical problem makes false. All others affect `ready`. */
 const FIELDS: Partial<Record<ProblemCode, 'advancing' | 'delivering'>> = {
   STALLED: 'advancing',
+  SOURCE_WITHHOLDING: 'advancing',
   BACKLOG_GROWING: 'advancing',
   BREAKER_OPEN: 'delivering',
   NOTHING_SUCCEEDS: 'delivering',

@@ -57,9 +57,13 @@ export async function examine(pipeline: Pipeline): Promise<Examination> {
   const looks: readonly (readonly [Component, Look])[] = [
     ['pipeline', () => Promise.resolve((pipeline as Older<Pipeline>).diagnose?.() ?? [])],
     ['pipeline', async () => (await (pipeline as Older<Pipeline>).bookmarks?.diagnose?.()) ?? []],
+    ['pipeline', async (signal) => (await pipeline.diagnoseStores?.({ signal, log })) ?? []],
     [
       'source',
-      async (signal) => (await source.diagnose?.({ pipeline: name, signal, log, offset, lag })) ?? [],
+      async (signal) => {
+        const request = { pipeline: name, signal, log, offset, lag };
+        return (await (pipeline.diagnoseSource?.(request) ?? source.diagnose?.(request))) ?? [];
+      },
     ],
     ['offsets', async () => (await offsets.diagnose?.()) ?? []],
     ['deadLetters', async () => (await (deadLetters as Older<PipelineDesk> | null)?.diagnose?.()) ?? []],

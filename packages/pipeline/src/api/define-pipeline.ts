@@ -1,5 +1,6 @@
 import type {
   Bookmark,
+  DiagnosisRequest,
   Finding,
   HandlerParts,
   Logger,
@@ -16,6 +17,7 @@ import { ControlOperations, type ControlDesk } from '../operations/controls.js';
 import { DeadLetterOperations } from '../operations/dead-letters.js';
 import { destroy, type DestroyItem, type DestroyOptions } from '../operations/destroy/destroy.js';
 import { diagnosePipeline } from '../operations/diagnose.js';
+import { diagnoseSource, diagnoseStores } from '../operations/diagnose-start.js';
 import { HistoryOperations, type HistoryClient } from '../operations/history.js';
 import { errorGroups, type ErrorGroups } from '../operations/error-groups.js';
 import { IdentityGuard } from '../operations/identity.js';
@@ -205,6 +207,14 @@ class PipelineFacade implements Pipeline {
 
   diagnose(): readonly Finding[] {
     return diagnosePipeline(this.#config);
+  }
+
+  diagnoseSource(request: DiagnosisRequest): Promise<readonly Finding[]> {
+    return diagnoseSource(this.#config, request);
+  }
+
+  diagnoseStores(request: Pick<DiagnosisRequest, 'signal' | 'log'>): Promise<readonly Finding[]> {
+    return diagnoseStores(this.#config, request);
   }
 
   replay(options: ReplayOptions): Promise<Replay> {

@@ -1,5 +1,6 @@
 import type {
   Bookmark,
+  DiagnosisRequest,
   Finding,
   HandlerParts,
   Logger,
@@ -62,6 +63,13 @@ export interface Pipeline extends AsyncDisposable {
    * their own checks.
    */
   diagnose(): readonly Finding[];
+  /**
+   * The source's checks for `strandline doctor`, including a dry run of a start from where the pipeline would resume.
+   * Changes nothing. Absent from older releases, which a config may import.
+   */
+  diagnoseSource?(request: DiagnosisRequest): Promise<readonly Finding[]>;
+  /** The checks that a start makes of the stores, for `strandline doctor`. Changes nothing. Absent from older releases. */
+  diagnoseStores?(request: Pick<DiagnosisRequest, 'signal' | 'log'>): Promise<readonly Finding[]>;
   /** Counters for this process, over all its ownership sessions, excluding replays. */
   totals(): Totals;
   /**

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { StrandlineError, type DeadLetter, type KeyMapping, type Logger } from '@strandline/core';
-import type { PipelineConfig } from '../config/config.js';
+import { storedAs, type PipelineConfig } from '../config/config.js';
 import { errorFields } from '../support/error-fields.js';
 import { pipelineError } from '../support/errors.js';
 import { recomputeKeys, type RecomputeRequest } from './recompute-keys.js';
@@ -26,8 +26,7 @@ export async function checkKeyMapping(
   const record = store.keyMappings?.();
   try {
     const recorded = await record?.load(fence.pipeline).catch(unlessMissing(context.log));
-    if (claimed.keys.length > 0 && config.parking.acceptKeyMapping !== idOf(mapping))
-      await compare(mapping, recorded ?? null, { ...context, config, claimed });
+    await compare(mapping, recorded ?? null, { ...context, config, store, parkedKeys: claimed.keys.length });
     if (typeof recorded === 'string' && recorded !== mapping.description) await beforeChange();
     if (recorded !== undefined && recorded !== mapping.description)
       await record?.save(fence, mapping.description).catch(unlessMissing(context.log));
@@ -38,11 +37,22 @@ export async function checkKeyMapping(
   }
 }
 
-async function compare(
-  mapping: KeyMapping,
-  recorded: string | null,
-  request: RecomputeRequest,
-): Promise<void> {
+/** The same check without a claim, for doctor. It changes nothing. */
+export async function previewKeyMapping(mapping: KeyMapping, request: MappingRequest): Promise<void> {
+  const { config, store, log } = request;
+  const recorded = await store
+    .keyMappings?.()
+    .load(storedAs(config), { readOnly: true })
+    .catch(unlessMissing(log));
+  await compare(mapping, recorded ?? null, request);
+}
+
+interface MappingRequest extends RecomputeRequest {
+  readonly parkedKeys: number;
+}
+
+async function compare(mapping: KeyMapping, recorded: string | null, request: MappingRequest): Promise<void> {
+  if (request.parkedKeys === 0 || request.config.parking.acceptKeyMapping === idOf(mapping)) return;
   const isSame = recorded === mapping.description;
   if (isSame && !mapping.isComputed) return;
   const isChanged = !isSame && recorded !== null;
@@ -52,7 +62,7 @@ async function compare(
     // Without its row, a dead letter is judged by the record or, failing that, by its form.
     const isPlausible = isSame || (!isChanged && mapping.couldProduce(letter.event));
     if (key === null ? !isPlausible : key !== letter.event.key)
-      throw refusal(request.claimed, mapping, isChanged ? recorded : null, letter, key !== null);
+      throw refusal(request.parkedKeys, mapping, isChanged ? recorded : null, letter, key !== null);
     if (key === null) unverified += 1;
     left -= 1;
     if (left === 0) break;
@@ -66,7 +76,7 @@ async function compare(
 }
 
 function refusal(
-  { keys }: ClaimedTable,
+  parkedKeys: number,
   mapping: KeyMapping,
   recorded: string | null,
   { id }: DeadLetter,
@@ -78,7 +88,7 @@ function refusal(
     : `Dead letter ${id} may now have another key (its outbox row cannot be read)`;
   return pipelineError(
     'PIPELINE_KEY_MAPPING',
-    `${change} while dead letters wait (parked keys: ${String(keys.length)}). ${evidence}, so new events could overtake it.`,
+    `${change} while dead letters wait (parked keys: ${String(parkedKeys)}). ${evidence}, so new events could overtake it.`,
     `Start with the previous mapping, run strandline dead-letters retry (or discard --key KEY) until dead-letters list --state waiting is empty, then change the mapping. If the keys are the same, or their order does not matter, set parking: { acceptKeyMapping: '${idOf(mapping)}' } instead.`,
   );
 }

@@ -2,19 +2,19 @@ import {
   isUndeliverable,
   StrandlineError,
   type DeadLetter,
+  type DeadLetterStore,
   type Logger,
   type OutboxEvent,
   type OutboxReader,
 } from '@strandline/core';
-import type { PipelineConfig } from '../config/config.js';
+import { storedAs, type PipelineConfig } from '../config/config.js';
 import { errorFields } from '../support/error-fields.js';
-import type { ClaimedTable } from './table.js';
 
 const PAGE = 200;
 
 export interface RecomputeRequest {
   readonly config: PipelineConfig;
-  readonly claimed: ClaimedTable;
+  readonly store: DeadLetterStore;
   readonly log: Logger;
   readonly signal: AbortSignal;
 }
@@ -27,19 +27,19 @@ export interface RecomputedKey {
 
 /** Yields each waiting dead letter with the key that the present mapping gives its outbox row. */
 export async function* recomputeKeys(request: RecomputeRequest): AsyncGenerator<RecomputedKey> {
-  const { config, claimed, log, signal } = request;
+  const { config, store, log, signal } = request;
   const unreadable = (error: unknown): null => {
     if (!(error instanceof StrandlineError) || error.transient) throw error;
     log.info({ err: errorFields(error) }, 'cannot read the outbox rows of dead letters');
     return null;
   };
   const outbox = await config.source.outbox?.({ pipeline: config.name, signal, log }).catch(unreadable);
-  const client = claimed.store.desk();
+  const client = store.desk();
   let reader: OutboxReader | null = outbox ?? null;
   try {
     for (let after: string | null = null; ;) {
       signal.throwIfAborted();
-      const page = await client.list(claimed.fence.pipeline, { state: 'waiting' }, { after, limit: PAGE });
+      const page = await client.list(storedAs(config), { state: 'waiting' }, { after, limit: PAGE });
       if (page.length === 0) return;
       const rows = (await reader?.read(page.map(({ event }) => event)).catch(unreadable)) ?? null;
       if (rows === null) reader = null;

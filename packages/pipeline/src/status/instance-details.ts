@@ -72,6 +72,8 @@ const detailsSchema = z.object({
       lagEvents: number.nullable().default(null),
       reconnects: number,
       readOnly: z.literal(true).optional(),
+      /** See `SourceStatus.withheld`. */
+      withheld: text.optional(),
     })
     .nullable(),
   offsetsAvailable: z.boolean(),

@@ -77,7 +77,7 @@ export class Observer {
     const { executor, committer, deadLetters } = session;
     const { settledBefore } = session.admission;
     const now = performance.now();
-    const { state, lagBytes, lagEvents = null, reconnects, readOnly } = session.stream.status();
+    const { state, lagBytes, lagEvents = null, reconnects, readOnly, withheld } = session.stream.status();
     const { fullKeys, releasing, overflowing, heldReleased, lettersAvailable, suspecting } =
       deadLetters?.status() ?? NO_DEAD_LETTERS;
     const hung = session.counters.hung.list();
@@ -93,7 +93,14 @@ export class Observer {
       watermark: cut(executor.progress.watermark, LONGEST_POSITION),
       settledBefore,
       watermarkAge: settledBefore === null ? null : ageOf(settledBefore),
-      source: { state, lagBytes, lagEvents, reconnects, ...(readOnly && { readOnly }) },
+      source: {
+        state,
+        lagBytes,
+        lagEvents,
+        reconnects,
+        ...(readOnly && { readOnly }),
+        ...(withheld !== undefined && { withheld }),
+      },
       offsetsAvailable: committer.available,
       lettersAvailable,
       suspecting,

@@ -113,6 +113,8 @@ function* readinessProblems(details: InstanceDetails, facts: ProblemFacts): Gene
     yield problem('SOURCE_UNREACHABLE', 'the source is unreachable; reconnecting');
   else if (source?.readOnly === true)
     yield problem('SOURCE_READ_ONLY', 'the source is read-only and does not replicate: no event can arrive');
+  else if (source?.withheld !== undefined)
+    yield problem('SOURCE_WITHHOLDING', `the database withholds all events: ${source.withheld}`);
   if (!details.offsetsAvailable) yield problem('OFFSETS_UNREACHABLE', 'the offset cannot be saved');
   else if (!offsetsReached) yield problem('OFFSETS_UNREACHABLE', 'the offset store is unreachable');
 }

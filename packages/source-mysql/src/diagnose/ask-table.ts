@@ -1,19 +1,11 @@
 import { StrandlineError } from '@strandline/core';
 import { backquoteName } from '@strandline/sql-kit';
-import { checkContinuity } from '../continuity/continuity.js';
-import { checkCoverage } from '../continuity/log-coverage.js';
-import { resumePoint } from '../continuity/resume-point.js';
-import { offsetLost, StartRecord } from '../continuity/start-record.js';
-import { checkIdentity, identityOf } from '../continuity/identity.js';
 import { derivedServerId, queryRows } from '../connection/connection.js';
 import type { MysqlConfig, MysqlOutbox } from '../config/config.js';
-import { parseLogPosition } from '../position/position.js';
 import { RowMapper } from '../protocol/row-mapper.js';
-import type { ServerFacts } from '../catalog/server.js';
 import type { Session } from '../connection/session.js';
-import { anchorOf, type SourceTables } from '../catalog/source-tables.js';
 import type { MappedTable, TableFacts } from '../catalog/table.js';
-import type { MysqlFacts, Refused, TableState } from './facts.js';
+import type { Refused, TableState } from './facts.js';
 
 /** Turns what the pipeline would stop with into something to be told; other errors stay errors. */
 export function refusedOf(error: unknown): Refused {
@@ -71,23 +63,4 @@ export function columnsProblem(
   } catch (error) {
     return refusedOf(error);
   }
-}
-
-/** Whether the log still has what follows the offset. Errors are those that the pipeline would stop with. */
-export async function askReach(
-  sql: Session,
-  facts: ServerFacts,
-  tables: SourceTables,
-  { offset, config, pipeline }: Pick<MysqlFacts, 'offset' | 'config'> & { readonly pipeline: string },
-): Promise<null> {
-  if (offset !== null) checkIdentity(offset, identityOf(facts, tables));
-  if (offset === null && config.start === null && config.firstStart !== undefined) {
-    const startedAt = await new StartRecord(sql, anchorOf(tables), pipeline).startedAt();
-    if (startedAt !== null) throw offsetLost(pipeline, startedAt);
-  }
-  const position = offset && parseLogPosition((await resumePoint({ sql, facts }, offset)).watermark);
-  await (position === null
-    ? checkCoverage(sql, facts, tables)
-    : checkContinuity({ sql, ...tables, position }));
-  return null;
 }

@@ -1,4 +1,5 @@
 import type { Asked, ClockReading, Offset } from '@strandline/core';
+import type { StartOutcome } from '@strandline/source-kit';
 import type { MysqlConfig } from '../config/config.js';
 import type { Flavour } from '../position/gtids.js';
 import type { Grants } from './grants.js';
@@ -22,8 +23,8 @@ export interface MysqlFacts {
   /** Hours that RDS keeps a binlog; null for not at all. Only asked there. */
   readonly keptHours: Asked<number | null>;
   readonly owner: Asked<LockOwner | null>;
-  /** What the server says of the offset; null without one in the log. */
-  readonly reach: Asked<null> | Refused;
+  /** The dry run of a start. */
+  readonly start: StartOutcome;
 }
 
 /** Something that the pipeline would stop with. */

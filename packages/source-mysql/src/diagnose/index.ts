@@ -1,5 +1,5 @@
 import { findingsOf, type Asked, type Check, type DiagnosisRequest, type Finding } from '@strandline/core';
-import { Asking } from '@strandline/source-kit';
+import { Asking, type StartOutcome } from '@strandline/source-kit';
 import type { MysqlConfig } from '../config/config.js';
 import { errnoOf } from '../connection/connect-errors.js';
 import { queryRows } from '../connection/connection.js';
@@ -16,7 +16,7 @@ import {
   askServer,
   askService,
 } from './ask-server.js';
-import { askReach, askTable, refusedOf } from './ask-table.js';
+import { askTable, refusedOf } from './ask-table.js';
 import { BINLOG_CHECKS } from './binlog.js';
 import type { MysqlFacts, Refused, ServerState } from './facts.js';
 import { outboxesCheck } from './outboxes.js';
@@ -39,8 +39,12 @@ export interface Diagnosis extends Pick<DiagnosisRequest, 'pipeline' | 'offset' 
 }
 
 /** Whether the server has what the pipeline needs. Touches nothing. */
-export async function diagnose(sql: Session, diagnosis: Diagnosis): Promise<readonly Finding[]> {
-  const { facts, tables } = await factsOf(sql, diagnosis);
+export async function diagnose(
+  sql: Session,
+  diagnosis: Diagnosis,
+  dryStart: () => Promise<StartOutcome>,
+): Promise<readonly Finding[]> {
+  const { facts, tables } = await factsOf(sql, diagnosis, dryStart);
   // Without a table there is nothing for the checks of one; a pattern may be waiting for its first tenant.
   const isEmpty = tables !== null && tablesOf(tables, diagnosis.config).length === 0;
   const checks = MYSQL_CHECKS.filter((check) => !isEmpty || !TABLE_CHECKS.includes(check));
@@ -56,6 +60,7 @@ const NO_TABLE: Refused = {
 async function factsOf(
   sql: Session,
   { config, pipeline, offset, lag }: Diagnosis,
+  dryStart: () => Promise<StartOutcome>,
 ): Promise<{ facts: MysqlFacts; tables: SourceTables | null }> {
   const server = await askServer(sql, config.connection.settings.options.host ?? 'localhost');
   const asking = new Asking((error) => unasked(error, server));
@@ -95,7 +100,7 @@ async function factsOf(
     prepared: await asking.ask(async () => (await queryRows(sql, 'xa recover')).length),
     keptHours: keepHours(service, 0) === null ? { answer: null } : await asking.ask(() => askKeptHours(sql)),
     owner: 'code' in owner ? { answer: null } : owner,
-    reach: await ofTables((all) => askReach(sql, serverFacts, all, { offset, config, pipeline })),
+    start: await dryStart(),
   };
   return { facts, tables };
 }

@@ -33,13 +33,8 @@ export const RETENTION_CHECKS: readonly Check<MysqlFacts>[] = [
   },
   {
     check: 'mysql-offset',
-    why: 'The pipeline resumes at its saved offset, so the binlog must contain everything after it.',
-    judge: ({ reach, offset, table }: MysqlFacts): Verdict | null => {
-      if (offset === null && ('code' in table || !('code' in reach))) return null;
-      if ('code' in reach) return fail(`${reach.code}: ${reach.problem}`, reach.remedy);
-      answerOf(reach);
-      return pass('the binlog contains everything after the offset');
-    },
+    why: 'A start checks that it can read every event after the offset, and stops otherwise. This is the same check.',
+    judge: (facts: MysqlFacts): Verdict | null => (lacksStart(facts) ? null : facts.start.verdict),
   },
   {
     check: 'mysql-start',
@@ -78,7 +73,14 @@ function keptFor(variables: ReadonlyMap<string, string>): number | null {
   return kept === 0 ? null : kept;
 }
 
-function startVerdict({ config: { start }, offset }: MysqlFacts): Verdict {
+function lacksStart({ config, offset, start }: MysqlFacts): boolean {
+  return offset === null && config.start === null && start.code === 'MYSQL_OFFSET_MISSING';
+}
+
+function startVerdict(facts: MysqlFacts): Verdict | null {
+  if (lacksStart(facts)) return facts.start.verdict;
+  const { start } = facts.config;
+  const { offset } = facts;
   if (offset !== null) {
     return start === 'now'
       ? warn(
@@ -88,13 +90,7 @@ function startVerdict({ config: { start }, offset }: MysqlFacts): Verdict {
         )
       : pass('the pipeline has an offset');
   }
-  return start === null
-    ? fail(
-        'the pipeline has no offset, and neither start nor firstStart is set',
-        "For a new pipeline, set mysql({ firstStart: 'now' }), 'earliest' or 'snapshot'. " +
-          'If it ran before, restore its offset with strandline offsets import or strandline offsets set.',
-      )
-    : pass(`the first start begins with '${start}'`);
+  return start === null ? null : pass(`the first start begins with '${start}'`);
 }
 
 function daysText(seconds: number): string {

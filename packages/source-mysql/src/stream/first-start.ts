@@ -1,4 +1,5 @@
-import type { Offset, OffsetSeed, OpenRequest } from '@strandline/core';
+import type { Offset, OffsetSeed } from '@strandline/core';
+import { endDryRun, type StartRequest } from '@strandline/source-kit';
 import { anchorOf } from '../catalog/source-tables.js';
 import { mysqlError } from '../config/errors.js';
 import { setOffset } from '../config/remedies.js';
@@ -10,7 +11,7 @@ import type { LiveLogOptions } from '../protocol/live-log-options.js';
 type Live = Omit<LiveLogOptions, 'start'>;
 
 /** Throws if the pipeline has started before. The returned request records the start when it claims the offset. */
-export async function onlyOnce(live: Live, open: OpenRequest): Promise<OpenRequest> {
+export async function onlyOnce(live: Live, open: StartRequest): Promise<StartRequest> {
   const { connector } = live;
   const table = anchorOf(live);
   const { pipeline } = open;
@@ -18,6 +19,7 @@ export async function onlyOnce(live: Live, open: OpenRequest): Promise<OpenReque
   if (startedAt !== null) throw offsetLost(pipeline, startedAt);
   const claim = (seed: OffsetSeed): Promise<Offset> =>
     withSession(connector, async (sql) => {
+      endDryRun(open);
       const record = new StartRecord(sql, table, pipeline);
       await record.prepare();
       const offset = await open.claim(seed);

@@ -1,5 +1,5 @@
-import { isRenumbered, SNAPSHOT_START } from '@strandline/source-kit';
-import type { Offset, OffsetSeed, OpenRequest, Position, SourceIdentity } from '@strandline/core';
+import { endDryRun, isRenumbered, SNAPSHOT_START, type StartRequest } from '@strandline/source-kit';
+import type { Offset, OffsetSeed, Position, SourceIdentity } from '@strandline/core';
 import { tablesOf } from '../catalog/source-tables.js';
 import { checkNewEntries } from './check-tables.js';
 import { isTransient } from '../connection/connect-errors.js';
@@ -52,7 +52,7 @@ type Live = Omit<LiveLogOptions, 'start'>;
 export async function startingPoint(
   live: Live,
   identity: MysqlIdentity,
-  open: OpenRequest,
+  open: StartRequest,
 ): Promise<StartingPoint> {
   const saved = await open.load();
   const { start, firstStart } = live.config;
@@ -63,7 +63,7 @@ export async function startingPoint(
     if (firstStart === undefined) throw offsetMissing(open.pipeline);
     return firstRun(live, identity, await onlyOnce(live, open), firstStart);
   }
-  if (firstStart !== undefined) await recordLate(live, open.pipeline);
+  if (firstStart !== undefined && open.dryRun !== true) await recordLate(live, open.pipeline);
   return saved === null ? firstRun(live, identity, open, start) : resume(live, identity, saved, open);
 }
 
@@ -71,7 +71,7 @@ async function resume(
   live: Live,
   identity: MysqlIdentity,
   saved: Offset,
-  open: OpenRequest,
+  open: StartRequest,
 ): Promise<StartingPoint> {
   checkIdentity(saved, identity);
   try {
@@ -93,7 +93,7 @@ async function claimSaved(
   saved: Offset,
   point: ResumePoint,
   seed: OffsetSeed,
-  open: OpenRequest,
+  open: StartRequest,
 ): Promise<Offset> {
   const identity = { ...seed.identity, ...readFields(saved.identity) };
   const claimed = await open.claim({ identity, watermark: saved.watermark });
@@ -116,7 +116,7 @@ async function resumeAt(
   identity: MysqlIdentity,
   saved: Offset,
   { watermark }: ResumePoint,
-  open: OpenRequest,
+  open: StartRequest,
 ): Promise<StartingPoint> {
   const from = parseLogPosition(watermark);
   if (!isRenumbered(saved.identity, identity)) {
@@ -134,7 +134,7 @@ async function resumeAt(
 async function firstRun(
   live: Live,
   identity: MysqlIdentity,
-  open: OpenRequest,
+  open: StartRequest,
   start: Live['config']['start'],
 ): Promise<StartingPoint> {
   if (start === 'snapshot') return firstSnapshot(live, identity, open);
@@ -170,7 +170,7 @@ async function claimLog(
   live: Live,
   from: LogPosition,
   seed: OffsetSeed,
-  open: OpenRequest,
+  open: StartRequest,
 ): Promise<StartingPoint> {
   const { watermark } = seed;
   const connected = await connectLog({ live, from, signal: open.signal }).catch((error: unknown) => {
@@ -186,10 +186,15 @@ async function claimLog(
   }
 }
 
-async function firstSnapshot(live: Live, identity: MysqlIdentity, open: OpenRequest): Promise<StartingPoint> {
+async function firstSnapshot(
+  live: Live,
+  identity: MysqlIdentity,
+  open: StartRequest,
+): Promise<StartingPoint> {
   return withSnapshot(live, open, async (sessions, tables) => {
     await checkCoverage(sessions.locker, live.facts, live);
     await refusePrepared(sessions.locker, live.config);
+    endDryRun(open);
     const place = await openSnapshot(
       sessions,
       live.facts,
@@ -221,12 +226,13 @@ async function resumeSnapshot(
   live: Live,
   identity: SourceIdentity,
   saved: Offset,
-  open: OpenRequest,
+  open: StartRequest,
 ): Promise<StartingPoint> {
   const from = snapshotOrigin(saved.identity);
   if (from === null) throw originMissing(saved.watermark);
   const { facts, start } = await checkBeforeDump(live, from);
   return withSnapshot(live, open, async (sessions, tables) => {
+    endDryRun(open);
     const now = await openSnapshot(
       sessions,
       live.facts,
@@ -249,7 +255,7 @@ async function resumeSnapshot(
 /** The session of the snapshot lives on in the starting point; whatever fails ends it. */
 async function withSnapshot(
   live: Live,
-  { signal }: OpenRequest,
+  { signal }: StartRequest,
   work: (sessions: SnapshotSessions, tables: readonly OrderedTable[]) => Promise<StartingPoint>,
 ): Promise<StartingPoint> {
   const { connector, config } = live;

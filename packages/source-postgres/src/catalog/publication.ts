@@ -149,6 +149,20 @@ export async function tryToPublish(
   }
 }
 
+/** Whether this role owns the publication and the tables, as `tryToPublish` needs. */
+export async function mayPublish(
+  sql: pg.Client,
+  name: string,
+  tables: readonly MappedTable[],
+): Promise<boolean> {
+  const { rows } = await sql.query(
+    `select from pg_publication where pubname = $1 and pg_has_role(pubowner, 'usage')
+       and not exists (select from pg_class where oid = any ($2::oid[]) and not pg_has_role(relowner, 'usage'))`,
+    [name, tables.map(({ table }) => table.oid)],
+  );
+  return rows.length > 0;
+}
+
 export function publicationMissing(name: string, tables: readonly MappedTable[], cause?: unknown): Error {
   return postgresError(
     'PG_PUBLICATION_MISSING',

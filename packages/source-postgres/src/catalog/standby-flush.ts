@@ -32,3 +32,32 @@ export async function readStandbyFlush(sql: pg.Client, slot: string): Promise<St
   const flushed = parseLsn(rows[0]?.flushed ?? '');
   return committed === null || flushed === null ? null : { committed, flushed };
 }
+
+/** An entry of synchronized_standby_slots. */
+export interface ListedSlot {
+  readonly name: string;
+  readonly state: 'active' | 'inactive' | 'missing' | 'invalidated' | 'logical';
+}
+
+/** Empty before version 17. */
+export async function readListedSlots(sql: pg.Client): Promise<readonly ListedSlot[]> {
+  // to_jsonb, because older versions lack the column.
+  const { rows } = await sql.query<ListedSlot>(
+    `select listed.name[1] as name,
+       case when slot.slot_name is null then 'missing' when slot.slot_type = 'logical' then 'logical'
+         when to_jsonb(slot) ->> 'invalidation_reason' is not null then 'invalidated'
+         when slot.active then 'active' else 'inactive' end as state
+     from regexp_matches(lower(current_setting('synchronized_standby_slots', true)), '[a-z0-9_]+', 'g')
+         with ordinality listed (name, number)
+       left join pg_replication_slots slot on slot.slot_name = listed.name[1]
+     order by number`,
+  );
+  return rows;
+}
+
+/** Why the server decodes nothing new for a failover slot; undefined if a standby reads every listed slot. */
+export function withheldBy(listed: readonly ListedSlot[]): string | undefined {
+  const stalled = listed.filter(({ state }) => state !== 'active');
+  if (stalled.length === 0) return undefined;
+  return `synchronized_standby_slots lists ${stalled.map(({ name, state }) => `${name} (${state})`).join(', ')}`;
+}

@@ -1,9 +1,9 @@
 import type { SourceIdentity } from '@strandline/core';
-import { listTables, type OutboxSet } from '@strandline/source-kit';
+import { DryRunEnd, listTables, type OutboxSet } from '@strandline/source-kit';
 import type pg from 'pg';
 import { findMatches, type MatchedTable } from '../catalog/outboxes.js';
 import { OutboxesCoverage } from '../catalog/outboxes-coverage.js';
-import { addTablesStatement, checkPublication, tryToPublish } from '../catalog/publication.js';
+import { addTablesStatement, checkPublication, mayPublish, tryToPublish } from '../catalog/publication.js';
 import { postgresError } from '../config/errors.js';
 import { RowMapper } from '../protocol/row-mapper.js';
 import type { SessionRequest } from './session-request.js';
@@ -39,7 +39,11 @@ export async function readOutboxes(
   };
   let state = await read();
   const mayAlter = config.create && config.publication === null;
-  if (state.missing.length > 0 && mayAlter && (await tryToPublish(sql, publication, state.missing))) {
+  if (request.dryRun === true) {
+    // What a start finds after adding them cannot be known before.
+    if (state.written.length > 0 && mayAlter && (await mayPublish(sql, publication, state.missing)))
+      throw new DryRunEnd(`a start would publish ${listTables(state.written)}, and check for missed rows`);
+  } else if (state.missing.length > 0 && mayAlter && (await tryToPublish(sql, publication, state.missing))) {
     log.info({ tables: state.missing.map(({ table }) => table.name) }, 'added tables to the publication');
     state = await read();
   }

@@ -1,5 +1,6 @@
 import type { Position } from '@strandline/core';
 import { postgresLiteral, quoteName } from '@strandline/sql-kit';
+import { readListedSlots, withheldBy } from '../catalog/standby-flush.js';
 import { unhurried } from '../connection/connection.js';
 import { formatLsn, type Lsn } from '../position/lsn.js';
 import { parsePosition } from '../position/position.js';
@@ -17,7 +18,7 @@ export interface SlotProbe extends Access {
  * slot was restored too, so it shows them: one committed after the read, or the last event's transaction is gone.
  */
 export async function wasOverwritten(
-  { connector, publication }: SessionRequest,
+  { connector, publication, dryRun = false }: SessionRequest,
   { confirmed, ...access }: SlotProbe,
   { read, lastEvent, latest }: { readonly read: Lsn; readonly lastEvent: Position; readonly latest: bigint },
 ): Promise<boolean> {
@@ -25,7 +26,10 @@ export async function wasOverwritten(
   const last = parsePosition(lastEvent);
   const expected = last.kind === 'log' && last.ordinal > 0 ? last.lsn : 0n;
   return withSlotCopies(connector, access.signal, async (sql, copy) => {
-    const name = postgresLiteral(access.role === 'owner' ? access.slot : await copy(access.slot, 'pgoutput'));
+    // Decoding the slot itself locks it, and waits for the standbys. A copy does neither, but needs a free slot.
+    const inPlace =
+      access.role === 'owner' && !dryRun && withheldBy(await readListedSlots(sql)) === undefined;
+    const name = postgresLiteral(inPlace ? access.slot : await copy(access.slot, 'pgoutput'));
     // A Begin message is 'B', the commit LSN and the commit time, both big-endian.
     // A message outside a transaction is 'M', a zero flag and its end, which is one byte after its position.
     const { rows } = await sql.query<{ newer: boolean | null; found: boolean | null }>(

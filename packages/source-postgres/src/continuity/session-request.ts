@@ -8,4 +8,6 @@ export interface SessionRequest {
   readonly slot: string;
   readonly publication: string;
   readonly log: Logger;
+  /** Make the checks of a start, and change nothing. */
+  readonly dryRun?: boolean;
 }

@@ -1,5 +1,5 @@
 import type { OffsetSeed } from '@strandline/core';
-import { logTableChanges, movedTable, type OutboxSet } from '@strandline/source-kit';
+import { endDryRun, logTableChanges, movedTable, type OutboxSet } from '@strandline/source-kit';
 import type pg from 'pg';
 import type { PostgresConfig } from '../config/config.js';
 import { endClient } from '../connection/connection.js';
@@ -181,6 +181,7 @@ async function ensurePublication(
       `, and neither does its publication ${name}, although the pipeline has an offset`,
     );
   if (!config.create) throw publicationMissing(name, tables);
+  endDryRun(request);
   await createPublication(sql, name, tables, set?.hasPattern === true);
   request.log.info({ publication: name }, 'created the publication');
 }

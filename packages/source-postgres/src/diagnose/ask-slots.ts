@@ -1,5 +1,5 @@
 import type pg from 'pg';
-import { parseLsn } from '../position/lsn.js';
+import { readListedSlots } from '../catalog/standby-flush.js';
 import type { SlotsState, SlotState, StandbysState, TransactionsState } from './facts.js';
 
 const COUNTS = `
@@ -22,7 +22,6 @@ interface SlotRow {
   readonly failover: boolean | null;
   readonly invalidation: string | null;
   readonly status: string | null;
-  readonly confirmed: string | null;
   readonly safe: string | null;
   readonly retained: string | null;
   readonly pid: number | null;
@@ -33,7 +32,7 @@ export async function askSlots(sql: pg.Client, name: string, version: number): P
   const counts = await sql.query<{ used: number; senders: number }>(COUNTS);
   const { rows } = await sql.query<SlotRow>(
     `select s.slot_type as type, s.plugin::text, s.database::text, s.temporary, ${slotColumns(version)},
-            s.wal_status as status, s.confirmed_flush_lsn::text as confirmed, s.safe_wal_size::text as safe,
+            s.wal_status as status, s.safe_wal_size::text as safe,
             pg_wal_lsn_diff(case when pg_is_in_recovery() then pg_last_wal_replay_lsn() else pg_current_wal_lsn() end,
                             s.restart_lsn)::text as retained,
             s.active_pid as pid, a.application_name as reader
@@ -48,11 +47,10 @@ export async function askSlots(sql: pg.Client, name: string, version: number): P
   };
 }
 
-function slotOf({ status, confirmed, safe, retained, pid, reader, ...rest }: SlotRow): SlotState {
+function slotOf({ status, safe, retained, pid, reader, ...rest }: SlotRow): SlotState {
   return {
     ...rest,
     status: status ?? 'lost',
-    confirmed: parseLsn(confirmed ?? '') ?? 0n,
     safeBytes: safe === null ? null : Number(safe),
     retainedBytes: retained === null ? null : Number(retained),
     reader: pid === null ? null : { pid, name: reader },
@@ -79,8 +77,12 @@ export async function askStandbys(sql: pg.Client): Promise<StandbysState> {
              where w.pid not in (select active_pid from pg_replication_slots where active_pid is not null)
                and w.pid not in (select pid from pg_stat_activity where datname is not null)) as count`,
   );
-  const physical = await sql.query<{ name: string; active: boolean }>(
-    "select slot_name as name, active from pg_replication_slots where slot_type = 'physical' and not temporary order by 1",
+  const active = await sql.query<{ name: string }>(
+    "select slot_name as name from pg_replication_slots where slot_type = 'physical' and active and not temporary order by 1",
   );
-  return { count: Number(rows[0]?.count ?? '0'), physicalSlots: physical.rows };
+  return {
+    count: Number(rows[0]?.count ?? '0'),
+    activeSlots: active.rows.map(({ name }) => name),
+    listed: await readListedSlots(sql),
+  };
 }

@@ -66,10 +66,10 @@ export async function askTable(sql: pg.Client, outbox: OutboxTable): Promise<Tab
   };
 }
 
-type PublicationRow = Omit<PublicationState, 'entry' | 'membership'>;
+type PublicationRow = Omit<PublicationState, 'entry'>;
 
 const FIND_PUBLICATION = `
-  select oid::int8::text as oid, pubname::text as name, pubinsert as inserts, pubupdate as updates, pubdelete as deletes,
+  select pubname::text as name, pubinsert as inserts, pubupdate as updates, pubdelete as deletes,
          pubtruncate as truncates, pubviaroot as "viaRoot", puballtables as "allTables"
   from pg_publication where pubname = $1`;
 
@@ -83,7 +83,7 @@ export async function askPublication(
   const { rows } = await sql.query<PublicationRow>(FIND_PUBLICATION, [name]);
   const [publication] = rows;
   if (publication === undefined) return null;
-  if (table === null) return { ...publication, entry: null, membership: '' };
+  if (table === null) return { ...publication, entry: null };
   // Column lists and row filters came with version 15.
   const extra =
     version >= 150_000
@@ -93,14 +93,9 @@ export async function askPublication(
     `select ${extra} from pg_publication_tables where pubname = $1 and schemaname || '.' || tablename = $2`,
     [name, table.name],
   );
-  const membership = await sql.query<{ oid: string }>(
-    'select oid::int8::text as oid from pg_publication_rel where prpubid = $1::oid and prrelid = $2::oid',
-    [publication.oid, table.oid],
-  );
   return {
     ...publication,
     entry: entries.rows[0] ?? null,
-    membership: membership.rows[0]?.oid ?? '',
   };
 }
 

@@ -1,6 +1,7 @@
 import type { Asked, ClockReading, Offset } from '@strandline/core';
+import type { StartOutcome } from '@strandline/source-kit';
+import type { ListedSlot } from '../catalog/standby-flush.js';
 import type { PostgresConfig } from '../config/config.js';
-import type { Lsn } from '../position/lsn.js';
 import type { Service } from './service.js';
 
 /** What was found of a server, a pipeline's table and what it makes. Checks judge it, and ask nothing. */
@@ -12,6 +13,9 @@ export interface PostgresFacts {
   /** How sessions of this pipeline begin their names. */
   readonly namePrefix: string;
   readonly offset: Offset | null;
+  /** The dry run of a start. */
+  readonly start: StartOutcome;
+  readonly repairsGaps: boolean;
   readonly service: Service | null;
   readonly server: ServerState;
   /** The session that speaks the replication protocol, as the pipeline opens one. */
@@ -25,6 +29,8 @@ export interface PostgresFacts {
   readonly slots: Asked<SlotsState>;
   readonly transactions: Asked<TransactionsState>;
   readonly standbys: Asked<StandbysState>;
+  /** The other hosts in the URL, except those that are not standbys. */
+  readonly otherHosts: readonly OtherHost[];
   /** Null where there is no table. */
   readonly vacuum: Asked<VacuumState | null>;
 }
@@ -101,7 +107,6 @@ export interface PublishedTable {
 }
 
 export interface PublicationState extends PublishedTable {
-  readonly oid: string;
   readonly inserts: boolean;
   readonly truncates: boolean;
   readonly viaRoot: boolean;
@@ -112,8 +117,6 @@ export interface PublicationState extends PublishedTable {
     readonly columns: readonly string[] | null;
     readonly filter: string | null;
   } | null;
-  /** The oid of the table's entry in it; empty where it has none of its own. */
-  readonly membership: string;
 }
 
 export interface SlotsState {
@@ -134,7 +137,6 @@ export interface SlotState {
   /** Null when it is good. */
   readonly invalidation: string | null;
   readonly status: string;
-  readonly confirmed: Lsn;
   /** Bytes that may be written until the slot is in danger; null when there is no limit. */
   readonly safeBytes: number | null;
   readonly retainedBytes: number | null;
@@ -150,7 +152,28 @@ export interface TransactionsState {
 export interface StandbysState {
   /** Physical slots, and readers that are no logical ones. */
   readonly count: number;
-  readonly physicalSlots: readonly { readonly name: string; readonly active: boolean }[];
+  /** The physical slots that a standby is reading. */
+  readonly activeSlots: readonly string[];
+  readonly listed: readonly ListedSlot[];
+}
+
+export interface OtherHost {
+  /** `host:port`. */
+  readonly address: string;
+  /** The slot with the pipeline's name on that standby; null if it has none. */
+  readonly slot: Asked<StandbySlot | null>;
+}
+
+export interface StandbySlot {
+  /**
+   * - `synced`: the server copies it from the primary.
+   * - `abandoned`: it is left from the time when the standby was the primary.
+   * - `unsynced`: the server does not maintain it, but a tool such as Patroni may.
+   */
+  readonly state: 'synced' | 'abandoned' | 'unsynced';
+  /** False for a copy that a promotion would discard, or that no longer advances. */
+  readonly isReady: boolean;
+  readonly retainedBytes: number;
 }
 
 /** What the statistics say of the outbox table and its partitions. */

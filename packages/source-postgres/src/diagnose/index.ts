@@ -6,15 +6,17 @@ import {
   type DiagnosisRequest,
   type Finding,
 } from '@strandline/core';
-import { Asking, unlessUnasked } from '@strandline/source-kit';
+import { Asking, unlessUnasked, type StartOutcome } from '@strandline/source-kit';
 import type pg from 'pg';
 import { connectError, errorCodeOf } from '../connection/connect-errors.js';
 import { applicationNamePrefix, endClient } from '../connection/connection.js';
 import type { SessionRequest } from '../continuity/session.js';
+import { askOtherHosts } from './ask-hosts.js';
 import { askReplication, askServer, askService } from './ask-server.js';
 import { askSlots, askStandbys, askTransactions } from './ask-slots.js';
 import { askPublication, askPublications, askTable } from './ask-table.js';
 import type { PostgresFacts, TableState } from './facts.js';
+import { FAILOVER_CHECKS } from './failover.js';
 import { diagnoseOutboxes } from './outboxes.js';
 import { PUBLICATION_CHECKS } from './publication.js';
 import { RETENTION_CHECKS } from './retention.js';
@@ -30,6 +32,7 @@ export const POSTGRES_CHECKS: readonly Check<PostgresFacts>[] = [
   ...TABLE_CHECKS,
   ...PUBLICATION_CHECKS,
   ...SLOT_CHECKS,
+  ...FAILOVER_CHECKS,
   ...RETENTION_CHECKS,
   ...VACUUM_CHECKS,
 ];
@@ -37,12 +40,13 @@ export const POSTGRES_CHECKS: readonly Check<PostgresFacts>[] = [
 /** Whether the server has what the pipeline needs. Touches nothing. */
 export async function diagnose(
   request: SessionRequest,
-  asked: Pick<DiagnosisRequest, 'offset' | 'pipeline'>,
+  asked: DiagnosisRequest,
+  dryStart: () => Promise<StartOutcome>,
 ): Promise<readonly Finding[]> {
   try {
     const sql = await request.connector.sql();
     try {
-      const facts = await factsOf(sql, request, asked);
+      const facts = await factsOf(sql, request, asked, dryStart);
       return [...findingsOf(POSTGRES_CHECKS, facts), ...(await diagnoseOutboxes(sql, request, facts))];
     } finally {
       await endClient(sql);
@@ -57,7 +61,8 @@ export async function diagnose(
 async function factsOf(
   sql: pg.Client,
   request: SessionRequest,
-  { offset, pipeline }: Pick<DiagnosisRequest, 'offset' | 'pipeline'>,
+  { offset, pipeline, repairsGaps = false }: DiagnosisRequest,
+  dryStart: () => Promise<StartOutcome>,
 ): Promise<PostgresFacts> {
   const { connector, config, slot, publication: publicationName } = request;
   const server = await askServer(sql);
@@ -68,9 +73,10 @@ async function factsOf(
   const known = table ?? { answer: 'missing' as const };
   const ofTable = <T>(ask: (found: TableState | null) => Promise<T>): Promise<Asked<T>> =>
     unlessUnasked(known, (found) => asking.ask(() => ask(found === 'missing' ? null : found)));
-  return {
+  const facts = {
     config,
     offset,
+    repairsGaps,
     server,
     service,
     table,
@@ -87,6 +93,13 @@ async function factsOf(
     standbys: await asking.ask(() => askStandbys(sql)),
     vacuum: await asking.ask(() => (outbox === null ? Promise.resolve(null) : askVacuum(sql, outbox.table))),
   };
+  // Last, because the slots and WAL senders that these use must not be counted above.
+  const timeline = 'answer' in facts.replication ? facts.replication.answer.timeline : 1;
+  const [otherHosts, start] = await Promise.all([
+    server.inRecovery ? [] : askOtherHosts(sql, request, timeline),
+    dryStart(),
+  ]);
+  return { ...facts, otherHosts, start };
 }
 
 /** The catalog is open to everyone by default: where it is not, or where a function is not, the server names it. */

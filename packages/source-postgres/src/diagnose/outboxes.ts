@@ -1,4 +1,13 @@
-import { fail, findingsOf, pass, StrandlineError, warn, type Finding, type Verdict } from '@strandline/core';
+import {
+  fail,
+  failWith,
+  findingsOf,
+  pass,
+  StrandlineError,
+  warn,
+  type Finding,
+  type Verdict,
+} from '@strandline/core';
 import { listTables } from '@strandline/source-kit';
 import { quoteName } from '@strandline/sql-kit';
 import type pg from 'pg';
@@ -22,7 +31,7 @@ export async function diagnoseOutboxes(
 ): Promise<readonly Finding[]> {
   const verdict = await judge(sql, request, facts).catch((error: unknown) => {
     if (!(error instanceof StrandlineError)) throw error;
-    return fail(`${String(error.code)}: ${error.message.replace(error.remedy, '').trim()}`, error.remedy);
+    return failWith(error as StrandlineError);
   });
   return findingsOf([{ ...CHECK, judge: () => verdict }], null);
 }
@@ -42,8 +51,9 @@ async function judge(
   if (found !== null) {
     const unpublished = await new OutboxesCoverage(set, publication, version).unpublished(sql);
     const missing = tables.filter(({ table }) => unpublished.has(table.oid));
+    // A start adds an empty table if it may, and otherwise continues until a row is inserted.
     if (missing.length > 0)
-      return fail(
+      return (missing.some(({ table }) => unpublished.get(table.oid) === 'written') ? fail : warn)(
         `${publication} does not contain ${namesOf(missing)}`,
         `${addTablesStatement(publication, missing)};`,
       );

@@ -3,7 +3,6 @@ import type pg from 'pg';
 import { isTransient } from '../connection/connect-errors.js';
 import { endClient, socketOf } from '../connection/connection.js';
 import { Decoder, type DecoderSink, type ResumePoint } from '../protocol/decoder.js';
-import { postgresError } from '../config/errors.js';
 import type { Lsn } from '../position/lsn.js';
 import type { PostgresPending } from './pending.js';
 import { withLargeObjects } from '../protocol/large-objects.js';
@@ -11,7 +10,7 @@ import { logPoint, logPosition } from '../position/position.js';
 import { ReplicationConnection, slotName, type SessionSlot } from '../protocol/replication-connection.js';
 import type { LogRelease } from './log-release.js';
 import { decoderOptions, type Session, type SessionRequest } from '../continuity/session.js';
-import { namesEveryone } from '../catalog/synchronous-names.js';
+import { refuseSynchronous } from '../catalog/synchronous-names.js';
 import { walFacts } from '../position/wal-facts.js';
 import type { Checkpoint } from '../continuity/checkpoint.js';
 import type { Continuity } from '../continuity/continuity.js';
@@ -275,7 +274,7 @@ export class LiveLog {
       deadline: request.config.silenceTimeout,
     });
     await this.#refuseOtherServer(slotName(slot));
-    await this.#refuseSynchronous();
+    await refuseSynchronous(this.sql);
     await this.release();
     const timeout = this.session.server.walSenderTimeout;
     const { silenceTimeout } = request.config;
@@ -331,7 +330,7 @@ export class LiveLog {
   /** What an operator may have changed since the start, and no message of the log would tell. */
   async #checkServer(): Promise<void> {
     try {
-      await this.#refuseSynchronous();
+      await refuseSynchronous(this.sql);
     } catch (error) {
       // The end of the session says so itself.
       if (!(error instanceof StrandlineError)) return;
@@ -349,25 +348,6 @@ export class LiveLog {
     );
     if (rows.length === 0 && this.#failure === null)
       throw new Error('Connection terminated: the stream does not come from the server that was checked');
-  }
-
-  /**
-   * With synchronous_standby_names = '*' the server would count this reader as a synchronous standby: every
-   * commit would wait until its own events are handled, and visibility: 'committed' for the commit.
-   */
-  async #refuseSynchronous(): Promise<void> {
-    // By the setting: what pg_stat_replication says of a reader that has only just begun is not final, and hidden
-    // without pg_read_all_stats.
-    const { rows } = await this.sql.query<{ names: string }>(
-      `select current_setting('synchronous_standby_names') as names`,
-    );
-    const names = rows[0]?.names ?? '';
-    if (!namesEveryone(names)) return;
-    throw postgresError(
-      'PG_SYNC_STANDBY',
-      `The server counts this reader as a synchronous standby (synchronous_standby_names = ${names}): commits would wait for their own events to be handled.`,
-      "List the real standbys in synchronous_standby_names, instead of '*'.",
-    );
   }
 }
 

@@ -1,5 +1,10 @@
-import type { RetentionStatus } from '@strandline/core';
-import { FAILOVER_SLOTS_SINCE, readStandbyFlush } from '../catalog/standby-flush.js';
+import type { Logger, RetentionStatus } from '@strandline/core';
+import {
+  FAILOVER_SLOTS_SINCE,
+  readListedSlots,
+  readStandbyFlush,
+  withheldBy,
+} from '../catalog/standby-flush.js';
 import type { Session, SessionRequest } from '../continuity/session.js';
 import type { Lsn } from '../position/lsn.js';
 import type { WalFacts } from '../position/wal-facts.js';
@@ -15,11 +20,14 @@ export class LogRelease {
   readonly #barrier: StandbyBarrier;
   /** Null unless settled log is kept. */
   readonly #held: HeldLog | null;
+  readonly #log: Logger;
   #released: Lsn;
+  #withheld: string | undefined;
 
   /** @param released the slot's confirmed LSN */
   constructor({ config: { retention }, slot, log }: SessionRequest, released: Lsn) {
     this.#slot = slot;
+    this.#log = log;
     this.#barrier = new StandbyBarrier(released);
     this.#held = retention && new HeldLog({ config: retention, slot, released, log });
     this.#released = released;
@@ -32,6 +40,11 @@ export class LogRelease {
 
   get awaitsStandbys(): boolean {
     return this.#barrier.passed < this.#barrier.confirmed;
+  }
+
+  /** See `SourceStatus.withheld`. */
+  get withheld(): string | undefined {
+    return this.#withheld;
   }
 
   get retention(): RetentionStatus | null {
@@ -50,10 +63,22 @@ export class LogRelease {
     const standbys = server.version < FAILOVER_SLOTS_SINCE ? null : await readStandbyFlush(sql, this.#slot);
     this.#barrier.polled(asked, standbys);
     this.#forward();
+    this.#setWithheld(standbys === null ? undefined : withheldBy(await readListedSlots(sql)));
   }
 
   applyRetention(facts: WalFacts): void {
     if (this.#held !== null) this.#released = this.#held.release(facts);
+  }
+
+  #setWithheld(cause: string | undefined): void {
+    if (cause === this.#withheld) return;
+    this.#withheld = cause;
+    if (cause === undefined) this.#log.info({}, 'Postgres no longer withholds events');
+    else
+      this.#log.warn(
+        { remedy: 'Start the standby, or correct the setting: strandline doctor prints the statement.' },
+        `Postgres withholds all events: ${cause}`,
+      );
   }
 
   #forward(): void {

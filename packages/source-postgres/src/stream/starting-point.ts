@@ -1,4 +1,4 @@
-import { SNAPSHOT_START } from '@strandline/source-kit';
+import { endDryRun, SNAPSHOT_START } from '@strandline/source-kit';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Offset, OpenRequest } from '@strandline/core';
 import { postgresLiteral } from '@strandline/sql-kit';
@@ -109,6 +109,15 @@ async function firstRun(
       `, and create is false. Create it (${createSlotStatement(request.slot, session.server.version)}), or set create: true`,
     );
   }
+  const withSnapshot =
+    request.config.start === 'snapshot' && (session.table !== null || session.outboxes !== null);
+  // Whether there are rows to read, and an order to read them in, must be known before the slot holds the log.
+  for (const { table, outbox } of withSnapshot ? tablesOf(session, request.config) : []) {
+    snapshotOrderColumns(table, outbox);
+    await checkReadable(sql, table);
+    await checkSnapshotFilter(sql, table, outbox);
+  }
+  endDryRun(request);
   await lockCreation(sql, request.slot, open.signal);
   try {
     // Who held the lock has made the slot, and may be reading. A claim would not tell, it would take the offset
@@ -116,7 +125,7 @@ async function firstRun(
     if ((await open.load())?.epoch !== saved?.epoch) {
       throw new StartOverError('another process has started the pipeline');
     }
-    return request.config.start === 'snapshot' && (session.table !== null || session.outboxes !== null)
+    return withSnapshot
       ? await firstRunFromSnapshot(session, request, open)
       : await firstRunFromNow(session, request, open);
   } catch (error) {
@@ -175,12 +184,6 @@ async function firstRunFromSnapshot(
   open: OpenRequest,
 ): Promise<StartingPoint> {
   const { sql, identity, server } = session;
-  // Whether there are rows to read, and an order to read them in, must be known before the slot holds the log.
-  for (const { table, outbox } of tablesOf(session, request.config)) {
-    snapshotOrderColumns(table, outbox);
-    await checkReadable(sql, table);
-    await checkSnapshotFilter(sql, table, outbox);
-  }
   const claimed = await open.claim({ identity, watermark: SNAPSHOT_START });
   if (claimed.watermark !== SNAPSHOT_START) throw new StartOverError('another process took the snapshot');
   if ((await findSlot(sql, request.slot, server.version)) !== null) {

@@ -153,7 +153,9 @@ export class PostgresStream implements SourceStream {
   }
 
   status(): SourceStatus {
+    const { withheld } = this.#parts.release;
     return {
+      ...(withheld !== undefined && { withheld }),
       state: this.#state(),
       lagBytes: this.#live.lagBytes,
       reconnects: this.#reconnects,

@@ -64,6 +64,20 @@ export class PostgresEndpoint extends Endpoint<PostgresSettings> {
     return { ...this.settings.options, ...this.settings.hosts[0] };
   }
 
+  /** Each listed host, and a way to open a session there whatever its role. */
+  get hosts(): readonly {
+    readonly address: string;
+    connect(session: SessionSettings): Promise<pg.Client>;
+  }[] {
+    return this.settings.hosts.map((host) => ({
+      address: this.#addressOf(host),
+      connect: async (session) => {
+        const options = withPasswordRetry(this.currentOptions());
+        return (await this.#negotiate({ ...options, ...host, ...session }, 'any')).client;
+      },
+    }));
+  }
+
   /** Opens a session. Rejects with a `ConnectionError`, the driver's error or the signal's reason. */
   async connect(session: SessionSettings, signal?: AbortSignal): Promise<PostgresSession> {
     const opened = await this.#connectFirst(session, signal);

@@ -1,0 +1,133 @@
+import {
+  failWith,
+  findingsOf,
+  pass,
+  StrandlineError,
+  warn,
+  type DiagnosisRequest,
+  type Finding,
+  type StartDiagnosis,
+  type Verdict,
+} from '@strandline/core';
+import { withDeadline } from '@strandline/core/timing';
+import { OffsetClaim } from '../checkpoint/offset-claim.js';
+import { requireProgress } from '../checkpoint/progress.js';
+import type { PipelineConfig } from '../config/config.js';
+import { previewKeyMapping } from '../dead-letters/key-mapping-guard.js';
+import { planLost, RepairPlan } from '../repair/plan.js';
+import { inLog, parseRepairPosition } from '../support/repair-position.js';
+import { OnGap } from '../verify/on-gap.js';
+
+// Doctor has no rules of its own about a start. It calls the functions that a start calls, and reports their errors.
+
+/** Milliseconds. A store that hangs must not use up the time for the source's checks. */
+const STORE_TIMEOUT = 5_000;
+
+type DoctorRequest = Pick<DiagnosisRequest, 'signal' | 'log'>;
+
+/** The source's checks, for the offset at which a start would resume. */
+export async function diagnoseSource(
+  config: PipelineConfig,
+  { signal, log, lag, offset: saved }: DiagnosisRequest,
+): Promise<readonly Finding[]> {
+  const { name: pipeline, source } = config;
+  const request = { pipeline, signal, log, lag, offset: saved && inLog(saved) };
+  if (config.partitioned !== undefined) return (await source.diagnose?.(request)) ?? [];
+  const repairsGaps = config.onGap === 'repair';
+  const onGap = new OnGap(config, signal, log);
+  const claim = new OffsetClaim(config);
+  const start: StartDiagnosis = {
+    load: () => claim.load().then((offset) => offset && inLog(offset)),
+    hasRun: claim.hasRun,
+    judge: async (error) => {
+      const refusal = claim.explain(error) as StrandlineError;
+      if (claim.progress.offset === null || !(await onGap.mayRepair(refusal))) {
+        await onGap.explain(refusal, null);
+        return failWith(refusal);
+      }
+      const { found, remedy } = failWith(refusal);
+      return warn(
+        `${found} With onGap: 'repair', the next start repairs this gap if that is safe.`,
+        `Start the pipeline. If it stops, the error names the condition that failed. ${remedy ?? ''}`,
+      );
+    },
+  };
+  // The checks of the stores report why the offset cannot be loaded.
+  const resumption = await withDeadline(STORE_TIMEOUT, start.load(), () => new Error('no response')).then(
+    (offset) => ({ offset, start }),
+    () => ({ start: null }),
+  );
+  return (await source.diagnose?.({ ...request, ...resumption, repairsGaps })) ?? [];
+}
+
+/** The checks that a start makes of the offset store and the SQL store. */
+export async function diagnoseStores(
+  config: PipelineConfig,
+  request: DoctorRequest,
+): Promise<readonly Finding[]> {
+  if (config.partitioned !== undefined) return [];
+  const checkpoint = await verdictOf(checkProgress(config));
+  const mapping = await verdictOf(checkKeys(config, request));
+  return findingsOf(
+    [
+      {
+        check: 'pipeline-checkpoint',
+        why: "A start compares the offset with the SQL store's checkpoint, to find out whether either has lost writes.",
+        judge: () => checkpoint,
+      },
+      {
+        check: 'pipeline-key-mapping',
+        why: 'Dead letters hold back only events with the same key, so a start refuses a mapping that changes their keys.',
+        judge: () => mapping,
+      },
+    ],
+    null,
+  );
+}
+
+async function checkProgress(config: PipelineConfig): Promise<Verdict | null> {
+  const { saved, offset, owner, behind } = await requireProgress(config);
+  if (offset === null) return null;
+  const repair = parseRepairPosition(offset.watermark);
+  if (repair !== null) {
+    const lists = config.deadLetters?.idLists?.();
+    if (lists === undefined) throw planLost(repair);
+    await new RepairPlan(lists, config.name, repair.plan).size(repair);
+  }
+  if (owner === null) return null;
+  // Beside a running owner, a saved offset always seems a little older than the checkpoint.
+  if (saved !== null && behind !== 'SQL store')
+    return pass('the offset and the SQL store agree on where to resume');
+  return warn(
+    `the ${behind ?? 'offset store'} has lost writes; a start resumes at the SQL store's checkpoint, ${offset.watermark}`,
+    'Start the pipeline, which may deliver some events again. Find out why the store lost data.',
+  );
+}
+
+async function checkKeys(config: PipelineConfig, request: DoctorRequest): Promise<Verdict | null> {
+  const {
+    deadLetters: store,
+    source: { keyMapping },
+    name,
+  } = config;
+  // Without an owner's row the tables may not exist yet.
+  if (store === undefined || keyMapping === undefined || (await store.checkpoints?.load(name)) === null)
+    return null;
+  const client = store.desk();
+  try {
+    const { keys: parkedKeys } = await client.counts(name);
+    if (parkedKeys === 0) return null;
+    await previewKeyMapping(keyMapping, { ...request, config, store, parkedKeys });
+  } finally {
+    await client.close();
+  }
+  return pass('the key mapping fits the dead letters that wait');
+}
+
+/** A store that is unreachable is reported by its own checks. */
+function verdictOf(check: Promise<Verdict | null>): Promise<Verdict | null> {
+  return check.catch((error: unknown) => {
+    if (!(error instanceof StrandlineError)) throw error;
+    return error.transient ? null : failWith(error as StrandlineError);
+  });
+}

@@ -1,0 +1,116 @@
+import { answerOf, fail, pass, warn, type Check, type Verdict } from '@strandline/core';
+import { withheldBy } from '../catalog/standby-flush.js';
+import type { PostgresFacts } from './facts.js';
+import { changeSetting } from './service.js';
+import { bytesText } from './texts.js';
+
+/** Whether the pipeline would survive the next failover, and what the last one left behind. */
+export const FAILOVER_CHECKS: readonly Check<PostgresFacts>[] = [
+  {
+    check: 'postgres-slot-failover',
+    why:
+      'Only a synchronized failover slot (PostgreSQL 17) survives the promotion of a standby. ' +
+      "Without it, a pipeline with onGap: 'stop' stops with PG_SLOT_MISSING.",
+    judge: failoverVerdict,
+  },
+  {
+    check: 'postgres-standby-slots',
+    why: 'A failover slot waits for the standbys in synchronized_standby_slots. Without that, a failover can discard events that were already handled.',
+    judge: standbySlotsVerdict,
+  },
+  {
+    check: 'postgres-slot-leftover',
+    why:
+      'A slot left on a former primary retains all WAL there, and blocks slot synchronization. ' +
+      'Through hot_standby_feedback it also keeps the primary from vacuuming its catalogs.',
+    judge: leftoverVerdict,
+  },
+];
+
+function failoverVerdict(facts: PostgresFacts): Verdict | null {
+  const { slots, standbys, otherHosts, server, service, slotName: name, repairsGaps } = facts;
+  // RDS and Azure keep the standby of a highly available server out of sight, and with it what becomes of slots.
+  const count = Math.max(answerOf(standbys).count, otherHosts.length);
+  const { ours } = answerOf(slots);
+  if (count === 0 || ours === null) return null;
+  const seen = `the server has ${count === 1 ? 'a standby' : `${String(count)} standbys`}`;
+  const wouldLose = (cause: string, remedy: string): Verdict =>
+    repairsGaps
+      ? pass(`${seen}, and ${cause}; onGap: 'repair' repairs the gap after a failover`)
+      : warn(
+          `${seen}, and ${cause}, so a failover stops the pipeline (onGap: 'stop')`,
+          `Set onGap: 'repair', which needs history. To keep the slot instead: ${remedy}`,
+        );
+  if (ours.failover === null)
+    return wouldLose(
+      `PostgreSQL ${server.versionText} does not synchronize slots to standbys`,
+      'upgrade to PostgreSQL 17.',
+    );
+  const sync = changeSetting(service, 'sync_replication_slots', 'on');
+  if (!ours.failover)
+    return wouldLose(
+      `${name} is not a failover slot`,
+      `with the pipeline stopped, over a replication connection: ALTER_REPLICATION_SLOT ${name} ( FAILOVER true ); and on the standbys: ${sync}`,
+    );
+  const without = otherHosts
+    .filter(
+      ({ slot }) => 'answer' in slot && !(slot.answer?.isReady === true && slot.answer.state === 'synced'),
+    )
+    .map(({ address }) => address);
+  return without.length === 0
+    ? pass(`${seen}, and ${name} is a failover slot`)
+    : wouldLose(
+        `${name} is not synchronized to ${without.join(', ')}`,
+        `prepare the standby as in docs/runbooks/failover.md, beginning with: ${sync}`,
+      );
+}
+
+function standbySlotsVerdict({ slots, standbys, server, service }: PostgresFacts): Verdict | null {
+  const name = 'synchronized_standby_slots';
+  const setting = server.settings.get(name);
+  if (setting === undefined) return null;
+  const { count, activeSlots, listed } = answerOf(standbys);
+  if (listed.length === 0) {
+    if (count === 0) return null;
+    return warn(
+      `there are standbys, and ${name} is empty`,
+      activeSlots.length === 0
+        ? `Connect each standby that may be promoted through a physical slot (primary_slot_name), and list the slots in ${name}.`
+        : changeSetting(service, name, activeSlots.join(', ')),
+    );
+  }
+  // The setting has no effect on other slots.
+  if (answerOf(slots).ours?.failover === false) return null;
+  const cause = withheldBy(listed);
+  if (cause === undefined) return pass(`${name} = ${setting}`);
+  const kept = listed.filter(({ state }) => state === 'active').map((slot) => slot.name);
+  return fail(
+    `${cause}, so the server withholds all events`,
+    `Start the standby, or on ${server.host}:${String(server.port)}: ${changeSetting(service, name, kept.join(', '))}`,
+  );
+}
+
+function leftoverVerdict({ otherHosts, slotName: name }: PostgresFacts): Verdict | null {
+  if (otherHosts.length === 0) return null;
+  const left = otherHosts.flatMap(({ address, slot }) =>
+    'answer' in slot && slot.answer !== null && slot.answer.state !== 'synced'
+      ? [{ address, ...slot.answer }]
+      : [],
+  );
+  if (left.length === 0) {
+    for (const { slot } of otherHosts) answerOf(slot);
+    return pass(`no standby in the URL has an abandoned slot ${name}`);
+  }
+  const abandoned = left.filter(({ state }) => state === 'abandoned');
+  const shown = abandoned.length > 0 ? abandoned : left;
+  const where = shown.map(
+    ({ address, retainedBytes }) => `${address} (${bytesText(retainedBytes)} retained)`,
+  );
+  const drop = `${shown.map(({ address }) => address).join(' and ')}: select pg_drop_replication_slot('${name}') where pg_is_in_recovery();`;
+  return abandoned.length > 0
+    ? fail(`${name} was left on the former primary ${where.join(', ')}`, `Run on ${drop}`)
+    : warn(
+        `${name} exists on the standby ${where.join(', ')}, and the server does not synchronize it`,
+        `Unless a tool such as Patroni advances it, run on ${drop}`,
+      );
+}
