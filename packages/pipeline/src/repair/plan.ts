@@ -46,7 +46,8 @@ export class RepairPlan {
   /** The number of ids. Throws `VERIFY_PLAN_LOST`. */
   async size(at: RepairPosition): Promise<number> {
     const note = (await this.#lists.notes(this.#pipeline)).get(this.#list);
-    if (note === undefined) throw planLost(at);
+    // An empty note is that of an unfinished list: a failover has taken the later writes.
+    if (note === undefined || note === '') throw planLost(at);
     return Number(note);
   }
 

@@ -53,6 +53,8 @@ async function rebuild(world: World, isVerified: boolean): Promise<void> {
     killAfter: null,
   });
   if (outcome.kind === 'killed') oracle.broken('a replay hangs', 'at the end');
+  // After a move, nothing shows that a failover of the old cluster had discarded recorded events.
+  if (database.system > 1 && world.discarded.size > 0) return;
   if (!isVerified || expires || world.wasHistoryOff || !(payloads || hasRows)) return;
   if (outcome.kind === 'failed') oracle.broken('a whole history cannot be replayed', outcome.message);
   if (outcome.kind === 'done' && !outcome.value.complete)

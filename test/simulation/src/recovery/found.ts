@@ -144,4 +144,32 @@ export const found: readonly { readonly name: string; readonly scenario: Recover
       },
     ),
   },
+  {
+    name: 'an offset that was lost during a repair came back without the repair',
+    scenario: scenario(
+      351,
+      { log: 'binlog', onGap: 'repair', slowest: 40 },
+      {
+        commits: [commit(1623, 'cb')],
+        faults: [
+          { at: 2189, kind: 'lose log', down: 600 },
+          { at: 3008, kind: 'lose offsets', down: 600 },
+        ],
+      },
+    ),
+  },
+  {
+    name: 'a plan whose pages a failover had taken counted as empty',
+    scenario: scenario(
+      672,
+      { log: 'slot', sharedStore: true },
+      {
+        commits: [commit(131, 'ba')],
+        faults: [
+          { at: 144, kind: 'lose log', down: 50 },
+          { at: 341, kind: 'failover', down: 50, lag: 20 },
+        ],
+      },
+    ),
+  },
 ];
