@@ -529,14 +529,26 @@ const recovery: readonly Mutation[] = [
   {
     name: 'deleted rows raise no doubt',
     file: 'pipeline/verify/findings.js',
-    line: 'check.deleted > 0 || (check.kept === 0 && looksEmptied)',
-    becomes: 'check.kept === 0 && looksEmptied',
+    line: 'check.deleted > 0 || (check.kept === 0',
+    becomes: '(check.kept === 0',
   },
   {
     name: 'a repair forgets its doubts',
     file: 'pipeline/verify/plan-repair.js',
     line: 'doubts: followsGap ? doubts : []',
     becomes: 'doubts: []',
+  },
+  {
+    name: 'an automatic repair ignores deleted rows',
+    file: 'pipeline/verify/safety.js',
+    line: 'if (gapDoubts.length > 0)',
+    becomes: 'if (false)',
+  },
+  {
+    name: 'an interrupted repair keeps the next one from running by itself',
+    file: 'pipeline/verify/gaps.js',
+    line: "note?.state === 'repaired' && repair !== null",
+    becomes: 'false',
   },
   {
     name: 'a reused id counts as delivered',

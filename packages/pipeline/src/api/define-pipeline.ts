@@ -171,6 +171,8 @@ class PipelineFacade implements Pipeline {
 
   start(): Promise<void> {
     return this.#lifecycle.start(() => {
+      if (this.#config.onGap === 'repair' && this.#config.history === undefined)
+        this.#log.warn({}, "onGap: 'repair' has no effect without history: a gap will stop the pipeline");
       this.#state.start();
       this.#reporter.start();
       this.#replays.recover();

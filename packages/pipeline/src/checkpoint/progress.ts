@@ -4,10 +4,8 @@ import { isSameLog, MARK_FIELD } from '../history/spans.js';
 import { pipelineError } from '../support/errors.js';
 import { CHECKPOINT_FIELD, parseCheckpointId } from './fields.js';
 
-export type ProgressConfig = Pick<
-  PipelineConfig,
-  'name' | 'partition' | 'partitioned' | 'offsets' | 'deadLetters'
->;
+export type ProgressConfig = Pick<PipelineConfig, 'name' | 'partition' | 'offsets' | 'deadLetters'> &
+  Partial<Pick<PipelineConfig, 'partitioned'>>;
 
 /** How far a pipeline has come, by both of its stores. */
 export interface SavedProgress {

@@ -133,10 +133,6 @@ const schema = z
     onGap: z.enum(['stop', 'repair']).default('stop'),
     prune: pruneSchema.optional(),
   })
-  .refine(({ onGap, history }) => onGap === 'stop' || history !== undefined, {
-    path: ['onGap'],
-    error: 'needs history: {}, which shows the rows that are missing',
-  })
   .refine(({ onGap, source }) => onGap === 'stop' || hasMethods(source, ['outbox', 'recovery']), {
     path: ['onGap'],
     error: 'needs a source with an outbox table',

@@ -4,9 +4,7 @@ import {
   type IdListStore,
   type Logger,
   type Offset,
-  type OffsetStore,
   type OutboxReader,
-  type Source,
 } from '@strandline/core';
 import { pause, within } from '@strandline/core/timing';
 import type { PipelineConfig } from '../config/config.js';
@@ -49,8 +47,7 @@ type ScannedScope = 'all' | 'filtered-out';
 
 interface BaselineRequest {
   readonly pipeline: string;
-  readonly source: Source;
-  readonly offsets: OffsetStore;
+  readonly config: PipelineConfig;
   readonly lists: IdListStore;
   readonly log: Logger;
 }
@@ -112,10 +109,10 @@ export async function startBaseline(
   recorded: boolean,
   log: Logger,
 ): Promise<Baseline | null> {
-  const { name: pipeline, source, offsets } = config;
+  const { name: pipeline } = config;
   const lists = listsOf(config);
   if (lists === undefined) return null;
-  const baseline = new Baseline({ pipeline, source, offsets, lists, log });
+  const baseline = new Baseline({ pipeline, config, lists, log });
   await baseline.start(offset, recorded);
   return baseline;
 }
@@ -180,9 +177,9 @@ export class Baseline {
   }
 
   async #scan(list: string, scope: ScannedScope): Promise<void> {
-    const { source, lists, pipeline, log } = this.#request;
+    const { config, lists, pipeline, log } = this.#request;
     const takenAt = new Date().toISOString();
-    const outbox = await source.outbox?.({ pipeline, signal: this.#stopping.signal, log });
+    const outbox = await config.source.outbox?.({ pipeline, signal: this.#stopping.signal, log });
     const join = new IdJoin();
     try {
       let first: readonly string[] = [];
@@ -207,13 +204,11 @@ export class Baseline {
 
   /** False if the log cannot be read. Waiting for it would leave `verify` unavailable just when it is needed. */
   async #leaveOutUnread(join: IdJoin, outbox: OutboxReader): Promise<boolean> {
-    const { source, offsets, pipeline, log } = this.#request;
+    const { config, pipeline, log } = this.#request;
     const { signal } = this.#stopping;
     const end = await outbox.logEnd();
     try {
-      await readUnreadIds({ source, offsets, pipeline, signal, log }, end, (ids) =>
-        join.addKnown('pending', ids),
-      );
+      await readUnreadIds(config, { pipeline, signal, log }, end, (ids) => join.addKnown('pending', ids));
       return true;
     } catch (error) {
       signal.throwIfAborted();

@@ -23,10 +23,16 @@ export class RepairPlan {
     this.#list = PREFIX + id;
   }
 
-  /** Resolves with the number of ids. */
+  /**
+   * To be called before the history is read. The note is gone if the store goes back in time after that, and it lets the next
+   * repair find and remove a list that a crash left unfinished.
+   */
+  begin(): Promise<void> {
+    return this.#lists.setNote(this.#pipeline, this.#list, '');
+  }
+
+  /** Resolves with the number of ids. Throws a transient error if the store has gone back in time since `begin`. */
   async write(pages: AsyncIterable<readonly string[]>): Promise<number> {
-    // The note comes first, so that the next repair finds and removes a list that a crash left unfinished.
-    await this.#lists.setNote(this.#pipeline, this.#list, '');
     let stored = 0;
     const buffer: string[] = [];
     const flush = async (): Promise<void> => {
@@ -39,6 +45,13 @@ export class RepairPlan {
       while (buffer.length >= PAGE) await flush();
     }
     if (buffer.length > 0) await flush();
+    if (!(await this.#lists.notes(this.#pipeline)).has(this.#list))
+      throw pipelineError(
+        'VERIFY_PLAN_LOST',
+        'The SQL store has lost writes while the repair was planned. Nothing was delivered.',
+        'Repair again.',
+        { transient: true },
+      );
     await this.#lists.setNote(this.#pipeline, this.#list, String(stored));
     return stored;
   }
@@ -66,6 +79,10 @@ export class RepairPlan {
       'Missing rows were deleted before the repair could deliver them. The log of the repair has their ids.';
     const doubts = [...earlier, { code: 'deleted-rows' as const, problem }];
     await notes.setGap(this.id, { state: 'repaired', plan: this.id, doubts, isAccepted: false });
+  }
+
+  remove(): Promise<void> {
+    return this.#lists.remove(this.#pipeline, this.#list);
   }
 
   async removeOthers(): Promise<void> {

@@ -2,32 +2,32 @@ import {
   invariant,
   type LogReader,
   type LogReaderRequest,
-  type OffsetStore,
+  type Offset,
   type Position,
-  type Source,
 } from '@strandline/core';
+import { loadProgress, type ProgressConfig } from '../checkpoint/progress.js';
+import type { PipelineConfig } from '../config/config.js';
 import { inLog } from '../support/repair-position.js';
 
 const ATTEMPTS = 10;
 
 export type OnIds = (ids: readonly string[]) => Promise<void>;
 
-export interface UnreadRequest extends Omit<LogReaderRequest, 'from'> {
-  readonly source: Source;
-  readonly offsets: OffsetStore;
-}
+export type UnreadConfig = ProgressConfig & Pick<PipelineConfig, 'source'>;
 
-/** Passes on the ids of the events between the saved offset and `end`. Earlier events are in the history afterwards. */
+/** Passes on the ids of the events between where a start would resume and `end`. Earlier events are in the history afterwards. */
 export async function readUnreadIds(
-  { source, offsets, ...request }: UnreadRequest,
+  config: UnreadConfig,
+  request: Omit<LogReaderRequest, 'from'>,
   end: Position,
   onIds: OnIds,
 ): Promise<void> {
-  for (let offset = await offsets.load(request.pipeline), attempt = 1; offset !== null; attempt += 1) {
+  const load = async (): Promise<Offset | null> => (await loadProgress(config)).offset;
+  for (let offset = await load(), attempt = 1; offset !== null; attempt += 1) {
     const { watermark: after, identity } = inLog(offset);
     try {
       await readIds(
-        await source.reader({ ...request, from: { after, identity } }),
+        await config.source.reader({ ...request, from: { after, identity } }),
         end,
         onIds,
         request.signal,
@@ -35,7 +35,7 @@ export async function readUnreadIds(
       return;
     } catch (error) {
       // A running owner may have released the log behind a newer offset.
-      const newer = await offsets.load(request.pipeline);
+      const newer = await load();
       if (
         request.signal.aborted ||
         attempt === ATTEMPTS ||

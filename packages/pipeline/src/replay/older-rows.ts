@@ -53,10 +53,10 @@ export class OlderRows {
   /** Finds the rows, in the order of reading that makes `verify` exact, and checks that they can be delivered. */
   async find({ request, state }: Timeline, omissions: Omissions): Promise<void> {
     const join = this.#join;
-    const { source, offsets, opening } = request;
+    const { opening } = request;
     for await (const ids of this.#outbox.scan('insertion')) await join.addRows(ids);
     const end = await this.#outbox.logEnd();
-    await readUnreadIds({ ...opening, source, offsets }, end, (ids) => join.addKnown('pending', ids));
+    await readUnreadIds(request, opening, end, (ids) => join.addKnown('pending', ids));
     const timeline = await Timeline.read(request, state);
     for (const stretch of stretchesOf(timeline, { after: this.#after.history, until: end })) {
       for await (const entries of entriesOf(timeline, stretch, { content: false }))

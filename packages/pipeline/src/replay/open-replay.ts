@@ -161,7 +161,8 @@ async function claimed(
   const offset = await replay.config.offsets.claim(offsetNameOf(replay), seed);
   const isNew = isUntouched(offset, range);
   await holdWhileUnfinished(replay.config, replay.request.name, true);
-  if (!goesOn && !isNew) throw taken(replay.request.name);
+  // Another process has begun or finished it since its offset was loaded, so the reader is at the wrong position.
+  if (goesOn === isNew) throw taken(replay.request.name);
   // Rows of the table and events of an earlier log have no order, so what was settled there above the watermark is handled
   // again. So is everything after it: a key must not end with such a row when it has later events.
   const isKept = isOrdered && !offset.completed.some(({ first }) => isFromTable(first));

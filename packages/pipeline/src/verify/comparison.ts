@@ -89,8 +89,7 @@ export class Comparison {
       log.offset.identity['outboxes'] !== timeline.state.identity['outboxes']
     )
       throw unavailable('outboxes has changed since it last ran', 'Start it with this config first.');
-    const gaps =
-      timeline === null ? [] : openGaps(timeline, earlier, gap === null ? log.offset.watermark : '');
+    const gaps = timeline === null ? [] : openGaps(timeline, earlier, log.offset.watermark, gap !== null);
     const hasGap = gap !== null || gaps.length > 0;
     this.#check = timeline !== null && hasGap ? new RowCheck(context, timeline) : null;
     await this.#addSettled();

@@ -35,7 +35,11 @@ export function gapDoubts({
   isRetyped,
 }: Findings): readonly Doubt[] {
   const doubts: Doubt[] = [];
-  if (check !== null && !isRetyped && (check.deleted > 0 || (check.kept === 0 && looksEmptied))) {
+  if (
+    check !== null &&
+    !isRetyped &&
+    (check.deleted > 0 || (check.kept === 0 && (looksEmptied || check.reused.size > 0)))
+  ) {
     const evidence =
       check.deleted > 0 ? 'rows get deleted from the outbox' : 'nothing shows that the outbox keeps its rows';
     doubts.push({

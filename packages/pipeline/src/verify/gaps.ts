@@ -13,6 +13,8 @@ export interface OpenGap {
   /** Set if it ends at the saved offset, where no span has begun yet. */
   readonly endsAt?: Position;
   readonly isAccepted: boolean;
+  /** A newer gap has interrupted its repair. Until then, no event could overtake the remaining rows of its key. */
+  readonly isInterrupted: boolean;
   /** The existing rows were recorded again afterwards, which hides those of the gap. */
   readonly isHidden: boolean;
 }
@@ -20,12 +22,13 @@ export interface OpenGap {
 /**
  * The gaps of the timeline, and those whose spans have expired.
  *
- * @param resumesAt the watermark, if the log continues there. A repair that it is in will still deliver its rows.
+ * @param watermark where a start would resume. Unless the log has a gap there, a repair that it is in will still deliver its rows.
  */
 export function openGaps(
   timeline: Timeline,
   baseline: readonly BaselineList[],
-  resumesAt: Position,
+  watermark: Position,
+  hasGap: boolean,
 ): readonly OpenGap[] {
   const { steps, notes, offset, compare } = timeline;
   const scannedAt =
@@ -33,10 +36,12 @@ export function openGaps(
       .flatMap(({ scope, takenAt }) => (scope === 'all' ? (takenAt ?? []) : []))
       .toSorted()
       .at(-1) ?? '';
+  const repair = parseRepairPosition(watermark);
   const open = (name: string, span: number, note: GapNote | undefined): OpenGap => ({
     name,
     span,
     isAccepted: note?.isAccepted === true,
+    isInterrupted: note?.state === 'repaired' && repair !== null,
     isHidden: note?.state === 'open' && note.at <= scannedAt,
   });
   const { gaps } = notes;
@@ -55,7 +60,7 @@ export function openGaps(
       note === undefined
         ? Date.parse(span.since ?? '') <= Date.parse(scannedAt)
         : note.state === 'unrecorded';
-    const isRepairing = note !== undefined && note.plan === parseRepairPosition(resumesAt)?.plan;
+    const isRepairing = !hasGap && note !== undefined && note.plan === repair?.plan;
     const isDoubtful = note !== undefined && note.doubts.length > 0;
     if (followsGap && !isAhead && !wasDelivered && !isDoubtful && !timeline.isRepaired(step) && !isRepairing)
       found.push(open(name, span.id, note));

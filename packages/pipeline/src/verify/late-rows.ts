@@ -18,7 +18,8 @@ export class LateRows {
   constructor(context: VerifyContext, gaps: readonly OpenGap[], hasGap: boolean) {
     this.#context = context;
     // Without any gap, the rows have bypassed the log at an unknown time.
-    this.#firstSpan = Math.min(...gaps.map(({ span }) => span), hasGap || gaps.length > 0 ? Infinity : 0);
+    const spans = gaps.flatMap(({ span, isInterrupted }) => (isInterrupted ? [] : span));
+    this.#firstSpan = Math.min(...spans, hasGap || gaps.length > 0 ? Infinity : 0);
   }
 
   async check(rows: readonly MissingRow[]): Promise<void> {

@@ -3,11 +3,14 @@ import type { PipelineConfig } from '../config/config.js';
 import { writeRepairRecord } from '../repair/record.js';
 import type { GapPolicy, ReadEvents } from '../runners/gap-policy.js';
 import { errorFields } from '../support/error-fields.js';
-import { addToProblem, pipelineError, problemOf } from '../support/errors.js';
+import { addToProblem, problemOf } from '../support/errors.js';
 import { openContext, type VerifyContext } from './context.js';
 import { describeLostEvents } from './lost-events.js';
 import { planRepair, withRepairLock, type LockedContext } from './plan-repair.js';
 import { UNUSABLE_LOG, whyUnsafe } from './safety.js';
+
+/** In a row, for a gap that changes while it is repaired. */
+const ATTEMPTS = 3;
 
 class NoGap extends Error {
   override readonly message = 'A second reader finds no gap in the log.';
@@ -18,7 +21,7 @@ export class OnGap implements GapPolicy {
   readonly #config: PipelineConfig;
   readonly #signal: AbortSignal;
   readonly #log: Logger;
-  #noGapAt: string | undefined | null = null;
+  #attempts = 0;
 
   constructor(config: PipelineConfig, signal: AbortSignal, log: Logger) {
     this.#config = config;
@@ -79,20 +82,20 @@ export class OnGap implements GapPolicy {
         { code, rows, order: found.order, position: at.log },
         'repairing the gap: the missing rows are delivered from the table, and then the log continues',
       );
+      this.#attempts = 0;
       return rows;
     } catch (cause) {
-      // The address may have led to two servers. The same result twice is a fault that no repair cures.
-      if (cause instanceof NoGap) {
-        if (this.#noGapAt === saved?.watermark) throw notRepaired(error, cause.message);
-        this.#noGapAt = saved?.watermark;
+      if (cause === error) throw error;
+      if (cause instanceof StrandlineError && cause.code === 'PIPELINE_OFFSET_MOVED') {
+        await fenceFormerOwner(context, saved);
         return null;
       }
-      if (!(cause instanceof StrandlineError) || cause.code !== 'PIPELINE_OFFSET_MOVED') throw cause;
-      // A former owner that is cut off from the database can still save its offset, and would defeat every attempt.
-      const latest = await offsets.load(pipeline);
-      if (latest !== null && latest.revision > 0 && latest.epoch === saved?.epoch)
-        await offsets.claim(pipeline, latest);
-      throw pipelineError(cause.code, problemOf(cause), 'It is planned again.', { cause, transient: true });
+      // The log was lost once more, or the address has led to two servers.
+      const hasChanged = cause instanceof NoGap || context.recovery.gapOf(cause) === 'lost';
+      if (!hasChanged || !(cause instanceof Error)) throw cause;
+      this.#attempts += 1;
+      if (this.#attempts < ATTEMPTS) return null;
+      throw notRepaired(error, cause.message);
     }
   }
 
@@ -105,4 +108,11 @@ export class OnGap implements GapPolicy {
 
 function notRepaired(error: StrandlineError, reason: string): StrandlineError {
   return addToProblem(error, `The automatic repair was refused. ${reason}`);
+}
+
+/** One that is cut off from the database can still save its offset, and would defeat every attempt to replace it. */
+async function fenceFormerOwner({ offsets, pipeline }: VerifyContext, saved: Offset | null): Promise<void> {
+  const latest = await offsets.load(pipeline);
+  if (latest !== null && latest.revision > 0 && latest.epoch === saved?.epoch)
+    await offsets.claim(pipeline, latest);
 }

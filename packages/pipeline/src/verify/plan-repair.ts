@@ -69,8 +69,11 @@ export async function planRepair(
   context: LockedContext,
   { onMissing, accept, approve, planned }: PlanRequest,
 ): Promise<PlannedRepair> {
+  const plan = new RepairPlan(context.lists, context.pipeline);
   let comparison = new Comparison(context);
+  let mayBeUsed = false;
   try {
+    await plan.begin();
     let compared = await comparison.run(onMissing);
     const { report: found, log } = compared;
     const unfinished = log.gap === null ? parseRepairPosition(log.offset.watermark) : null;
@@ -93,11 +96,11 @@ export async function planRepair(
       compared = { ...again, gapDoubts: distinct([...compared.gapDoubts, ...again.gapDoubts]) };
       await approve(compared, comparison, true);
     }
-    const plan = new RepairPlan(context.lists, context.pipeline);
     const at = { plan: plan.id, row: 0, log: resume.watermark };
     // Also an empty plan runs: the session that it needs records the new start in the history.
     const rows = await plan.write(deliverableIds(comparison));
     await context.confirmLock();
+    mayBeUsed = true;
     await noteRepaired(context, compared, plan.id);
     await planned?.(rows, log.offset.watermark);
     await replaceOffset(context, log.offset, { ...resume, watermark: repairPosition(at) });
@@ -105,6 +108,8 @@ export async function planRepair(
     return { found, at, rows, continued: false };
   } finally {
     await comparison.close();
+    // The next repair removes it otherwise.
+    if (!mayBeUsed) await plan.remove().catch(() => undefined);
   }
 }
 

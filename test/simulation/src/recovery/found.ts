@@ -172,4 +172,45 @@ export const found: readonly { readonly name: string; readonly scenario: Recover
       },
     ),
   },
+  {
+    name: 'a replay that another process had just finished emptied the projection and resumed at its end',
+    scenario: scenario(
+      2062,
+      { log: 'slot', onReplayStart: true, slowest: 400 },
+      {
+        commits: [commit(538, 'ac'), commit(2453, 'b')],
+        commands: [
+          { at: 746, kind: 'replay', from: 'earliest', key: null, option: 'allowIncomplete', killAfter: 147 },
+        ],
+      },
+    ),
+  },
+  {
+    name: 'a replay took the rows that a restored store lacked for older than the history',
+    scenario: scenario(
+      3096,
+      { log: 'binlog' },
+      {
+        commits: [commit(138, 'cb'), commit(1791, 'ba')],
+        faults: [{ at: 2442, kind: 'restore store', down: 0, lag: 600 }],
+        commands: [
+          { at: 2794, kind: 'replay', from: 'earliest', key: null, option: 'fromTable', killAfter: null },
+        ],
+      },
+    ),
+  },
+  {
+    name: 'a repair relied on a history that was restored while it was planned',
+    scenario: scenario(
+      1738,
+      { log: 'slot' },
+      {
+        commits: [commit(243, 'c')],
+        faults: [
+          { at: 678, kind: 'lose log', down: 100 },
+          { at: 837, kind: 'restore store', down: 0, lag: 600 },
+        ],
+      },
+    ),
+  },
 ];

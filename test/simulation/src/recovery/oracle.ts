@@ -149,6 +149,11 @@ export class Oracle {
     }
   }
 
+  /** An automatic repair may pass over no row, except those that `verify` cannot see either. */
+  repairingAutomatically(): void {
+    for (const row of this.#unsettled()) if (this.#isTraceless(row)) this.excuses.set(row, 'accepted');
+  }
+
   pruned(row: Row): void {
     if (!this.owed.includes(row)) return;
     const hasRead = (pipeline: string): boolean => this.#read.has(`${pipeline} ${String(row.n)}`);

@@ -140,6 +140,7 @@ export class RecoverySource implements Source {
     }
     const own = { process, incarnation: world.database.incarnation };
     world.repairLock = own;
+    if (!world.isRepairing) world.oracle.repairingAutomatically();
     return {
       isHeld: () => process.call(LINK, () => holder() === own),
       release: () =>

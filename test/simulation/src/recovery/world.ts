@@ -108,7 +108,12 @@ export class World implements Facts {
 
   /** A repair runs, or the offset is in one. */
   get isInRepair(): boolean {
-    return this.isRepairing || this.offsets.saved(PIPELINE)?.watermark.startsWith(SNAPSHOT_PREFIX) === true;
+    const isPlanned = this.repairLock?.process.isDead === false;
+    return (
+      this.isRepairing ||
+      isPlanned ||
+      this.offsets.saved(PIPELINE)?.watermark.startsWith(SNAPSHOT_PREFIX) === true
+    );
   }
 
   /** Throws the first violation. */
