@@ -14,6 +14,7 @@ const TROUBLES: Readonly<Record<number, Trouble>> = {
   1290: 'read-only', // ER_OPTION_PREVENTS_STATEMENT
   1792: 'read-only', // ER_CANT_EXECUTE_IN_READ_ONLY_TRANSACTION
   1836: 'read-only', // ER_READ_ONLY_MODE
+  1874: 'read-only', // ER_INNODB_READ_ONLY
   1045: 'login', // ER_ACCESS_DENIED_ERROR
   1251: 'login', // ER_NOT_SUPPORTED_AUTH_MODE
   1524: 'login', // ER_PLUGIN_IS_NOT_LOADED
@@ -33,6 +34,8 @@ const TROUBLES: Readonly<Record<number, Trouble>> = {
 const AWAY = new Set([
   ...[1021, 1040, 1041, 1047, 1053, 1077, 1078, 1079, 1080, 1114, 1129, 1152, 1154, 1158, 1159, 1160, 1161],
   ...[1203, 1205, 1206, 1226, 1317, 1927, 3024, 3168, 3169, 3572, 4031],
+  // A primary that is being fenced or leaves its group, and a proxy that has lost its server.
+  ...[1180, 3032, 3100, 3118, 4151, 2002, 2003, 2006, 2013, 9001, 9002],
 ]);
 
 const TEXT = 'longtext character set utf8mb4 collate utf8mb4_bin';

@@ -40,6 +40,8 @@ describe('what a failure means', () => {
     ['no table', mysql, { errno: 1146, code: 'ER_NO_SUCH_TABLE' }, 'LETTERS_SCHEMA', false],
     ['no privilege', mysql, { errno: 1142, code: 'ER_TABLEACCESS_DENIED_ERROR' }, 'LETTERS_SCHEMA', false],
     ['no column', mysql, { errno: 1054, code: 'ER_BAD_FIELD_ERROR' }, 'LETTERS_SCHEMA', false],
+    ['offline mode', mysql, { errno: 3032 }, 'LETTERS_UNAVAILABLE', true],
+    ['a proxy without a server', mysql, { errno: 2003 }, 'LETTERS_UNAVAILABLE', true],
     ['too large', mysql, { errno: 1153, code: 'ER_NET_PACKET_TOO_LARGE' }, 'LETTERS_REFUSED', false],
   ])('%s', (_, dialect, properties, code, transient) => {
     const secrets = { sql: 'insert secret', detail: 'Failing row (secret)', parameters: ['secret'] };

@@ -53,6 +53,8 @@ describe('what can come right by itself', () => {
     ['a killed session of MySQL', serverError(3169), true],
     ['a killed session of MariaDB', serverError(1927), true],
     ['a deadlock', serverError(1213), true],
+    ['offline mode', serverError(3032), true],
+    ['a proxy without a server', serverError(2013), true],
     ['nobody there', networkError('ECONNREFUSED'), true],
     ['a cut', networkError('ECONNRESET'), true],
     ['a connection that ended', new Error('Connection lost: the server ended it'), true],

@@ -68,6 +68,7 @@ export function connectError(cause: unknown, target: string): MysqlSourceError {
 /** Errors that a restart, a failover or a little time can heal. */
 const TRANSIENT_ERRNO = new Set([
   1040, // ER_CON_COUNT_ERROR
+  1047, // ER_UNKNOWN_COM_ERROR: a Galera node that is not ready
   1053, // ER_SERVER_SHUTDOWN
   1079,
   1152, // ER_ABORTING_CONNECTION
@@ -80,8 +81,15 @@ const TRANSIENT_ERRNO = new Set([
   1317, // ER_QUERY_INTERRUPTED
   1412, // ER_TABLE_DEF_CHANGED: the table or index is newer than the transaction's snapshot
   1927, // ER_CONNECTION_KILLED (MariaDB)
+  2002,
+  2003,
+  2006,
+  2013, // client errors, which a proxy passes on when it has lost its server
+  3032, // ER_SERVER_OFFLINE_MODE
   3169, // ER_SESSION_WAS_KILLED
   4031, // ER_CLIENT_INTERACTION_TIMEOUT
+  9001,
+  9002, // ProxySQL cannot reach a server
 ]);
 
 /** Can this come right by itself? */
