@@ -10,19 +10,20 @@ import { logPoint, logPosition } from '../position/position.js';
 import { ReplicationConnection, slotName, type SessionSlot } from '../protocol/replication-connection.js';
 import type { LogRelease } from './log-release.js';
 import { decoderOptions, type Session, type SessionRequest } from '../continuity/session.js';
+import { isReadOnly } from '../catalog/read-only.js';
 import { refuseSynchronous } from '../catalog/synchronous-names.js';
 import { walFacts } from '../position/wal-facts.js';
 import type { Checkpoint } from '../continuity/checkpoint.js';
 import type { Continuity } from '../continuity/continuity.js';
 import { Gate } from './gate.js';
-import { PrimaryWatch } from './primary-watch.js';
+import { watchPrimary } from './primary-watch.js';
 
 /**
  * Milliseconds between our status messages. Each asks for a keepalive, which tells that the server lives and
  * how far it has read: so an idle outbox confirms the log that other tables have written.
  */
 const STATUS_EVERY = 2_000;
-/** Milliseconds between checks of synchronous_standby_names. */
+/** Milliseconds between checks of the server's settings. */
 const SERVER_EVERY = 10_000;
 
 /** Events whose large objects are read with one statement. Their size is not known before. */
@@ -62,7 +63,7 @@ export class LiveLog {
   readonly #log: Logger;
   #statusTimer: NodeJS.Timeout | undefined;
   #serverTimer: NodeJS.Timeout | undefined;
-  #primary: PrimaryWatch | undefined;
+  #isReadOnly = false;
   #failure: Failure | null = null;
   #paused = false;
   #measuring = false;
@@ -201,7 +202,7 @@ export class LiveLog {
   }
 
   get isReadOnly(): boolean {
-    return this.#primary?.isReadOnly === true;
+    return this.#isReadOnly;
   }
 
   /** Bytes of log that was not decoded here yet, as last measured. */
@@ -285,16 +286,11 @@ export class LiveLog {
     this.#serverTimer = setInterval(() => {
       void this.#checkServer();
     }, SERVER_EVERY);
-    this.#primary = new PrimaryWatch({
-      config: request.config,
-      sql: this.sql,
-      startedAt: this.session.server.startedAt,
-      // The next connection finds the new primary, as it does after a crash.
-      onMoved: (reason) => {
-        this.fail(new Error(`Connection terminated: ${reason}`));
-      },
-      signal: this.#closed.signal,
-    });
+    // The next connection finds the new primary, as it does after a crash.
+    const onMoved = (): void => {
+      this.fail(new Error(`Connection terminated: ${request.connector.target} now leads to another primary`));
+    };
+    watchPrimary(request.config, this.session.server, onMoved, this.#closed.signal);
   }
 
   /** The end of the log, which keepalives tell too, but none is read during a backlog; and what may be released of it. */
@@ -331,6 +327,7 @@ export class LiveLog {
   async #checkServer(): Promise<void> {
     try {
       await refuseSynchronous(this.sql);
+      this.#isReadOnly = await isReadOnly(this.sql);
     } catch (error) {
       // The end of the session says so itself.
       if (!(error instanceof StrandlineError)) return;
