@@ -63,7 +63,7 @@ class Service implements AsyncDisposable {
       offsets: memoryOffsets({ storage: this.#storage }),
       retry: { attempts: 1 },
       ...(writes
-        ? { deadLetters: storeAt(url), history: { retention: '1d' }, handle: this.#inbox() }
+        ? { deadLetters: storeAt(url), history: { retention: '1d' }, handle: await this.#inbox() }
         : { handle: () => undefined }),
     });
     this.processes.push(pipeline);
@@ -114,15 +114,18 @@ class Service implements AsyncDisposable {
     return this.stop();
   }
 
-  #inbox(): Handler {
+  /** Its pool already has a connection, as one that the application shares does. */
+  async #inbox(): Promise<Handler> {
     const effect = ({ id }: OutboxEvent): string => `insert into effects values (${id})`;
     if (this.url.startsWith('postgres')) {
       const pool = new pg.Pool({ connectionString: this.poolUrl, idleTimeoutMillis: 0 });
       this.#pools.push(pool.on('error', () => undefined));
+      await pool.query('select 1');
       return inbox(pool, (tx, event) => tx.query(effect(event)));
     }
     const pool = mysql2.createPool(this.poolUrl);
     this.#pools.push(pool);
+    await pool.query('select 1');
     return inbox(pool, (tx, event) => tx.query(effect(event)));
   }
 }
@@ -155,12 +158,12 @@ test.each([
     const asApp = (url: string): string =>
       Object.assign(new URL(url), { username: 'app', password: 'app' }).href;
     await using address = await TcpProxy.start(asApp(before));
-    await using service = new Service('orders', address.url);
-    await service.start();
-    await service.start();
     await replica.catchUp();
     await using onReplica = new Service('reports', asApp(after));
     await onReplica.start(false);
+    await using service = new Service('orders', address.url);
+    await service.start();
+    await service.start();
     await query(before, insert(1));
     await service.applied(before, 1);
     // A reader stops if it has read what the old primary wrote after the promotion.
@@ -247,7 +250,7 @@ test('postgres: every connection follows an address or a list of hosts while the
     expect(String(error)).toContain('A failover discarded the log');
   });
   await fenced.until('the fence is reported', () => fenced.problems.includes('SOURCE_READ_ONLY'));
-  expect(await run(primary.url, 'select slot_name from pg_replication_slots where active')).toEqual([
-    { slot_name: 'strandline_fenced' },
-  ]);
+  expect(
+    await run(primary.url, 'select slot_name from pg_replication_slots where active and not temporary'),
+  ).toEqual([{ slot_name: 'strandline_fenced' }]);
 }, 120_000);

@@ -4,6 +4,8 @@ import { serverChangedError } from './errors.js';
 
 /** Sessions that are remembered. Nothing announces the end of one, and a process has one for each partition. */
 const SESSIONS = 10_000;
+/** Connections that a pool may have opened before it was watched. With more, it is a wrapper that announces none. */
+const OLDER_CONNECTIONS = 100;
 const CHANGED = Symbol('changed');
 
 interface WatchedSession {
@@ -25,7 +27,7 @@ export class ServerWatch {
   /** The sequence number that was current when a connection was opened. Each session increases it. */
   readonly #openedAt = new WeakMap<object, number>();
   #sequence = 0;
-  #hasSeenOpening = false;
+  #unannounced = 0;
 
   /** @param event the pool's event for a new connection */
   static of(pool: Partial<Pick<EventEmitter, 'on'>>, event: string): ServerWatch {
@@ -34,23 +36,24 @@ export class ServerWatch {
     const watch = new ServerWatch();
     watches.set(pool, watch);
     pool.on?.(event, (connection: object) => {
-      watch.#hasSeenOpening = true;
       watch.#openedAt.set(connection, watch.#sequence);
     });
     return watch;
   }
 
   /**
-   * Whether a connection is older than the call's session, unless that is the first one. The session may have begun with
-   * a switchover, and a former primary that stays up would accept the effects.
+   * Whether a connection is older than the call's session. The session may have begun with a switchover, and a former
+   * primary that stays up would accept the effects.
    */
   isStale({ sessionId }: HandlerContext, connection: object): boolean {
     if (sessionId === undefined) return false;
     const { since } = this.#session(sessionId);
-    // A wrapper of a pool may emit no events, and its new connections must not all be closed.
-    if (!this.#openedAt.has(connection))
-      this.#openedAt.set(connection, this.#hasSeenOpening ? 0 : this.#sequence);
-    return since > 1 && (this.#openedAt.get(connection) ?? 0) < since;
+    const openedAt = this.#openedAt.get(connection);
+    if (openedAt !== undefined) return openedAt < since;
+    this.#unannounced += 1;
+    if (this.#unannounced <= OLDER_CONNECTIONS) return true;
+    this.#openedAt.set(connection, this.#sequence);
+    return false;
   }
 
   /**
