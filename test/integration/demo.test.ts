@@ -18,6 +18,20 @@ describe.runIf(process.platform === 'linux')('the demo', () => {
     timeoutMs,
   );
 
+  test(
+    'with --failover each event is applied once and in order through the loss of the primary',
+    async () => {
+      run = new DemoRun('--failover', '--json', '--seconds', '4');
+      expect(await run.exit(), run.stderr).toBe(0);
+      const line = JSON.parse(run.stdout) as { committed: number };
+      expect(line).toMatchObject({ handled: line.committed, missed: 0, duplicates: 0, orderViolations: 0 });
+      expect(line.committed).toBeGreaterThan(0);
+      expect(run.stderr).toContain('Strandline has created a new slot');
+      expect(run.processes()).toEqual([]);
+    },
+    2 * timeoutMs,
+  );
+
   test.each([
     ['SIGTERM', 143],
     ['SIGKILL', null],

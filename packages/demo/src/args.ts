@@ -6,6 +6,8 @@ export interface DemoArguments {
   readonly database: DatabaseName;
   /** Whether Kafka is between the outbox and the handlers. */
   readonly kafka: boolean;
+  /** Whether the Postgres primary is killed, instead of Strandline. */
+  readonly failover: boolean;
   /** How long the writers run. */
   readonly seconds: number;
   /** One line of JSON on stdout instead of the view and the summary. */
@@ -23,6 +25,7 @@ export const USAGE = `npm start -- [options]
   --mysql       run the shop on MySQL instead of Postgres
   --mariadb     run it on MariaDB
   --kafka       put Kafka between the outbox and the handlers: one process relays, three handle
+  --failover    kill the Postgres primary and promote its standby; Strandline repairs the gap by itself
   --seconds N   how long the writers run, 4 to 3600 (default 20)
   --json        print one line of JSON at the end instead of the view and the summary
   --keep        stay up afterwards, with the console in the browser, until Ctrl-C
@@ -46,8 +49,11 @@ export function parseArguments(args: readonly string[]): DemoArguments {
       `--seconds must be a number from ${String(MIN_SECONDS)} to ${String(MAX_SECONDS)} (got ${values.seconds}).`,
     );
   }
-  const { kafka, json, keep, help } = values;
-  return { database: databaseOf(values), kafka, seconds, json, keep, help };
+  const { kafka, failover, json, keep, help } = values;
+  const database = databaseOf(values);
+  if (failover && (database !== 'postgres' || kafka || keep))
+    throw new UsageError('--failover cannot be used with --mysql, --mariadb, --kafka or --keep.');
+  return { database, kafka, failover, seconds, json, keep, help };
 }
 
 function databaseOf({ mysql, mariadb }: { mysql: boolean; mariadb: boolean }): DatabaseName {
@@ -64,6 +70,7 @@ function parse(args: readonly string[]) {
         mysql: { type: 'boolean', default: false },
         mariadb: { type: 'boolean', default: false },
         kafka: { type: 'boolean', default: false },
+        failover: { type: 'boolean', default: false },
         seconds: { type: 'string', default: '20' },
         json: { type: 'boolean', default: false },
         keep: { type: 'boolean', default: false },

@@ -1,6 +1,7 @@
 import { ServerError } from '@strandline/servers';
 import { parseArguments, UsageError, USAGE } from './args.js';
 import { runDemo } from './demo.js';
+import { runFailover } from './failover.js';
 import { DemoFailure } from './failure.js';
 import { Interrupted, interruptSignal } from './interrupt.js';
 import { createView } from './view.js';
@@ -14,7 +15,7 @@ async function main(args: readonly string[]): Promise<number> {
     process.stdout.write(USAGE);
     return 0;
   }
-  return runDemo(parsed, createView(parsed.json), interruptSignal());
+  return (parsed.failover ? runFailover : runDemo)(parsed, createView(parsed.json), interruptSignal());
 }
 
 function report(error: unknown): number {

@@ -1,6 +1,7 @@
 import {
   definePipeline,
   fileOffsets,
+  inbox,
   kafka,
   redisOffsets,
   relayKafka,
@@ -9,6 +10,7 @@ import {
   type PipelineOptions,
 } from 'strandline';
 import { KINDS } from './database/kinds.js';
+import { PostgresShop } from './database/postgres-shop.js';
 import type { ShopDatabase } from './database/shop-database.js';
 import { accountOf, RELAY_RUN } from './kafka/account.js';
 import { shopHandler, type ShopHandlerOptions } from './shop-handler.js';
@@ -22,6 +24,7 @@ const RELAY_CONCURRENCY = 1_000;
 /** The pipeline as a user of Strandline would write it. */
 export function shopPipeline(settings: WorkerSettings, shop: ShopDatabase): Pipeline {
   const { kafka: part } = settings;
+  if (settings.survivesFailover === true && shop instanceof PostgresShop) return withRepair(settings, shop);
   if (part === null) return fromLog(settings, shop);
   return part.role === 'relay' ? relay(settings, part) : fromTopic(settings, part, shop);
 }
@@ -31,6 +34,22 @@ function fromLog(settings: WorkerSettings, shop: ShopDatabase): Pipeline {
   return definePipeline({
     source: KINDS[settings.database].source(settings.url),
     ...handling(settings, { shop, accountOf: () => () => account }),
+  });
+}
+
+/** Events that were in flight at a failover are delivered again. The inbox skips those whose effect had committed. */
+function withRepair(settings: WorkerSettings, shop: PostgresShop): Pipeline {
+  const { pipeline: name, url, run } = settings;
+  return definePipeline({
+    name,
+    source: KINDS.postgres.source(url),
+    offsets: offsetsOf(settings),
+    deadLetters: KINDS.postgres.letters(url),
+    history: {},
+    onGap: 'repair',
+    handle: inbox(shop.pool, (transaction, { key, id }, { attempt }) =>
+      shop.recordHandled({ key, id, run, attempt, alone: true, via: null }, transaction),
+    ),
   });
 }
 

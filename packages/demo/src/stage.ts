@@ -8,8 +8,8 @@ import { sleep } from './until.js';
 import type { View } from './view.js';
 import { startWriters } from './writers.js';
 
-const WRITERS = 8;
-const LINGER_MS = 50;
+export const WRITERS = 8;
+export const LINGER_MS = 50;
 const POLL_EVERY_MS = 100;
 /** When Strandline is killed, in shares of the time that the writers run. */
 const KILL_AT = [0.35, 0.65] as const;
@@ -92,7 +92,10 @@ export async function perform(showing: Showing, interrupt: AbortSignal): Promise
 }
 
 /** Resolves when Strandline has handled all that was committed, or has stopped getting anywhere. */
-async function drained(count: () => Promise<LiveCounts>, signal: AbortSignal): Promise<void> {
+export async function drained(
+  count: () => Promise<Pick<LiveCounts, 'committed' | 'handled'>>,
+  signal: AbortSignal,
+): Promise<void> {
   let counts = await count();
   let progressAt = performance.now();
   while (counts.handled < counts.committed && performance.now() - progressAt < STUCK_AFTER_MS) {

@@ -1,4 +1,5 @@
 import type { Ansis } from 'ansis';
+import type { Verdict } from './checker.js';
 import type { DatabaseKind } from './database/kinds.js';
 import type { KafkaReport, Report } from './report.js';
 import { killOf, number } from './view-text.js';
@@ -52,12 +53,18 @@ function strandlineLines(report: Report, ink: Ansis): string[] {
     ...(kafka === null ? [] : [movesLine(kafka)]),
     `  ${number(strandline.duplicates)} events were redelivered: they were in flight at a kill, or handled but not yet saved.`,
     `  ${number(report.retried)} events failed and were retried, while later events of the same order waited.`,
-    ...strandline.violations
+    ...faultLines(strandline, ink),
+  ];
+}
+
+export function faultLines({ violations, missed }: Verdict, ink: Ansis): string[] {
+  return [
+    ...violations
       .slice(0, NAMED_VIOLATIONS)
       .map(({ kind, key, id, run }) =>
         ink.red(`  ${kind}: event ${id} of order ${key} in run ${number(run)}`),
       ),
-    ...strandline.missed
+    ...missed
       .slice(0, NAMED_VIOLATIONS)
       .map(({ key, id }) => ink.red(`  missed: event ${id} of order ${key}`)),
   ];
@@ -72,6 +79,7 @@ export function nextCommands(ink: Ansis): string {
     ['npm start -- --keep', 'keep running, with the web console and some failing orders'],
     ['npm start -- --mysql, or --mariadb', 'the same demo on the binlog'],
     ['npm start -- --kafka', 'the same demo through Kafka, in four processes'],
+    ['npm start -- --failover', 'kill the Postgres primary, and promote its standby'],
     ['npm start -- --seconds 60', 'let the shop run longer'],
     ['REDIS_URL=redis://127.0.0.1:6379 npm start', 'keep the offsets in Redis'],
     ['npm test', 'test the guarantees on real servers'],

@@ -16,6 +16,8 @@ export interface WorkerSettings {
   readonly stays: boolean;
   /** Null: it handles what it reads in the outbox's log. */
   readonly kafka: KafkaPart | null;
+  /** It repairs a gap by itself, and applies each event once. */
+  readonly survivesFailover?: boolean;
 }
 
 /** The part of a worker where Kafka is in between: it relays the outbox to the topic, or it handles what is there. */
@@ -30,7 +32,7 @@ export interface KafkaPart {
 /** The environment variable that holds the settings as JSON. */
 export const SETTINGS_VARIABLE = 'STRANDLINE_DEMO_WORKER';
 
-/** What a worker reports to the parent, for the live view only: nothing is counted from it. */
+/** What a worker reports to the parent, for display only: the verdict does not rely on it. */
 export interface WorkerStatus {
   readonly state: string;
   /** Handlers that are running: busy strands. */
@@ -39,6 +41,8 @@ export interface WorkerStatus {
   readonly lagBytes: number | null;
   /** Events that this life of the worker has handled, or relayed. */
   readonly handled: number;
+  /** The rows of the latest automatic repair; null if there was none. */
+  readonly repairedRows: number | null;
   /** What it has of the topic; empty where it reads no topic. */
   readonly partitions: readonly PartitionLook[];
   /** Where the console is; null where there is none. */

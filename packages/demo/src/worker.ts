@@ -44,12 +44,13 @@ async function openConsole(pipeline: Pipeline): Promise<Admin> {
 }
 
 function report(pipeline: Pipeline, consoleUrl: string | null): void {
-  const { state, running, source, partitions } = pipeline.status();
+  const { state, running, source, partitions, lastRepair } = pipeline.status();
   const status: WorkerStatus = {
     state,
     running,
     lagBytes: source?.lagBytes ?? null,
     handled: pipeline.totals().settled,
+    repairedRows: lastRepair?.rows ?? null,
     // Of one that was lost it waits to have it again.
     partitions: (partitions ?? []).filter((each) => each.state === 'running').map(lookOf),
     console: consoleUrl,

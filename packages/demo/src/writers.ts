@@ -11,10 +11,13 @@ export interface WritersOptions {
   readonly writers: number;
   /** Longest time that a transaction spends between writing its event and committing it, in milliseconds. */
   readonly lingerMs: number;
+  /** After an error a writer connects again, instead of failing. */
+  readonly reconnects?: boolean;
 }
 
 /** The share of transactions that end in a rollback. */
 const REFUSED = 0.02;
+const RECONNECT_AFTER_MS = 100;
 
 /**
  * The shop's own application: nothing in here knows of either consumer.
@@ -23,11 +26,19 @@ const REFUSED = 0.02;
  * has that calls a payment provider in the middle. One that lingered for 40 ms so commits an id that is smaller than
  * many which are committed already.
  */
-export function startWriters({ open, writers, lingerMs }: WritersOptions): Background {
+export function startWriters({ open, writers, lingerMs, reconnects = false }: WritersOptions): Background {
   const orders = new OpenOrders();
   return new Background(async (stopping) => {
     await using shop = open(writers);
-    await Promise.all(Array.from({ length: writers }, () => write(shop, orders, lingerMs, stopping)));
+    const keepWriting = async (): Promise<void> => {
+      while (!stopping.aborted) {
+        await write(shop, orders, lingerMs, stopping).catch((error: unknown) => {
+          if (!reconnects) throw error;
+          return delay(RECONNECT_AFTER_MS);
+        });
+      }
+    };
+    await Promise.all(Array.from({ length: writers }, keepWriting));
   });
 }
 

@@ -15,6 +15,7 @@ function consumer(name: string, partitions: readonly number[]): ProcessLook {
     handled: 7,
     partitions: looks,
     console: null,
+    repairedRows: null,
   };
   return { name, run: 1, status };
 }

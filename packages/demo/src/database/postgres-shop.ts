@@ -7,22 +7,23 @@ import * as queries from './queries.js';
 import type { HandledDelivery, OutboxEvent, ShopCounts, ShopDatabase, ShopWriter } from './shop-database.js';
 
 export class PostgresShop implements ShopDatabase {
-  readonly #pool: pg.Pool;
+  readonly pool: pg.Pool;
 
   /** @param client what the server is told about who connects. */
   constructor(url: string, client: string, connections: number) {
-    this.#pool = new pg.Pool({ connectionString: url, max: connections, application_name: client });
+    this.pool = new pg.Pool({ connectionString: url, max: connections, application_name: client });
     // A server that goes away says so by an event on the idle clients, which would end the process. The next query
     // fails with the same reason, where it can be handled.
-    this.#pool.on('error', () => undefined);
+    this.pool.on('error', () => undefined);
+    this.pool.on('connect', (connection) => connection.on('error', () => undefined));
   }
 
   async createTables(): Promise<void> {
-    await this.#pool.query(POSTGRES_TABLES);
+    await this.pool.query(POSTGRES_TABLES);
   }
 
   async openWriter(): Promise<ShopWriter> {
-    return new PostgresWriter(await this.#pool.connect());
+    return new PostgresWriter(await this.pool.connect());
   }
 
   async eventsAbove(id: string): Promise<CommittedEvent[]> {
@@ -31,14 +32,18 @@ export class PostgresShop implements ShopDatabase {
   }
 
   async recordPolled(events: readonly CommittedEvent[]): Promise<void> {
-    await this.#pool.query(
+    await this.pool.query(
       'INSERT INTO polled (outbox_id, order_id) SELECT * FROM unnest($1::bigint[], $2::bigint[])',
       [events.map((event) => event.id), events.map((event) => event.key)],
     );
   }
 
-  async recordHandled({ key, id, run, attempt, alone, via }: HandledDelivery): Promise<void> {
-    await this.#pool.query(
+  /** @param transaction that of an inbox */
+  async recordHandled(
+    { key, id, run, attempt, alone, via }: HandledDelivery,
+    transaction: Pick<pg.ClientBase, 'query'> = this.pool,
+  ): Promise<void> {
+    await transaction.query(
       'INSERT INTO handled (order_id, outbox_id, run, attempt, alone, via) VALUES ($1, $2, $3, $4, $5, $6)',
       [key, id, run, attempt, alone, queries.viaText(via)],
     );
@@ -61,11 +66,18 @@ export class PostgresShop implements ShopDatabase {
     return (await this.#select<queries.EventRow>(queries.POLLED)).map(queries.eventOf);
   }
 
+  /** The longest time in which no event was handled, in seconds. */
+  async longestPause(): Promise<number> {
+    const sql = `SELECT extract(epoch FROM max(pause))::float8 AS seconds
+                 FROM (SELECT at - lag(at) OVER (ORDER BY at) AS pause FROM handled) AS pauses`;
+    return onlyRow(await this.#select<{ seconds: number }>(sql), sql).seconds;
+  }
+
   async [Symbol.asyncDispose](): Promise<void> {
-    await this.#pool.end();
+    await this.pool.end();
   }
 
   async #select<Row extends object>(sql: string, values: unknown[] = []): Promise<Row[]> {
-    return (await this.#pool.query<Row>(sql, values)).rows;
+    return (await this.pool.query<Row>(sql, values)).rows;
   }
 }
