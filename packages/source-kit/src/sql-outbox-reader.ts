@@ -12,7 +12,7 @@ import {
 export interface OutboxSession {
   readonly table: string;
   readonly order: string;
-  readonly orderProblem: OutboxReader['orderProblem'];
+  readonly orderProblem?: OutboxReader['orderProblem'];
   /** For each row that was found, by its exact id, a function that makes its event. */
   rows(ids: readonly string[]): Promise<ReadonlyMap<string, (reference: RowReference) => OutboxEvent>>;
   /** May include ids that the server considers equal to one that was asked for. */
