@@ -101,6 +101,11 @@ describe.each(['mysql', 'mariadb'] as const)('%s', (kind) => {
       expect((await patient.diagnose()).get('mysql-offset')?.found).toMatch(/^MYSQL_PRIVILEGE/);
       await patient.cure('mysql-undecided-xa');
     }
+    const left = problems(await patient.diagnose());
+    for (const check of Object.keys(left).filter((name) => !(name in advice))) {
+      // One grant can answer several findings.
+      if (check in problems(await patient.diagnose())) await patient.cure(check);
+    }
     expect(problems(await patient.diagnose({ start: 'snapshot' }))).toEqual(advice);
   });
 

@@ -1,5 +1,5 @@
 import type { DeadLetterStore, Finding, Offset } from '@strandline/core';
-import { startMariadb } from '@strandline/servers';
+import { startMariadb, startPostgres } from '@strandline/servers';
 import { databaseKinds, runSql, TestLog, testOutbox, waitUntil, type TestOutbox } from '@strandline/test-kit';
 import {
   deadLetters,
@@ -16,6 +16,9 @@ import {
 import { describe, expect, test } from 'vitest';
 import { examine } from '../../packages/cli/src/doctor/examine.js';
 import { endDumps } from './mysql-topology.js';
+
+const DROP_SLOT =
+  'select pg_drop_replication_slot(slot_name) from pg_replication_slots where database = current_database()';
 
 function sqlStore({ url }: TestOutbox): DeadLetterStore {
   return deadLetters(url.startsWith('postgres') ? { postgres: { url } } : { mysql: { url } });
@@ -141,14 +144,26 @@ test('a dropped slot names the repair, and is a warning if the next start makes 
   await using outbox = await testOutbox('postgres');
   const app = new App(outbox);
   await app.deliver('first');
-  await app.sql(
-    'select pg_drop_replication_slot(slot_name) from pg_replication_slots where database = current_database()',
-  );
+  await app.sql(DROP_SLOT);
   expect((await app.expectStop('PG_SLOT_MISSING')).remedy).toContain('strandline verify --repair');
   await app.expectRepair('PG_SLOT_MISSING');
 });
 
-test('so does a purged binlog', async () => {
+test('a repair does not wait for a standby slot that is missing, and then reports it', async () => {
+  await using server = await startPostgres({ exclusive: true });
+  await using outbox = await testOutbox('postgres', server.url);
+  const app = new App(outbox);
+  await app.deliver('first');
+  await app.sql(DROP_SLOT, "alter system set synchronized_standby_slots = 'gone'", 'select pg_reload_conf()');
+  await outbox.insert([{ key: 'missed' }]);
+  app.options = { onGap: 'repair' };
+  await using pipeline = app.define();
+  await pipeline.start();
+  await waitUntil('the missed row is handled', () => app.handled.includes('missed'));
+  expect(pipeline.status().source?.withheld).toBe('synchronized_standby_slots lists gone (missing)');
+});
+
+test('a purged binlog names the repair, and is a warning if the next start makes it', async () => {
   await using server = await startMariadb({ origin: 'local', exclusive: true });
   await using outbox = await testOutbox('mariadb', server.url);
   const app = new App(outbox);
