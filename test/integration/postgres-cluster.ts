@@ -38,6 +38,12 @@ export class Cluster implements Disposable {
     execFileSync('cp', ['-a', this.path(from), this.path(to)]);
   }
 
+  /** Gives a stopped server the data of a copy. */
+  replaceData(server: string, copy: string): void {
+    rmSync(this.path(server, 'data'), { recursive: true });
+    execFileSync('cp', ['-a', this.path(copy, 'data'), this.path(server, 'data')]);
+  }
+
   copyAsStandby(from: string, to: string): void {
     this.copy(from, to);
     writeFileSync(this.path(to, 'data', 'standby.signal'), '');

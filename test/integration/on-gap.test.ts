@@ -1,0 +1,157 @@
+import { databaseKinds, waitUntil } from '@strandline/test-kit';
+import { afterAll, describe, expect, test } from 'vitest';
+import { OwnMysqlServers } from './own-mysql-servers.js';
+import { Cluster, filler } from './postgres-cluster.js';
+import { range, VerifyProject } from './verify-project.js';
+
+const servers = new OwnMysqlServers();
+afterAll(() => servers[Symbol.asyncDispose]());
+
+async function init(app: VerifyProject): Promise<void> {
+  await app.init();
+  app.edit('  history:', "  onGap: 'repair',\n  history:");
+}
+
+/** The error of a start. It has created no slot. */
+async function refusal(app: VerifyProject): Promise<string> {
+  const error = await app.start().then(
+    () => expect.fail('The pipeline has started.'),
+    (thrown: unknown) => thrown as Error,
+  );
+  expect(error).toMatchObject({ code: app.isPostgres ? 'PG_SLOT_MISSING' : 'MYSQL_PURGED' });
+  if (app.isPostgres)
+    expect(await app.sql('select from pg_replication_slots where database = current_database()')).toEqual([]);
+  return error.message;
+}
+
+describe.each(databaseKinds)('on %s', (kind) => {
+  test('processes that start together repair a gap once, and a second gap during that repair too', async () => {
+    await using app = await VerifyProject.create(kind, servers);
+    await init(app);
+    await app.deliver(range(1, 6));
+    expect((await app.command('keys hold k0')).code).toBe(0);
+    await app.insert(range(7, 12));
+    await app.loseLog();
+
+    {
+      await using first = await app.define();
+      await using second = await app.define();
+      await Promise.all([first.start(), second.start()]);
+      await app.untilHandled(7, 8, 10, 11);
+      expect([first, second].map((one) => one.status().state).sort()).toEqual(['running', 'standby']);
+      expect(first.totals().repairs + second.totals().repairs).toBe(1);
+      expect(first.totals().repairedRows + second.totals().repairedRows).toBe(6);
+      await app.insert(range(13, 15));
+      await app.untilHandled(13, 14);
+      const [standby, owner] = first.status().owned ? [second, first] : [first, second];
+      await standby.stop();
+      await owner.stop();
+    }
+    await app.insert(range(16, 18));
+    await app.loseLog();
+
+    const pipeline = await app.start();
+    await app.untilHandled(16, 17);
+    expect(pipeline.status()).toMatchObject({ repairs: 2, lastRepair: { rows: 6 } });
+    const shown = await waitUntil('the owner has reported', async () => {
+      const { stdout } = await app.command('status');
+      return stdout.includes('repairs') ? stdout : null;
+    });
+    expect(shown).toMatch(/repairs +2, the last at .*: 6 rows after (PG_SLOT_MISSING|MYSQL_PURGED)/);
+    expect((await app.command('status --json')).stdout).toContain('GAP_REPAIRED');
+    expect(app.handled('k0')).toEqual(['3', '6']);
+
+    await pipeline.control.release('k0');
+    await app.untilHandled(18);
+    for (const key of [0, 1, 2])
+      expect(app.handled(`k${String(key)}`).map(Number)).toEqual(range(1, 18).filter((id) => id % 3 === key));
+    expect(await app.verify()).toMatchObject({ verdict: 'complete' });
+  });
+});
+
+describe('a gap stops the pipeline, and the error names the condition', () => {
+  test.each<[string, (app: VerifyProject) => Promise<unknown>, RegExp]>([
+    [
+      'rows get deleted',
+      (app) => app.sql('delete from outbox where id = 2'),
+      /refused\. It needs the missing rows to be in the table/,
+    ],
+    [
+      'the ids have started over',
+      async (app) => {
+        await app.sql('truncate outbox');
+        await app.insert([1, 2, 3], 'other');
+      },
+      /refused\. It needs the missing rows to be in the table/,
+    ],
+    [
+      'a missing row has no key',
+      (app) => app.sql("insert into outbox (id, payload) values (20, 'p')"),
+      /refused\. 1 of the missing rows cannot be turned into events/,
+    ],
+    [
+      'an operator has skipped rows',
+      async (app) => {
+        await app.insert([4], 'skipped');
+        expect((await app.command('offsets set now --yes')).code).toBe(0);
+        await app.deliver([5]);
+      },
+      /refused\. The offset was moved past an earlier part of the log/,
+    ],
+    [
+      'there is no history',
+      (app) => Promise.resolve(app.edit(/ {2}history:.*\n/, '')),
+      /refused\. .*keeps no history/,
+    ],
+    [
+      'the slot must not be created',
+      (app) => Promise.resolve(app.edit('postgres({', 'postgres({ create: false,')),
+      /refused\. .*create is false/,
+    ],
+  ])('when %s', async (_, change, condition) => {
+    await using app = await VerifyProject.create('postgres', servers);
+    await init(app);
+    await app.deliver([1, 2, 3]);
+    await change(app);
+    await app.loseLog();
+    await app.insert([10]);
+
+    expect(await refusal(app)).toMatch(condition);
+    expect(app.handled()).not.toContain('10');
+  });
+
+  test('when no column gives the order', async () => {
+    const columns = 'id uuid primary key default gen_random_uuid(), k text, payload text';
+    await using app = await VerifyProject.create('postgres', servers, columns);
+    await init(app);
+    const insert = "insert into outbox (k, payload) values ('a', 'p'), ('a', 'p')";
+    await app.start();
+    await app.sql(insert);
+    await waitUntil('both are handled', () => app.handled().length === 2);
+    await app.stop();
+    await app.loseLog();
+    await app.sql(insert);
+
+    expect(await refusal(app)).toMatch(/refused\. It needs a column that gives the order/);
+  });
+
+  test('when a restored backup has grown past the offset', async () => {
+    using cluster = new Cluster();
+    await using server = await cluster.start('primary');
+    await using app = await VerifyProject.on(server, server.url);
+    await init(app);
+    await app.deliver([1]);
+    await server.stop();
+    cluster.copy('primary', 'backup');
+    cluster.removeSlot('backup', `strandline_${app.name}`);
+    await server.start();
+    await app.deliver([2]);
+    await server.stop();
+    cluster.replaceData('primary', 'backup');
+    await server.start();
+    await app.sql(filler(512));
+    await app.insert([3]);
+
+    expect(await refusal(app)).toMatch(/refused\. It must know that no handled commit was lost/);
+  });
+});
