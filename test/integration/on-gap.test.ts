@@ -69,6 +69,31 @@ describe.each(databaseKinds)('on %s', (kind) => {
   });
 });
 
+test('a start notices a slot that was replaced after it was checked', async () => {
+  await using app = await VerifyProject.create('postgres', servers);
+  await app.init();
+  await app.deliver([1]);
+  await app.insert([2]);
+  const { source, offsets, log, name } = await app.define();
+  let loads = 0;
+  const opening = source.open({
+    pipeline: name,
+    log,
+    signal: new AbortController().signal,
+    standby: () => undefined,
+    claim: (seed) => offsets.claim(name, seed),
+    load: async () => {
+      // The second load follows the check of the slot.
+      if ((loads += 1) === 2) {
+        await app.loseLog();
+        await app.sql(`select pg_create_logical_replication_slot('strandline_${name}', 'pgoutput')`);
+      }
+      return offsets.load(name);
+    },
+  });
+  await expect(opening.then((stream) => stream.close())).rejects.toMatchObject({ code: 'PG_SLOT_ADVANCED' });
+});
+
 describe('a gap stops the pipeline, and the error names the condition', () => {
   test.each<[string, (app: VerifyProject) => Promise<unknown>, RegExp]>([
     [

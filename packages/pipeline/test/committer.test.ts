@@ -1,6 +1,6 @@
 import { StrandlineError, type CommitResult, type Executor, type PositionRange } from '@strandline/core';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import { Committer } from '../src/engine/committer.js';
+import { Committer, type CommitPrerequisite } from '../src/engine/committer.js';
 import { SessionContext } from '../src/engine/session-context.js';
 import { event, FakeStore, gate, keptLog, offsetAt, pipelineConfig, position } from './fixtures.js';
 import { ScriptedStream } from './scripted-source.js';
@@ -25,7 +25,7 @@ class Setup {
   identity: Record<string, string> = { system: '7301' };
   #admitted = 0;
 
-  constructor() {
+  constructor(prerequisite: CommitPrerequisite | null = null) {
     const config = pipelineConfig({
       offsets: this.store,
       commitInterval: INTERVAL,
@@ -51,6 +51,7 @@ class Setup {
       context,
       () => ({ completed: [...this.executor.progress.completed(), ...this.remaining], settledBefore: null }),
       (watermark) => this.saved.push(watermark),
+      prerequisite,
     );
     this.loop.start();
   }
@@ -349,5 +350,30 @@ describe('the end', () => {
     await setup.loop.finish();
     expect(setup.saved).toEqual([]);
     expect(vi.getTimerCount()).toBe(0);
+  });
+});
+
+it('saves what was read, but not the watermark, while the SQL store does not answer', async () => {
+  let answer = (): void => undefined;
+  const setup = new Setup({
+    needsCommit: false,
+    start: () => undefined,
+    beforeCommit: () => new Promise((resolve) => (answer = () => resolve({ checkpoint: 'new' }))),
+    unchanged: () => ({ checkpoint: 'old' }),
+    close: () => Promise.resolve(),
+  });
+  setup.settle(2);
+  setup.identity = { lastEvent: position(2) };
+  await intervals(12);
+  expect(setup.store.commits).toMatchObject([
+    { watermark: position(0), identity: { lastEvent: position(2), checkpoint: 'old' }, revision: 41 },
+  ]);
+  expect(setup.saved).toEqual([]);
+  answer();
+  await intervals(0);
+  expect(setup.store.commits[1]).toMatchObject({
+    watermark: position(2),
+    identity: { checkpoint: 'new' },
+    revision: 42,
   });
 });

@@ -1,5 +1,7 @@
 import { StrandlineError, type Logger, type Position, type SourceBatch } from '@strandline/core';
 import type pg from 'pg';
+import { findSlot } from '../catalog/slot.js';
+import { StartOverError } from '../config/errors.js';
 import { isTransient } from '../connection/connect-errors.js';
 import { endClient, socketOf } from '../connection/connection.js';
 import { Decoder, type DecoderSink, type ResumePoint } from '../protocol/decoder.js';
@@ -264,6 +266,13 @@ export class LiveLog {
     return this.#closed.signal.aborted;
   }
 
+  /** The server silently starts at the slot's position if that is later, as it is after a repair has replaced the slot. */
+  async #refuseMovedSlot(name: string): Promise<void> {
+    const slot = await findSlot(this.sql, name, this.session.server.version);
+    if (slot === null || slot.confirmed > this.#confirmed)
+      throw new StartOverError('the slot has moved since it was checked');
+  }
+
   async #start(): Promise<void> {
     const { request, resume, slot = request.slot } = this.#options;
     await this.#replication.start({
@@ -275,6 +284,7 @@ export class LiveLog {
       deadline: request.config.silenceTimeout,
     });
     await this.#refuseOtherServer(slotName(slot));
+    if (typeof slot === 'string') await this.#refuseMovedSlot(slot);
     await refuseSynchronous(this.sql);
     await this.release();
     const timeout = this.session.server.walSenderTimeout;

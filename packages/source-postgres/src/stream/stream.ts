@@ -12,6 +12,7 @@ import {
 } from '@strandline/core';
 import { within } from '@strandline/core/timing';
 import { HighestIds, withReadOptions } from '@strandline/source-kit';
+import { StartOverError } from '../config/errors.js';
 import { isTransient } from '../connection/connect-errors.js';
 import { endClient } from '../connection/connection.js';
 import { LiveLog } from './live-log.js';
@@ -290,6 +291,7 @@ export class PostgresStream implements SourceStream {
       return live;
     } catch (error) {
       await endClient(session.sql);
+      if (error instanceof StartOverError) throw takenOver('another process');
       if (isSlotInUse(error)) await this.#throwIfTakenOver();
       throw error;
     }
