@@ -3,6 +3,7 @@ import { NO_DETAILS, type InstanceDetails, type PipelineStatus } from '@strandli
 /** A pipeline that runs, has nothing to do, and lacks nothing. */
 export function looked(parts: Partial<PipelineStatus> = {}): PipelineStatus {
   return {
+    ...{ repairing: false, repairs: 0, lastRepair: null },
     ...{
       name: 'orders',
       state: 'running',

@@ -18,6 +18,7 @@ import { createBoard, watch } from '../src/status/watch.js';
 import { ScriptedPipeline } from './scripted-pipeline.js';
 
 const details: InstanceDetails = {
+  ...{ repairing: false, repairs: 0, lastRepair: null },
   ...{ paused: null, watermark: 'p5', settledBefore: '2026-01-01T00:00:00.000000Z', watermarkAge: 2 },
   ...{
     source: { state: 'streaming', lagBytes: 0, lagEvents: null, reconnects: 0 },

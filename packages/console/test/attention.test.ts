@@ -21,6 +21,7 @@ function pipeline(
     history: false,
     health: { pipeline: 'orders', state: 'running', ready: true, advancing: true, reasons: [], problems: [] },
     look: {
+      ...{ repairing: false, repairs: 0, lastRepair: null },
       ...{ paused: null, watermark: null, settledBefore: null, watermarkAge: null, source: null },
       partitions: null,
       succeeded: 9,

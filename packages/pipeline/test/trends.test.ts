@@ -1,12 +1,12 @@
 import { afterEach, describe, expect, test, vi } from 'vitest';
 import { NO_TRENDS, type Trends } from '../src/status/instance-details.js';
-import { statusOf, type PartitionStatus, type PipelineStatus } from '../src/status/status.js';
+import { NO_REPAIRS, statusOf, type PartitionStatus, type PipelineStatus } from '../src/status/status.js';
 import { TrendMonitor } from '../src/status/trends.js';
 import { pipelineConfig } from './fixtures.js';
 
 type Series = (second: number) => Partial<PipelineStatus>;
 
-const RUNNER = { state: 'running', owned: true, notOpened: null, prune: null } as const;
+const RUNNER = { state: 'running', owned: true, notOpened: null, prune: null, ...NO_REPAIRS } as const;
 const IDLE = { ...statusOf(pipelineConfig({}), RUNNER, null), offsetsReached: true, epoch: 1 };
 
 afterEach(() => {
