@@ -75,7 +75,7 @@ export type {
 } from './history.js';
 export { isPermanent, withoutEventText } from './invalid-json.js';
 export type { IdListStore } from './id-lists.js';
-export type { GapKind, LogRecovery, LogRelation, RepairLock } from './log-recovery.js';
+export type { GapKind, KeptLog, LogRecovery, LogRelation, RepairLock } from './log-recovery.js';
 export type { Logger } from './logger.js';
 export { differingFields, type IdentityMismatch, type IdentityRequest } from './identity-check.js';
 export type { ControlRecord, MergePoint, StateStore } from './state-store.js';

@@ -1,4 +1,4 @@
-import type { OffsetSeed } from './offset.js';
+import type { OffsetChange, OffsetSeed } from './offset.js';
 import type { Position } from './position.js';
 
 /**
@@ -18,6 +18,14 @@ export type LogRelation =
   /** Another cluster, a reset binlog, or a restore to an unknown point: no position is known to be valid. */
   | { readonly kind: 'unrelated' };
 
+/** A log that was kept for the pipeline when its server got another identity, as a slot is by `pg_upgrade`. */
+export interface KeptLog {
+  /** Where it can be read from. */
+  readonly resume: OffsetChange;
+  /** It has every event after the saved offset. Otherwise it may begin later. */
+  readonly isComplete: boolean;
+}
+
 /** Held while one process plans a repair. The server releases it when that process dies or stops responding. */
 export interface RepairLock {
   /** Asks the server. Never rejects. */
@@ -31,6 +39,8 @@ export interface LogRecovery {
   gapOf(error: unknown): GapKind | null;
   /** Changes nothing, and needs neither the slot nor a free one. Absent if the source's log is never replaced. */
   relate?(saved: OffsetSeed): Promise<LogRelation>;
+  /** Null if there is none, or the offset belongs to this server. Changes nothing, and throws as `reader` does. */
+  findKeptLog?(saved: OffsetChange): Promise<KeptLog | null>;
   /** Waits for the pipeline's repair lock. Without it, concurrent repairs can make each other start over. */
   lock?(): Promise<RepairLock>;
   /**

@@ -115,6 +115,7 @@ export class Comparison {
     const notes = await HistoryNotes.read(lists, pipeline);
     const findings: Findings = {
       gap,
+      isKept: log.kept !== undefined,
       gaps,
       isBaselineUnsure: hasGap && (await this.#isUnsure(baseline)),
       isRetyped,
@@ -126,7 +127,8 @@ export class Comparison {
         log.offset.behind === 'SQL store' ||
         (context.config.prune === undefined && (this.#join.rows === counts.pending || notes.hasDeletedRows)),
     };
-    const ofGaps = gapDoubts(findings);
+    const isWhole = log.kept?.isComplete === true && gaps.length === 0 && listed.missing === 0;
+    const ofGaps = isWhole ? [] : gapDoubts(findings);
     const isAccepted = gap === null && gaps.every((open) => open.isAccepted);
     const doubts = distinct([
       ...notedDoubts(notes.gaps),

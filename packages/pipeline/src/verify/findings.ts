@@ -6,6 +6,8 @@ import type { RowCheck } from './row-check.js';
 /** What a comparison has found, beside its counts. */
 export interface Findings {
   readonly gap: LogGap | null;
+  /** The gap ends in a log that can be continued, although it is another server's. */
+  readonly isKept: boolean;
   readonly gaps: readonly OpenGap[];
   /** Rows of a gap may be among those that count as older than the history. */
   readonly isBaselineUnsure: boolean;
@@ -58,10 +60,15 @@ export function gapDoubts({
 }
 
 /** Why a repair needs confirmation. */
-export function risksOf({ gap, late, reused, isRetyped }: Findings, missing: number): readonly string[] {
+export function risksOf(
+  { gap, isKept, late, reused, isRetyped }: Findings,
+  missing: number,
+): readonly string[] {
   const risks: readonly (string | false)[] = [
     gap?.kind === 'unusable' &&
-      `It gives up the unread log (${gap.code}). Unread events whose rows were deleted will be lost.`,
+      (isKept
+        ? `It moves the pipeline to this database for good (${gap.code}), and continues from the slot that is there.`
+        : `It gives up the unread log (${gap.code}). Unread events whose rows were deleted will be lost.`),
     late !== null && `It may deliver rows after newer events of their keys, such as row ${late}.`,
     reused !== null &&
       `Some ids, such as ${reused}, were delivered with other content: they were reused, or the rows were updated. A receiver that deduplicates will drop these events.`,

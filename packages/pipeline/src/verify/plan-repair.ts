@@ -87,8 +87,9 @@ export async function planRepair(
     await context.confirmLock();
 
     let { resume } = log;
+    if (log.kept !== undefined) await changeLog(context, log.offset, log.kept.resume);
     if (resume === null) {
-      resume = await restartLog(context, log.offset);
+      resume = await changeLog(context, log.offset, null);
       // Rows that committed since the first comparison are not in the new log either.
       await comparison.close();
       comparison = new Comparison(context);
@@ -118,12 +119,19 @@ async function* deliverableIds(comparison: Comparison): AsyncGenerator<readonly 
     yield rows.filter(({ undeliverable }) => undeliverable === null).map(({ id }) => id);
 }
 
-/** Begins a new log. The old one is related to it first, because the old slot is the evidence of a restore. */
-async function restartLog(context: VerifyContext, offset: CheckedOffset): Promise<OffsetChange> {
+/**
+ * Moves the SQL store to a log that was kept, or else begins a new one. The old log is related to it first, because the
+ * old slot is the evidence of a restore.
+ */
+async function changeLog(
+  context: VerifyContext,
+  offset: CheckedOffset,
+  kept: OffsetChange | null,
+): Promise<OffsetChange> {
   const { config, source, recovery, deadLetters, pipeline, signal, log } = context;
   const opening = { pipeline, signal, log };
   const relation = await relationTo(source, opening, offset, offset.identity);
-  const resume = { ...(await recovery.restart()), completed: [] };
+  const resume = kept ?? { ...(await recovery.restart()), completed: [] };
   if (relation.kind === 'same') return resume;
   const state = await source.inspect(opening);
   const compare = state.compare.bind(state);

@@ -1,5 +1,6 @@
 import {
   StrandlineError,
+  type KeptLog,
   type LogReader,
   type LogStart,
   type OffsetChange,
@@ -17,6 +18,8 @@ export interface RemainingLog {
   readonly gap: LogGap | null;
   /** Where the log can be read from: the offset, or the oldest position behind a gap. Null if it must be restarted. */
   readonly resume: OffsetChange | null;
+  /** Set if `resume` lies in a log that was kept when the server got another identity. */
+  readonly kept?: KeptLog;
 }
 
 /**
@@ -35,8 +38,8 @@ export async function readRemainingLog(
     return { offset, gap: null, resume };
   } catch (error) {
     const gap = gapOf(context, error);
-    if (gap.kind === 'unusable') return { offset, gap, resume: null };
-    return readBehindGap(context, { offset, gap, resume: null }, end, onIds);
+    const read = gap.kind === 'unusable' ? readKeptLog : readBehindGap;
+    return read(context, { offset, gap, resume: null }, end, onIds);
   }
 }
 
@@ -47,6 +50,34 @@ export async function readAfter(
   onIds: OnIds,
 ): Promise<void> {
   await readIds(await openReader(context, { after, identity }), end, onIds, context.signal);
+}
+
+/** A slot that `pg_upgrade` has kept has the rows of the new server in commit order, also those that were deleted. */
+async function readKeptLog(
+  context: VerifyContext,
+  unusable: RemainingLog,
+  end: Position,
+  onIds: OnIds,
+): Promise<RemainingLog> {
+  const { recovery, history, pipeline } = context;
+  try {
+    const saved = inLog(unusable.offset);
+    const kept = (await recovery.findKeptLog?.(saved)) ?? null;
+    if (kept === null) return unusable;
+    const { resume } = kept;
+    // A slot that was created before a dump was loaded would deliver the whole table again.
+    let recorded = 0;
+    if (resume.watermark !== saved.watermark)
+      await readAfter(context, resume, end, async (ids) => {
+        if (recorded === 0) recorded = (await history.lookUp(pipeline, ids)).size;
+      });
+    if (recorded > 0) return unusable;
+    await readAfter(context, resume, end, onIds);
+    return { ...unusable, resume, kept };
+  } catch (error) {
+    if (recovery.gapOf(error) === null) throw error;
+    return unusable;
+  }
 }
 
 /** What is left of a purged binlog, or a slot that was created by hand, still has the commit order of its rows. */

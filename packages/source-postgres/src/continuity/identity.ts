@@ -55,5 +55,5 @@ export function foreignRemedy(watermark: string, slot: string | null): string {
   if (slot === null)
     return `${mistake} Otherwise note that this server does not have the slot. ${REPAIR} ${SNAPSHOT_WITHOUT_SLOT}`;
   if (watermark.startsWith(SNAPSHOT_PREFIX)) return `${mistake} ${snapshotRemedy(slot)}`;
-  return `${mistake} If the slot was carried over, as by pg_upgrade or a renamed database, ${RESUME_AT_SLOT}.`;
+  return `${mistake} Otherwise note that this server has the slot. ${REPAIR} Without a history, if the slot was carried over, as by pg_upgrade or a renamed database, ${RESUME_AT_SLOT}.`;
 }
