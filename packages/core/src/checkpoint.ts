@@ -1,4 +1,5 @@
 import type { OffsetSeed } from './offset.js';
+import type { Position } from './position.js';
 
 /**
  * A copy of the offset's watermark in the pipeline's SQL store. It is written after the dead letters, history entries and
@@ -9,6 +10,11 @@ export interface StoredCheckpoint extends OffsetSeed {
   readonly id: string;
   /** The checkpoint that the saved offset named when this one was written. */
   readonly follows: string | null;
+  /**
+   * Where the log was about to be released to at a stop, with the identity fields that change there. It replaces the
+   * watermark only once the log begins exactly at it, which proves that no event lies in between.
+   */
+  readonly reserved?: { readonly watermark: Position; readonly fields: OffsetSeed['identity'] };
 }
 
 /** What a SQL store knows of a pipeline that has run. */

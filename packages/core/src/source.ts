@@ -98,6 +98,12 @@ export interface SourceStream {
   compare(a: Position, b: Position): number;
   /** Everything up to `position` is settled and durably saved: the log may be released up to there. */
   confirm(position: Position): void;
+  /**
+   * For `Source.needsFinalRelease`. Chooses a position beyond the end of the log and has `record` store it, possibly more
+   * than once. It then fills the log up to there, so that those writes lie before it. Events can lie before it too.
+   * Null if that did not succeed.
+   */
+  reserve?(record: (position: Position) => Promise<void>): Promise<Position | null>;
   status(): SourceStatus;
   /** Sends the last confirmed position and releases the log. Idempotent; ends `read`. */
   close(): Promise<void>;
@@ -109,6 +115,11 @@ export interface Source {
   readonly name: string;
   /** Absent if the source's keys do not depend on its options. */
   readonly keyMapping?: KeyMapping;
+  /**
+   * Whether the last process to stop should release the log up to its very end, past the pipeline's own writes. It opens
+   * the source once more for that, without a new epoch. Ask after `open` was called.
+   */
+  needsFinalRelease?(): Promise<boolean>;
   /**
    * Checks the server, creates what is missing, waits for ownership of the log, claims the offset and seeks
    * to it. Throws a StrandlineError for a permanent failure.

@@ -1,6 +1,6 @@
 import type { Source } from '@strandline/core';
 
-type LoadedSource = Required<Omit<Source, 'keyMapping'>>;
+type LoadedSource = Required<Omit<Source, 'keyMapping' | 'needsFinalRelease'>> & Source;
 
 /**
  * A source whose code, and with it the library that it stands on, is loaded when something is asked of it first. A
@@ -12,6 +12,7 @@ export function sourceOnDemand(name: string, load: () => Promise<LoadedSource>):
   return {
     name,
     open: async (request) => (await loaded()).open(request),
+    needsFinalRelease: async () => (await (await loaded()).needsFinalRelease?.()) ?? false,
     reader: async (request) => (await loaded()).reader(request),
     inspect: async (request) => (await loaded()).inspect(request),
     resources: async (request) => (await loaded()).resources(request),

@@ -54,6 +54,7 @@ import { refuseSynchronous } from './catalog/synchronous-names.js';
 import { StartOverError } from './config/errors.js';
 import { compareIdentity } from './continuity/compare-identity.js';
 import { checkContinuity } from './continuity/continuity.js';
+import { findKeptSlot, UPGRADE_KEEPS_SLOTS_SINCE } from './continuity/kept-slot.js';
 import { relateLog } from './continuity/relate.js';
 import { connectOutbox } from './table/connect-outbox.js';
 import { queryError } from './table/outbox-session.js';
@@ -67,9 +68,16 @@ const START_OVER_DELAY = 100;
 export class PostgresSource implements Source {
   readonly name = 'postgres';
   readonly #config: PostgresConfig;
+  /** Of the server that was last opened. */
+  #version = 0;
 
   constructor(config: PostgresConfig) {
     this.#config = config;
+  }
+
+  /** pg_upgrade keeps a slot only if no transaction of its database follows it. Retention asks for the opposite. */
+  needsFinalRelease(): Promise<boolean> {
+    return Promise.resolve(this.#version >= UPGRADE_KEEPS_SLOTS_SINCE && this.#config.retention === null);
   }
 
   async open(open: StartRequest): Promise<SourceStream> {
@@ -133,11 +141,13 @@ export class PostgresSource implements Source {
     // With `create` as it is set.
     const restart: LogRecovery['restart'] = () =>
       this.#look(open, (request) => restartLog({ ...request, config: this.#config }, open.signal));
+    const findKeptLog: LogRecovery['findKeptLog'] = (saved) =>
+      this.#look(open, (request) => findKeptSlot(request, saved));
     const relate: LogRecovery['relate'] = (saved) =>
       this.#look(open, (request) => relateLog(request, saved, open.signal));
     const lock: LogRecovery['lock'] = () =>
       this.#look(open, (request) => takeRepairLock(request, open.signal));
-    return Promise.resolve({ gapOf, relate, lock, restart });
+    return Promise.resolve({ gapOf, findKeptLog, relate, lock, restart });
   }
 
   /** For who looks on: nothing is created for it. */
@@ -157,6 +167,7 @@ export class PostgresSource implements Source {
   async #open(request: SessionRequest, open: OpenRequest): Promise<SourceStream> {
     const saved = await open.load();
     const session = await openSession(request, saved, saved && { saved, role: 'owner' });
+    this.#version = session.server.version;
     let live: LiveLog | null = null;
     let start: StartingPoint | null = null;
     try {

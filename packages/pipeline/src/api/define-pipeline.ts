@@ -8,6 +8,7 @@ import type {
   OutboxEvent,
   Source,
 } from '@strandline/core';
+import { releaseFinally } from '../checkpoint/final-release.js';
 import type { PipelineConfig } from '../config/config.js';
 import type { BatchPipelineOptions, PipelineOptions, ThreadedPipelineOptions } from '../config/options.js';
 import { closeHandlers } from '../engine/handlers.js';
@@ -296,11 +297,13 @@ class PipelineFacade implements Pipeline {
   };
 
   async #close(): Promise<void> {
-    await this.#reporter.end(this.#lifecycle.state === 'failed' ? 'failed' : 'left');
+    const { state } = this.#lifecycle;
+    const isReachable = await this.#reporter.end(state === 'failed' ? 'failed' : 'left');
     await this.#replays.close();
     await this.#verifying.idle();
     this.#log.flush();
     await closeHandlers(this.#config, this.#log);
+    if (state === 'stopped' && isReachable) await releaseFinally(this.#config, this.#log);
     await this.offsets.close();
     await this.deadLetters?.close();
     await this.#config.deadLetters?.close();

@@ -3,8 +3,9 @@ import { storedAs, type PipelineConfig } from '../config/config.js';
 import { isSameLog, MARK_FIELD } from '../history/spans.js';
 import { pipelineError } from '../support/errors.js';
 import { CHECKPOINT_FIELD, parseCheckpointId } from './fields.js';
+import { withReserved } from './reserved.js';
 
-export type ProgressConfig = Pick<PipelineConfig, 'name' | 'partition' | 'offsets' | 'deadLetters'> &
+export type ProgressConfig = Pick<PipelineConfig, 'name' | 'partition' | 'offsets' | 'deadLetters' | 'source'> &
   Partial<Pick<PipelineConfig, 'partitioned'>>;
 
 /** How far a pipeline has come, by both of its stores. */
@@ -35,7 +36,7 @@ export async function loadProgress(config: ProgressConfig): Promise<SavedProgres
   const saved = await config.offsets.load(name);
   const checkpoints = checkpointsOf(config);
   if (checkpoints === undefined) return { saved, owner: null, offset: saved, behind: null };
-  const owner = await checkpoints.load(name);
+  const owner = await withReserved(config, saved, await checkpoints.load(name));
   const wasReset = saved === null && owner !== null && (await config.offsets.replaced(name)) !== null;
   return wasReset ? { saved, owner, offset: null, behind: null } : progressOf(saved, owner);
 }

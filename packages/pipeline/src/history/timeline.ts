@@ -5,6 +5,7 @@ import type {
   LogReaderRequest,
   LogState,
   Offset,
+  OffsetSeed,
   Position,
 } from '@strandline/core';
 import { storedAs, type PipelineConfig } from '../config/config.js';
@@ -51,7 +52,8 @@ export class Timeline {
     // First, so that a mark is only void if the span has grown past it.
     const offset = request.partition === undefined ? await request.offsets.load(name) : null;
     const stored = (await request.history.store.state(name))?.spans ?? [];
-    const marked = withMark(stored, offset && inLog(offset), compare);
+    const released = await releasedOffset(request, state);
+    const marked = withMark(withMark(stored, offset && inLog(offset), compare), released, compare);
     const end = recordedEnd(marked);
     // No owner may have seen this log yet.
     const relation = end && (await relationTo(request.source, request.opening, end, state.identity));
@@ -184,4 +186,11 @@ export class Timeline {
     for await (const page of pages) return { skipped, page };
     return { skipped, page: [] };
   }
+}
+
+/** The offset of the last stop, which the offset store may have lost, if the log still begins there. */
+async function releasedOffset(request: TimelineRequest, { earliest }: LogState): Promise<OffsetSeed | null> {
+  const checkpoint = (await request.deadLetters?.checkpoints?.load(storedAs(request)))?.checkpoint;
+  if (checkpoint?.reserved?.watermark !== earliest) return null;
+  return { watermark: earliest, identity: { ...checkpoint.identity, ...checkpoint.reserved.fields } };
 }

@@ -90,7 +90,7 @@ export class OffsetOperations implements OffsetDesk {
 
   constructor(context: OperationsContext, config: SkipConfig) {
     this.#context = context;
-    this.#config = { ...config, name: context.name, offsets: context.offsets };
+    this.#config = { ...config, name: context.name, source: context.source, offsets: context.offsets };
   }
 
   async show(): Promise<OffsetView> {

@@ -61,7 +61,7 @@ export async function planSkip(
     );
   }
   const { name, source } = logOf(context, config, position);
-  const { saved, offset } = await requireProgress({ ...config, name, offsets: context.offsets });
+  const { saved, offset } = await requireProgress({ ...config, name, source, offsets: context.offsets });
   if (offset === null) throw cannotSkip(position, `${name} has no offset`);
   const { event, completed } = await findUndeliverable({ ...context, source }, offset, position);
   return {

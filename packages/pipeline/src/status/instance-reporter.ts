@@ -74,12 +74,14 @@ export class InstanceReporter {
   /**
    * The last word: that it has left, or what it has failed with. It comes after every report that is under way, which
    * would make it come back. Skipped where the report before did not arrive.
+   *
+   * @returns whether the stores have answered in time
    */
-  async end(how: 'left' | 'failed'): Promise<void> {
-    if (this.#ended) return;
+  async end(how: 'left' | 'failed'): Promise<boolean> {
+    if (this.#ended) return false;
     this.#ended = true;
     clearInterval(this.#timer);
-    await within(LAST_WORD, this.#lastWord(how));
+    return (await within(LAST_WORD, this.#lastWord(how))) && this.#arrived;
   }
 
   async #lastWord(how: 'left' | 'failed'): Promise<void> {

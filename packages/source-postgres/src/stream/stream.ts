@@ -18,13 +18,14 @@ import { endClient } from '../connection/connection.js';
 import { LiveLog } from './live-log.js';
 import { maxLsn, type Lsn } from '../position/lsn.js';
 import { createPending } from './pending.js';
-import { comparePositions, logPoint, parsePosition } from '../position/position.js';
+import { comparePositions, logPoint, logPosition, parsePosition } from '../position/position.js';
 import { connectAgain } from '../connection/reconnecting.js';
 import type { LogRelease } from './log-release.js';
 import { openSession, type Session, type SessionRequest } from '../continuity/session.js';
 import { slotMissing } from '../catalog/slot.js';
 import { findForeignHolder, isSlotInUse } from '../catalog/slot-owner.js';
 import type { SnapshotPhase } from '../snapshot/snapshot-phase.js';
+import { reserveLsn } from './reserve.js';
 import { streamError } from './stream-errors.js';
 import { checkContinuity } from '../continuity/continuity.js';
 
@@ -151,6 +152,15 @@ export class PostgresStream implements SourceStream {
     const { release } = this.#parts;
     release.confirm(parsed.lsn);
     this.#live.confirm(release.released);
+  }
+
+  async reserve(record: (position: Position) => Promise<void>): Promise<Position | null> {
+    const { identity, sql } = this.#live.session;
+    // Only a session brings the stores in line with another timeline or other tables.
+    if (['timeline', 'outboxes'].some((field) => identity[field] !== this.offset.identity[field]))
+      return null;
+    const lsn = await reserveLsn(sql, (ahead) => record(logPosition(ahead, 0)));
+    return lsn === null ? null : logPosition(lsn, 0);
   }
 
   status(): SourceStatus {
