@@ -81,6 +81,7 @@ const LONG = [
   'mysql-demo',
   'kafka-demo',
   'postgres-failover',
+  'major-upgrade',
   'completeness',
 ];
 

@@ -7,6 +7,7 @@ export {
   type PostgresServer,
 } from './postgres/postgres.js';
 export { createDatabase, dropDatabase } from './postgres/postgres-databases.js';
+export { dumpPostgres, upgradePostgres } from './postgres/postgres-tools.js';
 export type { PostgresOptions } from './postgres/postgres-options.js';
 export { startRedis, redisUrlVariable, type RedisServer } from './redis/redis.js';
 export type { RedisOptions } from './redis/redis-options.js';

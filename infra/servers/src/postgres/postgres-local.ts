@@ -29,8 +29,8 @@ interface Cluster {
 }
 
 /** Written when a cluster is complete, so that half of one, left by a crash, does not pass for it. */
-const completeFile = 'complete';
-const passwordFile = 'password';
+export const completeFile = 'complete';
+export const passwordFile = 'password';
 
 /** Postgres from local binaries, on a cluster that is made first where there is none. */
 export async function launchLocalPostgres(

@@ -26,6 +26,8 @@ export const defaultSettings: Readonly<Record<string, string>> = {
   max_connections: '200',
   // The data dies with the run, so a power cut is no concern. A killed process loses nothing by it.
   fsync: 'off',
+  // A pipeline's stop and `verify` wait until asynchronous commits are flushed.
+  wal_writer_delay: '10ms',
 };
 
 /** Settings of local servers besides. In a container these are the image's business. */

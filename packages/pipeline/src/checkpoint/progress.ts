@@ -5,7 +5,10 @@ import { pipelineError } from '../support/errors.js';
 import { CHECKPOINT_FIELD, parseCheckpointId } from './fields.js';
 import { withReserved } from './reserved.js';
 
-export type ProgressConfig = Pick<PipelineConfig, 'name' | 'partition' | 'offsets' | 'deadLetters' | 'source'> &
+export type ProgressConfig = Pick<
+  PipelineConfig,
+  'name' | 'partition' | 'offsets' | 'deadLetters' | 'source'
+> &
   Partial<Pick<PipelineConfig, 'partitioned'>>;
 
 /** How far a pipeline has come, by both of its stores. */

@@ -73,6 +73,10 @@ export class FailoverStage implements AsyncDisposable {
     this.address.redirect(server.url);
   }
 
+  get redisUrl(): string {
+    return this.#redis.url;
+  }
+
   async flushRedis(): Promise<void> {
     const client = new Redis(this.#redis.url);
     await client.flushall().finally(() => {

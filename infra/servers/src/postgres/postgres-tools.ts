@@ -1,0 +1,70 @@
+import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
+import { runProgram } from '../process/run-program.js';
+import { unprivilegedIdentity, writePrivateFile } from '../process/unprivileged.js';
+import { locatePostgres } from './postgres-binaries.js';
+import { completeFile, passwordFile } from './postgres-local.js';
+import { defaultSettings, settingArguments, superuser } from './postgres-options.js';
+
+/** The options with which `startPostgres` runs a cluster. */
+interface PersistedCluster {
+  readonly version: string;
+  readonly persistTo: string;
+}
+
+/** Runs `initdb` and `pg_upgrade` for a cluster that is stopped. An error has the output of `pg_upgrade` in `stdout`. */
+export async function upgradePostgres(from: PersistedCluster, to: PersistedCluster): Promise<void> {
+  const [oldBin, newBin] = [await binOf(from.version), await binOf(to.version)];
+  const [oldData, newData] = [path.join(from.persistTo, 'data'), path.join(to.persistTo, 'data')];
+  const initdb = path.join(newBin, 'initdb');
+  const identity = await unprivilegedIdentity(to.persistTo, { file: initdb, args: ['--version'] });
+  const password = (await readFile(path.join(from.persistTo, passwordFile), 'utf8')).trim();
+  await writePrivateFile(identity, path.join(to.persistTo, passwordFile), password);
+  const run = (file: string, ...args: string[]): Promise<string> =>
+    runProgram({ file, args: ['-U', superuser, '--no-sync', ...args] }, to.persistTo, identity, {
+      PGPASSWORD: password,
+    });
+  // The checksum settings must match, and the default changed with version 18.
+  const checksums = Number(from.version) < 18 && Number(to.version) >= 18 ? ['--no-data-checksums'] : [];
+  const access = [`--pwfile=${passwordFile}`, '--auth=scram-sha-256'];
+  await run(initdb, '-D', newData, ...access, '--encoding=UTF8', '--locale=C', ...checksums);
+  const settings = settingArguments(defaultSettings).join(' ');
+  await run(
+    path.join(newBin, 'pg_upgrade'),
+    ...['-b', oldBin, '-B', newBin, '-d', oldData, '-D', newData, '-o', settings, '-O', settings],
+  );
+  await writeFile(path.join(to.persistTo, completeFile), '');
+}
+
+/** Copies the roles and one database to another server, with `pg_dumpall`, `pg_dump` and `pg_restore` of this version. */
+export async function dumpPostgres(
+  version: string,
+  database: string,
+  from: string,
+  to: string,
+): Promise<void> {
+  const bin = await binOf(version);
+  const folder = await mkdtemp(path.join(tmpdir(), 'strandline-dump-'));
+  const run = (program: string, url: string, ...args: string[]): Promise<string> => {
+    const { hostname: PGHOST, port: PGPORT, username: PGUSER, password: PGPASSWORD } = new URL(url);
+    const env = { PGHOST, PGPORT, PGUSER, PGPASSWORD };
+    return runProgram({ file: path.join(bin, program), args }, folder, undefined, env);
+  };
+  try {
+    await run('pg_dumpall', from, '--roles-only', '--file=roles.sql');
+    await run('pg_dump', from, '--format=custom', '--file=database.dump', database);
+    // Creating the superuser fails, and altering it must not change its password.
+    const roles = (await readFile(path.join(folder, 'roles.sql'), 'utf8'))
+      .split('\n')
+      .filter((line) => /^(CREATE|ALTER|GRANT) /.test(line) && !line.includes(` ROLE ${superuser}`));
+    await run('psql', to, '--no-psqlrc', '--command', roles.join('\n'));
+    await run('pg_restore', to, '--create', '--exit-on-error', '--dbname=postgres', 'database.dump');
+  } finally {
+    await rm(folder, { recursive: true, force: true });
+  }
+}
+
+async function binOf(version: string): Promise<string> {
+  return path.dirname((await locatePostgres(version)).postgres);
+}
