@@ -14,7 +14,8 @@ export function hasOlderProcess(reports: readonly InstanceReport[]): boolean {
 
 /**
  * Instance reports in the SQL store. While an older process runs, the offset store gets a copy without keys and error
- * texts, so that older commands still see every process.
+ * texts, so that older commands still see every process. It also gets one while the SQL store refuses the report, as a
+ * read-only server does.
  */
 export class SqlInstances implements InstanceRegister {
   readonly #tables: StateTables;
@@ -31,11 +32,11 @@ export class SqlInstances implements InstanceRegister {
 
   /** Rejects only if the offset store is unreachable: readiness depends on that store, and not on the SQL store. */
   async report(pipeline: string, report: InstanceReport, ttl: number): Promise<void> {
-    const isInSql = await this.#reportInSql(pipeline, report, ttl);
-    if (isInSql && !hasOlderProcess(await this.#offsets.list(pipeline))) return;
+    const inSql = await this.#reportInSql(pipeline, report, ttl);
+    if (inSql === 'stored' && !hasOlderProcess(await this.#offsets.list(pipeline))) return;
     const details = { ...(redacted(report.details, () => LEFT_OUT) as object), [COPY]: true };
     this.#inOffsets.add(report.id);
-    await this.#offsets.report(pipeline, isInSql ? { ...report, details } : report, ttl);
+    await this.#offsets.report(pipeline, inSql === 'unused' ? report : { ...report, details }, ttl);
   }
 
   async leave(pipeline: string, id: string): Promise<void> {
@@ -53,18 +54,21 @@ export class SqlInstances implements InstanceRegister {
     return [...own, ...others.filter(({ id }) => !own.some((report) => report.id === id))];
   }
 
-  /** False if the tables are not in use. */
-  async #reportInSql(pipeline: string, report: InstanceReport, ttl: number): Promise<boolean> {
+  async #reportInSql(
+    pipeline: string,
+    report: InstanceReport,
+    ttl: number,
+  ): Promise<'stored' | 'failed' | 'unused'> {
     try {
       const store = await this.#tables.open();
       await store?.instances.report(pipeline, report, ttl);
-      return store !== null;
+      return store === null ? 'unused' : 'stored';
     } catch (error) {
       this.#log.debug(
         { err: errorFields(error) },
         'Cannot write the status of this process to the SQL store.',
       );
-      return true;
+      return 'failed';
     }
   }
 }
