@@ -17,6 +17,7 @@ const downloads: readonly (readonly [files: RegExp, start: () => Promise<unknown
   [/mysql|mariadb|column-decoding/, () => mysqlServersOfRun().map(prepareMysqlServer)],
   [/postgres-versions/, () => ['13', '14', '17'].map(preparePostgres)],
   [/major-upgrade|final-release/, () => ['16', '17', '18'].map(preparePostgres)],
+  [/failover-postgres/, () => ['16', '17'].map(preparePostgres)],
   [/chaos|committed-log|binlog-tool/, () => [binlogTool('mysql'), binlogTool('mariadb')]],
   [/kafka/, () => [prepareKafka().then(prepareKafkaCluster)]],
   [/console|browser/, () => [chromium()]],

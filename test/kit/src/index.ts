@@ -15,7 +15,7 @@ export { axeViolations, type AxeViolation } from './axe-violations.js';
 export { testBrowser, type TestBrowser } from './browser.js';
 export { CommitWitness, type CommittedEvent, type CommittedTransaction } from './commit-witness.js';
 export { EffectCounters } from './effect-counters.js';
-export { FailoverStage } from './failover/failover-stage.js';
+export { FailoverStage, type StageOptions } from './failover/failover-stage.js';
 export { MysqlChain } from './failover/mysql-chain.js';
 export { PostgresChain } from './failover/postgres-chain.js';
 export type { CommandProcess } from './failover/shop-project.js';

@@ -20,6 +20,15 @@ import { isPostgres, openSession, runSql, type Row, type SqlSession } from './sq
 const STALLED = 90_000;
 const OLD_ROWS_PER_INSERT = 5_000;
 
+export interface StageOptions {
+  /** The number of delivered rows with which the outbox and the history begin. */
+  readonly oldRows?: number;
+  /** The most that the writer commits. Default 40, with which a busy machine keeps up. */
+  readonly eventsPerSecond?: number;
+  /** Runs after the first start and before the first event. Later, the held key keeps the slot from advancing. */
+  readonly prepare?: ((stage: FailoverStage) => Promise<void>) | undefined;
+}
+
 /**
  * A deployment for recovery tests and benchmarks: the config and role of `strandline init --apply`, a Redis, an owner and a
  * standby process, and an application that keeps writing. One key is parked, one is held, and the handler is an inbox.
@@ -29,7 +38,7 @@ export class FailoverStage implements AsyncDisposable {
   readonly slot = `strandline_${SHOP}`;
   readonly project = new ShopProject();
   /** It connects to the current primary directly, and so keeps writing while `address` is cut. */
-  readonly writer = new ShopWriter(() => this.#serverUrl);
+  readonly writer: ShopWriter;
   /** The database address of the pipeline, its inbox and the commands. */
   readonly address: TcpProxy;
   /** The `strandline run` processes. */
@@ -38,7 +47,13 @@ export class FailoverStage implements AsyncDisposable {
   #serverUrl: string;
   #blocked: readonly string[] = [PARKED_KEY, HELD_KEY];
 
-  private constructor(serverUrl: string, address: TcpProxy, redis: RedisServer) {
+  private constructor(
+    serverUrl: string,
+    address: TcpProxy,
+    redis: RedisServer,
+    { eventsPerSecond = 40 }: StageOptions,
+  ) {
+    this.writer = new ShopWriter(() => this.#serverUrl, eventsPerSecond);
     this.#serverUrl = serverUrl;
     this.address = address;
     this.#redis = redis;
@@ -48,13 +63,12 @@ export class FailoverStage implements AsyncDisposable {
    * Resolves when events are being delivered.
    *
    * @param server is used by no other stage. Its URL is the superuser's.
-   * @param oldRows the number of delivered rows with which the outbox and the history begin.
    */
-  static async start(server: { readonly url: string }, oldRows = 0): Promise<FailoverStage> {
+  static async start(server: { readonly url: string }, options: StageOptions = {}): Promise<FailoverStage> {
     const redis = await startRedis({ exclusive: true });
-    const stage = new FailoverStage(server.url, await TcpProxy.start(server.url), redis);
+    const stage = new FailoverStage(server.url, await TcpProxy.start(server.url), redis, options);
     try {
-      await stage.#deploy(oldRows);
+      await stage.#deploy(options);
       return stage;
     } catch (error) {
       await stage[Symbol.asyncDispose]();
@@ -99,27 +113,26 @@ export class FailoverStage implements AsyncDisposable {
     return Promise.all(processes.map((process) => process.stop('SIGTERM')));
   }
 
-  /** Like `waitUntil`, but fails at once if a process exits, and adds the logs to a failure. */
-  async until(
-    what: string,
-    check: () => Promise<boolean> | boolean,
-    progress = (): number => 0,
-  ): Promise<void> {
+  /** Returns both processes once they have exited by themselves. */
+  async untilExited(): Promise<readonly CommandProcess[]> {
+    const { processes } = this;
+    await this.#wait('both processes have exited', () => processes.every(({ code }) => code !== null));
+    this.processes = [];
+    return processes;
+  }
+
+  /** Like `waitUntil`, but fails at once if a process exits. */
+  until(what: string, check: () => Promise<boolean> | boolean, progress?: () => number): Promise<void> {
     const checkAll = (): Promise<boolean> | boolean => {
       if (this.processes.some(({ code }) => code !== null))
         throw new Error(`A process exited before ${what}.`);
       return check();
     };
-    try {
-      await waitUntil(what, checkAll, { deadlineMs: STALLED, everyMs: 25, progress });
-    } catch (error) {
-      const logs = this.processes.map(({ stderr }, n) => `Process ${String(n)}:\n${stderr.slice(-6_000)}`);
-      throw new Error([String(error), ...logs].join('\n'), { cause: error });
-    }
+    return this.#wait(what, checkAll, progress);
   }
 
-  /** Resolves when the writer has committed more events. */
-  async untilWritten(events = 30): Promise<void> {
+  /** Resolves when the writer has committed more events, by default enough to reach every key. */
+  async untilWritten(events = 15): Promise<void> {
     await using session = await this.#session();
     const goal = sumOf(await committedVersions(session)) + events;
     await this.until(
@@ -155,12 +168,16 @@ export class FailoverStage implements AsyncDisposable {
    * run, `strandline verify` exits with 0, and no process has exited.
    */
   async check(): Promise<void> {
-    if (this.writer.running) await this.untilWritten();
+    const isWriting = this.writer.running;
+    if (isWriting) await this.untilWritten();
     await this.untilDelivered();
     await using session = await this.#session();
     await checkEffects(session, this.#blocked);
+    // verify reads the log from the held key's first event. On a busy machine that would grow with each check.
+    await this.writer.stop();
     await this.project.succeed('verify');
-    await this.until('the check has ended', () => true);
+    if (isWriting) this.writer.start();
+    await this.untilWritten(isWriting ? 3 : 0);
   }
 
   /** Stops the writer, retries the parked key and releases the held one. Then checks that every event has exactly one effect. */
@@ -181,15 +198,30 @@ export class FailoverStage implements AsyncDisposable {
     await Promise.all([this.address[Symbol.asyncDispose](), this.#redis[Symbol.asyncDispose]()]);
   }
 
+  /** Adds the processes' logs to a failure. */
+  async #wait(
+    what: string,
+    check: () => Promise<boolean> | boolean,
+    progress = (): number => 0,
+  ): Promise<void> {
+    try {
+      await waitUntil(what, check, { deadlineMs: STALLED, everyMs: 50, progress });
+    } catch (error) {
+      const logs = this.processes.map(({ stderr }, n) => `Process ${String(n)}:\n${stderr.slice(-6_000)}`);
+      throw new Error([String(error), ...logs].join('\n'), { cause: error });
+    }
+  }
+
   #session(): Promise<SqlSession> {
     return openSession(shopUrl(this.#serverUrl));
   }
 
-  async #deploy(oldRows: number): Promise<void> {
+  async #deploy({ oldRows = 0, prepare }: StageOptions): Promise<void> {
     await createShop(this.#serverUrl);
     await this.project.init(this.address.url, this.#redis.url);
     await this.project.succeed('keys', 'hold', HELD_KEY);
     await this.startProcesses();
+    await prepare?.(this);
     await using session = await this.#session();
     for (let left = oldRows; left > 0; left -= OLD_ROWS_PER_INSERT) {
       const rows = Array.from(

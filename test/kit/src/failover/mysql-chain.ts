@@ -5,6 +5,7 @@ import {
   type MysqlReplica,
   type MysqlServer,
 } from '@strandline/servers';
+import { setTimeout as delay } from 'node:timers/promises';
 import { waitUntil } from '../wait-until.js';
 import type { FailoverStage } from './failover-stage.js';
 import { runSql } from './sql-session.js';
@@ -42,9 +43,10 @@ const DIALECTS = {
   },
 } as const;
 
-/** A MySQL or MariaDB primary, and a new semi-synchronous replica for each failover. */
+/** A MySQL or MariaDB primary with cascading replicas, one for each failover. */
 export class MysqlChain implements AsyncDisposable {
   readonly #servers: MysqlServer[];
+  readonly #replicas: MysqlReplica[] = [];
   #primary: MysqlServer;
 
   private constructor(primary: MysqlServer) {
@@ -52,9 +54,23 @@ export class MysqlChain implements AsyncDisposable {
     this.#servers = [primary];
   }
 
-  static async start(kind: Kind): Promise<MysqlChain> {
+  static async start(kind: Kind, replicas: number): Promise<MysqlChain> {
     const { start, settings } = DIALECTS[kind];
-    return new MysqlChain(await start({ origin: 'local', exclusive: true, settings }));
+    const chain = new MysqlChain(await start({ origin: 'local', exclusive: true, settings }));
+    try {
+      while (chain.#replicas.length < replicas) {
+        const replica = await startReplica(chain.#replicas.at(-1) ?? chain.primary, {
+          origin: 'local',
+          settings,
+        });
+        chain.#servers.push(replica);
+        chain.#replicas.push(replica);
+      }
+      return chain;
+    } catch (error) {
+      await chain[Symbol.asyncDispose]();
+      throw error;
+    }
   }
 
   get primary(): MysqlServer {
@@ -63,20 +79,21 @@ export class MysqlChain implements AsyncDisposable {
 
   /** The old primary stays up, read-only, with its connections open. */
   async switchOver(stage: FailoverStage): Promise<void> {
-    const replica = await this.#addReplica();
+    const replica = await this.#nextReplica();
     await runSql(this.#primary.url, 'set global read_only = on');
     await replica.catchUp();
     await this.#promote(stage, replica);
   }
 
-  /** Kills the primary, and promotes a replica that has every commit that was visible. */
-  async failOver(stage: FailoverStage): Promise<void> {
-    const replica = await this.#addReplica();
+  /** Kills the primary. After `outage` milliseconds, promotes a semi-synchronous replica. */
+  async failOver(stage: FailoverStage, outage = 0): Promise<void> {
+    const replica = await this.#nextReplica();
     const { semiSync, isApplied } = DIALECTS[replica.kind];
     await runSql(this.#primary.url, `set global ${semiSync} = on`);
     await replica.catchUp();
     await stage.untilWritten();
     await this.#primary.kill();
+    await delay(outage);
     await waitUntil('the replica has applied its relay log', async () => {
       const [status = {}] = await runSql(replica.url, 'show replica status');
       if ((status['Replica_IO_Running'] ?? status['Slave_IO_Running']) === 'Yes') return false;
@@ -87,14 +104,14 @@ export class MysqlChain implements AsyncDisposable {
 
   /** A failover to a replica that lacks everything that commits during `meanwhile`. */
   async failOverLosing(stage: FailoverStage, meanwhile: () => Promise<void>): Promise<void> {
-    const replica = await this.#addReplica();
+    const replica = await this.#nextReplica();
     await runSql(replica.url, 'stop replica');
     await meanwhile();
     await this.#primary.kill();
     await this.#promote(stage, replica);
   }
 
-  /** Cuts the pipeline off until events that it has not read are purged. No replica can be added afterwards. */
+  /** Cuts the pipeline off until events that it has not read are purged. */
   async purgeBinlog(stage: FailoverStage): Promise<void> {
     stage.address.cut();
     await stage.untilWritten();
@@ -110,10 +127,11 @@ export class MysqlChain implements AsyncDisposable {
     await Promise.all(this.#servers.map((server) => server[Symbol.asyncDispose]()));
   }
 
-  async #addReplica(): Promise<MysqlReplica> {
-    const { settings } = DIALECTS[this.#primary.kind];
-    const replica = await startReplica(this.#primary, { origin: 'local', settings });
-    this.#servers.push(replica);
+  /** Resolves with the next primary once it has caught up. */
+  async #nextReplica(): Promise<MysqlReplica> {
+    const replica = this.#replicas.shift();
+    if (replica === undefined) throw new Error('No replica is left.');
+    await replica.catchUp();
     return replica;
   }
 

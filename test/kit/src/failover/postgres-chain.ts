@@ -3,6 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { chmodSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
+import { setTimeout as delay } from 'node:timers/promises';
 import { waitUntil } from '../wait-until.js';
 import type { FailoverStage } from './failover-stage.js';
 import { runSql } from './sql-session.js';
@@ -39,9 +40,11 @@ export class PostgresChain implements AsyncDisposable {
     return this.#server(this.#primary + 1);
   }
 
-  /** Crashes the primary, and promotes the standby. */
-  async failOver(stage: FailoverStage): Promise<void> {
+  /** Crashes the primary, and promotes the standby after `outage` milliseconds. */
+  async failOver(stage: FailoverStage, outage = 0): Promise<void> {
     await this.#waitForStandby();
+    await this.primary.stop('immediate');
+    await delay(outage);
     await this.#promote(stage);
   }
 
@@ -60,7 +63,7 @@ export class PostgresChain implements AsyncDisposable {
   async untilSlotIsSynchronized(stage: FailoverStage): Promise<void> {
     await stage.until('the standby has the slot', async () => {
       // The copy stays temporary until the slot passes such a record, which the server logs only every 15 s.
-      await runSql(this.primary.url, 'select pg_log_standby_snapshot()');
+      await runSql(this.primary.url, 'select pg_current_xact_id()', 'select pg_log_standby_snapshot()');
       const query = 'select from pg_replication_slots where synced and not temporary';
       return (await runSql(this.standby.url, query)).length > 0;
     });
@@ -140,7 +143,6 @@ export class PostgresChain implements AsyncDisposable {
   }
 
   async #promote(stage: FailoverStage): Promise<void> {
-    await this.primary.stop('immediate');
     await runSql(this.standby.url, 'select pg_promote()');
     this.#primary += 1;
     stage.moveTo(this.primary);

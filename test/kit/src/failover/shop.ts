@@ -8,8 +8,8 @@ export const HELD_KEY = 'held';
 const KEYS = [PARKED_KEY, HELD_KEY, ...Array.from({ length: 10 }, (_, n) => `order-${String(n)}`)];
 
 const CONNECTIONS = 2;
-/** Milliseconds between two transactions of a connection. */
-const PAUSE = 20;
+/** Milliseconds. */
+const RECONNECT_DELAY = 20;
 
 export const adminUrl = (serverUrl: string): string =>
   Object.assign(new URL(serverUrl), { pathname: SHOP }).href;
@@ -54,14 +54,17 @@ export async function changeOrder(session: SqlSession, key: string): Promise<voi
   await session.query('commit');
 }
 
-/** Changes all orders in turn, up to 100 times a second, and reconnects after any error. */
+/** Changes all orders in turn, and reconnects after any error. */
 export class ShopWriter {
   readonly #serverUrl: () => string;
+  /** Milliseconds between two transactions of a connection. */
+  readonly #pause: number;
   #loops: Promise<void>[] = [];
   #running = false;
   #next = 0;
 
-  constructor(serverUrl: () => string) {
+  constructor(serverUrl: () => string, eventsPerSecond: number) {
+    this.#pause = (1_000 * CONNECTIONS) / eventsPerSecond;
     this.#serverUrl = serverUrl;
   }
 
@@ -81,7 +84,7 @@ export class ShopWriter {
   }
 
   async #loop(): Promise<void> {
-    while (this.#running) await this.#write().catch(() => delay(PAUSE));
+    while (this.#running) await this.#write().catch(() => delay(RECONNECT_DELAY));
   }
 
   async #write(): Promise<void> {
@@ -89,7 +92,7 @@ export class ShopWriter {
     while (this.#running) {
       this.#next = (this.#next + 1) % KEYS.length;
       await changeOrder(session, KEYS[this.#next] ?? PARKED_KEY);
-      await delay(PAUSE);
+      await delay(this.#pause);
     }
   }
 }
