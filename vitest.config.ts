@@ -82,6 +82,8 @@ const LONG = [
   'kafka-demo',
   'postgres-failover',
   'major-upgrade',
+  'failover-postgres',
+  'failover-mysql',
   'completeness',
 ];
 

@@ -6,7 +6,7 @@ export type RunbookCommand =
   | { readonly kind: 'shell' | 'sql'; readonly text: string };
 
 /**
- * The commands under a heading of `docs/runbooks/NAME.md`, up to the next heading of the same or a higher level: each
+ * The commands under a heading of the named runbook, up to the next heading of the same or a higher level: each
  * line of an `sh` block, each statement of an `sql` block, and each inline `strandline …`.
  *
  * @param values replace the runbook's example names, such as `{ strandline_orders: slot }`.
