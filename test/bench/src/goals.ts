@@ -335,6 +335,7 @@ export const GOALS = {
     bound: everywhere(15_000),
   },
   behindFailingKeys: timeLimit('first healthy delivery behind 10,000 failing keys', 15_000, 'failing-keys'),
+  failover: timeLimit('the slowest recovery, from a writable database to no backlog', 30_000, 'failover'),
   takeover: timeLimit('SIGKILL of the owner to the first event of the standby', 2_000),
   handover: timeLimit('graceful stop of the owner to the first event of the standby', 1_000),
   partitionTakeover: timeLimit('network partition to the first event of the standby', 4_000),

@@ -12,6 +12,7 @@ import { DRAINS, HANDLERS, KEYS } from '../workloads/workloads.js';
 import type { Benchmark } from './benchmark.js';
 import { draining } from './drain.js';
 import { failingKeys } from './failing-keys.js';
+import { failover } from './failover.js';
 import { historyKey } from './history-key.js';
 import { history } from './history.js';
 import { isolation } from './isolation.js';
@@ -118,6 +119,11 @@ export const BENCHMARKS = {
     about: 'SIGKILL under live load and at full rate: the time until work goes on, and duplicates',
     minutes: 1,
     run: recovery,
+  },
+  failover: {
+    about: 'the time until delivery resumes after a failover, a lost slot or binlog, or a flushed Redis',
+    minutes: 8,
+    run: failover,
   },
   outage: {
     about: 'a webhook that is down for five minutes: calls, log, and the time until delivery resumes',
