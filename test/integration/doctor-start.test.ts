@@ -38,7 +38,7 @@ class App {
     const outbox = { table: 'outbox', id: 'id', key };
     return 'postgres' in choice
       ? postgres({ ...choice.postgres, outbox })
-      : mysql({ url: this.outbox.url, outbox, firstStart: 'now' });
+      : mysql({ url: this.outbox.url, outbox, firstStart: 'now', undecidedXa: 'ignore' });
   }
 
   define(): Pipeline {
