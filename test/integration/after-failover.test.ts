@@ -82,6 +82,8 @@ test('a promoted standby that waits for its own slot, and the slot left on the f
     'the standby has the slot',
     async () => {
       await run(first.url, 'select pg_current_xact_id()', 'select pg_log_standby_snapshot()');
+      // Wakes the synchronization worker, which sleeps for up to 30 s.
+      await run(second.url, 'select pg_reload_conf()');
       return (
         (await run(second.url, 'select from pg_replication_slots where synced and not temporary')).length > 0
       );

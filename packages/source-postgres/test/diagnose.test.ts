@@ -250,6 +250,12 @@ it.each<readonly [string, Finding['result'], string, Changes]>([
   expect(found?.remedy === null).toBe(result === 'pass');
 });
 
+it('offers no statement for a unique id that a partitioned table would refuse', () => {
+  expect(finding('postgres-id', { table: { kind: 'partitioned', uniqueKeys: [] } })?.remedy).toBe(
+    'Add a unique constraint on id together with the columns of the partition key.',
+  );
+});
+
 it('what could not be asked is a warning with its reason, and what hangs on it, too', () => {
   const unasked = { unasked: 'permission denied for table pg_publication', remedy: 'grant select …' };
   const findings = findingsOf(POSTGRES_CHECKS, facts({ facts: { publication: unasked } }));

@@ -138,7 +138,9 @@ function idVerdict({ table, outbox }: Outbox): Verdict {
     return pass(`${id} is unique together with the partition key`);
   return warn(
     `${id} has no unique constraint`,
-    `alter table ${table.sqlName} add unique (${quoteName(id)});`,
+    table.kind === 'partitioned'
+      ? `Add a unique constraint on ${id} together with the columns of the partition key.`
+      : `alter table ${table.sqlName} add unique (${quoteName(id)});`,
   );
 }
 
