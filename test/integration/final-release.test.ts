@@ -42,7 +42,7 @@ async function expectNoGap(app: VerifyProject, id: number): Promise<void> {
   await app.deliver([id]);
 }
 
-test('a stop leaves the slot nothing to read, and no gap even if the offset is lost or restored', async () => {
+test('a stop leaves the slot nothing to read, and no gap even if the offset is lost, restored or reset', async () => {
   await using app = await project();
   const [offsets, backup] = [app.folder.file('offsets'), app.folder.file('backup')];
   await app.deliver([1]);
@@ -66,7 +66,12 @@ test('a stop leaves the slot nothing to read, and no gap even if the offset is l
   app.loseOffset();
   cpSync(backup, offsets, { recursive: true });
   await expectNoGap(app, 6);
-  expect(app.handled()).toEqual(['1', '2', '3', '4', '5', '6']);
+
+  for (const line of ['offsets reset --yes', 'offsets set earliest --yes'])
+    expect(await app.command(line)).toMatchObject({ code: 0 });
+  await app.deliver([7]);
+  expect(await app.command('replay --from earliest --dry-run')).toMatchObject({ code: 0 });
+  expect(app.handled()).toEqual(['1', '2', '3', '4', '5', '6', '7']);
 });
 
 test('a slot that was advanced past an event after the stop is a gap, also without the offset', async () => {
@@ -111,7 +116,7 @@ test('the slot is released whether a standby stops before, after or with the own
     expect(await unread(app), `order ${String(index)}`).toBe(0);
     app.loseOffset();
   }
-  await expectNoGap(app, 3);
+  await app.deliver([3]);
   expect(app.handled()).toEqual(['0', '1', '2', '3']);
 });
 

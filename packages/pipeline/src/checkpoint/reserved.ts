@@ -13,12 +13,10 @@ export async function withReserved(
   saved: Offset | null,
   owner: StoredOwner | null,
 ): Promise<StoredOwner | null> {
-  const named = saved?.identity[CHECKPOINT_FIELD];
-  // An offset that names no checkpoint does not depend on it.
-  if (owner?.checkpoint?.reserved === undefined || (saved !== null && named === undefined)) return owner;
+  if (owner?.checkpoint?.reserved === undefined) return owner;
   const { reserved, identity, ...checkpoint } = owner.checkpoint;
   const { watermark, fields } = reserved;
-  const isSaved = named === checkpoint.id && saved?.watermark === watermark;
+  const isSaved = saved?.identity[CHECKPOINT_FIELD] === checkpoint.id && saved.watermark === watermark;
   if (!isSaved && (await startOfLog(config)) !== watermark) return owner;
   return { ...owner, checkpoint: { ...checkpoint, watermark, identity: { ...identity, ...fields } } };
 }

@@ -126,7 +126,8 @@ export function markOf({ id, through }: HistorySpan, watermark: Position): strin
 }
 
 function markedSpan(spans: readonly HistorySpan[], offset: OffsetSeed): HistorySpan | undefined {
-  return spans.find((span) => markOf(span, offset.watermark) === offset.identity[MARK_FIELD]);
+  const { system, [MARK_FIELD]: mark } = offset.identity;
+  return spans.find((span) => span.identity['system'] === system && markOf(span, offset.watermark) === mark);
 }
 
 /** The spans, with the marked one extended to the watermark. */
