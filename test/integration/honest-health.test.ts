@@ -58,7 +58,11 @@ test.each<DatabaseKind>(['postgres', 'mysql', 'mariadb'])(
     // The owner's report, which the command reads, is up to a second old.
     const report = await waitUntil('the report has the failures', async () => {
       const { stdout } = await folder.ask(['status', '--json']);
-      return stdout.includes('NOTHING_SUCCEEDS') && (JSON.parse(stdout) as object);
+      return (
+        stdout.includes('NOTHING_SUCCEEDS') &&
+        !stdout.includes('KEYS_FAILING') &&
+        (JSON.parse(stdout) as object)
+      );
     });
     expect(report).toMatchObject({ pipelines: [{ problemDetails: codes }] });
     expect(await api('/errors')).toMatchObject({ groups: [{ parked: 3 }], partial: false });
