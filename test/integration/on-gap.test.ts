@@ -95,7 +95,7 @@ test('a start notices a slot that was replaced after it was checked', async () =
 });
 
 describe('a gap stops the pipeline, and the error names the condition', () => {
-  test.each<[string, (app: VerifyProject) => Promise<unknown>, RegExp]>([
+  test.each<[string, (app: VerifyProject) => unknown, RegExp]>([
     [
       'rows get deleted',
       (app) => app.sql('delete from outbox where id = 2'),
@@ -125,12 +125,16 @@ describe('a gap stops the pipeline, and the error names the condition', () => {
     ],
     [
       'there is no history',
-      (app) => Promise.resolve(app.edit(/ {2}history:.*\n/, '')),
+      (app) => {
+        app.edit(/ {2}history:.*\n/, '');
+      },
       /refused\. .*keeps no history/,
     ],
     [
       'the slot must not be created',
-      (app) => Promise.resolve(app.edit('postgres({', 'postgres({ create: false,')),
+      (app) => {
+        app.edit('postgres({', 'postgres({ create: false,');
+      },
       /refused\. .*create is false/,
     ],
   ])('when %s', async (_, change, condition) => {

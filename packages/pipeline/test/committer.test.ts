@@ -354,11 +354,11 @@ describe('the end', () => {
 });
 
 it('saves what was read, but not the watermark, while the SQL store does not answer', async () => {
-  let answer = (): void => undefined;
+  let answer: (fields: Record<string, string>) => void = () => undefined;
   const setup = new Setup({
     needsCommit: false,
     start: () => undefined,
-    beforeCommit: () => new Promise((resolve) => (answer = () => resolve({ checkpoint: 'new' }))),
+    beforeCommit: () => new Promise((resolve) => (answer = resolve)),
     unchanged: () => ({ checkpoint: 'old' }),
     close: () => Promise.resolve(),
   });
@@ -369,7 +369,7 @@ it('saves what was read, but not the watermark, while the SQL store does not ans
     { watermark: position(0), identity: { lastEvent: position(2), checkpoint: 'old' }, revision: 41 },
   ]);
   expect(setup.saved).toEqual([]);
-  answer();
+  answer({ checkpoint: 'new' });
   await intervals(0);
   expect(setup.store.commits[1]).toMatchObject({
     watermark: position(2),

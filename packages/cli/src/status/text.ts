@@ -60,7 +60,7 @@ export function statusText(report: StatusReport, ink: Ansis): string {
 }
 
 function repairsOf(details: InstanceDetails | null): (readonly [string, string])[] {
-  if (details === null || details.lastRepair === null) return [];
+  if (!details?.lastRepair) return [];
   const { at, code, rows } = details.lastRepair;
   return [['repairs', `${String(details.repairs)}, the last at ${at}: ${amount(rows, 'row')} after ${code}`]];
 }

@@ -1,6 +1,5 @@
 import type { Offset, Position, StrandlineError } from '@strandline/core';
 import type { RecentEvent } from '../history/recent-events.js';
-import type { Session } from '../session/session.js';
 
 /** What the last session of this process has read. */
 export interface ReadEvents {
@@ -25,19 +24,4 @@ export interface GapPolicy {
   repair(error: StrandlineError, failedAt: Offset | null): Promise<number | null>;
   /** Adds what is known about a gap to the error that stops the pipeline. Never rejects. */
   explain(error: StrandlineError, read: ReadEvents | null): Promise<void>;
-}
-
-/** Null without a history. */
-export function readBy({ recorder, stream, executor }: Session): ReadEvents | null {
-  if (recorder === null) return null;
-  const { after, events } = recorder.recent();
-  const uncalled = new Set<Position>();
-  for (const { position } of executor.progress.unsettledEvents()) uncalled.add(position);
-  for (const { head, attempt } of executor.strands.values())
-    if (attempt > 0) uncalled.delete(head.event.position);
-  return {
-    offset: { ...stream.offset, identity: stream.identity, watermark: executor.progress.watermark },
-    after,
-    events: events.filter(({ position }) => !uncalled.has(position)),
-  };
 }

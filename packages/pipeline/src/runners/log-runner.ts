@@ -6,11 +6,9 @@ import { checkpointsOf } from '../checkpoint/progress.js';
 import { storedAs } from '../config/config.js';
 import { openHandlers } from '../engine/handlers.js';
 import type { SharedLimits } from '../engine/session-context.js';
-import { listsOf } from '../history/notes.js';
 import { Pruning } from '../prune/pruning.js';
 import { startBaseline, type Baseline } from '../repair/baseline.js';
 import { openStream } from '../repair/open-stream.js';
-import { readRepairRecord, type RepairRecord } from '../repair/record.js';
 import { Session } from '../session/session.js';
 import type { InstanceDetails } from '../status/instance-details.js';
 import { Observer } from '../status/observer.js';
@@ -18,7 +16,8 @@ import { statusOf, type RunnerStatus } from '../status/status.js';
 import { errorFields } from '../support/error-fields.js';
 import { emit } from '../telemetry/channels.js';
 import { Counters, type Totals } from '../telemetry/counters.js';
-import { readBy, type GapPolicy } from './gap-policy.js';
+import { GapHandling } from './gap-handling.js';
+import type { GapPolicy } from './gap-policy.js';
 import type { Lifecycle } from './lifecycle.js';
 import { claimStore, type Ownership } from './ownership.js';
 import type { Runner, RunnerOptions } from './runner.js';
@@ -42,6 +41,7 @@ export class LogRunner implements Runner {
   readonly #counters = new Counters();
   readonly #observer = new Observer();
   readonly #controls: ControlMemory;
+  readonly #gaps: GapHandling;
   /** The current session and its pruner or, unless `#owned`, the last ones. */
   #session: Session | null = null;
   #pruning: Pruning | null = null;
@@ -49,19 +49,16 @@ export class LogRunner implements Runner {
   #owned = false;
   /** The error code of the last attempt to open, while it is being retried. */
   #notOpened: string | null = null;
-  #isRepairing = false;
-  #lastRepair: RepairRecord | null = null;
-  /** Where the last session ended at a gap. */
-  #gapAt: string | null = null;
 
   constructor(options: LogRunnerOptions) {
     this.#options = options;
     this.offsets = options.config.offsets;
+    this.#gaps = new GapHandling(options.gaps, this.#counters);
     this.#controls = new ControlMemory(this.offsets.controls, options.config.name, options.log);
   }
 
   async run(): Promise<void> {
-    const { config, log, lifecycle, parent, gaps } = this.#options;
+    const { config, log, lifecycle, parent } = this.#options;
     if (parent === undefined) await openHandlers(config, log, lifecycle.signal);
     try {
       while (!lifecycle.signal.aborted) {
@@ -69,8 +66,7 @@ export class LogRunner implements Runner {
         if (ownership !== null) await this.#runSession(ownership);
       }
     } catch (error) {
-      if (error instanceof StrandlineError)
-        await gaps?.explain(error, this.#session && readBy(this.#session));
+      await this.#gaps.explain(error, this.#session);
       throw error;
     }
   }
@@ -100,7 +96,7 @@ export class LogRunner implements Runner {
       owned: this.#owned,
       notOpened: this.#notOpened,
       prune,
-      ...this.#repairs(),
+      ...this.#gaps.status(),
     };
     return statusOf(config, own, this.#session);
   }
@@ -108,7 +104,7 @@ export class LogRunner implements Runner {
   details(): InstanceDetails {
     const [session = null] = this.sessions();
     const details = this.#observer.snapshot(session, this.#options.lifecycle.failure, this.#pruning?.figures);
-    return { ...details, ...this.#repairs() };
+    return { ...details, ...this.#gaps.status() };
   }
 
   totals(): Totals {
@@ -137,8 +133,10 @@ export class LogRunner implements Runner {
   async #acquire(): Promise<Ownership | null> {
     const { config, lifecycle, log } = this.#options;
     const claim = new OffsetClaim(config);
-    const stream = await this.#openStream(claim).catch((error: unknown) => this.#repair(error, claim));
-    if (stream === null) return null;
+    const stream = await this.#openStream(claim).catch((error: unknown) =>
+      this.#gaps.repair(error, claim.progress.saved),
+    );
+    if (stream === undefined) return null;
     try {
       const { progress } = claim;
       const ownership = await claimStore({
@@ -150,9 +148,8 @@ export class LogRunner implements Runner {
         log,
       });
       const { recording } = ownership;
+      await this.#gaps.loadRecord(config);
       this.#baseline = recording && (await startBaseline(config, stream.offset, recording.continues, log));
-      const lists = listsOf(config);
-      if (lists !== undefined) this.#lastRepair = await readRepairRecord(lists, config.name);
       return ownership;
     } catch (error) {
       await stream.close();
@@ -188,38 +185,6 @@ export class LogRunner implements Runner {
     }
   }
 
-  /** Rethrows an error that is not about a gap to repair. */
-  async #repair(error: unknown, claim: OffsetClaim): Promise<null> {
-    const { gaps } = this.#options;
-    if (!(error instanceof StrandlineError) || (await gaps?.mayRepair(error)) !== true) throw error;
-    this.#isRepairing = true;
-    try {
-      const rows = (await gaps?.repair(error, claim.progress.saved)) ?? null;
-      if (rows === null) return null;
-      this.#gapAt = null;
-      this.#counters.repairs += 1;
-      this.#counters.repairedRows += rows;
-      return null;
-    } finally {
-      this.#isRepairing = false;
-    }
-  }
-
-  /** Whether to open the source again, which finds the gap and repairs it. A gap that only reading finds would recur. */
-  async #reopensAfter(error: unknown, { executor }: Session): Promise<boolean> {
-    if (!(error instanceof StrandlineError) || (await this.#options.gaps?.mayRepair(error)) !== true)
-      return false;
-    const recurs = this.#gapAt === executor.progress.watermark;
-    this.#gapAt = executor.progress.watermark;
-    return !recurs;
-  }
-
-  #repairs(): Pick<RunnerStatus, 'repairing' | 'repairs' | 'lastRepair'> {
-    const last = this.#lastRepair;
-    const lastRepair = last && { at: last.at, code: last.code, rows: last.rows };
-    return { repairing: this.#isRepairing, repairs: last?.number ?? 0, lastRepair };
-  }
-
   async #runSession(ownership: Ownership): Promise<void> {
     const { config, log, history, shared, lifecycle } = this.#options;
     const { name: pipeline, source, offsets, prune } = config;
@@ -241,7 +206,7 @@ export class LogRunner implements Runner {
       await session.run();
     } catch (error) {
       if (error instanceof OwnershipLostError) how = 'taken';
-      else if (!(await this.#reopensAfter(error, session))) throw error;
+      else if (!(await this.#gaps.reopensAfter(error, session))) throw error;
       log.warn({ err: errorFields(error) }, 'lost ownership of the pipeline');
     } finally {
       lifecycle.signal.removeEventListener('abort', this.#stopSession);

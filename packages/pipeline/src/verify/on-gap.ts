@@ -66,7 +66,7 @@ export class OnGap implements GapPolicy {
     const { offsets, lists, pipeline, log } = context;
     const saved = await offsets.load(pipeline);
     if (saved?.epoch !== failedAt?.epoch || saved?.watermark !== failedAt?.watermark) return null;
-    const code = String(error.code);
+    const { code } = error;
     log.warn({ code, problem: problemOf(error) }, 'the log has a gap; comparing the outbox with the history');
     try {
       const { found, at, rows } = await planRepair(context, {
