@@ -8,7 +8,7 @@ describe.each(['mysql', 'mariadb'] as const)('on %s', { timeout: 300_000 }, (kin
   let stage: FailoverStage;
 
   beforeAll(async () => {
-    servers = await MysqlChain.start(kind, 3);
+    servers = await MysqlChain.start(kind, kind === 'mariadb' ? 3 : 2);
     return () => servers[Symbol.asyncDispose]();
   });
   beforeAll(async () => {
@@ -28,9 +28,11 @@ describe.each(['mysql', 'mariadb'] as const)('on %s', { timeout: 300_000 }, (kin
     expect(await recover(stage, () => servers.failOver(stage))).toBe(0);
   });
 
-  test('a failover that loses handled commits lists them, and needs one command', async () => {
-    await recoverFromLostCommits(stage, servers, 'MYSQL_POSITION_AHEAD');
-  });
+  // It needs one more server, and MariaDB's is the cheaper one. `mysql-failover` covers the stop on both.
+  if (kind === 'mariadb')
+    test('a failover that loses handled commits lists them, and needs one command', async () => {
+      await recoverFromLostCommits(stage, servers, 'MYSQL_POSITION_AHEAD');
+    });
 
   test('a purged binlog needs no command', async () => {
     expect(await recover(stage, () => servers.purgeBinlog(stage))).toBe(1);
