@@ -4,7 +4,7 @@ import { planOf } from './sequence.js';
 
 /** Why nobody can tell whether every event was delivered. */
 export interface Doubt {
-  readonly code: 'deleted-rows' | 'changed-ids' | 'unrecorded';
+  readonly code: 'deleted-rows' | 'changed-ids' | 'unrecorded' | 'lost-commits';
   readonly problem: string;
 }
 

@@ -8,6 +8,7 @@ import { deliverRepair, type Delivery } from '../verify/deliver-repair.js';
 import { CHANGED_IDS, verdictOf } from '../verify/findings.js';
 import { planRepair, withRepairLock, type PlannedRepair, type PlanRequest } from '../verify/plan-repair.js';
 import type { RepairOptions, RepairReport, VerifyOptions, VerifyReport } from '../verify/report.js';
+import { orderProblem } from '../verify/safety.js';
 import type { OperationsContext } from './context.js';
 import { mustNotRun } from './offsets.js';
 
@@ -69,8 +70,11 @@ export class VerifyOperations {
     context: VerifyContext,
     { review = refuseRisks, ...options }: RepairOptions,
   ): Promise<Delivery & Omit<PlannedRepair, 'at'>> {
-    const approve: PlanRequest['approve'] = async ({ report }, _, isAgain) => {
+    const approve: PlanRequest['approve'] = async ({ report }, comparison, isAgain) => {
       if (isAgain) return;
+      const problem = await orderProblem(context, comparison);
+      if (problem !== null)
+        context.log.warn({ problem }, 'the repair may deliver rows of one key out of order');
       // A supervisor may keep starting processes that stop at the gap.
       const harmless = report.gap === null ? [] : ['starting'];
       await mustNotRun(this.#context, harmless);

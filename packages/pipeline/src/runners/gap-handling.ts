@@ -4,6 +4,7 @@ import { listsOf } from '../history/notes.js';
 import { readRepairRecord, type RepairRecord } from '../repair/record.js';
 import type { Session } from '../session/session.js';
 import type { RunnerStatus } from '../status/status.js';
+import { Tasks } from '../support/promises.js';
 import type { Counters } from '../telemetry/counters.js';
 import type { GapPolicy, ReadEvents } from './gap-policy.js';
 
@@ -11,6 +12,8 @@ import type { GapPolicy, ReadEvents } from './gap-policy.js';
 export class GapHandling {
   readonly #policy: GapPolicy | undefined;
   readonly #counters: Counters;
+  readonly #tasks = new Tasks();
+  readonly #checked = new WeakSet<Session>();
   #isRepairing = false;
   #last: RepairRecord | null = null;
   /** Where the last session ended at a gap. */
@@ -43,6 +46,18 @@ export class GapHandling {
     const recurs = this.#gapAt === executor.progress.watermark;
     this.#gapAt = executor.progress.watermark;
     return !recurs;
+  }
+
+  /** The pipeline runs again, in this process or another, after a session. */
+  continued(last: Session | null): void {
+    if (last === null || this.#checked.has(last)) return;
+    this.#checked.add(last);
+    const read = readBy(last);
+    if (read !== null && this.#policy !== undefined) this.#tasks.add(this.#policy.continued(read));
+  }
+
+  idle(): Promise<void> {
+    return this.#tasks.idle();
   }
 
   /** @param last the latest session of this process */

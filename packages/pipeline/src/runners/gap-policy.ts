@@ -22,6 +22,8 @@ export interface GapPolicy {
    * @param failedAt the saved offset with which the source failed to open
    */
   repair(error: StrandlineError, failedAt: Offset | null): Promise<number | null>;
+  /** The pipeline has continued after a session of this process lost its ownership. Never rejects. */
+  continued(read: ReadEvents): Promise<void>;
   /** Adds what is known about a gap to the error that stops the pipeline. Never rejects. */
   explain(error: StrandlineError, read: ReadEvents | null): Promise<void>;
 }

@@ -68,6 +68,8 @@ export class LogRunner implements Runner {
     } catch (error) {
       await this.#gaps.explain(error, this.#session);
       throw error;
+    } finally {
+      await this.#gaps.idle();
     }
   }
 
@@ -170,6 +172,7 @@ export class LogRunner implements Runner {
         hasRun: claim.hasRun,
         claim: claim.claim,
         standby: (owner) => {
+          this.#gaps.continued(this.#session);
           this.#working('standby');
           log.info({ owner }, 'standing by: another process owns this pipeline');
           if (checkpointsOf(config) !== undefined) following ??= this.#controls.follow(opened.signal);
@@ -190,6 +193,7 @@ export class LogRunner implements Runner {
     const { name: pipeline, source, offsets, prune } = config;
     const session = new Session({ config, log, history, shared, counters: this.#counters, ...ownership });
     const { epoch, watermark } = session.stream.offset;
+    this.#gaps.continued(this.#session);
     this.#session = session;
     this.#owned = true;
     this.#counters.begin(session);

@@ -1,13 +1,14 @@
 import { StrandlineError, type GapKind, type Logger, type Offset } from '@strandline/core';
+import { loadProgress } from '../checkpoint/progress.js';
 import type { PipelineConfig } from '../config/config.js';
 import { writeRepairRecord } from '../repair/record.js';
 import type { GapPolicy, ReadEvents } from '../runners/gap-policy.js';
 import { errorFields } from '../support/error-fields.js';
 import { addToProblem, problemOf } from '../support/errors.js';
 import { openContext, type VerifyContext } from './context.js';
-import { describeLostEvents } from './lost-events.js';
+import { describeLostEvents, reportUnnoticedLoss, type LostEventsRequest } from './lost-events.js';
 import { planRepair, withRepairLock, type LockedContext } from './plan-repair.js';
-import { UNUSABLE_LOG, whyUnsafe } from './safety.js';
+import { whyUnsafe, whyUnusable } from './safety.js';
 
 /** In a row, for a gap that changes while it is repaired. */
 const ATTEMPTS = 3;
@@ -46,15 +47,31 @@ export class OnGap implements GapPolicy {
     }
   }
 
-  async explain(error: StrandlineError, read: ReadEvents | null): Promise<void> {
-    const config = this.#config;
+  explain(error: StrandlineError, read: ReadEvents | null): Promise<void> {
+    return this.#withHistory(async (request) => {
+      if ((await this.#kindOf(error)) !== 'unusable') return;
+      if (request.onGap === 'repair') {
+        const { offset } = await loadProgress(request);
+        if (offset !== null)
+          notRepaired(error, await whyUnusable(request.source, request.opening, read?.offset ?? offset));
+      }
+      addToProblem(error, await describeLostEvents(request, read));
+    });
+  }
+
+  continued(read: ReadEvents): Promise<void> {
+    return this.#withHistory((request) => reportUnnoticedLoss(request, read));
+  }
+
+  /** Never rejects. */
+  async #withHistory(work: (request: LostEventsRequest) => Promise<void>): Promise<void> {
+    const { history, name: pipeline } = this.#config;
+    const [signal, log] = [this.#signal, this.#log];
     try {
-      if (config.history === undefined || (await this.#kindOf(error)) !== 'unusable') return;
-      if (config.onGap === 'repair') notRepaired(error, UNUSABLE_LOG);
-      const opening = { pipeline: config.name, signal: this.#signal, log: this.#log };
-      addToProblem(error, await describeLostEvents({ ...config, history: config.history, opening }, read));
+      if (history !== undefined) await work({ ...this.#config, history, opening: { pipeline, signal, log } });
     } catch (cause) {
-      this.#log.warn({ err: errorFields(cause) }, 'cannot list the events that the database may have lost');
+      if (!signal.aborted)
+        log.warn({ err: errorFields(cause) }, 'cannot list the events that the database may have lost');
     }
   }
 
