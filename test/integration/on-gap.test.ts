@@ -12,7 +12,7 @@ async function init(app: VerifyProject): Promise<void> {
   app.edit('  history:', "  onGap: 'repair',\n  history:");
 }
 
-/** The error of a start. It has created no slot. */
+/** The error of a start. It has left no slot. */
 async function refusal(app: VerifyProject): Promise<string> {
   const error = await app.start().then(
     () => expect.fail('The pipeline has started.'),

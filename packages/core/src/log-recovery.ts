@@ -48,4 +48,6 @@ export interface LogRecovery {
    * replaces the slot. No process may own the log meanwhile.
    */
   restart(): Promise<OffsetSeed>;
+  /** Frees what `restart` has created, for a repair that is refused after all. */
+  undoRestart?(): Promise<void>;
 }

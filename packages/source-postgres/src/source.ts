@@ -58,7 +58,7 @@ import { findKeptSlot, UPGRADE_KEEPS_SLOTS_SINCE } from './continuity/kept-slot.
 import { relateLog } from './continuity/relate.js';
 import { connectOutbox } from './table/connect-outbox.js';
 import { queryError } from './table/outbox-session.js';
-import { gapOf, restartLog } from './table/recovery.js';
+import { dropSlot, gapOf, restartLog } from './table/recovery.js';
 import { takeRepairLock } from './table/repair-lock.js';
 
 /** Milliseconds before everything is looked at anew when another process got in between. */
@@ -141,13 +141,15 @@ export class PostgresSource implements Source {
     // With `create` as it is set.
     const restart: LogRecovery['restart'] = () =>
       this.#look(open, (request) => restartLog({ ...request, config: this.#config }, open.signal));
+    const undoRestart: LogRecovery['undoRestart'] = () =>
+      this.#look(open, (request) => dropSlot({ ...request, config: this.#config }));
     const findKeptLog: LogRecovery['findKeptLog'] = (saved) =>
       this.#look(open, (request) => findKeptSlot(request, saved));
     const relate: LogRecovery['relate'] = (saved) =>
       this.#look(open, (request) => relateLog(request, saved, open.signal));
     const lock: LogRecovery['lock'] = () =>
       this.#look(open, (request) => takeRepairLock(request, open.signal));
-    return Promise.resolve({ gapOf, findKeptLog, relate, lock, restart });
+    return Promise.resolve({ gapOf, findKeptLog, relate, lock, restart, undoRestart });
   }
 
   /** For who looks on: nothing is created for it. */

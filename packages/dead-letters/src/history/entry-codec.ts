@@ -75,10 +75,15 @@ function microsOf(time: string): number {
   return parsed.micros + Number(time.slice(20, 26));
 }
 
+/** Neighbouring entries mostly share their second, and formatting a date is a tenth of the cost of `verify`. */
+let formatted = { second: NaN, text: '' };
+
 function timeOf(micros: number): string {
-  const milliseconds = Math.floor(micros / 1_000);
-  const rest = String(micros - milliseconds * 1_000).padStart(3, '0');
-  return `${new Date(milliseconds).toISOString().slice(0, -1)}${rest}Z`;
+  const rest = ((micros % 1_000_000) + 1_000_000) % 1_000_000;
+  const second = (micros - rest) / 1_000_000;
+  if (second !== formatted.second)
+    formatted = { second, text: new Date(second * 1_000).toISOString().slice(0, -4) };
+  return `${formatted.text}${String(rest).padStart(6, '0')}Z`;
 }
 
 /** One microsecond later. */

@@ -28,7 +28,7 @@ export interface Compared {
   readonly gapDoubts: readonly Doubt[];
 }
 
-type Restarted = RemainingLog & { readonly resume: OffsetChange };
+export type Restarted = RemainingLog & { readonly resume: OffsetChange };
 
 /** The result of reading the table and everything that accounts for its rows. */
 interface Read extends Pick<Compared, 'log' | 'gaps'> {

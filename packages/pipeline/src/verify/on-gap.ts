@@ -8,7 +8,7 @@ import { addToProblem, problemOf } from '../support/errors.js';
 import { openContext, type VerifyContext } from './context.js';
 import { describeLostEvents, reportUnnoticedLoss, type LostEventsRequest } from './lost-events.js';
 import { planRepair, withRepairLock, type LockedContext } from './plan-repair.js';
-import { whyUnsafe, whyUnusable } from './safety.js';
+import { mayBeRestored, whyUnsafe, whyUnusable } from './safety.js';
 
 /** In a row, for a gap that changes while it is repaired. */
 const ATTEMPTS = 3;
@@ -92,6 +92,7 @@ export class OnGap implements GapPolicy {
           const reason = await whyUnsafe(context, compared, comparison);
           if (reason !== null) throw notRepaired(error, reason);
         },
+        mayRestartFirst: async (lost) => !(await mayBeRestored(context, lost)),
         planned: (count, after) => writeRepairRecord(lists, pipeline, { code, rows: count, after }),
       });
       if (at === null || found.gap === null) throw new NoGap();

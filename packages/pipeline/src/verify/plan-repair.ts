@@ -12,9 +12,10 @@ import {
   repairPosition,
   type RepairPosition,
 } from '../support/repair-position.js';
-import { Comparison, type Compared } from './comparison.js';
-import type { CheckedOffset, VerifyContext } from './context.js';
+import { Comparison, type Compared, type Restarted } from './comparison.js';
+import { loadBaseline, loadOffset, type CheckedOffset, type VerifyContext } from './context.js';
 import { distinct } from './gaps.js';
+import { readRemainingLog, type RemainingLog } from './remaining-log.js';
 import type { VerifyOptions, VerifyReport } from './report.js';
 
 export interface PlannedRepair {
@@ -30,6 +31,11 @@ export interface PlannedRepair {
 export interface PlanRequest extends Pick<VerifyOptions, 'onMissing' | 'accept'> {
   /** Throws to refuse the repair. Called before anything is changed, and again if the log had to be restarted. */
   readonly approve: (compared: Compared, comparison: Comparison, isAgain: boolean) => Promise<void>;
+  /**
+   * If it returns true, a lost log is restarted before the approval, and again given up after a refusal. That saves one of two
+   * comparisons.
+   */
+  readonly mayRestartFirst?: (lost: RemainingLog) => Promise<boolean>;
   /** Called just before the offset leaves the watermark `after`. */
   readonly planned?: (rows: number, after: Position) => Promise<void>;
 }
@@ -67,14 +73,15 @@ export async function withRepairLock<T>(
  */
 export async function planRepair(
   context: LockedContext,
-  { onMissing, accept, approve, planned }: PlanRequest,
+  { onMissing, accept, approve, planned, mayRestartFirst }: PlanRequest,
 ): Promise<PlannedRepair> {
   const plan = new RepairPlan(context.lists, context.pipeline);
   let comparison = new Comparison(context);
   let mayBeUsed = false;
   try {
     await plan.begin();
-    let compared = await comparison.run(onMissing);
+    const restarted = mayRestartFirst && (await restartIfLost(context, mayRestartFirst));
+    let compared = await comparison.run(onMissing, restarted);
     const { report: found, log } = compared;
     const unfinished = log.gap === null ? parseRepairPosition(log.offset.watermark) : null;
     if (unfinished !== null) return { found, at: unfinished, rows: 0, continued: true };
@@ -83,7 +90,10 @@ export async function planRepair(
       await noteRepaired(context, compared, null);
       return { found, at: null, rows: 0, continued: false };
     }
-    await approve(compared, comparison, false);
+    await approve(compared, comparison, false).catch(async (error: unknown) => {
+      if (restarted !== undefined) await context.confirmLock().then(() => context.recovery.undoRestart?.());
+      throw error;
+    });
     await context.confirmLock();
 
     let { resume } = log;
@@ -112,6 +122,18 @@ export async function planRepair(
     // The next repair removes it otherwise.
     if (!mayBeUsed) await plan.remove().catch(() => undefined);
   }
+}
+
+async function restartIfLost(
+  context: LockedContext,
+  mayRestart: (lost: RemainingLog) => Promise<boolean>,
+): Promise<Restarted | undefined> {
+  const { watermark } = inLog(await loadOffset(context));
+  await loadBaseline(context);
+  const log = await readRemainingLog(context, watermark, () => Promise.resolve());
+  if (log.gap?.kind !== 'lost' || log.resume !== null || !(await mayRestart(log))) return undefined;
+  await context.confirmLock();
+  return { ...log, resume: await changeLog(context, log.offset, null) };
 }
 
 async function* deliverableIds(comparison: Comparison): AsyncGenerator<readonly string[]> {

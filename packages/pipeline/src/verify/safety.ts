@@ -49,7 +49,10 @@ export async function orderProblem(context: VerifyContext, comparison: Compariso
 }
 
 /** A restored log can grow past the offset, and without a slot nothing in it shows that it has other transactions now. */
-async function mayBeRestored(context: VerifyContext, { offset, resume }: Compared['log']): Promise<boolean> {
+export async function mayBeRestored(
+  context: VerifyContext,
+  { offset, resume }: Compared['log'],
+): Promise<boolean> {
   if (offset.behind !== 'SQL store' || resume !== null) return false;
   const { source, pipeline, signal, log } = context;
   return (await relationTo(source, { pipeline, signal, log }, offset, offset.identity)).kind !== 'forked';

@@ -39,7 +39,7 @@ export async function restartLog(request: SessionRequest, signal: AbortSignal): 
   }
 }
 
-async function dropSlot({ connector, config, slot }: SessionRequest): Promise<void> {
+export async function dropSlot({ connector, config, slot }: SessionRequest): Promise<void> {
   const sql = await connector.sql();
   try {
     const { version } = await inspectServer(connector, sql);

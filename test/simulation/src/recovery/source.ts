@@ -116,7 +116,12 @@ export class RecoverySource implements Source {
 
   async recovery({ pipeline, signal }: Pick<LogReaderRequest, 'pipeline' | 'signal'>): Promise<LogRecovery> {
     const { database } = this.#world;
-    const { relate: relateTo, restart } = await this.#connect({
+    const {
+      relate: relateTo,
+      restart,
+      undoRestart,
+    } = await this.#connect({
+      undoRestart: () => Promise.resolve(void database.contents.slots.delete(pipeline)),
       relate: (saved: OffsetSeed) => Promise.resolve(relate(database, saved)),
       restart: () =>
         Promise.resolve({
@@ -124,7 +129,7 @@ export class RecoverySource implements Source {
           watermark: positionOf(database.createSlot(pipeline)),
         }),
     });
-    return { gapOf, relate: relateTo, restart, lock: () => this.#lock(signal) };
+    return { gapOf, relate: relateTo, restart, undoRestart, lock: () => this.#lock(signal) };
   }
 
   async #lock(signal: AbortSignal): Promise<RepairLock> {
