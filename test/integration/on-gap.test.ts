@@ -1,4 +1,5 @@
-import { databaseKinds, waitUntil } from '@strandline/test-kit';
+import { startMariadb, startReplica, withConnection } from '@strandline/servers';
+import { databaseKinds, TcpProxy, waitUntil } from '@strandline/test-kit';
 import { afterAll, describe, expect, test } from 'vitest';
 import { OwnMysqlServers } from './own-mysql-servers.js';
 import { Cluster, filler } from './postgres-cluster.js';
@@ -92,6 +93,39 @@ test('a start notices a slot that was replaced after it was checked', async () =
     },
   });
   await expect(opening.then((stream) => stream.close())).rejects.toMatchObject({ code: 'PG_SLOT_ADVANCED' });
+});
+
+test('a former owner reports lost commits that no offset shows', async () => {
+  await using primary = await startMariadb({ origin: 'local', exclusive: true });
+  await using replica = await startReplica(primary, {
+    origin: 'local',
+    settings: { 'log-slave-updates': 'ON' },
+  });
+  await using address = await TcpProxy.start(primary.url);
+  await using app = await VerifyProject.on(primary, address.url);
+  await init(app);
+  await app.deliver([1]);
+  await replica.catchUp();
+  await withConnection(replica.url, (connection) => connection.query('stop replica io_thread'));
+  const pipeline = await app.start();
+  await app.insert([2]);
+  await app.untilHandled(2);
+  await waitUntil('it is saved', () => pipeline.status().settled === 1 && pipeline.status().unsaved === 0);
+
+  await primary.kill();
+  await waitUntil('it tries to open again', () => pipeline.status().notOpened !== null);
+  app.loseOffset();
+  await replica.promote();
+  address.redirect(replica.url);
+  await app.insert([3]);
+  await app.untilHandled(3);
+
+  const { doubts } = await waitUntil('verify has a doubt', async () => {
+    const report = await app.verify();
+    return report.verdict === 'unknown' ? report : null;
+  });
+  expect(doubts).toMatchObject([{ code: 'lost-commits' }]);
+  expect(doubts[0]?.problem).toContain('no longer has them: 2.');
 });
 
 describe('a gap stops the pipeline, and the error names the condition', () => {
