@@ -70,6 +70,23 @@ describe.each(databaseKinds)('on %s', (kind) => {
   });
 });
 
+test('a gap before a new snapshot does not keep a later one from being repaired', async () => {
+  await using app = await VerifyProject.create('postgres', servers);
+  await init(app);
+  await app.deliver([1, 2]);
+  await app.loseLog();
+  await app.insert([3]);
+  expect((await app.command('offsets reset --yes')).code).toBe(0);
+  app.edit(/^ +start: '\w+'/m, "start: 'snapshot'");
+  await app.deliver([4]);
+  await app.loseLog();
+  await app.insert([7]);
+
+  await app.start();
+  await app.untilHandled(3, 7);
+  expect(await app.verify()).toMatchObject({ verdict: 'complete' });
+});
+
 test('a start notices a slot that was replaced after it was checked', async () => {
   await using app = await VerifyProject.create('postgres', servers);
   await app.init();
@@ -181,6 +198,26 @@ describe('a gap stops the pipeline, and the error names the condition', () => {
 
     expect(await refusal(app)).toMatch(condition);
     expect(app.handled()).not.toContain('10');
+  });
+
+  test.each(['is down', 'holds a key'])('when rows age out while the pipeline %s', async (how) => {
+    await using app = await VerifyProject.create('postgres', servers);
+    await init(app);
+    await app.deliver([1]);
+    if (how === 'holds a key') {
+      await (await app.start()).control.hold('k2');
+      await app.insert([2, 3]);
+      await app.untilHandled(3);
+      await app.stop();
+    } else await app.insert([2]);
+    app.edit(/retention: [^,}]*/, 'retention: 1000');
+    const written = Date.now();
+    await app.loseLog();
+    await app.insert([10]);
+    await waitUntil('the retention has passed', () => Date.now() > written + 1_000);
+    await app.sql('delete from outbox where id <= 2');
+
+    expect(await refusal(app)).toMatch(/refused\. It needs the missing rows to be in the table/);
   });
 
   test('when no column gives the order', async () => {

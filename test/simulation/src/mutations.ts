@@ -529,8 +529,8 @@ const recovery: readonly Mutation[] = [
   {
     name: 'deleted rows raise no doubt',
     file: 'pipeline/verify/findings.js',
-    line: 'check.deleted > 0 || (check.kept === 0',
-    becomes: '(check.kept === 0',
+    line: '(deletes || keepsNone)',
+    becomes: 'keepsNone',
   },
   {
     name: 'a repair forgets its doubts',

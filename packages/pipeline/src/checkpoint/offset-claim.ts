@@ -41,7 +41,7 @@ export class OffsetClaim {
     // A claim replaces the identity and keeps the positions, so the fields that describe those must stay.
     const identity = this.#identity(seed, before.saved ?? before.offset);
     // A lost offset comes back as the checkpoint. The source's seed lacks the rest of an unfinished repair.
-    const kept = { identity, watermark: (before.saved === null ? before.offset ?? seed : seed).watermark };
+    const kept = { identity, watermark: (before.saved === null ? (before.offset ?? seed) : seed).watermark };
     let saved = await config.offsets.claim(name, kept);
     // An offset store that has lost its epoch would be fenced by the SQL store.
     while (saved.epoch <= (before.owner?.epoch ?? 0)) saved = await config.offsets.claim(name, kept);

@@ -82,7 +82,7 @@ const CHECKS: readonly Check<BookmarkFacts>[] = [
           facts.history === undefined ? TURN_ON : 'Raise history.retention to keep new ones longer.';
         return warn(
           `${found}; no longer usable: ${gone.slice(0, 10).join(', ')}`,
-          `Remove each with strandline bookmark delete <name>. ${longer}`,
+          `If the log has a gap or the server was replaced, run strandline verify --repair first. Otherwise remove each with strandline bookmark delete <name>. ${longer}`,
         );
       }
       const [first] = facts.bookmarks

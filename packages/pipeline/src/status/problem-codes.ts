@@ -20,8 +20,8 @@ export const PROBLEMS = {
   REPAIRING: ['critical', 'Wait: delivery resumes when the missing rows are known'],
   SOURCE_UNREACHABLE: ['critical', 'Check its server, the network and the credentials'],
   SOURCE_READ_ONLY: ['critical', 'Point the address at the primary, or start replication on this server'],
-  SOURCE_WITHHOLDING: ['critical', 'Start the standby, or correct the setting as strandline doctor shows'],
   OFFSETS_UNREACHABLE: ['critical', 'Check the offset store and its credentials'],
+  SOURCE_WITHHOLDING: ['critical', 'Start the standby, or correct the setting as strandline doctor shows'],
   BREAKER_OPEN: ['critical', 'Repair the destination; delivery resumes when a probe succeeds'],
   NOTHING_SUCCEEDS: [
     'critical',

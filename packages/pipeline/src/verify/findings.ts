@@ -37,13 +37,12 @@ export function gapDoubts({
   isRetyped,
 }: Findings): readonly Doubt[] {
   const doubts: Doubt[] = [];
-  if (
-    check !== null &&
-    !isRetyped &&
-    (check.deleted > 0 || (check.kept === 0 && (looksEmptied || check.reused.size > 0)))
-  ) {
-    const evidence =
-      check.deleted > 0 ? 'rows get deleted from the outbox' : 'nothing shows that the outbox keeps its rows';
+  const deletes = check !== null && (check.deleted > 0 || check.mayHaveAgedOut);
+  const keepsNone = check?.kept === 0 && (looksEmptied || check.reused.size > 0);
+  if (!isRetyped && (deletes || keepsNone)) {
+    const evidence = deletes
+      ? 'rows get deleted from the outbox'
+      : 'nothing shows that the outbox keeps its rows';
     doubts.push({
       code: 'deleted-rows',
       problem: `Part of the log was never read, and ${evidence}. Events whose rows were deleted are lost, and cannot be listed.`,

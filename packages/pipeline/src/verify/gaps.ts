@@ -1,5 +1,6 @@
 import type { Position } from '@strandline/core';
 import { gapName, type Doubt, type GapNote } from '../history/notes.js';
+import { planOf } from '../history/sequence.js';
 import { hasExpired, isFromTable } from '../history/spans.js';
 import type { Timeline } from '../history/timeline.js';
 import type { BaselineList } from '../repair/baseline.js';
@@ -13,8 +14,8 @@ export interface OpenGap {
   /** Set if it ends at the saved offset, where no span has begun yet. */
   readonly endsAt?: Position;
   readonly isAccepted: boolean;
-  /** A newer gap has interrupted its repair. Until then, no event could overtake the remaining rows of its key. */
-  readonly isInterrupted: boolean;
+  /** A snapshot has followed it, or a repair that a newer gap interrupted. No event can have overtaken a row of its key. */
+  readonly isCovered: boolean;
   /** The existing rows were recorded again afterwards, which hides those of the gap. */
   readonly isHidden: boolean;
 }
@@ -37,11 +38,12 @@ export function openGaps(
       .toSorted()
       .at(-1) ?? '';
   const repair = parseRepairPosition(watermark);
+  const lastSnapshot = steps.findLast(({ isTable, span }) => isTable && planOf(span) === null)?.span.id ?? 0;
   const open = (name: string, span: number, note: GapNote | undefined): OpenGap => ({
     name,
     span,
     isAccepted: note?.isAccepted === true,
-    isInterrupted: note?.state === 'repaired' && repair !== null,
+    isCovered: (note?.state === 'repaired' && repair !== null) || (span > 0 && span <= lastSnapshot),
     isHidden: note?.state === 'open' && note.at <= scannedAt,
   });
   const { gaps } = notes;

@@ -18,7 +18,7 @@ export class LateRows {
   constructor(context: VerifyContext, gaps: readonly OpenGap[], hasGap: boolean) {
     this.#context = context;
     // Without any gap, the rows have bypassed the log at an unknown time.
-    const spans = gaps.flatMap(({ span, isInterrupted }) => (isInterrupted ? [] : span));
+    const spans = gaps.flatMap(({ span, isCovered }) => (isCovered ? [] : span));
     this.#firstSpan = Math.min(...spans, hasGap || gaps.length > 0 ? Infinity : 0);
   }
 

@@ -5,6 +5,7 @@ import { entriesOf } from '../history/stretches.js';
 import type { Timeline } from '../history/timeline.js';
 import { referencesOf } from '../repair/rows.js';
 import type { VerifyContext } from './context.js';
+import type { OpenGap } from './gaps.js';
 
 /**
  * After a gap, an id alone does not show that its row was delivered: a new row may have taken the id of an old one. This reads
@@ -16,13 +17,30 @@ export class RowCheck {
   /** Recorded rows that are still there, and those that something else than pruning has deleted. */
   kept = 0;
   deleted = 0;
+  /** Recorded rows that are gone at any age, and those that are kept although they precede every gap. */
+  #gone = 0;
+  #keptBeforeGaps = 0;
+  readonly #firstGap: number;
   readonly #context: VerifyContext;
   readonly #timeline: Timeline;
   #unsettled: ReadonlySet<string> = new Set();
 
-  constructor(context: VerifyContext, timeline: Timeline) {
+  constructor(context: VerifyContext, timeline: Timeline, gaps: readonly OpenGap[]) {
+    this.#firstGap = Math.min(...gaps.map(({ span, isCovered }) => (isCovered ? Infinity : span)));
     this.#context = context;
     this.#timeline = timeline;
+  }
+
+  /** Whether a job that deletes rows by age may have reached those of a gap. Pruning spares them. */
+  get mayHaveAgedOut(): boolean {
+    const deletes = this.#gone > 0 || this.#timeline.notes.hasDeletedRows;
+    return deletes && this.#keptBeforeGaps === 0 && this.#context.config.prune === undefined;
+  }
+
+  /** For a log that is lost: the rows of events that were read and never settled, such as a held key's, are needed too. */
+  async checkUnsettled(): Promise<void> {
+    for (const ids of chunksOf([...this.#unsettled]))
+      this.deleted += ids.length - new Set(await this.#context.outbox.existing(ids)).size;
   }
 
   /** The ids of the settled events that are still the rows of the table, in pages. */
@@ -32,11 +50,13 @@ export class RowCheck {
     this.#unsettled = new Set(await history.pendingIds(pipeline));
     const isSettled = (id: string): boolean => !this.#unsettled.has(id);
     for (const step of timeline.steps) {
+      const keptBefore = this.kept;
       const stretch = { step, after: step.isTable ? step.span.after : step.start, through: step.end };
       for await (const page of entriesOf(timeline, stretch, { content: false })) {
         onRecorded(page.map(({ id }) => id));
         for (const entries of chunksOf(page)) yield (await this.#matching(entries)).filter(isSettled);
       }
+      if (step.span.id < this.#firstGap) this.#keptBeforeGaps += this.kept - keptBefore;
     }
     // Last, because expiry moves ids from the entries to here.
     for await (const page of history.rememberedChecksums(pipeline)) {
@@ -51,6 +71,7 @@ export class RowCheck {
         const same = marks.filter(({ id, checksum }, index) =>
           this.#judge(id, rows[index] ?? null, (row) => checksum === null || hasChecksum(row, checksum)),
         );
+        if (this.#firstGap > 0) this.#keptBeforeGaps += same.length;
         yield same.map(({ id }) => id).filter(isSettled);
       }
     }
@@ -90,7 +111,10 @@ export class RowCheck {
   }
 
   #judge(id: string, row: OutboxEvent | null, matches: (row: OutboxEvent) => boolean): boolean {
-    if (row === null) return false;
+    if (row === null) {
+      this.#gone += 1;
+      return false;
+    }
     const isSame = matches(row);
     if (isSame) this.kept += 1;
     else this.reused.add(id);

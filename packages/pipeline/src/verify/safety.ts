@@ -33,7 +33,7 @@ export async function whyUnsafe(
   if (gapDoubts.length > 0)
     return `It needs the missing rows to be in the table. ${gapDoubts.map(({ problem }) => problem).join(' ')}`;
   if (risks.length > 0) return `It needs confirmation. ${risks.join(' ')}`;
-  if (gaps.some(({ isInterrupted }) => !isInterrupted) && missing > 0)
+  if (gaps.some(({ isCovered }) => !isCovered) && missing > 0)
     return 'The offset was moved past an earlier part of the log, whose rows a repair would deliver too.';
   if (undeliverable > 0)
     return `${String(undeliverable)} of the missing rows cannot be turned into events; \`strandline verify\` lists them.`;
