@@ -64,7 +64,7 @@ export class LiveLog {
   readonly #options: LiveLogOptions;
   readonly #log: Logger;
   #statusTimer: NodeJS.Timeout | undefined;
-  #serverTimer: NodeJS.Timeout | undefined;
+  #serverCheckedAt = performance.now();
   #isReadOnly = false;
   #failure: Failure | null = null;
   #paused = false;
@@ -257,7 +257,6 @@ export class LiveLog {
     this.#gate.close();
     this.#options.pending.wake();
     clearInterval(this.#statusTimer);
-    clearInterval(this.#serverTimer);
     await this.#replication.close();
     await endClient(this.sql);
   }
@@ -293,9 +292,6 @@ export class LiveLog {
     this.#statusTimer = setInterval(() => {
       this.#beat();
     }, every);
-    this.#serverTimer = setInterval(() => {
-      void this.#checkServer();
-    }, SERVER_EVERY);
     // The next connection finds the new primary, as it does after a crash.
     const onMoved = (): void => {
       this.fail(new Error(`Connection terminated: ${request.connector.target} now leads to another primary`));
@@ -313,6 +309,8 @@ export class LiveLog {
       if (facts.walEnd > this.#walEnd) this.#walEnd = facts.walEnd;
       if (!this.#closing) release?.applyRetention(facts);
       await this.release();
+      // Not on a timer of its own: pg deprecates queueing several queries on one client.
+      if (performance.now() - this.#serverCheckedAt >= SERVER_EVERY) await this.#checkServer();
     } catch (error) {
       // The session's end says so itself. A missing answer doesn't, and while the stream is paused nothing else would.
       if (isOverdue(error) && !this.#closing)
@@ -335,6 +333,7 @@ export class LiveLog {
 
   /** What an operator may have changed since the start, and no message of the log would tell. */
   async #checkServer(): Promise<void> {
+    this.#serverCheckedAt = performance.now();
     try {
       await refuseSynchronous(this.sql);
       this.#isReadOnly = await isReadOnly(this.sql);
