@@ -530,7 +530,7 @@ const recovery: readonly Mutation[] = [
     name: 'deleted rows raise no doubt',
     file: 'pipeline/verify/findings.js',
     line: '(deletes || keepsNone)',
-    becomes: 'keepsNone',
+    becomes: '(check?.kept === 0 && looksEmptied)',
   },
   {
     name: 'a repair forgets its doubts',

@@ -213,4 +213,30 @@ export const found: readonly { readonly name: string; readonly scenario: Recover
       },
     ),
   },
+  {
+    name: 'a restore of the store takes the effects of a settled range',
+    scenario: scenario(
+      1232,
+      { log: 'slot', slowest: 400 },
+      {
+        commits: [commit(0, 'a'), commit(14, 'c'), commit(17, 'cbc')],
+        faults: [{ at: 174, kind: 'restore store', down: 0, lag: 174 }],
+      },
+    ),
+  },
+  {
+    name: 'a second gap during a repair with a held key needed an operator',
+    scenario: scenario(
+      3258,
+      { log: 'slot', onGap: 'repair' },
+      {
+        commits: [commit(1247, 'ba')],
+        faults: [
+          { at: 1609, kind: 'lose log', down: 100 },
+          { at: 2063, kind: 'lose log', down: 0 },
+        ],
+        commands: [{ at: 9, kind: 'hold', key: 'a', lasts: 2500 }],
+      },
+    ),
+  },
 ];
