@@ -57,14 +57,24 @@ export async function expectManualWorks(project: Project): Promise<void> {
   const replay = await followSection(shell, 'docs/guides/replay.md', 'Replay one key', 0);
   expect(handled(replay)).toEqual(ofKey42);
 
-  await stop(pipeline);
-  await waitUntil(
-    'the slot is free',
-    async () => (await query('select from pg_replication_slots where active')).length === 0,
-    { deadlineMs: 60_000 },
-  );
-  await query('select pg_drop_replication_slot(slot_name) from pg_replication_slots');
-  const [missed] = await query(INSERT);
+  const missRow = async (running: StrandlineCommand): Promise<Record<string, string> | undefined> => {
+    await stop(running);
+    await waitUntil(
+      'the slot is free',
+      async () => (await query('select from pg_replication_slots where active')).length === 0,
+      { deadlineMs: 60_000 },
+    );
+    await query('select pg_drop_replication_slot(slot_name) from pg_replication_slots');
+    return (await query(INSERT))[0];
+  };
+  const repaired = await missRow(pipeline);
+  const repairing = shell.start(`exec ${inFull('strandline run')}`);
+  await repairing.says('"msg":"handled"');
+  expect(handled(repairing)).toEqual([repaired?.['id']]);
+
+  const missed = await missRow(repairing);
+  const config = `${FOLDER}/strandline.config.ts`;
+  project.write(config, project.read(config).replace(/^ +onGap: 'repair'/m, "onGap: 'stop'"));
   expect((await shell.run(inFull('strandline run'), 1)).stderr).toContain('PG_SLOT_MISSING');
   await followSection(shell, 'docs/runbooks/lost-slot.md', 'Diagnosis', 4);
   const repair = await followSection(shell, 'docs/runbooks/lost-slot.md', 'Steps', 0);

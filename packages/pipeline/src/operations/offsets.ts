@@ -95,11 +95,11 @@ export class OffsetOperations implements OffsetDesk {
 
   async show(): Promise<OffsetView> {
     const { name, offsets } = this.#context;
+    const replaced = await offsets.replaced(name);
     // A running pipeline saves its offset and then releases the log. So the start of the log is read before the offset,
     // and its end afterwards.
     const { state: before, trouble } = await this.#look();
     const offset = await offsets.load(name);
-    const replaced = await offsets.replaced(name);
     if (before === null) return { offset, replaced, log: null, trouble };
     const after = await this.#look();
     return {
