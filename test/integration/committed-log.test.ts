@@ -189,7 +189,9 @@ describe.each(['mysql', 'mariadb'] as const)('%s: the binlog', (kind) => {
   });
 
   test('has XA transactions where they are decided, in another file if need be', async () => {
-    await using outbox = await MysqlTestOutbox.create(kind);
+    // A prepared transaction refuses every first start on its server.
+    await using server = await startServer[kind]({ exclusive: true });
+    await using outbox = await MysqlTestOutbox.create(kind, server.url);
     const log = await outbox.committedLog();
     await using session = await outbox.session();
     const xa = async (name: string, ...then: string[]): Promise<string[]> => {
