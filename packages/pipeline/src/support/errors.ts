@@ -181,7 +181,7 @@ export function isRetryable(error: unknown): boolean {
 }
 
 /** An error's message without its remedy. */
-export function problemOf({ message, remedy }: StrandlineError): string {
+export function problemOf({ message, remedy }: Pick<StrandlineError, 'message' | 'remedy'>): string {
   return message.replace(remedy, '').trim();
 }
 

@@ -7,6 +7,7 @@ import {
   type Position,
 } from '@strandline/core';
 import { readIds, type OnIds } from '../repair/unread-ids.js';
+import { problemOf } from '../support/errors.js';
 import { inLog } from '../support/repair-position.js';
 import { loadOffset, type CheckedOffset, type VerifyContext } from './context.js';
 import type { LogGap } from './report.js';
@@ -127,5 +128,5 @@ function openReader({ source, pipeline, signal, log }: VerifyContext, from: LogS
 function gapOf({ recovery }: VerifyContext, error: unknown): LogGap {
   const kind = recovery.gapOf(error);
   if (kind === null || !(error instanceof StrandlineError)) throw error;
-  return { kind, code: String(error.code), problem: error.message.replace(error.remedy, '').trim() };
+  return { kind, code: String(error.code), problem: problemOf(error) };
 }
