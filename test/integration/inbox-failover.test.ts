@@ -1,5 +1,5 @@
 import type { HandlerContext, OutboxEvent } from '@strandline/core';
-import { startMariadb, startMysql, startPostgres } from '@strandline/servers';
+import { startMariadb, startMysql, startPgBouncer, startPostgres } from '@strandline/servers';
 import { databaseKinds, waitUntil } from '@strandline/test-kit';
 import { DeferError, PermanentError, route, type Handler, type Pipeline } from 'strandline';
 import { expect, test } from 'vitest';
@@ -76,6 +76,28 @@ test.each(databaseKinds)(
     await expect(failing(outboxEvent('9'), context())).rejects.toBe(foreign);
   },
 );
+
+test('an inbox on Postgres notices another server behind a pooler that keeps its connection open', async () => {
+  await using server = await startPostgres({ exclusive: true });
+  await using database = await InboxDatabase.create('postgres', server.url);
+  await using bouncer = await startPgBouncer({ upstream: server });
+  const pooled = new URL(database.url);
+  pooled.port = new URL(bouncer.url).port;
+  const connections = new Set<object>();
+  const { pool } = database.open(1, pooled.href);
+  const handle = database.handlerOn(pool, ({ raw }) => connections.add(raw));
+  const direct = database.handler(() => undefined, { name: 'direct' });
+  const old = context({ sessionId: 'old' });
+  // Enough new records for the inbox to stop asking for the server in each transaction.
+  for (let id = 0; id < 110; id += 1)
+    await Promise.all([handle, direct].map((each) => each(outboxEvent(String(id)), old)));
+
+  await server.restart();
+
+  for (const each of [handle, direct])
+    await expect(each(outboxEvent('a'), old)).rejects.toMatchObject(CHANGED);
+  expect([await database.records(), connections.size]).toEqual([220, 1]);
+});
 
 /** Fails as an inbox does whose server has changed: in every call of the first session that calls it. */
 function changedOnce(

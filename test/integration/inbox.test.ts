@@ -2,7 +2,7 @@ import { PermanentError } from '@strandline/core';
 import { databaseKinds } from '@strandline/test-kit';
 import type { PoolConnection, RowDataPacket } from 'mysql2/promise';
 import type { PoolClient } from 'pg';
-import { describe, expect, test } from 'vitest';
+import { describe, expect, test, vi } from 'vitest';
 import {
   context,
   increment,
@@ -384,6 +384,23 @@ describe.each(databaseKinds)('%s: an inbox', (kind) => {
   });
 });
 
+test.each(databaseKinds.filter((kind) => kind !== 'postgres'))(
+  '%s: an inbox keeps its connection for consecutive events while nobody waits for the pool',
+  async (kind) => {
+    await using db = await InboxDatabase.create(kind);
+    const wrappers: unknown[] = [];
+    const handle = db.handlerOn(db.open(1).pool, async ({ raw }) => {
+      wrappers.push(raw);
+      await (raw as PoolConnection).query('SELECT 1');
+    });
+    await handle(event, context());
+    vi.spyOn(performance, 'now').mockReturnValue(performance.now() + 1_000);
+    for (const id of ['2', '3']) await handle(outboxEvent(id), context());
+    // The pool creates a wrapper for each checkout.
+    expect([wrappers.length, new Set(wrappers).size]).toEqual([3, 1]);
+  },
+);
+
 describe.each(databaseKinds.filter((kind) => kind !== 'postgres'))(
   '%s: the savepoint of an inbox',
   (kind) => {
@@ -486,13 +503,27 @@ describe.each(databaseKinds.filter((kind) => kind !== 'postgres'))(
 /** The connection breaks just before its COMMIT reaches the server, or just before the answer is there. */
 function losing({ raw }: Tx, when: 'before' | 'after'): void {
   const lost = new Error('read ECONNRESET');
+  if ('destroy' in raw) {
+    type Send = (sql: unknown, values: unknown, done: (error: Error) => void) => void;
+    const driver = raw.connection as unknown as { query: Send };
+    const send = driver.query.bind(driver);
+    driver.query = (sql, values, done) => {
+      const lose = (): void => {
+        raw.destroy();
+        done(lost);
+      };
+      if (sql !== 'COMMIT') send(sql, values, done);
+      else if (when === 'after') send(sql, values, lose);
+      else lose();
+    };
+    return;
+  }
   const connection = raw as unknown as { query: (sql: unknown) => Promise<unknown> };
   const query = connection.query.bind(raw);
   connection.query = async (sql) => {
     if (typeof sql !== 'string' || !sql.endsWith('COMMIT')) return query(sql);
     if (when === 'after') await query(sql);
-    if ('connection' in raw && 'destroy' in raw) raw.destroy();
-    else (raw as PoolClient & { connection: { stream: { destroy(): void } } }).connection.stream.destroy();
+    (raw as PoolClient & { connection: { stream: { destroy(): void } } }).connection.stream.destroy();
     throw lost;
   };
 }

@@ -33,6 +33,8 @@ export interface InboxConnection<Tx> {
   readonly driverConnection: object;
   /** Whether a setting of the connection was changed. */
   readonly needsRestore: boolean;
+  /** False only if nobody is waiting for a connection of the pool. */
+  isWanted(): boolean;
   /**
    * Begins the transaction and inserts the missing rows of `records` and `also`. Waits for open transactions that have
    * inserted one of them.

@@ -6,9 +6,17 @@ import { hash } from 'node:crypto';
  * part of the digest because it applies the events again.
  */
 export function digestsOf(events: readonly OutboxEvent[], run?: string): string[] {
-  return events.map(({ table, id }) =>
-    hash('sha256', JSON.stringify(run === undefined ? [table, id] : [table, id, run])),
-  );
+  // The text is the JSON of [table, id] or [table, id, run]. Consecutive events usually share all of it but the id.
+  const end = run === undefined ? ']' : `,${JSON.stringify(run)}]`;
+  let lastTable: string | null = null;
+  let start = '';
+  return events.map(({ table, id }) => {
+    if (table !== lastTable) {
+      lastTable = table;
+      start = `[${JSON.stringify(table)},`;
+    }
+    return hash('sha256', start + JSON.stringify(id) + end);
+  });
 }
 
 export function sortedDistinct(digests: readonly string[]): string[] {

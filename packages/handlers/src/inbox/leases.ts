@@ -1,6 +1,6 @@
 import { suggestsReadOnly, type Database, type InboxConnection } from './database.js';
 
-/** Milliseconds after which a connection returns to the pool even under load, so that the pool's other users get it. */
+/** Milliseconds after which a connection returns to the pool even under load, if another user of the pool is waiting. */
 const LONGEST_LEASE = 100;
 
 /** A connection taken from the application's pool. */
@@ -38,7 +38,8 @@ export class Leases<Tx> {
   /** Returns a connection that has no open transaction. */
   done(lease: Lease<Tx>): void {
     if (!lease.connection.needsRestore) lease.connection.release();
-    else if (performance.now() > lease.expiresAt) void this.release(lease.connection);
+    else if (lease.connection.isWanted() && performance.now() > lease.expiresAt)
+      void this.release(lease.connection);
     else this.#keep(lease);
   }
 

@@ -1,6 +1,7 @@
 import type { PoolConnection, RowDataPacket } from 'mysql2/promise';
 import { errnoOf } from '@strandline/sql';
 import { without, type Records } from './database.js';
+import { driverOf, send } from './mysql-send.js';
 
 const DUPLICATE = 1062;
 /** Rows in one statement: at most 750 kB, well below any default `max_allowed_packet`. */
@@ -52,10 +53,11 @@ export async function selectExisting(tx: PoolConnection, table: string, records:
 }
 
 async function insert(tx: PoolConnection, table: string, { inbox, digests }: Records): Promise<void> {
-  const name = tx.escape(inbox);
+  const before = `(${tx.escape(inbox)},x'`;
+  const after = "',UTC_TIMESTAMP(6))";
   for (const chunk of chunksOf(digests)) {
-    const rows = chunk.map((digest) => `(${name},x'${digest}',UTC_TIMESTAMP(6))`);
-    await tx.query(`INSERT INTO ${table} (inbox, event, recorded_at) VALUES ${rows.join(',')}`);
+    const rows = before + chunk.join(`${after},${before}`) + after;
+    await send(driverOf(tx), `INSERT INTO ${table} (inbox, event, recorded_at) VALUES ${rows}`);
   }
 }
 

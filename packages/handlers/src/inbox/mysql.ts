@@ -1,12 +1,15 @@
 import { backquoteTable, isContention, mysqlErrorKind } from '@strandline/sql';
+import type { Connection } from 'mysql2';
 import type { Pool, PoolConnection, ResultSetHeader, RowDataPacket } from 'mysql2/promise';
 import { without, type Database, type Pruning, type Records, type InboxConnection } from './database.js';
 import type { InboxFacts } from './diagnose.js';
 import { commitError, InboxEndedError, rolledBackError } from './errors.js';
 import { insertRecords, selectExisting } from './mysql-records.js';
 import { MysqlSavepoint, type DriverAccess } from './mysql-savepoint.js';
+import { driverOf, send } from './mysql-send.js';
 import { MysqlServers } from './mysql-servers.js';
 import { inspectMysql, mysqlDdl, prepareMysql } from './mysql-table.js';
+import { watchWaiters } from './mysql-waiters.js';
 import type { ValidOptions } from './options.js';
 
 export class MysqlDatabase implements Database<PoolConnection> {
@@ -26,8 +29,10 @@ export class MysqlDatabase implements Database<PoolConnection> {
   }
 
   async open(): Promise<InboxConnection<PoolConnection>> {
+    const isWanted = watchWaiters(this.#pool);
     return new MysqlInboxConnection(
       await this.#pool.getConnection(),
+      isWanted,
       backquoteTable(this.#options.table),
       this.#servers,
       this.#access,
@@ -44,6 +49,8 @@ export class MysqlDatabase implements Database<PoolConnection> {
 class MysqlInboxConnection implements InboxConnection<PoolConnection> {
   needsRestore = false;
   server: string | null = null;
+  /** The pool creates a new wrapper for each checkout, so this is the connection inside it. */
+  readonly driverConnection: Connection;
   readonly #servers: MysqlServers | null;
   readonly #table: string;
   readonly #savepoint: MysqlSavepoint;
@@ -51,25 +58,23 @@ class MysqlInboxConnection implements InboxConnection<PoolConnection> {
 
   constructor(
     readonly tx: PoolConnection,
+    readonly isWanted: () => boolean,
     table: string,
     servers: MysqlServers | null,
     access: DriverAccess,
   ) {
+    this.driverConnection = driverOf(tx);
     this.#servers = servers;
     this.#table = table;
     this.#savepoint = new MysqlSavepoint(tx, access);
-  }
-
-  /** The pool creates a new wrapper for each checkout, so this is the connection inside it. */
-  get driverConnection(): object {
-    return this.tx.connection;
   }
 
   async record(records: Records, also?: Records): Promise<readonly string[]> {
     this.server ??= (await this.#servers?.of(this.tx)) ?? null;
     // Not START TRANSACTION: a deadlock ends that transaction, and if the effect catches the error and continues, each
     // further statement would commit by itself, without the record.
-    if (!this.needsRestore) await this.tx.query('SET @strandline_autocommit = @@autocommit, autocommit = 0');
+    if (!this.needsRestore)
+      await send(this.driverConnection, 'SET @strandline_autocommit = @@autocommit, autocommit = 0');
     this.needsRestore = true;
     const existing = await insertRecords(this.tx, this.#table, records, also);
     this.#savepoint.begin();
@@ -84,7 +89,7 @@ class MysqlInboxConnection implements InboxConnection<PoolConnection> {
       throw (await this.#seesRecords()) ? new InboxEndedError() : rolledBackError();
     }
     try {
-      await this.tx.query('COMMIT');
+      await send(this.driverConnection, 'COMMIT');
     } catch (error) {
       // The server has certainly refused these commits. A cluster reports a failed certification as a deadlock.
       const kind = mysqlErrorKind(error);
@@ -107,7 +112,10 @@ class MysqlInboxConnection implements InboxConnection<PoolConnection> {
 
   async restore(): Promise<void> {
     if (!this.needsRestore) return;
-    await this.tx.query('SET autocommit = @strandline_autocommit, @strandline_autocommit = NULL');
+    await send(
+      this.driverConnection,
+      'SET autocommit = @strandline_autocommit, @strandline_autocommit = NULL',
+    );
   }
 
   async prune({ inbox, settledBefore, keep, limit }: Pruning): Promise<number> {

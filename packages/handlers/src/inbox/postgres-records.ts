@@ -11,9 +11,9 @@ const EXPECT_DUPLICATES_FOR = 100;
 /** Identifies the server. A promoted standby has its own. */
 const START_TIME = 'pg_catalog.pg_postmaster_start_time()';
 /** No session setting affects how this format is written or read. */
-const SELECT_SERVER = `SELECT to_char(${START_TIME} AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.US"Z"') AS server;`;
+const SELECT_SERVER = `SELECT to_char(${START_TIME} AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.US"Z"') AS server, pg_catalog.pg_backend_pid()::text AS pid;`;
 
-type Result = QueryResult<{ digest: string; server?: string }>;
+type Result = QueryResult<{ digest: string; server?: string; pid?: string }>;
 
 export interface Inserted {
   /** The digests that already existed. */
@@ -30,10 +30,15 @@ export interface Inserted {
  * A transaction therefore assumes that its records are new and that the server is the previous one, and starts over if
  * either is wrong. It assumes nothing soon after a duplicate, or after the start, when events from before a crash may be
  * repeated.
+ *
+ * Even testing that assumption adds a sixth to the server's work for a single event. A direct connection cannot change its
+ * server, so it is asked only once.
  */
 export class PostgresRecords {
   readonly #table: string;
   readonly #selectServer: string;
+  /** The server of each direct connection. Null for a connection through a pooler. */
+  readonly #directServers = new WeakMap<PoolClient, string | null>();
   #server: string | null = null;
   #newInARow = 0;
 
@@ -44,42 +49,59 @@ export class PostgresRecords {
 
   insert(tx: PoolClient, records: Records, also?: Records): Promise<Inserted> {
     const first = also === undefined ? '' : `${this.#statement(also)} ${SKIP_EXISTING};`;
-    const inserts = first + this.#statement(records);
-    return this.#newInARow < EXPECT_DUPLICATES_FOR
-      ? this.#insertMissing(tx, inserts, records)
-      : this.#insertAll(tx, inserts, records);
+    // A batch shares the test among its events, and gains less from knowing the connection than it would pay to ask.
+    const mustAsk = this.#selectServer !== '' && records.digests.length === 1 && !this.#directServers.has(tx);
+    return mustAsk || this.#newInARow < EXPECT_DUPLICATES_FOR
+      ? this.#insertMissing(tx, first, records)
+      : this.#insertAll(tx, first, records);
   }
 
-  async #insertAll(tx: PoolClient, inserts: string, records: Records): Promise<Inserted> {
-    const server = this.#server;
-    const onServer = server === null ? '' : ` WHERE ${START_TIME} = ${postgresLiteral(server)}`;
+  async #insertAll(tx: PoolClient, first: string, records: Records): Promise<Inserted> {
+    const direct = this.#directServers.get(tx) ?? null;
+    const server = direct ?? this.#server;
     try {
-      const results = await begin(tx, inserts + onServer);
+      const results = await begin(tx, first + this.#statement(records, direct === null ? server : null));
       if (results.at(-2)?.rowCount === records.digests.length) return { existing: [], server };
     } catch (error) {
       if (codeOf(error) !== UNIQUE_VIOLATION) throw error;
     }
     await tx.query('ROLLBACK');
-    return this.#insertMissing(tx, inserts, records);
+    return this.#insertMissing(tx, first, records);
   }
 
-  async #insertMissing(tx: PoolClient, inserts: string, { digests }: Records): Promise<Inserted> {
+  async #insertMissing(tx: PoolClient, first: string, records: Records): Promise<Inserted> {
+    const { digests } = records;
     const results = await begin(
       tx,
-      `${this.#selectServer}${inserts} ${SKIP_EXISTING} RETURNING encode(event, 'hex') AS digest`,
+      `${this.#selectServer}${first}${this.#statement(records)} ${SKIP_EXISTING} RETURNING encode(event, 'hex') AS digest`,
     );
     const existing = without(digests, results.at(-2)?.rows.map(({ digest }) => digest) ?? []);
     this.#newInARow = existing.length > 0 ? 0 : this.#newInARow + digests.length;
-    this.#server = results[1]?.rows[0]?.server ?? null;
-    return { existing, server: this.#server };
+    const { server = null, pid } = results[1]?.rows[0] ?? {};
+    this.#server = server;
+    this.#directServers.set(tx, isDirect(tx, pid) ? server : null);
+    return { existing, server };
   }
 
-  #statement({ inbox, digests }: Records): string {
+  /** @param server if given, any other server inserts nothing */
+  #statement({ inbox, digests }: Records, server: string | null = null): string {
     const bytes = `E'\\\\x${digests.join('')}'::bytea`;
     const offsets = `generate_series(1, ${String(digests.length * DIGEST_BYTES)}, ${String(DIGEST_BYTES)})`;
     const each = digests.length === 1 ? bytes : `substr(${bytes}, ${offsets}, ${String(DIGEST_BYTES)})`;
-    return `INSERT INTO ${this.#table} (inbox, event, recorded_at) SELECT ${postgresLiteral(inbox)}, ${each}, statement_timestamp()`;
+    const insert = `INSERT INTO ${this.#table} (inbox, event, recorded_at)`;
+    const row = `${postgresLiteral(inbox)}, ${each}, statement_timestamp()`;
+    if (server !== null) return `${insert} SELECT ${row} WHERE ${START_TIME} = ${postgresLiteral(server)}`;
+    return digests.length === 1 ? `${insert} VALUES (${row})` : `${insert} SELECT ${row}`;
   }
+}
+
+/**
+ * Whether the login was answered by the server process that runs the statements. A pooler that can move a client to
+ * another process announces an id of its own, because it has to route the client's cancel requests.
+ */
+function isDirect(tx: PoolClient, pid: string | undefined): boolean {
+  const { processID } = tx as { processID?: unknown };
+  return typeof processID === 'number' && String(processID) === pid;
 }
 
 /** pg returns one result for each statement, which its types do not say. */

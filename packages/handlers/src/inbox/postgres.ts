@@ -60,6 +60,10 @@ class PostgresInboxConnection implements InboxConnection<PoolClient> {
     return this.tx;
   }
 
+  isWanted(): boolean {
+    return true;
+  }
+
   async record(records: Records, also?: Records): Promise<readonly string[]> {
     const { existing, server } = await this.#records.insert(this.tx, records, also);
     this.server = server;

@@ -1,0 +1,22 @@
+import type { Connection } from 'mysql2';
+
+/**
+ * Runs a statement without placeholders on the driver's connection. The promise wrapper would capture a stack trace for
+ * it, which takes longer than the rest of the driver's work.
+ */
+export function send(connection: Connection, sql: string): Promise<void> {
+  const { queryFormat, namedPlaceholders } = connection.config;
+  // Null saves the search for placeholders in the text, except with these options.
+  const values = typeof queryFormat === 'function' || namedPlaceholders === true ? [] : null;
+  return new Promise((resolve, reject) => {
+    connection.query(sql, values, (error) => {
+      if (error) reject(error);
+      else resolve();
+    });
+  });
+}
+
+/** The connection inside a wrapper, which mysql2's types describe as another wrapper. */
+export function driverOf(tx: { readonly connection: object }): Connection {
+  return tx.connection as Connection;
+}
