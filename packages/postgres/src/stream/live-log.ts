@@ -69,6 +69,8 @@ export class LiveLog {
   #failure: LiveLogFailure | null = null;
   #paused = false;
   #isPollingWal = false;
+  /** The last task given to `#serially`. It never rejects. */
+  #lastTask: Promise<unknown> = Promise.resolve();
   #onBroken: (error: unknown) => void = () => undefined;
   #walEnd: Lsn = 0n;
   #confirmed: Lsn;
@@ -237,13 +239,13 @@ export class LiveLog {
   async release(): Promise<void> {
     const { release } = this.#options;
     if (release === undefined) return;
-    await release.pollStandbys(this.session);
+    await this.#serially(() => release.pollStandbys(this.session));
     if (release.released > this.#confirmed) this.confirm(release.released);
   }
 
   /** Queries whether this connection holds the slot. */
   async ownsSlot(): Promise<boolean> {
-    const slot = await readSlot(this.sql, this.#options.request.slot);
+    const slot = await this.#serially(() => readSlot(this.sql, this.#options.request.slot));
     return slot?.reader?.pid === this.#replication.serverProcess;
   }
 
@@ -263,6 +265,16 @@ export class LiveLog {
 
   get #closing(): boolean {
     return this.#closed.signal.aborted;
+  }
+
+  /**
+   * Runs the queries that are not part of reading, one task at a time. pg warns when more than one query waits for a
+   * client, and all of these are due at once when a suspended process resumes.
+   */
+  #serially<T>(task: () => Promise<T>): Promise<T> {
+    const result = this.#lastTask.then(task);
+    this.#lastTask = result.catch(() => undefined);
+    return result;
   }
 
   /** The server silently starts at the slot's position if that is later, as it is after a repair has replaced the slot. */
@@ -305,12 +317,12 @@ export class LiveLog {
     this.#isPollingWal = true;
     try {
       const { request, release } = this.#options;
-      const facts = await walFacts(this.sql, request.slot);
+      const facts = await this.#serially(() => walFacts(this.sql, request.slot));
       if (facts.walEnd > this.#walEnd) this.#walEnd = facts.walEnd;
       if (!this.#closing) release?.applyRetention(facts);
       await this.release();
-      // This has no timer of its own, because pg deprecates queueing several queries on one client.
-      if (performance.now() - this.#serverCheckedAt >= SETTINGS_INTERVAL) await this.#checkServer();
+      if (performance.now() - this.#serverCheckedAt >= SETTINGS_INTERVAL)
+        await this.#serially(() => this.#checkServer());
     } catch (error) {
       // A closed session is reported by its own event. A timeout is not, and nothing else would notice one while the
       // stream is paused.
