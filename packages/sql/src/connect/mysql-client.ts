@@ -41,7 +41,8 @@ export class MysqlClient {
     const { default: driver } = await import('mysql2');
     return endpoint.connect(async (current) => {
       signal?.throwIfAborted();
-      const options = { ...current, ...settings.options };
+      // mysql2 allocates half a megabyte for its default cache of prepared statements, and none is prepared.
+      const options = { maxPreparedStatements: 16, ...current, ...settings.options };
       const client = new MysqlClient(driver.createConnection(options), options, queryTimeout);
       const abort = (): void => {
         client.destroy();
@@ -106,7 +107,8 @@ export class MysqlClient {
     timeout = this.queryTimeout,
   ): Promise<{ readonly rows: unknown[]; readonly changed: number }> {
     const pending = this.#call<QueryResult>((done) => {
-      this.#connection.query(options, done);
+      // Without null, mysql2 searches the whole text for placeholders.
+      this.#connection.query({ values: null, ...options }, done);
     });
     // mysql2's own timer outlives a destroyed connection, and keeps the process alive until it fires.
     const result = await withDeadline(timeout, pending, () => {
