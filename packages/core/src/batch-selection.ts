@@ -8,13 +8,6 @@ export interface BatchLimits {
   readonly groupOf?: ((key: string) => number) | undefined;
 }
 
-export interface Selection {
-  /** In queue order. */
-  readonly parts: readonly BatchPart[];
-  /** Waiting for more events would not make it larger. */
-  readonly isFull: boolean;
-}
-
 /** As a literal, V8 could allocate it in the old generation, where it would retain its strand until a full collection. */
 class Part implements BatchPart {
   constructor(
@@ -34,12 +27,32 @@ export function isFresh(strand: Strand): boolean {
  * are batched only with each other, and carry only their heads.
  *
  * @param first the front of the ready queue
+ * @returns the parts in queue order
  */
-export function selectBatch(first: Strand, max: number, { maxBytes, groupOf }: BatchLimits): Selection {
-  if (first.alone) return { parts: [{ strand: first, count: 1 }], isFull: true };
+export function selectBatch(first: Strand, max: number, limits: BatchLimits): BatchPart[] {
+  const parts: BatchPart[] = [];
+  scan(first, max, limits, parts);
+  return parts;
+}
+
+/** Whether waiting for more events would not make the next batch larger. */
+export function isBatchFull(first: Strand, max: number, limits: BatchLimits): boolean {
+  return scan(first, max, limits, null);
+}
+
+/** Appends the batch to `parts`, and returns whether it is full. */
+function scan(
+  first: Strand,
+  max: number,
+  { maxBytes, groupOf }: BatchLimits,
+  parts: BatchPart[] | null,
+): boolean {
+  if (first.alone) {
+    parts?.push(new Part(first, 1));
+    return true;
+  }
   const isRetry = first.attempt > 0;
   const group = groupOf?.(first.key);
-  const parts: BatchPart[] = [];
   let size = 0;
   let bytes = 0;
   for (let strand: Strand | null = first; strand !== null; strand = strand.nextReady) {
@@ -51,9 +64,9 @@ export function selectBatch(first: Strand, max: number, { maxBytes, groupOf }: B
       if (bytes > maxBytes && size + count > 0) break;
       count += 1;
     }
-    if (count > 0) parts.push(new Part(strand, count));
+    if (count > 0) parts?.push(new Part(strand, count));
     size += count;
-    if (size === max || bytes >= maxBytes) return { parts, isFull: true };
+    if (size === max || bytes >= maxBytes) return true;
   }
-  return { parts, isFull: false };
+  return false;
 }

@@ -1,4 +1,4 @@
-import { isFresh, selectBatch, type BatchLimits } from './batch-selection.js';
+import { isBatchFull, isFresh, selectBatch, type BatchLimits } from './batch-selection.js';
 import { Batch, sizeOf, splitParts, type BatchPart } from './batch.js';
 import type { CallSlots } from './call-slots.js';
 import { invariant } from './errors.js';
@@ -79,7 +79,7 @@ export class CrossKeyBatches {
     if (this.#lanes.live.searches.length > 0 || first === null || !isFresh(first)) return false;
     const size = this.#sizeIn('live');
     if (progress.unsettled < size && progress.bytes < this.#limits.maxBytes) return true;
-    return !selectBatch(first, size, this.#limits).isFull;
+    return !isBatchFull(first, size, this.#limits);
   }
 
   /** How many events the ready live strands lack for a fresh batch of `max` events. */
@@ -113,7 +113,7 @@ export class CrossKeyBatches {
     }
     const { first } = strands.queueOf(lane);
     invariant(first !== null, 'no strand is ready');
-    const { parts } = selectBatch(first, this.#sizeIn(lane), this.#limits);
+    const parts = selectBatch(first, this.#sizeIn(lane), this.#limits);
     strands.startAll(lane, parts);
     return begin(first, parts);
   }

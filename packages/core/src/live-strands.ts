@@ -74,9 +74,16 @@ export class LiveStrands {
 
   /** The strands that exist when the iteration starts, oldest first, without those that are deleted meanwhile. */
   *values(): Generator<Strand> {
+    for (const strand of this.filter(() => true))
+      if (strand.older !== null || strand === this.#oldest) yield strand;
+  }
+
+  /** Oldest first. Unlike `values`, it allocates nothing for a strand that does not match. */
+  filter(matches: (strand: Strand) => boolean): Strand[] {
     const strands: Strand[] = [];
-    for (let strand = this.#oldest; strand !== null; strand = strand.newer) strands.push(strand);
-    for (const strand of strands) if (strand.older !== null || strand === this.#oldest) yield strand;
+    for (let strand = this.#oldest; strand !== null; strand = strand.newer)
+      if (matches(strand)) strands.push(strand);
+    return strands;
   }
 
   #index(strand: Strand): void {

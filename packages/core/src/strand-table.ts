@@ -63,6 +63,11 @@ export class StrandTable {
     return this.#byKey.values();
   }
 
+  /** In the order of `values`. */
+  filter(matches: (strand: Strand) => boolean): Strand[] {
+    return this.#byKey.filter(matches);
+  }
+
   /** The number of a key's events that are in the window. */
   depth(key: string): number {
     const strand = this.#byKey.get(key);

@@ -49,8 +49,10 @@ export class SlowKeys {
     const ofAll = executor.progress.settled + executor.progress.redelivered;
     const slow: SlowKey[] = [];
     this.#checks += 1;
-    for (const strand of executor.strands.values()) {
-      if (strand.origin !== 'log' || (isSaturated && this.#needsOneBatch(strand))) continue;
+    const observed = executor.strands.filter(
+      (strand) => strand.origin === 'log' && !(isSaturated && this.#needsOneBatch(strand)),
+    );
+    for (const strand of observed) {
       const since = this.#observations.get(strand);
       if (since !== undefined) {
         const elapsed = (this.#checks - since.check) * CHECK_INTERVAL;

@@ -108,7 +108,8 @@ export class Admission {
     let duplicates = 0;
     let filtered = 0;
     const parks = config.onUndeliverable === 'park';
-    for (const read of events) {
+    // In an async function, `for…of` allocates a result for each element.
+    for (let index = 0, read = events[0]; read !== undefined; read = events[++index]) {
       const event = parks ? parkable(read) : read;
       catchUp?.reached(event);
       let known = this.#lookUp(event);
