@@ -45,7 +45,7 @@ function assemble(): { assembler: Assembler; passed: string[]; read: (bytes: num
     statement: () => undefined,
   };
   const assembler = new Assembler(options, {
-    events: () => undefined,
+    event: () => undefined,
     passed: (point: PassedPoint) => passed.push(point.position(WHOLE)),
     readAgain: () => undefined,
   });

@@ -51,6 +51,7 @@ describe('the events that frame a transaction are read without zongji', () => {
     const event = read(EVENT_TYPES.gtid, mysqlGtid(UUID, 42n)) as GtidEvent | null;
     expect(event).toMatchObject({
       gtid: `${UUID}:42`,
+      split: { source: `${UUID}:`, number: '42' },
       isBegin: false,
       timestamp: TIMESTAMP * 1_000,
       nextPosition: NEXT_POSITION,
@@ -69,6 +70,7 @@ describe('the events that frame a transaction are read without zongji', () => {
   it('a GTID of MariaDB, which begins a transaction unless its one statement stands alone', () => {
     expect(read(EVENT_TYPES.mariadbGtid, mariadbGtid(3, 42n, 2), 4_000_000_000)).toMatchObject({
       gtid: '3-4000000000-42',
+      split: { source: '3-4000000000-', number: '42' },
       isBegin: true,
     });
     expect(read(EVENT_TYPES.mariadbGtid, mariadbGtid(0, 43n, 1 | 2))).toMatchObject({

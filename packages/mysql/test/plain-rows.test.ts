@@ -67,6 +67,12 @@ describe('plain rows', () => {
     );
   });
 
+  it('take the previous text only for the same bytes', () => {
+    // The UTF-8 of the last text has the character codes of the one before it.
+    const rows = ['paid', 'paid', 'pain', 'pai', '', 'paid', 'Ã©', 'é'].map((c1) => ({ ...one, c1 }));
+    expect(read(23, insert(23, rows))?.rows).toEqual(rows);
+  });
+
   it('keep the bytes of a text that may not be valid UTF-8', () => {
     expect(read(23, insert(23, [{ ...one, c1: '\uFFFD' }]))?.rows).toMatchObject([
       { c1: Buffer.from('\uFFFD') },
@@ -106,6 +112,13 @@ describe('the event filter', () => {
     const types = [EVENT_TYPES.tableMap, 23, 30, 166, 24, 25, 31, 32, 39, EVENT_TYPES.xid];
     const kept = types.filter((type) => !filter.drops(type, map('ausgänge'), 0));
     expect(kept).toEqual([EVENT_TYPES.tableMap, 23, 30, 166, EVENT_TYPES.xid]);
+  });
+
+  it('judges each table that has had the id by its own name', () => {
+    const filter = new EventFilter({}, wants);
+    const tables = ['ausgänge', 'ausgänge', 'ausgänge2', 'ausgänge', 'ausgängE', 'ausgäng', 'ausgänge'];
+    const kept = tables.map((table) => !filter.drops(EVENT_TYPES.tableMap, map(table), 0));
+    expect(kept).toEqual(tables.map((table) => table === 'ausgänge'));
   });
 
   it('drops the inserts of another table that has taken the id', () => {

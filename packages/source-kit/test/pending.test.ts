@@ -85,7 +85,8 @@ describe('Pending', () => {
       { events: [], visible: true },
       { events: [], visible: false },
     ];
-    pending.events([eventOf('x'), eventOf('x')], first);
+    pending.event(eventOf('x'), first);
+    pending.event(eventOf('x'), first);
     pending.event(eventOf('x'), second);
     expect(pending.full).toBe(true);
     pending.take(isVisible);

@@ -5,12 +5,15 @@ import {
   type Position,
   type Transaction,
 } from '@strandline/core';
+import type { SplitGtid } from './gtids.js';
 import type { FilePosition } from './position.js';
 
 /** The data that all rows of one transaction share. */
 export interface TransactionContext {
   /** The GTID where the server has one, else `file:offset` of the transaction's start. */
   readonly id: string;
+  /** The GTID, if it is at hand in this form. */
+  readonly split?: SplitGtid | null;
   /** Where it starts in the log; absent for rows of a snapshot. */
   readonly at?: FilePosition;
   /** When it was logged, Unix milliseconds; the log has whole seconds. */

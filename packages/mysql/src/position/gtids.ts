@@ -1,3 +1,4 @@
+import { integerText } from '@strandline/source-kit';
 import { GtidSet, MariadbGtidPosition } from '@vlasky/zongji';
 import { MysqlSourceError } from '../config/errors.js';
 
@@ -9,9 +10,21 @@ export type Flavour = 'mysql' | 'mariadb';
  */
 export interface Executed {
   readonly text: string;
-  contains(gtid: string): boolean;
+  contains(gtid: string | SplitGtid): boolean;
   /** Whether this set includes another one, given as text. */
   covers(executed: string): boolean;
+}
+
+/** A GTID as its prefix and its final number. Splitting a text costs more than all other uses of a GTID together. */
+export class SplitGtid {
+  constructor(
+    readonly source: string,
+    readonly number: string,
+  ) {}
+
+  get text(): string {
+    return this.source + this.number;
+  }
 }
 
 /** Adds a GTID to the text of an executed set. */
@@ -53,10 +66,9 @@ function mysqlSet(given: string): Executed {
     text,
     contains: (gtid) => {
       const { source, number } = splitGtid('mysql', gtid);
-      const ofSource = intervals.get(source) ?? [];
-      return ofSource.some(
-        ([first, last]) => compareNumbers(first, number) <= 0 && compareNumbers(number, last) <= 0,
-      );
+      for (const { first, last } of intervals.get(source) ?? [])
+        if (compareNumbers(first, number) <= 0 && compareNumbers(number, last) <= 0) return true;
+      return false;
     },
     // A subset leaves the union unchanged.
     covers: (executed) => executed === '' || setText(text === '' ? executed : `${text},${executed}`) === text,
@@ -68,9 +80,14 @@ function setText(given: string): string {
   return mutable('mysql', given).toString();
 }
 
+interface Interval {
+  readonly first: string;
+  readonly last: string;
+}
+
 /** The intervals of `uuid:1-3:5:tag:1-2,…`, by the prefix (UUID and tag) of their GTIDs. */
-function intervalsOf(text: string): Map<string, (readonly [string, string])[]> {
-  const intervals = new Map<string, (readonly [string, string])[]>();
+function intervalsOf(text: string): Map<string, Interval[]> {
+  const intervals = new Map<string, Interval[]>();
   for (const entry of text.split(',')) {
     const [uuid = '', ...parts] = entry.split(':');
     let source = `${uuid}:`;
@@ -78,7 +95,7 @@ function intervalsOf(text: string): Map<string, (readonly [string, string])[]> {
       const isTag = !/^\d/.test(part);
       if (isTag) source = `${uuid}:${part}:`;
       const [first = '', last = first] = part.split('-');
-      if (!isTag) intervals.set(source, [...(intervals.get(source) ?? []), [first, last]]);
+      if (!isTag) intervals.set(source, [...(intervals.get(source) ?? []), { first, last }]);
     }
   }
   return intervals;
@@ -93,9 +110,10 @@ function mariadbPosition(text: string): Executed {
   }
   // After a failover, another server id continues the numbering of the domain (gtid_strict_mode), so the sequence number
   // alone gives the order.
-  const contains = (gtid: string): boolean => {
-    const of = last.get(gtid.slice(0, gtid.indexOf('-')));
-    return of !== undefined && compareNumbers(splitGtid('mariadb', gtid).number, of) <= 0;
+  const contains = (gtid: string | SplitGtid): boolean => {
+    const { source, number } = splitGtid('mariadb', gtid);
+    const of = last.get(source.slice(0, source.indexOf('-')));
+    return of !== undefined && compareNumbers(number, of) <= 0;
   };
   return {
     text: position,
@@ -109,10 +127,10 @@ function mariadbPosition(text: string): Executed {
   };
 }
 
-/** Splits a GTID into its prefix and its final number. */
-function splitGtid(flavour: Flavour, gtid: string): { readonly source: string; readonly number: string } {
+function splitGtid(flavour: Flavour, gtid: string | SplitGtid): SplitGtid {
+  if (typeof gtid !== 'string') return gtid;
   const cut = gtid.lastIndexOf(flavour === 'mysql' ? ':' : '-') + 1;
-  return { source: gtid.slice(0, cut), number: gtid.slice(cut) };
+  return new SplitGtid(gtid.slice(0, cut), gtid.slice(cut));
 }
 
 /** Orders the texts of whole numbers of any size. */
@@ -135,6 +153,7 @@ export class History {
    * The prefix of the GTIDs that change only the number at which the text is split. Empty if there is no such number.
    */
   #source = '';
+  /** MySQL only: the value of that number. */
   #last = 0;
 
   constructor(flavour: Flavour, text: string) {
@@ -147,13 +166,13 @@ export class History {
     return this.#now;
   }
 
-  add(gtid: string): void {
+  add(gtid: string | SplitGtid): void {
     const { source, number } = splitGtid(this.#flavour, gtid);
     if (source === this.#source && this.#follows(number)) {
-      this.#last = Number(number);
+      this.#last += 1;
       this.#now = new GtidMark(this.#now.before, number, this.#now.after);
     } else {
-      this.#start(gtid, source, number);
+      this.#start(source, number);
     }
   }
 
@@ -164,13 +183,13 @@ export class History {
   #follows(number: string): boolean {
     // MariaDB keeps the last GTID of a domain, whatever its number. A MySQL interval grows only by the next number.
     if (this.#flavour === 'mariadb') return true;
-    return number.length <= EXACT_DIGITS && Number(number) === this.#last + 1;
+    return number.length <= EXACT_DIGITS && number === integerText(this.#last + 1);
   }
 
   /** Adds the GTID, and locates the number in the text that the next GTID of this source will replace. */
-  #start(gtid: string, source: string, number: string): void {
+  #start(source: string, number: string): void {
     const set = mutable(this.#flavour, this.text);
-    addTo(set, gtid);
+    addTo(set, source + number);
     const text = set.toString();
     const entries = text.split(',');
     const index = entries.findIndex((entry) => entry.startsWith(source));

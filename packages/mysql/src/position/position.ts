@@ -1,5 +1,5 @@
 import type { Position } from '@strandline/core';
-import { parseSnapshotPosition, type SnapshotPosition } from '@strandline/source-kit';
+import { integerText, parseSnapshotPosition, type SnapshotPosition } from '@strandline/source-kit';
 import { MysqlSourceError } from '../config/errors.js';
 import { withGtid, type Executed } from './gtids.js';
 
@@ -105,7 +105,7 @@ function parseFrom(text: string): LogPosition['from'] | undefined {
 }
 
 function formatFile({ file, offset, begun }: FilePosition): string {
-  return `${file}:${String(offset)}${begun === undefined ? '' : `:${String(begun)}`}`;
+  return `${file}:${integerText(offset)}${begun === undefined ? '' : `:${String(begun)}`}`;
 }
 
 function parseFile(text: string): FilePosition | null {

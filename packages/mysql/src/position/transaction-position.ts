@@ -1,10 +1,11 @@
 import type { Position } from '@strandline/core';
+import { integerText } from '@strandline/source-kit';
 import type { Decision, GroupStart } from './dump-plan.js';
 import type { TransactionContext } from './event.js';
-import type { GtidMark } from './gtids.js';
+import type { GtidMark, SplitGtid } from './gtids.js';
 import { formatAround, type FilePosition, type LogPoint } from './position.js';
 
-type ReadGroup = GroupStart & { readonly before: GtidMark | null };
+type ReadGroup = GroupStart & { readonly before: GtidMark | null; readonly split?: SplitGtid | null };
 
 /**
  * The positions of one transaction's rows. They differ only in the ordinal; the rest is formatted on first use.
@@ -13,7 +14,7 @@ type ReadGroup = GroupStart & { readonly before: GtidMark | null };
  * allocate the objects of a literal, such as `at`, in the old generation once many of them have survived a collection.
  */
 export class TransactionPositions implements TransactionContext {
-  readonly id: string;
+  readonly split: SplitGtid | null;
   readonly timestamp: number;
   readonly #server: string;
   readonly #gtid: string;
@@ -23,8 +24,7 @@ export class TransactionPositions implements TransactionContext {
   readonly #begun: number | undefined;
   /** The oldest XA transaction that was undecided when this one was read. */
   readonly #undecided: ReadGroup | null;
-  #prefix: string | null = null;
-  #suffix = '';
+  #around: readonly [string, string] | null = null;
 
   constructor(server: string, group: ReadGroup, timestamp: number, undecided: ReadGroup | null) {
     this.#server = server;
@@ -34,8 +34,12 @@ export class TransactionPositions implements TransactionContext {
     this.#offset = group.at.offset;
     this.#begun = group.at.begun;
     this.#undecided = undecided;
-    this.id = idOf(group);
+    this.split = group.split ?? null;
     this.timestamp = timestamp;
+  }
+
+  get id(): string {
+    return this.#gtid === '' ? idOf({ gtid: '', at: this.at }) : this.#gtid;
   }
 
   get at(): FilePosition {
@@ -46,8 +50,10 @@ export class TransactionPositions implements TransactionContext {
   }
 
   position(ordinal: number): Position {
-    if (this.#prefix === null) [this.#prefix, this.#suffix] = this.#format();
-    return this.#prefix + String(ordinal) + this.#suffix;
+    const around = this.#around ?? this.#format();
+    // Most transactions have one row. The pieces would take more memory than its event.
+    if (ordinal > 1) this.#around = around;
+    return around[0] + String(ordinal) + around[1];
   }
 
   #format(): readonly [string, string] {
@@ -111,5 +117,5 @@ export function pointBefore({ at, before }: ReadGroup): LogPoint {
 }
 
 function idOf({ gtid, at }: GroupStart): string {
-  return gtid === '' ? `${at.file}:${String(at.offset)}` : gtid;
+  return gtid === '' ? `${at.file}:${integerText(at.offset)}` : gtid;
 }

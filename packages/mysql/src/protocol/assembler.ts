@@ -1,5 +1,5 @@
 import type { MysqlEvent, TransactionContext } from '../position/event.js';
-import { History, type Flavour } from '../position/gtids.js';
+import { History, type Flavour, type SplitGtid } from '../position/gtids.js';
 import { compareFiles, formatPosition, WHOLE, type FilePosition } from '../position/position.js';
 import {
   groupStartOf,
@@ -75,8 +75,8 @@ export interface AssemblerOptions {
 }
 
 interface AssemblerSink {
-  /** Rows of one transaction, in their order. */
-  events(events: readonly MysqlEvent[], context: TransactionContext): void;
+  /** The next row of a transaction that has committed. */
+  event(event: MysqlEvent, context: TransactionContext): void;
   /** Everything up to the end of a transaction, or up to a point between two, has been handed over. */
   passed(point: PassedPoint): void;
   /** The dump must be replaced by one that starts elsewhere. */
@@ -170,9 +170,7 @@ export class Assembler {
         this.#commit(event);
         return;
       case 'FramingGtid':
-        // A dump by GTID leaves out transactions that were read before.
-        this.#end.offset = Math.max(this.#end.offset, (event as TransactionStart).start);
-        this.#begin((event as TransactionStart).gtid, (event as TransactionStart).isBegin);
+        this.#start(event as TransactionStart);
         return;
       case 'Begin':
         this.#afterBegin = event.nextPosition;
@@ -213,7 +211,13 @@ export class Assembler {
     if (this.#group === null) this.#idle(event);
   }
 
-  #begin(logged: string, explicit: boolean): Group {
+  #start({ start, gtid, isBegin, split }: TransactionStart): void {
+    // A dump by GTID leaves out transactions that were read before.
+    this.#end.offset = Math.max(this.#end.offset, start);
+    this.#begin(gtid, isBegin, split);
+  }
+
+  #begin(logged: string, explicit: boolean, split: SplitGtid | null = null): Group {
     this.#finishStandalone();
     // While gtid_mode is being changed, a dump by file meets GTIDs without knowing the set that they extend.
     const gtid = this.#history === null ? '' : logged;
@@ -226,7 +230,7 @@ export class Assembler {
     if (isProven) this.#skipping = false;
     const before = this.#history?.mark() ?? null;
     this.#readBefore = this.#options.read();
-    this.#group = new Group(gtid, at, before, explicit, isProven ? proven : null);
+    this.#group = new Group(gtid, gtid === '' ? null : split, at, before, explicit, isProven ? proven : null);
     return this.#group;
   }
 
@@ -267,11 +271,8 @@ export class Assembler {
     const decision = group.proven?.decision ?? null;
     this.#context ??=
       decision === null ? this.#positionsOf(group) : new DecidedPositions(this.#options.server, decision);
-    const events: MysqlEvent[] = [];
-    for (const row of rows) {
-      if (group.countRow()) events.push(mapper.toEvent(row, this.#context, group.count));
-    }
-    if (events.length > 0) this.#sink.events(events, this.#context);
+    for (const row of rows)
+      if (group.countRow()) this.#sink.event(mapper.toEvent(row, this.#context, group.count), this.#context);
   }
 
   #query(event: QueryEvent): void {
@@ -460,11 +461,10 @@ export class Assembler {
 
   /** Hands over rows that committed. */
   #handOver(held: readonly HeldRows[], context: TransactionContext): void {
-    if (this.#skipping || held.length === 0) return;
-    const events: MysqlEvent[] = [];
+    if (this.#skipping) return;
+    let ordinal = 0;
     for (const { mapper, rows } of held)
-      for (const row of rows) events.push(mapper.toEvent(row, context, events.length + 1));
-    this.#sink.events(events, context);
+      for (const row of rows) this.#sink.event(mapper.toEvent(row, context, ++ordinal), context);
   }
 
   /** @param point the context with which the transaction's rows were handed over, if any */
@@ -474,7 +474,7 @@ export class Assembler {
     if (this.#history === null) {
       this.#passFilesAfter(group);
     } else if (group.gtid !== '') {
-      this.#history.add(group.gtid);
+      this.#history.add(group.split ?? group.gtid);
       if (!this.#skipping) this.#sink.passed(point ?? this.#positionsOf(group));
     }
     const { skipThrough } = this.#options.reading;

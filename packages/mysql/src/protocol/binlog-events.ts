@@ -1,3 +1,5 @@
+import type { SplitGtid } from '../position/gtids.js';
+
 /** The fields of zongji's events that this package uses. */
 interface EventBase {
   /** When the event was written, in Unix milliseconds. The log has whole seconds. */
@@ -66,6 +68,7 @@ export interface XaPrepareEvent extends EventBase {
 export type BinlogEvent = EventBase;
 
 export interface TransactionStart extends GtidEvent {
+  readonly split: SplitGtid;
   /** The event also serves as BEGIN, so a commit or rollback follows. */
   readonly isBegin: boolean;
   /** The offset of the event in its file; not positive where it is unknown. */
@@ -102,11 +105,15 @@ export class FramingGtidEvent extends FramingEvent implements TransactionStart {
     timestamp: number,
     nextPosition: number,
     size: number,
-    readonly gtid: string,
+    readonly split: SplitGtid,
     readonly isBegin: boolean,
     readonly start: number,
   ) {
     super(timestamp, nextPosition, size);
+  }
+
+  get gtid(): string {
+    return this.split.text;
   }
 
   getTypeName(): string {

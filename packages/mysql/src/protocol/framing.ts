@@ -1,3 +1,5 @@
+import { integerText } from '@strandline/source-kit';
+import { SplitGtid } from '../position/gtids.js';
 import {
   BeginEvent,
   EVENT_TYPES,
@@ -8,6 +10,7 @@ import {
   type BinlogEvent,
   type QueryEvent,
 } from './binlog-events.js';
+import { hasBytesAt } from './bytes.js';
 
 /** A flag of MariaDB's GTID event: the group is one statement without a commit (FL_STANDALONE, sql/log_event.h). */
 const STANDALONE = 1;
@@ -60,7 +63,7 @@ export class Framing {
       buffer.copy(this.#source, 0, source, source + SOURCE_LENGTH);
       this.#sourceText = `${uuidText(this.#source)}:`;
     }
-    const gtid = this.#sourceText + number;
+    const gtid = new SplitGtid(this.#sourceText, number);
     return new FramingGtidEvent(
       timestampOf(buffer, at),
       nextPositionOf(buffer, at),
@@ -80,7 +83,10 @@ function mariadbGtid(buffer: Buffer, at: number, size: number): BinlogEvent | nu
   if (number === null) return null;
   const domain = buffer.readUInt32LE(body + 8);
   const isStandalone = (buffer.readUInt8(body + 12) & STANDALONE) !== 0;
-  const gtid = `${String(domain)}-${String(buffer.readUInt32LE(at + HEADER.serverId))}-${number}`;
+  const gtid = new SplitGtid(
+    `${String(domain)}-${String(buffer.readUInt32LE(at + HEADER.serverId))}-`,
+    number,
+  );
   // MariaDB's GTID event also serves as BEGIN.
   return new FramingGtidEvent(
     timestampOf(buffer, at),
@@ -100,16 +106,9 @@ function isBegin(buffer: Buffer, body: number, end: number): boolean {
   return end - text === BEGIN.length && hasBytesAt(buffer, text, BEGIN);
 }
 
-/** For a few bytes, a loop is faster than the native call of `Buffer.compare`. */
-function hasBytesAt(buffer: Buffer, at: number, expected: Buffer): boolean {
-  for (let index = 0; index < expected.length; index += 1)
-    if (buffer[at + index] !== expected[index]) return false;
-  return true;
-}
-
 function exactNumber(buffer: Buffer, at: number): string | null {
   const high = buffer.readUInt32LE(at + 4);
-  return high < EXACT_HIGH ? String(high * 0x1_0000_0000 + buffer.readUInt32LE(at)) : null;
+  return high < EXACT_HIGH ? integerText(high * 0x1_0000_0000 + buffer.readUInt32LE(at)) : null;
 }
 
 function timestampOf(buffer: Buffer, at: number): number {

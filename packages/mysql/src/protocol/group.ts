@@ -1,4 +1,4 @@
-import type { GtidMark } from '../position/gtids.js';
+import type { GtidMark, SplitGtid } from '../position/gtids.js';
 import type { FilePosition } from '../position/position.js';
 import type { Dropped, GroupStart, KnownOutcome } from '../position/dump-plan.js';
 import type { LogRow, RowMapper } from './row-mapper.js';
@@ -20,7 +20,7 @@ interface Savepoint {
 /** The part of a transaction, or of a standalone statement, that has been read so far. */
 export class Group implements GroupStart {
   /** The rows that have not been rolled back; empty once `overflowed` is set. */
-  readonly rows: HeldRows[] = [];
+  rows: HeldRows[] = [];
   /** The transaction has exceeded `HELD`. */
   overflowed = false;
   /** The number of rows that have not been rolled back. */
@@ -40,6 +40,8 @@ export class Group implements GroupStart {
 
   constructor(
     readonly gtid: string,
+    /** The same GTID, if it was read in this form. */
+    readonly split: SplitGtid | null,
     readonly at: FilePosition,
     readonly before: GtidMark | null,
     /** It has a BEGIN, and ends with a commit or rollback. Otherwise its one statement ends it. */
@@ -79,6 +81,8 @@ export class Group implements GroupStart {
     if (this.overflowed) return;
     this.overflowed = this.count > HELD.rows || this.#bytes > HELD.bytes;
     if (this.overflowed) this.rows.length = 0;
+    // The first `push` would reserve 17 elements.
+    else if (this.rows.length === 0) this.rows = [{ mapper, rows }];
     else this.rows.push({ mapper, rows });
   }
 

@@ -1,3 +1,4 @@
+import { integerText } from '@strandline/source-kit';
 import { JsonOutput } from './json-output.js';
 import { doubleText } from './number-text.js';
 
@@ -43,8 +44,8 @@ export function jsonText(bytes: Buffer): string {
 /** @param at the offset of the value, after its type byte */
 function writeValue(output: JsonOutput, type: number, bytes: Buffer, at: number): void {
   if (type === STRING) {
-    const { length, start } = readLength(bytes, at);
-    output.string(bytes, start, endOf(bytes, start, length));
+    const start = afterLength(bytes, at);
+    output.string(bytes, start, endOf(bytes, start, lengthOf(bytes, at, start)));
   } else if (type === SMALL_OBJECT || type === LARGE_OBJECT) {
     writeObject(output, bytes, at, type === SMALL_OBJECT ? 2 : 4);
   } else if (type === SMALL_ARRAY || type === LARGE_ARRAY) {
@@ -60,13 +61,13 @@ function scalarText(type: number, bytes: Buffer, at: number): string {
     case LITERAL:
       return LITERALS[bytes.readUInt8(at)] ?? unknown('literal', bytes.readUInt8(at));
     case INT16:
-      return String(bytes.readInt16LE(at));
+      return integerText(bytes.readInt16LE(at));
     case UINT16:
-      return String(bytes.readUInt16LE(at));
+      return integerText(bytes.readUInt16LE(at));
     case INT32:
-      return String(bytes.readInt32LE(at));
+      return integerText(bytes.readInt32LE(at));
     case UINT32:
-      return String(bytes.readUInt32LE(at));
+      return integerText(bytes.readUInt32LE(at));
     case INT64:
       return String(bytes.readBigInt64LE(at));
     case UINT64:
@@ -74,8 +75,9 @@ function scalarText(type: number, bytes: Buffer, at: number): string {
     case DOUBLE:
       return jsonDouble(bytes.readDoubleLE(at));
     case OPAQUE: {
-      const { length, start } = readLength(bytes, at + 1);
-      return opaqueText(bytes.readUInt8(at), bytes.subarray(start, endOf(bytes, start, length)));
+      const start = afterLength(bytes, at + 1);
+      const end = endOf(bytes, start, lengthOf(bytes, at + 1, start));
+      return opaqueText(bytes.readUInt8(at), bytes.subarray(start, end));
     }
     default:
       return unknown('type', type);
@@ -132,15 +134,17 @@ function endOf(bytes: Buffer, start: number, length: number): number {
   return start + length;
 }
 
-/** Seven bits a byte, least significant first; the high bit means that another byte follows. */
-function readLength(bytes: Buffer, at: number): { length: number; start: number } {
+/** The offset that follows a length. It has up to five bytes, whose high bit means that another follows. */
+function afterLength(bytes: Buffer, at: number): number {
+  for (let last = at; last < at + 5; last += 1) if (bytes.readUInt8(last) < 0x80) return last + 1;
+  return unknown('length', lengthOf(bytes, at, at + 5));
+}
+
+/** Seven bits a byte, least significant first. */
+function lengthOf(bytes: Buffer, from: number, to: number): number {
   let length = 0;
-  for (let index = 0; index < 5; index += 1) {
-    const byte = bytes.readUInt8(at + index);
-    length += (byte & 0x7f) * 2 ** (7 * index);
-    if (byte < 0x80) return { length, start: at + index + 1 };
-  }
-  return unknown('length', length);
+  for (let at = to - 1; at >= from; at -= 1) length = length * 0x80 + (bytes.readUInt8(at) & 0x7f);
+  return length;
 }
 
 function opaqueText(type: number, bytes: Buffer): string {

@@ -125,8 +125,8 @@ export class LiveLog {
         },
       },
       {
-        events: (events, context) => {
-          pending.events(events, context);
+        event: (event, context) => {
+          pending.event(event, context);
         },
         passed: (point) => {
           pending.passed(point, null);

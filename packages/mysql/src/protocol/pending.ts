@@ -8,8 +8,8 @@ import { WHOLE } from '../position/position.js';
  * kernel's socket buffer needs no garbage collection.
  */
 const OPTIONS: PendingOptions<PassedPoint> = {
-  high: { events: 1_024, bytes: 16 * 1024 * 1024 },
-  low: { events: 256, bytes: 4 * 1024 * 1024 },
+  high: { events: 512, bytes: 16 * 1024 * 1024 },
+  low: { events: 128, bytes: 4 * 1024 * 1024 },
   position: (point) => point.position(WHOLE),
 };
 

@@ -9,6 +9,8 @@ interface Cell {
   /** The size in bytes of the value's length prefix; 0 for a fixed `width`. */
   readonly prefix: number;
   readonly width: number;
+  /** The previous text, if it was short. Consecutive events often have the same type. */
+  last: string;
 }
 
 /** Event types (sql/log_event.h). MariaDB writes the first format, MySQL the second. */
@@ -17,6 +19,9 @@ const WRITE_ROWS_V2 = 30;
 const TABLE_ID_AND_FLAGS = 8;
 /** The largest length-encoded number that takes one byte. */
 const ONE_BYTE = 250;
+const SHORT_TEXT = 64;
+const LAST_ASCII = 0x7f;
+const ALL_PRESENT = Buffer.alloc((ONE_BYTE + 7) >> 3, 0xff);
 /** A 64-bit number with a high word below this is an exact, positive Number. */
 const EXACT_HIGH = 0x20_0000;
 
@@ -54,13 +59,12 @@ export class PlainRows {
     let at = body + TABLE_ID_AND_FLAGS;
     if (type === WRITE_ROWS_V2) at += bytes.readUInt16LE(at);
     if (bytes[at] !== cells.length) return null;
-    const present = bytes.subarray(at + 1, at + 1 + ((cells.length + 7) >> 3));
-    for (let index = 0; index < cells.length; index += 1) if (!isSet(present, 0, index)) return null;
-    const rows = readRows(bytes, at + 1 + present.length, end, cells);
+    for (let index = 0; index < cells.length; index += 1) if (!isSet(bytes, at + 1, index)) return null;
+    const rows = readRows(bytes, at + 1 + ((cells.length + 7) >> 3), end, cells);
     if (rows === null) return null;
     const timestamp = bytes.readUInt32LE(header) * 1_000;
     const nextPosition = bytes.readUInt32LE(header + HEADER.nextPosition);
-    return new InsertEvent(timestamp, nextPosition, end - body, tableId, rows, present);
+    return new InsertEvent(timestamp, nextPosition, end - body, tableId, rows, ALL_PRESENT);
   }
 
   #layoutOf(tableId: number): readonly Cell[] | null {
@@ -86,12 +90,13 @@ function cellOf(column: DecodedColumn, schema: DecodedSchema | undefined): Cell 
     const fixed =
       type === ENUM ? metadata.size : temporal && temporal + (((metadata.decimals ?? 0) + 1) >> 1);
     const width = integer ?? fixed ?? 0;
-    return prefix + width === 0 ? null : { field, kind: 'unused', prefix, width };
+    return prefix + width === 0 ? null : { field, kind: 'unused', prefix, width, last: '' };
   }
-  if (integer !== undefined) return { field, kind: 'number', prefix: 0, width: integer };
+  if (integer !== undefined) return { field, kind: 'number', prefix: 0, width: integer, last: '' };
   if (prefix === 0) return null;
   const isBytes = type === BLOB ? charset === null : schema?.COLUMN_TYPE.startsWith('varbinary') === true;
-  return isBytes ? { field, kind: column.isUtf8 === true ? 'text' : 'bytes', prefix, width: 0 } : null;
+  const kind = column.isUtf8 === true ? 'text' : 'bytes';
+  return isBytes ? { field, kind, prefix, width: 0, last: '' } : null;
 }
 
 function prefixOf({ type, metadata = {} }: DecodedColumn): number {
@@ -106,14 +111,15 @@ function readRows(
   end: number,
   cells: readonly Cell[],
 ): RowsEvent['rows'] | null {
-  const rows: Record<string, unknown>[] = [];
+  let rows: Record<string, unknown>[] | null = null;
   let at = from;
   while (at < end) {
     const row: Record<string, unknown> = {};
     const nulls = at;
     at += (cells.length + 7) >> 3;
     let index = 0;
-    for (const { field, kind, prefix, width } of cells) {
+    for (const cell of cells) {
+      const { field, kind, prefix, width } = cell;
       if (isSet(bytes, nulls, index++)) {
         row[field] = null;
         continue;
@@ -122,20 +128,37 @@ function readRows(
       if (start > end) return null;
       at = start + (prefix === 0 ? width : bytes.readUIntLE(at, prefix));
       if (at > end) return null;
-      if (kind === 'text') {
-        const text = bytes.toString('utf8', start, at);
-        // Only the bytes show whether a replacement character was stored, or stands for invalid ones.
-        row[field] = text.includes('\uFFFD') ? bytes.subarray(start, at) : text;
-      } else if (kind === 'bytes') row[field] = bytes.subarray(start, at);
+      if (kind === 'text') row[field] = textOf(cell, bytes, start, at);
+      else if (kind === 'bytes') row[field] = bytes.subarray(start, at);
       else if (kind === 'number') {
         const number = smallNumber(bytes, start, width);
         if (number < 0) return null;
         row[field] = number;
       }
     }
-    rows.push(row);
+    // The first `push` would reserve 17 elements.
+    if (rows === null) rows = [row];
+    else rows.push(row);
   }
   return at === end ? rows : null;
+}
+
+function textOf(cell: Cell, bytes: Buffer, start: number, end: number): string | Buffer {
+  if (isAsciiOf(cell.last, bytes, start, end)) return cell.last;
+  const text = bytes.toString('utf8', start, end);
+  // Only the bytes show whether a replacement character was stored, or stands for invalid ones.
+  if (text.includes('\uFFFD')) return bytes.subarray(start, end);
+  if (text.length <= SHORT_TEXT) cell.last = text;
+  return text;
+}
+
+function isAsciiOf(text: string, bytes: Buffer, start: number, end: number): boolean {
+  if (text.length !== end - start) return false;
+  for (let index = 0; index < text.length; index += 1) {
+    const code = text.charCodeAt(index);
+    if (code > LAST_ASCII || code !== bytes[start + index]) return false;
+  }
+  return true;
 }
 
 /** Reads an integer that is exact, and the same whether signed or unsigned. Returns a negative number for any other. */

@@ -1,4 +1,5 @@
 import type { BinlogEvent, TableMapEvent } from './binlog-events.js';
+import { hasBytesAt } from './bytes.js';
 
 /** zongji's table maps by table id, with which it decodes rows. */
 type LibraryMaps = Readonly<Record<number, unknown>>;
@@ -28,22 +29,43 @@ export function spatialAsBlob(bytes: Buffer, body: number, end: number): void {
 
 /** The table id with which the body of a table map or row event starts. */
 export function tableIdOf(bytes: Buffer, body: number): number {
-  return bytes.readUIntLE(body, TABLE_ID_LENGTH);
-}
-
-/** The table that a table map describes. */
-export function tableOf(bytes: Buffer, body: number): { readonly schema: string; readonly table: string } {
-  const schema = body + TABLE_ID_LENGTH + FLAGS_LENGTH + 1;
-  const schemaEnd = schema + bytes.readUInt8(schema - 1);
-  const table = schemaEnd + 2;
-  return {
-    schema: bytes.toString('utf8', schema, schemaEnd),
-    table: bytes.toString('utf8', table, table + bytes.readUInt8(table - 1)),
-  };
+  const high = bytes.readUInt16LE(body + 4);
+  const low = bytes.readUInt32LE(body);
+  // Without the multiplication, V8 keeps the usual id a small integer, which is a faster key.
+  return high === 0 ? low : high * 0x1_0000_0000 + low;
 }
 
 /** Table ids whose maps are cached. A table gets a new id with each DDL statement, so the cache is emptied at this size. */
 const CACHED = 16_384;
+
+interface TableName {
+  readonly schema: string;
+  readonly table: string;
+  /** Both names with their lengths, as the table map has them. */
+  readonly bytes: Uint8Array;
+}
+
+/** Reads the names in table maps. They are cached by table id, because decoding them costs as much as a row. */
+export class TableNames {
+  readonly #cached = new Map<number, TableName>();
+
+  of(bytes: Buffer, body: number): TableName {
+    const id = tableIdOf(bytes, body);
+    const from = body + TABLE_ID_LENGTH + FLAGS_LENGTH;
+    const cached = this.#cached.get(id);
+    if (cached !== undefined && hasBytesAt(bytes, from, cached.bytes)) return cached;
+    const schemaEnd = from + 1 + bytes.readUInt8(from);
+    const end = schemaEnd + 2 + bytes.readUInt8(schemaEnd + 1);
+    const name = {
+      schema: bytes.toString('utf8', from + 1, schemaEnd),
+      table: bytes.toString('utf8', schemaEnd + 2, end),
+      bytes: new Uint8Array(bytes.subarray(from, end)),
+    };
+    if (this.#cached.size >= CACHED) this.#cached.clear();
+    this.#cached.set(id, name);
+    return name;
+  }
+}
 
 interface CachedMap {
   readonly bytes: Buffer;
@@ -64,8 +86,7 @@ export class TableMaps {
   /** The event that zongji decoded from the same bytes before; null if it must decode them. */
   find(bytes: Buffer, from: number, to: number, maps: LibraryMaps): BinlogEvent | null {
     const cached = this.#cached.get(tableIdOf(bytes, from));
-    if (cached === undefined || bytes.compare(cached.bytes, 0, cached.bytes.length, from, to) !== 0)
-      return null;
+    if (cached?.bytes.length !== to - from || !hasBytesAt(bytes, from, cached.bytes)) return null;
     // A map of another table may have reused the id meanwhile.
     return maps[cached.event.tableId] === cached.entry ? cached.event : null;
   }

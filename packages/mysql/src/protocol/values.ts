@@ -1,6 +1,6 @@
 import { isUtf8 } from 'node:buffer';
 import { mysqlLiteral } from '@strandline/sql';
-import { uuidDigits } from '@strandline/source-kit';
+import { integerText, uuidDigits } from '@strandline/source-kit';
 import type { Charsets } from '../catalog/charsets.js';
 import type { ColumnType } from '../catalog/table.js';
 import { jsonText } from './json-binary.js';
@@ -128,7 +128,7 @@ function utf8Text(bytes: Buffer): string {
 const UNORDERED: Codec = { ...TEXT, literal: null };
 
 const INTEGER: Codec = {
-  fromLog: (value) => (typeof value === 'number' ? String(value) : unpadded(numberOrString(value))),
+  fromLog: (value) => (typeof value === 'number' ? integerText(value) : unpadded(numberOrString(value))),
   select: plain,
   fromQuery: (bytes) => unpadded(bytes.toString('latin1')),
   literal: plain,

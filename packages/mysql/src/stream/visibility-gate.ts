@@ -76,7 +76,7 @@ export class VisibilityGate {
 
   async #pollMysql(): Promise<Visible> {
     const executed = parseExecuted('mysql', await readGtidVariable(this.#sql, 'gtid_executed'));
-    return ({ id }) => executed.contains(id);
+    return (context) => executed.contains(context.split ?? context.id);
   }
 
   async #pollMariadb(): Promise<Visible> {

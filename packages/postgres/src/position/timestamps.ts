@@ -1,3 +1,5 @@
+import { integerText } from '@strandline/source-kit';
+
 /** Microseconds between the Unix epoch and the Postgres epoch, 2000-01-01 UTC. */
 const POSTGRES_EPOCH_MICROS = 946_684_800_000_000n;
 
@@ -12,7 +14,7 @@ export function formatMicros(micros: bigint): string {
     lastSecond.text = new Date(second * 1_000).toISOString().slice(0, -'000Z'.length);
     lastSecond.second = second;
   }
-  return `${lastSecond.text}${String(Number(unixMicros % 1_000_000n)).padStart(6, '0')}Z`;
+  return `${lastSecond.text}${integerText(Number(unixMicros % 1_000_000n)).padStart(6, '0')}Z`;
 }
 
 /** A clock reading (Unix milliseconds) as Postgres' microseconds. */

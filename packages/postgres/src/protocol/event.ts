@@ -5,6 +5,7 @@ import {
   type Position,
   type Transaction,
 } from '@strandline/core';
+import { integerText } from '@strandline/source-kit';
 import { formatLsn, type Lsn } from '../position/lsn.js';
 import { rowPosition } from '../position/position.js';
 import { formatMicros } from '../position/timestamps.js';
@@ -61,6 +62,6 @@ export class PostgresEvent extends LazyEvent {
   get transaction(): Transaction {
     const context = this.#context;
     context.commitTime ??= formatMicros(context.commitMicros);
-    return { id: String(context.xid), ordinal: this.#ordinal, commitTime: context.commitTime };
+    return { id: integerText(context.xid), ordinal: this.#ordinal, commitTime: context.commitTime };
   }
 }

@@ -26,14 +26,16 @@ export function rowFault(
   idColumn: string,
   nullKey: 'reject' | 'unordered',
 ): RowFault | null {
-  if (id === null)
-    return {
-      describe: (_, table, position) =>
-        `A row of ${table} at ${position} has NULL in its id column ${idColumn}.`,
-      remedy: 'Map an id column that is never NULL.',
-    };
+  if (id === null) return nullId(idColumn);
   if (typeof key === 'string') return null;
   return key ?? (nullKey === 'reject' ? NULL_KEY : null);
+}
+
+function nullId(column: string): RowFault {
+  return {
+    describe: (_, table, position) => `A row of ${table} at ${position} has NULL in its id column ${column}.`,
+    remedy: 'Map an id column that is never NULL.',
+  };
 }
 
 /** Calls the user's key function. Null means that the row has no key. */

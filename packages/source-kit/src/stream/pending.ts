@@ -69,17 +69,16 @@ export class Pending<Event extends OutboxEvent, Context extends object, Point> {
   /** Adds the next event of a transaction. */
   event(event: Event, context: Context): void {
     this.#events.push(event);
-    this.#count(1, event.bytes, context);
-  }
-
-  /** Adds the next events of one transaction, in their order. */
-  events(events: readonly Event[], context: Context): void {
-    let bytes = 0;
-    for (const event of events) {
-      this.#events.push(event);
-      bytes += event.bytes;
+    const { bytes } = event;
+    this.#bytes += bytes;
+    const last = this.#groups.at(-1);
+    if (last?.context === context && last.passed === null) {
+      last.count += 1;
+      last.bytes += bytes;
+    } else {
+      this.#groups.push(new Group<Context, Point>(context, 1, bytes, null));
     }
-    this.#count(events.length, bytes, context);
+    this.wake();
   }
 
   /** Records that the log has been read up to `point`. `context` is the transaction that ends there, if any. */
@@ -138,18 +137,6 @@ export class Pending<Event extends OutboxEvent, Context extends object, Point> {
     this.#events = [];
     this.#groups = [];
     this.#bytes = 0;
-  }
-
-  #count(events: number, bytes: number, context: Context): void {
-    this.#bytes += bytes;
-    const last = this.#groups.at(-1);
-    if (last?.context === context && last.passed === null) {
-      last.count += events;
-      last.bytes += bytes;
-    } else {
-      this.#groups.push(new Group<Context, Point>(context, events, bytes, null));
-    }
-    this.wake();
   }
 
   /** Resolves `arrival` without an event, for example to report a failure. */
