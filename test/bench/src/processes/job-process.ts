@@ -1,9 +1,5 @@
 import { once } from 'node:events';
 import { FaultError } from '../readers/check.js';
-import { readWithNoOp } from '../readers/no-op.js';
-import { readNoting } from '../readers/noting.js';
-import { runLane } from '../real-work/run-lane.js';
-import { writePaced } from '../writer/paced-writer.js';
 import type { Order, Report } from './jobs.js';
 
 /** The entry of each measuring process: one order in, one result out. */
@@ -18,19 +14,19 @@ function tell(report: Report): Promise<void> {
 
 const ready = (): void => void tell({ kind: 'ready' });
 
+/** A process loads only its own job, because the others would cost it time and memory. */
 async function carryOut(order: Order): Promise<unknown> {
   switch (order.job) {
     case 'part':
-      // The parts load the servers and the test kit, which would cost a measuring process time and memory.
       return (await import('../benchmarks/measure-part.js')).measurePart(order.settings);
     case 'realWork':
-      return runLane(order.settings);
+      return (await import('../real-work/run-lane.js')).runLane(order.settings);
     case 'noOp':
-      return readWithNoOp(order.settings, ready);
+      return (await import('../readers/no-op.js')).readWithNoOp(order.settings, ready);
     case 'noting':
-      return readNoting(order.settings, ready);
+      return (await import('../readers/noting.js')).readNoting(order.settings, ready);
     case 'writer':
-      return writePaced(order.settings);
+      return (await import('../writer/paced-writer.js')).writePaced(order.settings);
   }
 }
 

@@ -1,8 +1,6 @@
 import { mysql } from 'strandline';
 import type { Driver } from '../driver.js';
 import { outboxMapping } from '../outbox-mapping.js';
-import { connectWriter } from './mysql-writer.js';
-import { whenStreaming } from './when-streaming.js';
 
 export const mysqlDriver: Driver = {
   source: (settings) =>
@@ -11,6 +9,6 @@ export const mysqlDriver: Driver = {
       outbox: outboxMapping(settings),
       start: 'earliest',
     }),
-  whenStreaming,
-  connectWriter,
+  whenStreaming: async () => (await import('./when-streaming.js')).whenStreaming(),
+  connectWriter: async (url) => (await import('./mysql-writer.js')).connectWriter(url),
 };

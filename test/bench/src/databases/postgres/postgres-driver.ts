@@ -2,7 +2,6 @@ import { postgres, type Source } from 'strandline';
 import type { Driver } from '../driver.js';
 import { outboxMapping } from '../outbox-mapping.js';
 import { PUBLICATION } from './outbox.js';
-import { connectWriter } from './postgres-writer.js';
 
 export const postgresDriver: Driver = {
   source: (settings) =>
@@ -17,7 +16,7 @@ export const postgresDriver: Driver = {
     ),
   // A pipeline has started when it streams.
   whenStreaming: () => Promise.resolve(),
-  connectWriter,
+  connectWriter: async (url) => (await import('./postgres-writer.js')).connectWriter(url),
 };
 
 /**
