@@ -1,6 +1,6 @@
 import { PermanentError } from '@strandline/core';
 import { databaseKinds } from '@strandline/test-kit';
-import type { PoolConnection, RowDataPacket } from 'mysql2/promise';
+import type { Pool, PoolConnection, RowDataPacket } from 'mysql2/promise';
 import type { PoolClient } from 'pg';
 import { describe, expect, test, vi } from 'vitest';
 import {
@@ -385,19 +385,28 @@ describe.each(databaseKinds)('%s: an inbox', (kind) => {
 });
 
 test.each(databaseKinds.filter((kind) => kind !== 'postgres'))(
-  '%s: an inbox keeps its connection for consecutive events while nobody waits for the pool',
+  '%s: an inbox keeps its connections for consecutive events once nobody else waits for the pool',
   async (kind) => {
     await using db = await InboxDatabase.create(kind);
-    const wrappers: unknown[] = [];
-    const handle = db.handlerOn(db.open(1).pool, async ({ raw }) => {
-      wrappers.push(raw);
-      await (raw as PoolConnection).query('SELECT 1');
-    });
-    await handle(event, context());
-    vi.spyOn(performance, 'now').mockReturnValue(performance.now() + 1_000);
-    for (const id of ['2', '3']) await handle(outboxEvent(id), context());
+    const pool = db.open(4).pool as Pool;
     // The pool creates a wrapper for each checkout.
-    expect([wrappers.length, new Set(wrappers).size]).toEqual([3, 1]);
+    const checkouts = new Set<object>();
+    const handle = db.handlerOn(pool, ({ raw }) => checkouts.add(raw));
+    await handle(event, context());
+    let clock = performance.now();
+    vi.spyOn(performance, 'now').mockImplementation(() => (clock += 101));
+    let next = 2;
+    let last = Infinity;
+    const workers = [1, 2, 3, 4].map(async () => {
+      while (next < last) await handle(outboxEvent(String(next++)), context());
+    });
+    (await pool.getConnection()).release();
+    (await pool.getConnection()).release();
+    checkouts.clear();
+    last = next + 100;
+    await Promise.all(workers);
+    // Those that were in use, and one more for each.
+    expect(checkouts.size).toBeLessThanOrEqual(8);
   },
 );
 

@@ -33,8 +33,6 @@ export interface InboxConnection<Tx> {
   readonly driverConnection: object;
   /** Whether a setting of the connection was changed. */
   readonly needsRestore: boolean;
-  /** False only if nobody is waiting for a connection of the pool. */
-  isWanted(): boolean;
   /**
    * Begins the transaction and inserts the missing rows of `records` and `also`. Waits for open transactions that have
    * inserted one of them.
@@ -66,6 +64,8 @@ export interface Database<Tx> {
    */
   prepare(): Promise<void>;
   open(): Promise<InboxConnection<Tx>>;
+  /** The number of callers that wait for a connection of the pool. Infinity if it is unknown. */
+  readonly waiting: number;
   /** Reads the state of the table and this user's privileges on it. Changes nothing. */
   inspect(): Promise<InboxFacts>;
 }

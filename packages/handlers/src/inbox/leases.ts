@@ -18,6 +18,8 @@ export class Leases<Tx> {
   readonly #database: Database<Tx>;
   readonly #idle: Lease<Tx>[] = [];
   #isSweepScheduled = false;
+  /** Connections that are being restored. The call that follows each may wait for it, which must not end further leases. */
+  #returning = 0;
 
   constructor(database: Database<Tx>) {
     this.#database = database;
@@ -38,15 +40,16 @@ export class Leases<Tx> {
   /** Returns a connection that has no open transaction. */
   done(lease: Lease<Tx>): void {
     if (!lease.connection.needsRestore) lease.connection.release();
-    else if (lease.connection.isWanted() && performance.now() > lease.expiresAt)
+    else if (this.#database.waiting > this.#returning && performance.now() > lease.expiresAt)
       void this.release(lease.connection);
     else this.#keep(lease);
   }
 
   /** Never rejects: a connection that cannot be restored, or whose `lastUse` fails, is closed. */
   async release(connection: InboxConnection<Tx>, lastUse?: () => Promise<void>): Promise<void> {
+    this.#returning += 1;
     try {
-      await connection.restore();
+      await connection.restore().finally(() => (this.#returning -= 1));
       await lastUse?.();
     } catch {
       connection.destroy();

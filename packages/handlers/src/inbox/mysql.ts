@@ -9,7 +9,6 @@ import { MysqlSavepoint, type DriverAccess } from './mysql-savepoint.js';
 import { driverOf, send } from './mysql-send.js';
 import { MysqlServers } from './mysql-servers.js';
 import { inspectMysql, mysqlDdl, prepareMysql } from './mysql-table.js';
-import { watchWaiters } from './mysql-waiters.js';
 import type { ValidOptions } from './options.js';
 
 export class MysqlDatabase implements Database<PoolConnection> {
@@ -29,14 +28,18 @@ export class MysqlDatabase implements Database<PoolConnection> {
   }
 
   async open(): Promise<InboxConnection<PoolConnection>> {
-    const isWanted = watchWaiters(this.#pool);
     return new MysqlInboxConnection(
       await this.#pool.getConnection(),
-      isWanted,
       backquoteTable(this.#options.table),
       this.#servers,
       this.#access,
     );
+  }
+
+  get waiting(): number {
+    // mysql2 has no public count.
+    const { _connectionQueue: queue } = this.#pool.pool as { _connectionQueue?: { length?: number } };
+    return queue?.length ?? Infinity;
   }
 
   async inspect(): Promise<InboxFacts> {
@@ -58,7 +61,6 @@ class MysqlInboxConnection implements InboxConnection<PoolConnection> {
 
   constructor(
     readonly tx: PoolConnection,
-    readonly isWanted: () => boolean,
     table: string,
     servers: MysqlServers | null,
     access: DriverAccess,

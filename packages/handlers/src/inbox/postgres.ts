@@ -32,6 +32,10 @@ export class PostgresDatabase implements Database<PoolClient> {
     return new PostgresInboxConnection(await this.#pool.connect(), this.#table, this.#records);
   }
 
+  get waiting(): number {
+    return this.#pool.waitingCount;
+  }
+
   async inspect(): Promise<InboxFacts> {
     const { table, create } = this.#options;
     const state = await inspectPostgres(this.#pool, table);
@@ -58,10 +62,6 @@ class PostgresInboxConnection implements InboxConnection<PoolClient> {
 
   get driverConnection(): object {
     return this.tx;
-  }
-
-  isWanted(): boolean {
-    return true;
   }
 
   async record(records: Records, also?: Records): Promise<readonly string[]> {
