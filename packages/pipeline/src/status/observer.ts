@@ -205,14 +205,21 @@ const MAX_TRACKED = 1_000;
  * accurate to one snapshot interval, and is never too high.
  */
 export class CallAges {
-  #seen = new Map<object, number>();
+  /** Weak, because a call's context holds its events, and most calls end long before the next snapshot. */
+  #seen = new WeakMap<object, number>();
 
   /** @param calls longest-running first */
   snapshot(calls: Iterable<RunningCall>, now: number): (call: RunningCall) => number {
-    const seen = new Map<object, number>();
+    const seen = new WeakMap<object, number>();
+    let previous: object | null = null;
+    let count = 0;
     for (const { context } of calls) {
+      // The keys of one batch are consecutive.
+      if (context === previous) continue;
+      previous = context;
       seen.set(context, this.#seen.get(context) ?? now);
-      if (seen.size === MAX_TRACKED) break;
+      count += 1;
+      if (count === MAX_TRACKED) break;
     }
     this.#seen = seen;
     return ({ context }) => now - (seen.get(context) ?? now);

@@ -1,4 +1,7 @@
 import { Strand, type OpenRequest, type SourceStream } from '@strandline/core';
+import { setImmediate } from 'node:timers/promises';
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
 import { describe, expect, it } from 'vitest';
 import { definePipeline } from '../../src/api/define-pipeline.js';
 import type { Pipeline } from '../../src/api/pipeline.js';
@@ -301,6 +304,25 @@ describe('the age of a call', () => {
     expect(ages.snapshot([one], 2_000)(one)).toBe(1_000);
     expect(ages.snapshot([next], 3_000)(next)).toBe(0);
     expect(ages.snapshot([next, one], 4_000)(one)).toBe(0);
+  });
+
+  it('does not keep the events of a call that has ended', async () => {
+    const ages = new CallAges();
+    const scope = handlerScope({ name: 'shop', batch: undefined }, recordingLog().log);
+    const observed = (): WeakRef<object> => {
+      const head = event('a', 1);
+      const context = new CallContext(head, 1, scope);
+      ages.snapshot([{ strand: new Strand('a'), context, stuck: false, startedAt: 0 }], 1_000);
+      return new WeakRef(head);
+    };
+    const reference = observed();
+    // A WeakRef holds its target until the end of the current job.
+    await setImmediate();
+    setFlagsFromString('--expose-gc');
+    (runInNewContext('gc') as () => void)();
+    expect(reference.deref()).toBeUndefined();
+    // This also keeps `ages` reachable during the collection.
+    expect(ages).toBeInstanceOf(CallAges);
   });
 });
 

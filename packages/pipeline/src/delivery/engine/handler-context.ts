@@ -189,10 +189,11 @@ export class CallContext implements HandlerContext, CallRecord {
     const earlier = this.#aborted;
     this.onAbort(listener);
     if (earlier === null) return;
-    this.#aborted = (reason) => {
+    const both = (reason: unknown): void => {
       earlier(reason);
       listener(reason);
     };
+    this.#aborted = both;
   }
 }
 

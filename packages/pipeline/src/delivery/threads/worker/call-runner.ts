@@ -91,9 +91,10 @@ export class CallRunner {
       ? new BatchCallContext(head, events, attempt, scope)
       : new CallContext(head, attempt, scope);
     if (ctx instanceof BatchCallContext) {
-      ctx.onProgress = (): void => {
+      const onProgress = (): void => {
         this.#options.results.add({ id, kind: 'progress' });
       };
+      ctx.onProgress = onProgress;
     }
     this.#running.set(id, ctx);
     const input = isBatched ? events : head;
