@@ -113,16 +113,13 @@ export class BatchDelivery {
         return [];
       }
       this.#delays.delete(url.href);
-      const report = await this.#shared.sender.post(
-        batchMessage(items, url),
-        first.event,
-        this.#ctx,
-        (...delay) => {
-          this.#delays.set(url.href, delay);
-          // A context that a test has built by hand supports only one delay for all events.
-          if (callRecordOf(this.#ctx) === undefined) this.#ctx.retryAfter(...delay);
-        },
-      );
+      const message = batchMessage(items, url);
+      for (const item of items) item.envelope = '';
+      const report = await this.#shared.sender.post(message, first.event, this.#ctx, (...delay) => {
+        this.#delays.set(url.href, delay);
+        // A context that a test has built by hand supports only one delay for all events.
+        if (callRecordOf(this.#ctx) === undefined) this.#ctx.retryAfter(...delay);
+      });
       return report === null ? items : this.#withoutReported(items, report);
     } catch (error) {
       this.#requestFailed(url, items, error);

@@ -4,14 +4,20 @@ import { forwardedOf } from './forward.js';
 import type { ValidOptions } from './options.js';
 import { targetOf } from './target.js';
 
-/** An event that is ready to be sent. */
-export interface BatchItem {
-  readonly event: OutboxEvent;
-  readonly url: URL;
-  readonly idempotencyKey: string;
-  readonly envelope: string;
+/** An event that is ready to be sent. As a literal, V8 could allocate it in the old generation, where it would retain its event. */
+export class BatchItem {
   /** The length of the envelope in UTF-8. */
   readonly bytes: number;
+
+  /** @param envelope emptied once it is in a request's body, so that it does not outlive a young collection */
+  constructor(
+    readonly event: OutboxEvent,
+    readonly url: URL,
+    readonly idempotencyKey: string,
+    public envelope: string,
+  ) {
+    this.bytes = Buffer.byteLength(envelope);
+  }
 }
 
 export interface BatchRequest {
@@ -34,7 +40,7 @@ export function itemOf(
   const url = targetOf(event, options);
   const idempotencyKey = ctx.idempotencyKeyOf(event);
   const envelope = envelopeOf(event, idempotencyKey, forwardedOf(event, options.forward));
-  return { event, url, idempotencyKey, envelope, bytes: Buffer.byteLength(envelope) };
+  return new BatchItem(event, url, idempotencyKey, envelope);
 }
 
 /**

@@ -58,7 +58,9 @@ class Exchange implements Dispatcher.DispatchHandler {
   readonly #request: ExchangeRequest;
   readonly #resolve: (response: WebhookResponse) => void;
   readonly #reject: (reason: unknown) => void;
-  readonly #onAbort: () => void;
+  readonly #onAbort = (): void => {
+    this.abort(this.#request.signal.reason);
+  };
   #state: 'queued' | 'sent' | 'answered' | 'ended' = 'queued';
   #controller: Dispatcher.DispatchController | null = null;
   #timer: NodeJS.Timeout | undefined;
@@ -75,9 +77,6 @@ class Exchange implements Dispatcher.DispatchHandler {
     this.#request = request;
     this.#resolve = resolve;
     this.#reject = reject;
-    this.#onAbort = () => {
-      this.abort(request.signal.reason);
-    };
     request.signal.addEventListener('abort', this.#onAbort, { once: true });
   }
 
