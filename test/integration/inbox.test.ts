@@ -1,7 +1,7 @@
 import { PermanentError } from '@strandline/core';
 import { databaseKinds } from '@strandline/test-kit';
 import type { Pool, PoolConnection, RowDataPacket } from 'mysql2/promise';
-import type { PoolClient } from 'pg';
+import type { Pool as PgPool, PoolClient } from 'pg';
 import { describe, expect, test, vi } from 'vitest';
 import {
   context,
@@ -536,3 +536,21 @@ function losing({ raw }: Tx, when: 'before' | 'after'): void {
     throw lost;
   };
 }
+
+test.runIf(databaseKinds.includes('postgres'))(
+  'an inbox works on a pg client whose query is wrapped for promises only',
+  async () => {
+    await using db = await InboxDatabase.create('postgres');
+    const pool = db.open(1).pool as PgPool;
+    const handle = db.handlerOn(pool, increment(true));
+    await handle(event, context());
+    const client = await pool.connect();
+    const query = client.query.bind(client);
+    Object.assign(client, {
+      query: (text: string, values?: unknown[]) => query(text, values).then((result) => result),
+    });
+    client.release();
+    await handle(outboxEvent('2'), context());
+    expect([await db.counter('k'), await db.records()]).toEqual([2, 2]);
+  },
+);

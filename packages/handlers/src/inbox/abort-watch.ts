@@ -8,7 +8,7 @@ export class AbortWatch {
   isAborted = false;
   #reason: unknown;
   #reject: ((reason: unknown) => void) | null = null;
-  #removeListener: (() => void) | null = null;
+  readonly #signal: AbortSignal | null = null;
 
   constructor(ctx: HandlerContext) {
     const record = callRecordOf(ctx);
@@ -18,14 +18,9 @@ export class AbortWatch {
       return;
     }
     const { signal } = ctx;
-    const listener = (): void => {
-      this.#abort(signal.reason);
-    };
-    if (signal.aborted) listener();
-    signal.addEventListener('abort', listener);
-    this.#removeListener = () => {
-      signal.removeEventListener('abort', listener);
-    };
+    this.#signal = signal;
+    if (signal.aborted) this.#onSignal();
+    signal.addEventListener('abort', this.#onSignal);
   }
 
   throwIfAborted(): void {
@@ -48,8 +43,12 @@ export class AbortWatch {
   }
 
   close(): void {
-    this.#removeListener?.();
+    this.#signal?.removeEventListener('abort', this.#onSignal);
   }
+
+  readonly #onSignal = (): void => {
+    this.#abort(this.#signal?.reason);
+  };
 
   readonly #abort = (reason: unknown): void => {
     if (this.isAborted) return;

@@ -49,6 +49,8 @@ export class MysqlDatabase implements Database<PoolConnection> {
   }
 }
 
+const NO_RECORDS: Records = { inbox: '', digests: [] };
+
 class MysqlInboxConnection implements InboxConnection<PoolConnection> {
   needsRestore = false;
   server: string | null = null;
@@ -57,7 +59,7 @@ class MysqlInboxConnection implements InboxConnection<PoolConnection> {
   readonly #servers: MysqlServers | null;
   readonly #table: string;
   readonly #savepoint: MysqlSavepoint;
-  #inserted: Records = { inbox: '', digests: [] };
+  #inserted = NO_RECORDS;
 
   constructor(
     readonly tx: PoolConnection,
@@ -90,6 +92,8 @@ class MysqlInboxConnection implements InboxConnection<PoolConnection> {
       await this.rollback();
       throw (await this.#seesRecords()) ? new InboxEndedError() : rolledBackError();
     }
+    // The connection outlives the transaction.
+    this.#inserted = NO_RECORDS;
     try {
       await send(this.driverConnection, 'COMMIT');
     } catch (error) {

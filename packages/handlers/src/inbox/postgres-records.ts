@@ -106,5 +106,19 @@ function isDirect(tx: PoolClient, pid: string | undefined): boolean {
 
 /** pg returns one result for each statement, which its types do not say. */
 function begin(tx: PoolClient, statements: string): Promise<Result[]> {
-  return tx.query(`BEGIN; ${statements}; SAVEPOINT strandline_inbox`) as unknown as Promise<Result[]>;
+  return send(tx, `BEGIN; ${statements}; SAVEPOINT strandline_inbox`) as Promise<Result[]>;
+}
+
+/**
+ * pg's own promise keeps the text until V8's next full collection, so this passes a callback. A wrapper that the
+ * application has put on the client may not expect one.
+ */
+function send(tx: PoolClient, text: string): Promise<unknown> {
+  if (Object.hasOwn(tx, 'query')) return tx.query(text);
+  return new Promise((resolve, reject) => {
+    tx.query(text, (error: Error | null | undefined, results) => {
+      if (error) reject(error);
+      else resolve(results);
+    });
+  });
 }
