@@ -56,8 +56,12 @@ async function insert(tx: PoolConnection, table: string, { inbox, digests }: Rec
   const before = `(${tx.escape(inbox)},x'`;
   const after = "',UTC_TIMESTAMP(6))";
   for (const chunk of chunksOf(digests)) {
-    const rows = before + chunk.join(`${after},${before}`) + after;
-    await send(driverOf(tx), `INSERT INTO ${table} (inbox, event, recorded_at) VALUES ${rows}`);
+    const head = `INSERT INTO ${table} (inbox, event, recorded_at) VALUES ${before}`;
+    // Joined as a whole, because concatenation would copy the text once more.
+    const pieces = chunk.map(
+      (digest, index) => (index === 0 ? head : '') + digest + (index === chunk.length - 1 ? after : ''),
+    );
+    await send(driverOf(tx), pieces.join(`${after},${before}`));
   }
 }
 

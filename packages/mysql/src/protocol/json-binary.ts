@@ -29,6 +29,8 @@ const DATETIMES = new Set([7, 12]);
 /** Characters of base64 after which the server breaks the line. */
 const BASE64_LINE = 76;
 
+const OUTPUT = new JsonOutput();
+
 /**
  * Prints a binary JSON value exactly as the server does. zongji turns decimals into strings and 1.0 into 1, and orders
  * an object's members as JavaScript does.
@@ -36,9 +38,12 @@ const BASE64_LINE = 76;
 export function jsonText(bytes: Buffer): string {
   // The server reads a value without bytes as null.
   if (bytes.length === 0) return 'null';
-  const output = new JsonOutput();
-  writeValue(output, bytes.readUInt8(0), bytes, 1);
-  return output.toString();
+  try {
+    writeValue(OUTPUT, bytes.readUInt8(0), bytes, 1);
+    return OUTPUT.toString();
+  } finally {
+    OUTPUT.clear();
+  }
 }
 
 /** @param at the offset of the value, after its type byte */

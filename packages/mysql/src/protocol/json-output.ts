@@ -2,15 +2,16 @@ const QUOTE = 0x22;
 const BACKSLASH = 0x5c;
 const SPACE = 0x20;
 
-/** Most documents fit. A larger one gets a buffer of its own, which is not kept. */
-const SHARED = Buffer.allocUnsafeSlow(16 * 1024);
+/** Bytes. Most documents fit. A larger one gets a buffer of its own, which is not kept. */
+const CAPACITY = 16 * 1024;
 
 /**
  * Collects the text of one JSON document as UTF-8 and decodes it once. A string for each member would allocate five times
- * the size of a small document. Instances share a buffer, so only one may be in use at a time.
+ * the size of a small document.
  */
 export class JsonOutput {
-  #bytes = SHARED;
+  readonly #initial = Buffer.allocUnsafeSlow(CAPACITY);
+  #bytes = this.#initial;
   #length = 0;
 
   /** Appends text that has only ASCII characters. */
@@ -33,6 +34,12 @@ export class JsonOutput {
 
   toString(): string {
     return this.#bytes.toString('utf8', 0, this.#length);
+  }
+
+  /** Begins the next document. */
+  clear(): void {
+    this.#bytes = this.#initial;
+    this.#length = 0;
   }
 
   /** Returns the offset of the first byte that needs an escape, or `end`. */

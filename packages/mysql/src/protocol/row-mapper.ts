@@ -4,6 +4,7 @@ import {
   markUndeliverable,
   NO_COLUMNS,
   type EventFault,
+  type EventTexts,
   type OutboxEvent,
   type PayloadFormat,
 } from '@strandline/core';
@@ -65,6 +66,16 @@ export class RowMapper {
   readonly #extra: readonly MappedColumn[];
   readonly #all: readonly MappedColumn[];
   readonly #probe: MappedColumn | null;
+  /** Reused for each event, whose constructor copies it. */
+  readonly #texts: { -readonly [Name in keyof EventTexts]: EventTexts[Name] } = {
+    id: '',
+    type: null,
+    payloadText: null,
+    headersText: null,
+    columns: NO_COLUMNS,
+    bytes: 0,
+    isValidJson: false,
+  };
   readonly fields: RowFields;
   /** Every column that is read, by its index in the layout. */
   readonly mapped: ReadonlyMap<number, MappedColumn>;
@@ -195,9 +206,16 @@ export class RowMapper {
       (key?.length ?? 0) +
       (payloadText?.length ?? 0) +
       (headersText?.length ?? 0);
-    const isValidJson = read === fromLog && this.#hasBinaryJson(row as LogRow);
+    const texts = this.#texts;
+    texts.id = id;
+    texts.type = type;
+    texts.payloadText = payloadText;
+    texts.headersText = headersText;
+    texts.columns = columns;
+    texts.bytes = bytes;
+    texts.isValidJson = read === fromLog && this.#hasBinaryJson(row as LogRow);
     const event = new MysqlEvent(
-      { id, type, payloadText, headersText, columns, bytes, isValidJson },
+      texts,
       key,
       this.#table,
       fields.payloadFormat(payloadText),
@@ -205,6 +223,7 @@ export class RowMapper {
       ordinal,
       this.#probe === null ? idCell : read(this.#probe, row),
     );
+    texts.payloadText = null;
     if (columnFault !== null) {
       const problem = `The row ${event.id} of ${this.#table} at ${event.position} ${columnFault.problem}`;
       return markUndeliverable(event, MysqlSourceError, { ...columnFault, problem });
