@@ -6,11 +6,39 @@ import type { ByteReader, ByteWriter } from './bytes.js';
  * that differs. Fields end at a separator, so the two texts stay aligned when a counter gains a digit.
  */
 
+/** The code units of the text that was last loaded. Reading a concatenated string with `charCodeAt` is several times slower. */
+class Units {
+  #text = '';
+  #bytes = Buffer.alloc(0);
+  #units = new Uint16Array(0);
+
+  /** The array may be longer than the text. Its elements are only compared, so their byte order does not matter. */
+  of(text: string): Uint16Array {
+    if (text.length > this.#units.length) {
+      this.#units = new Uint16Array(2 * text.length);
+      this.#bytes = Buffer.from(this.#units.buffer);
+    }
+    this.#bytes.write(text, 'utf16le');
+    this.#text = text;
+    return this.#units;
+  }
+
+  /** Like `of`, for a text that seldom changes. */
+  cached(text: string): Uint16Array {
+    return text === this.#text ? this.#units : this.of(text);
+  }
+}
+
+const TEXT = new Units();
+const BASE = new Units();
+
 export function writeDelta(out: ByteWriter, text: string, base: string): void {
+  const units = TEXT.of(text);
+  const baseUnits = BASE.cached(base);
   for (let at = 0, inBase = 0; at < text.length;) {
+    const most = Math.min(text.length - at, base.length - inBase);
     let copied = 0;
-    while (at + copied < text.length && text.charCodeAt(at + copied) === base.charCodeAt(inBase + copied))
-      copied += 1;
+    while (copied < most && units[at + copied] === baseUnits[inBase + copied]) copied += 1;
     const from = at + copied;
     const baseEnd = fieldEnd(base, inBase + copied);
     // If the two texts are at different separators, the step would otherwise make no progress.
