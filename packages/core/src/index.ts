@@ -81,6 +81,7 @@ export type { Logger } from './logger.js';
 export { differingFields, type IdentityMismatch, type IdentityRequest } from './identity-check.js';
 export type { ControlRecord, MergePoint, StateStore } from './state-store.js';
 export type { InstanceStore, InstanceReport, RenewingInstanceStore } from './instances.js';
+export { integerText } from './integer-text.js';
 export type { LogReader, LogReaderRequest, LogStart, LogState } from './log-reader.js';
 export type {
   CommitResult,

@@ -9,7 +9,6 @@ export {
   type StartRequest,
 } from './diagnose/dry-start.js';
 export { isDocument, scalarText, Unreadable } from './mapping/document-value.js';
-export { integerText } from './mapping/integer-text.js';
 export { DocumentCursor, isJsonDocument, NoDocument, openDocument, utf8Text } from './mapping/document.js';
 export { ColumnReader, uuidDigits, type FieldValue } from './mapping/field-reader.js';
 export { isPhpSerialized } from './mapping/php-serialized.js';

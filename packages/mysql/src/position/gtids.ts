@@ -1,4 +1,4 @@
-import { integerText } from '@strandline/source-kit';
+import { integerText } from '@strandline/core';
 import { GtidSet, MariadbGtidPosition } from '@vlasky/zongji';
 import { MysqlSourceError } from '../config/errors.js';
 

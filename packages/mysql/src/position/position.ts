@@ -1,5 +1,5 @@
-import type { Position } from '@strandline/core';
-import { integerText, parseSnapshotPosition, type SnapshotPosition } from '@strandline/source-kit';
+import { integerText, type Position } from '@strandline/core';
+import { parseSnapshotPosition, type SnapshotPosition } from '@strandline/source-kit';
 import { MysqlSourceError } from '../config/errors.js';
 import { withGtid, type Executed } from './gtids.js';
 

@@ -1,5 +1,4 @@
-import type { Position } from '@strandline/core';
-import { integerText } from '@strandline/source-kit';
+import { integerText, type Position } from '@strandline/core';
 import type { Decision, GroupStart } from './dump-plan.js';
 import type { TransactionContext } from './event.js';
 import type { GtidMark, SplitGtid } from './gtids.js';

@@ -1,4 +1,4 @@
-import { integerText } from '@strandline/source-kit';
+import { integerText } from '@strandline/core';
 import { SplitGtid } from '../position/gtids.js';
 import {
   BeginEvent,

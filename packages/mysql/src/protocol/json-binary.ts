@@ -1,4 +1,4 @@
-import { integerText } from '@strandline/source-kit';
+import { integerText } from '@strandline/core';
 import { JsonOutput } from './json-output.js';
 import { doubleText } from './number-text.js';
 

@@ -1,6 +1,7 @@
+import { integerText } from '@strandline/core';
 import { isUtf8 } from 'node:buffer';
 import { mysqlLiteral } from '@strandline/sql';
-import { integerText, uuidDigits } from '@strandline/source-kit';
+import { uuidDigits } from '@strandline/source-kit';
 import type { Charsets } from '../catalog/charsets.js';
 import type { ColumnType } from '../catalog/table.js';
 import { jsonText } from './json-binary.js';

@@ -1,4 +1,4 @@
-import { integerText } from '@strandline/source-kit';
+import { integerText } from '@strandline/core';
 
 /** Microseconds between the Unix epoch and the Postgres epoch, 2000-01-01 UTC. */
 const POSTGRES_EPOCH_MICROS = 946_684_800_000_000n;

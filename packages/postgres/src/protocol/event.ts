@@ -1,11 +1,11 @@
 import {
+  integerText,
   LazyEvent,
   type EventTexts,
   type PayloadFormat,
   type Position,
   type Transaction,
 } from '@strandline/core';
-import { integerText } from '@strandline/source-kit';
 import { formatLsn, type Lsn } from '../position/lsn.js';
 import { rowPosition } from '../position/position.js';
 import { formatMicros } from '../position/timestamps.js';

@@ -68,7 +68,13 @@ function linkOf(client: pg.Client): Link {
       let n = 0;
       const text = sql.replaceAll('?', () => `$${String((n += 1))}`);
       // Without values, the text may hold several statements. pg then returns a list of results, which no caller reads.
-      const result = await client.query<Row>(values.length === 0 ? text : { text, values: [...values] });
+      const result = await new Promise<pg.QueryResult<Row>>((resolve, reject) => {
+        // pg's own promise would keep the values until V8's next full collection.
+        client.query<Row>({ text, values: [...values] }, (error: Error | null | undefined, found) => {
+          if (error) reject(error);
+          else resolve(found);
+        });
+      });
       return { rows: result.rows, changed: result.rowCount ?? 0 };
     },
     onLost(listener) {

@@ -1,4 +1,4 @@
-import type { HistoryEntry } from '@strandline/core';
+import { integerText, type HistoryEntry } from '@strandline/core';
 import { PACKET_OVERHEAD } from '../database/mysql-statements.js';
 import { buffersArray, integerArray, slicesArray } from '../database/postgres-arrays.js';
 import { ByteWriter } from './bytes.js';
@@ -67,7 +67,7 @@ export class EntryRows {
     for (const [index, keyHash] of this.#keyHashes.entries()) {
       const [from, to] = [this.#bounds[index] ?? 0, this.#bounds[index + 1] ?? 0];
       const content = this.#contents[index];
-      const numbers = `${String(id)},${String(entries + index)},${String(keyHash)},${String(this.#idHashes[index])}`;
+      const numbers = `${String(id)},${integerText(entries + index)},${integerText(keyHash)},${integerText(this.#idHashes[index] ?? 0)}`;
       const literal = content === undefined ? 'null' : `from_base64('${content.toString('base64')}')`;
       const row = `(${numbers},x'${hex.slice(2 * from, 2 * to)}',${literal})`;
       if (row.length > capacity) {
