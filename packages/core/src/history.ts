@@ -78,6 +78,8 @@ export interface HistoryWrite {
     readonly span: number;
     readonly after: Position;
     readonly entries: readonly HistoryEntry[];
+    /** The same entries, each built when it is reached. A store that reads these need not hold them all while it waits. */
+    readonly lazyEntries?: Iterable<HistoryEntry>;
   } | null;
   /** Ids of recorded events that are not settled yet. */
   readonly pending: readonly string[];

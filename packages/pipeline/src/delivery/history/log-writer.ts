@@ -1,4 +1,5 @@
-import type { HistoryEntry, HistorySpan, Position } from '@strandline/core';
+import type { HistorySpan, Position } from '@strandline/core';
+import type { EntryList } from './entry-queue.js';
 import { voided } from './generations.js';
 import type { OwnedHistory } from './owned-history.js';
 import {
@@ -44,7 +45,7 @@ export class LogWriter {
   }
 
   /** Records the events up to a position. After a failure, call it again with the same entries or more. */
-  async write(entries: readonly HistoryEntry[], through: Position): Promise<void> {
+  async write(entries: EntryList, through: Position): Promise<void> {
     const compare = this.#compare;
     while (compare(this.#position, through) < 0) {
       const spans = this.#spans();
@@ -85,7 +86,7 @@ export class LogWriter {
     return this.#history.spans.find((span) => span.id === this.#span && !isCut(span));
   }
 
-  async #append(entries: readonly HistoryEntry[], through: Position): Promise<void> {
+  async #append(entries: EntryList, through: Position): Promise<void> {
     const current = this.#current();
     // A span that ends further on was only compared so far, and has expired under the session.
     const isOpen = current !== undefined && this.#compare(current.through, this.#position) <= 0;
@@ -93,13 +94,13 @@ export class LogWriter {
     this.#span = (await this.#history.extend(span, entries, through)).id;
   }
 
-  async #matches(span: HistorySpan, entries: readonly HistoryEntry[], through: Position): Promise<boolean> {
+  async #matches(span: HistorySpan, entries: EntryList, through: Position): Promise<boolean> {
     const { store, fence } = this.#history;
     const range = { span: span.id, after: this.#position, through, content: false };
     let index = 0;
     for await (const page of entriesBetween(store, fence.pipeline, range, this.#compare)) {
       for (const { id, position } of page) {
-        const entry = entries[index++];
+        const entry = entries.at(index++);
         if (entry?.id !== id) return false;
         if (entry.position !== position && this.#compare(entry.position, position) !== 0) return false;
       }

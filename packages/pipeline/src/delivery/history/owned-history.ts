@@ -1,14 +1,15 @@
 import {
   OwnershipLostError,
-  type HistoryEntry,
   type HistoryFence,
   type HistorySpan,
   type HistoryState,
   type HistoryStore,
+  type HistoryWrite,
   type Position,
   type SourceStream,
 } from '@strandline/core';
 import { PipelineError } from '../../support/errors.js';
+import type { EntryList } from './entry-queue.js';
 import { withSource } from './spans.js';
 
 /** The owner's copy of the spans and pending ids. All writes of them go through it. */
@@ -53,23 +54,31 @@ export class OwnedHistory {
   }
 
   /** Notes that the session has read these events, whether or not they are recorded already. */
-  seen(entries: readonly HistoryEntry[]): void {
+  seen(entries: EntryList): void {
     if (this.#inherited.size === 0) return;
     for (const { id } of entries) if (this.#inherited.delete(id)) this.#pending.add(id);
   }
 
   /** Appends entries, and returns the span as it is then. */
-  async extend(span: HistorySpan, entries: readonly HistoryEntry[], through: Position): Promise<HistorySpan> {
+  async extend(span: HistorySpan, entries: EntryList, through: Position): Promise<HistorySpan> {
     const extended = { ...withSource(span, this.#stream.identity), through };
-    await this.#write(
-      [extended],
-      entries.length === 0 ? null : { span: span.id, after: span.through, entries },
-    );
+    const append = {
+      span: span.id,
+      after: span.through,
+      lazyEntries: entries,
+      get entries() {
+        return [...entries];
+      },
+    };
+    const pending =
+      entries.idsAmong?.(this.unsettled) ??
+      Array.from(entries, ({ id }) => id).filter((id) => this.unsettled.has(id));
+    await this.#write([extended], entries.length === 0 ? null : append, pending);
     return extended;
   }
 
   save(spans: readonly HistorySpan[]): Promise<void> {
-    return this.#write(spans, null);
+    return this.#write(spans, null, []);
   }
 
   /** Clears the marks of events that have settled. Every other write does that too. */
@@ -95,10 +104,10 @@ export class OwnedHistory {
 
   async #write(
     spans: readonly HistorySpan[],
-    append: Parameters<HistoryStore['write']>[1]['append'],
+    append: HistoryWrite['append'],
+    pending: readonly string[],
   ): Promise<void> {
     const settled = this.#settled();
-    const pending = (append?.entries ?? []).filter(({ id }) => this.unsettled.has(id)).map(({ id }) => id);
     // Before the write: if its outcome is unknown, the marks must still be cleared later.
     for (const id of pending) this.#pending.add(id);
     const result = await this.store.write(this.fence, {

@@ -8,16 +8,24 @@ import {
 import type { SessionContext } from '../engine/session-context.js';
 import { errorFields } from '../../support/error-fields.js';
 import { entryOf } from './entries.js';
+import { EntryQueue } from './entry-queue.js';
 import { Expiry } from './expiry.js';
 import { LogWriter } from './log-writer.js';
 import type { OpenedHistory } from './open-history.js';
 import type { OwnedHistory } from './owned-history.js';
-import { RecentEvents, type RecentEvent } from './recent-events.js';
 import { isFromTable, MARK_FIELD } from './spans.js';
 import { TableWriter } from './table-writer.js';
 
-/** The queue may hold this many windows: one of unsettled events, and one of settled events that wait for a commit. */
-const WINDOWS = 2;
+/** The queue may hold this many windows: one of unsettled events, and two of settled events that wait for a commit. */
+const WINDOWS = 3;
+
+/**
+ * Entries that stay in the queue after they are written, because a failover that loses their commits can lose their history
+ * too. At 1,000 events a second, this covers a standby that was ten seconds behind.
+ */
+const RECENT = 10_000;
+
+export type RecentEvent = Pick<HistoryEntry, 'id' | 'key' | 'position'>;
 
 /**
  * Queues an entry for each event that a session reads, and writes the queue in bulk before each commit. Handlers never
@@ -28,9 +36,13 @@ export class Recorder {
   readonly #owned: OwnedHistory;
   readonly #expiry: Expiry;
   readonly #payloads: boolean;
-  readonly #recent: RecentEvents;
+  readonly #queue = new EntryQueue();
   #writer: LogWriter | TableWriter;
-  #queue: HistoryEntry[] = [];
+  /** The numbers of the first entry that is not written, and of the first one after the rows of a snapshot or repair. */
+  #written = 0;
+  #tableEnd = 0;
+  /** The queue has every event that was read after this position. */
+  #recentAfter: Position;
   /** The size of the content in the queue. */
   #bytes = 0;
   /** Where the log continues after the rows of a snapshot or repair. */
@@ -42,7 +54,7 @@ export class Recorder {
     this.#context = context;
     this.#owned = owned;
     this.#writer = writer;
-    this.#recent = new RecentEvents(context.stream.offset.watermark);
+    this.#recentAfter = context.stream.offset.watermark;
     this.#payloads = context.config.history?.payloads ?? false;
     this.#expiry = new Expiry(context, owned);
   }
@@ -53,6 +65,7 @@ export class Recorder {
 
   add(event: OutboxEvent, filtered: boolean): void {
     this.#queue.push(entryOf(event, this.#payloads, filtered));
+    if (isFromTable(event.position)) this.#tableEnd = this.#queue.end;
     if (this.#payloads) this.#bytes += event.bytes;
   }
 
@@ -62,7 +75,7 @@ export class Recorder {
 
   get isFull(): boolean {
     const { events, bytes } = this.#context.config.window;
-    return this.#queue.length >= WINDOWS * events || this.#bytes >= WINDOWS * bytes;
+    return this.#queue.end - this.#written >= WINDOWS * events || this.#bytes >= WINDOWS * bytes;
   }
 
   get needsCommit(): boolean {
@@ -71,8 +84,8 @@ export class Recorder {
 
   /** The last events that were read and not filtered, stored or not. The list is complete after a position. */
   recent(): { readonly after: Position; readonly events: readonly RecentEvent[] } {
-    const events = [...this.#recent.list(), ...this.#queue.filter(({ filtered }) => filtered !== true)];
-    return { after: this.#recent.after, events };
+    const entries = [...this.#queue.range(this.#queue.first, this.#queue.end)];
+    return { after: this.#recentAfter, events: entries.filter(({ filtered }) => filtered !== true) };
   }
 
   /** Grows with each write. */
@@ -124,22 +137,25 @@ export class Recorder {
     const { watermark } = progress;
     const unsettled = new Set<string>();
     for (const { id } of progress.unsettledEvents()) unsettled.add(id);
-    const count = this.isFull
-      ? this.#queue.length
-      : this.#queue.findLastIndex(({ id }) => !unsettled.has(id)) + 1;
-    const entries = this.#queue.slice(0, count);
+    const queue = this.#queue;
+    let { end } = queue;
+    if (!this.isFull) while (end > this.#written && unsettled.has(queue.idOf(end - 1))) end -= 1;
     this.#owned.unsettled = unsettled;
-    this.#owned.seen(entries);
-    await this.#record(entries, watermark);
+    await this.#record(end, watermark);
     await this.#owned.saveSettled();
-    this.#queue = this.#queue.slice(count);
-    this.#recent.add(entries);
-    if (this.#payloads) for (const { content } of entries) this.#bytes -= content?.bytes ?? 0;
+    this.#written = end;
+    const bytes = queue.dropContentBefore(end);
+    if (this.#payloads) this.#bytes -= bytes;
+    if (end - RECENT <= queue.first) return;
+    this.#recentAfter = queue.get(end - RECENT - 1).position;
+    queue.first = end - RECENT;
   }
 
-  async #record(entries: readonly HistoryEntry[], watermark: Position): Promise<void> {
+  async #record(end: number, watermark: Position): Promise<void> {
     const { stream } = this.#context;
-    const fromTable = entries.findLastIndex(({ position }) => isFromTable(position)) + 1;
+    const entries = this.#queue.range(this.#written, end);
+    this.#owned.seen(entries);
+    const fromTable = Math.max(0, Math.min(end, this.#tableEnd) - this.#written);
     const last = entries.at(-1)?.position ?? watermark;
     if (this.#writer instanceof TableWriter) {
       await this.#writer.write(entries.slice(0, fromTable));

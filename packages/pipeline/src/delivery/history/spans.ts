@@ -8,6 +8,7 @@ import {
   type Position,
   type SourceIdentity,
 } from '@strandline/core';
+import type { EntryList } from './entry-queue.js';
 
 export type Compare = (a: Position, b: Position) => number;
 
@@ -62,11 +63,11 @@ export async function* entriesBetween(
 }
 
 /** How many of the ordered entries lie at or before a position. Binary search, because comparing parses positions. */
-export function countThrough(entries: readonly HistoryEntry[], position: Position, compare: Compare): number {
+export function countThrough(entries: EntryList, position: Position, compare: Compare): number {
   let [low, high] = [0, entries.length];
   while (low < high) {
     const middle = (low + high) >> 1;
-    if (compare(entries[middle]?.position ?? position, position) <= 0) low = middle + 1;
+    if (compare(entries.at(middle)?.position ?? position, position) <= 0) low = middle + 1;
     else high = middle;
   }
   return low;

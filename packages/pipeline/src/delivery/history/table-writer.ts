@@ -1,4 +1,5 @@
 import type { HistoryEntry, HistorySpan, Position } from '@strandline/core';
+import type { EntryList } from './entry-queue.js';
 import { isVoid } from './generations.js';
 import type { OwnedHistory } from './owned-history.js';
 import { planOf } from './sequence.js';
@@ -21,12 +22,12 @@ export class TableWriter {
     this.#mayRepeat = span.through !== span.after;
   }
 
-  async write(entries: readonly HistoryEntry[]): Promise<void> {
+  async write(entries: EntryList): Promise<void> {
     if (entries.length === 0) return;
     const mayRepeat = this.#mayRepeat;
     // Stays set if the write fails.
     this.#mayRepeat = true;
-    const fresh = mayRepeat || this.#isRepair ? await this.#withoutRecorded(entries) : entries;
+    const fresh = mayRepeat || this.#isRepair ? await this.#withoutRecorded([...entries]) : entries;
     const last = fresh.at(-1);
     if (last !== undefined) await this.#extend(fresh, last.position);
     this.#mayRepeat = mayRepeat;
@@ -37,7 +38,7 @@ export class TableWriter {
     return this.#extend([], logStart);
   }
 
-  async #extend(entries: readonly HistoryEntry[], through: Position): Promise<void> {
+  async #extend(entries: EntryList, through: Position): Promise<void> {
     const end = isFromTable(this.#span.through) ? through : this.#span.through;
     this.#span = await this.#history.extend(this.#span, entries, end);
   }

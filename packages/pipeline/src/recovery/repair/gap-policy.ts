@@ -1,5 +1,5 @@
 import type { Offset, Position, StrandlineError } from '@strandline/core';
-import type { RecentEvent } from '../../delivery/history/recent-events.js';
+import type { RecentEvent } from '../../delivery/history/recorder.js';
 
 export interface ReadEvents {
   /** The offset as that session would have saved it last. */

@@ -3,7 +3,7 @@ import { loadProgress } from '../../delivery/checkpoint/progress.js';
 import type { PipelineConfig } from '../../config/config.js';
 import { relationTo } from '../../delivery/history/generations.js';
 import { HistoryNotes, listsOf } from '../../delivery/history/notes.js';
-import type { RecentEvent } from '../../delivery/history/recent-events.js';
+import type { RecentEvent } from '../../delivery/history/recorder.js';
 import { entriesBetween, isFromTable, type Compare } from '../../delivery/history/spans.js';
 import type { TimelineRequest } from '../../delivery/history/timeline.js';
 import type { ReadEvents } from '../repair/gap-policy.js';

@@ -16,15 +16,17 @@ const SEGMENT_AGE = 1 / 16;
 
 type Append = NonNullable<HistoryWrite['append']>;
 
-export async function append(scope: Scope, { span, after, entries }: Append): Promise<void> {
+export async function append(scope: Scope, appended: Append): Promise<void> {
+  const { span, after } = appended;
   const tail = await lastSegment(scope, span);
   let open = tail !== undefined && isOpen(tail, scope) ? tail : undefined;
   let [last, latest] = [after, tail?.latest ?? ''];
-  for (let rest = entries; rest[0] !== undefined; open = undefined) {
-    const before = open ?? { base: baseOf(rest[0]), entries: 0, contentBytes: 0, after: last };
+  const entries = (appended.lazyEntries ?? appended.entries)[Symbol.iterator]();
+  for (let next = entries.next(); next.done !== true; open = undefined) {
+    const before = open ?? { base: baseOf(next.value), entries: 0, contentBytes: 0, after: last };
     const rows = new EntryRows(scope, before);
-    for (const entry of rest) {
-      if (isFull(rows.entries, rows.contentBytes)) break;
+    for (; next.done !== true && !isFull(rows.entries, rows.contentBytes); next = entries.next()) {
+      const entry = next.value;
       rows.add(entry);
       last = entry.position;
       if (entry.transaction.commitTime > latest) latest = entry.transaction.commitTime;
@@ -32,7 +34,6 @@ export async function append(scope: Scope, { span, after, entries }: Append): Pr
     const totals = [rows.entries, rows.contentBytes, toStored(last), latest, Date.now()];
     if (open !== undefined) await updateSegment(scope, open.id, totals);
     await rows.insert(open?.id ?? (await insertSegment(scope, span, before, totals)));
-    rest = rest.slice(rows.entries - before.entries);
   }
 }
 
