@@ -210,7 +210,13 @@ export class Committer {
     const { config, executor, signals } = this.#context;
     const storing = prerequisite.beforeCommit(watermark, this.#revision);
     try {
-      while (!(await within(Math.min(SLOW_STORE, config.commitInterval), storing))) {
+      const interval = Math.min(SLOW_STORE, config.commitInterval);
+      // In a backlog, the window would fill before the first interval has passed.
+      for (
+        let wait = this.unsaved >= this.#hurryAt ? 0 : interval;
+        !(await within(wait, storing));
+        wait = interval
+      ) {
         const { settled } = executor.progress;
         if (await this.#saveReadProgress()) this.#aheadSettled = settled;
         this.#revision += 1;
