@@ -24,6 +24,41 @@ const options = {
 /** Played in every run. Unlike seeds, they keep their meaning when the drawing of scenarios changes. */
 export const found: readonly FoundScenario[] = [
   {
+    name: 'a commit that had waited for the SQL store took back the progress saved meanwhile',
+    scenario: {
+      seed: 1928,
+      keys: ['a', 'b'],
+      processes: 1,
+      commits: [
+        { at: 0, keys: ['b'] },
+        { at: 0, keys: ['b', 'a', 'a'] },
+        { at: 0, keys: ['a', 'b', 'a'] },
+      ],
+      ownership: 'slot',
+      ownEnd: false,
+      behaviour: { fails: 0, permanently: 0.5, answersAtOnce: 1, hangs: 0, longest: 2 },
+      poison: null,
+      options: {
+        hasLetters: true,
+        concurrency: 2,
+        batch: 16,
+        window: 3,
+        maxPerKey: Infinity,
+        overflow: 'park',
+        onFailure: 'park',
+        schedule: false,
+        attempts: 1,
+        initialDelay: 10,
+        jitter: 'full',
+        handlerTimeout: Infinity,
+        commitInterval: 100,
+      },
+      faults: [{ at: 87, kind: 'kill', member: 0 }],
+      checkpoints: true,
+      batching: { acrossKeys: null, reports: 0 },
+    },
+  },
+  {
     name: 'a suspect was called although ownership became unconfirmed while it was being recorded',
     scenario: {
       seed: 2947,

@@ -136,6 +136,12 @@ const delivery: readonly Mutation[] = [
     becomes: '',
   },
   {
+    name: 'a slow commit takes back the progress saved meanwhile',
+    file: 'pipeline/delivery/engine/committer.js',
+    line: '{ ...fields, ...ahead });',
+    becomes: 'fields);',
+  },
+  {
     name: 'the completed set is dropped',
     file: 'pipeline/delivery/engine/committer.js',
     line: 'completed: checkpoint.completed };',

@@ -196,10 +196,20 @@ export class Committer {
 
   async #advance(positions: Positions): Promise<CommitResult> {
     const prerequisite = this.#prerequisite;
-    return this.#send(
-      positions,
-      prerequisite === null ? {} : await this.#prepare(prerequisite, positions.watermark),
-    );
+    if (prerequisite === null) return this.#send(positions, {});
+    const { progress } = this.#context.executor;
+    const { settled } = progress;
+    const fields = await this.#prepare(prerequisite, positions.watermark);
+    // Events that have settled meanwhile may be saved already, and this offset must not take that back.
+    const ahead = progress.settled === settled ? null : this.#aheadOf(positions);
+    return this.#send(positions, { ...fields, ...ahead });
+  }
+
+  /** The field for the present progress beyond these positions. */
+  #aheadOf(positions: Positions): SourceIdentity | null {
+    const { watermark } = this.#context.executor.progress;
+    const now = { watermark, completed: this.#checkpoint().completed };
+    return this.#prerequisite?.ahead?.(positions, now) ?? null;
   }
 
   #stay(ahead: SourceIdentity | null): Promise<CommitResult> {
@@ -253,11 +263,7 @@ export class Committer {
    */
   async #saveReadProgress(): Promise<boolean> {
     if (this.#prerequisite?.unchanged === undefined) return false;
-    const now = {
-      watermark: this.#context.executor.progress.watermark,
-      completed: this.#checkpoint().completed,
-    };
-    const ahead = this.#prerequisite.ahead?.(this.#sent, now) ?? null;
+    const ahead = this.#aheadOf(this.#sent);
     const result = await this.#stay(ahead).catch(() => null);
     return ahead !== null && (result === 'saved' || result === 'restored');
   }
