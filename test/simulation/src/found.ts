@@ -24,6 +24,43 @@ const options = {
 /** Played in every run. Unlike seeds, they keep their meaning when the drawing of scenarios changes. */
 export const found: readonly FoundScenario[] = [
   {
+    name: "the progress beyond an offset overlapped an earlier owner's range",
+    scenario: {
+      seed: 4867,
+      keys: ['a'],
+      processes: 2,
+      commits: [
+        { at: 46, keys: ['a'] },
+        { at: 95, keys: ['a', 'a', 'a'] },
+      ],
+      ownership: 'lock',
+      ownEnd: true,
+      behaviour: { fails: 0, permanently: 0, answersAtOnce: 1, hangs: 0, longest: 20 },
+      poison: 1,
+      options: {
+        hasLetters: true,
+        concurrency: 3,
+        batch: 1,
+        window: 3,
+        maxPerKey: 2,
+        overflow: 'park',
+        onFailure: 'skip',
+        schedule: true,
+        attempts: Infinity,
+        initialDelay: 0,
+        jitter: 'none',
+        handlerTimeout: Infinity,
+        commitInterval: 20,
+      },
+      faults: [
+        { at: 209, kind: 'letters away', lasts: 80 },
+        { at: 228, kind: 'kill', member: 0 },
+      ],
+      checkpoints: true,
+      unattended: { kind: 'mixed', poisonKeys: [], breakerKeys: 2, defers: 0.2, rateLimit: 100 },
+    },
+  },
+  {
     name: 'a commit that had waited for the SQL store took back the progress saved meanwhile',
     scenario: {
       seed: 1928,

@@ -1,7 +1,7 @@
-import type { OffsetChange, PositionRange, SourceIdentity } from '@strandline/core';
+import type { OffsetChange, Position, PositionRange, SourceIdentity } from '@strandline/core';
 import { z } from 'zod';
 import type { Positions } from '../engine/committer.js';
-import { isFromTable } from '../history/spans.js';
+import { isFromTable, type Compare } from '../history/spans.js';
 import { AHEAD_FIELD } from './fields.js';
 
 /*
@@ -19,10 +19,23 @@ const aheadSchema = z.object({
  * The field for an offset at `saved`. Null if it cannot hold the progress: a source may number the rows of a table anew
  * at each start.
  */
-export function aheadField(server: string | null, saved: Positions, now: Positions): SourceIdentity | null {
+export function aheadField(
+  server: string | null,
+  saved: Positions,
+  now: Positions,
+  compare: Compare,
+): SourceIdentity | null {
   if (server === null || isFromTable(saved.watermark)) return null;
-  const passed = now.watermark === saved.watermark ? [] : [{ first: saved.watermark, last: now.watermark }];
-  return { [AHEAD_FIELD]: JSON.stringify({ server, completed: [...passed, ...now.completed] }) };
+  const completed = now.watermark === saved.watermark ? now.completed : since(saved.watermark, now, compare);
+  return { [AHEAD_FIELD]: JSON.stringify({ server, completed }) };
+}
+
+/** The watermark can lie inside a range that an earlier owner has saved, which is then the first one. */
+function since(first: Position, { watermark, completed }: Positions, compare: Compare): PositionRange[] {
+  const [next, ...rest] = completed;
+  return next !== undefined && compare(next.first, watermark) <= 0
+    ? [{ first, last: next.last }, ...rest]
+    : [{ first, last: watermark }, ...completed];
 }
 
 /** The settled ranges of an offset whose checkpoint the SQL store has, when that store is on this server. */

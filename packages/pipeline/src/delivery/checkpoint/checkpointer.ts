@@ -97,7 +97,7 @@ export class Checkpointer implements CommitPrerequisite {
   }
 
   ahead(saved: Positions, now: Positions): SourceIdentity | null {
-    return aheadField(this.#server, saved, now);
+    return aheadField(this.#server, saved, now, (a, b) => this.#context.stream.compare(a, b));
   }
 
   async beforeCommit(watermark: Position, revision: number): Promise<SourceIdentity> {

@@ -96,7 +96,10 @@ test.each([
   ['a store that has lost the checkpoint', 'a', ownerAt('2.4', '2.3'), []],
 ])('what has settled since the checkpoint, for a start on %s', (_, server, owner, ranges) => {
   const saved = offsetNaming('2.5');
-  const identity = { ...saved.identity, ...aheadField('a', saved, { watermark: '50', completed: later }) };
+  const identity = {
+    ...saved.identity,
+    ...aheadField('a', saved, { watermark: '50', completed: later }, (a, b) => Number(a) - Number(b)),
+  };
   const { offset } = resumingOn(server, progressOf({ ...saved, identity }, owner));
   expect(offset?.completed).toEqual(ranges);
   expect(offset?.identity).not.toHaveProperty('ahead');
