@@ -44,6 +44,9 @@ export interface ClaimedTable {
   readonly renumbered?: RenumberedDeadLetters;
 }
 
+/** The latest claim of each pipeline in this process. */
+const latestClaims = new WeakMap<PipelineConfig, DeadLetterFence>();
+
 /** Fences earlier owners out of the table. Null when the pipeline has none. */
 export async function claimTable(
   config: PipelineConfig,
@@ -52,8 +55,13 @@ export async function claimTable(
   const { deadLetters: store } = config;
   if (store === undefined) return null;
   const fence = { pipeline: storedAs(config), epoch: offset.epoch };
+  const earlier = latestClaims.get(config);
+  // A session that loses its connection cannot record its end, which would then count as a crash.
+  if (earlier !== undefined && earlier.epoch < fence.epoch) await store.release(earlier);
   const claimed = await store.claim(fence, offset.watermark);
-  return claimed === 'fenced' ? claimed : { store, fence, ...claimed };
+  if (claimed === 'fenced') return claimed;
+  latestClaims.set(config, fence);
+  return { store, fence, ...claimed };
 }
 
 type Query<T> = (store: DeadLetterStore, fence: DeadLetterFence) => Promise<T>;

@@ -518,6 +518,21 @@ describe('an event whose handler ends the process', () => {
     await next.stop();
   });
 
+  it('is not suspected by a process that has only lost its ownership', async () => {
+    const { store } = new FaultyDeadLetters();
+    const process = () => ({ name: 'shop', deadLetters: store });
+    const crashesAt = async (config: object, epoch: number) => {
+      const claimed = await claimTable(config as never, { epoch, watermark: position(0) } as never);
+      return claimed === 'fenced' ? claimed : claimed?.crashes.inARow;
+    };
+    const survivor = process();
+    for (const epoch of [1, 2, 4, 5]) expect(await crashesAt(survivor, epoch)).toBe(0);
+
+    expect(await crashesAt(process(), 6)).toBe(1);
+    expect(await crashesAt(survivor, 7), 'the other process has crashed').toBe(2);
+    expect(await crashesAt(survivor, 7), 'a repeated claim').toBe(2);
+  });
+
   it('is still detected if the log is slow to deliver it', async () => {
     const table = new FaultyDeadLetters();
     await crash(table, 3);
