@@ -48,3 +48,13 @@ export type { KafkaServer } from './kafka/kafka-broker.js';
 export { prepareKafkaCluster, startKafkaCluster, type KafkaCluster } from './kafka/kafka-cluster.js';
 export type { KafkaOptions } from './kafka/kafka-options.js';
 export type { KafkaSettings } from './kafka/kafka-settings.js';
+export { prepareElasticmq, startElasticmq } from './brokers/elasticmq.js';
+export type { LocalBroker } from './brokers/local-broker.js';
+export { prepareMoto, startMoto } from './brokers/moto.js';
+export { prepareNats, startNats } from './brokers/nats.js';
+export {
+  prepareRabbitmq,
+  startRabbitmq,
+  type RabbitmqOptions,
+  type RabbitmqServer,
+} from './brokers/rabbitmq.js';

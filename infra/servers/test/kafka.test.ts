@@ -3,7 +3,8 @@ import { afterEach, describe, expect, test, vi } from 'vitest';
 import { kafkaBrokersVariable, startKafka, startKafkaCluster } from '../src/index.js';
 import { environmentOf } from '../src/kafka/kafka-docker.js';
 import { brokersIn, metadataRequest } from '../src/kafka/kafka-metadata.js';
-import { brokerPom, copyJars, kafkaVersion } from '../src/kafka/kafka-pom.js';
+import { kafkaProject, kafkaVersion } from '../src/kafka/kafka-pom.js';
+import { copyJars, pomOf } from '../src/origins/maven-pom.js';
 import { nodeSettings, propertiesText, replicationSettings } from '../src/kafka/kafka-settings.js';
 import { kafkaId } from '../src/kafka/kafka-storage.js';
 import { findJava, javaVersionIn } from '../src/tools/java.js';
@@ -55,16 +56,18 @@ test('variables of the image are named by its rule', () => {
 });
 
 test('Maven is told what to get, and to leave its own folder alone', () => {
-  expect(brokerPom()).toContain(`<artifactId>kafka_2.13</artifactId><version>${kafkaVersion}</version>`);
+  expect(pomOf(kafkaProject)).toContain(
+    `<artifactId>kafka_2.13</artifactId><version>${kafkaVersion}</version>`,
+  );
   const { file, args } = copyJars('/bin/mvn', { pom: '/c/pom.xml', repository: '/c/repo', jars: '/c/jars' });
   expect(file).toBe('/bin/mvn');
   expect(args).toEqual(
     expect.arrayContaining(['-Dmaven.repo.local=/c/repo', '-DoutputDirectory=/c/jars', '--batch-mode']),
   );
   expect(args.at(-1)).toMatch(/:maven-dependency-plugin:\d+\.\d+\.\d+:copy-dependencies$/);
-  expect([brokerPom(), ...args].join(' ').replace('http://maven.apache.org/POM/4.0.0', '')).not.toMatch(
-    /https?:/,
-  );
+  expect(
+    [pomOf(kafkaProject), ...args].join(' ').replace('http://maven.apache.org/POM/4.0.0', ''),
+  ).not.toMatch(/https?:/);
 });
 
 test('ids are of 22 letters, and no option', () => {

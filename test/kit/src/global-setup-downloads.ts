@@ -4,10 +4,14 @@ import {
   mysqlServersOfRun,
   nodeProgram,
   nodeVersions,
+  prepareElasticmq,
   prepareKafka,
   prepareKafkaCluster,
+  prepareMoto,
   prepareMysqlServer,
+  prepareNats,
   preparePostgres,
+  prepareRabbitmq,
   promtool,
 } from '@strandline/servers';
 import path from 'node:path';
@@ -23,6 +27,10 @@ const downloads: readonly (readonly [files: RegExp, start: () => Promise<unknown
   [/chaos|committed-log|binlog-tool/, () => [binlogTool('mysql'), binlogTool('mariadb')]],
   [/kafka/, () => [prepareKafka().then(prepareKafkaCluster)]],
   [/^package\./, () => [prepareKafka(), ...nodeVersions.map(nodeProgram)]],
+  [/^relay-sqs/, () => [prepareElasticmq()]],
+  [/^relay-sns/, () => [prepareMoto()]],
+  [/^relay-rabbitmq/, () => [prepareRabbitmq()]],
+  [/^relay-nats/, () => [prepareNats()]],
   [/console|browser/, () => [chromium()]],
   [/alerts/, () => [promtool()]],
 ];

@@ -1,7 +1,7 @@
+import { mavenJars } from '../origins/maven-jars.js';
 import type { Program } from '../process/unprivileged.js';
 import { findJava, type Java } from '../tools/java.js';
-import { kafkaJars } from './kafka-jars.js';
-import { oldestJava } from './kafka-pom.js';
+import { kafkaProject, oldestJava } from './kafka-pom.js';
 
 /** To be installed where nothing else gives a Kafka. */
 export const whatKafkaNeeds = `Java ${String(oldestJava)} or newer and Maven (on Debian openjdk-17-jre-headless and maven)`;
@@ -36,7 +36,7 @@ export class KafkaJava {
   /** @throws with the reason where there is no Java for it, or no way to its jars. */
   static async find(): Promise<KafkaJava> {
     const java = await findJava(oldestJava);
-    return new KafkaJava(java, (await kafkaJars()).join(':'), machine);
+    return new KafkaJava(java, (await mavenJars(kafkaProject)).join(':'), machine);
   }
 
   private constructor(java: Java, classPath: string, options: readonly string[]) {

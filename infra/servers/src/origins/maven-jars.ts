@@ -3,7 +3,7 @@ import path from 'node:path';
 import { exclusively } from '../process/exclusive.js';
 import { findOnPath, runProgram } from '../process/run-program.js';
 import { makeCacheDirectory } from '../project-paths.js';
-import { brokerPom, copyJars, kafkaVersion } from './kafka-pom.js';
+import { copyJars, pomOf, type MavenProject } from './maven-pom.js';
 
 /** Bytes of each jar by its name, written when all are there. */
 type Inventory = Readonly<Record<string, number>>;
@@ -11,43 +11,41 @@ type Inventory = Readonly<Record<string, number>>;
 const inventoryFile = 'inventory.json';
 
 /**
- * The jars of a broker, in an order that is the same each time. They are downloaded with Maven where the cache has not
- * all of them: 43 MB, and 20 MB for Maven itself, which are removed again.
+ * The jars of a server, in an order that is the same each time. They are downloaded with Maven unless the cache has all
+ * of them. The 20 MB that Maven itself needs are removed again.
  *
  * @throws with the reason where that can't be done.
  */
-export async function kafkaJars(): Promise<string[]> {
-  const folder = await cachedFolder();
+export async function mavenJars(project: MavenProject): Promise<string[]> {
+  const folder = path.join(await makeCacheDirectory(project.name), `jars-${project.version}`);
   await exclusively(`${folder}.lock`, async () => {
-    if (!(await isComplete(folder))) await downloadInto(folder);
+    if (!(await isComplete(folder))) await downloadInto(folder, project);
   });
   const names = Object.keys((await inventoryOf(folder)) ?? {});
   return names.toSorted().map((name) => path.join(folder, name));
 }
 
-function cachedFolder(): Promise<string> {
-  return makeCacheDirectory('kafka').then((home) => path.join(home, `jars-${kafkaVersion}`));
-}
-
-async function requireMaven(): Promise<string> {
+async function requireMaven({ title }: MavenProject): Promise<string> {
   const maven = await findOnPath('mvn');
-  if (maven === undefined) throw new Error('no mvn on the PATH to download Apache Kafka with');
+  if (maven === undefined) throw new Error(`no mvn on the PATH to download ${title} with`);
   return maven;
 }
 
 /** Downloads beside the goal and moves it there in one step, so that half a set of jars is never used. */
-async function downloadInto(folder: string): Promise<void> {
-  const maven = await requireMaven();
+async function downloadInto(folder: string, project: MavenProject): Promise<void> {
+  const maven = await requireMaven(project);
   const draft = `${folder}.draft`;
   await rm(draft, { recursive: true, force: true }); // of a run that was killed
   try {
     const [jars, temporary] = [path.join(draft, 'jars'), path.join(draft, 'tmp')];
     for (const each of [jars, temporary]) await mkdir(each, { recursive: true });
     const pom = path.join(draft, 'pom.xml');
-    await writeFile(pom, brokerPom());
+    await writeFile(pom, pomOf(project));
     const program = copyJars(maven, { pom, repository: path.join(draft, 'repository'), jars });
     const options = `${process.env['MAVEN_OPTS'] ?? ''} -Djava.io.tmpdir=${temporary} -XX:-UsePerfData`;
-    await runProgram(program, draft, undefined, { MAVEN_OPTS: options.trim() }).catch(tellWhy);
+    await runProgram(program, draft, undefined, { MAVEN_OPTS: options.trim() }).catch((error: unknown) =>
+      tellWhy(project, error),
+    );
     await writeFile(path.join(jars, inventoryFile), JSON.stringify(await sizesIn(jars)));
     await chmod(jars, 0o755); // brokers may run under another uid
     await rm(folder, { recursive: true, force: true });
@@ -58,10 +56,10 @@ async function downloadInto(folder: string): Promise<void> {
 }
 
 /** Maven says on its standard output what is wrong, at its beginning. */
-function tellWhy(error: unknown): never {
+function tellWhy({ title, version }: MavenProject, error: unknown): never {
   const said = (error as { stdout?: string }).stdout ?? '';
   const problem = said.split('\n').find((line) => line.startsWith('[ERROR]')) ?? String(error);
-  throw new Error(`mvn can't download Apache Kafka ${kafkaVersion}: ${problem}`, { cause: error });
+  throw new Error(`mvn can't download ${title} ${version}: ${problem}`, { cause: error });
 }
 
 async function isComplete(folder: string): Promise<boolean> {
