@@ -20,7 +20,8 @@ const LAYERS: Readonly<Record<string, string>> = {
 
   'packages/conformance/src': 'dead-letter-store offset-store log-reader source *',
 
-  'packages/handlers/src': 'inbox webhook *',
+  'packages/handlers/src': 'inbox webhook relay *',
+  'packages/handlers/src/relay': 'aws nats rabbitmq shared *',
 
   'packages/kafka/src': 'source relay client *',
   'packages/kafka/src/relay': '* producer wire errors.ts',

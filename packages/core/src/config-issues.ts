@@ -25,7 +25,7 @@ export interface InvalidOption {
   readonly message: string;
 }
 
-const CREDENTIAL = /password|passphrase|secret|token|cert|(tls|ssl)\.(key|pfx)|sasl/i;
+const CREDENTIAL = /password|passphrase|secret|token|credentials|cert|(tls|ssl)\.(key|pfx)|sasl/i;
 /** Options in which a user may write a credential, by design or by mistake. */
 const SENSITIVE = /url|connection|proxy|\.(tls|ssl|brokers)$|(?<!\.outbox)\.headers$/i;
 /** A URL, `user:password@host`, a signing secret or PEM text. */

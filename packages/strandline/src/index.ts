@@ -1,6 +1,7 @@
 import './bundle-require.js';
 import { recognizeAcrossCopies } from '@strandline/core';
 import { InboxEndedError, InboxError } from '@strandline/handlers/inbox';
+import { BrokerError, BrokerRefusedError } from '@strandline/handlers/relay';
 import { WebhookError, WebhookRefusedError } from '@strandline/handlers/webhook';
 import { RelayError, RelayRefusedError } from '@strandline/kafka/relay';
 import { KafkaSourceError } from '@strandline/kafka/source';
@@ -48,6 +49,26 @@ export {
   type Effect,
   type InboxOptions,
 } from '@strandline/handlers/inbox';
+export {
+  BrokerError,
+  BrokerRefusedError,
+  relayNats,
+  relayRabbitmq,
+  relaySns,
+  relaySqs,
+  type AddressRule,
+  type AwsClient,
+  type AwsRelayOptions,
+  type BrokerErrorCode,
+  type BrokerRelay,
+  type BrokerRelayOptions,
+  type NatsClient,
+  type RabbitmqClient,
+  type RelayNatsOptions,
+  type RelayRabbitmqOptions,
+  type RelaySnsOptions,
+  type RelaySqsOptions,
+} from '@strandline/handlers/relay';
 export { fileOffsets, memoryOffsets } from '@strandline/stores/local';
 export { redisOffsets } from '@strandline/stores/redis';
 // An `as` below keeps the name under which a type was first released.
@@ -191,6 +212,8 @@ export {
 
 // The classes of the core do this themselves, because a thread tests for them without loading this module.
 const errorClasses = {
+  BrokerError,
+  BrokerRefusedError,
   InboxEndedError,
   InboxError,
   InvalidEventError,

@@ -7,6 +7,7 @@ import {
 } from '@strandline/source-kit/setup';
 import type { KeyChoice } from './guess/key.js';
 import type { GapChoice } from './guess/on-gap.js';
+import { BROKERS, type RelayChoice } from './relay.js';
 
 export type OffsetsChoice = { readonly redis: string } | { readonly directory: string };
 
@@ -16,6 +17,7 @@ export interface ConfigRequest {
   readonly offsets: OffsetsChoice;
   /** Generate a webhook handler instead of a stub. */
   readonly webhook: boolean;
+  readonly relay?: RelayChoice | null;
   /** The explanation and the alternatives for the comment above `key`. */
   readonly key: Pick<KeyChoice, 'why'> & { readonly alternatives: readonly KeyChoice[] };
   /** The application deletes outbox rows, so the history has to keep their payloads. */
@@ -25,7 +27,7 @@ export interface ConfigRequest {
 
 /** The text of `strandline.config.ts`. It holds no secret: those are read from the environment. */
 export function configText(request: ConfigRequest): string {
-  const { choice, flavour } = request;
+  const { choice, flavour, relay = null } = request;
   const source = flavour === 'postgres' ? 'postgres' : 'mysql';
   const store = 'redis' in request.offsets ? 'redisOffsets' : 'fileOffsets';
   const names = [
@@ -35,6 +37,7 @@ export function configText(request: ConfigRequest): string {
     source,
     store,
     ...(request.webhook ? ['webhook'] : []),
+    ...(relay === null ? [] : [BROKERS[relay.broker].factory]),
   ].toSorted();
   return `import { ${names.join(', ')} } from 'strandline';
 
@@ -57,7 +60,7 @@ ${offsetsLines(request.offsets)}
 ${[letterLines(request, source), ...gapLines(request)].join('\n')}
   // After this many milliseconds ctx.signal aborts, and the call no longer counts against the concurrency limit.
   handlerTimeout: 60_000,
-${handleLines(request.webhook)}
+${relay === null ? handleLines(request.webhook) : relayLines(relay)}
 });
 `;
 }
@@ -156,6 +159,17 @@ function handleLines(webhook: boolean): string {
   handle(event, ctx) {
     ctx.log.info({ id: event.id, type: event.type }, 'handled');
   },`;
+}
+
+function relayLines({ broker, options, packages }: RelayChoice): string {
+  const { factory, option, variable, comment: explanation } = BROKERS[broker];
+  const fields = [
+    `${option}: env(${text(variable)})`,
+    ...Object.entries(options).map(([name, value]) => `${name}: ${text(value)}`),
+  ];
+  return `  // ${explanation}
+  // The relay needs the broker's client: npm install ${packages}
+  handle: ${factory}({ ${fields.join(', ')} }),`;
 }
 
 /** Writes a single field as is, and several as an array. */

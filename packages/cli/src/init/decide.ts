@@ -12,6 +12,14 @@ import { decideStart } from './decide-start.js';
 import { OUTBOX_MAPPING, decideTable } from './decide-table.js';
 import { readAsOutbox, type Candidate } from './guess/guess.js';
 import { DEFAULT_OFFSETS, type InitOptions } from './options.js';
+import {
+  BROKER_NAMES,
+  BROKERS,
+  checkRelayFlags,
+  decideRelay,
+  type BrokerName,
+  type RelayChoice,
+} from './relay.js';
 import { tableText } from './table-text.js';
 import type { Asker } from './asker.js';
 
@@ -20,6 +28,7 @@ export interface Decision {
   readonly choice: Choice;
   readonly offsets: OffsetsChoice;
   readonly webhook: string | null;
+  readonly relay: RelayChoice | null;
   readonly key: DecidedMapping['key'];
   /** Null for a table that is still to be created. */
   readonly candidate: Candidate | null;
@@ -44,6 +53,7 @@ export async function decide(
   sample: Database['sample'] = (table) => Promise.resolve(table),
 ): Promise<Decision> {
   checkChoice(survey, options);
+  checkRelayFlags(options);
   const chosen = await decideTable(survey, options, asker);
   const { schema, name } = chosen.create ?? chosen.table;
   const several = chosen.create === null ? chosen.several : undefined;
@@ -56,14 +66,18 @@ export async function decide(
   checkSameColumns(tables, mapping);
   const start = decideStart(options, facts, mapping.id);
   const proposed = pipelineNameOf(survey.database, name);
+  const offsets = await decideOffsets(options, asker);
+  const handler = await decideHandler(options, asker);
+  const webhook = handler === 'webhook' ? await decideWebhook(options, asker) : null;
+  const pipeline =
+    options.name ?? (await asker?.text('Pipeline name', { initial: proposed, check: checkName })) ?? proposed;
   return {
-    offsets: await decideOffsets(options, asker),
-    webhook: await decideWebhook(options, asker),
+    offsets,
+    webhook,
+    relay:
+      handler === null || handler === 'webhook' ? null : await decideRelay(handler, options, pipeline, asker),
     choice: {
-      name:
-        options.name ??
-        (await asker?.text('Pipeline name', { initial: proposed, check: checkName })) ??
-        proposed,
+      name: pipeline,
       table: { schema, name },
       several,
       reads: specialReads(tables, mapping),
@@ -143,13 +157,25 @@ function checkRedis(text: string): string | null {
   return /^rediss?:\/\//.test(text) ? null : 'Enter a URL such as redis://host:6379.';
 }
 
+/** Null stands for the user's own code. */
+type HandlerKind = BrokerName | 'webhook' | null;
+
+async function decideHandler(options: InitOptions, asker: Asker | null): Promise<HandlerKind> {
+  const given = (['webhook', ...BROKER_NAMES] as const).find((flag) => options[flag] !== undefined);
+  if (given !== undefined || asker === null) return given ?? null;
+  return asker.choose<HandlerKind>('How should events be handled?', [
+    { value: null, label: 'with my own code', hint: 'the config gets a handler to fill in' },
+    { value: 'webhook', label: 'with a webhook', hint: 'signed, with retries' },
+    ...BROKER_NAMES.map((value) => ({
+      value,
+      label: `by a relay to ${BROKERS[value].label}`,
+      hint: 'in order for each key',
+    })),
+  ]);
+}
+
 async function decideWebhook(options: InitOptions, asker: Asker | null): Promise<string | null> {
   if (options.webhook !== undefined || asker === null) return options.webhook ?? null;
-  const delivers = await asker.choose('How should events be handled?', [
-    { value: false, label: 'with my own code', hint: 'the config gets a handler to fill in' },
-    { value: true, label: 'with a webhook', hint: 'signed, with retries' },
-  ]);
-  if (!delivers) return null;
   return asker.text('Webhook URL', {
     check: (text) => (/^https?:\/\//.test(text) ? null : 'The URL must start with https:// or http://.'),
   });

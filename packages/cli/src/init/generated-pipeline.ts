@@ -13,6 +13,10 @@ const FACTORIES: Readonly<Record<string, () => Promise<unknown>>> = {
   mysql: async () => (await import('@strandline/mysql')).mysql,
   postgres: async () => (await import('@strandline/postgres')).postgres,
   redisOffsets: async () => (await import('@strandline/stores/redis')).redisOffsets,
+  relayNats: async () => (await import('@strandline/handlers/relay')).relayNats,
+  relayRabbitmq: async () => (await import('@strandline/handlers/relay')).relayRabbitmq,
+  relaySns: async () => (await import('@strandline/handlers/relay')).relaySns,
+  relaySqs: async () => (await import('@strandline/handlers/relay')).relaySqs,
   webhook: async () => (await import('@strandline/handlers/webhook')).webhook,
 };
 

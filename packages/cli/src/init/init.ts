@@ -81,7 +81,7 @@ export async function init(
   const done = new Set<Step>();
   const reportWith = (checks: Checks | null): InitReport => {
     const reported = steps.map((step) => ({ ...step, done: done.has(step) }));
-    return finished({ planned, files, variables, options, steps: reported, checks });
+    return finished({ planned, files, variables, options, steps: reported, checks, relay: decision.relay });
   };
   const show = async (report: InitReport): Promise<void> => {
     if (options.json === true) await writeUnlessClosed(streams.stdout, json(report));
@@ -203,7 +203,7 @@ interface Planned {
 }
 
 function reportOf({ options, connection, survey, decision, steps }: Planned): InitReport {
-  const { choice, offsets, webhook, key, candidate, tables } = decision;
+  const { choice, offsets, webhook, relay, key, candidate, tables } = decision;
   const { flavour, version, user, tableCount } = survey;
   const isOther = (table: TableFacts): boolean => tableText(table) !== tableText(choice.table);
   const onGap = chooseOnGap(choice, candidate === null ? [] : [candidate.table, ...tables.filter(isOther)]);
@@ -213,6 +213,7 @@ function reportOf({ options, connection, survey, decision, steps }: Planned): In
     choice,
     offsets,
     webhook: webhook !== null,
+    relay,
     key,
     deletesRows,
     onGap,
@@ -245,19 +246,25 @@ interface Finished {
   readonly options: InitOptions;
   readonly steps: readonly ReportedStep[];
   readonly checks: Checks | null;
+  readonly relay: Decision['relay'];
 }
 
 /** The environment takes precedence over `--dotenv`, so an exported URL, such as the administrator's, would stay in use. */
 function unsetCommands(envText: string, { shown }: Variables): string[] {
   const names = shown.flatMap(({ name }) => {
     const own = valueIn(envText, name);
-    if (own === null || !name.endsWith('_URL')) return [];
+    if (own === null || !/_(URL|ARN)$/.test(name)) return [];
     return [name, `${name}_FILE`].filter((one) => ![undefined, own].includes(process.env[one]));
   });
   return names.length === 0 ? [] : [`unset ${names.join(' ')}`];
 }
 
-function finished({ planned, files, variables, options, steps, checks }: Finished): InitReport {
+/** Whether the checks have shown that the relay's client library is installed. */
+function hasClient(checks: Checks | null): boolean {
+  return checks?.skipped === null && !checks.findings.some(({ check }) => check === 'broker-client');
+}
+
+function finished({ planned, files, variables, options, steps, checks, relay }: Finished): InitReport {
   const text = files.envFile === null ? '' : textOf(path.resolve(files.envFile.file));
   const toSet = variables.shown.filter(({ name }) => valueIn(text, name) === null);
   const needsApply = options.dryRun === true || steps.some((step) => step.by === null && isOutstanding(step));
@@ -269,8 +276,14 @@ function finished({ planned, files, variables, options, steps, checks }: Finishe
     variables: toSet,
     checks,
     complete: isProved(checks) && !steps.some(isOutstanding),
-    next: needsApply
-      ? [applyCommand(options, variables.shown)]
-      : [...unsetCommands(text, variables), ...nextCommands(options.out, files.envFile?.file ?? null, toSet)],
+    next: [
+      ...(relay === null || hasClient(checks) ? [] : [`npm install ${relay.packages}`]),
+      ...(needsApply
+        ? [applyCommand(options, variables.shown)]
+        : [
+            ...unsetCommands(text, variables),
+            ...nextCommands(options.out, files.envFile?.file ?? null, toSet),
+          ]),
+    ],
   };
 }

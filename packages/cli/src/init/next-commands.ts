@@ -1,6 +1,7 @@
 import { shownUrl } from './connection-url.js';
 import { shellText, type Variable } from './env-text.js';
 import { DEFAULT_CONFIG_FILE, DEFAULT_ROLE, type InitOptions } from './options.js';
+import { BROKER_NAMES, BROKERS } from './relay.js';
 
 /** The commands that check and run a config that has been written. */
 export function nextCommands(
@@ -39,6 +40,12 @@ export function applyCommand(options: InitOptions, shown: readonly Variable[]): 
     redis: redacted(options.redis, 'REDIS_URL'),
     'offsets-directory': options.offsetsDirectory,
     webhook: redacted(options.webhook, 'WEBHOOK_URL'),
+    ...Object.fromEntries(
+      BROKER_NAMES.map((name) => [name, redacted(options[name], BROKERS[name].variable)]),
+    ),
+    exchange: options.exchange,
+    queue: options.queue,
+    subject: options.subject,
     'no-dead-letters': !options.deadLetters,
     start: unless(options.start, 'now'),
     'snapshot-where': options.snapshotWhere,

@@ -14,6 +14,13 @@ export interface InitOptions {
   readonly redis?: string;
   readonly offsetsDirectory?: string;
   readonly webhook?: string;
+  readonly sqs?: string;
+  readonly sns?: string;
+  readonly rabbitmq?: string;
+  readonly exchange?: string;
+  readonly queue?: string;
+  readonly nats?: string;
+  readonly subject?: string;
   readonly deadLetters: boolean;
   readonly start: Start;
   readonly snapshotWhere?: string;
@@ -33,6 +40,14 @@ export const DEFAULT_ENV_FILE = '.env.strandline';
 export const DEFAULT_CONFIG_FILE = 'strandline.config.ts';
 export const DEFAULT_ROLE = 'strandline';
 export const DEFAULT_OFFSETS = './offsets';
+
+const HANDLER_FLAGS = ['webhook', 'sqs', 'sns', 'rabbitmq', 'nats'];
+
+/** A flag that chooses the handler, and so excludes the others. */
+function handler(flags: string, description: string): Option {
+  const option = new Option(flags, description);
+  return option.conflicts(HANDLER_FLAGS.filter((name) => name !== option.name()));
+}
 
 export function withInitOptions(command: Command): Command {
   const several = (value: string, before: readonly string[] = []): readonly string[] => [...before, value];
@@ -63,6 +78,13 @@ export function withInitOptions(command: Command): Command {
     .addOption(new Option('--redis <url>', 'save offsets in Redis').conflicts('offsetsDirectory'))
     .option('--offsets-directory <dir>', `save offsets in files (default: ${DEFAULT_OFFSETS})`)
     .option('--webhook <url>', 'deliver to this URL (default: a handler to fill in)')
+    .addOption(handler('--sqs <queue-url>', 'relay to this SQS FIFO queue'))
+    .addOption(handler('--sns <topic-arn>', 'relay to this SNS FIFO topic'))
+    .addOption(handler('--rabbitmq <url>', 'relay to RabbitMQ at this amqp:// URL'))
+    .option('--exchange <name>', 'RabbitMQ exchange (default: the pipeline name)')
+    .addOption(new Option('--queue <name>', 'RabbitMQ queue, instead of an exchange').conflicts('exchange'))
+    .addOption(handler('--nats <url>', 'relay to NATS JetStream at this nats:// URL'))
+    .option('--subject <template>', "NATS subject (default: '<pipeline>.${key}')")
     .option('--no-dead-letters', 'configure no dead-letter or history tables')
     .addOption(
       new Option('--start <where>', 'where the first start begins')

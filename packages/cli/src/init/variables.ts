@@ -5,6 +5,7 @@ import { CliError } from '../errors.js';
 import { loginOf, relationTo, shownUrl, urlOf } from './connection-url.js';
 import type { Decision } from './decide.js';
 import { contradicts, valueIn, type Variable } from './env-text.js';
+import { BROKERS, shownAddress, type RelayChoice } from './relay.js';
 
 export interface Variables {
   /** The real values. They are written only to the env file. */
@@ -38,6 +39,7 @@ export function variablesOf(request: VariablesRequest): Variables {
   const services: Variable[] = [
     ...('redis' in decision.offsets ? [{ name: 'REDIS_URL', value: decision.offsets.redis }] : []),
     ...(decision.webhook === null ? [] : [{ name: 'WEBHOOK_URL', value: decision.webhook }]),
+    ...relayVariables(decision, ({ address }) => address),
   ];
   const replaced = [
     ...(isChanged ? ['DATABASE_URL'] : []),
@@ -108,7 +110,12 @@ function shownVariables({ connection, decision }: VariablesRequest): Variable[] 
           },
           { name: 'WEBHOOK_SECRET', value: '<whsec_…>' },
         ]),
+    ...relayVariables(decision, shownAddress),
   ];
+}
+
+function relayVariables({ relay }: Decision, valueOf: (relay: RelayChoice) => string): Variable[] {
+  return relay === null ? [] : [{ name: BROKERS[relay.broker].variable, value: valueOf(relay) }];
 }
 
 /** Whether the DATABASE_URL of an env file is that of this role. */

@@ -2,6 +2,7 @@ import { PassThrough } from 'node:stream';
 import type { Survey, TableFacts } from '@strandline/source-kit/setup';
 import { describe, expect, test } from 'vitest';
 import { parseTarget } from '../../src/init/connection-url.js';
+import { shownAddress } from '../../src/init/relay.js';
 import { decide } from '../../src/init/decide.js';
 import type { InitOptions } from '../../src/init/options.js';
 import { applyCommand, nextCommands } from '../../src/init/next-commands.js';
@@ -114,6 +115,21 @@ describe('interactive prompts', () => {
       'How should events be handled?',
       'Pipeline name',
     ]);
+  });
+
+  test('accept a relay, whose password is not shown', async () => {
+    const asker = new ScriptedAsker(
+      '',
+      '',
+      '',
+      'by a relay to NATS JetStream',
+      'shop',
+      'nats://hunter2@h',
+      '',
+    );
+    const { relay } = await decide(SURVEY, OPTIONS, asker);
+    expect(relay).toMatchObject({ broker: 'nats', options: { subject: 'shop.${key}' } });
+    expect(relay && shownAddress(relay)).toBe('nats://<login>@h');
   });
 
   test('accept another table, another key, Redis and a webhook', async () => {

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { traceContext } from '../../src/webhook/message.js';
+import { traceContext } from '../../src/trace-context.js';
 
 const trace = '0af7651916cd43dd8448eb211c80319c';
 const parent = 'b7ad6b7169203331';

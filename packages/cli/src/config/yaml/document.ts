@@ -6,7 +6,8 @@ import { References, type FieldPath } from './references.js';
 import { referencedValue } from './scalars.js';
 import { YamlTree } from './tree.js';
 
-const SECRET_FIELD = /password|passphrase|secret|token|webhook\.headers|(tls|ssl)\.(key|pfx)/i;
+const SECRET_FIELD =
+  /password|passphrase|secret|token|credentials|connection\.pass$|webhook\.headers|(tls|ssl)\.(key|pfx)/i;
 
 export interface YamlConfig {
   /** The document as plain data, with its environment references resolved. */

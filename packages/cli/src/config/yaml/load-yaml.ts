@@ -1,4 +1,5 @@
 import { nearestName } from '@strandline/core/schemas';
+import { relayNats, relayRabbitmq, relaySns, relaySqs } from '@strandline/handlers/relay';
 import { webhook, webhookBatch } from '@strandline/handlers/webhook';
 import { relayKafka } from '@strandline/kafka/relay';
 import { kafka } from '@strandline/kafka/source';
@@ -26,7 +27,14 @@ const SOURCES: Choices = {
   kafka: ['kafka', kafka],
 };
 const OFFSETS: Choices = { redis: ['redisOffsets', redisOffsets], file: ['fileOffsets', fileOffsets] };
-const HANDLERS: Choices = { webhook: ['webhook', webhook], relayKafka: ['relayKafka', relayKafka] };
+const HANDLERS: Choices = {
+  webhook: ['webhook', webhook],
+  relayKafka: ['relayKafka', relayKafka],
+  relayNats: ['relayNats', relayNats],
+  relayRabbitmq: ['relayRabbitmq', relayRabbitmq],
+  relaySns: ['relaySns', relaySns],
+  relaySqs: ['relaySqs', relaySqs],
+};
 const BATCH_HANDLERS: Choices = { ...HANDLERS, webhook: ['webhook', webhookBatch] };
 
 /** Builds the pipeline that a YAML file describes, or those in its `pipelines` list. */

@@ -5,6 +5,7 @@ const REFERENCE = /\$?\$\{[^}\n]*\}/g;
 const VARIABLE = /^\$\{([A-Za-z_]\w*)(?::-(.*))?\}$/;
 /** Private-use characters, which YAML treats as letters. */
 const MARK = /\uE000(\d+)\uE001/g;
+const ADDRESS_FIELDS: readonly unknown[] = ['subject', 'routingKey'];
 
 export type FieldPath = readonly (string | number)[];
 
@@ -42,7 +43,8 @@ export class References {
           'An environment reference is malformed.',
           'Write ${NAME} or ${NAME:-default}, or $${…} for that literal text.',
         );
-      // The Kafka relay has its own placeholders.
+      // The relays have their own placeholders.
+      if (ADDRESS_FIELDS.includes(path.at(-1)) && (name === 'type' || name === 'key')) return reference;
       if (path.includes('topic') && (name === 'type' || name === 'aggregate')) return reference;
       const value = env(name, fallback);
       this.expansions.set(value, reference);

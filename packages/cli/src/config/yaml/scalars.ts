@@ -3,7 +3,7 @@ import type { FieldPath } from './references.js';
 
 /** Fields that are text even if they look like a number: a password of digits must not become one. */
 const TEXT_FIELD =
-  /^(user(name)?|password|passphrase|secret|token|sentinel(Username|Password)|(application_|server)?name|headers|database|schema|table|slot|publication|prefix|keyPrefix|directory|topic|group|clientId|instanceId|types|acceptKeyMapping)$/;
+  /^(user(name)?|pass(word)?|credentials|passphrase|secret|token|sentinel(Username|Password)|(application_|server)?name|headers|database|schema|table|slot|publication|prefix|keyPrefix|directory|topic|group|clientId|instanceId|types|acceptKeyMapping)$/;
 const SCALAR = /^(true|false|-?(0|[1-9]\d{0,14})(\.\d{1,9})?)$/;
 
 /**

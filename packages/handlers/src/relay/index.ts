@@ -1,0 +1,12 @@
+export type { AwsClient, AwsRelayOptions } from './aws/options.js';
+export { relaySns, type RelaySnsOptions } from './aws/sns.js';
+export { relaySqs, type RelaySqsOptions } from './aws/sqs.js';
+export type { NatsClient, RelayNatsOptions } from './nats/options.js';
+export { relayNats } from './nats/relay.js';
+export type { RabbitmqClient, RelayRabbitmqOptions } from './rabbitmq/options.js';
+export { relayRabbitmq } from './rabbitmq/relay.js';
+export type { AddressRule } from './shared/address.js';
+export { BrokerError, BrokerRefusedError, type BrokerErrorCode } from './shared/errors.js';
+export type { BrokerRelayOptions } from './shared/options.js';
+export { CLIENT_PACKAGES } from './shared/peers.js';
+export type { BrokerRelay } from './shared/relay.js';

@@ -1,0 +1,67 @@
+import type { Finding } from '@strandline/core';
+import type { BrokerError } from './errors.js';
+
+const CHECKS = {
+  client: { check: 'broker-client', why: "The relay publishes through the broker's own client library." },
+  reachable: {
+    check: 'broker-reachable',
+    why: 'While the broker is unreachable or refuses this user, events wait in the log.',
+  },
+  encrypted: {
+    check: 'broker-encrypted',
+    why: 'Without TLS, anyone on the network path can read events and passwords.',
+  },
+  destination: {
+    check: 'broker-destination',
+    why: 'The relay does not create queues, topics, exchanges or streams.',
+  },
+  fifo: { check: 'broker-fifo', why: 'Only a FIFO queue or topic keeps the order of a key.' },
+  routing: {
+    check: 'broker-routing',
+    why: 'A message that the broker passes to nobody fails, or is dropped.',
+  },
+  durable: {
+    check: 'broker-durable',
+    why: 'An acknowledged event is settled. If the broker loses it, only a replay delivers it again.',
+  },
+  order: {
+    check: 'broker-consumer-order',
+    why: "The broker's settings decide whether consumers keep the order of a key.",
+  },
+} as const;
+
+type Subject = keyof typeof CHECKS;
+
+export function pass(subject: Subject, found: string): Finding {
+  return { ...CHECKS[subject], result: 'pass', found, remedy: null };
+}
+
+export function warn(subject: Subject, found: string, remedy: string): Finding {
+  return { ...CHECKS[subject], result: 'warn', found, remedy };
+}
+
+export function fail(subject: Subject, found: string, remedy: string): Finding {
+  return { ...CHECKS[subject], result: 'fail', found, remedy };
+}
+
+export function unchecked(subject: Subject, reason: string, remedy: string): Finding {
+  return warn(subject, `could not be checked: ${reason}`, remedy);
+}
+
+const SUBJECTS: Partial<Record<BrokerError['code'], Subject>> = {
+  BROKER_CLIENT: 'client',
+  BROKER_CONFIG: 'fifo',
+  BROKER_UNROUTABLE: 'destination',
+};
+
+/** The finding for an error that the relay would also meet when it publishes. */
+export function failed({ code, message, remedy }: BrokerError): Finding {
+  return fail(SUBJECTS[code] ?? 'reachable', `${code}: ${message.slice(0, -remedy.length).trim()}`, remedy);
+}
+
+export function encryption(hosts: readonly string[], isEncrypted: boolean, remedy: string): Finding {
+  if (isEncrypted) return pass('encrypted', 'encrypted');
+  return hosts.every((host) => /^(localhost|127\.[\d.]+|\[::1\])$/.test(host))
+    ? pass('encrypted', 'the broker is on this host')
+    : warn('encrypted', 'nothing is encrypted', remedy);
+}

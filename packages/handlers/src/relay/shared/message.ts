@@ -1,0 +1,113 @@
+import { hash } from 'node:crypto';
+import { identityOf, type HandlerContext, type OutboxEvent } from '@strandline/core';
+import { parse, stringify } from 'lossless-json';
+import { headersOf, traceContext } from '../../trace-context.js';
+import { BrokerRefusedError } from './errors.js';
+import { HEADER_NAME, HEADER_NAME_RULE, type CommonOptions } from './options.js';
+
+/** An event in the form that all brokers share. */
+export interface Message {
+  readonly event: OutboxEvent;
+  /** The deduplication id: 64 hexadecimal digits. */
+  readonly id: string;
+  readonly headers: Record<string, string>;
+  /** Null for a NULL payload. */
+  readonly body: string | Buffer | null;
+}
+
+/** Characters that a broker rejects or changes in a header value, and the escape character. */
+export const UNSAFE_TEXT = /[%\p{Cc}\p{Cs}\ufffe\uffff]+|^ | $/gu;
+/** The same for a broker whose headers are ASCII. */
+export const UNSAFE_ASCII = /[^\x20-\x24\x26-\x7e]+|^ | $/gu;
+
+/**
+ * @param unsafe the characters to percent-encode in header values
+ * @throws BrokerRefusedError `BROKER_MESSAGE`. An error of the `headers` function is passed on.
+ */
+export function messageOf(
+  event: OutboxEvent,
+  ctx: HandlerContext,
+  options: CommonOptions,
+  unsafe: RegExp,
+): Message {
+  const text = (value: string): string => value.replace(unsafe, percentEncoded);
+  // A replay that an older release began has no run id.
+  const run = ctx.replay ? (ctx.replayRun?.id ?? ctx.sessionId ?? ctx.pipeline) : null;
+  const headers: Record<string, string> = {
+    id: text(event.id),
+    key: text(event.key),
+    idempotencyKey: ctx.idempotencyKeyOf(event),
+    table: text(event.table),
+    position: text(event.position),
+  };
+  if (event.type !== null) headers['eventType'] = text(event.type);
+  if (run !== null) headers['replay'] = text(run);
+  if (event.payloadText === null) headers['payloadEncoding'] = 'null';
+  const hasHeaders = event.headersText !== null && event.headersText !== '{}';
+  if (hasHeaders) headers['headers'] = asciiJson(event.headersText);
+  Object.assign(headers, traceContext(event.columns), hasHeaders && traceContext(headersOf(event)));
+  for (const name of options.copyHeaders) {
+    const value = headerOf(event, name);
+    if (value !== null) headers[name] = text(value);
+  }
+  if (options.headers !== undefined)
+    for (const [name, value] of checkedHeaders(options.headers(event), event)) {
+      if (value === null) Reflect.deleteProperty(headers, name);
+      else headers[name] = text(value);
+    }
+  const body = event.payloadFormat === 'bytes' ? (event.payload as Buffer | null) : event.payloadText;
+  return { event, id: deduplicationId(event, ctx.pipeline, run), headers, body };
+}
+
+/**
+ * The broker drops a message whose id it knows, and reports success. The id is therefore the same only for another attempt
+ * at the same delivery: it differs between pipelines, tables and replay runs, and when a row's id is reused. A row that was
+ * read from the table has no transaction, so its key and payload are included too.
+ */
+function deduplicationId(event: OutboxEvent, pipeline: string, run: string | null): string {
+  return hash(
+    'sha256',
+    JSON.stringify([pipeline, run, event.key, identityOf(event)]) + (event.payloadText ?? ''),
+  );
+}
+
+function percentEncoded(text: string): string {
+  return Buffer.from(text).toString('hex').toUpperCase().replace(/../g, '%$&');
+}
+
+/** The same JSON on one line of ASCII. It is not parsed, so large numbers keep their digits. */
+function asciiJson(json: string): string {
+  return json
+    .trim()
+    .replace(/[^\x20-\x7e]/g, (unit) =>
+      '\t\n\r'.includes(unit) ? ' ' : `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`,
+    );
+}
+
+/** An event header as text: a string as it is, and any other value as JSON. */
+function headerOf(event: OutboxEvent, name: string): string | null {
+  const headers = headersOf(event);
+  const value = Object.hasOwn(headers, name) ? (headers[name] ?? null) : null;
+  if (value === null || typeof value === 'string') return value;
+  // `event.headers` has rounded numbers above 2^53.
+  const exact = parse(event.headersText ?? '{}', null, { onDuplicateKey: ({ newValue }) => newValue });
+  return stringify((exact as Record<string, unknown>)[name]) ?? null;
+}
+
+function checkedHeaders(given: unknown, { id }: OutboxEvent): [string, string | null][] {
+  const refuse = (problem: string): never => {
+    throw new BrokerRefusedError(
+      'BROKER_MESSAGE',
+      `The headers function failed for event ${JSON.stringify(id)}: ${problem}.`,
+      'Correct the function and retry the event.',
+    );
+  };
+  if (typeof given !== 'object' || given === null || given instanceof Promise)
+    return refuse('it must return a plain object');
+  return Object.entries(given).map(([name, value]: [string, unknown]) => {
+    if (!HEADER_NAME.test(name)) refuse(`a name ${HEADER_NAME_RULE}`);
+    return value === null || typeof value === 'string'
+      ? [name, value]
+      : refuse(`${name} must be a string or null`);
+  });
+}

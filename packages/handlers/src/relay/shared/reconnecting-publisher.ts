@@ -1,0 +1,86 @@
+import type { HandlerContext } from '@strandline/core';
+import { withDeadline } from './deadline.js';
+import { timedOut } from './errors.js';
+import type { Message } from './message.js';
+import type { Publisher } from './relay.js';
+
+/** One connection to a broker. It does not reconnect, and sends nothing again by itself. */
+export interface Connection {
+  /** False once it is lost or closed. Its unacknowledged messages fail then. */
+  readonly isOpen: boolean;
+  /** True while the broker has announced that it reads no messages, so that its silence is no sign of a lost connection. */
+  readonly isBlocked?: boolean;
+  send(message: Message): Promise<void>;
+  close(): void;
+}
+
+/** Connects. The signal aborts if that takes too long. */
+export type Connect<T extends Connection = Connection> = (signal: AbortSignal) => Promise<T>;
+
+/** @throws BrokerError */
+export function connectWithin<T extends Connection>(
+  broker: string,
+  timeout: number,
+  connect: Connect<T>,
+): Promise<T> {
+  return withDeadline(broker, timeout, async (signal) => {
+    const connection = await connect(signal);
+    if (signal.aborted) connection.close();
+    return connection;
+  });
+}
+
+/**
+ * Publishes over one connection, which is opened when a message needs it. The pipeline's retries and probes therefore set the
+ * pace of reconnecting, and no client buffers a message that the pipeline has given up.
+ */
+export class ReconnectingPublisher implements Publisher {
+  readonly #broker: string;
+  readonly #timeout: number;
+  readonly #connect: Connect;
+  #connection: Connection | null = null;
+  #connecting: Promise<Connection> | null = null;
+  #acknowledged = 0;
+
+  constructor(broker: string, timeout: number, connect: Connect) {
+    this.#broker = broker;
+    this.#timeout = timeout;
+    this.#connect = connect;
+  }
+
+  publish(message: Message, ctx: HandlerContext): Promise<void> {
+    if (this.#connection?.isOpen === true) return this.#send(this.#connection, message);
+    this.#connecting ??= connectWithin(this.#broker, this.#timeout, this.#connect)
+      .then((connection) => (this.#connection = connection))
+      .finally(() => (this.#connecting = null));
+    return this.#connecting.then((connection) => {
+      // Ownership may have been lost meanwhile.
+      ctx.signal.throwIfAborted();
+      return this.#send(connection, message);
+    });
+  }
+
+  close(): void {
+    this.#connection?.close();
+  }
+
+  #send(connection: Connection, message: Message): Promise<void> {
+    return new Promise((resolve, reject) => {
+      const sent = connection.send(message);
+      const before = this.#acknowledged;
+      const timer = setTimeout(() => {
+        reject(timedOut(this.#broker, this.#timeout));
+        // A connection can die without an error. If other messages were acknowledged, only this one's queue is stuck.
+        if (this.#acknowledged === before && connection.isBlocked !== true) connection.close();
+      }, this.#timeout);
+      const stopTimer = (): void => {
+        clearTimeout(timer);
+      };
+      sent.then(() => {
+        stopTimer();
+        this.#acknowledged += 1;
+      }, stopTimer);
+      sent.then(resolve, reject);
+    });
+  }
+}
