@@ -12,7 +12,7 @@ import type { ApiDependencies } from './api/route-helpers.js';
 import { pipelineView } from './api/pipelines.js';
 import { AuditLog } from './audit/audit-log.js';
 import { AdminError } from './errors.js';
-import { checkToken, type AccessRules } from './guard/access.js';
+import { checkTokens, type AccessRules } from './guard/access.js';
 import { guard } from './guard/guard.js';
 import { healthRoutes } from './health/routes.js';
 import { HealthWatch } from './health/watch.js';
@@ -29,6 +29,8 @@ export interface AdminOptions {
    * metrics. It must be printable ASCII without spaces, or the constructor throws `ADMIN_CONFIG`.
    */
   readonly token?: string | undefined;
+  /** A second token, which is valid only for waiting for an event. That route is then served on any address. */
+  readonly waitToken?: string | undefined;
   /** Refuses all requests that change state. */
   readonly readOnly?: boolean;
   /** Milliseconds after which a stall, a run of failures or a growing backlog fails `/healthz`. Default 60,000. */
@@ -61,7 +63,7 @@ export class AdminServer implements AsyncDisposable {
     const { pipelines, address, log, stalledAfter, examine = null } = options;
     this.#address = address;
     this.#log = log;
-    if (options.token !== undefined) checkToken(options.token);
+    checkTokens({ admin: options.token, wait: options.waitToken });
     this.hasApi = isLoopback(address) || options.token !== undefined;
     this.#watch = new HealthWatch(pipelines, stalledAfter);
     const health: ApiDependencies['health'] = (pipeline) => this.#watch.health(pipeline);
@@ -117,7 +119,7 @@ export class AdminServer implements AsyncDisposable {
     await this.stop();
   }
 
-  #app({ token, readOnly = false, metrics, page }: AdminOptions, deps: ApiDependencies): Hono {
+  #app({ token, waitToken, readOnly = false, metrics, page }: AdminOptions, deps: ApiDependencies): Hono {
     const app = new Hono();
     app.notFound((context) => context.json(routeNotFound(), 404));
     app.onError(errorHandler(this.#log));
@@ -132,10 +134,10 @@ export class AdminServer implements AsyncDisposable {
         return context.body(body, 200, { 'content-type': contentType, 'cache-control': 'no-store' });
       });
     }
-    if (!this.hasApi) return app;
-    if (page !== undefined) app.route('/', pageRoutes(page));
+    if (!this.hasApi && waitToken === undefined) return app;
+    if (this.hasApi && page !== undefined) app.route('/', pageRoutes(page));
     const loopback = isLoopback(this.#address);
-    const rules: AccessRules = { loopback, token: token ?? null, readOnly };
+    const rules: AccessRules = { loopback, token: token ?? null, waitToken, readOnly };
     app.use('/api/*', guard(rules, this.#log));
     app.use(
       '/api/*',

@@ -4,7 +4,7 @@ import type { FailureHistory } from './failure-history.js';
 import type { Finding } from './finding.js';
 import type { DiscardedEvent, HistoryStore } from './history.js';
 import type { IdListStore } from './id-lists.js';
-import type { DeadLetterOverview } from './letter-overview.js';
+import type { DeadLetterOutcome, DeadLetterOverview } from './letter-overview.js';
 import type { KeyMappingStore } from './key-mapping.js';
 import type { StateStore } from './state-store.js';
 
@@ -301,6 +301,11 @@ export interface DeadLetterStoreClient {
   counts(pipeline: string): Promise<DeadLetterCounts>;
   /** If absent, these results are computed from `list` and `counts`. */
   readonly overview?: DeadLetterOverview;
+  /** The dead letters of these events, and possibly others. If absent, `list` is used, which does not show a release. */
+  outcomes?(
+    pipeline: string,
+    events: readonly Pick<DeadLetterOutcome, 'key' | 'id'>[],
+  ): Promise<readonly DeadLetterOutcome[]>;
   /**
    * Releases the keys of the matching dead letters, and returns the keys. Skipped dead letters wait again,
    * after the other dead letters of their key.

@@ -116,6 +116,8 @@ export interface HistoryRead {
   readonly skip?: (segment: HistorySegment) => boolean;
   /** Only the entries of this key, found by an index. */
   readonly key?: string | undefined;
+  /** The same for up to 1,000 keys. A store may ignore it, and yield all entries. */
+  readonly keys?: readonly string[] | undefined;
   /** Whether to load `content`. Without it, `content` is always null. */
   readonly content: boolean;
 }
@@ -131,7 +133,12 @@ export interface RecordedId {
   readonly needsRow: boolean;
   /** The spans that have an entry for it. Empty once they have expired. */
   readonly spans: readonly number[];
+  /** Only on request: those entries, and the checksum of the latest one that has expired, if that is known. */
+  readonly entries?: readonly RecordedEntry[];
+  readonly expiredChecksum?: number | null;
 }
+
+export type RecordedEntry = Pick<HistoryEntry, 'key' | 'position' | 'filtered'> & { readonly span: number };
 
 /**
  * The events that pipelines have read, in commit order. Positions are opaque here: only the caller can compare them.
@@ -149,7 +156,11 @@ export interface HistoryStore {
   /** The entries of a key in all spans, most recently recorded first, without content. */
   newest(pipeline: string, key: string, limit: number): Promise<readonly HistoryEntry[]>;
   /** Looks ids up by an index. Ids that were never recorded are absent from the result. */
-  lookUp(pipeline: string, ids: readonly string[]): Promise<ReadonlyMap<string, RecordedId>>;
+  lookUp(
+    pipeline: string,
+    ids: readonly string[],
+    options?: { readonly entries: boolean },
+  ): Promise<ReadonlyMap<string, RecordedId>>;
   /** The ids of all settled events, also of expired ones whose rows may still exist, in pages. An id can repeat. */
   settledIds(pipeline: string): AsyncIterable<readonly string[]>;
   /** The ids of recorded events that were not settled when the history was last written. */

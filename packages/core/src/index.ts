@@ -71,6 +71,7 @@ export type {
   HistoryState,
   HistoryStore,
   HistoryWrite,
+  RecordedEntry,
   RecordedId,
 } from './history.js';
 export { UNDELIVERABLE_CHECKSUM } from './history.js';
@@ -153,4 +154,4 @@ export {
 } from './undeliverable.js';
 export { isReloadable, registerReloadable, reloadable, reloadableOptions } from './reloadable.js';
 export type { PipelineResource, ResourcesRequest, SourceResources } from './resources.js';
-export type { DeadLetterFailure, DeadLetterOverview } from './letter-overview.js';
+export type { DeadLetterFailure, DeadLetterOutcome, DeadLetterOverview } from './letter-overview.js';

@@ -9,6 +9,14 @@ export interface DeadLetterFailure {
   readonly error: ShortError;
 }
 
+/** A dead letter that is not handled. A `released` one is on its way to the handler, and `skipped` includes discarded. */
+export interface DeadLetterOutcome {
+  readonly key: string;
+  /** The id of its event. */
+  readonly id: string;
+  readonly outcome: 'parked' | 'released' | 'skipped';
+}
+
 /** Queries over all of a pipeline's dead letters that read no payloads. */
 export interface DeadLetterOverview {
   /** The number of keys that wait for an operator or a scheduled retry. Released keys do not count. */

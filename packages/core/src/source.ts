@@ -150,6 +150,10 @@ export interface Source {
   pruner?(request: PrunerRequest): Promise<OutboxPruner | null>;
   /** Queries of the outbox table; null if the source is configured without one. The caller closes it. */
   outbox?(request: Pick<LogReaderRequest, 'pipeline' | 'signal' | 'log'>): Promise<OutboxReader | null>;
+  /** This source as it reads the log of another pipeline, whose offset has the identity. Absent if the name decides that. */
+  sibling?(
+    request: Pick<LogReaderRequest, 'pipeline' | 'signal' | 'log'> & { readonly identity: SourceIdentity },
+  ): Promise<Source>;
   /** How to continue after a gap in the log. It holds no connection. */
   recovery?(request: Pick<LogReaderRequest, 'pipeline' | 'signal' | 'log'>): Promise<LogRecovery>;
 }

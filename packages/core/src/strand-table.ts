@@ -35,6 +35,8 @@ export interface StrandCounts {
 export class StrandTable {
   /** Watched strands that have ended, or have begun a backoff or a hold. Whoever watches them empties the list. */
   readonly stopped: Strand[] = [];
+  /** Called for each event whose handler has succeeded. It must not change the executor. */
+  onHandled: ((event: OutboxEvent) => void) | null = null;
   readonly #progress: Progress;
   readonly #heldKeys: ReadonlySet<string>;
   readonly #byKey = new LiveStrands();
@@ -217,12 +219,14 @@ export class StrandTable {
 
   #settle(strand: Strand, count: number): void {
     const { origin } = strand;
+    const isHandled = strand.state !== 'exhausted';
     for (let i = 0; i < count; i += 1) {
       const entry = strand.shift();
+      if (isHandled) this.onHandled?.(entry.event);
       if (origin === 'log') this.#progress.settle(entry);
     }
     if (origin === 'ahead') this.#progress.settled += count;
-    else if (origin === 'table' && strand.state !== 'exhausted') this.#progress.redelivered += count;
+    else if (origin === 'table' && isHandled) this.#progress.redelivered += count;
   }
 
   /** Takes a strand out of its queue, which costs a scan. The path of a healthy event never does that. */

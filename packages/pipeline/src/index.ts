@@ -62,11 +62,13 @@ export type { Pipeline } from './api/pipeline.js';
 export type { PauseKind, PrunePause, PruneStatus, PruneState } from './status/prune-status.js';
 export type { HistoryOptions } from './config/history.js';
 export type { HistoryClient, HistoryCoverage, KeyEvents, RecordedEvent } from './operations/history.js';
+export type { WaitOptions, WaitResult } from './operations/wait/waiters.js';
+export type { StartFromOptions } from './config/start-from.js';
 export type { PruneOptions } from './config/prune.js';
 export type { PruneReport, PruneRequest } from './recovery/prune/prune-once.js';
 export type { PruneOutcome, PruneSurvey } from './recovery/prune/pruning.js';
 export type { EventFilter, LogTarget, ReplayOptions } from './recovery/replay/options.js';
-export type { ReplayPreview } from './recovery/replay/replay.js';
+export type { IncompleteKey, KeyCounts, ReplayPreview } from './recovery/replay/replay.js';
 export type { Replay, ReplayState, ReplayStatus, ReplaySummary } from './recovery/replay/replay.js';
 export type {
   LogGap,
@@ -90,7 +92,7 @@ export type { PauseReason, PipelineState } from './telemetry/states.js';
 export type { KeyView, DeadLetterView, WaitingEvent } from './status/key-view.js';
 export type { StrandList, StrandQuery, StrandSort } from './status/strand-list.js';
 export type { StrandView } from './status/strand-view.js';
-export type { PartitionStatus, PipelineStatus } from './status/status.js';
+export type { PartitionStatus, PipelineStatus, StartFromStatus } from './status/status.js';
 export type { StoredReason, Totals } from './telemetry/counters.js';
 export type { ThreadsOptions, ThreadsStatus } from './config/threads.js';
 export { shortKey } from './support/short-key.js';

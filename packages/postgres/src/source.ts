@@ -45,6 +45,7 @@ import { beforeFork, hasMoved, rewound } from './stream/claimed-offset.js';
 import { LogRelease } from './stream/log-release.js';
 import { openLogReader } from './reader/open-reader.js';
 import { openSession } from './continuity/session.js';
+import { publicationNamed } from './catalog/publication.js';
 import { isSlotInUse, waitForSlot } from './catalog/slot-owner.js';
 import { inSnapshot, snapshotIdentityOf, SnapshotPhase } from './snapshot/snapshot-phase.js';
 import { startingPoint, type StartingPoint } from './stream/starting-point.js';
@@ -143,6 +144,19 @@ export class PostgresSource implements Source {
         signal: open.signal,
       }),
     );
+  }
+
+  sibling(open: Parameters<NonNullable<Source['sibling']>>[0]): Promise<Source> {
+    const { slot = serverNameOf(open.pipeline), publication: oid = '0' } = open.identity;
+    return this.#asObserver(open, async ({ connector }) => {
+      const sql = await connector.sql();
+      try {
+        const publication = (await publicationNamed(sql, oid)) ?? serverNameOf(open.pipeline);
+        return new PostgresSource({ ...this.#config, slot, publication });
+      } finally {
+        await endClient(sql);
+      }
+    });
   }
 
   recovery(open: Pick<LogReaderRequest, 'pipeline' | 'signal' | 'log'>): Promise<LogRecovery> {

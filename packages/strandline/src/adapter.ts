@@ -146,6 +146,7 @@ export type {
 export type {
   ControlRecord,
   DeadLetterFailure,
+  DeadLetterOutcome,
   DeadLetterOverview,
   EventContent,
   HistoryEntry,
@@ -157,6 +158,7 @@ export type {
   HistorySpan,
   HistoryState,
   HistoryWrite,
+  RecordedEntry,
   MergePoint,
   RecordedId,
 } from '@strandline/core';

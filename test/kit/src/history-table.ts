@@ -73,7 +73,7 @@ export class HistoryTable {
     return Math.min(now - this.retention, ...held.map(({ cutoff }) => cutoff));
   }
 
-  lookUp(id: string, now: number): RecordedId | undefined {
+  lookUp(id: string, now: number, withEntries: boolean): RecordedId | undefined {
     const found = this.segments.flatMap((segment) =>
       segment.entries.filter((entry) => entry.id === id).map((entry) => ({ segment, entry })),
     );
@@ -84,7 +84,15 @@ export class HistoryTable {
       ({ segment, entry }) =>
         (entry.content === null || entry.checksum === UNDELIVERABLE_CHECKSUM) && segment.writtenAt >= cutoff,
     );
-    return { pending, needsRow, spans: found.map(({ segment }) => segment.span) };
+    const recorded = { pending, needsRow, spans: found.map(({ segment }) => segment.span) };
+    if (!withEntries) return recorded;
+    const entries = found.map(({ segment: { span }, entry: { key, position, filtered } }) => ({
+      span,
+      key,
+      position,
+      ...(filtered && { filtered }),
+    }));
+    return { ...recorded, entries, expiredChecksum: this.remembered.get(id) ?? null };
   }
 
   expire(segment: HistorySegment, remember: readonly string[], open: number | undefined, now: number): void {

@@ -162,6 +162,14 @@ export class MemoryDeadLetters {
             skipped: this.#table.matching(pipeline, { state: 'skipped' }).length,
           };
         }),
+      outcomes: (pipeline) =>
+        done(() =>
+          this.#table.matching(pipeline, {}).flatMap(({ event: { key, id }, state }) => {
+            const isReleased = this.#table.isDue(this.#table.pipelines.get(pipeline)?.keys.get(key) ?? null);
+            if (state === 'waiting') return { key, id, outcome: isReleased ? 'released' : 'parked' };
+            return state === 'handled' ? [] : { key, id, outcome: 'skipped' };
+          }),
+        ),
       retry: (pipeline, filter) => done(() => this.#table.retry(pipeline, filter)),
       skipHead: (pipeline, key, letter) =>
         done(() => {

@@ -69,11 +69,11 @@ export class MemoryHistory {
             .slice(0, limit)
             .map(withoutContent);
         }),
-      lookUp: (pipeline, ids) =>
+      lookUp: (pipeline, ids, options) =>
         done(() => {
           const found = new Map<string, RecordedId>();
           for (const id of ids) {
-            const recorded = tableOf(pipeline)?.lookUp(id, this.#now());
+            const recorded = tableOf(pipeline)?.lookUp(id, this.#now(), options?.entries === true);
             if (recorded !== undefined) found.set(id, recorded);
           }
           return found;

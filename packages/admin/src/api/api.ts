@@ -11,6 +11,7 @@ import { addPipelines } from './pipelines.js';
 import { isUnexpected, problemOf, type Problem } from './problem.js';
 import { addReplays } from './replays.js';
 import { auditSchema } from './schemas.js';
+import { addWait } from './wait.js';
 
 /** The version of the API, not of the package. It increases with breaking changes. */
 const VERSION = '1.0.0';
@@ -26,6 +27,7 @@ export function createApi(deps: ApiDependencies, readOnly: boolean): Api {
   addPipelines(api, deps, readOnly);
   addKeys(api, deps);
   addKeyEvents(api, deps);
+  addWait(api, deps);
   addErrorGroups(api, deps);
   addDeadLetters(api, deps);
   addBookmarks(api, deps);

@@ -12,7 +12,7 @@ export const problemSchema = z
   .openapi('Problem');
 
 export type Problem = z.infer<typeof problemSchema>;
-type ProblemStatus = 400 | 404 | 409 | 413 | 500 | 503;
+type ProblemStatus = 400 | 404 | 409 | 413 | 429 | 500 | 503;
 
 const NOT_FOUND = new Set([
   'PIPELINE_KEY_UNKNOWN',
@@ -54,6 +54,7 @@ function statusOf(code: string, transient: boolean): ProblemStatus {
   if (NOT_FOUND.has(code)) return 404;
   if (BAD_REQUEST.has(code) || code.endsWith('_POSITION')) return 400;
   if (code === 'ADMIN_TOO_LARGE') return 413;
+  if (code === 'PIPELINE_WAITERS') return 429;
   if (CONFLICT.test(code)) return 409;
   return transient || code.endsWith('_UNAVAILABLE') ? 503 : 500;
 }

@@ -5,6 +5,7 @@ import type { replaySchema } from './schemas.js';
 
 /** The number of replays above which the oldest finished one is dropped. */
 const MAX_REPLAYS = 50;
+const LISTED_KEYS = 1_000;
 
 interface StartedReplay {
   readonly pipeline: string;
@@ -41,5 +42,7 @@ export class ReplayList {
 }
 
 export function viewOf({ replay, error }: StartedReplay): z.infer<typeof replaySchema> {
-  return { ...replay.status(), error };
+  const status = replay.status();
+  const incompleteKeys = status.keyCounts && replay.summary().incompleteKeys?.slice(0, LISTED_KEYS);
+  return { ...status, ...(incompleteKeys && { incompleteKeys }), error };
 }

@@ -44,6 +44,8 @@ export function addReplays(api: Api, deps: ApiDependencies): void {
       from: point.or(z.literal('earliest')),
       to: point.or(z.literal('now')).optional(),
       key: keyText.optional(),
+      keys: z.array(keyText).optional(),
+      keysChangedSince: point.optional(),
       type: z.string().max(1_024).optional(),
       handler: z.string().max(200).optional(),
       as: z.string().max(50).optional(),
@@ -59,6 +61,7 @@ export function addReplays(api: Api, deps: ApiDependencies): void {
       const range = {
         from: pinTime<'earliest'>(input.from, times),
         to: pinTime<'now'>(input.to ?? 'now', times),
+        ...(input.keysChangedSince && { keysChangedSince: pinTime<never>(input.keysChangedSince, times) }),
       };
       return { ...viewOf(replays.add(pipeline.name, await pipeline.replay({ ...input, ...range }))), times };
     },

@@ -33,7 +33,7 @@ export const note = z.string().max(500).optional();
 export const keyText = z.string().min(1).max(65_536);
 export const positionText = z.string().min(1).max(65_536);
 const NO_FIELDS = {};
-const pipelineParams = z.object({
+export const pipelineParams = z.object({
   pipeline: z.string().openapi({ param: { name: 'pipeline', in: 'path' } }),
 });
 
@@ -176,7 +176,7 @@ function validated(context: Context, where: 'param' | 'query' | 'json'): object 
 }
 
 /** Throws `ADMIN_NOT_FOUND`. */
-function pipelineNamed({ pipelines }: Pick<ApiDependencies, 'pipelines'>, name: string): Pipeline {
+export function pipelineNamed({ pipelines }: Pick<ApiDependencies, 'pipelines'>, name: string): Pipeline {
   const found = pipelines.find((pipeline) => pipeline.name === name);
   if (found !== undefined) return found;
   throw new AdminError(

@@ -252,6 +252,12 @@ export const replaySchema = z
     events: number,
     skipped: number,
     passedOver: number,
+    keyCounts: z.object({ total: number, replayed: number, incomplete: number }).optional(),
+    incompleteKeys: z
+      .array(z.object({ key: text, reason: text }))
+      .readonly()
+      .optional()
+      .describe('The first 1,000'),
     heldKeys: number,
     retries: number,
     progress: number.nullable(),

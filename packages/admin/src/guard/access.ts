@@ -4,6 +4,8 @@ import { AdminError } from '../errors.js';
 /** The fields of a request that access depends on. Headers are unmodified, and null if missing. */
 export interface Caller {
   readonly method: string;
+  /** The path by which the request is routed. */
+  readonly path: string;
   /** The host of the request's target: its `Host`, unless the request line names another one. */
   readonly target: string;
   readonly host: string | null;
@@ -16,14 +18,22 @@ export interface Caller {
 
 export interface AccessRules {
   readonly loopback: boolean;
-  /** Null if no token is required, which is allowed only on a loopback address. */
+  /** Without one, the API is open on a loopback address and closed on any other. */
   readonly token: string | null;
+  /** A token that is valid only for waiting for an event. */
+  readonly waitToken?: string | undefined;
   readonly readOnly: boolean;
 }
 
 export interface Refusal {
   readonly status: 400 | 401 | 403 | 415;
-  readonly code: 'ADMIN_HOST' | 'ADMIN_TOKEN' | 'ADMIN_ORIGIN' | 'ADMIN_READ_ONLY' | 'ADMIN_CONTENT_TYPE';
+  readonly code:
+    | 'ADMIN_HOST'
+    | 'ADMIN_TOKEN'
+    | 'ADMIN_TOKEN_SCOPE'
+    | 'ADMIN_ORIGIN'
+    | 'ADMIN_READ_ONLY'
+    | 'ADMIN_CONTENT_TYPE';
   readonly problem: string;
   readonly remedy: string;
 }
@@ -33,14 +43,27 @@ const LOOPBACK_HOST = /^(?:localhost|127(?:\.\d{1,3}){3}|\[::1\])(?::\d{1,5})?$/
 /** A header cannot carry other characters unchanged, and clients may trim spaces. */
 const TOKEN = /^[\x21-\x7e]+$/;
 
-/** Throws `ADMIN_CONFIG` if the token cannot be sent in a header. */
-export function checkToken(token: string): void {
-  if (TOKEN.test(token)) return;
-  throw new AdminError(
-    'ADMIN_CONFIG',
-    'The admin token is empty or contains a character that is not allowed.',
-    'Use printable ASCII without spaces. To generate a token: openssl rand -hex 32',
-  );
+const WAIT_PATH = /^\/api\/v1\/pipelines\/[^/]+\/wait$/;
+
+/** Throws `ADMIN_CONFIG` if a token cannot be sent in a header, or the two are equal. */
+export function checkTokens(tokens: {
+  readonly admin: string | undefined;
+  readonly wait: string | undefined;
+}): void {
+  const remedy = 'Use printable ASCII without spaces. To generate a token: openssl rand -hex 32';
+  for (const [name, token] of Object.entries(tokens))
+    if (token !== undefined && !TOKEN.test(token))
+      throw new AdminError(
+        'ADMIN_CONFIG',
+        `The ${name} token is empty or contains a character that is not allowed.`,
+        remedy,
+      );
+  if (tokens.wait !== undefined && tokens.wait === tokens.admin)
+    throw new AdminError(
+      'ADMIN_CONFIG',
+      'The wait token is the same as the admin token.',
+      `Give each its own. ${remedy}`,
+    );
 }
 
 /**
@@ -51,10 +74,15 @@ export function checkToken(token: string): void {
  *   the live stream has a limited number of clients, and the doctor opens database connections.
  * - A change must have a JSON body, which an HTML form on another site cannot send.
  */
-export function refusalOf(caller: Caller, { loopback, token, readOnly }: AccessRules): Refusal | null {
+export function refusalOf(
+  caller: Caller,
+  { loopback, token, waitToken, readOnly }: AccessRules,
+): Refusal | null {
   if (loopback && !(LOOPBACK_HOST.test(caller.host ?? '') && LOOPBACK_HOST.test(caller.target)))
     return WRONG_HOST;
-  if (token !== null && !isToken(caller.authorization, token)) return NO_TOKEN;
+  if (waitToken !== undefined && isToken(caller.authorization, waitToken)) {
+    if (caller.method !== 'GET' || !WAIT_PATH.test(caller.path)) return ONLY_WAIT;
+  } else if (token === null ? !loopback : !isToken(caller.authorization, token)) return NO_TOKEN;
   if (isCrossSite(caller)) return OTHER_ORIGIN;
   if (caller.method === 'GET' || caller.method === 'HEAD') return null;
   if (readOnly) return READ_ONLY;
@@ -96,7 +124,14 @@ const NO_TOKEN: Refusal = {
   status: 401,
   code: 'ADMIN_TOKEN',
   problem: 'The token is missing or wrong.',
-  remedy: 'Send the value of STRANDLINE_ADMIN_TOKEN as Authorization: Bearer <token>.',
+  remedy:
+    'Send the value of STRANDLINE_ADMIN_TOKEN as Authorization: Bearer <token>. To wait for an event, STRANDLINE_WAIT_TOKEN is enough.',
+};
+const ONLY_WAIT: Refusal = {
+  status: 403,
+  code: 'ADMIN_TOKEN_SCOPE',
+  problem: 'This token is valid only for GET /api/v1/pipelines/{pipeline}/wait.',
+  remedy: 'Send the value of STRANDLINE_ADMIN_TOKEN instead.',
 };
 const OTHER_ORIGIN: Refusal = {
   status: 403,

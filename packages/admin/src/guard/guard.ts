@@ -28,6 +28,7 @@ function callerOf({ req }: Context): Caller {
   const header = (name: string): string | null => req.header(name) ?? null;
   return {
     method: req.method,
+    path: req.path,
     target: new URL(req.url).host,
     host: header('host'),
     origin: header('origin'),

@@ -16,6 +16,11 @@ export interface AdminSettings {
    * value of `STRANDLINE_ADMIN_TOKEN`, or the contents of the file named by `STRANDLINE_ADMIN_TOKEN_FILE`.
    */
   readonly token?: string;
+  /**
+   * A bearer token that is valid only for waiting for an event. Default: the value of `STRANDLINE_WAIT_TOKEN`, or the
+   * contents of the file named by `STRANDLINE_WAIT_TOKEN_FILE`.
+   */
+  readonly waitToken?: string;
   /** Rejects requests that change state. Default false. */
   readonly readOnly?: boolean;
   /** `/healthz` fails when a stall, a run of failures or the growth of a backlog lasts this long. Default 1 minute. */
@@ -37,12 +42,14 @@ export interface Admin extends AsyncDisposable {
 export async function startAdmin({ address, stalledAfter, ...settings }: AdminSettings): Promise<Admin> {
   const { pipelines } = settings;
   const token = settings.token ?? env('STRANDLINE_ADMIN_TOKEN', '');
+  const waitToken = settings.waitToken ?? env('STRANDLINE_WAIT_TOKEN', '');
   const server = new AdminServer({
     ...settings,
     ...(stalledAfter === undefined ? {} : { stalledAfter: requireDuration(stalledAfter, 'stalledAfter') }),
     log: settings.log ?? createLog(parseLevel(process.env['LOG_LEVEL'] ?? '')),
     address: typeof address === 'string' ? parseAddress(address) : address,
     token: token === '' ? undefined : token,
+    waitToken: waitToken === '' ? undefined : waitToken,
     metrics: prometheusMetrics({ pipelines }),
     page: await consolePage(),
     examine: async (pipeline) => (await examine(pipeline)).findings,

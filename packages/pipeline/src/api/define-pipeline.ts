@@ -27,13 +27,15 @@ import { OffsetOperations, type OffsetClient } from '../operations/offsets.js';
 import { resolveKey } from '../operations/resolve-key.js';
 import { RetryAll, type RetriedKeys } from '../operations/retry-all.js';
 import { VerifyOperations } from '../operations/verify.js';
+import { EventStates } from '../operations/wait/event-states.js';
+import { Waiters, type WaitOptions, type WaitResult } from '../operations/wait/waiters.js';
 import { pruneOnce, type PruneReport, type PruneRequest } from '../recovery/prune/prune-once.js';
 import { receiptsOf } from '../recovery/replay/hold-receipts.js';
 import { partitionedOpener } from '../recovery/replay/open-partitioned.js';
 import { openWork } from '../recovery/replay/open-work.js';
 import type { ReplayOptions } from '../recovery/replay/options.js';
 import type { Replay, ReplayPreview } from '../recovery/replay/replay.js';
-import { Replays } from '../recovery/replay/replays.js';
+import { Replays } from '../recovery/replays.js';
 import { tail, type TailOptions } from '../recovery/replay/tail.js';
 import { OnGap } from '../recovery/verify/on-gap.js';
 import type { RepairOptions, RepairReport, VerifyOptions, VerifyReport } from '../recovery/verify/report.js';
@@ -47,6 +49,7 @@ import type { KeyView } from '../status/key-view.js';
 import type { PipelineStatus } from '../status/status.js';
 import type { StrandList, StrandQuery } from '../status/strand-list.js';
 import { TrendMonitor } from '../status/trends.js';
+import { HandledEvents } from '../support/handled-events.js';
 import { emit } from '../telemetry/channels.js';
 import type { Totals } from '../telemetry/counters.js';
 import type { GroupingLog } from '../telemetry/grouping-log.js';
@@ -83,6 +86,7 @@ class PipelineFacade implements Pipeline {
   readonly #keys: KeyOperations;
   readonly #retryAll: RetryAll;
   readonly #replays: Replays;
+  readonly #waiters: Waiters;
   readonly #verifying: VerifyOperations;
   readonly #reporter: InstanceReporter;
   readonly #monitor = new TrendMonitor();
@@ -95,7 +99,8 @@ class PipelineFacade implements Pipeline {
     const config = { ...configured, offsets: state.offsets };
     const lifecycle = new Lifecycle({ name, log, changed: this.#stateChanged, close: () => this.#close() });
     const history = new KeyHistory();
-    const options = { config, log, lifecycle, history };
+    const handled = new HandledEvents();
+    const options = { config, log, lifecycle, history, handled: config.history && handled };
     const runner = partitioned
       ? new PartitionedRunner(options, partitioned)
       : new LogRunner({ ...options, gaps: new OnGap(config, lifecycle.signal, log) });
@@ -112,6 +117,11 @@ class PipelineFacade implements Pipeline {
     this.#runner = runner;
     this.deadLetters = deadLetters ? new DeadLetterOperations(context, deadLetters, parking.limits) : null;
     this.history = config.history ? new HistoryOperations(context, config.history, this.deadLetters) : null;
+    const states =
+      config.history &&
+      this.deadLetters &&
+      new EventStates(context, config.history.store, this.deadLetters, config.filter);
+    this.#waiters = new Waiters(context, states ?? null, handled);
     this.offset = new OffsetOperations(context, config);
     this.bookmarks = new BookmarkOperations(context, config);
     this.control = new ControlOperations(context);
@@ -221,6 +231,10 @@ class PipelineFacade implements Pipeline {
     return diagnoseStores(this.#config, request);
   }
 
+  waitFor(options: WaitOptions): Promise<WaitResult> {
+    return this.#waiters.wait(options);
+  }
+
   replay(options: ReplayOptions): Promise<Replay> {
     return this.#replays.start(options);
   }
@@ -299,6 +313,7 @@ class PipelineFacade implements Pipeline {
 
   async #close(): Promise<void> {
     const { state } = this.#lifecycle;
+    this.#waiters.close();
     const isReachable = await this.#reporter.end(state === 'failed' ? 'failed' : 'left');
     await this.#replays.close();
     await this.#verifying.idle();

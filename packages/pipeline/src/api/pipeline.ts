@@ -17,6 +17,7 @@ import type { HistoryClient } from '../operations/history.js';
 import type { PayloadView } from '../operations/keys.js';
 import type { OffsetClient } from '../operations/offsets.js';
 import type { RetriedKeys } from '../operations/retry-all.js';
+import type { WaitOptions, WaitResult } from '../operations/wait/waiters.js';
 import type { PruneReport, PruneRequest } from '../recovery/prune/prune-once.js';
 import type { ReplayOptions } from '../recovery/replay/options.js';
 import type { Replay, ReplayPreview } from '../recovery/replay/replay.js';
@@ -81,6 +82,12 @@ export interface Pipeline extends AsyncDisposable {
    * The admin server calls it with its `stalledAfter`. Absent from older releases, which a config may import.
    */
   setStalledAfter?(milliseconds: number): void;
+  /**
+   * Waits until an event is delivered, parked or skipped. It works from any process that has the pipeline's definition,
+   * before the row has been read and after it was handled. Throws `PIPELINE_CONFIG` without `history`, `PIPELINE_CONTROL` for
+   * invalid options, `PIPELINE_WAITERS` beyond 10,000 calls at once, and `PIPELINE_STATE` when the pipeline is stopped here.
+   */
+  waitFor(options: WaitOptions): Promise<WaitResult>;
   /**
    * Handles part of the log again, in order per key, whether the pipeline runs here, elsewhere or not at all.
    * A replay has its own name and offset, and leaves the pipeline's offset and dead letters unchanged.

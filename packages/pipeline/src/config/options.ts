@@ -18,6 +18,7 @@ import type { BreakerOptions } from './breaker.js';
 import type { FilterOption } from './filter.js';
 import type { HistoryOptions } from './history.js';
 import type { PruneOptions } from './prune.js';
+import type { StartFromOptions } from './start-from.js';
 import type { ThreadsOptions } from './threads.js';
 
 /** Handles one event. A returned promise is awaited. If it throws or rejects, the retry policy applies. */
@@ -174,6 +175,11 @@ interface CommonOptions {
   onReplayStart?(start: ReplayStart): unknown;
   /** Records every event, for replays beyond the log and for `verify`. Needs `deadLetters`. Default: off. */
   readonly history?: HistoryOptions;
+  /**
+   * At its first start, the pipeline begins in the history of another one, and then continues live. It replaces the source's
+   * `start`. Needs `history`.
+   */
+  readonly startFrom?: StartFromOptions;
   /**
    * The response to a lost slot or binlog. `repair` delivers the missing rows from the table, in the order of a column
    * instead of commit order, and then continues. It still stops where that is not safe. Needs `history`. Default:

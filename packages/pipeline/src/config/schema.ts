@@ -15,6 +15,7 @@ import { historySchema } from './history.js';
 import type { AnyPipelineOptions, FailurePolicy, Handler } from './options.js';
 import { pruneSchema } from './prune.js';
 import { recoveryOf, type RecoveryConfig } from './recovery.js';
+import { startFromSchema } from './start-from.js';
 import { threadsSchema } from './threads.js';
 import { MAX_TIMEOUT, validated } from './validation.js';
 
@@ -129,6 +130,7 @@ const schema = z
     handlers: z.record(z.string(), moduleOrFunction).default({}),
     onReplayStart: functionSchema.optional(),
     history: historySchema.optional(),
+    startFrom: startFromSchema.optional(),
     onGap: z.enum(['stop', 'repair']).default('stop'),
     onUndeliverable: z.enum(['stop', 'park']).default('stop'),
     prune: pruneSchema.optional(),
@@ -140,6 +142,17 @@ const schema = z
   .refine(({ history, deadLetters }) => history === undefined || hasMethods(deadLetters, ['history']), {
     path: ['history'],
     error: 'needs deadLetters: deadLetters({ … }), whose database stores it',
+  })
+  .refine(
+    ({ startFrom, history, source }) => !startFrom || (history && hasMethods(source, ['outbox', 'recovery'])),
+    {
+      path: ['startFrom'],
+      error: 'needs history, and a Postgres, MySQL or MariaDB source',
+    },
+  )
+  .refine(({ startFrom, name }) => startFrom?.pipeline !== name, {
+    path: ['startFrom', 'pipeline'],
+    error: 'must name another pipeline',
   })
   .refine(({ prune, source }) => prune === undefined || hasMethods(source, ['pruner']), {
     path: ['prune'],

@@ -1,6 +1,7 @@
 import { StrandlineError, type Controls, type HeldKey, type Order } from '@strandline/core';
 import type { Intervention, InterventionOptions } from '../delivery/session/interventions.js';
 import { editControls, type Edit } from '../delivery/state/change-controls.js';
+import { entryKey, replayHolds } from '../delivery/state/replay-holds.js';
 import { errorFields } from '../support/error-fields.js';
 import { isSameKey } from '../support/short-key.js';
 import { requireSession, type OperationsContext } from './context.js';
@@ -39,7 +40,7 @@ export interface ControlClient {
    * to free them.
    */
   hold(key: string, options?: CommandOptions): Promise<CommandResult & { readonly held: HeldKey }>;
-  /** Resumes a held key. `was` is the hold that ended, or null. */
+  /** Resumes a held key, or with `replay:<name>` all keys that a replay holds. `was` is the hold that ended, or null. */
   release(key: string): Promise<CommandResult & { readonly was: HeldKey | null }>;
   /**
    * Retries the first event of a key immediately. A halted key gets all its attempts again. Throws
@@ -126,7 +127,11 @@ export class ControlOperations implements ControlClient {
     let was: HeldKey | null = null;
     const { changed, here } = await this.#change((read) => {
       was = read.held.find((one) => isSameKey(one.key, key)) ?? null;
-      return was === null ? null : withoutHeld(read, was.key);
+      if (was !== null) return withoutHeld(read, was.key);
+      const ofReplay = replayHolds(read).filter(({ replay }) => entryKey(replay, undefined) === key);
+      const entries = new Set(ofReplay.map(({ entry }) => entry));
+      was = ofReplay[0]?.entry ?? null;
+      return was && { paused: read.paused, held: read.held.filter((entry) => !entries.has(entry)) };
     });
     return { was, changed, here };
   }

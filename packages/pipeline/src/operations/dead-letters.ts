@@ -9,10 +9,12 @@ import {
   type DeadLetterFailure,
   type DeadLetterFilter,
   type DeadLetterLimits,
+  type DeadLetterOutcome,
   type DeadLetterOverview,
   type MigrationReport,
 } from '@strandline/core';
 import { PipelineError } from '../support/errors.js';
+import type { EventName } from '../support/handled-events.js';
 import { sum, sumFields } from '../support/sums.js';
 import type { OperationsContext } from './context.js';
 
@@ -112,6 +114,12 @@ export class DeadLetterOperations implements DeadLetterClient {
     return this.#each((client, name) => run(overviewOf(client), name));
   }
 
+  /** @param name the stored name of one of the pipeline's logs */
+  outcomes(name: string, events: readonly EventName[]): Promise<readonly DeadLetterOutcome[]> {
+    const client = this.#open();
+    return client.outcomes?.(name, events) ?? listedOutcomes(client, name, events);
+  }
+
   async retry(filter: DeadLetterQuery = {}): Promise<readonly string[]> {
     return (await this.#change((client, name) => client.retry(name, filterOf(filter)))).flat();
   }
@@ -156,6 +164,13 @@ export class DeadLetterOperations implements DeadLetterClient {
 
   /** Sequential, because the client has one connection. */
   async #each<T>(query: (client: DeadLetterStoreClient, name: string) => T | Promise<T>): Promise<T[]> {
+    const client = this.#open();
+    const results: T[] = [];
+    for (const name of await this.#context.runner.storedNames()) results.push(await query(client, name));
+    return results;
+  }
+
+  #open(): DeadLetterStoreClient {
     if (this.#closed) {
       throw new PipelineError(
         'PIPELINE_STATE',
@@ -163,11 +178,7 @@ export class DeadLetterOperations implements DeadLetterClient {
         'Call definePipeline() again to access its dead letters.',
       );
     }
-    this.#client ??= this.#store.desk();
-    const results: T[] = [];
-    for (const name of await this.#context.runner.storedNames())
-      results.push(await query(this.#client, name));
-    return results;
+    return (this.#client ??= this.#store.desk());
   }
 }
 
@@ -237,6 +248,27 @@ function overviewOf(client: DeadLetterStoreClient): DeadLetterOverview {
       },
     }
   );
+}
+
+async function listedOutcomes(
+  client: DeadLetterStoreClient,
+  pipeline: string,
+  events: readonly EventName[],
+): Promise<DeadLetterOutcome[]> {
+  const found: DeadLetterOutcome[] = [];
+  for (const key of new Set(events.map((event) => event.key))) {
+    let after: string | null = null;
+    do {
+      const page: readonly DeadLetter[] = await client.list(pipeline, { key }, { after, limit: PAGE });
+      for (const { event, state, reason } of page) {
+        const waiting = reason === 'overflow' ? 'released' : 'parked';
+        if (state !== 'handled')
+          found.push({ key, id: event.id, outcome: state === 'waiting' ? waiting : 'skipped' });
+      }
+      after = page.at(-1)?.id ?? null;
+    } while (after !== null);
+  }
+  return found;
 }
 
 function failureOf({ id, event, failure }: DeadLetter): DeadLetterFailure[] {

@@ -16,6 +16,8 @@ import type { PipelineConfig } from '../config/config.js';
 import { previewKeyMapping } from '../delivery/dead-letters/key-mapping-guard.js';
 import { planLost, RepairPlan } from '../recovery/repair/plan.js';
 import { inLog, parseRepairPosition } from '../support/repair-position.js';
+import { isNew } from '../recovery/start-from/first-start.js';
+import { Origin } from '../recovery/start-from/origin.js';
 import { OnGap } from '../recovery/verify/on-gap.js';
 
 // Doctor has no rules of its own about a start. It calls the functions that a start calls, and reports their errors.
@@ -58,7 +60,8 @@ export async function diagnoseSource(
     known === null
       ? unknown
       : await withDeadline(STORE_TIMEOUT, start.load(), () => new Error('no response')).then(
-          (offset) => ({ offset, start }),
+          // With `startFrom`, the source does not make the first offset.
+          (offset) => (offset === null && config.startFrom !== undefined ? unknown : { offset, start }),
           () => unknown,
         );
   const readsTable = config.history !== undefined || config.prune !== undefined;
@@ -73,6 +76,7 @@ export async function diagnoseStores(
   if (config.partitioned !== undefined) return [];
   const checkpoint = await verdictOf(checkProgress(config));
   const mapping = await verdictOf(checkKeys(config, request));
+  const origin = await verdictOf(checkOrigin(config, request));
   return findingsOf(
     [
       {
@@ -84,6 +88,11 @@ export async function diagnoseStores(
         check: 'pipeline-key-mapping',
         why: 'Dead letters hold back only events with the same key, so a start refuses a mapping that changes their keys.',
         judge: () => mapping,
+      },
+      {
+        check: 'pipeline-start-from',
+        why: 'A new pipeline with startFrom needs the history of the other pipeline, and the same outbox mapping.',
+        judge: () => origin,
       },
     ],
     null,
@@ -106,6 +115,14 @@ async function checkProgress(config: PipelineConfig): Promise<Verdict | null> {
   return warn(
     `the ${behind ?? 'offset store'} has lost writes; a start resumes at the SQL store's checkpoint, ${offset.watermark}`,
     'Start the pipeline, which may deliver some events again. Find out why the store lost data.',
+  );
+}
+
+async function checkOrigin(config: PipelineConfig, request: DoctorRequest): Promise<Verdict | null> {
+  if (config.startFrom === undefined || !(await isNew(config))) return null;
+  await Origin.find(config, config.startFrom, request);
+  return pass(
+    `the pipeline ${config.startFrom.pipeline} has a history with the same mapping; a start checks its range`,
   );
 }
 

@@ -9,6 +9,9 @@ import type { SharedLimits } from '../delivery/engine/session-context.js';
 import { Pruning } from '../recovery/prune/pruning.js';
 import { startBaseline, type Baseline } from '../recovery/repair/baseline.js';
 import { openStream } from '../recovery/repair/open-stream.js';
+import { planFirstStart } from '../recovery/start-from/first-start.js';
+import { StartProgress } from '../recovery/start-from/start-progress.js';
+import { listsOf } from '../delivery/history/notes.js';
 import { Session } from '../delivery/session/session.js';
 import type { InstanceDetails } from '../status/instance-details.js';
 import { Observer } from '../status/observer.js';
@@ -42,6 +45,8 @@ export class LogRunner implements Runner {
   readonly #observer = new Observer();
   readonly #controls: ControlMemory;
   readonly #gaps: GapHandling;
+  /** Only with `startFrom`. */
+  readonly #start: StartProgress | undefined;
   /** The current session and its pruner or, unless `#owned`, the last ones. */
   #session: Session | null = null;
   #pruning: Pruning | null = null;
@@ -55,6 +60,8 @@ export class LogRunner implements Runner {
     this.offsets = options.config.offsets;
     this.#gaps = new GapHandling(options.gaps, this.#counters);
     this.#controls = new ControlMemory(this.offsets.controls, options.config.name, options.log);
+    const lists = options.config.startFrom && listsOf(options.config);
+    this.#start = lists && new StartProgress(options.config, lists, options.log);
   }
 
   async run(): Promise<void> {
@@ -99,6 +106,7 @@ export class LogRunner implements Runner {
       notOpened: this.#notOpened,
       prune,
       ...this.#gaps.status(),
+      ...this.#startStatus(),
     };
     return statusOf(config, own, this.#session);
   }
@@ -106,11 +114,16 @@ export class LogRunner implements Runner {
   details(): InstanceDetails {
     const [session = null] = this.sessions();
     const details = this.#observer.snapshot(session, this.#options.lifecycle.failure, this.#pruning?.status);
-    return { ...details, ...this.#gaps.status() };
+    return { ...details, ...this.#gaps.status(), ...this.#startStatus() };
   }
 
   totals(): Totals {
     return this.#counters.totals();
+  }
+
+  #startStatus(): Pick<RunnerStatus, 'startFrom'> {
+    const startFrom = this.#start?.status(this.#session);
+    return startFrom === undefined ? {} : { startFrom };
   }
 
   /** On first start every error is reported at once. A pipeline that has worked before retries transient errors. */
@@ -137,6 +150,14 @@ export class LogRunner implements Runner {
    */
   async #acquire(): Promise<Ownership | null> {
     const { config, lifecycle, log } = this.#options;
+    if (config.startFrom !== undefined) {
+      await planFirstStart(config, config.startFrom, {
+        pipeline: config.name,
+        signal: lifecycle.signal,
+        log,
+      });
+      await this.#start?.load();
+    }
     const claim = new OffsetClaim(config);
     const stream = await this.#openStream(claim).catch((error: unknown) =>
       this.#gaps.repair(error, claim.progress.saved),
@@ -154,6 +175,7 @@ export class LogRunner implements Runner {
       });
       const { recording } = ownership;
       await this.#gaps.loadRecord(config);
+      if (this.#start !== undefined) await this.#start.load();
       this.#baseline = recording && (await startBaseline(config, stream.offset, recording.continues, log));
       return ownership;
     } catch (error) {
@@ -192,11 +214,12 @@ export class LogRunner implements Runner {
   }
 
   async #runSession(ownership: Ownership): Promise<void> {
-    const { config, log, history, shared, lifecycle } = this.#options;
+    const { config, log, history, handled, shared, lifecycle } = this.#options;
     const { name: pipeline, source, offsets, prune } = config;
     const session = new Session({ config, log, history, shared, counters: this.#counters, ...ownership });
     const { epoch, watermark } = session.stream.offset;
     this.#gaps.continued(this.#session);
+    session.executor.strands.onHandled = handled?.add ?? null;
     this.#session = session;
     this.#owned = true;
     this.#counters.begin(session);
@@ -206,6 +229,8 @@ export class LogRunner implements Runner {
     const stores = { offsets, deadLetters: config.deadLetters, history: config.history };
     this.#pruning = prune ? new Pruning({ ...stores, pipeline, source, config: prune, log }) : null;
     this.#pruning?.start();
+    const ended = new AbortController();
+    void this.#start?.follow(session, AbortSignal.any([ended.signal, lifecycle.signal]));
     lifecycle.signal.addEventListener('abort', this.#stopSession);
     if (lifecycle.signal.aborted) this.#stopSession();
     let how: 'taken' | 'given-up' = 'given-up';
@@ -217,7 +242,10 @@ export class LogRunner implements Runner {
       log.warn({ err: errorFields(error) }, 'lost ownership of the pipeline');
     } finally {
       lifecycle.signal.removeEventListener('abort', this.#stopSession);
+      ended.abort();
       this.#owned = false;
+      session.executor.strands.onHandled = null;
+      handled?.clear();
       this.#baseline?.stop();
       if (session.controls !== null)
         this.#controls.remember(session.controls.current, session.controls.appliedAt);

@@ -3,6 +3,7 @@ import type { PipelineConfig } from '../config/config.js';
 import type { Session } from '../delivery/session/session.js';
 import type { InstanceDetails } from '../status/instance-details.js';
 import type { RunnerStatus } from '../status/status.js';
+import type { HandledEvents } from '../support/handled-events.js';
 import type { Totals } from '../telemetry/counters.js';
 import type { KeyHistory } from '../telemetry/key-history.js';
 import type { Lifecycle } from './lifecycle.js';
@@ -12,6 +13,8 @@ export interface RunnerOptions {
   readonly log: Logger;
   readonly lifecycle: Lifecycle;
   readonly history: KeyHistory;
+  /** Absent if nobody can wait for an event. */
+  readonly handled?: HandledEvents | undefined;
 }
 
 /** Acquires ownership and runs sessions. It hides from the layers above whether the source has partitions. */

@@ -164,6 +164,18 @@ const detailsSchema = z.object({
   repairing: z.boolean().default(false),
   repairs: number.default(0),
   lastRepair: z.object({ at: text, code: text, rows: number }).nullable().default(null),
+  /** See `StartFromStatus`. */
+  startFrom: z
+    .object({
+      pipeline: text,
+      caughtUp: z.boolean(),
+      caughtUpAt: text.nullable(),
+      events: number.nullable(),
+      remaining: number.nullable(),
+      complete: z.boolean(),
+      omissions: z.array(text),
+    })
+    .optional(),
   /** The error that stopped the pipeline. */
   error: errorSchema.nullable(),
 });

@@ -40,6 +40,7 @@ export const PROBLEMS = {
   PARTITIONS_UNOWNED: ['critical', 'If this outlasts a rebalance, check the logs of the processes'],
   QUERY_FAILED: ['warning', 'Run strandline doctor'],
   REPORT_UNREADABLE: ['warning', 'Run the command from the same release as the owner'],
+  CATCHING_UP: ['warning', 'Do not read its projection yet. Parked keys must be retried or skipped first'],
   PAUSED: ['warning', 'To resume it, run strandline resume'],
   REPLAY_HOLD: ['warning', 'If it has stopped, resume it, or find its hold with strandline keys list'],
   KEYS_HELD: ['warning', 'See strandline keys list, then strandline keys release'],

@@ -1,7 +1,8 @@
+import { byReplay, entryKey } from '../delivery/state/replay-holds.js';
 import { NO_TRENDS, type InstanceDetails } from './instance-details.js';
 import { LISTED_KEYS } from './notable-keys.js';
 import { PROBLEMS, type Problem, type ProblemCode, type Severity } from './problem-codes.js';
-import type { PipelineStatus } from './status.js';
+import type { PipelineStatus, StartFromStatus } from './status.js';
 
 /** The state of a pipeline, as far as the caller can see it. A problem's message has a key only if `stores` has it. */
 interface ProblemFacts extends Pick<PipelineStatus, 'state' | 'owned' | 'notOpened' | 'offsetsReached'> {
@@ -65,6 +66,9 @@ export function problemsOf(facts: ProblemFacts): Problem[] {
           keys.some(({ severity }) => severity !== 'info'),
         )),
     ...keys,
+    ...(details?.startFrom?.caughtUp === false && (stores !== undefined || facts.state !== 'standby')
+      ? [catchingUp(details.startFrom)]
+      : []),
     ...(details === null ? [] : notices(details)),
   ];
   return problems.sort((a, b) => ORDER.indexOf(a.severity) - ORDER.indexOf(b.severity));
@@ -164,6 +168,12 @@ function* deliveryProblems(details: InstanceDetails, areKeysBlocked: boolean): G
   }
 }
 
+function catchingUp({ pipeline, remaining }: StartFromStatus): Problem {
+  const left =
+    remaining === null || remaining === 0 ? '' : `: ${count(remaining, 'event')} of its history left`;
+  return problem('CATCHING_UP', `the pipeline has not caught up since it started from ${pipeline}${left}`);
+}
+
 function causesOfStall({ running, backoff, exhausted, paused }: InstanceDetails): string {
   const causes = [
     running > 0 && `${count(running, 'handler is', 'handlers are')} running`,
@@ -182,9 +192,11 @@ function* keyProblems({ details, stores }: ProblemFacts): Generator<Problem> {
       'PAUSED',
       pausedBy === null ? 'an operator has paused the pipeline' : `the pipeline was paused ${pausedBy}`,
     );
-  for (const { replay, key, entry, at } of replayHolds) {
-    const message = `the replay ${replay} has held ${key === null ? 'all keys' : `key ${key}`} since ${at}: live events wait until it has finished`;
-    const action = `If it has stopped, resume it, or abandon it with strandline keys release ${entry}`;
+  for (const [{ replay, key, entry, at }, ...others] of byReplay(replayHolds)) {
+    const keys =
+      others.length > 0 ? count(others.length + 1, 'key') : key === null ? 'all keys' : `key ${key}`;
+    const message = `the replay ${replay} has held ${keys} since ${at}: live events wait until it has finished`;
+    const action = `If it has stopped, resume it, or abandon it with strandline keys release ${others.length > 0 ? entryKey(replay, undefined) : entry}`;
     yield problem('REPLAY_HOLD', message, { action });
   }
   if (stores === undefined && details?.paused === 'replay')

@@ -39,6 +39,8 @@ export interface PipelineStatus extends ExecutorCounts, Outcomes, DeadLetterStat
   /** The automatic repairs of all processes, and the latest one with its error code, as of the last ownership. */
   readonly repairs: number;
   readonly lastRepair: { readonly at: string; readonly code: string; readonly rows: number } | null;
+  /** Present if the pipeline began, or will begin, in the history of another one. */
+  readonly startFrom?: StartFromStatus | undefined;
   readonly source: SourceStatus | null;
   /** Handlers that have not ended within `handlerTimeout`, oldest first. */
   readonly stuckTurns: readonly StuckCall[];
@@ -63,6 +65,21 @@ export interface PipelineStatus extends ExecutorCounts, Outcomes, DeadLetterStat
   readonly newestCommit: string | null;
   /** With a partitioned source: this process's partitions, in order. The other fields aggregate them. */
   readonly partitions?: readonly PartitionStatus[];
+}
+
+export interface StartFromStatus {
+  /** The other pipeline. */
+  readonly pipeline: string;
+  /** It has reached the end of the log with no key parked, so reads can switch to it. It then stays true. */
+  readonly caughtUp: boolean;
+  /** ISO 8601 UTC. */
+  readonly caughtUpAt: string | null;
+  /** The events that it takes from the history, and how many of those remain. Null while they are being listed. */
+  readonly events: number | null;
+  readonly remaining: number | null;
+  /** False if events of the range are missing, or may be. `omissions` says which. */
+  readonly complete: boolean;
+  readonly omissions: string[];
 }
 
 /** The status of one partition that this process owns or is waiting for. */
@@ -111,7 +128,10 @@ export type RunnerStatus = Omit<PipelineStatus, 'offsetsReached'>;
 
 export function statusOf(
   { name, window, threads }: Pick<PipelineConfig, 'name' | 'window' | 'threads'>,
-  runner: Pick<PipelineStatus, 'state' | 'owned' | 'notOpened' | 'prune' | keyof typeof NO_REPAIRS>,
+  runner: Pick<
+    PipelineStatus,
+    'state' | 'owned' | 'notOpened' | 'prune' | 'startFrom' | keyof typeof NO_REPAIRS
+  >,
   session: SessionView | null,
 ): RunnerStatus {
   return {

@@ -39,6 +39,10 @@ export type PipelineErrorCode =
   | 'PIPELINE_IDENTITY'
   /** The SQL store lacks the checkpoint that the offset depends on, and the pipeline cannot resume at an earlier one. */
   | 'PIPELINE_STORE_BEHIND'
+  /** Too many calls of `waitFor` are waiting. Transient. */
+  | 'PIPELINE_WAITERS'
+  /** The pipeline cannot start from the history that `startFrom` names. */
+  | 'PIPELINE_START_FROM'
   /** The bookmark name is invalid or taken. */
   | 'PIPELINE_BOOKMARK'
   /** A batch handler read a property that only a single event has. */

@@ -231,3 +231,12 @@ export function publicationMissing(name: string, tables: readonly MappedTable[],
 function sqlNames(tables: readonly MappedTable[]): string {
   return tables.map(({ table }) => table.sqlName).join(', ');
 }
+
+/** The name of the publication with this oid; null if there is none. */
+export async function publicationNamed(sql: pg.Client, oid: string): Promise<string | null> {
+  const { rows } = await sql.query<{ name: string }>(
+    'select pubname as name from pg_publication where oid::text = $1',
+    [oid],
+  );
+  return rows[0]?.name ?? null;
+}

@@ -5,7 +5,7 @@ import { withJson, withPipeline, withYes } from '../../command-kit/options.js';
 import { LOG_TARGET_HELP } from '../../command-kit/log-target.js';
 import type { CommandRunner } from '../../command-kit/runner.js';
 import { untilStopped } from '../../process/signals.js';
-import { parseFrom, parseTo, type ReplayCommandOptions } from './options.js';
+import { parseFrom, parseSince, parseTo, type ReplayCommandOptions } from './options.js';
 import { replay } from './replay.js';
 
 const HELP = `
@@ -24,7 +24,7 @@ Exit codes:
   1    failed
   2    invalid arguments or config, or not confirmed
   3    interrupted; run the same command to resume
-  5    completed, but the history does not cover the range; --allow-incomplete accepts that
+  5    completed, but the history does not cover the range or some keys; --allow-incomplete accepts that
 `;
 
 export function addReplay(program: Command, runner: CommandRunner): void {
@@ -35,6 +35,20 @@ export function addReplay(program: Command, runner: CommandRunner): void {
     )
     .addOption(new Option('--to <point>', 'end at this point, inclusive (default: now)').argParser(parseTo))
     .option('-k, --key <key>', 'only this key')
+    .addOption(
+      new Option(
+        '--keys-changed-since <point>',
+        'only the keys that have an event after this point, a few at a time',
+      )
+        .argParser(parseSince)
+        .conflicts(['key', 'keysFile', 'type', 'to']),
+    )
+    .addOption(
+      new Option(
+        '--keys-file <file>',
+        'only the keys in this file, one on each line, a few at a time',
+      ).conflicts(['key', 'type', 'to']),
+    )
     .option('--type <type>', 'only this event type')
     .option('--handler <name>', "use this entry of the pipeline's handlers option")
     .option('--as <name>', 'the name of the replay (default: <pipeline>-replay)')

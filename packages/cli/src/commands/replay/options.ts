@@ -1,7 +1,10 @@
+import { readFileSync } from 'node:fs';
+import { decodeTextFile, readThrown } from '@strandline/core';
 import type { LogTarget, ReplayOptions } from '@strandline/pipeline';
 import { InvalidArgumentError } from 'commander';
 import type { PipelineOptions } from '../../command-kit/options.js';
 import { parseLogTarget } from '../../command-kit/log-target.js';
+import { CliError } from '../../errors.js';
 
 interface Argument<T> {
   readonly text: string;
@@ -12,6 +15,8 @@ export interface ReplayCommandOptions extends PipelineOptions {
   readonly from: Argument<LogTarget | 'earliest'>;
   readonly to?: Argument<LogTarget | 'now'>;
   readonly key?: string;
+  readonly keysChangedSince?: Argument<LogTarget>;
+  readonly keysFile?: string;
   readonly type?: string;
   readonly handler?: string;
   readonly as?: string;
@@ -32,6 +37,28 @@ export function parseTo(text: string): Argument<LogTarget | 'now'> {
   const target = parseLogTarget(text);
   if (target === 'earliest') throw new InvalidArgumentError('A replay must end after earliest.');
   return { text, target };
+}
+
+export function parseSince(text: string): Argument<LogTarget> {
+  const target = parseLogTarget(text);
+  if (typeof target === 'string') throw new InvalidArgumentError('Use a bookmark, a time or a position.');
+  return { text, target };
+}
+
+/** Empty lines are ignored. Spaces belong to the key. */
+export function readKeys(file: string): string[] {
+  try {
+    return decodeTextFile(readFileSync(file))
+      .split('\n')
+      .filter((line) => line !== '');
+  } catch (cause) {
+    throw new CliError(
+      'CLI_FILE',
+      `Cannot read the keys in ${file} (${readThrown(cause).code ?? 'unknown error'}).`,
+      'Name a text file that has one key on each line.',
+      { cause },
+    );
+  }
 }
 
 /** Builds the replay options from the given flags, omitting the others. */
@@ -60,6 +87,8 @@ export function commandOf(options: ReplayCommandOptions): string {
     ['--from', from.text],
     ['--to', to?.text],
     ['--key', key],
+    ['--keys-changed-since', options.keysChangedSince?.text],
+    ['--keys-file', options.keysFile],
     ['--type', type],
     ['--handler', handler],
     ['--as', as],

@@ -1,5 +1,5 @@
 import { durationText } from '@strandline/core';
-import type { ReplayStatus } from '@strandline/pipeline';
+import type { KeyCounts, ReplayStatus } from '@strandline/pipeline';
 import type { Output } from '../../output/streams.js';
 import { amount } from '../../output/text.js';
 
@@ -50,8 +50,10 @@ export function printOverProgress(text: string, stderr: Output): void {
 }
 
 /** `orders-replay: 1200 events, 43 %, 310 events/s, 12 s left` */
-export function progressText({ name, events, heldKeys, progress, rate, remaining }: ReplayStatus): string {
+export function progressText(status: ReplayStatus): string {
+  const { name, events, keyCounts, heldKeys, progress, rate, remaining } = status;
   const parts = [
+    ...(keyCounts === undefined ? [] : [keyCountsText(keyCounts)]),
     amount(events, 'event'),
     ...(heldKeys > 0 ? [`waiting for ${amount(heldKeys, 'held key')}`] : []),
     ...(progress === null ? [] : [`${String(Math.floor(progress * 100))} %`]),
@@ -59,6 +61,10 @@ export function progressText({ name, events, heldKeys, progress, rate, remaining
     ...(remaining === null ? [] : [`${timeText(remaining)} left`]),
   ];
   return `${name}: ${parts.join(', ')}`;
+}
+
+export function keyCountsText({ total, replayed, incomplete }: KeyCounts): string {
+  return `${String(replayed)} of ${amount(total, 'key')}${incomplete === 0 ? '' : `, ${String(incomplete)} incomplete`}`;
 }
 
 export function rateText(rate: number): string {

@@ -5,7 +5,7 @@ import { withFullKey } from '../../command-kit/options.js';
 import { resolveLogTarget } from '../../command-kit/log-target.js';
 import { written, type Streams } from '../../output/streams.js';
 import { json } from '../../output/text.js';
-import { commandOf, replayOptionsOf, type ReplayCommandOptions } from './options.js';
+import { commandOf, readKeys, replayOptionsOf, type ReplayCommandOptions } from './options.js';
 import { ProgressLine, printOverProgress } from './progress.js';
 import { previewText, summaryText } from './summary.js';
 
@@ -22,19 +22,27 @@ export async function replay(
   streams: Streams,
   stop: AbortSignal,
 ): Promise<ReplayOutcome> {
-  const { from, to } = options;
-  const asked = replayOptionsOf(await withFullKey(pipeline, options));
+  const { from, to, keysFile, keysChangedSince: since } = options;
+  const hasSeveralKeys = keysFile !== undefined || since !== undefined;
+  const asked = {
+    ...replayOptionsOf(await withFullKey(pipeline, options)),
+    ...(keysFile !== undefined && { keys: readKeys(keysFile) }),
+    ...(since && { keysChangedSince: await resolveLogTarget<never>(since.target, pipeline, streams) }),
+  };
   const range = {
     from: await resolveLogTarget(from.target, pipeline, streams),
     to: await resolveLogTarget(to?.target ?? 'now', pipeline, streams),
   };
   let previewed = '';
   if (options.dryRun !== true) {
-    previewed = await previewedText(pipeline, { ...asked, ...range });
+    // The preview of several keys would read all their events.
+    if (!hasSeveralKeys) previewed = await previewedText(pipeline, { ...asked, ...range });
     streams.stderr.write(previewed);
     const held = asked.key === undefined ? 'all keys' : 'this key';
-    const warning =
-      asked.handler === undefined ? `Live events of ${held} will wait until the replay has finished. ` : '';
+    const waits = hasSeveralKeys
+      ? 'each selected key will wait while it is replayed'
+      : `${held} will wait until the replay has finished`;
+    const warning = asked.handler === undefined ? `Live events of ${waits}. ` : '';
     await confirm(
       `${warning}Call the handlers of ${pipeline.name} again for the events after ${from.text}, up to ${to?.text ?? 'now'}?`,
       options.yes,

@@ -1,6 +1,6 @@
 import type { ReplayPreview, NamedCount, ReplaySummary } from '@strandline/pipeline';
 import { printable, amount, table } from '../../output/text.js';
-import { rateText, timeText } from './progress.js';
+import { keyCountsText, rateText, timeText } from './progress.js';
 
 export function summaryText(summary: ReplaySummary): string {
   const { name, state, dryRun, events, keys, skipped, passedOver, retries, duration, rate } = summary;
@@ -16,10 +16,22 @@ export function summaryText(summary: ReplaySummary): string {
   const range = table([
     ['after', summary.from],
     ['up to', summary.to],
+    ...(summary.keyCounts === undefined
+      ? []
+      : [[dryRun ? 'would replay' : 'replayed', keyCountsText(summary.keyCounts)]]),
     ...(state === 'completed' ? [] : [['completed up to', summary.position]]),
   ]);
   const lists = dryRun ? list('KEY', summary.topKeys) + list('TYPE', summary.topTypes) : '';
-  return `${name}: ${state}: ${counts.join('; ')}\n${range}${previewText(summary)}${lists}`;
+  return `${name}: ${state}: ${counts.join('; ')}\n${range}${previewText(summary)}${lists}${incompleteText(summary)}`;
+}
+
+/** One key on each line, under its reason. */
+function incompleteText({ incompleteKeys = [] }: ReplaySummary): string {
+  const lines = incompleteKeys.map(({ key, reason }, index) => {
+    const heading = reason === incompleteKeys[index - 1]?.reason ? '' : `Incomplete: ${printable(reason)}\n`;
+    return `${heading}  ${printable(key)}\n`;
+  });
+  return lines.join('');
 }
 
 /** The most frequent first. */

@@ -44,6 +44,7 @@ export function statusText(report: StatusReport, colors: Ansis): string {
     ...lettersOf(report),
     ...pruneOf(details),
     ...repairsOf(details),
+    ...startOf(details),
     ['bookmarks', bookmarks === null ? UNKNOWN : String(bookmarks)],
   ];
   return [
@@ -60,6 +61,17 @@ function repairsOf(details: InstanceDetails | null): (readonly [string, string])
   if (!details?.lastRepair) return [];
   const { at, code, rows } = details.lastRepair;
   return [['repairs', `${String(details.repairs)}, the last at ${at}: ${amount(rows, 'row')} after ${code}`]];
+}
+
+function startOf(details: InstanceDetails | null): (readonly [string, string])[] {
+  if (details?.startFrom === undefined) return [];
+  const { pipeline, caughtUpAt, events, remaining, omissions } = details.startFrom;
+  const progress =
+    caughtUpAt === null
+      ? `catching up, ${String(remaining)} of ${amount(events ?? 0, 'event')} left`
+      : `caught up at ${caughtUpAt}`;
+  const lacks = omissions.length === 0 ? '' : `, incomplete: ${omissions.join(' ')}`;
+  return [['start', `from ${pipeline}: ${progress}${lacks}`]];
 }
 
 function ownerText(owners: readonly Instance[], colors: Ansis): string {

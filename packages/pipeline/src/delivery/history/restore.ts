@@ -67,7 +67,11 @@ export class Restorer {
   readonly #keysChangedAt: string;
   #outbox: Promise<OutboxReader | null> | undefined;
 
-  constructor(source: Source, request: Omit<LogReaderRequest, 'from'>, keysChangedAt: string) {
+  constructor(
+    source: Pick<Source, 'outbox'>,
+    request: Omit<LogReaderRequest, 'from'>,
+    keysChangedAt: string,
+  ) {
     this.#open = async () => (await source.outbox?.(request)) ?? null;
     this.#keysChangedAt = keysChangedAt;
   }
@@ -75,7 +79,7 @@ export class Restorer {
   async *restore(pages: AsyncIterable<readonly HistoryEntry[]>): AsyncGenerator<Restored> {
     for await (const page of pages)
       for (let from = 0; from < page.length; from += ROWS_PER_QUERY)
-        yield await this.#restore(page.slice(from, from + ROWS_PER_QUERY));
+        yield await this.restorePage(page.slice(from, from + ROWS_PER_QUERY));
   }
 
   /** Idempotent. */
@@ -85,7 +89,8 @@ export class Restorer {
     await outbox?.close();
   }
 
-  async #restore(entries: readonly HistoryEntry[]): Promise<Restored> {
+  /** For at most `ROWS_PER_QUERY` entries. */
+  async restorePage(entries: readonly HistoryEntry[]): Promise<Restored> {
     const bare = entries.filter((entry) => entry.content === null && !wasUndeliverable(entry));
     const partial = entries.filter(wasUndeliverable).map(partialEventOf);
     const outbox = bare.length + partial.length === 0 ? null : await (this.#outbox ??= this.#open());

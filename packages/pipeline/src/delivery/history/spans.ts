@@ -43,6 +43,7 @@ interface SpanRange {
   readonly after: Position;
   readonly through: Position;
   readonly key?: string | undefined;
+  readonly keys?: readonly string[] | undefined;
   readonly content: boolean;
 }
 

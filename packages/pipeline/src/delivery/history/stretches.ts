@@ -1,4 +1,4 @@
-import type { HistoryEntry, Position } from '@strandline/core';
+import type { HistoryEntry, HistoryRead, Position } from '@strandline/core';
 import { storedAs } from '../../config/config.js';
 import { earlierPosition, parseEarlierPosition } from '../../support/earlier-position.js';
 import { PipelineError } from '../../support/errors.js';
@@ -72,9 +72,21 @@ export function stretchesOf(timeline: Timeline, range: Range): readonly Stretch[
 
 /** The entries of a stretch in pages, with their recorded positions. */
 export async function* entriesOf(
+  timeline: Timeline,
+  stretch: Stretch,
+  { keys, content }: { readonly keys?: ReadonlySet<string> | undefined; readonly content: boolean },
+): AsyncGenerator<readonly HistoryEntry[]> {
+  for await (const page of pagesOf(timeline, stretch, { keys: keys && [...keys], content })) {
+    const entries = keys === undefined ? page : page.filter(({ key }) => keys.has(key));
+    if (entries.length > 0) yield entries;
+  }
+}
+
+/** They may have entries of other keys too. */
+async function* pagesOf(
   { request, compare }: Timeline,
   { step, ...range }: Stretch,
-  read: { readonly key?: string | undefined; readonly content: boolean },
+  read: Pick<HistoryRead, 'keys' | 'content'>,
 ): AsyncGenerator<readonly HistoryEntry[]> {
   if (step === null) return;
   const [store, name, span] = [request.history.store, storedAs(request), step.span.id];
@@ -88,12 +100,11 @@ export async function* entriesOf(
   for await (const page of store.read(name, {
     span,
     content: read.content,
-    key: hasBegun ? read.key : undefined,
+    keys: hasBegun ? read.keys : undefined,
   })) {
     const from: number = hasBegun ? 0 : page.findIndex(({ position }) => position === after) + 1;
     hasBegun ||= from > 0;
-    const entries = hasBegun ? page.slice(from).filter(({ key }) => key === (read.key ?? key)) : [];
-    if (entries.length > 0) yield entries;
+    if (hasBegun) yield page.slice(from);
   }
   if (!hasBegun) throw notRecorded(range.after);
 }

@@ -2,7 +2,7 @@ import { NO_CONTROLS, type Controls, type ControlStore, type HeldKey } from '@st
 import type { SessionContext } from '../engine/session-context.js';
 import { changeControls, type Edit } from '../state/change-controls.js';
 import { withEntries } from '../state/control-merge.js';
-import { heldBack, replayHoldOf, replayHolds } from '../state/replay-holds.js';
+import { byReplay, heldBack, replayHoldOf, replayHolds } from '../state/replay-holds.js';
 import { errorFields } from '../../support/error-fields.js';
 import { isRetryable } from '../../support/errors.js';
 import type { Backpressure } from './backpressure.js';
@@ -117,12 +117,11 @@ export class ControlSync {
     const held = without(controls.held, this.current.held);
     const released = without(this.current.held, controls.held);
     this.#apply(controls);
-    for (const { replay, key } of replayHolds({ held }))
-      log.info(
-        { replay, ...(key === undefined ? {} : { key }) },
-        'Live events wait until a replay has finished.',
-      );
-    for (const { replay } of replayHolds({ held: released }))
+    for (const [{ replay, key }, ...others] of byReplay(replayHolds({ held }))) {
+      const keys = others.length > 0 ? { count: others.length + 1 } : key === undefined ? {} : { key };
+      log.info({ replay, ...keys }, 'Live events wait until a replay has finished.');
+    }
+    for (const [{ replay }] of byReplay(replayHolds({ held: released })))
       log.info({ replay }, 'Live events no longer wait for a replay.');
     for (const { key, by, note } of held.filter(isOperators)) {
       history.add(key, { what: 'held', by, note });

@@ -30,6 +30,16 @@ export function replayHolds({ held }: Pick<Controls, 'held'>): readonly ReplayHo
   return held.flatMap((entry) => replayHoldOf(entry) ?? []);
 }
 
+/** The holds of each replay. One that replays several keys has hundreds. */
+export function byReplay<Hold extends { readonly replay: string }>(
+  holds: readonly Hold[],
+): [Hold, ...Hold[]][] {
+  const groups = new Map<string, [Hold, ...Hold[]]>();
+  for (const hold of holds)
+    if (groups.get(hold.replay)?.push(hold) === undefined) groups.set(hold.replay, [hold]);
+  return [...groups.values()];
+}
+
 /** A replay's hold, for status displays. */
 export interface ReplayHoldView {
   readonly replay: string;

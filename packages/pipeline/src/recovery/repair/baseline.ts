@@ -15,6 +15,7 @@ import { isRetryable } from '../../support/errors.js';
 import { IdJoin } from '../../support/id-join.js';
 import { parseRepairPosition } from '../../support/repair-position.js';
 import { referencesOf } from './rows.js';
+import { StartPlan } from './start-plan.js';
 import { readUnreadIds } from './unread-ids.js';
 
 const PREFIX = 'baseline:';
@@ -125,6 +126,8 @@ export async function startBaseline(
 export class Baseline {
   readonly #request: BaselineRequest;
   readonly #stopping = new AbortController();
+  /** Its rows are still to be delivered, like those in the log. */
+  #start: StartPlan | null = null;
 
   constructor(request: BaselineRequest) {
     this.#request = request;
@@ -140,6 +143,7 @@ export class Baseline {
     const earlier = await baselineLists(lists, pipeline);
     const scope = scopeDue(earlier, offset, recorded);
     if (scope === null) return;
+    if (parseRepairPosition(offset.watermark) !== null) this.#start = await StartPlan.load(lists, pipeline);
     const list = newList();
     await lists.setNote(pipeline, list, JSON.stringify({ scope, takenAt: null }));
     for (const { list: other, takenAt } of earlier) if (takenAt === null) await lists.remove(pipeline, other);
@@ -207,6 +211,7 @@ export class Baseline {
     const { config, pipeline, log } = this.#request;
     const { signal } = this.#stopping;
     const end = await outbox.logEnd();
+    for await (const ids of this.#start?.ids() ?? []) await join.addKnown('pending', ids);
     try {
       await readUnreadIds(config, { pipeline, signal, log }, end, (ids) => join.addKnown('pending', ids));
       return true;

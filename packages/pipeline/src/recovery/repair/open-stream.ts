@@ -40,14 +40,16 @@ export async function openStream(
     if (lists === undefined) throw planLost(after);
     const plan = new RepairPlan(lists, pipeline, after.plan);
     const size = await plan.size(after);
-    const outbox = await config.source.outbox?.({ pipeline, signal, log });
-    if (outbox === undefined || outbox === null) throw planLost(after);
-    log.info(
-      { remaining: size - after.row, order: outbox.order },
-      'delivering missing rows, whose commit order is unknown',
-    );
+    const outbox = (await config.source.outbox?.({ pipeline, signal, log })) ?? null;
+    const remaining = size - after.row;
+    if (plan.start !== null) log.info({ remaining, from: plan.start.note.pipeline }, 'catching up');
+    else if (outbox === null) throw planLost(after);
+    else
+      log.info({ remaining, order: outbox.order }, 'delivering missing rows, whose commit order is unknown');
     const parks = config.onUndeliverable === 'park';
-    return new RepairStream({ stream, offset, plan, size, outbox, after, log, parks, thenLog: !repairOnly });
+    const allowsIncomplete = config.startFrom?.allowIncomplete === true;
+    const rows = { plan, size, outbox, after, log, parks, allowsIncomplete };
+    return new RepairStream({ ...rows, stream, offset, thenLog: !repairOnly });
   } catch (error) {
     await stream.close();
     throw error;

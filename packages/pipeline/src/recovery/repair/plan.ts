@@ -3,6 +3,7 @@ import type { IdListStore } from '@strandline/core';
 import { HistoryNotes } from '../../delivery/history/notes.js';
 import { PipelineError } from '../../support/errors.js';
 import type { RepairPosition } from '../../support/repair-position.js';
+import { StartPlan } from './start-plan.js';
 
 const PREFIX = 'repair:';
 /** Ids in each page but the last. Positions are mapped to pages by it, so it must not change. */
@@ -11,15 +12,17 @@ const PAGE = 100;
 /** The ids that one repair delivers, in their order. It is stored before the offset refers to it. */
 export class RepairPlan {
   readonly id: string;
+  readonly pipeline: string;
+  /** Set by `size` if the plan is that of a start from another pipeline's history. */
+  start: StartPlan | null = null;
   readonly #lists: IdListStore;
-  readonly #pipeline: string;
   readonly #list: string;
 
   /** @param id the id of a stored plan; by default a new one */
   constructor(lists: IdListStore, pipeline: string, id: string = randomBytes(8).toString('hex')) {
     this.id = id;
     this.#lists = lists;
-    this.#pipeline = pipeline;
+    this.pipeline = pipeline;
     this.#list = PREFIX + id;
   }
 
@@ -28,7 +31,7 @@ export class RepairPlan {
    * repair find and remove a list that a crash left unfinished.
    */
   begin(): Promise<void> {
-    return this.#lists.setNote(this.#pipeline, this.#list, '');
+    return this.#lists.setNote(this.pipeline, this.#list, '');
   }
 
   /** Resolves with the number of ids. Throws a transient error if the store has gone back in time since `begin`. */
@@ -37,7 +40,7 @@ export class RepairPlan {
     const buffer: string[] = [];
     const flush = async (): Promise<void> => {
       const ids = buffer.splice(0, PAGE);
-      await this.#lists.setPage(this.#pipeline, this.#list, stored / PAGE, ids);
+      await this.#lists.setPage(this.pipeline, this.#list, stored / PAGE, ids);
       stored += ids.length;
     };
     for await (const ids of pages) {
@@ -45,20 +48,26 @@ export class RepairPlan {
       while (buffer.length >= PAGE) await flush();
     }
     if (buffer.length > 0) await flush();
-    if (!(await this.#lists.notes(this.#pipeline)).has(this.#list))
+    if (!(await this.#lists.notes(this.pipeline)).has(this.#list))
       throw new PipelineError(
         'VERIFY_PLAN_LOST',
         'The SQL store has lost writes while the repair was planned. Nothing was delivered.',
         'Repair again.',
         { transient: true },
       );
-    await this.#lists.setNote(this.#pipeline, this.#list, String(stored));
+    await this.#lists.setNote(this.pipeline, this.#list, String(stored));
     return stored;
   }
 
   /** The number of ids. Throws `VERIFY_PLAN_LOST`. */
   async size(at: RepairPosition): Promise<number> {
-    const note = (await this.#lists.notes(this.#pipeline)).get(this.#list);
+    const notes = await this.#lists.notes(this.pipeline);
+    const start = StartPlan.among(notes, this.#lists, this.pipeline);
+    if (start?.note.plan === this.id && !start.note.isOver) {
+      this.start = start;
+      return start.note.events;
+    }
+    const note = notes.get(this.#list);
     // An empty note is that of an unfinished list: a failover has taken the later writes.
     if (note === undefined || note === '') throw planLost(at);
     return Number(note);
@@ -66,14 +75,17 @@ export class RepairPlan {
 
   /** Some of the ids that follow a row. There must be at least one. Throws `VERIFY_PLAN_LOST`. */
   async after(at: RepairPosition): Promise<readonly string[]> {
-    const ids = await this.#lists.page(this.#pipeline, this.#list, Math.floor(at.row / PAGE));
-    if (ids === null) throw planLost(at);
-    return ids.slice(at.row % PAGE);
+    const ids =
+      this.start === null
+        ? (await this.#lists.page(this.pipeline, this.#list, Math.floor(at.row / PAGE)))?.slice(at.row % PAGE)
+        : (await this.start.after(at.row))?.map(({ id }) => id);
+    if (ids === undefined) throw planLost(at);
+    return ids;
   }
 
   /** Leaves a doubt that `verify` reports until an operator accepts it. */
   async noteDeletedRows(): Promise<void> {
-    const notes = await HistoryNotes.read(this.#lists, this.#pipeline);
+    const notes = await HistoryNotes.read(this.#lists, this.pipeline);
     const earlier = notes.gaps.get(this.id)?.doubts.filter(({ code }) => code !== 'deleted-rows') ?? [];
     const problem =
       'Missing rows were deleted before the repair could deliver them. The log of the repair has their ids.';
@@ -82,12 +94,12 @@ export class RepairPlan {
   }
 
   remove(): Promise<void> {
-    return this.#lists.remove(this.#pipeline, this.#list);
+    return this.#lists.remove(this.pipeline, this.#list);
   }
 
   async removeOthers(): Promise<void> {
-    for (const list of (await this.#lists.notes(this.#pipeline)).keys())
-      if (list.startsWith(PREFIX) && list !== this.#list) await this.#lists.remove(this.#pipeline, list);
+    for (const list of (await this.#lists.notes(this.pipeline)).keys())
+      if (list.startsWith(PREFIX) && list !== this.#list) await this.#lists.remove(this.pipeline, list);
   }
 }
 

@@ -46,7 +46,7 @@ export class RepairStream implements SourceStream {
   async *read(options?: ReadOptions): AsyncGenerator<SourceBatch> {
     const signal = AbortSignal.any([this.#closing.signal, this.lost]);
     for await (const events of readRepairRows({ ...this.#parts, signal })) yield { events, passed: null };
-    await this.#parts.outbox.close();
+    await this.#parts.outbox?.close();
     if (!signal.aborted) {
       this.#repairing = false;
       yield { events: [], passed: this.#stream.offset.watermark };
@@ -88,7 +88,7 @@ export class RepairStream implements SourceStream {
 
   async close(): Promise<void> {
     this.#closing.abort();
-    await Promise.all([this.#parts.outbox.close(), this.#stream.close()]);
+    await Promise.all([this.#parts.outbox?.close(), this.#stream.close()]);
   }
 
   #rowOf(position: Position): number | null {

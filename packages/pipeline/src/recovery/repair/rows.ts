@@ -8,7 +8,8 @@ import {
 import { pause } from '@strandline/core/timing';
 import { errorFields } from '../../support/error-fields.js';
 import { isRetryable } from '../../support/errors.js';
-import type { RepairPlan } from './plan.js';
+import { planLost, type RepairPlan } from './plan.js';
+import { readStartPage } from './start-rows.js';
 import { repairPosition, type RepairPosition } from '../../support/repair-position.js';
 
 /** Milliseconds. */
@@ -17,26 +18,27 @@ const RETRY_DELAY = 1_000;
 export interface RepairRows {
   readonly plan: RepairPlan;
   readonly size: number;
-  readonly outbox: OutboxReader;
+  /** Null only for a start from a history that has the payloads. */
+  readonly outbox: OutboxReader | null;
   /** The last row that is settled. */
   readonly after: RepairPosition;
   /** Whether the pipeline parks undeliverable rows. Otherwise they are left out. */
   readonly parks: boolean;
+  /** Whether a start from a history passes over events whose rows are gone. */
+  readonly allowsIncomplete: boolean;
   readonly signal: AbortSignal;
   readonly log: Logger;
 }
 
 /** The remaining events of a repair. It waits for an unreachable database, and ends silently when the signal aborts. */
 export async function* readRepairRows(rows: RepairRows): AsyncGenerator<readonly OutboxEvent[]> {
-  const { plan, size, outbox, signal, log } = rows;
+  const { plan, size, signal, log } = rows;
   const hasEnded = (): boolean => signal.aborted;
   for (let at = rows.after; at.row < size && !hasEnded();) {
     try {
-      const references = referencesOf(await plan.after(at), at);
-      const found = await outbox.read(references);
-      if (found.includes(null)) await plan.noteDeletedRows();
-      at = { ...at, row: at.row + references.length };
-      yield references.flatMap(({ id }, index) => deliverable(found[index] ?? null, id, rows));
+      const page = await (plan.start === null ? readPage(at, rows) : readStartPage(plan.start, at, rows));
+      at = { ...at, row: at.row + page.rows };
+      yield page.events;
     } catch (error) {
       if (hasEnded()) return;
       if (!isRetryable(error)) throw error;
@@ -44,6 +46,16 @@ export async function* readRepairRows(rows: RepairRows): AsyncGenerator<readonly
       await pause(RETRY_DELAY, signal);
     }
   }
+}
+
+async function readPage(at: RepairPosition, rows: RepairRows): ReturnType<typeof readStartPage> {
+  const { plan, outbox } = rows;
+  if (outbox === null) throw planLost(at);
+  const references = referencesOf(await plan.after(at), at);
+  const found = await outbox.read(references);
+  if (found.includes(null)) await plan.noteDeletedRows();
+  const events = references.flatMap(({ id }, index) => deliverable(found[index] ?? null, id, rows));
+  return { events, rows: references.length };
 }
 
 /** As in a start snapshot, the transaction is unknown and the time is that of reading. */

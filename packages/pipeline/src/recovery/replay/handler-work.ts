@@ -1,20 +1,13 @@
-import {
-  isUndeliverable,
-  OwnershipLostError,
-  StrandlineError,
-  type Position,
-  type Strand,
-} from '@strandline/core';
+import { isUndeliverable, OwnershipLostError, type Position, type Strand } from '@strandline/core';
 import { pause } from '@strandline/core/timing';
 import { succeededIn } from '../../delivery/engine/batch-context.js';
 import { failureFields } from '../../delivery/engine/failures.js';
 import { NOT_CALLED, refusingUndeliverable, type AnyHandler } from '../../delivery/engine/handlers.js';
 import { reportsLostEffects } from '../../delivery/engine/lost-effects.js';
-import { holdWhileUnfinished } from '../../delivery/history/hold.js';
 import { Session } from '../../delivery/session/session.js';
 import { errorFields } from '../../support/error-fields.js';
 import { PipelineError, problemOf } from '../../support/errors.js';
-import { offsetNameOf, type OpenReplayRequest } from './open-replay.js';
+import { forgetOffset, type OpenReplayRequest } from './open-replay.js';
 import { OperatorHolds } from './operator-holds.js';
 import { savedRange } from './range.js';
 import type { ReplayStream } from './replay-stream.js';
@@ -25,6 +18,12 @@ import type { Tally } from './tally.js';
 interface HandlerWorkOptions extends OpenReplayRequest {
   readonly stream: ReplayStream;
   readonly tally: Tally;
+  /** For a replay of several keys, in which one key can fail while the others finish. */
+  readonly group?: {
+    guard(handle: AnyHandler): AnyHandler;
+    /** `guard` must drop the key's further events. */
+    failed(key: string, error: Error): void;
+  };
 }
 
 /**
@@ -42,17 +41,16 @@ export class HandlerWork implements ReplayWork {
 
   constructor(options: HandlerWorkOptions) {
     this.#options = options;
-    const { config, request, stream, log, shared } = options;
+    const { config, request, stream, log, shared, group } = options;
     const { run } = savedRange(stream.offset, request.name);
     const rebuilds = request.isLive && config.onReplayStart !== undefined ? config.name : null;
     this.#skippedLive = new SkippedLive(config, log);
+    const handle = group?.guard(this.#counted()) ?? this.#counted();
     this.#session = new Session({
       config: {
         ...config,
         name: request.name,
-        handle: this.#skippedLive.watch(
-          refusingUndeliverable(config.filter?.guard(this.#counted()) ?? this.#counted()),
-        ),
+        handle: this.#skippedLive.watch(refusingUndeliverable(config.filter?.guard(handle) ?? handle)),
         replayRun: run === undefined ? null : { id: run, rebuilds },
         deadLetters: undefined,
         onFailure: 'halt',
@@ -66,11 +64,14 @@ export class HandlerWork implements ReplayWork {
       shared,
       replayOf: config.name,
       expectsFailure: (event) => this.#skippedLive.has(event),
-      failWith: (strand, error) =>
-        this.#skippedLive.has(strand.head.event) ||
-        (request.allowIncomplete && isUndeliverable(strand.head.event))
-          ? this.#passOver(strand, error)
-          : this.#failed(strand, error),
+      failWith: (strand, error) => {
+        const { event } = strand.head;
+        if (this.#skippedLive.has(event) || (request.allowIncomplete && isUndeliverable(event)))
+          return this.#passOver(strand, error);
+        if (group === undefined) return this.#failed(strand, error);
+        group.failed(strand.key, this.#failed(strand, error));
+        return 'skip';
+      },
     });
     this.#holds = new OperatorHolds(config, this.#session, log);
   }
@@ -89,22 +90,8 @@ export class HandlerWork implements ReplayWork {
     }
   }
 
-  async forget(): Promise<void> {
-    const { config, stream, log } = this.#options;
-    const name = offsetNameOf(this.#options);
-    try {
-      const saved = await config.offsets.load(name);
-      // An offset with another epoch belongs to a process that has resumed this replay.
-      if (saved?.epoch !== stream.offset.epoch) return;
-      await holdWhileUnfinished(config, this.#options.request.name, false);
-      await config.offsets.replace(name, saved, null);
-    } catch (error) {
-      if (!(error instanceof StrandlineError)) throw error;
-      log.warn(
-        { err: errorFields(error) },
-        'cannot remove the offset of the finished replay; running the same replay again only removes it',
-      );
-    }
+  forget(): Promise<void> {
+    return forgetOffset(this.#options, this.#options.stream.offset.epoch);
   }
 
   stop(): void {
@@ -114,6 +101,11 @@ export class HandlerWork implements ReplayWork {
 
   get isDone(): boolean {
     return this.#options.stream.isDone;
+  }
+
+  /** Whether all events of the key are settled. */
+  hasFinished(key: string): boolean {
+    return this.#options.stream.isAdmitted && !this.#session.executor.strands.has(key);
   }
 
   get position(): Position {
@@ -176,11 +168,12 @@ export class HandlerWork implements ReplayWork {
 
   #failed({ key, attempt, head }: Strand, cause: unknown): Error {
     const { position, id } = head.event;
+    const resumes = `It resumes at this ${this.#options.group === undefined ? 'event' : 'key'}.`;
     if (isUndeliverable(head.event)) {
       return new PipelineError(
         'REPLAY_FAILED',
         `The replay has reached an undeliverable event. ${problemOf(head.event.undeliverable(''))}`,
-        'Correct its row or the mapping, or skip its dead letter, and start the same replay again. It resumes at this event. To pass over all such events, add --allow-incomplete.',
+        `Correct its row or the mapping, or skip its dead letter, and start the same replay again. ${resumes} To pass over all such events, add --allow-incomplete.`,
         { key, position },
       );
     }
@@ -192,7 +185,7 @@ export class HandlerWork implements ReplayWork {
       'REPLAY_FAILED',
       `The handler failed permanently for event ${id}, after ${String(attempt)} ` +
         `${attempt === 1 ? 'call' : 'calls'}: ${describe(cause)}.`,
-      'Fix the cause and start the same replay again. It resumes at this event.',
+      `Fix the cause and start the same replay again. ${resumes}`,
       { cause, key, position },
     );
   }

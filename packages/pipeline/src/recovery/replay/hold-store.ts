@@ -22,6 +22,8 @@ const noteSchema = z.object({
   handler: z.string().optional(),
   allowIncomplete: z.boolean().default(false),
   fromTable: z.boolean().default(false),
+  /** It is a replay of several keys, whose list is in the SQL store. */
+  several: z.literal(true).optional(),
   /** Whether the pipeline's owner finishes the replay if its process disappears. */
   automatic: z.boolean(),
   /** The replay has joined the queue of replays for the same keys. Later ones wait for it. */

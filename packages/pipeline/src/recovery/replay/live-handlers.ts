@@ -22,7 +22,9 @@ type Process = Pick<InstanceReport, 'host' | 'pid'>;
  */
 export class LiveHandlers {
   readonly #live: LivePipeline;
-  readonly #entry: HeldKey;
+  /** By key, which is undefined for all keys. */
+  readonly #entries: ReadonlyMap<string | undefined, HeldKey>;
+  readonly #receipts: readonly string[];
   readonly #timeout: number;
   /** By process, the times of its reports while it owned nothing. */
   readonly #idleReports = new Map<string, Set<string>>();
@@ -32,9 +34,10 @@ export class LiveHandlers {
   #polling: Promise<void> | null = null;
 
   /** @param timeout milliseconds after which `confirmed` and `ended` throw `REPLAY_BUSY` */
-  constructor(live: LivePipeline, entry: HeldKey, timeout: number) {
+  constructor(live: LivePipeline, entries: ReadonlyMap<string | undefined, HeldKey>, timeout: number) {
     this.#live = live;
-    this.#entry = entry;
+    this.#entries = new Map(entries);
+    this.#receipts = [...entries.values()].map(receiptOf);
     this.#timeout = timeout;
   }
 
@@ -49,7 +52,9 @@ export class LiveHandlers {
   }
 
   isRunning(key: string): boolean {
-    return this.#busy.size > 0 && this.#busy.has(busyDigest(this.#entry, key));
+    if (this.#busy.size === 0) return false;
+    const entry = this.#entries.get(key) ?? this.#entries.get(undefined);
+    return entry !== undefined && this.#busy.has(busyDigest(entry, key));
   }
 
   /** Resolves when the key's live handler has ended, or the signal aborts. */
@@ -94,13 +99,14 @@ export class LiveHandlers {
         isIdle: this.#isIdle(report),
       })),
     ];
-    const wanted = receiptOf(this.#entry);
     this.#busy = new Map();
     this.#unconfirmed = undefined;
     for (const one of processes) {
-      const receipt = one.receipts.find(({ hold }) => hold === wanted);
-      if (receipt === undefined && !one.isIdle) this.#unconfirmed = one;
-      for (const digest of receipt?.busy ?? []) this.#busy.set(digest, one);
+      const receipts = new Map(one.receipts.map(({ hold, busy }) => [hold, busy]));
+      for (const busy of this.#receipts.map((hold) => receipts.get(hold))) {
+        if (busy === undefined && !one.isIdle) this.#unconfirmed = one;
+        for (const digest of busy ?? []) this.#busy.set(digest, one);
+      }
     }
   }
 

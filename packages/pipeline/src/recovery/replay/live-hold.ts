@@ -5,7 +5,6 @@ import { pause } from '@strandline/core/timing';
 import { eventsIn, NOT_CALLED, type AnyHandler } from '../../delivery/engine/handlers.js';
 import {
   entryKey,
-  receiptOf,
   REPLAY_PROCESS,
   replayHoldOf,
   replayHolds,
@@ -32,8 +31,8 @@ const CHECK = 1_000;
 interface LiveHoldOptions {
   readonly live: LivePipeline;
   readonly request: ReplayRequest;
-  /** False holds all keys even for a replay of one, so that the key is not stored. */
-  readonly storesKey: boolean;
+  /** Undefined stands for all keys. It also serves a replay of one key that must not be stored. */
+  readonly keys: readonly (string | undefined)[];
   /** Whether the owner may finish the replay after a crash. */
   readonly automatic: boolean;
   /** Milliseconds to wait for handlers of other processes. */
@@ -55,30 +54,29 @@ export class LiveHold {
   isNew = false;
   readonly #options: LiveHoldOptions;
   readonly #heartbeat: InstanceReporter;
-  readonly #key: string | undefined;
+  readonly #by: string;
   readonly #isResumable: boolean;
   readonly #ended = new AbortController();
   readonly #stopping = new AbortController();
-  #entry: HeldKey;
+  /** By key. */
+  readonly #entries = new Map<string | undefined, HeldKey>();
   #handlers: LiveHandlers | undefined;
   /** The processes that held some of the same keys before, as `by` names them. */
   #earlier: readonly string[] = [];
 
   constructor(options: LiveHoldOptions) {
-    const { live, request, storesKey, automatic, log } = options;
+    const { live, request, keys, automatic, log } = options;
     const { name, from, to, filter, handlerName, allowIncomplete, fromTable } = request;
     const by = `${REPLAY_PROCESS}${randomUUID().slice(0, 8)} on ${hostname()}`;
     this.#options = options;
-    this.#key = storesKey ? filter.key : undefined;
-    this.#isResumable = this.#key === filter.key;
+    this.#by = by;
+    this.#isResumable = filter.key === undefined || keys.includes(filter.key);
     const handler = handlerName === '' ? undefined : handlerName;
-    const note = { from, to, type: filter.type, handler, allowIncomplete, fromTable };
-    this.#entry = {
-      key: entryKey(name, this.#key),
-      by,
-      at: new Date().toISOString(),
-      note: JSON.stringify({ ...note, automatic: automatic && this.#isResumable }),
-    };
+    const range = { from, to, type: filter.type, handler, allowIncomplete, fromTable };
+    const several = request.keys && true;
+    const note = JSON.stringify({ ...range, several, automatic: automatic && this.#isResumable });
+    const at = new Date().toISOString();
+    for (const key of keys) this.#entries.set(key, { key: entryKey(name, key), by, at, note });
     this.#heartbeat = new InstanceReporter({
       register: live.offsets.instances,
       pipeline: heartbeatName(live),
@@ -87,19 +85,29 @@ export class LiveHold {
     });
   }
 
-  /** Resolves when no process starts a live handler of the replayed keys any more. Throws `REPLAY_BUSY`. */
-  async place(): Promise<void> {
+  /**
+   * Resolves when no process starts a live handler of the replayed keys any more. Throws `REPLAY_BUSY`.
+   *
+   * @param stored called once the hold is stored, before the processes have confirmed it
+   */
+  async place(stored?: () => Promise<void>): Promise<void> {
     const { live, timeout, signal } = this.#options;
     this.#heartbeat.start();
     await this.#heartbeat.idle();
     await editHolds(live, (held) => {
-      const found = held.find(({ key }) => key === this.#entry.key);
-      this.isNew = found === undefined || found.by === this.#entry.by;
-      if (found === undefined) return [...held, this.#entry];
-      this.#entry = { ...this.#entry, at: found.at };
-      return null;
+      const known = new Map(held.map((entry) => [entry.key, entry]));
+      const added: HeldKey[] = [];
+      this.isNew = true;
+      for (const [key, entry] of this.#entries) {
+        const found = known.get(entry.key);
+        this.isNew &&= found === undefined || found.by === this.#by;
+        if (found === undefined) added.push(entry);
+        else this.#entries.set(key, { ...entry, at: found.at });
+      }
+      return added.length === 0 ? null : [...held, ...added];
     });
-    this.#handlers = new LiveHandlers(live, this.#entry, timeout);
+    await stored?.();
+    this.#handlers = new LiveHandlers(live, this.#entries, timeout);
     await this.#handlers.confirmed(signal);
   }
 
@@ -107,14 +115,18 @@ export class LiveHold {
   guard(handle: AnyHandler): AnyHandler {
     const guarded: AnyHandler = (input, ctx) => {
       const key = eventsIn(input).find((event) => this.#handlers?.isRunning(event.key))?.key;
-      if (key === undefined || this.#handlers === undefined) return handle(input, ctx);
+      if (key === undefined) return handle(input, ctx);
       this.#options.log.info({ key }, 'Waiting for the live handler of this key to end.');
-      const signal = AbortSignal.any([ctx.signal, this.#stopping.signal]);
-      return this.#handlers
-        .keyEnded(key, signal)
-        .then(() => (signal.aborted ? NOT_CALLED : guarded(input, ctx)));
+      return this.keyEnded(key, ctx.signal).then((hasEnded) => (hasEnded ? guarded(input, ctx) : NOT_CALLED));
     };
     return guarded;
+  }
+
+  /** Resolves with true when the key has no live handler, and with false after `stop` or an abort. */
+  async keyEnded(key: string, aborted: AbortSignal = this.#options.signal): Promise<boolean> {
+    const signal = AbortSignal.any([aborted, this.#stopping.signal]);
+    await this.#handlers?.keyEnded(key, signal);
+    return !signal.aborted;
   }
 
   /** Resolves when nothing else handles the replayed keys, so that `onReplayStart` may empty their projection. */
@@ -133,19 +145,24 @@ export class LiveHold {
   /** Takes the hold from any earlier attempt, which then stops. Throws `REPLAY_TAKEN`. */
   async own(): Promise<void> {
     const { live, request } = this.#options;
-    const note = JSON.stringify({ ...noteOf(this.#entry), queued: true });
+    const keys = this.#entries;
+    const own = [...keys.values()].map((entry) => ({
+      ...entry,
+      note: JSON.stringify({ ...noteOf(entry), queued: true }),
+    }));
     const isSameReplay = (entry: HeldKey): boolean => replayHoldOf(entry)?.replay === request.name;
     await editHolds(live, (held) => {
-      if (!held.some((entry) => receiptOf(entry) === receiptOf(this.#entry))) throw this.#lost();
+      const placedAt = new Map(held.map(({ key, at }) => [key, at]));
+      if (own.some(({ key, at }) => placedAt.get(key) !== at)) throw this.#lost();
       const overlaps = ({ key, entry }: ReplayHold): boolean =>
-        isSameReplay(entry) || (key ?? this.#key) === (this.#key ?? key);
+        isSameReplay(entry) || key === undefined || keys.has(key) || keys.has(undefined);
       // Holds that are only placed come later. Waiting for those too, replays that start together would wait for each other.
       const queue = replayHolds({ held }).filter(({ entry }) => noteOf(entry)?.queued === true);
       // An earlier run of this edit was stored.
-      if (queue.some(({ entry }) => entry.by === this.#entry.by)) return null;
+      if (queue.some(({ entry }) => entry.by === this.#by)) return null;
       const earlier = queue.filter(overlaps);
-      this.#earlier = earlier.map(({ entry }) => entry.by).filter((by) => by !== this.#entry.by);
-      return [...held.filter((entry) => !isSameReplay(entry)), { ...this.#entry, note }];
+      this.#earlier = earlier.map(({ entry }) => entry.by).filter((by) => by !== this.#by);
+      return [...held.filter((entry) => !isSameReplay(entry)), ...own];
     });
   }
 
@@ -174,9 +191,22 @@ export class LiveHold {
       if (signal.aborted) return null;
       // The owner keeps the hold while the store is unreachable.
       const controls = await live.offsets.controls.newer(live.name, revision).catch(() => null);
-      if (controls?.held.some(({ by }) => by === this.#entry.by) === false) return this.#lost();
+      const own =
+        controls && new Set(controls.held.filter(({ by }) => by === this.#by).map(({ key }) => key));
+      if (own && [...this.#entries.values()].some(({ key }) => !own.has(key))) return this.#lost();
       revision = controls?.revision ?? revision;
     }
+  }
+
+  /** Lets the live events of some of the keys run again. */
+  async releaseKeys(keys: readonly string[]): Promise<void> {
+    const { live, request } = this.#options;
+    const names = new Set(keys.map((key) => entryKey(request.name, key)));
+    for (const key of keys) this.#entries.delete(key);
+    await editHolds(live, (held) => {
+      const rest = held.filter(({ key, by }) => by !== this.#by || !names.has(key));
+      return rest.length < held.length ? rest : null;
+    });
   }
 
   /** Lets live events run again. */
@@ -203,13 +233,15 @@ export class LiveHold {
 
   /** The command that gives up an unfinished replay. */
   get abandonAdvice(): string {
-    const shown = entryKey(this.#options.request.name, this.#key === undefined ? undefined : '<key>');
+    const { request } = this.#options;
+    const isOneKey = request.keys === undefined && !this.#entries.has(undefined);
+    const shown = entryKey(request.name, isOneKey ? '<key>' : undefined);
     return `Resume it, or abandon it with: strandline keys release ${shown}`;
   }
 
   async #end(replace: (entry: HeldKey) => readonly HeldKey[]): Promise<boolean> {
     this.#ended.abort();
-    const isOurs = ({ by }: HeldKey): boolean => by === this.#entry.by;
+    const isOurs = ({ by }: HeldKey): boolean => by === this.#by;
     let wasOurs = false;
     try {
       await editHolds(this.#options.live, (held) => {

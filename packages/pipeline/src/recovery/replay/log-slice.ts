@@ -15,6 +15,8 @@ import type { ReplayRange } from './range.js';
 /** The key and type filters of a replay or tail, and the pipeline's `filter` where that applies. */
 export interface EventSelection extends EventFilter, ReadOptions {
   readonly pipelineFilter?: PipelineFilter | undefined;
+  /** Replaces the key and type filters. It is asked before the pipeline's `filter`. */
+  readonly hasKey?: (key: string) => boolean;
 }
 
 /** A reader stops at an undeliverable event if the pipeline does. */
@@ -95,7 +97,7 @@ export class LogSlice {
 
   /** An undeliverable event may have any key or type that could not be read, and must not be left out unnoticed. */
   #matches(event: OutboxEvent): boolean {
-    if (this.#matchesAll) return true;
+    if (this.#matchesAll) return this.#filter.hasKey?.(event.key) ?? true;
     const { key, type } = event;
     const filter = this.#filter;
     const hasKey = (filter.key ?? key) === key || key === UNKNOWN_KEY;

@@ -4,6 +4,7 @@ import {
   type OutboxEvent,
   type OutboxReader,
   type Position,
+  type RowReference,
 } from '@strandline/core';
 import { ROWS_PER_QUERY } from '../../delivery/history/restore.js';
 import { entriesOf, stretchesOf } from '../../delivery/history/stretches.js';
@@ -50,8 +51,25 @@ export class OlderRows {
     this.order = outbox.order;
   }
 
-  /** Finds the rows, in the order of reading that makes `verify` exact, and checks that they can be delivered. */
-  async find({ request, state }: Timeline, omissions: Omissions): Promise<void> {
+  /** Finds the rows, and checks that they can be delivered. */
+  async find(timeline: Timeline, omissions: Omissions): Promise<void> {
+    await this.#scan(timeline);
+    for await (const { failed } of this.#pages()) {
+      timeline.request.opening.signal.throwIfAborted();
+      if (failed === undefined || this.#isLenient) continue;
+      omissions.add(rowError(failed));
+      this.#isLenient = true;
+    }
+  }
+
+  /** Finds the rows and yields their ids, in place of `find` and `read`. */
+  async *ids(timeline: Timeline): AsyncGenerator<readonly string[]> {
+    await this.#scan(timeline);
+    yield* this.#join.unmatched(ROWS_PER_QUERY);
+  }
+
+  /** Reads in the order that makes `verify` exact. */
+  async #scan({ request, state }: Timeline): Promise<void> {
     const join = this.#join;
     const { opening } = request;
     for await (const ids of this.#outbox.scan('insertion')) await join.addRows(ids);
@@ -66,12 +84,6 @@ export class OlderRows {
         );
     }
     await join.join(opening.signal);
-    for await (const { failed } of this.#pages()) {
-      opening.signal.throwIfAborted();
-      if (failed === undefined || this.#isLenient) continue;
-      omissions.add(rowError(failed));
-      this.#isLenient = true;
-    }
   }
 
   async *read(): AsyncGenerator<readonly OutboxEvent[]> {
@@ -96,17 +108,8 @@ export class OlderRows {
       const rows = ids.map((id, index) => ({ ...after, id, row: count + index + 1 }));
       count += ids.length;
       if (rows.some(({ row, id }) => row === after.row && id !== after.id)) throw tableChanged();
-      const commitTime = new Date().toISOString().replace('Z', '000Z');
-      const references = rows
-        .filter(({ row }) => row > after.row)
-        .map((at) => ({
-          id: at.id,
-          position: rowPosition(at),
-          transaction: { id: '0', ordinal: at.row, commitTime },
-        }));
+      const references = referencesAt(rows.filter(({ row }) => row > after.row));
       const found = references.length === 0 ? [] : await this.#outbox.read(references);
-      const isEvent = (event: OutboxEvent | null): event is OutboxEvent =>
-        event !== null && !isUndeliverable(event);
       yield {
         events: found.filter(isEvent),
         failed: references[found.findIndex((event) => !isEvent(event))]?.id,
@@ -116,7 +119,20 @@ export class OlderRows {
   }
 }
 
-function rowError(id: string): PipelineError {
+export function referencesAt(rows: readonly RowPosition[]): RowReference[] {
+  const commitTime = new Date().toISOString().replace('Z', '000Z');
+  return rows.map((at) => ({
+    id: at.id,
+    position: rowPosition(at),
+    transaction: { id: '0', ordinal: at.row, commitTime },
+  }));
+}
+
+export function isEvent(row: OutboxEvent | null): row is OutboxEvent {
+  return row !== null && !isUndeliverable(row);
+}
+
+export function rowError(id: string): PipelineError {
   return new PipelineError(
     'REPLAY_INCOMPLETE',
     `The outbox row ${id} cannot be replayed: it is undeliverable, or was deleted just now.`,

@@ -1,11 +1,19 @@
 import { randomUUID } from 'node:crypto';
-import type { Logger, LogReader, LogReaderRequest, LogState, Offset } from '@strandline/core';
+import {
+  StrandlineError,
+  type Logger,
+  type LogReader,
+  type LogReaderRequest,
+  type LogState,
+  type Offset,
+} from '@strandline/core';
 import { storedAs, type PipelineConfig } from '../../config/config.js';
 import { checkpointsOf } from '../../delivery/checkpoint/progress.js';
 import type { SharedLimits } from '../../delivery/engine/session-context.js';
 import { holdWhileUnfinished } from '../../delivery/history/hold.js';
 import { isFromTable } from '../../delivery/history/spans.js';
 import { keyDigest } from '../../delivery/state/redact.js';
+import { errorFields } from '../../support/error-fields.js';
 import { PipelineError } from '../../support/errors.js';
 import { endOf, invalidRange, resolveRange, withSameInstants } from './requested-range.js';
 import { adviseRestart, inSnapshotError, partialRebuildError } from './incomplete.js';
@@ -135,6 +143,33 @@ export function offsetNameOf({ config, request }: Pick<OpenReplayRequest, 'confi
   return storedAs({ name: request.name, partition: config.partition });
 }
 
+/**
+ * Removes the offset of a finished replay, unless another process has resumed it.
+ *
+ * @param alsoRemove removes further state of the replay
+ */
+export async function forgetOffset(
+  replay: OpenReplayRequest,
+  epoch: number,
+  alsoRemove?: () => Promise<void>,
+): Promise<void> {
+  const { config, request, log } = replay;
+  const name = offsetNameOf(replay);
+  try {
+    const saved = await config.offsets.load(name);
+    if (saved?.epoch !== epoch) return;
+    await holdWhileUnfinished(config, request.name, false);
+    await config.offsets.replace(name, saved, null);
+    await alsoRemove?.();
+  } catch (error) {
+    if (!(error instanceof StrandlineError)) throw error;
+    log.warn(
+      { err: errorFields(error) },
+      'cannot remove the offset of the finished replay; running the same replay again only removes it',
+    );
+  }
+}
+
 /** The history has no span of the log yet, and the log alone would leave out the rows that were delivered so far. */
 async function refuseDuringSnapshot({ history, partition, offsets, name }: PipelineConfig): Promise<void> {
   if (history === undefined || partition !== undefined) return;
@@ -180,7 +215,7 @@ function isUntouched({ revision, completed, watermark }: Offset, { after }: Repl
   return revision === 0 && completed.length === 0 && watermark === after;
 }
 
-function taken(name: string): PipelineError {
+export function taken(name: string): PipelineError {
   return new PipelineError(
     'REPLAY_TAKEN',
     `Another process is running the replay ${name}.`,

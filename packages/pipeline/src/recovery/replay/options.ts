@@ -33,6 +33,13 @@ export interface ReplayOptions extends EventFilter {
    * Replays up to this point, inclusive. `now` (default) is the end of the log when the replay first starts.
    */
   readonly to?: LogTarget | 'now';
+  /**
+   * Replays these keys, each as if with `key`. Live events wait only for the keys whose turn it is. A key whose range lacks
+   * events is listed in `incompleteKeys` and left as it is. Needs `history`, and excludes `key`, `type` and `to`.
+   */
+  readonly keys?: readonly string[] | undefined;
+  /** Like `keys`, for the keys that have an event after this point. */
+  readonly keysChangedSince?: LogTarget | undefined;
   /** One of the pipeline's `handlers` by its name, or a function. Default: the pipeline's own. */
   readonly handler?: string | Handler | BatchHandler;
   /**
@@ -56,6 +63,8 @@ export interface ReplayRequest {
   readonly from: LogTarget | 'earliest';
   readonly to: LogTarget | 'now';
   readonly filter: EventFilter;
+  /** For a replay of several keys. `stored` are those of an unfinished one. */
+  readonly keys?: readonly string[] | { readonly since: LogTarget } | 'stored' | undefined;
   readonly handle: Handler | BatchHandler;
   /** The handler's name in `handlers`; empty for the pipeline's own, and for a function. */
   readonly handlerName: string;
@@ -96,6 +105,8 @@ const schema = z.strictObject({
   ...filterSchema,
   from: startSchema,
   to: endSchema.default('now'),
+  keys: z.array(z.string()).optional(),
+  keysChangedSince: targetSchema.transform(withInstant<never>).optional(),
   handler: z
     .union(
       [z.string(), z.custom<Handler>((value) => typeof value === 'function')],
@@ -112,7 +123,16 @@ const schema = z.strictObject({
 /** Throws `REPLAY_CONFIG` with field, value and rule. */
 export function parseReplayOptions(options: ReplayOptions, config: PipelineConfig): ReplayRequest {
   const remedy = 'Correct the replay options.';
-  const { key, type, handler, as, ...rest } = validated(schema, options, 'replay', 'REPLAY_CONFIG', remedy);
+  const parsed = validated(schema, options, 'replay', 'REPLAY_CONFIG', remedy);
+  const { key, type, handler, as, keys: listed, keysChangedSince: since, ...rest } = parsed;
+  const keys = listed ?? (since && { since });
+  if (keys !== undefined && ((key ?? type ?? (listed && since)) !== undefined || rest.to !== 'now')) {
+    throw new PipelineError(
+      'REPLAY_CONFIG',
+      'A replay of several keys gives each key all its events up to now.',
+      'Use one of keys (--keys-file) and keysChangedSince (--keys-changed-since), without key, type and to.',
+    );
+  }
   if (rest.fromTable && (rest.from !== 'earliest' || rest.to !== 'now')) {
     throw new PipelineError(
       'REPLAY_CONFIG',
@@ -123,6 +143,7 @@ export function parseReplayOptions(options: ReplayOptions, config: PipelineConfi
   return {
     ...rest,
     filter: { key, type },
+    ...(keys && { keys }),
     name: replayName(config.name, as),
     handle: handlerFor(config, handler),
     handlerName: typeof handler === 'string' ? handler : '',

@@ -16,7 +16,7 @@ import { Timeline } from '../../delivery/history/timeline.js';
 import { PipelineError } from '../../support/errors.js';
 import { parseRepairPosition } from '../../support/repair-position.js';
 import { UNKNOWN_KEY } from '../../support/undeliverable.js';
-import { gapError, inSnapshotError, Omissions } from './incomplete.js';
+import { gapError, inSnapshotError, Omissions, unrestorableError } from './incomplete.js';
 import { OlderRows, parseRowPosition, rowPosition } from './older-rows.js';
 import type { ReplayRequest } from './options.js';
 import { earliestOf, hasLostRows, timelinePosition, positionAt } from './replay-start.js';
@@ -32,16 +32,26 @@ type Config = Pick<PipelineConfig, 'name' | 'partition' | 'source' | 'offsets' |
  */
 const ATTEMPTS = 3;
 
-const NOT_FROM_ORIGIN =
+export const NOT_FROM_ORIGIN =
   'Events from before the history are left out: they have expired, or it was turned on later.';
-const ROWS_DELETED = 'Outbox rows that are older than the history have been deleted.';
-const ROWS_UNKNOWN = 'Outbox rows may have been deleted before the history was turned on.';
+export const ROWS_DELETED = 'Outbox rows that are older than the history have been deleted.';
+export const ROWS_UNKNOWN = 'Outbox rows may have been deleted before the history was turned on.';
 
 export interface RangeRequest extends Pick<ReplayRequest, 'filter' | 'allowIncomplete' | 'fromTable'> {
   readonly from: LogStart;
   readonly until: Position;
   /** The time that the range ends at, if it has one. */
   readonly before: string | null;
+  readonly group?: KeyGroupRange;
+}
+
+/** A range that is limited to several keys. It is opened whatever it lacks, because the caller judges key by key. */
+interface KeyGroupRange {
+  readonly keys: readonly string[];
+  /** Their rows that precede the history, with `fromTable`. */
+  readonly rows: Pick<OlderRows, 'read'> | null;
+  /** Returns whether the key is replayed all the same. */
+  readonly onIncomplete: (key: string, error: PipelineError) => boolean;
 }
 
 export interface OpenedRange {
@@ -103,7 +113,7 @@ export class RecordedLog {
     from: LogStart,
   ): Promise<{ readonly position: Position; readonly stretches: readonly Stretch[] }> {
     const { timeline } = this;
-    const { position } = await startOf(timeline, from);
+    const { position } = await startIn(timeline, from);
     const stretches = stretchesOf(timeline, { after: position, until: timeline.state.head });
     const gap = stretches.find(({ step, after }) => step === null && !timeline.isInLog(after));
     if (gap !== undefined) throw gapError(gap);
@@ -117,25 +127,28 @@ async function openRange(
   { hold, prefersLog }: { readonly hold: Hold; readonly prefersLog: boolean },
 ): Promise<OpenedRange> {
   const { source, opening } = timeline.request;
-  const { from, until, before, allowIncomplete } = range;
-  const key = await indexedKey(timeline, range.filter.key);
+  const { from, until, before, allowIncomplete, filter, group } = range;
+  const wanted = group?.keys ?? (filter.key === undefined ? undefined : [filter.key]);
+  // An event that was recorded without a key may have got one of these since.
+  const keys = wanted && new Set([...wanted, UNKNOWN_KEY]);
   const { position: start, isOrigin } =
-    range.fromTable && from === 'earliest' ? await tableStart(timeline) : await startOf(timeline, from);
+    range.fromTable && from === 'earliest' ? await tableStart(timeline) : await startIn(timeline, from);
   const row = parseRowPosition(start);
   const after = row?.history ?? start;
   refuseDuringRepair(timeline, after, until);
   const restorer = new Restorer(source, opening, timeline.notes.keysChangedAt);
-  const outbox = row && (await source.outbox?.(opening));
-  if (row !== null && !outbox) throw noTable();
+  const readsTable = row !== null && group === undefined;
+  const outbox = readsTable ? await source.outbox?.(opening) : null;
+  if (readsTable && !outbox) throw noTable();
   const rows = row && outbox ? new OlderRows(outbox, row) : null;
   const close = (): Promise<unknown> => Promise.all([restorer.close(), rows?.close()]);
   try {
-    const omissions = new Omissions(allowIncomplete);
+    const omissions = new Omissions(allowIncomplete || group !== undefined);
     const { identity } = timeline.state;
     const openLog = (position: Position): Promise<LogReader> =>
       source.reader({ ...opening, from: { after: position, identity } });
     const since = typeof from === 'object' && 'time' in from ? from.time : null;
-    const route = { timeline, restorer, openLog, key };
+    const route = { timeline, restorer, openLog, keys };
     await rows?.find(timeline, omissions);
     const isLossy =
       !isOrigin && (!outbox || (await hasLostRows(timeline, after, (ids) => outbox.existing(ids))));
@@ -143,7 +156,13 @@ async function openRange(
     const legs = await planRoute(stretches, {
       ...route,
       omissions,
-      prefersLog: prefersLog && key === undefined,
+      prefersLog: prefersLog && keys === undefined,
+      onUnrestorable:
+        group &&
+        ((failed): void => {
+          if (!group.onIncomplete(failed.entry.key, unrestorableError(failed)))
+            keys?.delete(failed.entry.key);
+        }),
     });
     const firstInLog = legs.find((leg) => leg.source === 'log');
     const log = firstInLog === undefined ? null : await openLog(firstInLog.after);
@@ -152,7 +171,7 @@ async function openRange(
       ...route,
       start,
       until,
-      rows,
+      rows: group?.rows ?? rows,
       legs,
       log,
       release,
@@ -177,16 +196,8 @@ async function openRange(
   }
 }
 
-/** The key to search the history for. An event that was recorded without a key may have got it since, so then all are read. */
-async function indexedKey({ request }: Timeline, key: string | undefined): Promise<string | undefined> {
-  if (key === undefined) return undefined;
-  return (await request.history.store.newest(storedAs(request), UNKNOWN_KEY, 1)).length === 0
-    ? key
-    : undefined;
-}
-
 /** `isOrigin` is false if `earliest` is not the pipeline's first event, and true for any explicit start. */
-async function startOf(
+export async function startIn(
   timeline: Timeline,
   from: LogStart,
 ): Promise<{ readonly position: Position; readonly isOrigin: boolean }> {
@@ -199,7 +210,7 @@ async function startOf(
 }
 
 /** The table serves everything before the last gap of the history, so that its rows need not be sorted in between. */
-async function tableStart(
+export async function tableStart(
   timeline: Timeline,
 ): Promise<{ readonly position: Position; readonly isOrigin: boolean }> {
   const oldest = await timeline.oldest(Date.now() - timeline.request.history.retention);
@@ -209,7 +220,11 @@ async function tableStart(
   return { position: rowPosition({ row: 0, id: '', history }), isOrigin: oldest.isOrigin && gap < 0 };
 }
 
-function refuseDuringRepair({ offset, steps, compare }: Timeline, after: Position, until: Position): void {
+export function refuseDuringRepair(
+  { offset, steps, compare }: Timeline,
+  after: Position,
+  until: Position,
+): void {
   const repair = parseRepairPosition(offset?.watermark ?? '');
   if (repair === null || steps.some(({ span }) => planOf(span) === repair.plan && !isFromTable(span.through)))
     return;

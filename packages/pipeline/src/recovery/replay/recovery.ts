@@ -1,5 +1,5 @@
-import type { Logger } from '@strandline/core';
-import { replayHolds, type ReplayHold } from '../../delivery/state/replay-holds.js';
+import type { HeldKey, Logger } from '@strandline/core';
+import { byReplay, replayHoldOf, replayHolds, type ReplayHold } from '../../delivery/state/replay-holds.js';
 import { errorFields } from '../../support/error-fields.js';
 import { isRetryable } from '../../support/errors.js';
 import { editHolds, heartbeats, noteOf, withAutomatic, type LivePipeline } from './hold-store.js';
@@ -10,19 +10,21 @@ const CHECK = 5_000;
 /** Checks in a row that must find no process. It leaves time for the replay's own process to come back. */
 const MISSED = 3;
 
+/** Resolves when the replay runs. With `several`, its keys are those of its stored list. */
+type Resume = (options: ReplayOptions, several: boolean) => Promise<void>;
+
 /**
  * Lets the pipeline's owner finish the replays whose process has disappeared, so that their keys do not wait for ever.
  */
 export class ReplayRecovery {
   readonly #live: LivePipeline;
-  readonly #resume: (options: ReplayOptions) => Promise<void>;
+  readonly #resume: Resume;
   readonly #log: Logger;
   #missed = new Map<string, number>();
   #timer: NodeJS.Timeout | undefined;
   #closed = false;
 
-  /** @param resume resolves when the replay runs */
-  constructor(live: LivePipeline, resume: (options: ReplayOptions) => Promise<void>, log: Logger) {
+  constructor(live: LivePipeline, resume: Resume, log: Logger) {
     this.#live = live;
     this.#resume = resume;
     this.#log = log;
@@ -55,10 +57,10 @@ export class ReplayRecovery {
     const before = this.#missed;
     this.#missed = new Map();
     const running = holds.length === 0 ? [] : await heartbeats(this.#live);
-    for (const hold of holds) {
+    for (const [hold] of byReplay(holds)) {
       if (running.some(({ replay }) => replay === hold.replay)) continue;
-      const missed = (before.get(hold.entry.key) ?? 0) + 1;
-      if (missed < MISSED) this.#missed.set(hold.entry.key, missed);
+      const missed = (before.get(hold.replay) ?? 0) + 1;
+      if (missed < MISSED) this.#missed.set(hold.replay, missed);
       else await this.#takeOver(hold);
     }
   }
@@ -66,26 +68,33 @@ export class ReplayRecovery {
   /** Clearing `automatic` first picks one of several owners, and keeps a replay that kills its process from killing them all. */
   async #takeOver({ entry, replay, key }: ReplayHold): Promise<void> {
     const note = noteOf(entry);
-    if (note === null || !(await this.#setAutomatic(entry.key, false))) return;
-    const { from, to, type, handler, allowIncomplete, fromTable } = note;
-    const options = { as: replay, from, to, key, type, allowIncomplete, fromTable };
+    if (note === null || !(await this.#setAutomatic(replay, false))) return;
+    const { from, to, type, handler, allowIncomplete, fromTable, several = false } = note;
+    const options = {
+      as: replay,
+      from,
+      to,
+      key: several ? undefined : key,
+      type,
+      allowIncomplete,
+      fromTable,
+    };
     this.#log.warn({ replay }, 'The process of an unfinished replay is gone; finishing the replay here.');
     try {
-      await this.#resume({ ...options, ...(handler === undefined ? {} : { handler }) });
+      await this.#resume({ ...options, ...(handler === undefined ? {} : { handler }) }, several);
     } catch (error) {
-      if (isRetryable(error) || this.#closed) await this.#setAutomatic(entry.key, true);
+      if (isRetryable(error) || this.#closed) await this.#setAutomatic(replay, true);
       throw error;
     }
   }
 
   /** Whether this call has changed it. */
-  async #setAutomatic(key: string, automatic: boolean): Promise<boolean> {
+  async #setAutomatic(replay: string, automatic: boolean): Promise<boolean> {
+    const isOwn = (entry: HeldKey): boolean => replayHoldOf(entry)?.replay === replay;
     let changed = false;
     await editHolds(this.#live, (held) => {
-      changed = held.some((entry) => entry.key === key && noteOf(entry)?.automatic !== automatic);
-      return changed
-        ? held.map((entry) => (entry.key === key ? withAutomatic(entry, automatic) : entry))
-        : null;
+      changed = held.some((entry) => isOwn(entry) && noteOf(entry)?.automatic !== automatic);
+      return changed ? held.map((entry) => (isOwn(entry) ? withAutomatic(entry, automatic) : entry)) : null;
     });
     return changed;
   }

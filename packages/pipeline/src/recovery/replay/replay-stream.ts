@@ -28,6 +28,8 @@ export class ReplayStream implements SourceStream {
   readonly offset: Offset;
   readonly identity: SourceIdentity;
   readonly slice: LogSlice;
+  /** The session has admitted every event of the slice. */
+  isAdmitted = false;
   /** Never aborts: only a fenced commit reveals a takeover. */
   readonly lost: AbortSignal = new AbortController().signal;
   readonly #reader: LogReader;
@@ -54,6 +56,7 @@ export class ReplayStream implements SourceStream {
   async *read(): AsyncGenerator<SourceBatch> {
     if (this.isDone) return;
     yield* this.slice.read();
+    this.isAdmitted = this.slice.isOver;
     while (this.#awaitsCommit()) await this.#changed.wait();
   }
 

@@ -32,7 +32,9 @@ export interface ReplayStatus extends ReplayPreview {
   readonly heldKeys: number;
   /** Calls of the handler beyond the first one for an event. */
   readonly retries: number;
-  /** The completed fraction of the log between `from` and `to`, 0 to 1; null if unknown. */
+  /** For a replay of several keys. Unlike the other counts, these include its earlier attempts. */
+  readonly keyCounts?: KeyCounts;
+  /** The completed fraction of the log between `from` and `to`, or of the keys, 0 to 1; null if unknown. */
   readonly progress: number | null;
   /** Events per second. */
   readonly rate: number;
@@ -42,7 +44,22 @@ export interface ReplayStatus extends ReplayPreview {
   readonly duration: number;
 }
 
+export interface KeyCounts {
+  readonly total: number;
+  /** Keys that were replayed whole. */
+  readonly replayed: number;
+  /** Keys whose range lacks events. They are left as they are, unless `allowIncomplete` is set. */
+  readonly incomplete: number;
+}
+
+export interface IncompleteKey {
+  readonly key: string;
+  readonly reason: string;
+}
+
 export interface ReplaySummary extends ReplayStatus {
+  /** For a replay of several keys. */
+  readonly incompleteKeys?: readonly IncompleteKey[];
   /** Distinct keys, counted up to 100,000. */
   readonly keys: number;
   /** The ten keys with the most events. */
@@ -68,13 +85,12 @@ export interface Replay extends AsyncDisposable {
   stop(): Promise<void>;
 }
 
-interface RunningReplayOptions {
+export interface RunningReplayOptions {
   readonly request: ReplayRequest;
   readonly preview: ReplayPreview;
-  readonly reader: Pick<LogReader, 'bytesBetween'>;
   readonly range: Pick<ReplayRange, 'after' | 'until'>;
-  /** Where this attempt starts. For a resumed replay that is inside the range. */
-  readonly start: Position;
+  /** The completed fraction; null if it is unknown. */
+  readonly progress: () => number | null;
   readonly work: ReplayWork;
   /** Runs the work. For the live handler it also maintains the hold on the live events. */
   readonly run: (stopping: AbortSignal) => Promise<void>;
@@ -87,11 +103,14 @@ export class RunningReplay implements Replay {
   readonly #options: RunningReplayOptions;
   readonly #startedAt = performance.now();
   readonly #stopping = new AbortController();
+  /** The fraction that earlier attempts have completed. */
+  readonly #resumedAt: number | null;
   #state: ReplayState = 'running';
   #endedAt: number | null = null;
 
   constructor(options: RunningReplayOptions) {
     this.#options = options;
+    this.#resumedAt = options.progress();
     this.finished = this.#run();
   }
 
@@ -120,7 +139,8 @@ export class RunningReplay implements Replay {
   status(): ReplayStatus {
     const { request, preview, range, work, tally } = this.#options;
     const duration = (this.#endedAt ?? performance.now()) - this.#startedAt;
-    const progress = this.#progress();
+    const progress = this.#state === 'completed' ? 1 : this.#options.progress();
+    const { keyCounts } = work;
     return {
       name: request.name,
       state: this.#state,
@@ -128,6 +148,7 @@ export class RunningReplay implements Replay {
       from: range.after,
       to: range.until,
       ...preview,
+      ...(keyCounts && { keyCounts, complete: preview.complete && keyCounts.incomplete === 0 }),
       position: work.position,
       events: tally.events,
       skipped: work.skipped,
@@ -142,9 +163,13 @@ export class RunningReplay implements Replay {
   }
 
   summary(): ReplaySummary {
-    const { tally } = this.#options;
-    const topKeys = tally.topKeys();
-    return { ...this.status(), keys: tally.keys, topKeys, topTypes: tally.topTypes() };
+    const { tally, work } = this.#options;
+    const counts = { keys: tally.keys, topKeys: tally.topKeys(), topTypes: tally.topTypes() };
+    return {
+      ...this.status(),
+      ...counts,
+      ...(work.incompleteKeys && { incompleteKeys: [...work.incompleteKeys] }),
+    };
   }
 
   async #run(): Promise<ReplaySummary> {
@@ -167,22 +192,9 @@ export class RunningReplay implements Replay {
     this.#endedAt = performance.now();
   }
 
-  #progress(): number | null {
-    if (this.#state === 'completed') return 1;
-    return this.#shareOf(this.#options.work.position);
-  }
-
-  #shareOf(position: Position): number | null {
-    const { reader, range } = this.#options;
-    const all = reader.bytesBetween(range.after, range.until);
-    const done = reader.bytesBetween(range.after, position);
-    if (all === null || done === null) return null;
-    return all <= 0 ? 1 : Math.min(1, Math.max(0, done / all));
-  }
-
   #remaining(progress: number | null, duration: number): number | null {
     if (this.#state === 'completed') return 0;
-    const before = this.#shareOf(this.#options.start);
+    const before = this.#resumedAt;
     if (progress === null || before === null || progress <= before) return null;
     return (duration * (1 - progress)) / (progress - before);
   }
@@ -210,6 +222,8 @@ export interface ReplayWork {
   readonly retries: number;
   /** Whether the caller is a replay's handler, before its first await. */
   readonly insideHandler: boolean;
+  readonly keyCounts?: KeyCounts;
+  readonly incompleteKeys?: readonly IncompleteKey[];
 }
 
 /** The facts about a replay's range that are known before its first event. */
@@ -222,6 +236,18 @@ export interface ReplayPreview {
   readonly tableOrder: string | null;
   /** Without a history, a replay reaches back only as far as the log does. */
   readonly hasHistory: boolean;
+}
+
+/** The fraction of a range that lies before a position; null if it is unknown. */
+export function shareOf(
+  reader: Pick<LogReader, 'bytesBetween'>,
+  range: Pick<ReplayRange, 'after' | 'until'>,
+  position: Position,
+): number | null {
+  const all = reader.bytesBetween(range.after, range.until);
+  const done = reader.bytesBetween(range.after, position);
+  if (all === null || done === null) return null;
+  return all <= 0 ? 1 : Math.min(1, Math.max(0, done / all));
 }
 
 export function previewOf(

@@ -16,11 +16,11 @@ import { LogSlice } from './log-slice.js';
 import type { OlderRows } from './older-rows.js';
 import type { Leg, RouteRequest } from './route.js';
 
-interface RouteReaderOptions extends Pick<RouteRequest, 'timeline' | 'restorer' | 'openLog' | 'key'> {
+interface RouteReaderOptions extends Pick<RouteRequest, 'timeline' | 'restorer' | 'openLog' | 'keys'> {
   readonly start: Position;
   readonly until: Position;
   /** Table rows that are replayed before the legs. */
-  readonly rows: OlderRows | null;
+  readonly rows: Pick<OlderRows, 'read'> | null;
   readonly legs: readonly Leg[];
   /** Open at the first leg of the log, which could otherwise be released while the history is read. */
   readonly log: LogReader | null;
@@ -96,11 +96,11 @@ export class RouteReader implements LogReader {
   }
 
   async *#fromHistory(leg: Leg): AsyncGenerator<SourceBatch> {
-    const { timeline, restorer, key, isLenient } = this.#options;
+    const { timeline, restorer, keys, isLenient } = this.#options;
     const { step } = leg;
     if (step === null) return;
     for await (const { events, failed } of restorer.restore(
-      entriesOf(timeline, leg, { key, content: true }),
+      entriesOf(timeline, leg, { keys, content: true }),
     )) {
       await this.#checkNotExpired(leg, step);
       if (failed[0] !== undefined && !isLenient) throw unrestorableError(failed[0]);

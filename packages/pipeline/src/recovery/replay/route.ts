@@ -15,8 +15,10 @@ export interface RouteRequest {
   readonly timeline: Timeline;
   readonly restorer: Restorer;
   readonly openLog: (after: Position) => Promise<LogReader>;
-  /** The history is searched for this key only. The log yields all keys. */
-  readonly key: string | undefined;
+  /** The history is searched for these keys only. The log yields all keys. */
+  readonly keys: ReadonlySet<string> | undefined;
+  /** Receives the first event of each key that cannot be replayed, which is then no omission of the whole range. */
+  readonly onUnrestorable?: ((first: Unrestorable) => void) | undefined;
   /** The log needs no outbox rows, but has no index. */
   readonly prefersLog: boolean;
   readonly omissions: Omissions;
@@ -60,7 +62,7 @@ export async function isReadable(
 }
 
 async function legsOf(stretch: Stretch, request: RouteRequest): Promise<readonly Leg[]> {
-  const { timeline, omissions, prefersLog } = request;
+  const { timeline, omissions, prefersLog, onUnrestorable } = request;
   const { step, after } = stretch;
   const isInLog = step?.isTable !== true && timeline.isInLog(after);
   if (isInLog && (step === null || (prefersLog && (await isReadable(stretch, request)))))
@@ -71,7 +73,7 @@ async function legsOf(stretch: Stretch, request: RouteRequest): Promise<readonly
   }
   const doubt = step.isTable ? timeline.notes.gaps.get(gapName(step.span))?.doubts[0] : undefined;
   if (doubt !== undefined) omissions.add(lossyRepairError(doubt.problem));
-  const { first, count } = await unrestorableIn(stretch, request);
+  const { first, count, ofKeys } = await unrestorableIn(stretch, request);
   if (first === undefined) return [{ ...stretch, source: 'history' }];
   const { earliest } = timeline.state;
   if (
@@ -84,20 +86,28 @@ async function legsOf(stretch: Stretch, request: RouteRequest): Promise<readonly
     if (await isReadable(rest, request))
       return isInLog ? [rest] : [{ ...stretch, through: earliest, source: 'history' }, rest];
   }
-  omissions.add(unrestorableError(first, count - 1));
+  if (onUnrestorable === undefined) omissions.add(unrestorableError(first, count - 1));
+  else for (const failed of ofKeys) onUnrestorable(failed);
   return [{ ...stretch, source: 'history' }];
 }
 
 async function unrestorableIn(
   stretch: Stretch,
-  { timeline, restorer, key }: RouteRequest,
-): Promise<{ readonly first: Unrestorable | undefined; readonly count: number }> {
+  { timeline, restorer, keys }: RouteRequest,
+): Promise<{
+  readonly first: Unrestorable | undefined;
+  readonly count: number;
+  readonly ofKeys: Iterable<Unrestorable>;
+}> {
   let first: Unrestorable | undefined;
   let count = 0;
-  for await (const { failed } of restorer.restore(entriesOf(timeline, stretch, { key, content: true }))) {
+  const ofKeys = new Map<string, Unrestorable>();
+  for await (const { failed } of restorer.restore(entriesOf(timeline, stretch, { keys, content: true }))) {
     timeline.request.opening.signal.throwIfAborted();
     first ??= failed[0];
     count += failed.length;
+    for (const one of keys === undefined ? [] : failed)
+      if (!ofKeys.has(one.entry.key)) ofKeys.set(one.entry.key, one);
   }
-  return { first, count };
+  return { first, count, ofKeys: ofKeys.values() };
 }

@@ -19,6 +19,7 @@ const ID = /^\d{1,18}$/;
 /** The operators' client. It takes the same locks in the same order as the owner, and is not fenced. */
 export class SqlDeadLetterAdmin implements DeadLetterStoreClient {
   readonly overview: SqlLetterOverview;
+  readonly outcomes: SqlLetterOverview['outcomes'];
   readonly #transactions: Transactions;
   readonly #tables: Tables;
 
@@ -26,6 +27,7 @@ export class SqlDeadLetterAdmin implements DeadLetterStoreClient {
     this.#transactions = transactions;
     this.#tables = tables;
     this.overview = new SqlLetterOverview(transactions, tables);
+    this.outcomes = this.overview.outcomes.bind(this.overview);
   }
 
   async list(

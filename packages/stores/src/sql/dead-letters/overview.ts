@@ -1,4 +1,5 @@
-import type { DeadLetterFailure, DeadLetterOverview } from '@strandline/core';
+import type { DeadLetterFailure, DeadLetterOutcome, DeadLetterOverview } from '@strandline/core';
+import { chunksOf } from '../database/chunks.js';
 import { marks } from '../database/insert.js';
 import { integerOf, textOf, textOrNull } from '../database/row.js';
 import type { Tables } from './tables.js';
@@ -8,6 +9,7 @@ import type { Transactions } from '../database/transactions.js';
 /** Page sizes. They are small, because a key can be very long. */
 const FAILURES_PAGE = 500;
 const KEYS_PAGE = 100;
+const EVENTS_PAGE = 1_000;
 
 export class SqlLetterOverview implements DeadLetterOverview {
   readonly #transactions: Transactions;
@@ -45,6 +47,30 @@ export class SqlLetterOverview implements DeadLetterOverview {
         message: textOrNull(row, 'error_message') ?? '',
       },
     }));
+  }
+
+  async outcomes(
+    pipeline: string,
+    events: readonly Pick<DeadLetterOutcome, 'key' | 'id'>[],
+  ): Promise<readonly DeadLetterOutcome[]> {
+    const { letters, keys } = this.#tables;
+    const found: DeadLetterOutcome[] = [];
+    for (const page of chunksOf(events, EVENTS_PAGE)) {
+      const hashes = [...new Set(page.map(({ key }) => key))].map((key) => hashOf(pipeline, key));
+      const ids = [...new Set(page.map(({ id }) => toStored(id)))];
+      const rows = await this.#transactions.rows(
+        `select l.event_key, l.event_id,
+            case when l.state <> 'waiting' then 'skipped' when k.release_at <= ? then 'released' else 'parked' end as outcome
+          from ${letters} l left join ${keys} k on k.pipeline = l.pipeline and k.key_hash = l.key_hash
+          where l.key_hash in (${marks(hashes.length)}) and l.state <> 'handled' and l.event_id in (${marks(ids.length)})`,
+        [new Date().toISOString(), ...hashes, ...ids],
+      );
+      for (const row of rows) {
+        const outcome = String(row['outcome']) as DeadLetterOutcome['outcome'];
+        found.push({ key: textOf(row, 'event_key'), id: textOf(row, 'event_id'), outcome });
+      }
+    }
+    return found;
   }
 
   async findKey(pipeline: string, prefix: string, matches: (key: string) => boolean): Promise<string | null> {

@@ -104,9 +104,13 @@ export class SqlHistory implements HistoryStore {
     return scope === null ? [] : newestOfKey(scope, key, limit);
   }
 
-  async lookUp(pipeline: string, ids: readonly string[]): Promise<ReadonlyMap<string, RecordedId>> {
+  async lookUp(
+    pipeline: string,
+    ids: readonly string[],
+    options?: { readonly entries: boolean },
+  ): Promise<ReadonlyMap<string, RecordedId>> {
     const scope = await this.#scope(pipeline);
-    return scope === null ? new Map() : lookUp(scope, ids);
+    return scope === null ? new Map() : lookUp(scope, ids, options?.entries === true);
   }
 
   async *settledIds(pipeline: string): AsyncGenerator<readonly string[]> {

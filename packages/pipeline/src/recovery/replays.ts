@@ -1,17 +1,20 @@
 import type { Logger } from '@strandline/core';
-import type { PipelineConfig } from '../../config/config.js';
-import { openHandlers, type AnyHandler } from '../../delivery/engine/handlers.js';
-import { PipelineError, unlessStopped } from '../../support/errors.js';
-import { Tasks } from '../../support/promises.js';
-import { checkStillHeld, runHeld } from './held-work.js';
-import type { LivePipeline } from './hold-store.js';
-import { LiveHold } from './live-hold.js';
-import type { OpenedWork, OpenWork } from './open-work.js';
-import { parseReplayOptions, type ReplayOptions, type ReplayRequest } from './options.js';
-import { ReplayRecovery } from './recovery.js';
-import { previewOf, RunningReplay, type Replay, type ReplayPreview } from './replay.js';
-import { Tally } from './tally.js';
-import { resolveTarget } from './targets.js';
+import { unlessAborted } from '@strandline/core/timing';
+import type { PipelineConfig } from '../config/config.js';
+import { openHandlers, type AnyHandler } from '../delivery/engine/handlers.js';
+import { PipelineError, unlessStopped } from '../support/errors.js';
+import { Tasks } from '../support/promises.js';
+import { openKeyReplay } from './key-replay/open-key-replay.js';
+import { checkStillHeld, runHeld } from './replay/held-work.js';
+import type { LivePipeline } from './replay/hold-store.js';
+import { LiveHold } from './replay/live-hold.js';
+import type { OpenedWork, OpenWork } from './replay/open-work.js';
+import { parseReplayOptions, type ReplayOptions, type ReplayRequest } from './replay/options.js';
+import { ReplayRecovery } from './replay/recovery.js';
+import { previewOf, RunningReplay, shareOf, type Replay, type ReplayPreview } from './replay/replay.js';
+import { callStartHook } from './replay/start-hook.js';
+import { Tally } from './replay/tally.js';
+import { resolveTarget } from './replay/targets.js';
 
 /** The least time, in milliseconds, that a replay waits for live handlers to end. */
 const SHORTEST_WAIT = 30_000;
@@ -38,9 +41,16 @@ export class Replays {
     this.#log = log;
     this.#openWork = openWork;
     this.#live = live;
-    const resume = async (options: ReplayOptions): Promise<void> => {
+    const resume = async (options: ReplayOptions, several: boolean): Promise<void> => {
+      const request = { ...parseReplayOptions(options, config), ...(several && { keys: 'stored' as const }) };
       // The replay logs its own failure.
-      (await this.start(options, true)).finished.catch(() => undefined);
+      (await this.#start(request, true)).finished.then(
+        ({ incompleteKeys = [] }) => {
+          for (const { key, reason } of incompleteKeys)
+            log.warn({ replay: request.name, key, reason }, 'The history of this key is incomplete.');
+        },
+        () => undefined,
+      );
     };
     this.#recovery = new ReplayRecovery(live, resume, log);
   }
@@ -51,8 +61,11 @@ export class Replays {
     this.#recovery.start();
   }
 
-  async start(options: ReplayOptions, isRecovery = false): Promise<Replay> {
-    const request = parseReplayOptions(options, this.#config);
+  async start(options: ReplayOptions): Promise<Replay> {
+    return this.#start(parseReplayOptions(options, this.#config), false);
+  }
+
+  async #start(request: ReplayRequest, isRecovery: boolean): Promise<Replay> {
     const { name } = request;
     if (this.#isClosing()) throw this.#closed();
     if (this.#running.has(name)) {
@@ -87,6 +100,12 @@ export class Replays {
     const request = { ...parseReplayOptions(options, this.#config), dryRun: true, allowIncomplete: true };
     if (this.#isClosing()) throw this.#closed();
     const log = this.#log.child({ replay: request.name });
+    if (request.keys !== undefined) {
+      const { complete, omissions, tableOrder, hasHistory } = await (
+        await this.#start(request, false)
+      ).finished;
+      return { complete, omissions, tableOrder, hasHistory };
+    }
     const closed = this.#openWork({ config: this.#config, request, signal: this.#closing.signal, log }).then(
       async (opened) => {
         await opened.reader.close();
@@ -117,9 +136,15 @@ export class Replays {
       await this.#live.checkIdentity();
       await openHandlers(this.#config, this.#log, this.#closing.signal);
     }
-    const hold = request.isLive && !request.dryRun ? await this.#holdFor(request, isRecovery, log) : null;
     // After a deployment the next owner should finish the replay, but not after Ctrl-C.
     const isDeployment = (): boolean => this.#isStarted && this.#isClosing();
+    const holdOf = request.isLive && !request.dryRun ? this.#holdsFor(request, isRecovery, log) : null;
+    const { signal } = this.#closing;
+    if (request.keys !== undefined) {
+      const parts = { config: this.#config, live: this.#live, request, holdOf, isDeployment, signal, log };
+      return new RunningReplay(await openKeyReplay(parts));
+    }
+    const hold = holdOf && holdOf([await this.#keyToHold(request, log)], signal);
     let opened: OpenedWork | undefined;
     try {
       // First, so that the replay's end is not before a live event that was handled.
@@ -128,7 +153,7 @@ export class Replays {
       opened = await this.#openWork({
         config: this.#config,
         request: { ...request, handle },
-        signal: this.#closing.signal,
+        signal,
         log,
       });
       if (hold?.isNew === true && !opened.isNew) await checkStillHeld(this.#live, request.name, log);
@@ -148,11 +173,22 @@ export class Replays {
     const work = opened.work(tally);
     const run = (stopping: AbortSignal): Promise<void> =>
       hold === null ? work.run() : runHeld(work, hold, { stopping, isDeployment, log });
-    return new RunningReplay({ request, preview, reader, range, start, work, run, tally, log });
+    const progress = (): number | null => shareOf(reader, range, work.position);
+    return new RunningReplay({ request, preview, range, progress, work, run, tally, log });
   }
 
-  async #holdFor(request: ReplayRequest, isRecovery: boolean, log: Logger): Promise<LiveHold> {
-    const { from, to, filter } = request;
+  #holdsFor(
+    request: ReplayRequest,
+    isRecovery: boolean,
+    log: Logger,
+  ): (keys: readonly (string | undefined)[], signal: AbortSignal) => LiveHold {
+    const timeout = Math.max(SHORTEST_WAIT, this.#config.drainTimeout);
+    return (keys, signal) =>
+      new LiveHold({ live: this.#live, request, keys, automatic: !isRecovery, timeout, signal, log });
+  }
+
+  /** Undefined for all keys. */
+  async #keyToHold({ from, to, filter }: ReplayRequest, log: Logger): Promise<string | undefined> {
     // A mistyped bookmark is refused before live events wait.
     for (const target of [from, to])
       if (typeof target !== 'string') await resolveTarget(target, this.#config);
@@ -161,49 +197,21 @@ export class Replays {
         {},
         'This replay leaves out events that the live handler may have handled, so older state can win.',
       );
-    return new LiveHold({
-      live: this.#live,
-      request,
-      storesKey: await this.#live.mayStoreKeys(),
-      automatic: !isRecovery,
-      timeout: Math.max(SHORTEST_WAIT, this.#config.drainTimeout),
-      signal: this.#closing.signal,
-      log,
-    });
+    return (await this.#live.mayStoreKeys()) ? filter.key : undefined;
   }
 
-  /** Calls `onReplayStart`, which may empty a projection, before the first event of a new replay. */
+  /** Calls `onReplayStart` before the first event of a new replay. */
   async #callStartHook(
-    { name, dryRun, filter, handlerName, isLive }: ReplayRequest,
+    request: ReplayRequest,
     { range, isNew, omissions }: OpenedWork,
     hold: LiveHold | null,
     log: Logger,
   ): Promise<void> {
-    const { onReplayStart } = this.#config;
     const { signal } = this.#closing;
-    if (onReplayStart === undefined || dryRun || !isNew) return;
+    if (this.#config.onReplayStart === undefined || request.dryRun || !isNew) return;
     await hold?.quiet();
-    const start = {
-      replay: name,
-      handler: handlerName === '' ? null : handlerName,
-      isLive,
-      from: range.after,
-      to: range.until,
-      complete: omissions.length === 0,
-    };
-    const hook = new Promise((resolve) => {
-      resolve(onReplayStart({ ...start, ...filter, signal, log }));
-    });
-    try {
-      await Promise.race([hook, aborted(signal)]);
-    } catch (cause) {
-      throw new PipelineError(
-        'REPLAY_HOOK',
-        `onReplayStart failed, so the replay ${name} did not start.`,
-        'Fix the error in the hook, and start the replay again.',
-        { cause },
-      );
-    }
+    const call = { from: range.after, to: range.until, complete: omissions.length === 0, signal, log };
+    await callStartHook(this.#config, request, call, (hook) => unlessAborted(hook, signal));
   }
 
   #isClosing(): boolean {
@@ -217,14 +225,4 @@ export class Replays {
       'Call definePipeline() again. An interrupted replay resumes where it stopped.',
     );
   }
-}
-
-function aborted(signal: AbortSignal): Promise<never> {
-  return new Promise((_, reject) => {
-    const onAbort = (): void => {
-      reject(new Error('The pipeline was stopped.'));
-    };
-    if (signal.aborted) onAbort();
-    else signal.addEventListener('abort', onAbort, { once: true });
-  });
 }

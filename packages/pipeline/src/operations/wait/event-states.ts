@@ -1,0 +1,143 @@
+import type {
+  DeadLetterOutcome,
+  HistorySpan,
+  HistoryStore,
+  LogState,
+  OutboxEvent,
+  RecordedEntry,
+  RecordedId,
+} from '@strandline/core';
+import type { PipelineConfig } from '../../config/config.js';
+import { hasChecksum } from '../../delivery/history/entries.js';
+import { isVoid } from '../../delivery/history/generations.js';
+import { ROWS_PER_QUERY } from '../../delivery/history/restore.js';
+import { isCut, isFromTable } from '../../delivery/history/spans.js';
+import { referencesOf } from '../../recovery/repair/rows.js';
+import { unlessStopped } from '../../support/errors.js';
+import type { EventName } from '../../support/handled-events.js';
+import { UNKNOWN_KEY } from '../../support/undeliverable.js';
+import type { OperationsContext } from '../context.js';
+import type { DeadLetterOperations } from '../dead-letters.js';
+import { inspect } from '../locate.js';
+
+export type FinalState = 'delivered' | 'parked' | 'skipped';
+
+/** Finds out from the SQL store what has become of events. */
+export class EventStates {
+  readonly #context: OperationsContext;
+  readonly #store: HistoryStore;
+  readonly #deadLetters: DeadLetterOperations;
+  readonly #filter: PipelineConfig['filter'];
+  /** Only for its order of positions. */
+  #log: LogState | undefined;
+
+  constructor(
+    context: OperationsContext,
+    store: HistoryStore,
+    deadLetters: DeadLetterOperations,
+    filter: PipelineConfig['filter'],
+  ) {
+    this.#context = context;
+    this.#store = store;
+    this.#deadLetters = deadLetters;
+    this.#filter = filter;
+  }
+
+  /** Leaves out the events that are unknown or still on their way. */
+  of<Event extends EventName>(events: readonly Event[]): Promise<ReadonlyMap<Event, FinalState>> {
+    return unlessStopped(this.#context, async () => {
+      const states = new Map<Event, FinalState>();
+      for (const name of await this.#context.runner.storedNames())
+        for (const [event, state] of await this.#ofLog(name, events)) states.set(event, state);
+      return states;
+    });
+  }
+
+  /** Reads in the order in which an event moves: from pending to the dead-letter table, and from there to a mark. */
+  async #ofLog<Event extends EventName>(
+    name: string,
+    events: readonly Event[],
+  ): Promise<Map<Event, FinalState>> {
+    const states = new Map<Event, FinalState>();
+    // Before the first start there are no tables.
+    const history = await this.#store.state(name);
+    if (history === null) return states;
+    const known = await this.#store.lookUp(name, [...new Set(events.map(({ id }) => id))], { entries: true });
+    const expired: Event[] = [];
+    for (const event of events) {
+      const recorded = known.get(event.id);
+      if (recorded === undefined || recorded.pending) continue;
+      const entry = await this.#entryOf(event, recorded, history.spans);
+      if (entry !== undefined) states.set(event, entry.filtered === true ? 'skipped' : 'delivered');
+      else if (recorded.spans.length === 0) expired.push(event);
+    }
+    for (const [event, row] of await this.#rowsOf(expired, known))
+      states.set(event, this.#filter?.rejects(row) === true ? 'skipped' : 'delivered');
+
+    const outcomes = new Map<string, DeadLetterOutcome['outcome']>();
+    for (const found of await this.#deadLetters.outcomes(name, withUnknownKey(events)))
+      outcomes.set(nameOf(found), found.outcome);
+    const marked = await this.#store.discarded(name, withUnknownKey([...states.keys()]));
+    for (const event of marked) if (!outcomes.has(nameOf(event))) outcomes.set(nameOf(event), 'skipped');
+    for (const event of events) {
+      const outcome = outcomes.get(nameOf(event)) ?? outcomes.get(nameOf({ ...event, key: UNKNOWN_KEY }));
+      if (outcome === 'released') states.delete(event);
+      else if (outcome !== undefined) states.set(event, outcome);
+    }
+    return states;
+  }
+
+  /** Passes over the entries of commits that the database has lost, because new rows get their ids. */
+  async #entryOf(
+    { key }: EventName,
+    { entries = [] }: RecordedId,
+    spans: readonly HistorySpan[],
+  ): Promise<RecordedEntry | undefined> {
+    for (const entry of entries) {
+      const span = spans.find(({ id }) => id === entry.span);
+      if ((entry.key !== key && entry.key !== UNKNOWN_KEY) || span === undefined || isVoid(span, spans))
+        continue;
+      if (!isCut(span) || isFromTable(entry.position)) return entry;
+      this.#log ??= await inspect(this.#context);
+      if (this.#log.compare(entry.position, span.through) <= 0) return entry;
+    }
+    return undefined;
+  }
+
+  /** Only the id and checksum remain of an expired entry, so its row must show the key, and whether it was filtered. */
+  async #rowsOf<Event extends EventName>(
+    events: readonly Event[],
+    known: ReadonlyMap<string, RecordedId>,
+  ): Promise<Map<Event, OutboxEvent>> {
+    const { name: pipeline, source, signal, log } = this.#context;
+    const rows = new Map<Event, OutboxEvent>();
+    const outbox = events.length === 0 ? null : await source.outbox?.({ pipeline, signal, log });
+    try {
+      for (let from = 0; outbox && from < events.length; from += ROWS_PER_QUERY) {
+        const page = events.slice(from, from + ROWS_PER_QUERY);
+        const ids = page.map(({ id }) => id);
+        const found = await outbox.read(referencesOf(ids, { plan: '', row: 0, log: '' }));
+        for (const [index, event] of page.entries()) {
+          const [row, checksum = null] = [found[index], known.get(event.id)?.expiredChecksum];
+          if (row?.key === event.key && (checksum === null || hasChecksum(row, checksum)))
+            rows.set(event, row);
+        }
+      }
+    } finally {
+      await outbox?.close();
+    }
+    return rows;
+  }
+}
+
+/** A row whose key could not be read is stored under a common key, and moves to its own once it is corrected. */
+function withUnknownKey(events: readonly EventName[]): EventName[] {
+  return events.flatMap(({ key, id }) => [
+    { key: UNKNOWN_KEY, id },
+    { key, id },
+  ]);
+}
+
+function nameOf({ key, id }: EventName): string {
+  return JSON.stringify([key, id]);
+}

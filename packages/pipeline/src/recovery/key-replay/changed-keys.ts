@@ -1,0 +1,59 @@
+import type { LogReader, LogStart } from '@strandline/core';
+import { Restorer } from '../../delivery/history/restore.js';
+import { entriesOf, stretchesOf, type Stretch } from '../../delivery/history/stretches.js';
+import type { Timeline } from '../../delivery/history/timeline.js';
+import { UNKNOWN_KEY } from '../../support/undeliverable.js';
+import { gapError, type Omissions } from '../replay/incomplete.js';
+import { LogSlice } from '../replay/log-slice.js';
+import { refuseDuringRepair, startIn } from '../replay/recorded-log.js';
+
+/**
+ * Yields the key of each event after a point, in pages. It needs no outbox rows. Filtered events count, because the filter
+ * may be what was wrong.
+ */
+export async function* changedKeys(
+  timeline: Timeline,
+  from: LogStart,
+  omissions: Omissions,
+): AsyncGenerator<readonly string[]> {
+  const { position: after } = await startIn(timeline, from);
+  const { head: until } = timeline.state;
+  refuseDuringRepair(timeline, after, until);
+  const since = typeof from === 'object' && 'time' in from ? from.time : null;
+  for (const stretch of stretchesOf(timeline, { after, until, since })) {
+    if (stretch.step !== null) yield* inHistory(timeline, stretch);
+    else if (timeline.isInLog(stretch.after)) yield* inLog(timeline, stretch);
+    else omissions.add(gapError(stretch));
+  }
+}
+
+async function* inHistory(timeline: Timeline, stretch: Stretch): AsyncGenerator<readonly string[]> {
+  const { source, opening } = timeline.request;
+  for await (const entries of entriesOf(timeline, stretch, { content: false })) {
+    opening.signal.throwIfAborted();
+    yield withoutUnknown(entries);
+  }
+  // A row that was recorded without a key may have been corrected.
+  const restorer = new Restorer(source, opening, timeline.notes.keysChangedAt);
+  try {
+    const keyless = entriesOf(timeline, stretch, { keys: new Set([UNKNOWN_KEY]), content: true });
+    for await (const { events } of restorer.restore(keyless)) yield withoutUnknown(events);
+  } finally {
+    await restorer.close();
+  }
+}
+
+async function* inLog(
+  { request, state }: Timeline,
+  { after, through }: Stretch,
+): AsyncGenerator<readonly string[]> {
+  const from = { after, identity: state.identity };
+  await using reader: LogReader = await request.source.reader({ ...request.opening, from });
+  const slice = new LogSlice(reader, { undeliverable: 'include' }, { until: through, before: null });
+  for await (const { events } of slice.read()) yield withoutUnknown(events);
+  request.opening.signal.throwIfAborted();
+}
+
+function withoutUnknown(events: readonly { readonly key: string }[]): string[] {
+  return events.map(({ key }) => key).filter((key) => key !== UNKNOWN_KEY);
+}

@@ -1,0 +1,186 @@
+import type { Offset } from '@strandline/core';
+import { pause } from '@strandline/core/timing';
+import type { AnyHandler } from '../../delivery/engine/handlers.js';
+import { errorFields } from '../../support/error-fields.js';
+import { isRetryable } from '../../support/errors.js';
+import { DryRunWork } from '../replay/dry-run-work.js';
+import { HandlerWork } from '../replay/handler-work.js';
+import type { LiveHold } from '../replay/live-hold.js';
+import { readOptionsOf, type EventSelection } from '../replay/log-slice.js';
+import type { OpenReplayRequest } from '../replay/open-replay.js';
+import type { ReplayRange } from '../replay/range.js';
+import { ReplayStream } from '../replay/replay-stream.js';
+import type { ReplayWork } from '../replay/replay.js';
+import { callStartHook } from '../replay/start-hook.js';
+import type { Tally } from '../replay/tally.js';
+import type { GroupRange, KeyRanges } from './key-ranges.js';
+import { KeyStarts } from './key-starts.js';
+import type { KeyPlan } from './plan.js';
+
+/** Milliseconds between releases of the keys that are finished. */
+const RELEASE_INTERVAL = 250;
+
+const NO_EVENTS = 'The history has no event of this key.';
+const HALF_REBUILT = 'An earlier attempt may have rebuilt a part of the key.';
+
+export interface KeyGroupOptions extends OpenReplayRequest {
+  readonly keys: readonly string[];
+  /** The keys that an earlier attempt has left held, and perhaps half rebuilt. */
+  readonly inherited: ReadonlySet<string>;
+  readonly plan: KeyPlan;
+  readonly ranges: KeyRanges;
+  /** Null in a dry run, and for another handler than the live one. */
+  readonly hold: LiveHold | null;
+  readonly tally: Tally;
+  /** Gives the replay's offset a new range. */
+  readonly claim: (
+    range: Pick<GroupRange, 'reader' | 'until'>,
+  ) => Promise<{ offset: Offset; range: ReplayRange }>;
+  /** Saves the plan's progress. */
+  readonly save: () => Promise<void>;
+}
+
+/** Replays some keys in one session, under a hold that is placed already, and releases each key when it is finished. */
+export class KeyGroup {
+  readonly keys: readonly string[];
+  readonly starts: KeyStarts;
+  work: ReplayWork | null = null;
+  readonly #options: KeyGroupOptions;
+  readonly #wanted: Set<string>;
+  /** Keys that have an event in the range. */
+  readonly #seen = new Set<string>();
+  /** Ends the session. The request's signal would also close its reader. */
+  readonly #stopping = new AbortController();
+  #until = '';
+  #interruption: unknown = null;
+
+  constructor(options: KeyGroupOptions) {
+    const { config, request, plan, ranges, signal, log } = options;
+    this.#options = options;
+    this.keys = options.keys;
+    this.#wanted = new Set(options.keys);
+    this.starts = new KeyStarts((key) => {
+      const complete = ranges.omissions.length === 0 && !plan.incomplete.has(key);
+      const call = { from: plan.settings.start.after, to: this.#until, key, complete, signal, log };
+      return callStartHook(config, request, call);
+    });
+  }
+
+  /** Marks the finished keys in the plan. The caller saves that, and releases the keys that are still held. */
+  async run(): Promise<void> {
+    const { request, plan, ranges, keys, inherited } = this.#options;
+    const opened = await ranges.open(keys);
+    this.#until = opened.until;
+    for (const key of keys) {
+      const reason = ranges.problemOf(key) ?? opened.incomplete.get(key);
+      if (reason === undefined) continue;
+      const isLeftOut = !request.allowIncomplete;
+      plan.report(key, isLeftOut && inherited.has(key) ? `${reason} ${HALF_REBUILT}` : reason);
+      if (isLeftOut) this.#wanted.delete(key);
+    }
+    const work = await (request.dryRun ? this.#count(opened) : this.#handle(opened));
+    if (this.#interruption !== null) throw this.#interruption as unknown;
+    if (work.isDone) await this.#finishRest();
+    if (this.starts.failure !== null) throw this.starts.failure;
+  }
+
+  stop(): void {
+    this.#stopping.abort();
+    this.#options.hold?.stop();
+    this.work?.stop();
+  }
+
+  get #selection(): EventSelection {
+    const { config } = this.#options;
+    const hasKey = (key: string): boolean => this.#wanted.has(key) && this.#seen.add(key).size > 0;
+    return { ...readOptionsOf(config), pipelineFilter: config.filter, hasKey };
+  }
+
+  async #count({ reader, until }: GroupRange): Promise<ReplayWork> {
+    const range = { asked: '', after: reader.start, until, before: null };
+    const work = new DryRunWork(reader, range, this.#selection, this.#options.tally);
+    this.work = work;
+    if (this.#stopping.signal.aborted) work.stop();
+    await work.run();
+    return work;
+  }
+
+  async #handle(opened: GroupRange): Promise<ReplayWork> {
+    const { hold, claim, plan } = this.#options;
+    const { starts } = this;
+    const { reader } = opened;
+    try {
+      void hold?.lost().then((error) => {
+        if (error !== null) this.#interrupt(error);
+      });
+      await hold?.earlierReplaysEnded();
+      const stream = new ReplayStream({ reader, ...(await claim(opened)), filter: this.#selection });
+      const guard = (handle: AnyHandler): AnyHandler =>
+        hold?.guard(starts.guard(handle)) ?? starts.guard(handle);
+      const failed = (key: string, error: Error): void => {
+        starts.fail(key, error);
+        if (starts.isTouched(key)) plan.failed.add(key);
+      };
+      const work = new HandlerWork({ ...this.#options, stream, group: { guard, failed } });
+      this.work = work;
+      if (this.#stopping.signal.aborted) work.stop();
+      const ended = new AbortController();
+      const releasing = this.#releaseFinished(work, ended.signal);
+      await work.run().finally(() => {
+        ended.abort();
+        return releasing;
+      });
+      this.#markFinished(work);
+      return work;
+    } finally {
+      await reader.close();
+    }
+  }
+
+  /** Never rejects. The last key stays held until the next group is, so that a crash always leaves a hold to find. */
+  async #releaseFinished(work: HandlerWork, ended: AbortSignal): Promise<void> {
+    const { plan, hold, save, keys, log } = this.#options;
+    const held = new Set(keys);
+    for (await pause(RELEASE_INTERVAL, ended); !ended.aborted; await pause(RELEASE_INTERVAL, ended)) {
+      this.#markFinished(work);
+      const finished = [...held].filter((key) => !plan.pending.has(key));
+      if (finished.length === 0 || plan.pending.size === 0) continue;
+      try {
+        await save();
+        await hold?.releaseKeys(finished);
+        for (const key of finished) held.delete(key);
+      } catch (error) {
+        if (isRetryable(error))
+          log.warn({ err: errorFields(error) }, 'Cannot release the finished keys; retrying.');
+        else this.#interrupt(error);
+      }
+    }
+  }
+
+  #markFinished(work: HandlerWork): void {
+    const { plan } = this.#options;
+    // Without its hold, live events of a key may have come between the replayed ones.
+    if (this.#interruption !== null) return;
+    for (const key of plan.pending)
+      if (!this.#wanted.has(key) || (this.starts.isIntact(key) && work.hasFinished(key))) plan.finish(key);
+  }
+
+  /** The keys for which no handler was called. If the filter drops all events of a key, its projection must be empty. */
+  async #finishRest(): Promise<void> {
+    const { request, plan, hold } = this.#options;
+    for (const key of plan.pending) {
+      if (this.#seen.has(key) && !request.dryRun) {
+        if (this.#stopping.signal.aborted || !(await (hold?.keyEnded(key) ?? true))) return;
+        await this.starts.begin([key]);
+        if (!this.starts.isIntact(key)) continue;
+      }
+      if (!this.#seen.has(key) && request.from === 'earliest') plan.report(key, NO_EVENTS);
+      plan.finish(key);
+    }
+  }
+
+  #interrupt(error: unknown): void {
+    this.#interruption ??= error;
+    this.stop();
+  }
+}
