@@ -1,6 +1,6 @@
 import type { Source } from '@strandline/core';
 
-type LoadedSource = Required<Omit<Source, 'keyMapping' | 'needsFinalRelease'>> & Source;
+type LoadedSource = Required<Omit<Source, 'keyMapping' | 'needsFinalRelease' | 'sibling'>> & Source;
 
 /**
  * Wraps a source so that its code and client library load on first use. The package `strandline` exports every source,
@@ -20,6 +20,7 @@ export function sourceOnDemand(name: string, load: () => Promise<LoadedSource>):
     diagnose: async (request) => (await loaded()).diagnose(request),
     pruner: async (request) => (await loaded()).pruner(request),
     outbox: async (request) => (await loaded()).outbox(request),
+    sibling: async (request) => (await (await loaded()).sibling?.(request)) ?? loaded(),
     recovery: async (request) => (await loaded()).recovery(request),
   };
 }

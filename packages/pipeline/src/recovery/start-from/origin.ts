@@ -1,4 +1,11 @@
-import type { LogReaderRequest, LogStart, LogState, OffsetSeed, SourceIdentity } from '@strandline/core';
+import type {
+  KeyMapping,
+  LogReaderRequest,
+  LogStart,
+  LogState,
+  OffsetSeed,
+  SourceIdentity,
+} from '@strandline/core';
 import { z } from 'zod';
 import type { PipelineConfig } from '../../config/config.js';
 import type { StartFromConfig } from '../../config/start-from.js';
@@ -42,7 +49,7 @@ export class Origin {
     const { retention, payloads } = recorded;
     const config = { ...own, name, source, history: { store: own.history.store, retention, payloads } };
     const state = await source.inspect(opening);
-    await checkMapping(config, offset.identity, state, opening);
+    await checkMapping(config, own.source.keyMapping, offset.identity, state, opening);
     const { at } = validated(
       z.object({ at: startSchema }),
       options,
@@ -114,12 +121,12 @@ export class Origin {
 /** The history has the ids and keys of the other pipeline's mapping, and live events must continue them. */
 async function checkMapping(
   config: PipelineConfig,
+  keyMapping: KeyMapping | undefined,
   saved: SourceIdentity,
   state: LogState,
   opening: Opening,
 ): Promise<void> {
-  const { name, source, deadLetters } = config;
-  const { keyMapping } = source;
+  const { name, deadLetters } = config;
   const key = keyMapping && (await deadLetters?.keyMappings?.().load(name, { readOnly: true }));
   const notes = (await RecordedLog.of(config, opening, state))?.timeline.notes;
   const differs =
