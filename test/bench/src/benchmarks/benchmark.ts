@@ -6,7 +6,7 @@ export interface Benchmark {
   /** What it measures, in a line of --help. */
   readonly about: string;
   readonly commits: Commits;
-  /** The default of `--rounds`, chosen so that a whole run takes under 20 minutes. Without it the part always runs once. */
+  /** The default of `--rounds`, chosen to keep a whole run short. Without it the part always runs once. */
   readonly rounds?: number;
   /** It only counts, and mostly waits, so it runs on all databases at the same time. */
   readonly isUntimed?: boolean;

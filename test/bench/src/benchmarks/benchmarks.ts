@@ -11,6 +11,7 @@ import { databaseLoad } from './database-load.js';
 import { historySize } from './history-size.js';
 import { latency } from './latency.js';
 import { recovery } from './recovery.js';
+import { relayPart } from './relay-brokers.js';
 import { relayKafka } from './relay-kafka.js';
 import { startup } from './startup.js';
 import { takeover } from './takeover.js';
@@ -44,6 +45,24 @@ const PARTS = {
     commits: 'durable',
     rounds: 2,
     run: relayKafka,
+  },
+  'relay-nats': {
+    about: 'the NATS relay with the generated config, beside its bare client',
+    commits: 'durable',
+    rounds: 2,
+    run: relayPart('NatsBroker', 0.15, 0.05),
+  },
+  'relay-rabbitmq': {
+    about: 'the RabbitMQ relay with the generated config, beside its bare client',
+    commits: 'durable',
+    rounds: 2,
+    run: relayPart('RabbitmqBroker', 0.1, 0.05),
+  },
+  'relay-sqs': {
+    about: 'the SQS relay with the generated config, beside its bare client',
+    commits: 'durable',
+    rounds: 2,
+    run: relayPart('SqsBroker', 0.015, 0.01),
   },
   'batch-inbox': {
     about: 'exactly-once batches, beside bulk SQL',

@@ -2,6 +2,7 @@ import type { PartSettings } from '../benchmarks/measure-part.js';
 import type { NoOpSettings } from '../readers/no-op.js';
 import type { NotingSettings } from '../readers/noting.js';
 import type { Reading } from '../readers/reading.js';
+import type { BarePublisherSettings } from '../real-work/bare-publisher.js';
 import type { RealWorkSettings } from '../real-work/lane.js';
 import type { PipelineReading } from '../real-work/pipeline-lane.js';
 import type { Measurement } from '../report/report.js';
@@ -11,6 +12,7 @@ import type { WriterSettings, Writing } from '../writer/paced-writer.js';
 export interface Jobs {
   readonly part: { readonly settings: PartSettings; readonly result: Measurement };
   readonly realWork: { readonly settings: RealWorkSettings; readonly result: PipelineReading };
+  readonly barePublisher: { readonly settings: BarePublisherSettings; readonly result: Reading };
   readonly noOp: { readonly settings: NoOpSettings; readonly result: Reading };
   readonly noting: { readonly settings: NotingSettings; readonly result: unknown };
   readonly writer: { readonly settings: WriterSettings; readonly result: Writing };

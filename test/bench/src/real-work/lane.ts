@@ -12,7 +12,15 @@ export type PipelineLane = { readonly config?: Config } & (
   | { readonly kind: 'inbox' | 'batchInbox' }
   | { readonly kind: 'webhook' | 'webhookBatch'; readonly receiver: string }
   | { readonly kind: 'relay'; readonly brokers: readonly string[]; readonly topic: string }
+  | BrokerLane
 );
+
+/** A relay to SQS, RabbitMQ or NATS. */
+export interface BrokerLane {
+  readonly kind: 'broker';
+  readonly factory: 'relaySqs' | 'relayRabbitmq' | 'relayNats';
+  readonly options: Readonly<Record<string, unknown>>;
+}
 
 /** The same SQL with no log and no pipeline. */
 export type BareLane = { readonly kind: 'bulk'; readonly connections: number } | { readonly kind: 'loop' };

@@ -1,6 +1,9 @@
 import {
   definePipeline,
   relayKafka,
+  relayNats,
+  relayRabbitmq,
+  relaySqs,
   webhook,
   webhookBatch,
   type OutboxEvent,
@@ -83,6 +86,8 @@ function pipelineFor(
   switch (lane.kind) {
     case 'relay':
       return batched(relayKafka({ brokers: lane.brokers, topic: lane.topic }));
+    case 'broker':
+      return single({ relayNats, relayRabbitmq, relaySqs }[lane.factory](lane.options as never));
     case 'inbox':
       return single(effects.inbox());
     case 'webhook':
