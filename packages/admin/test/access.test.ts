@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { checkToken, refusalOf, type AccessRules, type Caller } from '../src/guard/access.js';
+import { checkTokens, refusalOf, type AccessRules, type Caller } from '../src/guard/access.js';
 
 const TOKEN = 'correct-horse';
 const open: AccessRules = { loopback: true, token: null, readOnly: false };
@@ -7,6 +7,7 @@ const closed: AccessRules = { loopback: false, token: TOKEN, readOnly: false };
 
 const reading: Caller = {
   method: 'GET',
+  path: '/api/v1/pipelines',
   target: 'localhost:9464',
   host: 'localhost:9464',
   origin: null,
@@ -78,14 +79,43 @@ describe('a request is refused', () => {
 describe('a token', () => {
   test.each(['', 'two words', 'line\n', 'schlüssel', '\u0000'])('%j is rejected', (token) => {
     expect(() => {
-      checkToken(token);
+      checkTokens({ admin: token, wait: undefined });
     }).toThrow(expect.objectContaining({ code: 'ADMIN_CONFIG' }));
   });
 
   test('may contain any ASCII punctuation', () => {
     const token = 'a+/=~!"#$%&\'()*,-.:;<>?@[]^_`{|}';
-    checkToken(token);
+    checkTokens({ admin: token, wait: undefined });
     const caller = { ...reading, authorization: `bearer ${token}` };
     expect(refusalOf(caller, { ...closed, token })).toBeNull();
+  });
+});
+
+describe('the wait token', () => {
+  const waiting = { ...reading, path: '/api/v1/pipelines/orders/wait', authorization: 'Bearer only-wait' };
+
+  test.each([open, closed, { ...closed, token: null }])(
+    'permits waiting and nothing else, with %o',
+    (base) => {
+      const rules = { ...base, waitToken: 'only-wait' };
+      expect(refusalOf(waiting, rules)).toBeNull();
+      for (const other of [
+        { path: '/api/v1/pipelines/wait' },
+        { path: '/api/v1/pipelines/orders/dead-letters/wait' },
+        changing,
+      ])
+        expect(refusalOf({ ...waiting, ...other, authorization: waiting.authorization }, rules)?.code).toBe(
+          'ADMIN_TOKEN_SCOPE',
+        );
+      expect(refusalOf({ ...waiting, authorization: null }, rules)?.code).toBe(
+        base.loopback ? undefined : 'ADMIN_TOKEN',
+      );
+    },
+  );
+
+  test('must differ from the admin token', () => {
+    expect(() => {
+      checkTokens({ admin: TOKEN, wait: TOKEN });
+    }).toThrow('the same as the admin token');
   });
 });

@@ -629,7 +629,7 @@ const recovery: readonly Mutation[] = [
     name: 'a replay leaves out a deleted row silently',
     file: 'pipeline/recovery/replay/route.js',
     line: 'omissions.add(unrestorableError(first, count - 1));',
-    becomes: '',
+    becomes: ';',
   },
   {
     name: 'a skipped event stops a replay',
@@ -652,9 +652,31 @@ const recovery: readonly Mutation[] = [
 ];
 
 /** The faults that each simulation has to find. */
+const projections: readonly Mutation[] = [
+  {
+    name: 'waitFor takes a pending event for delivered',
+    file: 'pipeline/operations/wait/event-states.js',
+    line: 'if (recorded === undefined || recorded.pending)',
+    becomes: 'if (recorded === undefined)',
+  },
+  {
+    name: 'a key with expired events is rebuilt from the rest',
+    file: 'pipeline/recovery/key-replay/key-ranges.js',
+    line: 'else if (keys.has(row.key))',
+    becomes: 'else if (false)',
+  },
+  {
+    name: 'a second pipeline is caught up in spite of a parked key',
+    file: 'pipeline/recovery/start-from/start-progress.js',
+    line: 'const { committer, executor, stream } = session;',
+    becomes: 'const { committer, stream } = session, executor = { ...session.executor, parked: new Set() };',
+  },
+];
+
 export const mutations: Readonly<Record<SimulationName, readonly Mutation[]>> = {
   delivery,
   bursts,
   overflow,
   recovery,
+  projections,
 };

@@ -1,7 +1,8 @@
 import { bursts, delivery, overflow } from './delivery.js';
+import { projections } from './projections/projections.js';
 import { recovery } from './recovery/recovery.js';
 
-export const simulations = { delivery, bursts, overflow, recovery } as const;
+export const simulations = { delivery, bursts, overflow, recovery, projections } as const;
 
 export type SimulationName = keyof typeof simulations;
 

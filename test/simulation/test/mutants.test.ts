@@ -15,6 +15,7 @@ describe.each([
   { name: 'bursts', runs: 40 },
   { name: 'overflow', runs: 60 },
   { name: 'recovery', runs: 400 },
+  { name: 'projections', runs: 60 },
 ] as const)('$name', ({ name, runs }) => {
   test(`the unchanged code passes ${String(runs)} more schedules`, async () => {
     const figures = await simulate(

@@ -13,6 +13,7 @@ export const SHORT_RUN: Readonly<Record<SimulationName, number>> = {
   bursts: 40,
   overflow: 60,
   recovery: 400,
+  projections: 60,
 };
 
 export async function simulate(name: SimulationName, ...args: readonly string[]): Promise<Figures> {

@@ -79,10 +79,14 @@ export class World implements Facts {
   #processes = 0;
   #error: Error | null = null;
 
-  /** @param trace receives the lines of the trace */
+  /**
+   * @param trace receives the lines of the trace
+   * @param script replaces the scenario's own schedule
+   */
   constructor(
     readonly scenario: RecoveryScenario,
     private readonly trace: ((line: string) => void) | null = null,
+    private readonly script?: () => Promise<void>,
   ) {
     const random = new Random(~scenario.seed);
     this.chance = () => random.unit();
@@ -128,7 +132,7 @@ export class World implements Facts {
   /** Throws the first violation. */
   async play(): Promise<void> {
     const progress = { isOver: false };
-    this.clock.after(0, () => void this.#run().then(() => (progress.isOver = true)));
+    this.clock.after(0, () => void (this.script?.() ?? this.#run()).then(() => (progress.isOver = true)));
     await this.clock.play(
       () => progress.isOver || this.oracle.violation !== null || this.#error !== null,
       LONGEST,
@@ -177,7 +181,7 @@ export class World implements Facts {
 
   /** Runs a command in a client's process, which ends with it or is killed after `timeout` milliseconds. */
   runIn<T>(
-    { process, pipeline }: Client,
+    { process, pipeline }: Pick<Client, 'process' | 'pipeline'>,
     timeout: number,
     command: (pipeline: Pipeline) => Promise<T>,
   ): Promise<Outcome<T>> {

@@ -211,7 +211,7 @@ export class Baseline {
     const { config, pipeline, log } = this.#request;
     const { signal } = this.#stopping;
     const end = await outbox.logEnd();
-    for await (const ids of this.#start?.ids() ?? []) await join.addKnown('pending', ids);
+    for await (const page of this.#start?.ids() ?? []) await join.addKnown('pending', page);
     try {
       await readUnreadIds(config, { pipeline, signal, log }, end, (ids) => join.addKnown('pending', ids));
       return true;

@@ -1,0 +1,23 @@
+import { tally } from '../figures.js';
+import { Simulation } from '../simulation.js';
+import { projectionScenarioOf, type ProjectionScenario } from './scenario.js';
+import { ProjectionWorld } from './world.js';
+
+/** `waitFor`, replays of several keys and `startFrom`, with crashes, parked keys and an expiring history. */
+export const projections = new Simulation<ProjectionScenario>({
+  runs: { default: 2_000, mutant: 300 },
+  found: [],
+  scenarioOf: projectionScenarioOf,
+  worldOf: (scenario, trace) => new ProjectionWorld(scenario, trace),
+  figuresOf: ({ commits, steps }) => ({
+    rows: commits.reduce((sum, { rows }) => sum + rows.length, 0),
+    faults: tally(steps.map(({ kind }) => kind)),
+  }),
+  partsOf: ({ commits, steps }) => commits.length + steps.length,
+  without(scenario, kept) {
+    let part = 0;
+    const isKept = (): boolean => kept[part++] === true;
+    return { ...scenario, steps: scenario.steps.filter(isKept), commits: scenario.commits.filter(isKept) };
+  },
+  ruleOf: (error) => error?.message.split(':')[0] ?? null,
+});

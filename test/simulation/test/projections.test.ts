@@ -1,0 +1,16 @@
+import { testSeed } from '@strandline/test-kit';
+import { expect, test } from 'vitest';
+import { SHORT_RUN, simulate, violations } from './simulate.js';
+
+const RUNS = SHORT_RUN.projections;
+
+test(
+  'waits, replays of keys and second pipelines keep their projections whole',
+  { timeout: 240_000 },
+  async () => {
+    const figures = await simulate('projections', '--seed', String(testSeed), '--runs', String(RUNS));
+    expect(violations('projections', figures)).toEqual([]);
+    for (const count of ['delivered', 'parked', 'skipped', 'rebuilt', 'incomplete', 'resumed', 'caughtUp'])
+      expect(figures.seen[count], count).toBeGreaterThan(0);
+  },
+);
