@@ -126,10 +126,12 @@ export class KeyGroup {
       if (this.#stopping.signal.aborted) work.stop();
       const ended = new AbortController();
       const releasing = this.#releaseFinished(work, ended.signal);
-      await work.run().finally(() => {
+      try {
+        await work.run();
+      } finally {
         ended.abort();
-        return releasing;
-      });
+        await releasing;
+      }
       this.#markFinished(work);
       return work;
     } finally {
@@ -141,7 +143,9 @@ export class KeyGroup {
   async #releaseFinished(work: HandlerWork, ended: AbortSignal): Promise<void> {
     const { plan, hold, save, keys, log } = this.#options;
     const held = new Set(keys);
-    for (await pause(RELEASE_INTERVAL, ended); !ended.aborted; await pause(RELEASE_INTERVAL, ended)) {
+    for (;;) {
+      await pause(RELEASE_INTERVAL, ended);
+      if (ended.aborted) return;
       this.#markFinished(work);
       const finished = [...held].filter((key) => !plan.pending.has(key));
       if (finished.length === 0 || plan.pending.size === 0) continue;
