@@ -37,6 +37,19 @@ test("a stream's limits reject single events", async () => {
   ]);
 });
 
+test('one event reaches two subjects of a stream, once each', async () => {
+  const name = uniqueName();
+  await broker().withManager(({ streams }) => streams.add({ name, subjects: [`${name}.>`] }));
+  const event = testEvent();
+  for (const subject of ['orders', 'audit', 'audit']) {
+    const relay = relayNats({ url: broker().server.url, subject: `${name}.${subject}` });
+    await relay(event, testContext());
+    await relay.close();
+  }
+  const { state } = await broker().withManager(({ streams }) => streams.info(name));
+  expect(state.messages).toBe(2);
+});
+
 test('the reply of a plain subscriber is no acknowledgement', async () => {
   const subject = uniqueName();
   const relay = relayNats({ url: broker().server.url, subject });

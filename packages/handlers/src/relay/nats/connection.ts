@@ -56,8 +56,10 @@ export class NatsConnection implements Connection {
     const address = addressOf(event, subject, SUBJECT);
     const headers = this.#library.headers() as MsgHdrs;
     for (const name in fields) headers.append(name, fields[name] ?? '');
+    // A stream deduplicates across its subjects, and a handler may relay one event to several of them.
+    const msgID = `${id}:${address}`;
     // The publisher's own timer comes first, because it also detects a dead connection.
-    return this.#jetstream.publish(address, body ?? '', { msgID: id, headers, timeout: 2 * timeout }).then(
+    return this.#jetstream.publish(address, body ?? '', { msgID, headers, timeout: 2 * timeout }).then(
       ({ seq }) => {
         // Any subscriber can reply. A cluster also reports a duplicate with 0 while the original is not yet stored.
         if (!(seq > 0)) throw noStream(broker);
