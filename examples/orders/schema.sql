@@ -14,3 +14,6 @@ create table order_summary (
   paid_cents integer not null default 0,
   shipped_at timestamptz
 );
+
+-- Readers use this view, so that a rebuilt table can replace the one behind it.
+create view orders as select * from order_summary;

@@ -13,17 +13,22 @@ import { stringify } from 'yaml';
 import { CommandFolder } from './strandline-command.js';
 
 const example = path.resolve(import.meta.dirname, '../../examples/orders');
+const jiti = path.resolve(import.meta.dirname, '../../node_modules/.bin/jiti');
 
-test("examples/orders applies typed events through its inbox, in the schema of the application's URL", async () => {
+const exampleFile = (name: string): string => readFileSync(path.join(example, name), 'utf8');
+
+test("examples/orders applies typed events in the schema of the application's URL, reads its own write and is rebuilt", async () => {
   await using db = await testDatabase();
   await using folder = new CommandFolder();
-  const schema = readFileSync(path.join(example, 'schema.sql'), 'utf8');
+  const inShop = (sql: string): Promise<unknown> =>
+    db.pool.query(`set search_path = shop; ${sql}; reset search_path`);
   // The same tables in `public` must not be taken for the application's.
-  await db.pool.query(`${schema}; create schema shop; set search_path = shop; ${schema}; reset search_path`);
+  await db.pool.query(`${exampleFile('schema.sql')}; create schema shop`);
+  await inShop(exampleFile('schema.sql') + exampleFile('rebuild.sql'));
   cpSync(path.join(example, 'src'), folder.file('src'), { recursive: true });
-  // The name is also the slot's, which all databases of the server share.
-  const config = readFileSync(path.join(example, 'strandline.config.ts'), 'utf8');
-  writeFileSync(folder.file('strandline.config.ts'), config.replace("'orders'", `'${db.name}'`));
+  // A name is also the slot's, which all databases of the server share.
+  for (const config of ['strandline.config.ts', 'rebuild.config.ts'])
+    writeFileSync(folder.file(config), exampleFile(config).replaceAll("'orders", `'${db.name}`));
   const env = { DATABASE_URL: `${db.url.replace(/^\w+/, 'postgresql+psycopg')}?schema=shop` };
   const run = folder.start(['run'], { env });
   await run.says('ready: running');
@@ -31,17 +36,41 @@ test("examples/orders applies typed events through its inbox, in the schema of t
   const placed = { customer: 'ada@example.com', items: [{ sku: 'tea', quantity: 3, priceCents: 450 }] };
   await db.pool.query(
     `insert into shop.order_outbox (order_id, type, payload) values
-       ('8', 'payment.received', '{"amountCents": "hunter2"}'),
-       ('7', 'order.placed', $1), ('7', 'order.viewed', '{}'), ('7', 'payment.received', '{"amountCents": 1350}')`,
+       ('7', 'order.placed', $1), ('7', 'order.viewed', '{}'), ('7', 'payment.received', '{"amountCents": 1000}')`,
     [JSON.stringify(placed)],
   );
-  await db.waitFor('the order is paid', 'select paid_cents = total_cents from shop.order_summary');
-  await db.waitFor('the invalid event is parked', 'select count(*) = 1 from public.strandline_dead_letters');
+  const pay = folder.start(['src/pay.ts', '7', '350'], { env, program: [process.execPath, jiti] });
+  const rebuild = folder.start(['run', '--config', 'rebuild.config.ts'], { env });
+  expect(await pay.exitCode(), pay.stderr).toBe(0);
+  expect(JSON.parse(pay.stdout)).toMatchObject({ order_id: '7', total_cents: 1_350, paid_cents: 1_350 });
+
+  await rebuild.says('ready: running');
+  await waitUntil('the second pipeline has caught up', async () => {
+    const status = folder.start(['status', '--config', 'rebuild.config.ts'], { env });
+    await status.exitCode();
+    return status.stdout.includes('caught up at');
+  });
+  await inShop(exampleFile('switch.sql'));
+  await db.waitFor(
+    'the view shows the rebuilt order',
+    "select paid_cents = 1350 and last_event = 'payment.received' from shop.orders",
+  );
+
+  await db.pool.query(
+    `insert into shop.order_outbox (order_id, type, payload) values
+       ('8', 'payment.received', '{"amountCents": "hunter2"}'),
+       ('7', 'order.shipped', '{"shippedAt": "2026-03-01T10:00:00Z"}')`,
+  );
+  await db.waitFor('the view follows live events', "select last_event = 'order.shipped' from shop.orders");
+  await db.waitFor(
+    'both pipelines park the invalid event',
+    'select count(*) = 2 from public.strandline_dead_letters',
+  );
   const { rows } = await db.pool.query('select * from public.strandline_dead_letters');
   expect(JSON.stringify(rows)).toContain('payload.amountCents must be of type number');
-  run.child.kill('SIGTERM');
-  expect(await run.exitCode()).toBe(0);
-  expect(run.stderr).not.toContain('hunter2');
+  for (const { child } of [run, rebuild]) child.kill('SIGTERM');
+  expect([await run.exitCode(), await rebuild.exitCode()]).toEqual([0, 0]);
+  expect(run.stderr + rebuild.stderr).not.toContain('hunter2');
 });
 
 /** As a Java application has it, with the login in parameters. */
