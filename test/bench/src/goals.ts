@@ -37,4 +37,10 @@ export const GOALS = {
   takeover: { rule: '<', bound: 2_000 },
   handover: { rule: '<', bound: 1_000 },
   partitionTakeover: { rule: '<', bound: 4_000 },
+  /** Milliseconds from the handler's return to the admin API's answer to `waitFor`, p99. */
+  waitLatency: { rule: '<', bound: 20 },
+  /** Delivery with 1,000 waiters, of the rate without. */
+  withWaiters: { rule: '>=', bound: 0.9 },
+  /** The other keys during a replay of a tenth of the keys, of their rate without. */
+  duringKeyReplay: { rule: '>=', bound: 0.8 },
 } as const satisfies Record<string, Goal>;

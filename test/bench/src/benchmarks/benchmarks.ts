@@ -1,3 +1,4 @@
+import { projectionsPart } from '../projections/part.js';
 import {
   batchInboxPart,
   batchMemoryPart,
@@ -86,6 +87,12 @@ const PARTS = {
     about: 'the peak memory of exactly-once batches at ten times the backlog',
     commits: 'durable',
     run: batchMemoryPart,
+  },
+  projections: {
+    about: 'the latency of waitFor, and delivery beside 1,000 waiters and a replay of many keys',
+    commits: 'durable',
+    rounds: 3,
+    run: projectionsPart,
   },
   startup: {
     about: 'the start of the command, beside that of Node',

@@ -29,6 +29,10 @@ async function carryOut(order: Order): Promise<unknown> {
       return (await import('../readers/noting.js')).readNoting(order.settings, ready);
     case 'writer':
       return (await import('../writer/paced-writer.js')).writePaced(order.settings);
+    case 'waitClient':
+      return (await import('../projections/wait-client.js')).waitOverHttp(order.settings, ready);
+    case 'keyReplay':
+      return (await import('../projections/key-replay.js')).replayKeys(order.settings, ready);
   }
 }
 

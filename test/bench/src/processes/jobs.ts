@@ -1,4 +1,7 @@
 import type { PartSettings } from '../benchmarks/measure-part.js';
+import type { ProjectionSettings } from '../projections/define.js';
+import type { KeyReplayResult } from '../projections/key-replay.js';
+import type { Responses, WaitSettings } from '../projections/wait-client.js';
 import type { NoOpSettings } from '../readers/no-op.js';
 import type { NotingSettings } from '../readers/noting.js';
 import type { Reading } from '../readers/reading.js';
@@ -16,6 +19,8 @@ export interface Jobs {
   readonly noOp: { readonly settings: NoOpSettings; readonly result: Reading };
   readonly noting: { readonly settings: NotingSettings; readonly result: unknown };
   readonly writer: { readonly settings: WriterSettings; readonly result: Writing };
+  readonly waitClient: { readonly settings: WaitSettings; readonly result: Responses };
+  readonly keyReplay: { readonly settings: ProjectionSettings; readonly result: KeyReplayResult };
 }
 
 export type JobName = keyof Jobs;

@@ -1,0 +1,42 @@
+import { FaultError } from '../readers/check.js';
+import { now } from '../readers/reading.js';
+import { defineProjection, type ProjectionSettings } from './define.js';
+import { isReplayed } from './rows.js';
+
+export interface KeyReplayResult {
+  /** The time at which each key began. */
+  readonly begunAt: readonly number[];
+  readonly events: number;
+  /** Milliseconds. */
+  readonly duration: number;
+  /** The ordinal that was replayed last, by key. */
+  readonly lastOrdinals: Uint32Array;
+}
+
+/**
+ * Replays every tenth key through the live handler, and calls `ready` when the first one begins. Throws unless each has one
+ * hook call and then its events in order.
+ */
+export async function replayKeys(settings: ProjectionSettings, ready: () => void): Promise<KeyReplayResult> {
+  const lastOrdinals = new Uint32Array(settings.keys);
+  const keys = [...lastOrdinals.keys()].filter(isReplayed).map(String);
+  const begun = new Map<number, number>();
+  const faults: string[] = [];
+  const see = (key: number, ordinal: number): void => {
+    if (!isReplayed(key) || !begun.has(key) || ordinal !== (lastOrdinals[key] ?? 0) + 1)
+      faults.push(`row ${String(ordinal)} of key ${String(key)} was unexpected`);
+    lastOrdinals[key] = ordinal;
+  };
+  await using pipeline = defineProjection(settings, see, {
+    onReplayStart({ key }) {
+      if (begun.has(Number(key))) faults.push(`key ${String(key)} began twice`);
+      begun.set(Number(key), now());
+      if (begun.size === 1) ready();
+    },
+  });
+  const startedAt = performance.now();
+  const { events } = await (await pipeline.replay({ from: 'earliest', keys })).finished;
+  if (begun.size !== keys.length) faults.push(`${String(begun.size)} of ${String(keys.length)} keys began`);
+  if (faults.length > 0) throw new FaultError(`The replay: ${faults.slice(0, 3).join('; ')}.`);
+  return { begunAt: [...begun.values()], events, duration: performance.now() - startedAt, lastOrdinals };
+}
