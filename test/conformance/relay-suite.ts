@@ -74,13 +74,15 @@ export async function diagnose(relay: BrokerRelay): Promise<Record<string, Findi
   return Object.fromEntries(findings.map((finding) => [finding.check, finding]));
 }
 
-async function startPipeline(options: Omit<PipelineOptions, 'name' | 'offsets'>): Promise<Pipeline> {
+async function startPipeline(
+  options: Omit<PipelineOptions, 'name' | 'offsets' | 'batch'> & { batch?: object },
+): Promise<Pipeline> {
   const pipeline = definePipeline({
     name: uniqueName(),
     offsets: memoryOffsets(),
     log: new TestLog(),
     ...options,
-  });
+  } as unknown as PipelineOptions);
   await pipeline.start();
   return pipeline;
 }

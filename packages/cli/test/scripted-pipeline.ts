@@ -15,6 +15,7 @@ export class ScriptedPipeline implements Pipeline {
   readonly destroy!: Pipeline['destroy'];
   readonly errors!: Pipeline['errors'];
   readonly retryAll!: Pipeline['retryAll'];
+  readonly waitFor!: Pipeline['waitFor'];
   readonly resolveKey!: Pipeline['resolveKey'];
   readonly handlerParts: Pipeline['handlerParts'] = [];
   readonly finished: Promise<void>;
