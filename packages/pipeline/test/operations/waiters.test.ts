@@ -45,7 +45,7 @@ test('the waiters are bounded, an abort frees one, and a stop rejects the rest',
 });
 
 test('a waiter outlasts an outage of the store, but not a permanent error', async () => {
-  const errors = [new StrandlineError('LETTERS_UNAVAILABLE', 'Down.', 'Wait.', { transient: true })];
+  const errors: Error[] = [new StrandlineError('LETTERS_UNAVAILABLE', 'Down.', 'Wait.', { transient: true })];
   const { waiters } = setUp(() => {
     const error = errors.shift();
     if (error !== undefined) throw error;

@@ -181,8 +181,8 @@ export class Waiters {
   #stopped(): Error {
     return new PipelineError(
       'PIPELINE_STATE',
-      `The pipeline ${this.#context.name} was stopped in this process, so it cannot wait for an event.`,
-      'Wait in another process, or call definePipeline() again.',
+      `The pipeline ${this.#context.name} has stopped or failed in this process, so it cannot wait for an event.`,
+      'Wait in another process. If the pipeline has failed, its log has the error.',
     );
   }
 }

@@ -57,6 +57,15 @@ export class Origin {
       'PIPELINE_CONFIG',
       'Correct startFrom.',
     );
+    if (
+      typeof at === 'object' &&
+      'bookmark' in at &&
+      (await own.offsets.bookmarks.get(name, at.bookmark)) === null
+    )
+      throw refusal(
+        `The pipeline ${name} has no bookmark named ${JSON.stringify(at.bookmark)}.`,
+        'Correct startFrom.at. With the config of that pipeline, strandline bookmark list shows its bookmarks.',
+      );
     const from = startOf(at === 'earliest' ? at : await resolveTarget(at, config), state);
     return new Origin(config, options, opening, from, state.identity);
   }
@@ -129,14 +138,17 @@ async function checkMapping(
   const { name, deadLetters } = config;
   const key = keyMapping && (await deadLetters?.keyMappings?.().load(name, { readOnly: true }));
   const notes = (await RecordedLog.of(config, opening, state))?.timeline.notes;
-  const differs =
-    ['table', 'outboxes'].some((field) => saved[field] !== state.identity[field]) ||
-    (key ?? keyMapping?.description) !== keyMapping?.description ||
-    (notes !== undefined && notes.contentsChangedAt(keyMapping) !== notes.contentsChangedAt(undefined));
-  if (differs)
+  const differences = [
+    ['table', 'outboxes'].some((field) => saved[field] !== state.identity[field]) && 'it reads other tables',
+    (key ?? keyMapping?.description) !== keyMapping?.description &&
+      `its key is ${key ?? ''}, not ${keyMapping?.description ?? ''}`,
+    notes?.contentsChangedAt(keyMapping) !== notes?.contentsChangedAt(undefined) &&
+      'it maps the type or the payload differently',
+  ].filter((difference) => difference !== false);
+  if (differences.length > 0)
     throw refusal(
-      `The pipeline ${name} reads other tables, or maps their key, type or payload differently.`,
-      `Give both the same outbox options, and select events with filter. ${OTHERWISE}`,
+      `The pipeline ${name} has other outbox options: ${differences.join('; ')}.`,
+      `Copy its outbox options as they are written, and select events with filter. ${OTHERWISE}`,
     );
 }
 
