@@ -14,3 +14,9 @@ test(
       expect(figures.seen[count], count).toBeGreaterThan(0);
   },
 );
+
+test('schedules that failed before still pass', async () => {
+  const { runs, broken } = await simulate('projections', '--found');
+  expect(broken).toEqual([]);
+  expect(runs).toBeGreaterThan(0);
+});

@@ -6,7 +6,11 @@ import { ProjectionWorld } from './world.js';
 /** `waitFor`, replays of several keys and `startFrom`, with crashes, parked keys and an expiring history. */
 export const projections = new Simulation<ProjectionScenario>({
   runs: { default: 2_000, mutant: 300 },
-  found: [],
+  found: [
+    { name: 'a row that was pending for longer than the retention was left out', seed: 625 },
+    { name: 'the same, with a history that has no payloads', seed: 789 },
+    { name: 'the owner released the log while the changed keys were listed', seed: 502 },
+  ].map(({ name, seed }) => ({ name, scenario: projectionScenarioOf(seed) })),
   scenarioOf: projectionScenarioOf,
   worldOf: (scenario, trace) => new ProjectionWorld(scenario, trace),
   figuresOf: ({ commits, steps }) => ({

@@ -1,17 +1,34 @@
 import type { LogReader, LogStart } from '@strandline/core';
 import { Restorer } from '../../delivery/history/restore.js';
 import { entriesOf, stretchesOf, type Stretch } from '../../delivery/history/stretches.js';
-import type { Timeline } from '../../delivery/history/timeline.js';
+import { Timeline } from '../../delivery/history/timeline.js';
 import { UNKNOWN_KEY } from '../../support/undeliverable.js';
 import { gapError, type Omissions } from '../replay/incomplete.js';
 import { LogSlice } from '../replay/log-slice.js';
-import { refuseDuringRepair, startIn } from '../replay/recorded-log.js';
+import { isPlannedAgain, refuseDuringRepair, startIn } from '../replay/recorded-log.js';
 
 /**
- * Yields the key of each event after a point, in pages. It needs no outbox rows. Filtered events count, because the filter
+ * Yields the key of each event after a point, in pages, some more than once. It needs no outbox rows. Filtered events count, because the filter
  * may be what was wrong.
  */
 export async function* changedKeys(
+  timeline: Timeline,
+  from: LogStart,
+  omissions: Omissions,
+): AsyncGenerator<readonly string[]> {
+  const { request } = timeline;
+  for (let current = timeline, attempt = 1; ; attempt += 1) {
+    try {
+      yield* keysAfter(current, from, omissions);
+      return;
+    } catch (error) {
+      if (!isPlannedAgain(error, attempt)) throw error;
+      current = await Timeline.read(request, await request.source.inspect(request.opening));
+    }
+  }
+}
+
+async function* keysAfter(
   timeline: Timeline,
   from: LogStart,
   omissions: Omissions,

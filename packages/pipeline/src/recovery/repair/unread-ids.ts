@@ -19,12 +19,16 @@ export type OnIds = (ids: readonly string[], state: 'pending' | 'delivered') => 
 
 type UnreadConfig = ProgressConfig & Pick<PipelineConfig, 'source'>;
 
-/** Passes on the ids of the events between where a start would resume and `end`. Earlier events are in the history afterwards. */
+/**
+ * Passes on the ids of the events between where a start would resume and `end`. Earlier events are in the history
+ * afterwards. Events whose position `skips` accepts are left out.
+ */
 export async function readUnreadIds(
   config: UnreadConfig,
   request: Omit<LogReaderRequest, 'from'>,
   end: Position,
   onIds: OnIds,
+  skips?: (position: Position) => boolean,
 ): Promise<void> {
   const load = async (): Promise<Offset | null> => (await loadProgress(config)).offset;
   for (let offset = await load(), attempt = 1; offset !== null; attempt += 1) {
@@ -35,6 +39,7 @@ export async function readUnreadIds(
         end,
         onIds,
         request.signal,
+        { skips },
       );
       return;
     } catch (error) {
@@ -52,20 +57,25 @@ export async function readUnreadIds(
   }
 }
 
+interface ReadOptions {
+  readonly completed?: readonly PositionRange[] | undefined;
+  readonly skips?: ((position: Position) => boolean) | undefined;
+}
+
 /** Reads up to `end`, and closes the reader. */
 export async function readIds(
   reader: LogReader,
   end: Position,
   onIds: OnIds,
   signal: AbortSignal,
-  completed: readonly PositionRange[] = [],
+  { completed = [], skips }: ReadOptions = {},
 ): Promise<void> {
   const settled = new AlreadySettled({ watermark: reader.start, completed }, (a, b) => reader.compare(a, b));
   try {
     if (reader.compare(reader.start, end) >= 0) return;
     for await (const { events, passed } of reader.read({ undeliverable: 'include' })) {
       const ids = { pending: [] as string[], delivered: [] as string[] };
-      for (const event of events)
+      for (const event of events.filter(({ position }) => skips?.(position) !== true))
         ids[!isUndeliverable(event) && settled.covers(event.position) ? 'delivered' : 'pending'].push(
           event.id,
         );

@@ -7,9 +7,11 @@ import {
   type RowReference,
 } from '@strandline/core';
 import { ROWS_PER_QUERY } from '../../delivery/history/restore.js';
+import { isFromTable } from '../../delivery/history/spans.js';
 import { entriesOf, stretchesOf } from '../../delivery/history/stretches.js';
 import { Timeline } from '../../delivery/history/timeline.js';
 import { readUnreadIds } from '../repair/unread-ids.js';
+import { parseEarlierPosition } from '../../support/earlier-position.js';
 import { PipelineError } from '../../support/errors.js';
 import { IdJoin } from '../../support/id-join.js';
 import type { Omissions } from './incomplete.js';
@@ -36,7 +38,7 @@ export function parseRowPosition(position: Position): RowPosition | null {
   return { row: Number(row), id, history };
 }
 
-/** The outbox rows that neither the history after a position nor the unread log has, in the order of a repair. */
+/** The outbox rows that neither the history nor the unread log has after a position, in the order of a repair. */
 export class OlderRows {
   readonly order: string;
   readonly #outbox: OutboxReader;
@@ -69,12 +71,16 @@ export class OlderRows {
   }
 
   /** Reads in the order that makes `verify` exact. */
-  async #scan({ request, state }: Timeline): Promise<void> {
+  async #scan({ request, state, compare }: Timeline): Promise<void> {
     const join = this.#join;
     const { opening } = request;
     for await (const ids of this.#outbox.scan('insertion')) await join.addRows(ids);
     const end = await this.#outbox.logEnd();
-    await readUnreadIds(request, opening, end, (ids) => join.addKnown('pending', ids));
+    // A held or slow key can keep the offset behind the start of the history. The range lacks the events in between.
+    const { history } = this.#after;
+    const isInThisLog = parseEarlierPosition(history) === null && !isFromTable(history);
+    const precedesRange = (position: Position): boolean => isInThisLog && compare(position, history) <= 0;
+    await readUnreadIds(request, opening, end, (ids) => join.addKnown('pending', ids), precedesRange);
     const timeline = await Timeline.read(request, state);
     for (const stretch of stretchesOf(timeline, { after: this.#after.history, until: end })) {
       for await (const entries of entriesOf(timeline, stretch, { content: false }))

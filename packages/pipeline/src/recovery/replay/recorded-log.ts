@@ -32,6 +32,12 @@ type Config = Pick<PipelineConfig, 'name' | 'partition' | 'source' | 'offsets' |
  */
 const ATTEMPTS = 3;
 
+export function isPlannedAgain(error: unknown, attempt: number): boolean {
+  return (
+    attempt < ATTEMPTS && error instanceof StrandlineError && String(error.code).endsWith('_HISTORY_GONE')
+  );
+}
+
 export const NOT_FROM_ORIGIN =
   'Events from before the history are left out: they have expired, or it was turned on later.';
 export const ROWS_DELETED = 'Outbox rows that are older than the history have been deleted.';
@@ -94,12 +100,7 @@ export class RecordedLog {
           prefersLog: attempt === 1,
         });
       } catch (error) {
-        if (
-          attempt < ATTEMPTS &&
-          error instanceof StrandlineError &&
-          String(error.code).endsWith('_HISTORY_GONE')
-        )
-          continue;
+        if (isPlannedAgain(error, attempt)) continue;
         await hold.release();
         throw error;
       }

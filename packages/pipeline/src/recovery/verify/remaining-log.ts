@@ -49,7 +49,7 @@ export async function readAfter(
   end: Position,
   onIds: OnIds,
 ): Promise<void> {
-  await readIds(await openReader(context, { after, identity }), end, onIds, context.signal, completed);
+  await readIds(await openReader(context, { after, identity }), end, onIds, context.signal, { completed });
 }
 
 /** A slot that `pg_upgrade` has kept has the rows of the new server in commit order, also those that were deleted. */
