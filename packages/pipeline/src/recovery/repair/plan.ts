@@ -34,7 +34,7 @@ export class RepairPlan {
     return this.#lists.setNote(this.pipeline, this.#list, '');
   }
 
-  /** Resolves with the number of ids. Throws a transient error if the store has gone back in time since `begin`. */
+  /** Resolves with the number of ids. The plan is usable only after `finish`. */
   async write(pages: AsyncIterable<readonly string[]>): Promise<number> {
     let stored = 0;
     const buffer: string[] = [];
@@ -48,15 +48,23 @@ export class RepairPlan {
       while (buffer.length >= PAGE) await flush();
     }
     if (buffer.length > 0) await flush();
-    if (!(await this.#lists.notes(this.pipeline)).has(this.#list))
+    return stored;
+  }
+
+  /**
+   * To be called after the plan's gap is noted, so that a failover cannot keep the plan and lose its doubts. Throws a
+   * transient error if the store has gone back in time since `begin`.
+   */
+  async finish(size: number): Promise<void> {
+    const isNoted = (await HistoryNotes.read(this.#lists, this.pipeline)).gaps.has(this.id);
+    if (!isNoted || !(await this.#lists.notes(this.pipeline)).has(this.#list))
       throw new PipelineError(
         'VERIFY_PLAN_LOST',
         'The SQL store has lost writes while the repair was planned. Nothing was delivered.',
         'Repair again.',
         { transient: true },
       );
-    await this.#lists.setNote(this.pipeline, this.#list, String(stored));
-    return stored;
+    await this.#lists.setNote(this.pipeline, this.#list, String(size));
   }
 
   /** The number of ids. Throws `VERIFY_PLAN_LOST`. */

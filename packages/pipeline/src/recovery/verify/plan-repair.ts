@@ -111,8 +111,9 @@ export async function planRepair(
     // Even an empty plan runs: the session that it needs records the new start in the history.
     const rows = await plan.write(deliverableIds(comparison));
     await context.confirmLock();
-    mayBeUsed = true;
     await noteRepaired(context, compared, plan.id);
+    await plan.finish(rows);
+    mayBeUsed = true;
     await planned?.(rows, log.offset.watermark);
     await replaceOffset(context, log.offset, { ...resume, watermark: repairPosition(at) });
     await plan.removeOthers();

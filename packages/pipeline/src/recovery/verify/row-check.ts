@@ -106,11 +106,11 @@ export class RowCheck {
    */
   async deadLetterIds(letters: readonly DeadLetter[]): Promise<readonly string[]> {
     const { outbox, config } = this.#context;
-    // A repair parks such a row again, and so puts it into the history.
-    const others = letters.filter(
-      ({ reason }) => reason !== 'undeliverable' || config.onUndeliverable === 'stop',
+    // A repair parks an undeliverable row again, and so puts it into the history.
+    if (config.onUndeliverable !== 'stop') return [];
+    const rows = await outbox.read(
+      letters.map(({ event }) => event).filter(({ id }) => !this.reused.has(id)),
     );
-    const rows = await outbox.read(others.map(({ event }) => event));
     return rows.flatMap((row) => (row !== null && isUndeliverable(row) ? [row.id] : []));
   }
 
