@@ -284,4 +284,53 @@ export const found: readonly { readonly name: string; readonly scenario: Recover
       },
     ),
   },
+  {
+    name: 'a failover kept the list of a repair and lost its doubts',
+    scenario: scenario(
+      5100,
+      {
+        log: 'binlog',
+        sharedStore: true,
+        stateTables: true,
+        deletesRows: true,
+        neighbour: true,
+        failingCalls: 0.02,
+      },
+      {
+        commits: [commit(1_709, 'abb')],
+        faults: [
+          { at: 747, kind: 'move', down: 600 },
+          { at: 2_346, kind: 'failover', down: 0, lag: 150 },
+        ],
+      },
+    ),
+  },
+  {
+    name: 'an undeliverable row of a gap was taken for the dead letter whose id it had reused',
+    scenario: scenario(
+      5537,
+      { log: 'binlog', failingCalls: 0.02 },
+      {
+        commits: [
+          {
+            at: 853,
+            rows: [
+              { key: 'a', fate: 'unreadable' },
+              { key: 'a', fate: 'ok' },
+            ],
+          },
+          { at: 2_755, rows: [{ key: 'b', fate: 'unreadable' }] },
+          {
+            at: 3_347,
+            rows: [
+              { key: 'b', fate: 'unreadable' },
+              { key: 'b', fate: 'ok' },
+              { key: 'b', fate: 'unreadable' },
+            ],
+          },
+        ],
+        faults: [{ at: 1_395, kind: 'failover', down: 0, lag: 600 }],
+      },
+    ),
+  },
 ];
