@@ -136,10 +136,16 @@ export class Recorder {
     const { progress } = this.#context.executor;
     const { watermark } = progress;
     const unsettled = new Set<string>();
-    for (const { id } of progress.unsettledEvents()) unsettled.add(id);
     const queue = this.#queue;
     let { end } = queue;
-    if (!this.isFull) while (end > this.#written && unsettled.has(queue.idOf(end - 1))) end -= 1;
+    // An event before the watermark can share its id with an unsettled one, so their number limits what is kept back.
+    let least = end;
+    for (const { id } of progress.unsettledEvents()) {
+      unsettled.add(id);
+      least -= 1;
+    }
+    least = Math.max(least, this.#written);
+    if (!this.isFull) while (end > least && unsettled.has(queue.idOf(end - 1))) end -= 1;
     this.#owned.unsettled = unsettled;
     await this.#record(end, watermark);
     await this.#owned.saveSettled();
