@@ -92,11 +92,10 @@ export class RepairPlan {
   }
 
   /** Leaves a doubt that `verify` reports until an operator accepts it. */
-  async noteDeletedRows(): Promise<void> {
+  async noteDeletedRows(areLogged = true): Promise<void> {
     const notes = await HistoryNotes.read(this.#lists, this.pipeline);
     const earlier = notes.gaps.get(this.id)?.doubts.filter(({ code }) => code !== 'deleted-rows') ?? [];
-    const problem =
-      'Missing rows were deleted before the repair could deliver them. The log of the repair has their ids.';
+    const problem = `Missing rows were deleted before the repair could deliver them.${areLogged ? ' The log of the repair has their ids.' : ''}`;
     const doubts = [...earlier, { code: 'deleted-rows' as const, problem }];
     await notes.setGap(this.id, { state: 'repaired', plan: this.id, doubts, isAccepted: false });
   }

@@ -112,6 +112,8 @@ export async function planRepair(
     const rows = await plan.write(deliverableIds(comparison));
     await context.confirmLock();
     await noteRepaired(context, compared, plan.id);
+    if ([found, compared.report].some(({ missing, undeliverable }) => rows < missing - undeliverable))
+      await plan.noteDeletedRows(false);
     await plan.finish(rows);
     mayBeUsed = true;
     await planned?.(rows, log.offset.watermark);
