@@ -19,6 +19,7 @@ import { claimTable, type ClaimedTable } from '../delivery/dead-letters/table.js
 import { relationTo } from '../delivery/history/generations.js';
 import { HistoryNotes, listsOf } from '../delivery/history/notes.js';
 import { openHistory } from '../delivery/history/open-history.js';
+import { isSameLog } from '../delivery/history/spans.js';
 import type { SessionOptions } from '../delivery/session/session.js';
 import { inLog } from '../support/repair-position.js';
 
@@ -115,8 +116,16 @@ async function relationOfDeadLetters(request: ClaimRequest, { keys }: ClaimedTab
   return { kind: 'forked', at: (await config.source.inspect({ pipeline: config.name, signal, log })).head };
 }
 
-function relationOf({ config, stream, signal, log }: ClaimRequest, saved: OffsetSeed): Promise<LogRelation> {
-  return relationTo(config.source, { pipeline: config.name, signal, log }, saved, stream.identity);
+/** Throws `OwnershipLostError` if the address has led to another server since the stream was opened. */
+async function relationOf(
+  { config, stream, signal, log }: ClaimRequest,
+  saved: OffsetSeed,
+): Promise<LogRelation> {
+  const opening = { pipeline: config.name, signal, log };
+  const relation = await relationTo(config.source, opening, saved, stream.identity);
+  if (relation.kind !== 'unrelated' || config.partition !== undefined) return relation;
+  if (isSameLog((await config.source.inspect(opening)).identity, stream.identity, 'any')) return relation;
+  throw new OwnershipLostError('The database was replaced while this process was starting.');
 }
 
 async function noteKeyChange(config: PipelineConfig): Promise<void> {
