@@ -67,13 +67,16 @@ async function catchUp(world: World): Promise<void> {
   const target = world.database.end;
   let caughtUpAt = Infinity;
   for (let check = 0; clock.now < deadline; check += 1) {
+    const effects = world.effects.length;
     await world.sleep(CHECK);
     if (!operator.isIdle) continue;
     if (check % 20 === 19) await operator.liftControls();
     await operator.skip();
     await operator.retry();
     const isWaiting = world.store.letters.all(PIPELINE).some(({ state }) => state === 'waiting');
-    const isCaughtUp = service.isRunning && !isWaiting && hasSaved(world, target);
+    // After a restore of the SQL store, the saved offset is ahead of the events that are delivered again.
+    const isQuiet = world.effects.length === effects;
+    const isCaughtUp = service.isRunning && isQuiet && !isWaiting && hasSaved(world, target);
     caughtUpAt = isCaughtUp ? Math.min(caughtUpAt, clock.now) : Infinity;
     // A session notices a restore only when it next writes.
     if (clock.now - caughtUpAt >= (oracle.outstanding().length === 0 ? 0 : GRACE)) {

@@ -17,7 +17,7 @@ export class Faults {
   wasOffsetSet = false;
   readonly #world: World;
   #hasFailedOver = false;
-  #hasLostLog = false;
+  hasLostLog = false;
   #hadHistoryAtLoss = true;
   #wasTruncated = false;
 
@@ -33,7 +33,7 @@ export class Faults {
     const keepsRows = !deletesRows && seen.pruned === 0 && !this.#wasTruncated && this.#hadHistoryAtLoss;
     const isSafe =
       onGap === 'repair' && keepsRows && !wasHistoryOff && !this.wasOffsetSet && storeRestores === 0;
-    return this.mayStop || (this.#hasLostLog && !isSafe);
+    return this.mayStop || (this.hasLostLog && !isSafe);
   }
 
   schedule(fault: Scheduled<Fault>): void {
@@ -91,7 +91,7 @@ export class Faults {
       case 'move':
         return () => {
           this.mayStop ||= kind === 'move';
-          this.#hasLostLog = true;
+          this.hasLostLog = true;
           this.#hadHistoryAtLoss &&= this.#world.store.history.all(PIPELINE).length > 0;
           this.#damaged();
           if (kind === 'move') database.move();

@@ -333,4 +333,69 @@ export const found: readonly { readonly name: string; readonly scenario: Recover
       },
     ),
   },
+  {
+    name: 'a repair passed over a missing row that was deleted while it was planned',
+    scenario: scenario(
+      9293,
+      { log: 'slot' },
+      {
+        commits: [commit(1_562, 'C'), commit(2_265, 'ba')],
+        faults: [
+          { at: 1_583, kind: 'move', down: 0 },
+          { at: 2_011, kind: 'lose log', down: 600 },
+          { at: 2_279, kind: 'reuse ids', down: 0 },
+        ],
+        commands: [
+          { at: 2_584, kind: 'hold', key: 'c', lasts: 300 },
+          { at: 2_773, kind: 'repair', killAfter: 70 },
+        ],
+      },
+    ),
+  },
+  {
+    name: 'the history lacked a settled event whose id an unsettled one had',
+    scenario: scenario(
+      6059,
+      { log: 'slot', stateTables: true, onFailure: 'skip', failingCalls: 0.02 },
+      {
+        commits: [
+          commit(515, 'a'),
+          commit(1_008, 'ab'),
+          commit(1_330, 'baa'),
+          commit(1_337, 'cB'),
+          commit(1_684, 'bBa'),
+          commit(1_710, 'aab'),
+          commit(2_666, 'ca'),
+        ],
+        faults: [
+          { at: 471, kind: 'prepared failover', down: 50, lag: 471 },
+          { at: 1_258, kind: 'reuse ids', down: 600 },
+          { at: 1_988, kind: 'crash', down: 600 },
+        ],
+        commands: [
+          {
+            at: 2_749,
+            kind: 'replay',
+            from: 'earliest',
+            key: null,
+            option: 'allowIncomplete',
+            killAfter: null,
+          },
+        ],
+      },
+    ),
+  },
+  {
+    name: 'a start during a move took unread rows for rows from before the history',
+    scenario: scenario(
+      7880,
+      { log: 'binlog' },
+      {
+        faults: [
+          { at: 1_829, kind: 'prepared failover', down: 50, lag: 20 },
+          { at: 1_885, kind: 'move', down: 0 },
+        ],
+      },
+    ),
+  },
 ];

@@ -2,6 +2,7 @@ import type { ReplayOptions, ReplaySummary } from '@strandline/pipeline';
 import { Client } from './client.js';
 import type { Row } from './database.js';
 import { isDamaged } from './events.js';
+import { PIPELINE } from './oracle.js';
 import { positionOf } from './positions.js';
 import { ReplayOracle } from './replay-oracle.js';
 import type { ReplayCommand } from './scenario.js';
@@ -23,7 +24,7 @@ export async function replay(world: World, command: ReplayCommand): Promise<Outc
   const faultsBefore = faults.count;
   const expected = new ReplayOracle(
     oracle,
-    (row) => row.n > (after?.n ?? -1) && (key ?? row.key) === row.key,
+    (row) => row.n > (after?.n ?? -1) && (key ?? row.key) === row.key && !isTraceless(world, row),
   );
   const isPoisonSkipped = oracle.owed.every((row) =>
     isDamaged(row) ? row.n < world.healedBelow : row.fate !== 'poison' || world.letterOf(row) === 'skipped',
@@ -74,6 +75,12 @@ export async function replay(world: World, command: ReplayCommand): Promise<Outc
     (row) => world.discarded.has(row),
   );
   return outcome;
+}
+
+/** The limit of `verify` applies to replays: the row was never recorded, its log is lost, and nothing shows its deletion. */
+function isTraceless(world: World, row: Row): boolean {
+  if (!world.faults.hasLostLog || world.isInTable(row) || world.showsDeletions()) return false;
+  return !world.store.history.all(PIPELINE).some(({ position }) => position === positionOf(row.point));
 }
 
 /** A row of the present cluster. */
