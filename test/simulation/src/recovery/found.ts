@@ -398,4 +398,20 @@ export const found: readonly { readonly name: string; readonly scenario: Recover
       },
     ),
   },
+  {
+    name: 'an offset that was lost during its claim came back without its repair',
+    scenario: scenario(
+      1683,
+      { log: 'slot', onGap: 'repair', standby: true, failingCalls: 0.02 },
+      {
+        commits: [commit(0, 'c'), commit(532, 'c')],
+        faults: [
+          { at: 141, kind: 'lose log', down: 141 },
+          { at: 878, kind: 'lose log', down: 100 },
+          { at: 957, kind: 'lose log', down: 0 },
+          { at: 1_168, kind: 'lose offsets', down: 0 },
+        ],
+      },
+    ),
+  },
 ];

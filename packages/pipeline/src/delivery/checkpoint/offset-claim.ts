@@ -44,8 +44,8 @@ export class OffsetClaim {
     const before = await requireProgress(config);
     // A claim replaces the identity and keeps the positions, so the fields that describe those must stay.
     const identity = this.#identity(seed, before.saved ?? before.offset);
-    // A lost offset comes back as the checkpoint. The source's seed lacks the rest of an unfinished repair.
-    const kept = { identity, watermark: (before.saved === null ? (before.offset ?? seed) : seed).watermark };
+    // A lost offset comes back as it was just read, or as the checkpoint. The source's seed lacks an unfinished repair.
+    const kept = { identity, watermark: (before.saved ?? before.offset ?? seed).watermark };
     let saved = await config.offsets.claim(name, kept);
     // An offset store that has lost its epoch would be fenced by the SQL store.
     while (saved.epoch <= (before.owner?.epoch ?? 0)) saved = await config.offsets.claim(name, kept);
