@@ -144,7 +144,7 @@ export class Replays {
       const parts = { config: this.#config, live: this.#live, request, holdOf, isDeployment, signal, log };
       return new RunningReplay(await openKeyReplay(parts));
     }
-    const hold = holdOf && holdOf([await this.#keyToHold(request, log)], signal);
+    const hold = holdOf?.([await this.#keyToHold(request, log)], signal) ?? null;
     let opened: OpenedWork | undefined;
     try {
       // First, so that the replay's end is not before a live event that was handled.
