@@ -331,7 +331,9 @@ describe('ready keys', () => {
         (seen.push(...batch.map(({ id }) => id)) === 100 ? first : others).promise,
     });
     const stream = new ScriptedStream(offsetAt(0));
-    const session = new Session({ config, stream, claimed: null, log: recordingLog().log });
+    // A slice ends by the wall clock. That leaves a slot free until the next one, and admission continues meanwhile.
+    const unsliced = { ...config, dispatchSlice: Infinity };
+    const session = new Session({ config: unsliced, stream, claimed: null, log: recordingLog().log });
     const finished = session.run();
     stream.give(many.slice(0, 200), 200);
     await until('both slots are taken', () => seen.length === 200);
