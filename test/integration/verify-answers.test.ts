@@ -34,6 +34,24 @@ describe.each(sourceKinds)('on %s, with the config that init writes', (kind) => 
     expect((await app.command('replay --from earliest --dry-run')).stderr).toContain('REPLAY_INCOMPLETE');
   });
 
+  test('a new row does not hide one that was deleted while the repair was planned', async () => {
+    await using app = await VerifyProject.create(kind, servers);
+    await app.init();
+    await app.deliver([1]);
+    await app.insert([2, 3]);
+    await app.loseLog();
+
+    const onMissing = async () => {
+      await app.sql('delete from outbox where id = 2');
+      await app.insert([4]);
+    };
+    await (await app.define()).repair({ onMissing });
+    await app.stop();
+    await app.deliver([7]);
+    expect(app.handled().toSorted()).toEqual(['1', '3', '4', '7']);
+    expect(await app.verify()).toMatchObject({ verdict: 'unknown', doubts: doubtOf('deleted-rows') });
+  });
+
   test('rows that waited in the log when the history began are repaired', async () => {
     await using app = await VerifyProject.create(kind, servers);
     await app.init();

@@ -6,6 +6,7 @@ import { HistoryNotes } from '../../delivery/history/notes.js';
 import { claimHistory } from '../../delivery/history/open-history.js';
 import { RepairPlan } from '../repair/plan.js';
 import { PipelineError } from '../../support/errors.js';
+import { IdJoin } from '../../support/id-join.js';
 import {
   inLog,
   parseRepairPosition,
@@ -16,7 +17,7 @@ import { Comparison, type Compared, type Restarted } from './comparison.js';
 import { loadBaseline, loadOffset, type CheckedOffset, type VerifyContext } from './context.js';
 import { distinct } from './gaps.js';
 import { readRemainingLog, type RemainingLog } from './remaining-log.js';
-import type { VerifyOptions, VerifyReport } from './report.js';
+import type { MissingRow, VerifyOptions, VerifyReport } from './report.js';
 
 export interface PlannedRepair {
   readonly found: VerifyReport;
@@ -77,11 +78,16 @@ export async function planRepair(
 ): Promise<PlannedRepair> {
   const plan = new RepairPlan(context.lists, context.pipeline);
   let comparison = new Comparison(context);
+  // Each row that a comparison has found missing must be in the plan, unless it was deleted meanwhile.
+  const expected = new IdJoin();
   let mayBeUsed = false;
   try {
     await plan.begin();
     const restarted = mayRestartFirst && (await restartIfLost(context, mayRestartFirst));
-    let compared = await comparison.run(onMissing, restarted);
+    let compared = await comparison.run(async (rows) => {
+      await expected.addRows(deliverableIds(rows));
+      await onMissing?.(rows);
+    }, restarted);
     const { report: found, log } = compared;
     const unfinished = log.gap === null ? parseRepairPosition(log.offset.watermark) : null;
     if (unfinished !== null) return { found, at: unfinished, rows: 0, continued: true };
@@ -103,17 +109,20 @@ export async function planRepair(
       // Rows that committed since the first comparison are not in the new log either.
       await comparison.close();
       comparison = new Comparison(context);
-      const again = await comparison.run(undefined, { ...log, resume });
+      const again = await comparison.run((rows) => expected.addRows(deliverableIds(rows)), {
+        ...log,
+        resume,
+      });
       compared = { ...again, gapDoubts: distinct([...compared.gapDoubts, ...again.gapDoubts]) };
       await approve(compared, comparison, true);
     }
     const at = { plan: plan.id, row: 0, log: resume.watermark };
     // Even an empty plan runs: the session that it needs records the new start in the history.
-    const rows = await plan.write(deliverableIds(comparison));
+    const rows = await plan.write(plannedIds(comparison, expected));
+    const { pending } = await expected.join(context.signal);
     await context.confirmLock();
     await noteRepaired(context, compared, plan.id);
-    if ([found, compared.report].some(({ missing, undeliverable }) => rows < missing - undeliverable))
-      await plan.noteDeletedRows(false);
+    if (pending < expected.rows) await plan.noteDeletedRows(false);
     await plan.finish(rows);
     mayBeUsed = true;
     await planned?.(rows, log.offset.watermark);
@@ -122,6 +131,7 @@ export async function planRepair(
     return { found, at, rows, continued: false };
   } finally {
     await comparison.close();
+    await expected.close();
     // The next repair removes it otherwise.
     if (!mayBeUsed) await plan.remove().catch(() => undefined);
   }
@@ -139,9 +149,16 @@ async function restartIfLost(
   return { ...log, resume: await changeLog(context, log.offset, null) };
 }
 
-async function* deliverableIds(comparison: Comparison): AsyncGenerator<readonly string[]> {
-  for await (const rows of comparison.missing())
-    yield rows.filter(({ undeliverable }) => undeliverable === null).map(({ id }) => id);
+function deliverableIds(rows: readonly MissingRow[]): string[] {
+  return rows.filter(({ undeliverable }) => undeliverable === null).map(({ id }) => id);
+}
+
+async function* plannedIds(comparison: Comparison, expected: IdJoin): AsyncGenerator<readonly string[]> {
+  for await (const rows of comparison.missing()) {
+    const ids = deliverableIds(rows);
+    await expected.addKnown('pending', ids);
+    yield ids;
+  }
 }
 
 /**
