@@ -580,7 +580,7 @@ const recovery: readonly Mutation[] = [
   {
     name: 'an interrupted repair keeps the next one from running by itself',
     file: 'pipeline/recovery/verify/gaps.js',
-    line: "note?.state === 'repaired' && repair !== null",
+    line: "note?.state === 'repaired' && (repair !== null || isAhead)",
     becomes: 'false',
   },
   {

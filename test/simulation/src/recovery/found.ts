@@ -414,4 +414,52 @@ export const found: readonly { readonly name: string; readonly scenario: Recover
       },
     ),
   },
+  {
+    name: 'an abandoned plan hid that an earlier repair had finished',
+    scenario: scenario(
+      5510,
+      { log: 'slot', onGap: 'repair', stateTables: true, oldRows: 2, failingCalls: 0.02 },
+      {
+        commits: [commit(2_759, 'caa'), commit(2_976, 'c')],
+        faults: [
+          { at: 2_038, kind: 'crash', down: 50 },
+          { at: 2_959, kind: 'lose log', down: 0 },
+          { at: 3_004, kind: 'crash', down: 0 },
+          { at: 3_533, kind: 'lose log', down: 50 },
+        ],
+        commands: [{ at: 3_817, kind: 'prune' }],
+      },
+    ),
+  },
+  {
+    name: 'a repair did not replace an unfinished one that lay after a restored offset',
+    scenario: scenario(
+      9847,
+      { log: 'slot', onGap: 'repair', slowest: 400 },
+      {
+        commits: [commit(1_483, 'a')],
+        faults: [
+          { at: 1_895, kind: 'lose log', down: 50 },
+          { at: 2_953, kind: 'restore offsets', down: 600, lag: 2_000 },
+          { at: 3_701, kind: 'lose log', down: 600 },
+        ],
+      },
+    ),
+  },
+  {
+    name: 'an unfinished repair after a lost offset was taken for an offset that had been moved',
+    scenario: scenario(
+      7419,
+      { log: 'slot', onGap: 'repair', standby: true, stateTables: true, failingCalls: 0.02, slowest: 400 },
+      {
+        commits: [commit(24, 'cba'), commit(1_194, 'c')],
+        faults: [
+          { at: 543, kind: 'restore offsets', down: 543, lag: 20 },
+          { at: 1_329, kind: 'lose log', down: 100 },
+          { at: 1_615, kind: 'lose offsets', down: 0 },
+        ],
+        commands: [{ at: 995, kind: 'verify' }],
+      },
+    ),
+  },
 ];

@@ -116,10 +116,10 @@ export class Timeline {
     // Version 0.2.0 noted nothing. Without payloads, a replay finds out by itself if the outbox deletes its rows.
     const isOld = note === undefined && planOf(span) !== null && !this.request.history.payloads;
     if (!isOld && (note?.state !== 'repaired' || note.doubts.length > 0)) return false;
-    const plan = note === undefined ? planOf(span) : note.plan;
-    return (
-      plan === null || among.some((step) => planOf(step.span) === plan && !isFromTable(step.span.through))
-    );
+    if (note?.plan === null) return true;
+    // The note names the repair that was planned last, which may have been abandoned while the span's own continued.
+    const finished = among.flatMap(({ span: one }) => (isFromTable(one.through) ? [] : (planOf(one) ?? [])));
+    return finished.some((plan) => plan === note?.plan || plan === planOf(span));
   }
 
   /** The position before the oldest entry that was written at `cutoff` or later, and whether no event precedes it. */

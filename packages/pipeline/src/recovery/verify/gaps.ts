@@ -4,7 +4,7 @@ import { planOf } from '../../delivery/history/sequence.js';
 import { hasExpired, isFromTable } from '../../delivery/history/spans.js';
 import type { Timeline } from '../../delivery/history/timeline.js';
 import type { BaselineList } from '../repair/baseline.js';
-import { inLog, parseRepairPosition } from '../../support/repair-position.js';
+import { parseRepairPosition } from '../../support/repair-position.js';
 
 /** A gap behind the saved offset, whose rows no repair has looked for. */
 export interface OpenGap {
@@ -31,7 +31,7 @@ export function openGaps(
   watermark: Position,
   hasGap: boolean,
 ): readonly OpenGap[] {
-  const { steps, notes, offset, compare } = timeline;
+  const { steps, notes, compare } = timeline;
   const scannedAt =
     baseline
       .flatMap(({ scope, takenAt }) => (scope === 'all' ? (takenAt ?? []) : []))
@@ -39,11 +39,12 @@ export function openGaps(
       .at(-1) ?? '';
   const repair = parseRepairPosition(watermark);
   const lastSnapshot = steps.findLast(({ isTable, span }) => isTable && planOf(span) === null)?.span.id ?? 0;
-  const open = (name: string, span: number, note: GapNote | undefined): OpenGap => ({
+  const open = (name: string, span: number, note: GapNote | undefined, isAhead = false): OpenGap => ({
     name,
     span,
     isAccepted: note?.isAccepted === true,
-    isCovered: (note?.state === 'repaired' && repair !== null) || (span > 0 && span <= lastSnapshot),
+    isCovered:
+      (note?.state === 'repaired' && (repair !== null || isAhead)) || (span > 0 && span <= lastSnapshot),
     isHidden: note?.state === 'open' && note.at <= scannedAt,
   });
   const { gaps } = notes;
@@ -55,8 +56,9 @@ export function openGaps(
     if (hasExpired(span) || recorded.has(name) || step === steps[0]) continue;
     recorded.add(name);
     const note = gaps.get(name);
-    // The offset was moved back, and the log will fill the gap.
-    const isAhead = generation === 0 && offset !== null && compare(start, inLog(offset).watermark) > 0;
+    // The offset was moved back, and the log will fill the gap. If it is lost, the next repair replaces an unfinished one.
+    const isAhead = generation === 0 && compare(start, repair?.log ?? watermark) > 0;
+    if (isAhead && !(hasGap && note?.state === 'repaired')) continue;
     // Version 0.2.0 left no note, but recorded the existing rows again after running without a history.
     const wasDelivered =
       note === undefined
@@ -64,8 +66,8 @@ export function openGaps(
         : note.state === 'unrecorded';
     const isRepairing = !hasGap && note !== undefined && note.plan === repair?.plan;
     const isDoubtful = note !== undefined && note.doubts.length > 0;
-    if (followsGap && !isAhead && !wasDelivered && !isDoubtful && !timeline.isRepaired(step) && !isRepairing)
-      found.push(open(name, span.id, note));
+    if (followsGap && !wasDelivered && !isDoubtful && !timeline.isRepaired(step) && !isRepairing)
+      found.push(open(name, span.id, note, isAhead));
   }
   const endsAt = movedPastHistory(timeline);
   if (endsAt !== null) {
