@@ -65,6 +65,12 @@ const PARTS = {
     rounds: 2,
     run: relayPart('SqsBroker', 0.015, 0.01),
   },
+  'relay-sns': {
+    about: 'the SNS relay with the generated config, beside its bare client',
+    commits: 'durable',
+    rounds: 2,
+    run: relayPart('SnsBroker', 0.003, 0.001),
+  },
   'batch-inbox': {
     about: 'exactly-once batches, beside bulk SQL',
     commits: 'durable',

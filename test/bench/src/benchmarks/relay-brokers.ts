@@ -24,7 +24,7 @@ type Lane = 'relay' | 'bare';
  * @param short the share that is the shorter backlog for memory
  */
 export function relayPart(
-  kind: 'NatsBroker' | 'RabbitmqBroker' | 'SqsBroker',
+  kind: 'NatsBroker' | 'RabbitmqBroker' | 'SqsBroker' | 'SnsBroker',
   timed: number,
   short: number,
 ): Benchmark['run'] {

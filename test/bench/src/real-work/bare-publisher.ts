@@ -25,7 +25,7 @@ interface Client {
   send(messages: Request): Promise<unknown>;
 }
 
-type Options = Readonly<Record<'url' | 'exchange' | 'subject' | 'queueUrl', string>>;
+type Options = Readonly<Record<'url' | 'exchange' | 'subject' | 'queueUrl' | 'topicArn', string>>;
 
 /** Publishes the relay's messages with the broker's client alone. They are built before the clock starts, and no log is read. */
 export async function publishBare(settings: BarePublisherSettings): Promise<Reading> {
@@ -88,6 +88,20 @@ const CLIENTS: Readonly<Record<BrokerLane['factory'], (options: Options) => Prom
         sqs.sendMessageBatch({
           QueueUrl,
           Entries: messages.map((one, index) => ({ ...awsFields(one, index), MessageBody: one.body })),
+        }),
+    };
+  },
+  async relaySns({ topicArn: TopicArn, ...login }) {
+    const sns = new (await import('@aws-sdk/client-sns')).SNS(login as object);
+    return {
+      shape: [50, 10],
+      send: (messages) =>
+        sns.publishBatch({
+          TopicArn,
+          PublishBatchRequestEntries: messages.map((one, index) => ({
+            ...awsFields(one, index),
+            Message: one.body,
+          })),
         }),
     };
   },

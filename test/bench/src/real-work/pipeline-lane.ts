@@ -3,6 +3,7 @@ import {
   relayKafka,
   relayNats,
   relayRabbitmq,
+  relaySns,
   relaySqs,
   webhook,
   webhookBatch,
@@ -87,7 +88,7 @@ function pipelineFor(
     case 'relay':
       return batched(relayKafka({ brokers: lane.brokers, topic: lane.topic }));
     case 'broker':
-      return single({ relayNats, relayRabbitmq, relaySqs }[lane.factory](lane.options as never));
+      return single({ relayNats, relayRabbitmq, relaySns, relaySqs }[lane.factory](lane.options as never));
     case 'inbox':
       return single(effects.inbox());
     case 'webhook':
