@@ -24,6 +24,20 @@ test.each([
   expect(await diagnose(await relayToStream(config))).toMatchObject({ [check]: { result } });
 });
 
+test('doctor warns of interest retention although there is a consumer', async () => {
+  const name = uniqueName();
+  await broker().withManager(async ({ streams, consumers }) => {
+    await streams.add({ name, subjects: [`${name}.*`], retention: 'interest' });
+    await consumers.add(name, {
+      durable_name: 'other',
+      filter_subject: `${name}.other`,
+      ack_policy: 'explicit',
+    });
+  });
+  const relay = relayNats({ url: broker().server.url, subject: `${name}.\${key}` });
+  expect(await diagnose(relay)).toMatchObject({ 'broker-routing': { result: 'warn' } });
+});
+
 test("a stream's limits reject single events", async () => {
   const handle = await relayToStream({ max_msg_size: 1_000, max_msgs: 1, discard: 'new' });
   const events = [{ key: 'a', payload: 'x'.repeat(2_000) }, { key: 'b' }, { key: 'b' }].map((event) => ({

@@ -62,3 +62,12 @@ test('headers that do not fit in a frame fail their own event', async () => {
   expect(failed).toMatchObject([{ event: { key: 'a' }, error: { code: 'BROKER_TOO_LARGE' } }]);
   expect(handled).toHaveLength(1);
 });
+
+test('a message that closes the channel by its size costs other keys no attempt', async () => {
+  const handle = relayRabbitmq((await broker().destination()).options() as never);
+  const large = { key: 'large', payloadText: 'x'.repeat(broker().tooManyBytes) };
+  const others = Array.from({ length: 20 }, (_, index) => ({ key: String(index) }));
+  const { failed, handled } = await runPipeline({ handle, retry: { attempts: 1 } }, [large, ...others]);
+  expect(failed).toMatchObject([{ event: { key: 'large' }, error: { code: 'BROKER_TOO_LARGE' } }]);
+  expect(handled).toHaveLength(others.length);
+});

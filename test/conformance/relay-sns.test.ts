@@ -18,3 +18,17 @@ test('doctor fails for a topic that is not FIFO, and for one without a subscript
     'broker-routing': { result: 'fail' },
   });
 });
+
+test('doctor warns of a subscription without raw delivery', async () => {
+  const { sns: client } = broker();
+  const { topicArn } = (await broker().destination()).options() as { topicArn: string };
+  const relay = relaySns({ client, topicArn });
+  expect(await diagnose(relay)).toMatchObject({ 'broker-routing': { result: 'pass' } });
+  const { Subscriptions = [] } = await client.listSubscriptionsByTopic({ TopicArn: topicArn });
+  await client.setSubscriptionAttributes({
+    SubscriptionArn: Subscriptions[0]?.SubscriptionArn,
+    AttributeName: 'RawMessageDelivery',
+    AttributeValue: 'false',
+  });
+  expect(await diagnose(relay)).toMatchObject({ 'broker-routing': { result: 'warn' } });
+});

@@ -14,6 +14,10 @@ export interface RelaySnsOptions extends AwsRelayOptions {
   readonly topicArn: string;
 }
 
+interface Attributed {
+  readonly Attributes?: Readonly<Record<string, string>>;
+}
+
 interface Subscriptions {
   readonly Subscriptions?: readonly { readonly SubscriptionArn?: string; readonly Endpoint?: string }[];
 }
@@ -63,10 +67,7 @@ async function diagnose(
 ): Promise<readonly Finding[]> {
   const findings: Finding[] = [];
   try {
-    const { Attributes = {} } = await service.call<{ Attributes?: Record<string, string> }>(
-      'GetTopicAttributes',
-      { TopicArn },
-    );
+    const { Attributes = {} } = await service.call<Attributed>('GetTopicAttributes', { TopicArn });
     findings.push(
       pass('destination', `${name} exists; the permission to publish was not tried`),
       Attributes['FifoTopic'] === 'true'
@@ -74,13 +75,13 @@ async function diagnose(
         : fail('fifo', `${name} is not a FIFO topic`, 'Create it again with the attribute FifoTopic=true.'),
     );
     const subscriptions = await service.call<Subscriptions>('ListSubscriptionsByTopic', { TopicArn });
-    findings.push(
-      ...judgeSubscriptions(name, subscriptions, Attributes['ArchivePolicy']?.includes('Retention') === true),
-    );
+    const hasArchive = Attributes['ArchivePolicy']?.includes('Retention') === true;
+    findings.push(...(await checkSubscriptions(service, name, subscriptions, hasArchive)));
   } catch (error) {
     // A role that may only publish is valid.
     if (!(error instanceof BrokerError && error.message.includes('(AuthorizationError'))) throw error;
-    const remedy = 'Allow sns:GetTopicAttributes and sns:ListSubscriptionsByTopic on the topic.';
+    const remedy =
+      'Allow sns:GetTopicAttributes, ListSubscriptionsByTopic and GetSubscriptionAttributes on the topic.';
     findings.push(
       unchecked(findings.length === 0 ? 'destination' : 'routing', `access to ${name} is denied`, remedy),
     );
@@ -90,11 +91,12 @@ async function diagnose(
   return findings;
 }
 
-function judgeSubscriptions(
+async function checkSubscriptions(
+  service: AwsService,
   name: string,
   { Subscriptions = [] }: Subscriptions,
   hasArchive: boolean,
-): Finding[] {
+): Promise<Finding[]> {
   const confirmed = Subscriptions.filter(({ SubscriptionArn = '' }) => SubscriptionArn.startsWith('arn:'));
   const remedy = 'Subscribe an SQS FIFO queue, with RawMessageDelivery=true.';
   if (confirmed.length === 0)
@@ -104,8 +106,19 @@ function judgeSubscriptions(
         : fail('routing', `${name} has no subscription, so SNS would accept events and drop them`, remedy),
     ];
   const standard = confirmed.filter(({ Endpoint = '' }) => !Endpoint.endsWith('.fifo')).length;
+  let wrapped = 0;
+  for (const { SubscriptionArn } of confirmed) {
+    const { Attributes } = await service.call<Attributed>('GetSubscriptionAttributes', { SubscriptionArn });
+    if (Attributes?.['RawMessageDelivery'] !== 'true') wrapped += 1;
+  }
   return [
-    pass('routing', `subscriptions of ${name}: ${String(confirmed.length)}`),
+    wrapped === 0
+      ? pass('routing', `subscriptions of ${name}: ${String(confirmed.length)}`)
+      : warn(
+          'routing',
+          `subscriptions that get the body and headers inside an SNS envelope: ${String(wrapped)}`,
+          remedy,
+        ),
     standard === 0
       ? pass('order', 'every subscriber is a FIFO queue')
       : warn('order', `subscribers that are not FIFO queues: ${String(standard)}`, remedy),

@@ -52,29 +52,28 @@ export async function checkStreams(
           found,
           'Capture all events of a key in one stream, because streams have no common order.',
         ),
-    ...streams.map(judgeStream),
+    ...streams.flatMap(judgeRetention),
+    ...streams.map(judgeStorage),
   ];
 }
 
-function judgeStream({
-  name,
-  storage,
-  retention,
-  num_replicas: replicas,
-  consumers,
-  ...flags
-}: Stream): Finding {
+function judgeRetention({ name, retention, consumers }: Stream): Finding[] {
+  if (retention !== 'interest') return [];
+  return [
+    (consumers === 0 ? fail : warn)(
+      'routing',
+      `${name} has interest retention, so it drops events that no consumer's filter matches; consumers: ${String(consumers)}`,
+      'Create durable consumers for all its subjects, or use a stream with limits retention.',
+    ),
+  ];
+}
+
+function judgeStorage({ name, storage, num_replicas: replicas, ...flags }: Stream): Finding {
   if (flags.no_ack === true || flags.sealed)
     return fail(
       'durable',
       `${name} is sealed, or does not acknowledge messages`,
       'Use a stream without sealed and no_ack.',
-    );
-  if (retention === 'interest' && consumers === 0)
-    return fail(
-      'routing',
-      `${name} has interest retention and no consumer, so it would acknowledge events and drop them`,
-      'Create a durable consumer first.',
     );
   const found = `${name} has ${storage} storage; replicas: ${String(replicas)}`;
   if (storage !== 'file') return fail('durable', found, 'Create the stream with file storage.');

@@ -1,3 +1,4 @@
+import { DeferError } from '@strandline/core';
 import type { ChannelModel, ConfirmChannel, Message as Returned } from 'amqplib';
 import { addressOf } from '../shared/address.js';
 import { tooLarge, unavailable } from '../shared/errors.js';
@@ -30,7 +31,7 @@ export class RabbitmqConnection implements Connection {
   readonly #maxBytes: number;
 
   /**
-   * The broker does not announce its size limit. It closes the channel at a larger message, which fails other keys too, so
+   * The broker does not announce its size limit. It closes the channel at a larger message, which interrupts other keys too, so
    * the connection that follows applies the limit itself. Any later one asks again, since the limit may have been raised.
    */
   constructor(options: ValidOptions, previous: RabbitmqConnection | null) {
@@ -114,14 +115,11 @@ export class RabbitmqConnection implements Connection {
         else
           // The connection reports its error after it has closed the channel.
           queueMicrotask(() => {
-            const limit = sizeLimitIn(this.#error) ?? Infinity;
-            reject(
-              content.length > limit ? bodyTooLarge(limit) : connectionError(this.#options, this.#error),
-            );
+            reject(this.#closedError(content.length));
           });
       };
       if (this.isOpen) this.#channel?.publish(exchange, address, content, properties, confirmed);
-      else reject(connectionError(this.#options, this.#error));
+      else reject(this.#closedError(content.length));
     });
   }
 
@@ -133,6 +131,13 @@ export class RabbitmqConnection implements Connection {
     setTimeout(() => {
       this.#socket.abort();
     }, CLOSE_TIMEOUT).unref();
+  }
+
+  /** A message is sent again at once if the channel was closed because of another one's size. */
+  #closedError(bytes: number): Error {
+    const limit = sizeLimitIn(this.#error);
+    if (limit === null) return connectionError(this.#options, this.#error);
+    return bytes > limit ? bodyTooLarge(limit) : new DeferError(0);
   }
 
   /** The broker returns a message before it confirms it. After a timeout, two messages can have one id. */
