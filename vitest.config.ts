@@ -25,6 +25,15 @@ const fixtures = 'test/kit/test/*fixture*.test.ts';
  */
 const alone = ['packages/outbox/test/trace.test.ts', 'packages/telemetry/test/tracing/tracing.test.ts'];
 
+/** Unit suites that play thousands of keys or schedules. They are a third of the unit suites' time. */
+const longUnits = [
+  'packages/core/test/{executor,parking}-model.test.ts',
+  'packages/kafka/test/relay/record-batch.test.ts',
+  'packages/pipeline/test/delivery/dead-letters/{active-keys,failing-keys,isolation}.test.ts',
+  'packages/pipeline/test/delivery/engine/outages.test.ts',
+  'packages/pipeline/test/delivery/origins/origins.test.ts',
+];
+
 /**
  * Long files start first, so that the run does not end with one of them alone. Files that mostly wait alternate with
  * those that use the processor, and those that write much follow those that read a log from its beginning.
@@ -130,7 +139,7 @@ export default defineConfig({
       project('unit', {
         isolate: false,
         include: ['packages/*/test/**/*.test.ts', 'examples/demo/test/*.test.ts'],
-        exclude: alone,
+        exclude: [...alone, ...longUnits],
       }),
       project('workspace', {
         isolate: false,
@@ -140,6 +149,7 @@ export default defineConfig({
       project('simulation', { include: ['test/simulation/**/*.test.ts', ...alone], exclude: [mutants] }),
       project('promises', { ...onSharedServers, include: promises }),
       // npm run test:full
+      project('long-unit', { isolate: false, include: longUnits }),
       project('integration', {
         ...onSharedServers,
         include: ['test/{integration,conformance}/**/*.test.ts'],
@@ -149,7 +159,7 @@ export default defineConfig({
         include: ['infra/servers/test/**/*.test.ts', fixtures],
         globalSetup: ['test/kit/src/global-setup-downloads.ts'],
       }),
-      project('mutants', { include: [mutants], testTimeout: 240_000 }),
+      project('mutants', { include: [mutants], testTimeout: 600_000 }),
     ],
     reporters: ['default', file('test/kit/src/harness/reporter.ts')],
     maxWorkers: 3,

@@ -32,7 +32,10 @@ const tasks = (...names) => [
 ];
 
 /** Names of the promise tests that wait for the full run: the third database, and slow variants of a test that stays. */
-const deferred = 'mariadb|wide rows|however many gaps|an earlier owner had settled|owners are stopped';
+const deferred = [
+  'mariadb|wide rows|however many gaps|an earlier owner had settled|owners are stopped',
+  '(?:^| )mysql: .*(?:200,000 rows|killed|5000 rows)',
+].join('|');
 
 const LINT = 'lint, and types of the tests';
 
@@ -48,7 +51,7 @@ const groups = {
     [LINT]: tasks('check:lint', 'check:test-types'),
     'remaining promises': [...projects('promises'), '-t', deferred],
     // Many of these wait for a timeout or a server, so three workers leave the processor idle at times.
-    'remaining suites': [...projects('integration', 'servers', 'mutants'), '--maxWorkers=4'],
+    'remaining suites': [...projects('integration', 'servers', 'mutants', 'long-unit'), '--maxWorkers=4'],
   },
 };
 

@@ -11,10 +11,10 @@ beforeAll(async () => {
 afterAll(() => build[Symbol.asyncDispose]());
 
 describe.each([
-  { name: 'delivery', runs: 2_000 },
-  { name: 'bursts', runs: 40 },
-  { name: 'overflow', runs: 60 },
-  { name: 'recovery', runs: 400 },
+  { name: 'delivery', runs: 3_000 },
+  { name: 'bursts', runs: 60 },
+  { name: 'overflow', runs: 90 },
+  { name: 'recovery', runs: 600 },
   { name: 'projections', runs: 60 },
 ] as const)('$name', ({ name, runs }) => {
   test(`the unchanged code passes ${String(runs)} more schedules`, async () => {
@@ -27,6 +27,12 @@ describe.each([
     );
     expect(violations(name, figures)).toEqual([]);
     expect(figures.runs).toBe(runs);
+  });
+
+  test('a seed always gives the same schedule', async () => {
+    const play = () => simulate(name, '--seed', String(testSeed), '--runs', String(Math.ceil(runs / 60)));
+    const [first, second] = [await play(), await play()];
+    expect(second).toEqual({ ...first, seconds: expect.any(Number) as number });
   });
 
   test.each(mutations[name])('a fault of one line is found: $name', async (mutation) => {

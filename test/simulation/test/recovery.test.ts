@@ -17,10 +17,4 @@ describe(`whichever of the log and the stores goes back in time (${String(RUNS)}
   test('schedules that failed before still pass', async () => {
     expect((await simulate('recovery', '--found')).broken).toEqual([]);
   });
-
-  test('a seed always gives the same schedule', async () => {
-    const play = () => simulate('recovery', '--seed', String(testSeed), '--runs', '10');
-    const [first, second] = [await play(), await play()];
-    expect(second).toEqual({ ...first, seconds: expect.any(Number) as number });
-  });
 });

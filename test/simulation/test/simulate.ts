@@ -9,10 +9,10 @@ const main = path.resolve(import.meta.dirname, '..', 'dist', 'main.js');
 
 /** Schedules of the short run. The long run continues where it ends. */
 export const SHORT_RUN: Readonly<Record<SimulationName, number>> = {
-  delivery: 2_000,
-  bursts: 40,
-  overflow: 60,
-  recovery: 400,
+  delivery: 1_000,
+  bursts: 20,
+  overflow: 30,
+  recovery: 200,
   projections: 60,
 };
 

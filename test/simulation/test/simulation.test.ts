@@ -45,10 +45,4 @@ describe(`under crashes, failures, hangs, freezes and late replies (${String(RUN
     expect(broken).toEqual([]);
     expect(runs).toBeGreaterThan(3);
   });
-
-  test('the same seeds give the same results', async () => {
-    const play = () => simulate('delivery', '--seed', String(testSeed), '--runs', '50');
-    const [first, second] = [await play(), await play()];
-    expect(second).toEqual({ ...first, seconds: expect.any(Number) as number });
-  });
 });
