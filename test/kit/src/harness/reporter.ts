@@ -4,6 +4,11 @@ import { requireVariable } from './required.js';
 
 /** Names the tests that were left out, and records the counts and failures that scripts/test.mjs adds up over several runs. */
 export default class SummaryReporter implements Reporter {
+  /** vitest prints the causes at the end, which an interrupted run does not reach. */
+  onTestCaseResult(test: TestCase): void {
+    if (test.result().state === 'failed') process.stderr.write(`failed: ${describeFailure(test)}\n`);
+  }
+
   onTestRunEnd(modules: readonly TestModule[]): void {
     printLeftOut(modules);
     const file = process.env['STRANDLINE_TEST_COUNTS'];
