@@ -592,8 +592,8 @@ const recovery: readonly Mutation[] = [
   {
     name: 'a dead letter that the history lacks accounts for its row',
     file: 'pipeline/recovery/verify/row-check.js',
-    line: 'row !== null && isUndeliverable(row) ?',
-    becomes: 'row !== null ?',
+    line: "if (config.onUndeliverable !== 'stop')",
+    becomes: 'if (letters.length > 0) return letters.map(({ event }) => event.id); else',
   },
   {
     name: 'a retry gives a handler the part of a row that could be read',
