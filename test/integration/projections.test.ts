@@ -41,11 +41,11 @@ async function replay(app: VerifyProject, flags: string): Promise<ReplaySummary 
 }
 
 /** A copy of the config under another name, which records its events under the key `v2:<key>`. */
-async function second(app: VerifyProject, startFrom: string): Promise<Pipeline> {
+async function second(app: VerifyProject, startFrom: string, suffix = '2'): Promise<Pipeline> {
   const original = readFileSync(app.folder.file(CONFIG));
   app.edit(
     `name: '${app.name}',`,
-    `name: '${app.name}_2', startFrom: { pipeline: '${app.name}', ${startFrom} },`,
+    `name: '${app.name}_${suffix}', startFrom: { pipeline: '${app.name}', ${startFrom} },`,
   );
   if (app.isPostgres) app.edit('    outbox: {', `    publication: 'strandline_${app.name}',\n    outbox: {`);
   app.edit("event.key + ' '", "'v2:' + event.key + ' '");
@@ -188,5 +188,30 @@ describe.each(sourceKinds)('on %s, with the config that init writes', (kind) => 
     await app.insert([8], 'b');
     expect(await next.waitFor({ key: 'b', id: 8, timeout: '1m' })).toEqual({ state: 'delivered' });
     expect(await next.verify()).toMatchObject({ verdict: 'complete', preexisting: 1 });
+  });
+
+  test('a second pipeline that loses its log while it catches up stops, and starts over under a new name', async () => {
+    await using app = await project(kind, "\n  onGap: 'repair',");
+    await app.start();
+    await app.insert([1, 3, 2], 'a');
+    await app.untilHandled(2);
+    await app.stop();
+    {
+      await using behind = await second(app, "at: 'earliest'");
+      await behind.control.hold('a');
+      await behind.start();
+      await waitUntil('it can be verified', () => behind.verify().catch(() => null));
+    }
+    await app.insert([4], 'a');
+    await app.loseLog(`${app.name}_2`);
+    // On MySQL the first pipeline has lost its log too, and repairs itself.
+    await app.deliver([5]);
+
+    await using stopped = await second(app, "at: 'earliest'");
+    await expect(stopped.start()).rejects.toThrow('start the pipeline under a new name');
+    await using next = await second(app, "at: 'earliest'", '3');
+    await next.start();
+    await waitUntil('it has caught up', () => next.status().startFrom?.caughtUp === true);
+    expect(ids(app, 'v2:a')).toEqual([1, 3, 2, 4]);
   });
 });

@@ -246,9 +246,9 @@ export class VerifyProject implements AsyncDisposable {
   }
 
   /** Drops the slot, or purges the binlog up to now. The pipeline must be stopped. */
-  async loseLog(): Promise<void> {
+  async loseLog(pipeline = this.name): Promise<void> {
     if (this.#postgres !== null) {
-      const slot = `strandline_${this.name}`;
+      const slot = `strandline_${pipeline}`;
       await this.#postgres.waitForSlot(slot, 'inactive');
       await this.sql(`select pg_drop_replication_slot('${slot}')`);
       return;

@@ -66,6 +66,11 @@ export class HistoryNotes {
     this.#notes = notes;
   }
 
+  /** The notes of all the pipeline's lists, as they were read. */
+  get all(): ReadonlyMap<string, string> {
+    return this.#notes;
+  }
+
   /** Where the pipeline first started. Undefined if that was before it had a history. */
   get origin(): Position | undefined {
     return this.#notes.get(ORIGIN);

@@ -1,5 +1,6 @@
 import { randomBytes } from 'node:crypto';
-import type { HistoryEntry, IdListStore } from '@strandline/core';
+import type { HistoryEntry, IdListStore, Position } from '@strandline/core';
+import { parseRepairPosition } from '../../support/repair-position.js';
 
 const NOTE = 'start from';
 const PREFIX = 'start:';
@@ -87,6 +88,12 @@ export class StartPlan {
 
   get note(): StartNote {
     return this.#note;
+  }
+
+  /** Whether an offset with this watermark has entries left to deliver. */
+  hasEntriesAfter(watermark: Position): boolean {
+    const at = parseRepairPosition(watermark);
+    return at?.plan === this.#note.plan && at.row < this.#note.events;
   }
 
   /** Some of the entries after a row, which must not be the last. Null if they are gone. */

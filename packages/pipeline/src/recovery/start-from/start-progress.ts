@@ -16,7 +16,7 @@ const RETRY_DELAY = 1_000;
 const MAX_LAG = 5_000;
 
 const LEFT_EARLY =
-  'The offset was moved or repaired before the history was delivered. strandline verify lists any missing rows.';
+  'The offset was moved or repaired before the history was delivered, so events may be missing or out of order. To rebuild the projection, clear it and start the pipeline under a new name.';
 
 /** Follows a pipeline with `startFrom` until it has caught up, and records that for all processes. */
 export class StartProgress {
@@ -104,9 +104,10 @@ export class StartProgress {
 
   async #leave(plan: StartPlan, { stream }: Session): Promise<void> {
     const { history, name } = this.#config;
-    const { plan: id, omissions } = plan.note;
+    const { plan: id, events, omissions } = plan.note;
     const spans = (await history?.store.state(name))?.spans ?? [];
     const wasDelivered =
+      events === 0 ||
       parseRepairPosition(stream.offset.watermark)?.plan === id ||
       spans.some((span) => planOf(span) === id && !isFromTable(span.through));
     await plan.update({ isOver: true, omissions: wasDelivered ? omissions : [...omissions, LEFT_EARLY] });

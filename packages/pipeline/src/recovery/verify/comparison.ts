@@ -5,6 +5,7 @@ import { Timeline } from '../../delivery/history/timeline.js';
 import { acceptRows, hasReusedIds, type BaselineList } from '../repair/baseline.js';
 import { RepairPlan } from '../repair/plan.js';
 import { referencesOf } from '../repair/rows.js';
+import { StartPlan } from '../repair/start-plan.js';
 import type { OnIds } from '../repair/unread-ids.js';
 import { IdJoin, type Reason } from '../../support/id-join.js';
 import { parseRepairPosition } from '../../support/repair-position.js';
@@ -122,6 +123,9 @@ export class Comparison {
       gaps,
       isBaselineUnsure: hasGap && (await this.#isUnsure(baseline)),
       isRetyped,
+      abandonsStart:
+        gap !== null &&
+        StartPlan.among(notes.all, lists, pipeline)?.hasEntriesAfter(log.offset.watermark) === true,
       hasRowsWithoutId: hasGap && (await outbox.hasRowsWithoutId?.()) === true,
       reused,
       hidden,

@@ -15,6 +15,8 @@ export interface Findings {
   /** Rows may have been deleted, unless a recorded row that is still there shows otherwise. */
   readonly looksEmptied: boolean;
   readonly isRetyped: boolean;
+  /** A repair would replace the rest of the list with which a pipeline with `startFrom` begins. */
+  readonly abandonsStart: boolean;
   /** There is a gap, and the table has rows that no repair can find. */
   readonly hasRowsWithoutId: boolean;
   /** The id of a missing row that may be older than delivered events of its key. */
@@ -82,7 +84,7 @@ export function gapDoubts({
 }
 
 export function risksOf(
-  { gap, isKept, late, reused, isRetyped, hidden }: Findings,
+  { gap, isKept, late, reused, isRetyped, hidden, abandonsStart }: Findings,
   missing: number,
 ): readonly string[] {
   const risks: readonly (string | false)[] = [
@@ -90,6 +92,8 @@ export function risksOf(
       (isKept
         ? `It moves the pipeline to this database for good (${gap.code}), and continues from the slot that is there.`
         : `It gives up the unread log (${gap.code}). Unread events whose rows were deleted will be lost.`),
+    abandonsStart &&
+      'It gives up the rest of the startFrom history, and with it the commit order and the events whose rows are gone. To keep both, clear the projection and start the pipeline under a new name instead.',
     hidden !== null && (gap !== null || missing > 0) && `It may leave out whole tables. ${hidden}`,
     late !== null && `It may deliver rows after newer events of their keys, such as row ${late}.`,
     reused !== null &&
