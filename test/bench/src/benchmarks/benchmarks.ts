@@ -69,7 +69,7 @@ const PARTS = {
     about: 'the SNS relay with the generated config, beside its bare client',
     commits: 'durable',
     rounds: 2,
-    run: relayPart('SnsBroker', 0.003, 0.001),
+    run: relayPart('SnsBroker', 0.001, 0.0002),
   },
   'batch-inbox': {
     about: 'exactly-once batches, beside bulk SQL',
