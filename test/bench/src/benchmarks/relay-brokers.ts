@@ -7,7 +7,6 @@ import { check } from '../readers/check.js';
 import { ReadingRecord } from '../readers/reading-record.js';
 import type { Reading } from '../readers/reading.js';
 import { connectEffects } from '../real-work/effects-database.js';
-import type { BrokerLane } from '../real-work/lane.js';
 import { EVENTS_PER_KEY } from '../real-work/measure.js';
 import type { Figure } from '../report/figure.js';
 import { grouped } from '../report/format.js';
@@ -98,7 +97,7 @@ async function publish(
   const lane = {
     kind: 'broker',
     config: 'generated',
-    factory: factory as BrokerLane['factory'],
+    factory,
     options: destination.options(),
   } as const;
   const reading = await backlog.withReader(async (reader) => {

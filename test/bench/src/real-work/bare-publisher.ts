@@ -92,7 +92,7 @@ const CLIENTS: Readonly<Record<BrokerLane['factory'], (options: Options) => Prom
     };
   },
   async relaySns({ topicArn: TopicArn, ...login }) {
-    const sns = new (await import('@aws-sdk/client-sns')).SNS(login as object);
+    const sns = new (await import('@aws-sdk/client-sns')).SNS(login);
     return {
       shape: [50, 10],
       send: (messages) =>
