@@ -53,7 +53,9 @@ describe('every insert committed after the start reaches the handler', () => {
         await sleep(testRandom() * (fromLaunch ? 1_000 : 300));
         await life.kill();
       }
-      await waitUntil('the writers have written', () => writers.committed > 300);
+      await waitUntil('the writers have written', () => writers.committed > 300, {
+        progress: () => writers.committed,
+      });
       await writers.stop();
       const last = await runs.start();
       const committed = await witness.events();

@@ -102,7 +102,9 @@ describe.each(databaseKinds)('%s: what a handler does by an inbox takes effect o
           await sleep(testRandom() * 300);
           former.signal('SIGCONT');
         }
-        await waitUntil('the writers have written', () => writers.committed > 200);
+        await waitUntil('the writers have written', () => writers.committed > 200, {
+          progress: () => writers.committed,
+        });
         await writers.stop();
         const committed = await witness.events();
         await counters.until(committed.length);

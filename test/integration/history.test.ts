@@ -22,7 +22,9 @@ describe.each(databaseKinds)('the history on %s', (kind) => {
     await stage.outbox.insertInOneTransaction(rowsInTurn(4_200, 7));
     await pipeline.bookmark('b');
     const later = await stage.insert('k1', 'ü\u0001😀');
-    await waitUntil('all are handled', () => stage.handled.length === 4_202);
+    await waitUntil('all are handled', () => stage.handled.length === 4_202, {
+      progress: () => stage.handled.length,
+    });
     await pipeline.stop();
 
     expect(byKey(await stage.replay(EARLIEST))).toEqual(byKey(stage.handled));

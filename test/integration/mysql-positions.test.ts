@@ -134,7 +134,9 @@ describe.each(servers)('where a pipeline goes on: %s', (_, kind, settings) => {
     }
     handled.push(...follower.payloads);
     await using rest = await Follower.start(db.url, { storage });
-    await waitUntil('all were handed out', () => handled.length + rest.events.length >= 9_001);
+    await waitUntil('all were handed out', () => handled.length + rest.events.length >= 9_001, {
+      progress: () => handled.length + rest.events.length,
+    });
     expect([...handled, ...rest.payloads]).toEqual([...numbered(9_000, 'r'), 'last']);
   });
 

@@ -49,7 +49,9 @@ describe.each(databaseKinds)(
       await pipeline.start();
 
       await using writers = outbox.writers({ keys: 40 });
-      await waitUntil('the writers have written', () => writers.committed >= 1_500);
+      await waitUntil('the writers have written', () => writers.committed >= 1_500, {
+        progress: () => writers.committed,
+      });
       await writers.stop();
       const committed = await witness.events();
       await history.untilSucceeded(committed.length);

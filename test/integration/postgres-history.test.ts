@@ -104,7 +104,9 @@ describe('a log reader yields every event in order', () => {
     await waitUntil('they have written', () => writers.committed >= 150);
     await using early = await reader(app, 'earliest');
     await using late = await reader(app, 'now');
-    await waitUntil('they have written on', () => writers.committed >= 300);
+    await waitUntil('they have written on', () => writers.committed >= 300, {
+      progress: () => writers.committed,
+    });
     await writers.stop();
     const committed = (await witness.events()).map(({ id }) => id);
     const all = await read(early, committed.length);

@@ -25,7 +25,7 @@ test.each(databaseKinds)(
     });
     await pipeline.start();
     await using writers = outbox.writers({ linger: 0, interval: 0, rows: 1, rollbacks: 0, keys: 500 });
-    await waitUntil('many were read back', () => seen.length >= 3_000, { deadlineMs: 30_000 });
+    await waitUntil('many were read back', () => seen.length >= 3_000, { progress: () => seen.length });
     await writers.stop();
     expect(notFound).toEqual([]);
   },
