@@ -88,7 +88,7 @@ describe.each(sourceKinds)('%s: a former owner that was paused during a takeover
     await outbox.insert(rowsInTurn(200, 20));
     await history.until('the owner is handling events', () => history.succeeded.size >= 50);
 
-    owner.signal('SIGSTOP');
+    await owner.suspend();
     await outbox.sessionsOf('stopped').end('owner');
     await history.untilSucceeded(200);
     // After a quick takeover, the pause could be too short for the process to detect.

@@ -123,6 +123,10 @@ process.on('message', (message: ToProcess) => {
     case 'disk':
       disk?.fill(message.full);
       break;
+    case 'suspend':
+      send({ type: 'suspending' });
+      process.kill(process.pid, 'SIGSTOP');
+      break;
     case 'stop':
       void pipeline.stop();
       break;

@@ -88,12 +88,16 @@ export type ToProcess =
   | { readonly type: 'clock'; readonly milliseconds: number }
   /** From now on there is no room for offsets, or there is again. File store only. */
   | { readonly type: 'disk'; readonly full: boolean }
+  /** The process sends itself SIGSTOP. */
+  | { readonly type: 'suspend' }
   | { readonly type: 'stop' };
 
 export type FromProcess =
   /** `start()` has resolved. */
   | { readonly type: 'started' }
   | { readonly type: 'report'; readonly id: number; readonly report: ProcessReport }
+  /** The process runs nothing else before its SIGSTOP. */
+  | { readonly type: 'suspending' }
   /** The pipeline has stopped, or could not start. */
   | { readonly type: 'ended'; readonly error: { readonly code: string; readonly message: string } | null };
 

@@ -101,6 +101,19 @@ export class PipelineProcess implements AsyncDisposable {
     this.#child.kill(signal);
   }
 
+  /**
+   * SIGSTOP between two tasks of its event loop, until `signal('SIGCONT')`. A signal from outside can also arrive between
+   * the pipeline's decision to call the handler and the handler's first statement.
+   */
+  suspend(): Promise<void> {
+    return new Promise((resolve) => {
+      this.#child.on('message', (message: FromProcess) => {
+        if (message.type === 'suspending') resolve();
+      });
+      this.#send({ type: 'suspend' });
+    });
+  }
+
   /** SIGKILL: no handler ends, nothing is saved. Resolves when the process is gone. */
   async kill(): Promise<void> {
     this.signal('SIGKILL');
