@@ -71,6 +71,53 @@ describe.each(sourceKinds)('on %s', (kind) => {
   });
 });
 
+describe('the rows of a waiting key that other keys have overtaken', () => {
+  /** Rows 2 to 4 wait. The point that `mark` takes lies between rows 5 and 6 of another key, which are handled. */
+  async function overtake<T>(app: VerifyProject, mark: () => Promise<T>): Promise<T> {
+    await init(app);
+    await app.deliver([1]);
+    await (await app.start()).control.hold('waits');
+    await app.insert([2, 3, 4], 'waits');
+    await app.insert([5], 'other');
+    const marked = await mark();
+    await app.insert([6], 'other');
+    await app.untilHandled(5, 6);
+    await app.stop();
+    return marked;
+  }
+
+  async function expectWhole(app: VerifyProject): Promise<void> {
+    await app.insert([7], 'waits');
+    await app.untilHandled(7);
+    expect(app.handled('waits')).toEqual(['2', '3', '4', '7']);
+    expect(app.handled('other')).toEqual(['5', '6']);
+    expect(await app.verify()).toMatchObject({ verdict: 'complete' });
+  }
+
+  test.each(['postgres', 'mysql', 'mariadb'] as const)(
+    '%s: are repaired when the log begins after them',
+    async (kind) => {
+      await using app = await VerifyProject.create(kind, servers);
+      const purge = await overtake(app, () => app.markLog());
+      await purge();
+
+      await (await app.start()).control.release('waits');
+      await expectWhole(app);
+    },
+  );
+
+  test('are repaired when the offset was moved past them', async () => {
+    await using app = await VerifyProject.create('postgres', servers);
+    const [now] = await overtake(app, () => app.sql('select pg_current_wal_insert_lsn()::text as lsn'));
+    expect((await app.command(`offsets set ${String(now?.['lsn'])}:0 --yes`)).code).toBe(0);
+    expect((await app.command('keys release waits')).code).toBe(0);
+
+    expect((await app.command('verify --repair --yes')).code).toBe(0);
+    await app.start();
+    await expectWhole(app);
+  });
+});
+
 test('a gap before a new snapshot does not keep a later one from being repaired', async () => {
   await using app = await VerifyProject.create('postgres', servers);
   await init(app);

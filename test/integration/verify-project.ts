@@ -247,24 +247,39 @@ export class VerifyProject implements AsyncDisposable {
 
   /** Drops the slot, or purges the binlog up to now. The pipeline must be stopped. */
   async loseLog(pipeline = this.name): Promise<void> {
-    if (this.#postgres !== null) {
-      const slot = `strandline_${pipeline}`;
-      await this.#postgres.waitForSlot(slot, 'inactive');
-      await this.sql(`select pg_drop_replication_slot('${slot}')`);
-      return;
+    if (this.#postgres === null) return (await this.markLog())();
+    const slot = `strandline_${pipeline}`;
+    await this.#postgres.waitForSlot(slot, 'inactive');
+    await this.sql(`select pg_drop_replication_slot('${slot}')`);
+  }
+
+  /** Returns a function that advances the slot, or purges the binlog, up to this point. The pipeline must be stopped by then. */
+  async markLog(): Promise<() => Promise<void>> {
+    const postgres = this.#postgres;
+    if (postgres === null) {
+      await this.sql('flush binary logs');
+      const newest = String((await this.sql('show binary logs')).at(-1)?.['Log_name']);
+      return () => this.#purge(newest);
     }
+    const slot = `strandline_${this.name}`;
+    const [now] = await this.sql('select pg_current_wal_insert_lsn()::text as lsn');
+    return async () => {
+      await postgres.waitForSlot(slot, 'inactive');
+      await this.sql(`select pg_replication_slot_advance('${slot}', '${String(now?.['lsn'])}')`);
+    };
+  }
+
+  async #purge(newest: string): Promise<void> {
     await withConnection(this.#admin, async (connection) => {
       const query = async (sql: string): Promise<mysql.RowDataPacket[]> =>
         (await connection.query<mysql.RowDataPacket[]>(sql))[0];
-      await query('flush binary logs');
-      const newest = String((await query('show binary logs')).at(-1)?.['Log_name']);
       await waitUntil('the old files are purged', async () => {
         for (const { id } of await query(
           "select id as id from information_schema.processlist where command like 'Binlog Dump%'",
         ))
           await query(`kill ${String(id)}`).catch(() => undefined);
         await query(`purge binary logs to '${newest}'`);
-        return (await query('show binary logs')).length === 1;
+        return (await query('show binary logs'))[0]?.['Log_name'] === newest;
       });
     });
   }

@@ -632,6 +632,18 @@ const recovery: readonly Mutation[] = [
     becomes: ';',
   },
   {
+    name: 'a settled range of the log encloses the rows of a repair',
+    file: 'pipeline/recovery/repair/repair-stream.js',
+    line: 'this.#stream.compare(range.first, start) < 0',
+    becomes: 'false',
+  },
+  {
+    name: 'a repair keeps settled events that the history lacks',
+    file: 'pipeline/recovery/verify/plan-repair.js',
+    line: 'rows === 0 ? resume.completed',
+    becomes: 'true ? resume.completed',
+  },
+  {
     name: 'a skipped event stops a replay',
     file: 'pipeline/recovery/replay/skipped-live.js',
     line: 'return this.#found.has(event);',

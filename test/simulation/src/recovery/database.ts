@@ -130,6 +130,14 @@ export class Database {
     this.#disconnect();
   }
 
+  /** Purges the binlog up to a point and advances the slots to it. What follows can still be read. */
+  purge(point: number): void {
+    const { slots } = this.contents;
+    for (const [pipeline, confirmed] of slots) slots.set(pipeline, Math.max(confirmed, point));
+    this.contents.purged = Math.max(this.contents.purged, point);
+    this.#disconnect();
+  }
+
   /** A dump and restore: the table and its sequence move to a cluster with smaller positions. */
   move(): void {
     this.system += 1;

@@ -91,12 +91,19 @@ export class Faults {
       case 'move':
         return () => {
           this.mayStop ||= kind === 'move';
-          this.hasLostLog = true;
-          this.#hadHistoryAtLoss &&= this.#world.store.history.all(PIPELINE).length > 0;
-          this.#damaged();
+          this.#lostLog();
           if (kind === 'move') database.move();
           else database.loseLog();
         };
+      case 'purge log': {
+        const { end, incarnation } = database;
+        return () => {
+          // The point belongs to a log that is gone.
+          if (database.incarnation !== incarnation) return;
+          this.#lostLog();
+          database.purge(end);
+        };
+      }
       case 'reuse ids':
         return () => {
           this.#damaged();
@@ -157,6 +164,12 @@ export class Faults {
       this.mayStop ||= world.scenario.setup.log === 'slot';
       world.holds.clear();
     };
+  }
+
+  #lostLog(): void {
+    this.hasLostLog = true;
+    this.#hadHistoryAtLoss &&= this.#world.store.history.all(PIPELINE).length > 0;
+    this.#damaged();
   }
 
   #loseOffsets(lose: () => void): void {

@@ -15,6 +15,30 @@ function commit(at: number, keys: string): RecoveryScenario['commits'][number] {
 /** Minimized schedules that have failed before, or that few seeds reach. They stay the same when the drawing changes. */
 export const found: readonly { readonly name: string; readonly scenario: RecoveryScenario }[] = [
   {
+    name: 'a settled range across the start of a purged log enclosed the rows of the repair',
+    scenario: scenario(
+      279,
+      { log: 'binlog', onGap: 'repair' },
+      {
+        commits: [commit(100, 'a'), commit(1_400, 'ccc'), commit(1_545, 'b'), commit(1_672, 'a')],
+        faults: [{ at: 2_400, kind: 'purge log', down: 0, lag: 800 }],
+        commands: [{ at: 202, kind: 'hold', key: 'c', lasts: 2_500 }],
+      },
+    ),
+  },
+  {
+    name: 'a repair repeated an unrecorded event, and the purged log did not repeat the next one of its key',
+    scenario: scenario(
+      138,
+      { log: 'binlog' },
+      {
+        commits: [commit(1_606, 'b'), commit(1_608, 'a'), commit(1_948, 'a')],
+        faults: [{ at: 2_217, kind: 'purge log', down: 50, lag: 600 }],
+        commands: [{ at: 217, kind: 'hold', key: 'b', lasts: 2_500 }],
+      },
+    ),
+  },
+  {
     name: 'a row of a gap was taken for an undeliverable one whose id it had reused',
     scenario: scenario(
       501,

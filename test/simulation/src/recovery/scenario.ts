@@ -17,9 +17,9 @@ export interface PlannedRow {
  */
 export type Fault = { readonly down: number } & (
   | { readonly kind: 'crash' | 'lose offsets' | 'lose log' | 'move' | 'reuse ids' | 'end neighbour' }
-  /** In a prepared failover, streams read only what the standby has. */
+  /** In a prepared failover, streams read only what the standby has. A purge keeps the log of the last `lag`. */
   | {
-      readonly kind: 'prepared failover' | 'failover' | 'restore store' | 'restore offsets';
+      readonly kind: 'prepared failover' | 'failover' | 'restore store' | 'restore offsets' | 'purge log';
       readonly lag: number;
     }
 );
@@ -138,7 +138,34 @@ export function recoveryScenarioOf(seed: number): RecoveryScenario {
       };
     }),
   }));
-  return { seed, setup, commits: inOrder(commits), faults: inOrder(faults), commands: inOrder(commands) };
+  const purge = drawPurge(new Random(seed ^ 0x9e26));
+  return {
+    seed,
+    setup,
+    commits: inOrder([...commits, ...purge.commits]),
+    faults: inOrder([...faults, ...purge.faults]),
+    commands: inOrder([...commands, ...purge.commands]),
+  };
+}
+
+/**
+ * A purge that leaves the newest part of the log, with events on both sides of the log's new start. A held key usually
+ * keeps the watermark before that start, so that the offset has settled ranges across it.
+ */
+function drawPurge(random: Random): Pick<RecoveryScenario, 'commits' | 'faults' | 'commands'> {
+  if (!random.chance(0.2)) return { commits: [], faults: [], commands: [] };
+  const start = random.between(1_400, SPAN - 600);
+  const lag = random.pick([60, 150, 600]);
+  const commits = times(random.between(3, 6), () => ({
+    at: start + random.between(-200, lag),
+    rows: [{ key: random.pick(KEYS), fate: 'ok' } as const],
+  }));
+  const hold = { at: start - 1_400, kind: 'hold', key: random.pick(KEYS), lasts: 2_500 } as const;
+  return {
+    commits,
+    faults: [{ at: start + lag, kind: 'purge log', lag, down: random.pick([0, 0, 50]) }],
+    commands: random.chance(0.7) ? [hold] : [],
+  };
 }
 
 function drawSetup(random: Random, gaps: Random): Setup {
@@ -164,7 +191,7 @@ function drawSetup(random: Random, gaps: Random): Setup {
 }
 
 function drawFault(random: Random, { sharedStore, neighbour }: Setup): Scheduled<Fault> {
-  const kind = random.weighted<Fault['kind']>({
+  const kind = random.weighted<Exclude<Fault['kind'], 'purge log'>>({
     crash: 2,
     'prepared failover': 4,
     failover: 3,

@@ -2,6 +2,7 @@ import { once } from 'node:events';
 import type {
   Offset,
   Position,
+  PositionRange,
   ReadOptions,
   SourceBatch,
   SourceIdentity,
@@ -35,7 +36,7 @@ export class RepairStream implements SourceStream {
   constructor(parts: RepairStreamParts) {
     this.#parts = parts;
     this.#stream = parts.stream;
-    this.offset = parts.offset;
+    this.offset = { ...parts.offset, completed: this.#completed() };
     this.lost = parts.stream.lost;
   }
 
@@ -89,6 +90,23 @@ export class RepairStream implements SourceStream {
   async close(): Promise<void> {
     this.#closing.abort();
     await Promise.all([this.#parts.outbox?.close(), this.#stream.close()]);
+  }
+
+  /**
+   * The claimed ranges, divided where the repair meets the log. The repair is placed at the position where the log continues,
+   * so a range of the log that began before that position would enclose all of its rows, and they would pass for settled.
+   * That happens when the binlog was purged, or the offset was moved, into the events that had overtaken a waiting key.
+   * The ranges of the log are the source's, which has dropped those that a fork or new tables have made void.
+   */
+  #completed(): readonly PositionRange[] {
+    const { watermark: start, completed } = this.#stream.offset;
+    const ofRows = this.#parts.offset.completed
+      .filter(({ first }) => this.#rowOf(first) !== null)
+      .map((range) => (this.#rowOf(range.last) === null ? { ...range, last: start } : range));
+    const ofLog = completed
+      .filter(({ last }) => this.#stream.compare(last, start) > 0)
+      .map((range) => (this.#stream.compare(range.first, start) < 0 ? { ...range, first: start } : range));
+    return [...ofRows, ...ofLog];
   }
 
   #rowOf(position: Position): number | null {

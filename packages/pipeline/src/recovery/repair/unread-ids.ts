@@ -4,6 +4,7 @@ import {
   type LogReader,
   type LogReaderRequest,
   type Offset,
+  type OutboxEvent,
   type Position,
   type PositionRange,
 } from '@strandline/core';
@@ -72,8 +73,7 @@ export async function readIds(
 ): Promise<void> {
   const settled = new AlreadySettled({ watermark: reader.start, completed }, (a, b) => reader.compare(a, b));
   try {
-    if (reader.compare(reader.start, end) >= 0) return;
-    for await (const { events, passed } of reader.read({ undeliverable: 'include' })) {
+    for await (const events of eventsUntil(reader, end, signal)) {
       const ids = { pending: [] as string[], delivered: [] as string[] };
       for (const event of events.filter(({ position }) => skips?.(position) !== true))
         ids[!isUndeliverable(event) && settled.covers(event.position) ? 'delivered' : 'pending'].push(
@@ -81,11 +81,23 @@ export async function readIds(
         );
       for (const state of ['pending', 'delivered'] as const)
         if (ids[state].length > 0) await onIds(ids[state], state);
-      if (passed !== null && reader.compare(passed, end) >= 0) return;
     }
-    signal.throwIfAborted();
-    invariant(false, 'a log reader ended before it was closed');
   } finally {
     await reader.close();
   }
+}
+
+/** The reader's events, undeliverable ones included, until it has passed `end`. */
+export async function* eventsUntil(
+  reader: LogReader,
+  end: Position,
+  signal: AbortSignal,
+): AsyncGenerator<readonly OutboxEvent[]> {
+  if (reader.compare(reader.start, end) >= 0) return;
+  for await (const { events, passed } of reader.read({ undeliverable: 'include' })) {
+    yield events;
+    if (passed !== null && reader.compare(passed, end) >= 0) return;
+  }
+  signal.throwIfAborted();
+  invariant(false, 'a log reader ended before it was closed');
 }

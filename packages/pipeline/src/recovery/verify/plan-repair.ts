@@ -16,6 +16,7 @@ import {
 import { Comparison, type Compared, type Restarted } from './comparison.js';
 import { loadBaseline, loadOffset, type CheckedOffset, type VerifyContext } from './context.js';
 import { distinct } from './gaps.js';
+import { recordedRanges } from './recorded-ranges.js';
 import { readRemainingLog, type RemainingLog } from './remaining-log.js';
 import type { MissingRow, VerifyOptions, VerifyReport } from './report.js';
 
@@ -120,13 +121,14 @@ export async function planRepair(
     // Even an empty plan runs: the session that it needs records the new start in the history.
     const rows = await plan.write(plannedIds(comparison, expected));
     const { pending } = await expected.join(context.signal);
+    const completed = rows === 0 ? resume.completed : await recordedRanges(context, resume);
     await context.confirmLock();
     await noteRepaired(context, compared, plan.id);
     if (pending < expected.rows) await plan.noteDeletedRows(false);
     await plan.finish(rows);
     mayBeUsed = true;
     await planned?.(rows, log.offset.watermark);
-    await replaceOffset(context, log.offset, { ...resume, watermark: repairPosition(at) });
+    await replaceOffset(context, log.offset, { ...resume, watermark: repairPosition(at), completed });
     await plan.removeOthers();
     return { found, at, rows, continued: false };
   } finally {

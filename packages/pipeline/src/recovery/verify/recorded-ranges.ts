@@ -1,0 +1,45 @@
+import { isUndeliverable, type OffsetChange, type OutboxEvent, type PositionRange } from '@strandline/core';
+import { logSpans, type Compare } from '../../delivery/history/spans.js';
+import { AlreadySettled } from '../../delivery/session/already-settled.js';
+import { eventsUntil } from '../repair/unread-ids.js';
+import type { VerifyContext } from './context.js';
+
+/**
+ * The settled ranges that an offset may keep when a repair is put before it: those before the first event that the offset
+ * has as settled and the history does not.
+ *
+ * The offset is saved more often than the history, so after a crash it knows of a few more settled events. A repair goes by
+ * the history, and repeats those of them that precede the log. Suppose that events 1 and 2 of a key were both handled just
+ * before the crash, and the binlog now begins between them. If event 2 stayed settled, the key would see 1, 2, 1.
+ */
+export async function recordedRanges(
+  context: VerifyContext,
+  resume: OffsetChange,
+): Promise<readonly PositionRange[]> {
+  const { config, source, history, outbox, pipeline, signal, log } = context;
+  const { identity, watermark, completed } = resume;
+  if (completed.length === 0) return [];
+  const spans = (await history.state(pipeline))?.spans ?? [];
+  const pending = new Set(await history.pendingIds(pipeline));
+  const end = await outbox.logEnd();
+  await using reader = await source.reader({ pipeline, signal, log, from: { after: watermark, identity } });
+  const compare: Compare = (a, b) => reader.compare(a, b);
+  const recordedTo = logSpans(spans, compare).at(-1)?.through ?? watermark;
+  const settled = new AlreadySettled(resume, compare);
+  const isUnrecorded = (event: OutboxEvent): boolean =>
+    // An event that an operator has skipped is never recorded, and no repair repeats it.
+    !(isUndeliverable(event) && config.onUndeliverable === 'stop') &&
+    (pending.has(event.id) || compare(event.position, recordedTo) > 0);
+  let reached = watermark;
+  for await (const events of eventsUntil(reader, end, signal)) {
+    for (const event of events) {
+      if (settled.lookUp(event.position) === 'settled' && isUnrecorded(event))
+        return completed
+          .filter(({ first }) => compare(first, reached) <= 0)
+          .map((range) => (compare(range.last, reached) > 0 ? { ...range, last: reached } : range));
+      if (settled.passed) return completed;
+      reached = event.position;
+    }
+  }
+  return completed;
+}
