@@ -8,6 +8,7 @@ import { runDbaPlan } from '../chaos/src/dba/run.js';
 test.each([
   ['postgres', 'unpublish-table'],
   ['mysql', 'promote'],
+  ['mariadb', 'promote'],
 ] as const)(
   '%s, routine DDL and then %s: every row is delivered, or the pipeline stops with the right error',
   { timeout: 300_000 },

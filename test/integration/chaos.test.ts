@@ -1,19 +1,17 @@
 import { testSeed } from '@strandline/test-kit';
 import { describe, expect, test } from 'vitest';
 import { failureText } from '../chaos/src/failure.js';
+import { DATABASES } from '../chaos/src/names.js';
 import { drawPlan } from '../chaos/src/plan.js';
 import { runPlan } from '../chaos/src/run.js';
 
-/** The shortest run in which every seed has three faults. `npm run chaos` runs for hours. */
-const MINUTES = 0.35;
+/** About fifteen faults on each database. `npm run chaos` runs for hours. */
+const MINUTES = 1;
 
-/** MySQL and MariaDB share a source, so they alternate with the seed. */
-const DATABASES = ['postgres', testSeed % 2 === 0 ? 'mariadb' : 'mysql'] as const;
-
-describe.each(DATABASES)('%s: a short run of chaos', (database) => {
+describe.each(DATABASES)('%s: a minute of chaos', (database) => {
   test(
     'loses nothing, swaps nothing, has one owner at a time, and comes to rest',
-    { timeout: 300_000 },
+    { timeout: 360_000 },
     async () => {
       const outcome = await runPlan(drawPlan(testSeed, MINUTES, database));
       if (outcome.faults.length > 0) expect.fail(failureText(outcome));
