@@ -1,15 +1,14 @@
-import { cpSync, mkdirSync } from 'node:fs';
+import { cpSync } from 'node:fs';
 import path from 'node:path';
 import { nodeProgram, nodeVersions } from '@strandline/servers';
 import { NpmPackages, testDatabase } from '@strandline/test-kit';
 import semver from 'semver';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { packTarballs } from '../../infra/release/src/index.ts';
 import { expectApplicationWorks, writeApplication } from './package/application.js';
 import { expectFirstPipeline } from './package/first-pipeline.js';
-import { expectFirstStepsOnMysql, expectManualWorks, followInstalling } from './package/getting-started.js';
+import { installTarballs } from './package/getting-started.js';
 import { writeJestProject } from './package/jest.js';
-import { INSTALL_TIMEOUT, Project, root, version } from './package/project.js';
+import { INSTALL_TIMEOUT, Project, root } from './package/project.js';
 
 /** Compiles only while the types are real: an unresolved import would turn them into `any`. */
 const PROGRAM = `
@@ -73,43 +72,15 @@ const tool = async (name: string): Promise<string> =>
 
 let project: Project;
 let tarballs: string[];
-let installLog: string;
 
 beforeAll(async () => {
   project = new Project();
-  mkdirSync(project.file('clone/release'), { recursive: true });
-  tarballs = await packTarballs(root, project.file('clone/release'));
-  [installLog] = await Promise.all([followInstalling(project, project.file('clone')), tools.install()]);
+  [{ tarballs }] = await Promise.all([installTarballs(project), tools.install()]);
   writeApplication(project);
 }, INSTALL_TIMEOUT);
 afterAll(() => project[Symbol.asyncDispose]());
 
 describe('the tarballs', { timeout: INSTALL_TIMEOUT }, () => {
-  test('ask the registry for none of our names, and install without an engine warning', () => {
-    expect(installLog).not.toContain('EBADENGINE');
-    const lookups = (installLog.match(/https?:\/\/\S+/g) ?? []).map((url) => new URL(url).pathname).join();
-    expect(lookups).toContain('mysql2');
-    expect(lookups).not.toContain('strandline');
-  });
-
-  test.each(['strandline', '@strandline/outbox'])('%s has its README and LICENSE', (name) => {
-    expect(project.read(`node_modules/${name}/README.md`).toLowerCase()).toMatch(`# ${name}\n`);
-    expect(project.read(`node_modules/${name}/LICENSE`)).toContain('Apache License');
-  });
-
-  test('deliver a Postgres outbox in order, with Redis offsets, the console and threads', async () => {
-    expect((await project.run(project.strandline, ['--version'])).stdout).toBe(`${version}\n`);
-    await expectFirstPipeline(project);
-  });
-
-  test('work as the manual says, from first steps to a replay and a dropped slot', async () => {
-    await expectManualWorks(project);
-  });
-
-  test("accept the manual's first table on MySQL", async () => {
-    await expectFirstStepsOnMysql(project);
-  });
-
   test('suffice to build the example store, which passes its conformance suite', async () => {
     await using db = await testDatabase();
     const example = project.file('postgres-offsets');

@@ -1,0 +1,40 @@
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { expectFirstPipeline } from './package/first-pipeline.js';
+import { expectFirstStepsOnMysql, expectManualWorks, installTarballs } from './package/getting-started.js';
+import { INSTALL_TIMEOUT, Project, version } from './package/project.js';
+
+let project: Project;
+let installLog: string;
+
+beforeAll(async () => {
+  project = new Project();
+  ({ log: installLog } = await installTarballs(project));
+}, INSTALL_TIMEOUT);
+afterAll(() => project[Symbol.asyncDispose]());
+
+describe('the tarballs, installed with npm', { timeout: INSTALL_TIMEOUT }, () => {
+  test('ask the registry for none of our names, and install without an engine warning', () => {
+    expect(installLog).not.toContain('EBADENGINE');
+    const lookups = (installLog.match(/https?:\/\/\S+/g) ?? []).map((url) => new URL(url).pathname).join();
+    expect(lookups).toContain('mysql2');
+    expect(lookups).not.toContain('strandline');
+  });
+
+  test.each(['strandline', '@strandline/outbox'])('%s has its README and LICENSE', (name) => {
+    expect(project.read(`node_modules/${name}/README.md`).toLowerCase()).toMatch(`# ${name}\n`);
+    expect(project.read(`node_modules/${name}/LICENSE`)).toContain('Apache License');
+  });
+
+  test('deliver a Postgres outbox in order, with Redis offsets, the console and threads', async () => {
+    expect((await project.run(project.strandline, ['--version'])).stdout).toBe(`${version}\n`);
+    await expectFirstPipeline(project);
+  });
+
+  test('work as the manual says, from first steps to a replay and a dropped slot', async () => {
+    await expectManualWorks(project);
+  });
+
+  test("accept the manual's first table on MySQL", async () => {
+    await expectFirstStepsOnMysql(project);
+  });
+});
