@@ -1,7 +1,8 @@
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config';
-import { BaseSequencer, type ProjectConfig, type TestSpecification } from 'vitest/node';
+import type { ProjectConfig } from 'vitest/node';
+import { LongestFirst } from './test/kit/src/harness/longest-first.js';
 
 const file = (path: string): string => fileURLToPath(new URL(path, import.meta.url));
 
@@ -34,65 +35,7 @@ const longUnits = [
   'packages/pipeline/test/delivery/origins/origins.test.ts',
 ];
 
-/**
- * Long files start first, so that the run does not end with one of them alone. Files that mostly wait alternate with
- * those that use the processor, and those that write much follow those that read a log from its beginning.
- */
-const LONG = [
-  'simulation',
-  'recovery',
-  'mutants',
-  'package',
-  'mysql-liveness',
-  'prune-shared-store',
-  'package-git',
-  'liveness',
-  'chaos',
-  'mysql-half-open',
-  'chaos-dba',
-  'final-release',
-  'kafka-chaos',
-  'bounded-memory',
-  'exactly-once-effects',
-  'few-duplicates',
-  'per-key-order',
-  'log-reader-mysql',
-  'mysql-continuity',
-  'source-mysql',
-  'parking-killed',
-  'replay-cli',
-  'webhook-receivers',
-  'take-overs',
-  'relay-rabbitmq',
-  'crash-poison',
-  'relay-sns',
-  'dead-letter-store',
-  'relay-sqs',
-  'kafka-demo',
-  'postgres-failover',
-  'major-upgrade',
-  'failover-postgres',
-  'failover-mysql',
-  'verify',
-  'replay-sequence',
-  'on-gap',
-  // Not beside `kafka-demo`, whose broker and four workers would starve its restarts.
-  'demo',
-  'completeness',
-];
-
-class LongOnesFirst extends BaseSequencer {
-  override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
-    const place = ({ moduleId }: TestSpecification): number => {
-      const at = LONG.findIndex((name) => moduleId.endsWith(`/${name}.test.ts`));
-      return at < 0 ? LONG.length : at;
-    };
-    // Sorting keeps the order of the rest.
-    return (await super.sort(files)).toSorted((a, b) => place(a) - place(b));
-  }
-}
-
-/** The test of each promise in docs/reference/promises.md. */
+/** One test of each of the first seven promises in docs/reference/promises.md. */
 const promises = [
   'completeness',
   'late-commits',
@@ -148,7 +91,7 @@ export default defineConfig({
       }),
       project('simulation', { include: ['test/simulation/**/*.test.ts', ...alone], exclude: [mutants] }),
       project('promises', { ...onSharedServers, include: promises }),
-      // npm run test:full
+      // npm run test:ci and npm run test:full divide these by test/kit/src/harness/selection.ts
       project('long-unit', { isolate: false, include: longUnits }),
       project('integration', {
         ...onSharedServers,
@@ -163,6 +106,6 @@ export default defineConfig({
     ],
     reporters: ['default', file('test/kit/src/harness/reporter.ts')],
     maxWorkers: 3,
-    sequence: { sequencer: LongOnesFirst },
+    sequence: { sequencer: LongestFirst },
   },
 });

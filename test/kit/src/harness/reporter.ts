@@ -1,8 +1,14 @@
 import { appendFileSync } from 'node:fs';
 import type { Reporter, TestCase, TestModule } from 'vitest/node';
 import { requireVariable } from './required.js';
+import { timeLines, type Times } from './times.js';
 
-/** Names the tests that were left out, and records the counts and failures that scripts/test.mjs adds up over several runs. */
+const SLOWEST_SHOWN = 10;
+
+/**
+ * Names the slowest files and the tests that were left out. Records the counts, failures and times that
+ * scripts/test.mjs adds up over several runs.
+ */
 export default class SummaryReporter implements Reporter {
   /** vitest prints the causes at the end, which an interrupted run does not reach. */
   onTestCaseResult(test: TestCase): void {
@@ -10,6 +16,9 @@ export default class SummaryReporter implements Reporter {
   }
 
   onTestRunEnd(modules: readonly TestModule[]): void {
+    const times = timesOf(modules);
+    const slowest = timeLines(times).slice(0, SLOWEST_SHOWN);
+    if (slowest.length > 1) process.stderr.write(`Slowest files:\n${slowest.join('\n')}\n`);
     printLeftOut(modules);
     const file = process.env['STRANDLINE_TEST_COUNTS'];
     if (file === undefined) return;
@@ -21,8 +30,21 @@ export default class SummaryReporter implements Reporter {
       failed: failures.length,
       skipped: tests('skipped').length,
     };
-    appendFileSync(file, `${JSON.stringify({ ...counts, failures })}\n`);
+    appendFileSync(file, `${JSON.stringify({ ...counts, failures, times })}\n`);
   }
+}
+
+/** Includes a file's imports and hooks. A file in which no test ran has no time. */
+function timesOf(modules: readonly TestModule[]): Times {
+  const ran = (test: TestCase): boolean => ['passed', 'failed'].includes(test.result().state);
+  return Object.fromEntries(
+    modules
+      .filter(({ children }) => [...children.allTests()].some(ran))
+      .map((module) => {
+        const { collectDuration, duration } = module.diagnostic();
+        return [module.relativeModuleId, Math.round((collectDuration + duration) / 100) / 10];
+      }),
+  );
 }
 
 function describeFailure(test: TestCase): string {
