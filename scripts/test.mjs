@@ -1,11 +1,14 @@
 /**
- * The test commands. Each installs and builds first.
+ * The test commands. Each installs and builds first. CONTRIBUTING.md describes the flags, and
+ * test/kit/src/harness/selection.ts says which command runs which file.
  *
- *   npm test               static checks, unit suites, a short simulation, and the promises on real servers
- *   npm run test:full      the linter, and every other suite
- *   npm test -- NAME …     the matching suites of either group and nothing else; the arguments go to vitest
+ *   npm test                     static checks, unit suites, a short simulation, and the promises on real servers
+ *   npm run test:ci              the linter, and the most valuable of the other suites
+ *   npm run test:full -- PART …  the long suite, which is everything else, on a new seed
+ *   npm test -- NAME …           the matching suites of any command and nothing else; the arguments go to vitest
  */
-import { spawn } from 'node:child_process';
+import { execFileSync, spawn } from 'node:child_process';
+import { randomInt } from 'node:crypto';
 import {
   chmodSync,
   existsSync,
@@ -18,79 +21,194 @@ import {
 } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import path from 'node:path';
+import { parseArgs } from 'node:util';
 import { build, install, requireNode, root, say, turbo, turboEnvironment } from './prepare.mjs';
-
-const vitest = [path.join(root, 'node_modules', 'vitest', 'vitest.mjs'), 'run'];
-const projects = (...names) => [...vitest, ...names.map((name) => `--project=${name}`)];
-const tasks = (...names) => [
-  turbo,
-  'run',
-  ...names,
-  '--continue',
-  '--output-logs=errors-only',
-  `--concurrency=${availableParallelism() + 1}`,
-];
-
-/** Names of the promise tests that wait for the full run: the third database, and slow variants of a test that stays. */
-const deferred = [
-  'mariadb|wide rows|however many gaps|an earlier owner had settled|owners are stopped',
-  '(?:^| )mysql: .*(?:200,000 rows|killed|5000 rows)',
-].join('|');
-
-const LINT = 'lint, and types of the tests';
-
-const groups = {
-  quick: {
-    'static checks': tasks('check:format', 'check:types'),
-    // One run for all packages, so that each source file is transformed once.
-    'unit suites': projects('unit', 'workspace'),
-    'simulation and promises': [...projects('simulation', 'promises'), '-t', `^(?!.*(${deferred}))`],
-  },
-  full: {
-    // The build checks the types of the packages, and check:types those of the console page.
-    [LINT]: tasks('check:lint', 'check:test-types'),
-    'remaining promises': [...projects('promises'), '-t', deferred],
-    // Many of these wait for a timeout or a server, so three workers leave the processor idle at times.
-    'remaining suites': [...projects('integration', 'servers', 'mutants', 'long-unit'), '--maxWorkers=4'],
-  },
-};
-
-const [group, ...args] = process.argv.slice(2);
-const steps = args.length === 0 ? groups[group] : { 'selected suites': [...vitest, ...args] };
 
 requireNode(20, 19);
 await install();
 await build();
 
-/** Each vitest run appends a line to it (test/kit/src/harness/reporter.ts). */
-const countsFile = path.join(root, '.cache', `test-counts-${process.pid}.jsonl`);
-mkdirSync(path.dirname(countsFile), { recursive: true });
-writeFileSync(countsFile, '');
+const { ciRuns, listTestFiles, longRuns, partsConcerning, quickRuns } =
+  await import('../test/kit/dist/harness/runs.js');
+const { PARTS } = await import('../test/kit/dist/harness/selection.js');
+const { readTimes, recordTimes, timeKey, timeLines } = await import('../test/kit/dist/harness/times.js');
 
-const runs = runsInMemory();
-if (runs !== undefined) process.env.STRANDLINE_TEST_RUNS = runs;
+const vitest = [path.join(root, 'node_modules', 'vitest', 'vitest.mjs'), 'run'];
+const print = (...lines) => process.stdout.write(lines.map((line) => `${line}\n`).join(''));
 
-// MySQL downloads during the static checks. The tests that need it report a failure.
-const { prepareMysql } = await import('../infra/servers/dist/index.js');
-if (args.length === 0) prepareMysql().catch(() => undefined);
+const [tier, ...words] = process.argv.slice(2);
+const isRecording = words.includes('--record-times');
+const isDryRun = words.includes('--dry-run');
+const args = words.filter((word) => word !== '--record-times' && word !== '--dry-run');
+const isSelection = tier === 'quick' && args.length > 0;
 
-const { downloadAll } = await import('../test/kit/dist/global-setup-downloads.js');
+/** A step has a `name` and a `command`. One that runs listed files also has the fields of a `Run`. */
+const steps = isSelection ? selectedSteps() : { quick: quickSteps, ci: ciSteps, full: longSteps }[tier]();
+if (isDryRun) printSteps();
+else if (steps.length > 0) await runSteps();
 
-const failedSteps = [];
-for (const [name, command] of Object.entries(steps)) {
+function selectedSteps() {
+  if (isRecording && args.some((word) => /^(-t|--testNamePattern)|:\d+$/.test(word)))
+    refuse('--record-times needs whole files, so it cannot be combined with a filter of tests.');
+  return [{ name: 'selected suites', command: [...vitest, ...args] }];
+}
+
+function quickSteps() {
+  const [unit, promises] = quickRuns(listTestFiles()).map(vitestStep);
+  return [
+    { ...turboStep('static checks', 'check:format', 'check:types'), downloadsFor: promises },
+    unit,
+    promises,
+  ];
+}
+
+function ciSteps() {
+  if (args.length > 0) refuse(`Unknown argument: ${args[0]}`);
+  const [promises, suites] = ciRuns(listTestFiles()).map(vitestStep);
+  // The build checks the types of the packages, and check:types those of the console page.
+  const lint = turboStep('lint, and types of the tests', 'check:lint', 'check:test-types');
+  return [{ ...lint, downloadsFor: suites }, promises, suites];
+}
+
+function longSteps() {
+  const { values, positionals: named } = parseLongArguments();
+  const all = listTestFiles();
+  const concerned = values.changed === undefined ? [] : partsConcerning(changedSince(values.changed), all);
+  const isEverything = named.length === 0 && values.changed === undefined;
+  const parts = Object.keys(PARTS).filter((part) => isEverything || [...named, ...concerned].includes(part));
+  print(
+    ...(parts.length === 0 ? ['The change concerns no part.'] : parts.map((part) => partLine(part, all))),
+  );
+  return values.list ? [] : longRuns(all, parts).map(vitestStep);
+}
+
+function parseLongArguments() {
+  const options = { list: { type: 'boolean' }, changed: { type: 'string' } };
+  let parsed;
+  try {
+    parsed = parseArgs({ args, options, allowPositionals: true });
+  } catch (error) {
+    refuse(error.message);
+  }
+  const unknown = parsed.positionals.find((name) => !Object.hasOwn(PARTS, name));
+  if (unknown !== undefined)
+    refuse(`Unknown part: ${unknown}. The parts are ${Object.keys(PARTS).join(', ')}.`);
+  return parsed;
+}
+
+/** The paths that differ from the last commit shared with `ref`, including uncommitted and untracked ones. */
+function changedSince(ref) {
+  const git = (...command) => execFileSync('git', command, { cwd: root, encoding: 'utf8' }).split('\0');
+  try {
+    return [
+      ...git('diff', '-z', '--name-only', '--no-renames', '--merge-base', ref, '--'),
+      ...git('ls-files', '-z', '--others', '--exclude-standard'),
+    ].filter(Boolean);
+  } catch {
+    return refuse(`--changed needs a git ref that shares a commit with HEAD (got "${ref}").`);
+  }
+}
+
+function turboStep(name, ...tasks) {
+  const flags = ['--continue', '--output-logs=errors-only', `--concurrency=${availableParallelism() + 1}`];
+  return { name, command: [turbo, 'run', ...tasks, ...flags] };
+}
+
+function vitestStep(suites) {
+  const { files, testNames, workers } = suites;
+  const command = [
+    ...vitest,
+    ...new Set(files.map(({ project }) => `--project=${project}`)),
+    ...(testNames === undefined ? [] : ['-t', testNames]),
+    ...(workers === undefined ? [] : [`--maxWorkers=${workers}`]),
+    ...files.map(({ file }) => file),
+  ];
+  return { ...suites, command };
+}
+
+/** The recorded time of each file of a run, or undefined. */
+function timesOf({ files = [], share }) {
+  const times = readTimes();
+  return Object.fromEntries(files.map(({ file }) => [file, times[timeKey(file, share)]]));
+}
+
+/** Files run side by side, so their sum is several times the duration of a run. */
+function sizeOf(...runs) {
+  const times = runs.flatMap((each) => Object.values(timesOf(each)));
+  const sum = times.reduce((total, seconds = 0) => total + seconds, 0);
+  const recorded = times.filter((seconds) => seconds !== undefined).length;
+  return `${Math.round(sum)} s in ${recorded} of ${times.length} files`;
+}
+
+function partLine(part, all) {
+  return `${part.padEnd(10)} ${sizeOf(...longRuns(all, [part])).padStart(24)}  ${PARTS[part].about}`;
+}
+
+function printSteps() {
+  for (const step of steps) {
+    print(`── ${step.name}${step.files === undefined ? '' : `: ${sizeOf(step)}`}`);
+    if (step.testNames !== undefined) print(`tests named ${step.testNames}`);
+    print(...timeLines(timesOf(step)));
+  }
+}
+
+function refuse(problem) {
+  say(problem);
+  process.exit(2);
+}
+
+async function runSteps() {
+  // Below 2 ** 30, because the simulations count upwards from it.
+  if (tier === 'full') process.env.STRANDLINE_TEST_SEED ||= String(randomInt(2, 2 ** 30));
+  const seedLines = tier === 'full' ? [`seed: STRANDLINE_TEST_SEED=${process.env.STRANDLINE_TEST_SEED}`] : [];
+  print(...seedLines);
+
+  const runs = runsInMemory();
+  if (runs !== undefined) process.env.STRANDLINE_TEST_RUNS = runs;
+  const outcomes = [];
+  for (const step of steps) {
+    const outcome = await runStep(step);
+    outcomes.push(outcome);
+    if (outcome.isInterrupted) break;
+  }
+  if (runs !== undefined) rmSync(runs, { recursive: true, force: true, maxRetries: 5 });
+
+  if (!isSelection) print(...failureLines(outcomes), ...seedLines, countLine(outcomes));
+  process.exitCode = outcomes.every(({ isOk }) => isOk) ? 0 : 1;
+}
+
+async function runStep({ name, command, downloadsFor, share }) {
   const startedAt = Date.now();
   say(`── ${name}`);
-  const downloads = name === LINT ? downloadAll() : undefined;
-  const { code, isInterrupted } = await run(command);
-  if (!isInterrupted) await downloads;
+  // A later step's servers download during the static checks. Its own setup waits for what is unfinished.
+  if (downloadsFor !== undefined) void download(downloadsFor);
+
+  /** vitest appends a line to it (test/kit/src/harness/reporter.ts). */
+  const countsFile = path.join(root, '.cache', `test-counts-${process.pid}.jsonl`);
+  mkdirSync(path.dirname(countsFile), { recursive: true });
+  writeFileSync(countsFile, '');
+  const { code, isInterrupted } = await run(command, countsFile);
+  const reports = readFileSync(countsFile, 'utf8')
+    .split('\n')
+    .filter(Boolean)
+    .map((line) => JSON.parse(line));
+  rmSync(countsFile);
+
+  if (isRecording && !isInterrupted) {
+    const times = reports.flatMap((report) => Object.entries(report.times));
+    recordTimes(Object.fromEntries(times.map(([file, seconds]) => [timeKey(file, share), seconds])));
+  }
   say(`── ${name}: ${code === 0 ? 'ok' : 'FAILED'} in ${Math.round((Date.now() - startedAt) / 1000)} s`);
-  if (code !== 0 || isInterrupted) failedSteps.push(name);
-  if (isInterrupted) break;
+  return { name, reports, isInterrupted, isOk: code === 0 && !isInterrupted };
 }
-if (args.length === 0) process.stdout.write(`${summary()}\n`);
-rmSync(countsFile);
-if (runs !== undefined) rmSync(runs, { recursive: true, force: true, maxRetries: 5 });
-process.exitCode = failedSteps.length === 0 ? 0 : 1;
+
+async function download({ files, testNames }) {
+  const { downloadFor } = await import('../test/kit/dist/global-setup-downloads.js');
+  await downloadFor(
+    files.map(({ file }) => file),
+    new RegExp(testNames),
+  );
+}
 
 /** A temporary folder in memory for the servers' data, where there is room: the suites write several gigabytes. */
 function runsInMemory() {
@@ -105,7 +223,7 @@ function runsInMemory() {
 }
 
 /** Runs a Node script on this terminal and forwards signals to it. */
-function run(command) {
+function run(command, countsFile) {
   const env = { ...process.env, ...turboEnvironment, STRANDLINE_TEST_COUNTS: countsFile };
   const child = spawn(process.execPath, command, { cwd: root, env, stdio: 'inherit' });
   const forward = (signal) => child.kill(signal);
@@ -119,18 +237,20 @@ function run(command) {
   });
 }
 
-function summary() {
-  const runs = readFileSync(countsFile, 'utf8')
-    .split('\n')
-    .filter(Boolean)
-    .map((line) => JSON.parse(line));
-  const total = (state) => runs.reduce((sum, counts) => sum + counts[state], 0);
-  // A static check or a setup hook can fail without a failed test.
-  const failed = Math.max(total('failed'), failedSteps.length);
-  // Repeated here because CI may keep only the end of the output.
+/** Repeated at the end, because CI may keep only the end of the output. */
+function failureLines(outcomes) {
   return [
-    ...failedSteps.map((name) => `failed step: ${name}`),
-    ...runs.flatMap(({ failures }) => failures).map((failure) => `failed: ${failure}`),
-    `tests: ${total('passed')} passed, ${failed} failed, ${total('skipped')} skipped`,
-  ].join('\n');
+    ...outcomes.filter(({ isOk }) => !isOk).map(({ name }) => `failed step: ${name}`),
+    ...outcomes
+      .flatMap(({ reports }) => reports)
+      .flatMap(({ failures }) => failures.map((text) => `failed: ${text}`)),
+  ];
+}
+
+function countLine(outcomes) {
+  const total = (state) =>
+    outcomes.flatMap(({ reports }) => reports).reduce((sum, counts) => sum + counts[state], 0);
+  // A static check or a setup hook can fail without a failed test.
+  const failed = Math.max(total('failed'), outcomes.filter(({ isOk }) => !isOk).length);
+  return `tests: ${total('passed')} passed, ${failed} failed, ${total('skipped')} skipped`;
 }

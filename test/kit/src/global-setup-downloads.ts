@@ -17,15 +17,26 @@ import {
 import path from 'node:path';
 import type { TestProject } from 'vitest/node';
 
+/** Whether the run's filter by name keeps a test of this name. */
+type Keeps = (name: string) => boolean;
+
 /** Downloads, by the names of the test files that need them. */
-const downloads: readonly (readonly [files: RegExp, start: () => Promise<unknown>[]])[] = [
+const downloads: readonly (readonly [files: RegExp, start: (keeps: Keeps) => Promise<unknown>[]])[] = [
   [/./, () => [prepareMysqlServer('mysql')]],
-  [/mysql|mariadb|column-(values|changes)/, () => mysqlServersOfRun().map(prepareMysqlServer)],
+  // `npm test` keeps neither name. The CI suites keep the first, for the upgrade fixtures.
+  [/./, (keeps) => (keeps('tables in mariadb') || keeps('mariadb') ? [prepareMysqlServer('mariadb')] : [])],
+  [/mysql-(versions|values)|(source|log-reader)-mysql/, () => mysqlServersOfRun().map(prepareMysqlServer)],
   [/postgres-versions/, () => ['13', '14', '17'].map(preparePostgres)],
+  [/postgres-lost-commits|managed-services/, () => [preparePostgres('14')]],
+  [/after-failover/, () => [preparePostgres('16')]],
+  [/postgres-standbys/, () => [preparePostgres('17')]],
   [/major-upgrade|final-release/, () => ['16', '17', '18'].map(preparePostgres)],
-  [/failover-postgres/, () => ['16', '17'].map(preparePostgres)],
+  [
+    /failover-postgres/,
+    (keeps) => ['16', '17'].filter((major) => keeps(`on Postgres ${major}`)).map(preparePostgres),
+  ],
   [/chaos|committed-log|binlog-tool/, () => [binlogTool('mysql'), binlogTool('mariadb')]],
-  [/kafka/, () => [prepareKafka().then(prepareKafkaCluster)]],
+  [/kafka|servers-stop/, () => [prepareKafka().then(prepareKafkaCluster)]],
   [/^package\./, () => [prepareKafka(), ...nodeVersions.map(nodeProgram)]],
   [/^relay-sqs/, () => [prepareElasticmq()]],
   [/^relay-sns/, () => [prepareMoto()]],
@@ -35,20 +46,14 @@ const downloads: readonly (readonly [files: RegExp, start: () => Promise<unknown
   [/alerts/, () => [promtool()]],
 ];
 
-/**
- * vitest's globalSetup: downloads what the selected files need, so that no test's timeout has to cover a download. A
- * failure is reported by the tests that need the server.
- */
-export default async function setupDownloads({ vitest }: TestProject): Promise<void> {
-  const names = vitest.state.getPaths().map((file) => path.basename(file));
-  const needed = downloads.filter(([files]) => names.some((name) => files.test(name)));
-  const started = needed.flatMap(([, start]) => start());
-  // `npm test` excludes MariaDB by test name.
-  if (vitest.config.testNamePattern?.test('mariadb') !== false) started.push(prepareMysqlServer('mariadb'));
-  await Promise.allSettled(started);
+/** vitest's globalSetup: downloads what the selected files need, so that no test's timeout has to cover a download. */
+export default function setupDownloads({ vitest }: TestProject): Promise<void> {
+  return downloadFor(vitest.state.getPaths(), vitest.config.testNamePattern);
 }
 
-/** Downloads what any file needs. It lets `npm run test:full` wait for the network while the linter runs. */
-export async function downloadAll(): Promise<void> {
-  await Promise.allSettled(downloads.flatMap(([, start]) => start()));
+/** Never rejects: a failure is reported by the tests that need the server. */
+export async function downloadFor(files: readonly string[], testNames?: RegExp): Promise<void> {
+  const names = files.map((file) => path.basename(file));
+  const needed = downloads.filter(([pattern]) => names.some((name) => pattern.test(name)));
+  await Promise.allSettled(needed.flatMap(([, start]) => start((name) => testNames?.test(name) ?? true)));
 }

@@ -1,0 +1,101 @@
+import { readFileSync } from 'node:fs';
+import path from 'node:path';
+import { describe, expect, test } from 'vitest';
+import { repositoryFiles, root } from '../docs/pages.js';
+import {
+  ciRuns,
+  listTestFiles,
+  longRuns,
+  matches,
+  partsConcerning,
+  quickRuns,
+  type Run,
+} from '../kit/src/harness/runs.js';
+import { CI, PARTS, QUICK } from '../kit/src/harness/selection.js';
+
+const all = listTestFiles();
+const parts = Object.keys(PARTS);
+const inCi = [...quickRuns(all), ...ciRuns(all)];
+const everyRun = [...inCi, ...longRuns(all, parts)];
+
+/** It uses Node's own runner, and package.test.ts runs it against the installed tarball. */
+const EXAMPLE_STORE = 'examples/postgres-offsets/test/offsets.test.ts';
+
+function runsOf(runs: readonly Run[], file: string, name: string): Run[] {
+  return runs.filter(
+    ({ files, testNames = '' }) =>
+      files.some((each) => each.file === file) && new RegExp(testNames).test(name),
+  );
+}
+
+test('vitest finds every test file of the repository, in one project', () => {
+  const files = repositoryFiles().filter((file) => /\.test\.[cm]?[jt]sx?$/.test(file));
+  expect([...all.map(({ file }) => file), EXAMPLE_STORE].toSorted()).toEqual(files.toSorted());
+});
+
+/** A name for each filter of selection.ts, one that none matches, and one that two match. */
+const NAMES = [
+  'postgres: a plain test',
+  'mysql: a process is killed',
+  'mysql: a process is killed among wide rows',
+  'mariadb: a plain test',
+  'postgres: however many gaps',
+  'postgres: an earlier owner had settled',
+  'postgres: owners are stopped',
+  'on Postgres 17 a failover',
+];
+
+test.each(NAMES)('in every file, exactly one run has a test named "%s"', (name) => {
+  expect(all.filter(({ file }) => runsOf(everyRun, file, name).length !== 1)).toEqual([]);
+});
+
+test('those names exercise every filter by name', () => {
+  const filters = [...QUICK.leftToCi, ...QUICK.deferred, ...CI.deferred];
+  expect(filters.filter((filter) => !NAMES.some((name) => new RegExp(filter).test(name)))).toEqual([]);
+});
+
+test('a file that no list names is in the last part', () => {
+  const files = [{ file: 'test/integration/unheard-of.test.ts', project: 'integration' }];
+  expect(longRuns(files, parts.slice(-1))).toMatchObject([{ files }]);
+});
+
+test('every pattern of the CI list has a file, so a renamed suite cannot leave CI unnoticed', () => {
+  const files = ciRuns(all).flatMap((run) => run.files);
+  expect(CI.files.filter((pattern) => !files.some(({ file }) => matches(file, pattern)))).toEqual([]);
+});
+
+test('every part has files, and every path that it names exists', () => {
+  expect(parts.filter((part) => longRuns(all, [part]).length === 0)).toEqual([]);
+  const files = repositoryFiles();
+  const concerns = Object.values(PARTS).flatMap((part) => part.concerns);
+  expect(concerns.filter((start) => !files.some((file) => file.startsWith(start)))).toEqual([]);
+});
+
+test('CI runs every suite of the promises that test/README.md lists, on Postgres and MySQL', () => {
+  const readme = readFileSync(path.join(root, 'test', 'README.md'), 'utf8');
+  const rows = /^## The promises\n\n((?:\|.*\n)+)/m.exec(readme)?.[1]?.trim().split('\n').slice(2) ?? [];
+  expect(rows).toHaveLength(8);
+  const files = [...rows.join().matchAll(/`([\w-]+)`/g)].map(
+    ([, name = '']) => `test/integration/${name}.test.ts`,
+  );
+  for (const name of ['postgres: killed', 'mysql: killed', 'on postgres killed', 'on mysql killed'])
+    expect(files.filter((file) => runsOf(inCi, file, name).length === 0)).toEqual([]);
+});
+
+describe('the parts that a change concerns', () => {
+  test.each<[string, string[]]>([
+    ['README.md', []],
+    ['docs/reference/glossary.md', []],
+    ['packages/core/test/helper.ts', []],
+    ['test/integration/deleted.test.ts', []],
+    ['test/integration/chaos.test.ts', ['chaos']],
+    ['test/integration/on-gap.test.ts', ['variants']],
+    ['test/chaos/src/plan.ts', ['chaos']],
+    ['packages/kafka/src/relay/index.ts', ['chaos', 'kafka']],
+    ['packages/core/src/index.ts', parts],
+    ['packages/new/src/index.ts', parts],
+    ['package-lock.json', parts],
+  ])('%s', (changed, concerned) => {
+    expect(partsConcerning([changed], all)).toEqual(concerned);
+  });
+});

@@ -1,0 +1,170 @@
+/**
+ * Which command runs which test file. A file belongs to the first list that names it: `QUICK`, then `CI`, then the
+ * `PARTS` in their order. The last part takes all that remain, so a new or renamed file always runs somewhere.
+ *
+ * A pattern is the end of a file's path without `.test.ts`, from the start of a folder or file name. `*` is any text.
+ * `--dry-run` prints the files of a command with their recorded times.
+ */
+
+/** `npm test`. The projects are in vitest.config.ts. */
+export const QUICK = {
+  unitProjects: ['unit', 'workspace'],
+  serverProjects: ['simulation', 'promises'],
+  /** Names of tests that `test:ci` runs instead. Without them, some promises would have no test on MySQL. */
+  leftToCi: ['(?:^| )mysql: .*(?:200,000 rows|killed|5000 rows)'],
+  /** Names of tests that the part `variants` runs instead: the third database, and slow variants of a test that stays. */
+  deferred: [
+    'mariadb',
+    'wide rows',
+    'however many gaps',
+    'an earlier owner had settled',
+    'owners are stopped',
+  ],
+};
+
+/** `npm run test:ci`, which `.ci/run` calls after `npm test`. Both together must stay within 30 minutes on two cores. */
+export const CI = {
+  files: [
+    // The suites of promises 2 and 3 that `npm test` lacks
+    'integration/ownership',
+    'integration/take-overs',
+    'integration/parking',
+    'integration/overflow',
+    // Promise 8
+    'integration/verify-answers',
+    'integration/replay-sequence',
+    'integration/checkpoints',
+    'integration/prepared-failover',
+    // The automatic repair, and a failover of each source
+    'integration/on-gap',
+    'integration/failover-postgres',
+    'integration/failover-mysql',
+    // What earlier releases stored, and one install of the tarball
+    'integration/upgrade-*',
+    'integration/package-install',
+    // The long unit suites
+    'packages/*',
+  ],
+  /** Names of tests that the part `variants` runs instead. The upgrade fixtures of MariaDB do not match. */
+  deferred: ['^(?:on |after a )?mariadb', '^on Postgres 17'],
+};
+
+export interface Part {
+  readonly about: string;
+  readonly files: readonly string[];
+  /** Beginnings of the paths whose change selects this part. */
+  readonly concerns: readonly string[];
+}
+
+const POSTGRES = ['packages/postgres/', 'packages/source-kit/', 'packages/sql/'];
+const MYSQL = ['packages/mysql/', 'packages/source-kit/', 'packages/sql/'];
+const SOURCES = [...POSTGRES, ...MYSQL];
+const RECOVERY = ['packages/pipeline/src/recovery/', 'packages/stores/'];
+const CLI = ['packages/cli/', 'packages/admin/', 'packages/telemetry/'];
+
+/**
+ * `npm run test:full`. A changed path that no part names, such as the core, the delivery engine or the test kit,
+ * concerns every part.
+ */
+export const PARTS: Readonly<Record<string, Part>> = {
+  variants: {
+    about: 'the tests that npm test and test:ci defer by name: MariaDB, large cases, Postgres 17',
+    files: [],
+    concerns: [...SOURCES, ...RECOVERY],
+  },
+  servers: {
+    about: 'the code that starts servers, the fixtures, and the alert rules',
+    files: ['infra/servers/*', 'test/kit/*'],
+    concerns: ['infra/prometheus/', 'packages/telemetry/'],
+  },
+  mutants: {
+    about: 'more simulated schedules, and every mutation',
+    files: ['test/simulation/*'],
+    concerns: ['test/simulation/', ...RECOVERY],
+  },
+  chaos: {
+    about: 'real processes under faults, on every database and through Kafka',
+    files: ['*chaos*'],
+    concerns: ['test/chaos/', 'packages/kafka/', ...SOURCES, ...RECOVERY],
+  },
+  packaging: {
+    about: 'Node versions, package managers, bundlers, a git install, and the demo',
+    files: ['integration/package*', '*demo'],
+    concerns: ['infra/release/', 'test/integration/package/', 'examples/', 'packages/conformance/', ...CLI],
+  },
+  orms: {
+    about: 'writing events with drivers and ORMs',
+    files: ['outbox-*'],
+    concerns: ['packages/outbox/', 'test/integration/outbox-libraries/', 'docs/guides/', ...SOURCES],
+  },
+  browser: {
+    about: 'the console in Chromium',
+    files: ['console*'],
+    concerns: ['packages/admin/'],
+  },
+  kafka: {
+    about: 'the Kafka source, relay and offset store',
+    files: ['*kafka*'],
+    concerns: ['packages/kafka/', 'packages/source-kit/', 'packages/conformance/', 'packages/handlers/'],
+  },
+  brokers: {
+    about: 'RabbitMQ, NATS, SQS, SNS and webhooks',
+    files: ['relay-*', 'webhook-*'],
+    concerns: ['packages/handlers/', 'examples/'],
+  },
+  versions: {
+    about: 'the version matrix of the databases, and major upgrades',
+    files: ['*-versions*', 'conformance/source-*', 'log-reader-*', 'major-upgrade', 'final-release'],
+    concerns: ['packages/conformance/', 'docs/runbooks/', ...SOURCES],
+  },
+  failover: {
+    about: 'replicas, promotions and lost commits',
+    files: ['*failover*', 'follow-primary', '*standbys', '*lost-commits', '*continuity'],
+    concerns: ['docs/runbooks/', 'packages/cli/', ...SOURCES, ...RECOVERY],
+  },
+  recovery: {
+    about: 'verify, repair, replay, history and pruning',
+    files: [
+      '*verify*',
+      '*repair*',
+      '*gap*',
+      '*replay*',
+      '*history*',
+      '*prune*',
+      '*checkpoint*',
+      'projections',
+    ],
+    concerns: ['packages/cli/', ...SOURCES, ...RECOVERY],
+  },
+  postgres: {
+    about: 'the Postgres source',
+    files: ['postgres-*'],
+    concerns: ['docs/runbooks/', ...POSTGRES],
+  },
+  mysql: {
+    about: 'the source for MySQL and MariaDB',
+    files: ['mysql-*', 'mariadb-*'],
+    concerns: MYSQL,
+  },
+  stores: {
+    about: 'offsets, dead letters and the inbox',
+    files: ['offset*', 'dead-letter*', 'sql-state', 'inbox*'],
+    concerns: [
+      'packages/stores/',
+      'packages/sql/',
+      'packages/handlers/',
+      'packages/conformance/',
+      'packages/cli/',
+    ],
+  },
+  cli: {
+    about: 'commands, init, doctor, the admin API and telemetry',
+    files: ['cli', '*-cli', 'init*', 'doctor*', 'admin-*', 'metrics', 'tracing'],
+    concerns: [...CLI, ...SOURCES, ...RECOVERY],
+  },
+  delivery: {
+    about: 'every other suite',
+    files: ['*'],
+    concerns: ['packages/handlers/', 'packages/outbox/', 'docs/guides/', ...CLI, ...SOURCES, ...RECOVERY],
+  },
+};
