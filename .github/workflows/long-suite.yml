@@ -1,0 +1,46 @@
+name: Long suite
+
+on:
+  schedule:
+    - cron: '17 2 * * *'
+  workflow_dispatch:
+    inputs:
+      parts:
+        description: Parts to run, separated by spaces. Empty runs all.
+        type: string
+      seed:
+        description: The seed of a run to repeat. Empty draws a new one.
+        type: string
+
+permissions:
+  contents: read
+
+jobs:
+  long-suite:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 180
+    # The version matrix takes MariaDB from Debian's packages. `--init` reaps the processes that tests kill, and
+    # Chromium needs more shared memory than Docker's default.
+    container:
+      image: node:20-bookworm
+      options: --init --shm-size=2g
+    steps:
+      - uses: actions/checkout@v4
+      # The tests download the servers themselves, with micromamba, apt and Maven.
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
+      - name: Install Java, Maven and npm
+        run: |
+          apt-get update
+          apt-get install --yes --no-install-recommends debian-archive-keyring openjdk-17-jdk-headless maven
+          npm install --global "$(node --print 'require("./package.json").packageManager')"
+      - name: Run the long suite
+        shell: bash
+        env:
+          PARTS: ${{ inputs.parts }}
+          STRANDLINE_TEST_SEED: ${{ inputs.seed }}
+          STRANDLINE_TEST_REQUIRE: all
+        run: |
+          read -ra parts <<< "$PARTS"
+          npm run test:full -- "${parts[@]}"
