@@ -34,16 +34,13 @@ export default class SummaryReporter implements Reporter {
   }
 }
 
-/** Includes a file's imports and hooks. A file in which no test ran has no time. */
+/** Tests and hooks, without imports, which only the first file of a process pays for. A file in which no test ran has no time. */
 function timesOf(modules: readonly TestModule[]): Times {
   const ran = (test: TestCase): boolean => ['passed', 'failed'].includes(test.result().state);
   return Object.fromEntries(
     modules
       .filter(({ children }) => [...children.allTests()].some(ran))
-      .map((module) => {
-        const { collectDuration, duration } = module.diagnostic();
-        return [module.relativeModuleId, Math.round((collectDuration + duration) / 100) / 10];
-      }),
+      .map((module) => [module.relativeModuleId, Math.round(module.diagnostic().duration / 100) / 10]),
   );
 }
 
