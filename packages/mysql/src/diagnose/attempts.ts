@@ -2,11 +2,9 @@ import {
   answerOf,
   fail,
   failWith,
-  findingsOf,
   pass,
   StrandlineError,
   warn,
-  type Asked,
   type DiagnosisRequest,
   type Finding,
   type Verdict,
@@ -51,51 +49,42 @@ export async function attempt(request: Attempts, queries: DiagnosticQueries): Pr
   const takesSnapshot = isFirst && facts.config.start === 'snapshot';
   // Other checks report a table that does not fit its mapping.
   const mapped = tablesOf(tables, config).filter((one) => columnsProblem(one, config) === null);
-  const ask = (isDue: boolean, query: () => Promise<Verdict | null>): Promise<Asked<Verdict | null>> =>
-    isDue ? queries.ask(query) : Promise.resolve({ answer: null });
   const hasTables = mapped.length > 0;
   // A query would otherwise wait behind DDL for as long as the server's default, a year.
   await sql.run(`set session lock_wait_timeout = ${String(Math.floor(DIAGNOSTIC_TIMEOUT / 1_000))}`);
-  const record = await ask(isFirst && config.start === null && config.firstStart !== undefined, () =>
-    startRecordVerdict(request),
-  );
-  const hidden = await ask(true, () => hiddenVerdict(request, takesSnapshot || readsTable));
-  const select = await ask(hasTables && (readsTable || takesSnapshot), () => selectVerdict(request, mapped));
-  const snapshot = await ask(hasTables && takesSnapshot, () => snapshotVerdict(request, mapped));
-  // MariaDB reports the binlog position of a snapshot without a lock.
-  const lock = await ask(hasTables && takesSnapshot && facts.server.flavour !== 'mariadb', () =>
-    lockVerdict(request, mapped),
-  );
-  return findingsOf(
-    [
-      {
-        check: 'mysql-start-record',
-        why: 'With firstStart, the first start is recorded in the table strandline_starts.',
-        judge: () => answerOf(record),
-      },
-      {
-        check: 'mysql-hidden-tables',
-        why: 'A start snapshot, verify, a repair and prune cover only the tables that this user can see.',
-        judge: () => answerOf(hidden),
-      },
-      {
-        check: 'mysql-select',
-        why: 'A start snapshot, verify, a repair, a replay and prune query the outbox.',
-        judge: () => answerOf(select),
-      },
-      {
-        check: 'mysql-snapshot',
-        why: 'The start snapshot needs an order for the existing rows, and a filter that the server accepts.',
-        judge: () => answerOf(snapshot),
-      },
-      {
-        check: 'mysql-lock-tables',
-        why: "start: 'snapshot' locks the table briefly.",
-        judge: () => answerOf(lock),
-      },
-    ],
-    null,
-  );
+  return queries.attempt([
+    {
+      check: 'mysql-start-record',
+      why: 'With firstStart, the first start is recorded in the table strandline_starts.',
+      isDue: isFirst && config.start === null && config.firstStart !== undefined,
+      run: () => startRecordVerdict(request),
+    },
+    {
+      check: 'mysql-hidden-tables',
+      why: 'A start snapshot, verify, a repair and prune cover only the tables that this user can see.',
+      isDue: true,
+      run: () => hiddenVerdict(request, takesSnapshot || readsTable),
+    },
+    {
+      check: 'mysql-select',
+      why: 'A start snapshot, verify, a repair, a replay and prune query the outbox.',
+      isDue: hasTables && (readsTable || takesSnapshot),
+      run: () => selectVerdict(request, mapped),
+    },
+    {
+      check: 'mysql-snapshot',
+      why: 'The start snapshot needs an order for the existing rows, and a filter that the server accepts.',
+      isDue: hasTables && takesSnapshot,
+      run: () => snapshotVerdict(request, mapped),
+    },
+    {
+      check: 'mysql-lock-tables',
+      why: "start: 'snapshot' locks the table briefly.",
+      // MariaDB reports the binlog position of a snapshot without a lock.
+      isDue: hasTables && takesSnapshot && facts.server.flavour !== 'mariadb',
+      run: () => lockVerdict(request, mapped),
+    },
+  ]);
 }
 
 function startRecordVerdict({ sql, facts, tables, pipeline }: Attempts): Promise<Verdict | null> {

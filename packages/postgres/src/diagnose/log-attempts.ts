@@ -1,12 +1,9 @@
 import {
-  answerOf,
   fail,
   failWith,
-  findingsOf,
   pass,
   StrandlineError,
   warn,
-  type Asked,
   type DiagnosisRequest,
   type Finding,
   type Verdict,
@@ -40,33 +37,27 @@ export async function attemptLog(
     return [];
   const { used, ours } = slots.answer;
   const spare = server.maxSlots - used - (ours === null ? 1 : 0);
-  const ask = (isDue: boolean, attempt: () => Promise<Verdict>): Promise<Asked<Verdict | null>> =>
-    isDue ? queries.ask(attempt) : Promise.resolve({ answer: null });
-  // The last free slot is left to a pipeline that may be starting.
-  const createsSlot = ours === null && offset === null && config.create && spare > 0;
-  const stream = await ask(createsSlot, () => streamVerdict(sql, request, signal));
-  const replay = await ask(readsTable, () => replayVerdict(sql, request, facts, spare));
-  const verify = await ask(readsTable, () => verifyVerdict(sql, server));
-  return findingsOf(
-    [
-      {
-        check: 'postgres-stream',
-        why: 'The first start creates a logical replication slot.',
-        judge: () => answerOf(stream),
-      },
-      {
-        check: 'postgres-replay',
-        why: "A replay and verify read the unsettled log from a temporary copy of the pipeline's slot.",
-        judge: () => answerOf(replay),
-      },
-      {
-        check: 'postgres-verify',
-        why: 'Verify and prune commit an empty logical message, so that the end of the log can be read.',
-        judge: () => answerOf(verify),
-      },
-    ],
-    null,
-  );
+  return queries.attempt([
+    {
+      check: 'postgres-stream',
+      why: 'The first start creates a logical replication slot.',
+      // The last free slot is left to a pipeline that may be starting.
+      isDue: ours === null && offset === null && config.create && spare > 0,
+      run: () => streamVerdict(sql, request, signal),
+    },
+    {
+      check: 'postgres-replay',
+      why: "A replay and verify read the unsettled log from a temporary copy of the pipeline's slot.",
+      isDue: readsTable,
+      run: () => replayVerdict(sql, request, facts, spare),
+    },
+    {
+      check: 'postgres-verify',
+      why: 'Verify and prune commit an empty logical message, so that the end of the log can be read.',
+      isDue: readsTable,
+      run: () => verifyVerdict(sql, server),
+    },
+  ]);
 }
 
 async function streamVerdict(

@@ -1,12 +1,9 @@
 import {
-  answerOf,
   fail,
   failWith,
-  findingsOf,
   pass,
   StrandlineError,
   warn,
-  type Asked,
   type DiagnosisRequest,
   type Finding,
   type Verdict,
@@ -39,32 +36,26 @@ export async function attemptReads(
   // Other checks report a table that is missing or unusable.
   const tables = await findAllTables(sql, config).catch((): MappedTable[] => []);
   if (tables.length === 0) return [];
-  const selected = await queries.ask(() => selectVerdict(sql, request, tables, server));
-  const isReadable = 'answer' in selected && selected.answer?.result === 'pass';
-  const snapshot: Asked<Verdict | null> =
-    takesSnapshot && isReadable
-      ? await queries.ask(() => snapshotVerdict(sql, tables, start.code))
-      : { answer: null };
-  return findingsOf(
-    [
-      {
-        check: 'postgres-select',
-        why: 'A start snapshot, verify, a repair, a replay and prune query the outbox, and must see every row.',
-        judge: () => {
-          const verdict = answerOf(selected);
-          return verdict?.result === 'fail' && !isNeeded
-            ? warn(verdict.found, verdict.remedy ?? '')
-            : verdict;
-        },
+  const selected = await queries.attempt([
+    {
+      check: 'postgres-select',
+      why: 'A start snapshot, verify, a repair, a replay and prune query the outbox, and must see every row.',
+      isDue: true,
+      run: async (): Promise<Verdict | null> => {
+        const verdict = await selectVerdict(sql, request, tables, server);
+        return verdict?.result === 'fail' && !isNeeded ? warn(verdict.found, verdict.remedy ?? '') : verdict;
       },
-      {
-        check: 'postgres-snapshot',
-        why: 'The start snapshot needs an order for the existing rows, and a filter that the server accepts.',
-        judge: () => answerOf(snapshot),
-      },
-    ],
-    null,
-  );
+    },
+  ]);
+  const snapshot = await queries.attempt([
+    {
+      check: 'postgres-snapshot',
+      why: 'The start snapshot needs an order for the existing rows, and a filter that the server accepts.',
+      isDue: takesSnapshot && selected[0]?.result === 'pass',
+      run: () => snapshotVerdict(sql, tables, start.code),
+    },
+  ]);
+  return [...selected, ...snapshot];
 }
 
 async function selectVerdict(

@@ -1,4 +1,4 @@
-import type { Asked } from '@strandline/core';
+import { answerOf, findingsOf, type Asked, type Finding, type Verdict } from '@strandline/core';
 import { within } from '@strandline/core/timing';
 
 /** Describes a failed query, with a remedy. */
@@ -14,6 +14,14 @@ const TIMED_OUT = {
   unasked: 'the server did not answer in time',
   remedy: "Check the server's load and the network, and run strandline doctor again.",
 };
+
+/** A check that tries an operation on the server, instead of judging facts from its catalog. */
+interface Attempt extends Pick<Finding, 'check' | 'why'> {
+  /** Whether this pipeline would perform the operation. If not, it is neither tried nor reported. */
+  readonly isDue: boolean;
+  /** Null if there is nothing to report. If it throws, the finding is a warning that the check could not be made. */
+  readonly run: () => Promise<Verdict | null>;
+}
 
 /** Runs diagnostic queries under one deadline. A query that fails or times out yields a reason instead of throwing. */
 export class DiagnosticQueries {
@@ -32,6 +40,15 @@ export class DiagnosticQueries {
       (error: unknown): Asked<T> => this.#explain(error),
     );
     return (await within(left, answered)) ? answered : TIMED_OUT;
+  }
+
+  /** Makes the attempts that are due one after another, because they share a session. */
+  async attempt(attempts: readonly Attempt[]): Promise<readonly Finding[]> {
+    const findings: Finding[] = [];
+    for (const { check, why, isDue, run } of attempts) {
+      if (isDue) findings.push(...findingsOf([{ check, why, judge: answerOf }], await this.ask(run)));
+    }
+    return findings;
   }
 }
 
