@@ -25,6 +25,8 @@ import {
   listTables,
   mappingsOf,
   SqlOutboxReader,
+  START_OVER_DELAY,
+  StartOverError,
   type StartRequest,
 } from '@strandline/source-kit';
 import type { MysqlClient } from '@strandline/sql';
@@ -51,15 +53,13 @@ import { findResources } from './resources.js';
 import { creationTimeOf } from './stream/connect-log.js';
 import { pinConnector } from './stream/pinned-connector.js';
 import { ReadTracker } from './stream/read-tracker.js';
-import { startingPoint, StartOverError } from './stream/starting-point.js';
+import { startingPoint } from './stream/starting-point.js';
 import { MysqlStream } from './stream/stream.js';
 import { connectOutbox } from './table/connect-outbox.js';
 import { queryError } from './table/outbox-session.js';
 import { gapOf, restartLog, takeRepairLock } from './table/recovery.js';
 import { relate } from './continuity/lineage.js';
 
-/** Milliseconds to wait before opening again after a race with another process. */
-const START_OVER_DELAY = 100;
 /** Warnings name other tables, whose number has no limit. */
 const REMEMBERED_WARNINGS = 1_000;
 

@@ -28,6 +28,8 @@ import {
   isRenumbered,
   mappingsOf,
   SqlOutboxReader,
+  START_OVER_DELAY,
+  StartOverError,
   type StartRequest,
 } from '@strandline/source-kit';
 import { codeOf, endClient } from '@strandline/sql';
@@ -53,7 +55,6 @@ import { PostgresStream } from './stream/stream.js';
 import { streamError } from './stream/stream-errors.js';
 import { slotAdvanced } from './catalog/slot.js';
 import { refuseSynchronous } from './catalog/settings.js';
-import { StartOverError } from './config/errors.js';
 import { compareIdentity } from './continuity/compare-identity.js';
 import { checkContinuity } from './continuity/continuity.js';
 import { findKeptSlot, UPGRADE_KEEPS_SLOTS_SINCE } from './continuity/kept-slot.js';
@@ -63,9 +64,6 @@ import { queryError } from './table/outbox-session.js';
 import { dropSlot, gapOf, restartLog } from './table/recovery.js';
 import { takeRepairLock } from './table/repair-lock.js';
 import type { SessionRequest } from './continuity/session-request.js';
-
-/** Milliseconds before opening starts over after another process has interfered. */
-const START_OVER_DELAY = 100;
 
 /**
  * The Postgres source. Opening waits for the slot, loads the offset, checks continuity, starts replication and then

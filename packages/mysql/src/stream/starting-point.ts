@@ -1,4 +1,10 @@
-import { endDryRun, isRenumbered, SNAPSHOT_START, type StartRequest } from '@strandline/source-kit';
+import {
+  endDryRun,
+  isRenumbered,
+  SNAPSHOT_START,
+  StartOverError,
+  type StartRequest,
+} from '@strandline/source-kit';
 import type { Logger, Offset, OffsetSeed, Position, SourceIdentity } from '@strandline/core';
 import type { MysqlClient } from '@strandline/sql';
 import { readLogEnd, readLogStart } from '../catalog/binlog.js';
@@ -35,11 +41,6 @@ import { snapshotOrder } from '../snapshot/snapshot-reader.js';
 import { openSnapshot, type SnapshotSessions } from '../snapshot/snapshot.js';
 import { checkBeforeDump, connectLog, creationTimeOf, type ConnectedLog } from './connect-log.js';
 import { offsetLostAfterRun, offsetMissing, onlyOnce, recordLate } from './first-start.js';
-
-/** Another process interfered, so the source must be opened again from the beginning. */
-export class StartOverError extends Error {
-  override readonly name = 'StartOverError';
-}
 
 /** Where the owner of a pipeline starts to read. */
 interface StartingPoint {

@@ -73,8 +73,3 @@ export type PostgresErrorCode =
 export class PostgresSourceError extends StrandlineError<PostgresErrorCode> {
   override readonly name = 'PostgresSourceError';
 }
-
-/** Internal: something changed while the source was opening, and opening starts again. */
-export class StartOverError extends Error {
-  override readonly name = 'StartOverError';
-}

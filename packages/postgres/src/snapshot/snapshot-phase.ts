@@ -1,4 +1,10 @@
-import { SNAPSHOT_START, unreadTables, type Ids } from '@strandline/source-kit';
+import {
+  SNAPSHOT_START,
+  SnapshotOrder,
+  StartOverError,
+  unreadTables,
+  type Ids,
+} from '@strandline/source-kit';
 import type { Offset, Position, SourceBatch } from '@strandline/core';
 import { postgresErrorKind, postgresLiteral } from '@strandline/sql';
 import { refuseHiddenRows } from '../catalog/row-security.js';
@@ -9,14 +15,12 @@ import { insertedSince } from './inserted-since.js';
 import { parseLsn, type Lsn } from '../position/lsn.js';
 import { logPosition, parsePosition } from '../position/position.js';
 import { decoderOptions, tablesOf, type CheckedSession } from '../continuity/session.js';
-import { SnapshotOrder } from '@strandline/source-kit';
 import { SnapshotReader } from './snapshot-reader.js';
 import { TransactionSnapshot } from '../position/transaction-snapshot.js';
 import type { TableFacts } from '../catalog/table.js';
 import { findMatches } from '../catalog/outboxes.js';
 import { withoutTimeout } from '../connection/connection.js';
 import { abortable } from '../continuity/slot-copies.js';
-import { StartOverError } from '../config/errors.js';
 
 interface SnapshotPhaseRequest {
   readonly config: PostgresConfig;

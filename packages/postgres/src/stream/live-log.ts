@@ -1,8 +1,8 @@
 import { StrandlineError, type Logger, type Position, type SourceBatch } from '@strandline/core';
+import { StartOverError } from '@strandline/source-kit';
 import type pg from 'pg';
 import { endClient } from '@strandline/sql';
 import { findSlot, readSlot } from '../catalog/slot.js';
-import { StartOverError } from '../config/errors.js';
 import { isTransient } from '../connection/connect-errors.js';
 import { socketOf } from '../connection/connection.js';
 import { Decoder, type DecoderSink, type ResumePoint } from '../protocol/decoder.js';

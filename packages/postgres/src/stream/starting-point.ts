@@ -1,10 +1,10 @@
-import { endDryRun, SNAPSHOT_START } from '@strandline/source-kit';
+import { endDryRun, SNAPSHOT_START, StartOverError } from '@strandline/source-kit';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Offset, OpenRequest } from '@strandline/core';
 import { codeOf, postgresLiteral } from '@strandline/sql';
 import type pg from 'pg';
 import { refuseHiddenRows } from '../catalog/row-security.js';
-import { PostgresSourceError, StartOverError } from '../config/errors.js';
+import { PostgresSourceError } from '../config/errors.js';
 import { checkOwner } from '../continuity/identity.js';
 import { formatLsn, type Lsn } from '../position/lsn.js';
 import { findTableWithData, type TableFacts } from '../catalog/table.js';

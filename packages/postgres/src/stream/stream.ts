@@ -11,9 +11,8 @@ import {
   type SourceStream,
 } from '@strandline/core';
 import { within } from '@strandline/core/timing';
-import { HighestIds, withReadOptions } from '@strandline/source-kit';
+import { HighestIds, StartOverError, withReadOptions } from '@strandline/source-kit';
 import { endClient } from '@strandline/sql';
-import { StartOverError } from '../config/errors.js';
 import { isTransient } from '../connection/connect-errors.js';
 import { LiveLog } from './live-log.js';
 import { maxLsn, type Lsn } from '../position/lsn.js';
