@@ -84,133 +84,101 @@ export class MysqlSource implements Source {
     }
   }
 
-  async reader(request: LogReaderRequest): Promise<LogReader> {
-    const connector = createConnector(this.#config.connection, this.#config, request.signal);
-    try {
-      const live = await withSession(connector, (sql) => this.#prepare(connector, sql, request));
+  reader(request: LogReaderRequest): Promise<LogReader> {
+    return this.#asObserver(request, async (connector) => {
+      const live = await this.#prepare(connector, request);
       const ownLive = { ...live, serverId: randomServerId(live.serverId) };
-      return await MysqlLogReader.open(ownLive, identityOf(live.facts, live), request);
-    } catch (error) {
-      throw request.signal.aborted ? error : explain(error, connector);
-    }
+      return MysqlLogReader.open(ownLive, identityOf(live.facts, live), request);
+    });
   }
 
-  async inspect({ pipeline, signal }: Pick<LogReaderRequest, 'pipeline' | 'signal'>): Promise<LogState> {
-    const { connection, metadata } = this.#config;
-    const connector = createConnector(connection, this.#config, signal);
-    try {
-      return await withSession(connector, async (sql) => {
-        const facts = await inspectServer(connector, sql, metadata);
-        const identity = identityOf(facts, await findSourceTables(sql, this.#config));
-        const isOwned = (await lockHolder(sql, lockName(identity.table, pipeline))) !== null;
-        return { ...(await readLogState(sql, facts, identity)), isOwned };
-      });
-    } catch (error) {
-      throw signal.aborted ? error : explain(error, connector);
-    }
+  inspect(request: Pick<LogReaderRequest, 'pipeline' | 'signal'>): Promise<LogState> {
+    return this.#inSession(request, async (sql, connector) => {
+      const facts = await inspectServer(connector, sql, this.#config.metadata);
+      const identity = identityOf(facts, await findSourceTables(sql, this.#config));
+      const isOwned = (await lockHolder(sql, lockName(identity.table, request.pipeline))) !== null;
+      return { ...(await readLogState(sql, facts, identity)), isOwned };
+    });
   }
 
-  async resources(request: ResourcesRequest): Promise<SourceResources> {
-    const connector = createConnector(this.#config.connection, this.#config, request.signal);
-    try {
-      return await findResources(connector, this.#config.outbox, request);
-    } catch (error) {
-      throw request.signal.aborted ? error : explain(error, connector);
-    }
+  resources(request: ResourcesRequest): Promise<SourceResources> {
+    return this.#asObserver(request, (connector) => findResources(connector, this.#config.outbox, request));
   }
 
-  async compareIdentity({ saved, connect, signal }: IdentityRequest): Promise<IdentityMismatch | null> {
-    if (!connect) return compareIdentity(null, this.#config, saved);
-    const connector = createConnector(this.#config.connection, this.#config, signal);
-    try {
-      return await withSession(connector, (sql) => compareIdentity(sql, this.#config, saved));
-    } catch (error) {
-      throw signal.aborted ? error : explain(error, connector);
-    }
+  compareIdentity(request: IdentityRequest): Promise<IdentityMismatch | null> {
+    if (!request.connect) return compareIdentity(null, this.#config, request.saved);
+    return this.#inSession(request, (sql) => compareIdentity(sql, this.#config, request.saved));
   }
 
-  async diagnose(request: DiagnosisRequest): Promise<readonly Finding[]> {
-    const { signal } = request;
-    const connector = createConnector(this.#config.connection, this.#config, signal);
-    try {
-      return await withSession(connector, (sql) =>
-        diagnose(sql, { ...request, config: this.#config, connector }, () =>
-          dryStart(request, (open) => this.#dryOpen(open)),
-        ),
-      );
-    } catch (error) {
-      throw signal.aborted ? error : explain(error, connector);
-    }
+  diagnose(request: DiagnosisRequest): Promise<readonly Finding[]> {
+    return this.#inSession(request, (sql, connector) =>
+      diagnose(sql, { ...request, config: this.#config, connector }, () =>
+        dryStart(request, (open) => this.#dryOpen(open)),
+      ),
+    );
   }
 
-  async pruner(request: PrunerRequest): Promise<OutboxPruner | null> {
-    const connector = createConnector(this.#config.connection, this.#config, request.signal);
-    try {
-      return await openPruner(connector, this.#config, request);
-    } catch (error) {
-      throw request.signal.aborted ? error : explain(error, connector);
-    }
+  pruner(request: PrunerRequest): Promise<OutboxPruner | null> {
+    return this.#asObserver(request, (connector) => openPruner(connector, this.#config, request));
   }
 
-  async outbox({ signal }: Pick<LogReaderRequest, 'signal'>): Promise<OutboxReader> {
-    const config = this.#config;
-    const connector = createConnector(config.connection, config, signal);
-    const refusal = (refused: Error): Error =>
-      queryError(
-        refused,
-        mappingsOf(config)
-          .map(({ table }) => table)
-          .join(', '),
-      );
-    try {
-      return await SqlOutboxReader.open({
-        connect: () => connectOutbox(connector, config),
+  outbox(request: Pick<LogReaderRequest, 'signal'>): Promise<OutboxReader> {
+    const names = mappingsOf(this.#config).map(({ table }) => table);
+    const refusal = (refused: Error): Error => queryError(refused, names.join(', '));
+    const open = (connector: Connector): Promise<OutboxReader> =>
+      SqlOutboxReader.open({
+        connect: () => connectOutbox(connector, this.#config),
         explain: (error) => explain(error, connector, refusal),
-        signal,
+        signal: request.signal,
       });
+    return this.#asObserver(request, open, refusal);
+  }
+
+  recovery(request: Pick<LogReaderRequest, 'pipeline' | 'signal' | 'log'>): Promise<LogRecovery> {
+    const config = this.#config;
+    const restart: LogRecovery['restart'] = () =>
+      this.#asObserver(request, async (connector) => restartLog(await this.#prepare(connector, request)));
+    const relateTo: LogRecovery['relate'] = (saved) =>
+      this.#inSession(request, async (sql, connector) => {
+        // A dump under the owner's server id would evict the owner's.
+        const live = { connector, config, serverId: randomServerId(config.serverId ?? 0) };
+        const facts = await readFacts(sql);
+        return relate({ sql, facts, creationTimeOf: (file) => creationTimeOf(live, file) }, saved);
+      });
+    const lock: LogRecovery['lock'] = () =>
+      this.#asObserver(request, (connector) => takeRepairLock(connector, config, request));
+    return Promise.resolve({ gapOf, relate: relateTo, lock, restart });
+  }
+
+  /** Runs an operation beside the owner, and gives its failure a code and a remedy unless the caller has aborted. */
+  async #asObserver<T>(
+    { signal }: Pick<OpenRequest, 'signal'>,
+    operation: (connector: Connector) => Promise<T>,
+    refusal?: (refused: Error) => Error,
+  ): Promise<T> {
+    const connector = createConnector(this.#config.connection, this.#config, signal);
+    try {
+      return await operation(connector);
     } catch (error) {
       throw signal.aborted ? error : explain(error, connector, refusal);
     }
   }
 
-  recovery(request: Pick<LogReaderRequest, 'pipeline' | 'signal' | 'log'>): Promise<LogRecovery> {
-    const connector = createConnector(this.#config.connection, this.#config, request.signal);
-    const restart: LogRecovery['restart'] = async () => {
-      try {
-        return await restartLog(
-          await withSession(connector, (sql) => this.#prepare(connector, sql, request)),
-        );
-      } catch (error) {
-        throw request.signal.aborted ? error : explain(error, connector);
-      }
-    };
-    const relateTo: LogRecovery['relate'] = async (saved) => {
-      const config = this.#config;
-      // A dump under the owner's server id would evict the owner's.
-      const live = { connector, config, serverId: randomServerId(config.serverId ?? 0) };
-      try {
-        return await withSession(connector, async (sql) =>
-          relate(
-            { sql, facts: await readFacts(sql), creationTimeOf: (file) => creationTimeOf(live, file) },
-            saved,
-          ),
-        );
-      } catch (error) {
-        throw request.signal.aborted ? error : explain(error, connector);
-      }
-    };
-    const lock: LogRecovery['lock'] = () =>
-      takeRepairLock(connector, this.#config, request).catch((error: unknown) => {
-        throw request.signal.aborted ? error : explain(error, connector);
-      });
-    return Promise.resolve({ gapOf, relate: relateTo, lock, restart });
+  /** `#asObserver` with a session that is closed afterwards. */
+  #inSession<T>(
+    request: Pick<OpenRequest, 'signal'>,
+    operation: (sql: MysqlClient, connector: Connector) => Promise<T>,
+  ): Promise<T> {
+    return this.#asObserver(request, (connector) =>
+      withSession(connector, (sql) => operation(sql, connector)),
+    );
   }
 
   /** The steps of `#open`, without the lock. A dump under the owner's server id would evict the owner's. */
   async #dryOpen(open: StartRequest): Promise<void> {
     const connector = createConnector(this.#config.connection, this.#config, open.signal);
     try {
-      const live = await withSession(connector, (sql) => this.#prepare(connector, sql, open));
+      const live = await this.#prepare(connector, open);
       await startingPoint(
         { ...live, serverId: randomServerId(live.serverId) },
         identityOf(live.facts, live),
@@ -223,11 +191,9 @@ export class MysqlSource implements Source {
 
   async #open(anyServer: Connector, open: OpenRequest): Promise<SourceStream> {
     const config = this.#config;
-    const prepare = (connector: Connector): Promise<Omit<LiveLogOptions, 'start'>> =>
-      withSession(connector, (sql) => this.#prepare(connector, sql, open));
     let ownership: Ownership | null = null;
     try {
-      const first = await prepare(anyServer);
+      const first = await this.#prepare(anyServer, open);
       const connector = pinConnector(anyServer, first.facts.server, (error) => ownership?.forfeit(error));
       const standby = { waited: false };
       ownership = await Ownership.take(
@@ -244,7 +210,11 @@ export class MysqlSource implements Source {
       );
       // A standby may have waited for months: the server's settings and the table may have changed.
       const rollbacks = { last: null };
-      const live = { ...(standby.waited ? await prepare(connector) : first), connector, rollbacks };
+      const live = {
+        ...(standby.waited ? await this.#prepare(connector, open) : first),
+        connector,
+        rollbacks,
+      };
       for (const { table, outbox } of tablesOf(live, config)) {
         const collation = collationWarning(table, outbox);
         if (collation !== null) live.warnOnce(collation);
@@ -287,12 +257,13 @@ export class MysqlSource implements Source {
 
   async #prepare(
     connector: Connector,
-    sql: MysqlClient,
     { pipeline, log }: Pick<OpenRequest, 'pipeline' | 'log'>,
   ): Promise<Omit<LiveLogOptions, 'start'>> {
     const config = this.#config;
-    const facts = await inspectServer(connector, sql, config.metadata);
-    const tables = await findSourceTables(sql, config);
+    const { facts, tables } = await withSession(connector, async (sql) => ({
+      facts: await inspectServer(connector, sql, config.metadata),
+      tables: await findSourceTables(sql, config),
+    }));
     const { label } = anchorOf(tables);
     for (const mapped of tablesOf({ ...tables, outboxes: null }, config))
       checkColumns(mapped, config.nullKey);
