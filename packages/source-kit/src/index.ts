@@ -73,7 +73,7 @@ export { HighestIds } from './stream/highest-ids.js';
 export { sourceOnDemand } from './stream/on-demand.js';
 export { Pending, type PendingOptions } from './stream/pending.js';
 export { withReadOptions } from './stream/read-options.js';
-export { START_OVER_DELAY, StartOverError } from './stream/retries.js';
+export { reconnect, START_OVER_DELAY, StartOverError } from './stream/retries.js';
 export { CombinedSession } from './table/combined-session.js';
 export { insertionOrder, NOT_A_TIME, type OrderCandidate } from './table/insertion-order.js';
 export { orderProblem, type SortedRow } from './table/order-problem.js';

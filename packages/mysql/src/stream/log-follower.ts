@@ -1,5 +1,5 @@
-import { setTimeout as sleep } from 'node:timers/promises';
 import type { Position, SourceBatch } from '@strandline/core';
+import { reconnect } from '@strandline/source-kit';
 import type { MysqlClient } from '@strandline/sql';
 import type { ServerFacts } from '../catalog/server.js';
 import { isTransient } from '../connection/connect-errors.js';
@@ -206,30 +206,27 @@ export class LogFollower {
   }
 
   async #recover(failure: unknown): Promise<void> {
-    const { live, check, explain } = this.#request;
-    const { initialDelay, maxDelay } = live.config.reconnect;
-    let error = failure;
+    const { live, check, confirm, explain } = this.#request;
     this.#reconnecting = true;
-    for (let attempt = 0; ; attempt += 1) {
-      this.#disconnect();
-      // The buffered events were not handed over, so the next dump reads them again.
-      this.#pending.clear();
-      this.#catchingUp = true;
-      check();
-      if (!this.#mayRetry(error)) throw await explain(streamError(error, formatPosition(this.#position)));
-      const delay = Math.min(maxDelay, initialDelay * 2 ** attempt) * (0.5 + Math.random() / 2);
-      const reason = error instanceof Error ? error.message : String(error);
-      live.log.warn({ reason, delay: Math.round(delay) }, 'lost the binlog connection; reconnecting');
-      try {
-        await sleep(delay, undefined, { signal: this.#closing.signal });
-        await this.#request.confirm?.();
-        await this.#connect();
-        break;
-      } catch (next) {
-        if (this.#isClosed()) return;
-        error = next;
-      }
-    }
+    const connected = await reconnect(failure, {
+      delays: live.config.reconnect,
+      closing: this.#closing.signal,
+      log: live.log,
+      warning: 'lost the binlog connection; reconnecting',
+      onFailure: async (error) => {
+        this.#disconnect();
+        // The buffered events were not handed over, so the next dump reads them again.
+        this.#pending.clear();
+        this.#catchingUp = true;
+        check();
+        if (!this.#mayRetry(error)) throw await explain(streamError(error, formatPosition(this.#position)));
+      },
+      connect: async () => {
+        await confirm?.();
+        return this.#connect();
+      },
+    });
+    if (connected === null) return;
     this.#reconnecting = false;
     this.#reconnects += 1;
   }

@@ -1,12 +1,12 @@
 import type { Logger, LogReader, Position, ReadOptions, SourceBatch, SourceIdentity } from '@strandline/core';
-import { withReadOptions } from '@strandline/source-kit';
+import { reconnect, withReadOptions } from '@strandline/source-kit';
 import { endClient } from '@strandline/sql';
 import { LiveLog } from '../stream/live-log.js';
 import { createPending } from '../stream/pending.js';
 import { bytesBetween, comparePositions, logPoint, parsePosition } from '../position/position.js';
-import { reconnect } from '../connection/reconnect.js';
+import { isTransient } from '../connection/connect-errors.js';
 import { openSession } from '../continuity/session.js';
-import { streamError } from '../stream/stream-errors.js';
+import { RECONNECTING, streamError } from '../stream/stream-errors.js';
 import { passedFork } from './history-gone.js';
 import { SlotCopy } from './temporary-slot.js';
 import { checkContinuity } from '../continuity/continuity.js';
@@ -107,8 +107,11 @@ export class PostgresLogReader implements LogReader {
       delays: request.config.reconnect,
       closing: this.#closing.signal,
       log,
+      warning: RECONNECTING,
       connect: () => this.#reconnect(),
-      explain: (error) => streamError(error, request.slot, request.publication),
+      onFailure: (error) => {
+        if (!isTransient(error)) throw streamError(error, request.slot, request.publication);
+      },
     });
     if (live === null) return;
     this.#live = live;

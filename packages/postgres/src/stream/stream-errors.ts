@@ -4,6 +4,8 @@ import { PostgresSourceError } from '../config/errors.js';
 import { slotLost, slotMissing } from '../catalog/slot.js';
 import { REPAIR, snapshotRemedy } from '../config/remedies.js';
 
+export const RECONNECTING = 'lost the connection to Postgres; reconnecting';
+
 /** Explains a permanent error with which the server refused the stream. */
 export function streamError(error: unknown, slot: string, publication: string): Error {
   if (error instanceof StrandlineError) return error;

@@ -11,7 +11,7 @@ import {
   type SourceStream,
 } from '@strandline/core';
 import { within } from '@strandline/core/timing';
-import { HighestIds, StartOverError, withReadOptions } from '@strandline/source-kit';
+import { HighestIds, reconnect, StartOverError, withReadOptions } from '@strandline/source-kit';
 import { endClient } from '@strandline/sql';
 import { isTransient } from '../connection/connect-errors.js';
 import { LiveLog } from './live-log.js';
@@ -24,14 +24,13 @@ import {
   logPosition,
   parsePosition,
 } from '../position/position.js';
-import { reconnect } from '../connection/reconnect.js';
 import type { LogRelease } from './log-release.js';
 import { openSession, type CheckedSession } from '../continuity/session.js';
 import { slotMissing } from '../catalog/slot.js';
 import { findForeignHolder, isSlotInUse } from '../catalog/slot-owner.js';
 import type { SnapshotPhase } from '../snapshot/snapshot-phase.js';
 import { reserveLsn } from './reserve.js';
-import { streamError } from './stream-errors.js';
+import { RECONNECTING, streamError } from './stream-errors.js';
 import { checkContinuity } from '../continuity/continuity.js';
 import type { SessionRequest } from '../continuity/session-request.js';
 
@@ -261,10 +260,12 @@ export class PostgresStream implements SourceStream {
       delays: request.config.reconnect,
       closing: this.#closing.signal,
       log,
+      warning: RECONNECTING,
       connect: () => this.#reconnect(),
-      explain: (error) => {
+      onFailure: (error) => {
+        if (isTransient(error)) return;
         if (error instanceof OwnershipLostError) this.#loss.abort(error);
-        return streamError(error, request.slot, request.publication);
+        throw streamError(error, request.slot, request.publication);
       },
     });
     if (live === null) return;
