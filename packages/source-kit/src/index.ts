@@ -71,7 +71,7 @@ export {
 } from './snapshot/snapshot-position.js';
 export { HighestIds } from './stream/highest-ids.js';
 export { sourceOnDemand } from './stream/on-demand.js';
-export { Pending, type PendingOptions } from './stream/pending.js';
+export { Pending, PENDING_LIMITS, visibilityDelay } from './stream/pending.js';
 export { withReadOptions } from './stream/read-options.js';
 export { reconnect, START_OVER_DELAY, StartOverError } from './stream/retries.js';
 export { CombinedSession } from './table/combined-session.js';

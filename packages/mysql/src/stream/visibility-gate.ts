@@ -1,4 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import { visibilityDelay } from '@strandline/source-kit';
 import type { MysqlClient } from '@strandline/sql';
 import { readGtidVariable, snapshotPosition } from '../catalog/binlog.js';
 import type { ServerFacts } from '../catalog/server.js';
@@ -8,9 +9,6 @@ import { parseExecuted } from '../position/gtids.js';
 import { compareFiles } from '../position/position.js';
 import type { MysqlPending } from '../protocol/pending.js';
 import { RowProbe } from './row-probe.js';
-
-/** Milliseconds between queries while a transaction stays invisible. The last delay repeats. */
-const DELAYS = [0, 0, 1, 2, 5, 10, 20, 50, 100];
 
 type Visible = (context: TransactionContext) => boolean;
 
@@ -42,7 +40,7 @@ export class VisibilityGate {
   /** Resolves once the transaction is visible or `interrupted` returns true; rejects when the session breaks. */
   async untilVisible(context: TransactionContext, interrupted: () => boolean): Promise<void> {
     for (let round = 0; !this.isVisible(context) && !interrupted(); round += 1) {
-      const delay = DELAYS[Math.min(round, DELAYS.length - 1)] ?? 0;
+      const delay = visibilityDelay(round);
       if (delay > 0) await sleep(delay);
       this.#visible = await this.#poll(round);
     }

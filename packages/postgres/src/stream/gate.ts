@@ -1,5 +1,6 @@
 import type { Position, SourceBatch } from '@strandline/core';
 import { pause } from '@strandline/core/timing';
+import { visibilityDelay } from '@strandline/source-kit';
 import type pg from 'pg';
 import {
   coverageStatement,
@@ -20,8 +21,6 @@ import { NO_TRANSACTION, type PostgresEvent, type TransactionContext } from '../
 import type { PostgresPending } from './pending.js';
 import type { SessionRequest } from '../continuity/session-request.js';
 
-/** Milliseconds between checks while a transaction is held back. The last one repeats. */
-const BACKOFF = [0, 0, 1, 2, 5, 10, 20, 50, 100];
 /** After this many checks, about a second, an unfinished publication change is logged. */
 const WARN_AFTER = 18;
 /** Minimum milliseconds between checks for idle progress: a busy server sends a keepalive after most commits. */
@@ -138,7 +137,7 @@ export class Gate implements DecoderSink {
   async advance(): Promise<void> {
     const { pending, access } = this.#options;
     if (pending.first !== null) {
-      const delay = BACKOFF[Math.min(this.#attempts, BACKOFF.length - 1)] ?? 0;
+      const delay = visibilityDelay(this.#attempts);
       this.#attempts += 1;
       if (delay > 0) await pause(delay, access.signal);
       await (this.#unchecked.size > 0 ? this.#check() : this.#pollVisibility());

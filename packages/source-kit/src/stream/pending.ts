@@ -18,13 +18,30 @@ interface PendingLimits {
   readonly bytes: number;
 }
 
-export interface PendingOptions<Point> {
+interface PendingOptions<Point> {
   /** The socket is paused above these limits. */
   readonly high: PendingLimits;
   /** The socket is resumed at or below these limits. */
   readonly low: PendingLimits;
   /** Formats a log point as a position. It is called only for the last point of each batch. */
   readonly position: (point: Point) => Position;
+}
+
+/**
+ * The limits of a source's buffer. One read of the socket brings a few hundred small events. The limits are low, because
+ * data that waits in the kernel's buffers costs no garbage collection.
+ */
+export const PENDING_LIMITS: Pick<PendingOptions<unknown>, 'high' | 'low'> = {
+  high: { events: 512, bytes: 16 * 1024 * 1024 },
+  low: { events: 128, bytes: 4 * 1024 * 1024 },
+};
+
+/** Milliseconds between checks while a buffered transaction is held back. The last one repeats. */
+const VISIBILITY_DELAYS = [0, 0, 1, 2, 5, 10, 20, 50, 100];
+
+/** Milliseconds to wait for a transaction that has been checked this often, before checking again. */
+export function visibilityDelay(checks: number): number {
+  return VISIBILITY_DELAYS[Math.min(checks, VISIBILITY_DELAYS.length - 1)] ?? 0;
 }
 
 /**
