@@ -1,6 +1,5 @@
 import {
   backquoteName,
-  backquoteTable,
   errnoOf,
   mysqlErrorKind,
   mysqlLiteral,
@@ -10,12 +9,9 @@ import {
 import {
   checkSnapshotFilter,
   isBinary,
-  newestBy,
   runSteps,
   SAMPLE_CELL_BYTES,
-  SAMPLE_ROWS,
-  sampledColumns,
-  sampleOf,
+  sampleRows,
   type Choice,
   type ColumnFacts,
   type ConnectionTarget,
@@ -104,12 +100,8 @@ function isDenied(error: unknown): boolean {
 }
 
 async function readSample(session: MysqlClient, table: TableFacts): Promise<readonly SampleRow[]> {
-  const cells = sampledColumns(table).map((column, index) => `${cellOf(column)} as c${String(index)}`);
-  const newest = newestBy(table);
-  const order = newest === undefined ? '' : `order by t.${backquoteName(newest)} desc`;
   await queryRows(session, 'set session lock_wait_timeout = 2');
-  const select = `select ${cells.join(', ')} from ${backquoteTable(table)} t ${order} limit ${String(SAMPLE_ROWS)}`;
-  return sampleOf(table, await queryRows(session, select));
+  return sampleRows(table, { quote: backquoteName, cellOf, query: (select) => queryRows(session, select) });
 }
 
 function cellOf({ name, type }: ColumnFacts): string {

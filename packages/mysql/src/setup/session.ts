@@ -1,22 +1,10 @@
 import {
   connectionFailure,
   QUERY_TIMEOUT,
-  SetupError,
+  STATEMENT_TIMEOUT,
   type ConnectionTarget,
 } from '@strandline/source-kit/setup';
-import {
-  ConnectionError,
-  connectionLimitRemedy,
-  errnoOf,
-  isRefusedLogin,
-  messageOf,
-  MysqlClient,
-  MysqlEndpoint,
-  mysqlErrorKind,
-} from '@strandline/sql';
-
-/** Milliseconds for a statement of the plan, which may have to wait for a lock. */
-const STATEMENT_TIMEOUT = 60_000;
+import { errnoOf, isRefusedLogin, MysqlClient, MysqlEndpoint, mysqlErrorKind } from '@strandline/sql';
 
 type Work<T> = (sql: MysqlClient) => Promise<T>;
 
@@ -59,20 +47,10 @@ async function withClient<T>(
 const ER_HOST_NOT_PRIVILEGED = 1130;
 
 export function connectError(cause: unknown, target: string): Error {
-  if (cause instanceof ConnectionError) return connectionFailure(cause);
-  const message = messageOf(cause);
-  if (isRefusedLogin(mysqlErrorKind(cause)) || errnoOf(cause) === ER_HOST_NOT_PRIVILEGED)
-    return new SetupError(
-      'SETUP_LOGIN',
-      `The server at ${target} refused the login (${message}).`,
+  return connectionFailure(cause, {
+    server: `The server at ${target}`,
+    isRefusedLogin: isRefusedLogin(mysqlErrorKind(cause)) || errnoOf(cause) === ER_HOST_NOT_PRIVILEGED,
+    loginRemedy:
       'Check the user, password and database, and that the account accepts connections from this host.',
-      { cause },
-    );
-  return new SetupError(
-    'SETUP_UNREACHABLE',
-    `The server at ${target} is unreachable or did not answer in time (${message}).`,
-    connectionLimitRemedy(cause) ??
-      'Check the host, the port and the network, and that the server is running.',
-    { cause },
-  );
+  });
 }

@@ -1,12 +1,17 @@
-import { codeOf, postgresErrorKind, postgresLiteral, quoteTable } from '@strandline/sql';
+import { codeOf, postgresErrorKind, postgresLiteral, quoteName, quoteTable } from '@strandline/sql';
+import type pg from 'pg';
 import {
   checkSnapshotFilter,
   QUERY_TIMEOUT,
   runSteps,
+  SAMPLE_CELL_BYTES,
+  sampleRows,
   tableMatcher,
   type Choice,
+  type ColumnFacts,
   type ConnectionTarget,
   type Database,
+  type SampleRow,
   type Step,
   type Survey,
   type TableFacts,
@@ -15,11 +20,11 @@ import { readCurrentRole, readRole } from '../catalog/privileges.js';
 import { readServer } from '../catalog/server.js';
 import { readService } from '../catalog/service.js';
 import { directAddress } from '../config/advice.js';
+import { queryRows } from '../connection/connection.js';
 import { isBehindPooler } from '../connection/pooler.js';
 import { refuseTakenName } from './name-conflict.js';
 import { readNeeds } from './needs.js';
 import { plan } from './plan.js';
-import { readSample } from './sample.js';
 import { scramVerifier } from './scram.js';
 import { checkServer, readSetupServer } from './server.js';
 import { withReadSession, withWriteSession } from './session.js';
@@ -101,4 +106,19 @@ export class PostgresDatabase implements Database {
       ),
     );
   }
+}
+
+async function readSample(sql: pg.Client, table: TableFacts): Promise<readonly SampleRow[]> {
+  // A row security policy would hide rows silently. With row_security off, the query fails instead.
+  await queryRows(sql, 'set local row_security = off');
+  await queryRows(sql, "set local lock_timeout = '2s'");
+  return sampleRows(table, { quote: quoteName, cellOf, query: (select) => queryRows(sql, select) });
+}
+
+function cellOf({ name, type }: ColumnFacts): string {
+  const column = `t.${quoteName(name)}`;
+  const limit = String(SAMPLE_CELL_BYTES);
+  if (type === 'oid') return `E'\\\\x' || encode(lo_get(${column}, 0, ${limit}), 'hex')`;
+  if (type === 'bytea') return `E'\\\\x' || encode(substr(${column}, 1, ${limit}), 'hex')`;
+  return `left(${column}::text, ${limit})`;
 }

@@ -1,22 +1,12 @@
-import {
-  ConnectionError,
-  connectionLimitRemedy,
-  endClient,
-  isRefusedLogin,
-  messageOf,
-  PostgresEndpoint,
-  postgresErrorKind,
-} from '@strandline/sql';
+import { endClient, isRefusedLogin, PostgresEndpoint, postgresErrorKind } from '@strandline/sql';
 import type pg from 'pg';
 import {
   connectionFailure,
   QUERY_TIMEOUT,
   SetupError,
+  STATEMENT_TIMEOUT,
   type ConnectionTarget,
 } from '@strandline/source-kit/setup';
-
-/** Milliseconds for a statement of the plan, which may have to wait for a lock. */
-const STATEMENT_TIMEOUT = 60_000;
 
 type Work<T> = (sql: pg.Client) => Promise<T>;
 
@@ -66,20 +56,10 @@ async function withClient<T>(
 }
 
 export function connectError(cause: unknown, target: string): Error {
-  if (cause instanceof ConnectionError) return connectionFailure(cause);
-  const details = { cause };
-  if (isRefusedLogin(postgresErrorKind(cause)))
-    return new SetupError(
-      'SETUP_LOGIN',
-      `Postgres at ${target} refused the login (${messageOf(cause)}).`,
+  return connectionFailure(cause, {
+    server: `Postgres at ${target}`,
+    isRefusedLogin: isRefusedLogin(postgresErrorKind(cause)),
+    loginRemedy:
       'Check the user, password and database, and that pg_hba.conf allows this user from this host.',
-      details,
-    );
-  return new SetupError(
-    'SETUP_UNREACHABLE',
-    `Postgres at ${target} is unreachable or did not answer in time (${messageOf(cause)}).`,
-    connectionLimitRemedy(cause) ??
-      'Check the host, the port and the network, and that the server is running.',
-    details,
-  );
+  });
 }

@@ -15,6 +15,8 @@ export interface ConnectionTarget {
 
 /** Milliseconds allowed for connecting, and for each read-only query. */
 export const QUERY_TIMEOUT = 10_000;
+/** Milliseconds for a statement of the plan, which may have to wait for a lock. */
+export const STATEMENT_TIMEOUT = 60_000;
 
 /** The operations that `init` needs from a server. Each call opens its own connection, because prompts between calls can take minutes. */
 export interface Database {

@@ -1,5 +1,5 @@
 import { StrandlineError } from '@strandline/core';
-import type { ConnectionError } from '@strandline/sql';
+import { ConnectionError, connectionLimitRemedy, messageOf } from '@strandline/sql';
 
 /** Every code that `init` and the databases' setup code raise. */
 export type SetupErrorCode =
@@ -24,9 +24,33 @@ export class SetupError extends StrandlineError<SetupErrorCode> {
   override readonly name = 'SetupError';
 }
 
-/** Reports a failure of the shared connection code under a `SETUP_` code. */
-export function connectionFailure(error: ConnectionError): SetupError {
-  const { code, problem, remedy, cause } = error;
+interface FailedConnection {
+  /** The subject of the message, such as `Postgres at db:5432/shop`. */
+  readonly server: string;
+  readonly isRefusedLogin: boolean;
+  readonly loginRemedy: string;
+}
+
+/** Reports a connection that could not be opened, or that broke, under a `SETUP_` code. */
+export function connectionFailure(
+  cause: unknown,
+  { server, isRefusedLogin, loginRemedy }: FailedConnection,
+): SetupError {
+  if (cause instanceof ConnectionError) return withSetupCode(cause);
+  const message = messageOf(cause);
+  if (isRefusedLogin)
+    return new SetupError('SETUP_LOGIN', `${server} refused the login (${message}).`, loginRemedy, { cause });
+  return new SetupError(
+    'SETUP_UNREACHABLE',
+    `${server} is unreachable or did not answer in time (${message}).`,
+    connectionLimitRemedy(cause) ??
+      'Check the host, the port and the network, and that the server is running.',
+    { cause },
+  );
+}
+
+/** The shared connection code has already explained its failure. */
+function withSetupCode({ code, problem, remedy, cause }: ConnectionError): SetupError {
   if (code === 'SQL_URL') return new SetupError('SETUP_URL', `The database URL ${problem}`, remedy);
   return new SetupError(code === 'SQL_LOGIN' ? 'SETUP_LOGIN' : 'SETUP_UNREACHABLE', problem, remedy, {
     cause,

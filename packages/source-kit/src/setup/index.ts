@@ -8,7 +8,13 @@ export {
   DEAD_LETTER_SCHEMA,
 } from './choice.js';
 export { type Kind, isBinary, kindOf } from './column-kind.js';
-export { type ConnectionTarget, type Database, QUERY_TIMEOUT, tableMatcher } from './database.js';
+export {
+  type ConnectionTarget,
+  type Database,
+  QUERY_TIMEOUT,
+  STATEMENT_TIMEOUT,
+  tableMatcher,
+} from './database.js';
 export { SetupError, connectionFailure } from './errors.js';
 export {
   type ServerKind,
@@ -20,7 +26,7 @@ export {
   MAX_INSPECTED_TABLES,
   MAX_TABLE_NAMES,
 } from './facts.js';
-export { SAMPLE_ROWS, SAMPLE_CELL_BYTES, sampledColumns, newestBy, sampleOf } from './sample.js';
+export { SAMPLE_CELL_BYTES, sampleRows } from './sample.js';
 export { checkSnapshotFilter } from './snapshot-filter.js';
 export {
   PASSWORD,
