@@ -1,11 +1,10 @@
 import type { PipelineResource, ResourcesRequest, SourceIdentity, SourceResources } from '@strandline/core';
-import { codeOf, endClient, postgresErrorKind, postgresLiteral, quoteName } from '@strandline/sql';
-import type pg from 'pg';
+import { codeOf, postgresErrorKind, postgresLiteral, quoteName } from '@strandline/sql';
 import { readPublications, readPublishedTables } from './catalog/publication.js';
 import { inspectServer } from './catalog/server.js';
 import { readSlots, type SlotFacts } from './catalog/slot.js';
 import { PostgresSourceError } from './config/errors.js';
-import { type Connector } from './connection/connection.js';
+import { withSession, type Connector } from './connection/connection.js';
 import { checkOwner } from './continuity/identity.js';
 import type { SessionRequest } from './continuity/session-request.js';
 
@@ -16,7 +15,7 @@ export async function findResources(
   { connector, config, slot, publication }: SessionRequest,
   { identities, others }: ResourcesRequest,
 ): Promise<SourceResources> {
-  return withClient(connector, async (sql) => {
+  return withSession(connector, async (sql) => {
     const { systemIdentifier: system, database } = await inspectServer(connector, sql);
     const slots = (await readSlots(sql)).filter(({ isInThisDatabase }) => isInThisDatabase);
     const own = slots.find(({ name }) => name === slot);
@@ -107,7 +106,7 @@ function usedBy(pipeline: string): string {
 }
 
 function run(connector: Connector, statement: string): Promise<'removed' | 'denied'> {
-  return withClient(connector, async (sql) => {
+  return withSession(connector, async (sql) => {
     try {
       await sql.query(statement);
     } catch (error) {
@@ -116,13 +115,4 @@ function run(connector: Connector, statement: string): Promise<'removed' | 'deni
     }
     return 'removed';
   });
-}
-
-async function withClient<T>(connector: Connector, work: (sql: pg.Client) => Promise<T>): Promise<T> {
-  const sql = await connector.sql();
-  try {
-    return await work(sql);
-  } finally {
-    await endClient(sql);
-  }
 }

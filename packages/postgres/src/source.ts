@@ -35,7 +35,7 @@ import {
 import { codeOf, endClient } from '@strandline/sql';
 import { connectError, isTransient } from './connection/connect-errors.js';
 import { serverNameOf, type PostgresConfig } from './config/config.js';
-import { createConnector } from './connection/connection.js';
+import { createConnector, withSession } from './connection/connection.js';
 import { diagnose } from './diagnose/index.js';
 import { inspectLog } from './diagnose/inspect.js';
 import { LiveLog } from './stream/live-log.js';
@@ -147,13 +147,8 @@ export class PostgresSource implements Source {
   sibling(open: Parameters<NonNullable<Source['sibling']>>[0]): Promise<Source> {
     const { slot = serverNameOf(open.pipeline), publication: oid = '0' } = open.identity;
     return this.#asObserver(open, async ({ connector }) => {
-      const sql = await connector.sql();
-      try {
-        const publication = (await publicationNamed(sql, oid)) ?? serverNameOf(open.pipeline);
-        return new PostgresSource({ ...this.#config, slot, publication });
-      } finally {
-        await endClient(sql);
-      }
+      const named = await withSession(connector, (sql) => publicationNamed(sql, oid));
+      return new PostgresSource({ ...this.#config, slot, publication: named ?? serverNameOf(open.pipeline) });
     });
   }
 

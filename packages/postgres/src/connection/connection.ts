@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net';
 import { invariant } from '@strandline/core';
-import { type PostgresEndpoint, type SessionSettings } from '@strandline/sql';
+import { endClient, type PostgresEndpoint, type SessionSettings } from '@strandline/sql';
 import pg from 'pg';
 import { connectError } from './connect-errors.js';
 
@@ -111,6 +111,16 @@ export function createConnector(
     sql: () => open(withQueryTimeout),
     replication: () => open({ ...withQueryTimeout, ...REPLICATION }),
   };
+}
+
+/** Runs `work` on a new SQL session, and closes it afterwards. */
+export async function withSession<T>(connector: Connector, work: (sql: pg.Client) => Promise<T>): Promise<T> {
+  const sql = await connector.sql();
+  try {
+    return await work(sql);
+  } finally {
+    await endClient(sql);
+  }
 }
 
 /**

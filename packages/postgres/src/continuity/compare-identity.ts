@@ -1,6 +1,6 @@
 import { differingFields, type IdentityMismatch, type IdentityRequest } from '@strandline/core';
-import { endClient } from '@strandline/sql';
 import { inspectServer } from '../catalog/server.js';
+import { withSession } from '../connection/connection.js';
 import type { SessionRequest } from './session-request.js';
 
 /** Needs neither table nor publication, which the wrong database may lack. */
@@ -19,11 +19,8 @@ export async function compareIdentity(
 async function readServerIdentity({
   connector,
 }: SessionRequest): Promise<{ system: string; database: string }> {
-  const sql = await connector.sql();
-  try {
-    const { systemIdentifier: system, database } = await inspectServer(connector, sql);
-    return { system, database };
-  } finally {
-    await endClient(sql);
-  }
+  const { systemIdentifier: system, database } = await withSession(connector, (sql) =>
+    inspectServer(connector, sql),
+  );
+  return { system, database };
 }

@@ -1,8 +1,9 @@
 import type { LogRelation, OffsetSeed, SourceIdentity } from '@strandline/core';
-import { codeOf, endClient } from '@strandline/sql';
+import { codeOf } from '@strandline/sql';
 import { readPublication } from '../catalog/publication.js';
 import { inspectServer } from '../catalog/server.js';
 import { findUsableSlot } from '../catalog/slot.js';
+import { withSession } from '../connection/connection.js';
 import type { Lsn } from '../position/lsn.js';
 import { logPosition } from '../position/position.js';
 import { checkpointOf } from './checkpoint.js';
@@ -22,8 +23,7 @@ export async function relateLog(
   signal: AbortSignal,
 ): Promise<LogRelation> {
   if (saved.identity['source'] !== 'postgres') return UNRELATED;
-  const sql = await request.connector.sql();
-  try {
+  return withSession(request.connector, async (sql) => {
     const connected = { sql, server: await inspectServer(request.connector, sql) };
     if (saved.identity['system'] !== connected.server.systemIdentifier) return UNRELATED;
     const from = checkpointOf(saved);
@@ -33,9 +33,7 @@ export async function relateLog(
       return traceLineage(connected, request, from, null);
     });
     return relationOf(lineage, probe);
-  } finally {
-    await endClient(sql);
-  }
+  });
 }
 
 /** Null unless slot and publication are the ones that were read. Others would not show the last event. */

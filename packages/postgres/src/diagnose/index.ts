@@ -6,7 +6,7 @@ import {
   type Finding,
 } from '@strandline/core';
 import { DiagnosticQueries, type StartOutcome } from '@strandline/source-kit';
-import { endClient } from '@strandline/sql';
+import { withSession } from '../connection/connection.js';
 import { collectFacts, explainFailure } from './collect-facts.js';
 import type { PostgresFacts } from './facts.js';
 import { FAILOVER_CHECKS } from './failover.js';
@@ -40,8 +40,7 @@ export async function diagnose(
   dryStart: () => Promise<StartOutcome>,
 ): Promise<readonly Finding[]> {
   try {
-    const sql = await request.connector.sql();
-    try {
+    return await withSession(request.connector, async (sql) => {
       const facts = await collectFacts(sql, request, asked, dryStart);
       const outboxes = await diagnoseOutboxes(sql, request, facts);
       const { role } = facts.server;
@@ -52,9 +51,7 @@ export async function diagnose(
         ...(await attemptLog(sql, request, { ...asked, facts }, queries)),
         ...(await attemptReads(sql, request, { ...asked, facts }, queries)),
       ];
-    } finally {
-      await endClient(sql);
-    }
+    });
   } catch (error) {
     if (error instanceof StrandlineError && error.code === 'PG_POOLER')
       return [behindPooler(request, error as StrandlineError)];

@@ -14,6 +14,7 @@ import { within } from '@strandline/core/timing';
 import { HighestIds, reconnect, StartOverError, withReadOptions } from '@strandline/source-kit';
 import { endClient } from '@strandline/sql';
 import { isTransient } from '../connection/connect-errors.js';
+import { withSession } from '../connection/connection.js';
 import { LiveLog } from './live-log.js';
 import { maxLsn, type Lsn } from '../position/lsn.js';
 import { createPending } from './pending.js';
@@ -346,13 +347,9 @@ export class PostgresStream implements SourceStream {
 
   async #throwIfTakenOver(): Promise<void> {
     const { request, pipeline } = this.#options;
-    const sql = await request.connector.sql();
-    try {
-      const holder = await findForeignHolder(sql, request.slot, request.connector, pipeline);
-      if (holder !== null) throw takenOver(holder);
-    } finally {
-      await endClient(sql);
-    }
+    const { connector, slot } = request;
+    const holder = await withSession(connector, (sql) => findForeignHolder(sql, slot, connector, pipeline));
+    if (holder !== null) throw takenOver(holder);
   }
 }
 
