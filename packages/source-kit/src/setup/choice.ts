@@ -1,3 +1,5 @@
+import { messageOf } from '@strandline/sql';
+import { SetupError } from './errors.js';
 import type { Field } from '../options/outbox-field.js';
 import { TablePattern } from '../options/table-pattern.js';
 import type { TableName } from './facts.js';
@@ -55,3 +57,29 @@ export function wildcardsOf({ table, several }: Choice): readonly TablePattern[]
 
 /** The Postgres schema of the dead-letter tables. The pipeline's role may create tables there and nowhere else. */
 export const DEAD_LETTER_SCHEMA = 'strandline';
+
+/**
+ * Lets the server parse `snapshotWhere`, so that a mistake is reported before a config is written.
+ *
+ * @param query selects no rows of the table with this condition
+ * @param isInvalid whether an error is about the condition, and not about privileges or the connection
+ */
+export async function checkSnapshotFilter(
+  { snapshotWhere, create }: Choice,
+  query: (condition: string) => Promise<unknown>,
+  isInvalid: (error: unknown) => boolean,
+): Promise<void> {
+  if (snapshotWhere === undefined || create) return;
+  try {
+    await query(`(${snapshotWhere}\n)`);
+  } catch (cause) {
+    // This user may lack the right to read the table. The pipeline checks again when it starts.
+    if (!isInvalid(cause)) return;
+    throw new SetupError(
+      'SETUP_CHOICE',
+      `--snapshot-where is not a valid condition (${messageOf(cause)}).`,
+      "Write what would follow WHERE, such as 'processed_at is null'. Put strings in single quotes.",
+      { cause },
+    );
+  }
+}

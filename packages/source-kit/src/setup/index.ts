@@ -3,11 +3,11 @@ export {
   type MappedField,
   type Mapping,
   type Choice,
+  checkSnapshotFilter,
   tablesOf,
   wildcardsOf,
   DEAD_LETTER_SCHEMA,
 } from './choice.js';
-export { type Kind, isBinary, kindOf } from './column-kind.js';
 export {
   type ConnectionTarget,
   type Database,
@@ -19,15 +19,17 @@ export { SetupError, connectionFailure } from './errors.js';
 export {
   type ServerKind,
   type ColumnFacts,
+  type Kind,
   type SampleRow,
   type TableFacts,
   type TableName,
   type Survey,
+  isBinary,
+  kindOf,
   MAX_INSPECTED_TABLES,
   MAX_TABLE_NAMES,
 } from './facts.js';
 export { SAMPLE_CELL_BYTES, sampleRows } from './sample.js';
-export { checkSnapshotFilter } from './snapshot-filter.js';
 export {
   PASSWORD,
   type Step,

@@ -1,5 +1,4 @@
-import type { ColumnFacts, SampleRow, TableFacts } from './facts.js';
-import { kindOf } from './column-kind.js';
+import { kindOf, type ColumnFacts, type SampleRow, type TableFacts } from './facts.js';
 
 /** The most rows that are read from one table. */
 const SAMPLE_ROWS = 200;
