@@ -1,10 +1,9 @@
 import type { OutboxEvent } from '@strandline/core';
-import { withConnection } from '@strandline/servers';
-import { databaseKinds, testMysqlDatabase, waitUntil, type TestMysqlDatabase } from '@strandline/test-kit';
-import type { RowDataPacket } from 'mysql2/promise';
+import { databaseKinds, testMysqlDatabase } from '@strandline/test-kit';
 import { afterAll, describe, expect, test } from 'vitest';
 import { FAMILIES, MigratedTable } from './column-values/migrations.js';
 import { fieldsOf, mismatches, Paths } from './column-values/paths.js';
+import { purgeAll } from './mysql-database.js';
 import { OwnMysqlServers } from './own-mysql-servers.js';
 import { TenantStage } from './tenant-stage.js';
 
@@ -122,7 +121,7 @@ describe('on MariaDB, when the creation of the table has expired from the log, a
       `create table outbox (n int, id int primary key, at datetime(2), k ${type}, payload json)`,
     );
     await db.pool.query('set global mysql56_temporal_format = on');
-    await purge(db);
+    await purgeAll(db);
     await using paths = new Paths('mariadb', db, { outbox: { table: 'outbox', ...MAPPING } });
     await paths.begin();
     await db.pool.query(`insert into outbox values (1, 1, now(2), x'${BYTES.slice(2)}', '{}')`);
@@ -132,17 +131,6 @@ describe('on MariaDB, when the creation of the table has expired from the log, a
       keyOf(await paths.live(1)),
       await paths.backlog(1).then(keyOf, (error: unknown) => (error as { code: string }).code),
     ];
-  }
-
-  function purge({ url }: TestMysqlDatabase): Promise<unknown> {
-    return withConnection(url, async (connection) => {
-      await connection.query('flush binary logs');
-      return waitUntil('the old files are purged', async () => {
-        const [files] = await connection.query<RowDataPacket[]>('show binary logs');
-        await connection.query('purge binary logs to ?', [files.at(-1)?.['Log_name']]);
-        return files.length === 1;
-      });
-    });
   }
 
   test.each([

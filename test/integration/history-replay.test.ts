@@ -1,9 +1,8 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
-import { withConnection } from '@strandline/servers';
 import { sourceKinds, testOutbox, waitUntil, type TestOutbox } from '@strandline/test-kit';
-import type { RowDataPacket } from 'mysql2/promise';
 import pg from 'pg';
 import { afterAll, expect, test } from 'vitest';
+import { purgeAll } from './mysql-database.js';
 import { OwnMysqlServers } from './own-mysql-servers.js';
 import { CommandFolder, CONFIG } from './strandline-command.js';
 
@@ -50,17 +49,6 @@ async function untilReleased(url: string, position: string): Promise<void> {
     'the slot has passed it',
     async () => (await pool.query(sql, [position.split(':')[0]])).rowCount === 1,
   );
-}
-
-function purgeBinlog(url: string): Promise<void> {
-  return withConnection(url, async (connection) => {
-    await connection.query('flush binary logs');
-    await waitUntil('the old logs are gone', async () => {
-      const [logs] = await connection.query<RowDataPacket[]>('show binary logs');
-      await connection.query('purge binary logs to ?', [logs.at(-1)?.['Log_name']]);
-      return logs.length === 1;
-    });
-  });
 }
 
 // history.test.ts replays from MariaDB's store, and mysql-history.test.ts purges its log.
@@ -110,7 +98,7 @@ test.each(sourceKinds)(
     await run();
     await untilHandled(committed);
     const last = events(false).find(({ id }) => id === committed.at(-1))?.position ?? '';
-    await (server === undefined ? untilReleased(outbox.url, last) : purgeBinlog(server.url));
+    await (server === undefined ? untilReleased(outbox.url, last) : purgeAll(server));
     const fromLog = await folder.ask(['tail', '--from', 'b', '--limit', '1', ...dotenv]);
     expect(fromLog.stderr).toContain('_HISTORY_GONE');
 

@@ -1,22 +1,14 @@
 import { startMariadb, startMysql, startReplica, type MysqlServer } from '@strandline/servers';
-import {
-  readerOf,
-  TestLog,
-  testMysqlDatabase,
-  waitUntil,
-  type MysqlServerKind,
-  type TestMysqlDatabase,
-} from '@strandline/test-kit';
+import { readerOf, TestLog, waitUntil, type MysqlServerKind } from '@strandline/test-kit';
 import type { Offset } from '@strandline/core';
 import { definePipeline, memoryOffsets, mysql, type Pipeline } from 'strandline';
-import { describe, expect, test } from 'vitest';
-import { bothKinds, Follower, insert, outboxTable, refusal } from './mysql-follower.js';
+import { afterAll, describe, expect, test } from 'vitest';
+import { outboxDatabase, userWith } from './mysql-database.js';
+import { bothKinds, Follower, insert, refusal } from './mysql-follower.js';
+import { OwnMysqlServers } from './own-mysql-servers.js';
 
-async function outboxDatabase(kind: MysqlServerKind, server?: string): Promise<TestMysqlDatabase> {
-  const db = await testMysqlDatabase(kind, server);
-  await db.pool.query(outboxTable);
-  return db;
-}
+const own = new OwnMysqlServers();
+afterAll(() => own[Symbol.asyncDispose]());
 
 function startOwn(kind: MysqlServerKind, settings: Record<string, string>): Promise<MysqlServer> {
   const options = { exclusive: true, settings };
@@ -87,15 +79,20 @@ describe.each(bothKinds)('what can not work says why and what to do: %s', (kind)
   });
 
   test.each([
-    ['MYSQL_BINLOG_FORMAT', { 'binlog-format': 'MIXED' }, 'binlog_format'],
-    ['MYSQL_BINLOG_FORMAT', { 'binlog-format': 'STATEMENT' }, 'binlog_format'],
-    ['MYSQL_ROW_IMAGE', { 'binlog-row-image': 'MINIMAL' }, 'binlog_row_image'],
-  ])('%s: a server that logs in another way, %j', async (code, settings, name) => {
-    await using server = await startOwn(kind, settings);
+    ['MYSQL_BINLOG_FORMAT', 'binlog_format', 'MIXED', 'ROW'],
+    ['MYSQL_BINLOG_FORMAT', 'binlog_format', 'STATEMENT', 'ROW'],
+    ['MYSQL_ROW_IMAGE', 'binlog_row_image', 'MINIMAL', 'FULL'],
+  ])('%s: a server with %s = %s', async (code, name, wrong, right) => {
+    const server = await own.fresh(kind);
     await using db = await outboxDatabase(kind, server.url);
-    const error = await refusal(db.url);
-    expect(error).toMatchObject({ code });
-    expect(error.message).toContain(name);
+    await db.pool.query(`SET GLOBAL ${name} = ${wrong}`);
+    try {
+      const error = await refusal(db.url);
+      expect(error).toMatchObject({ code });
+      expect(error.message).toContain(name);
+    } finally {
+      await db.pool.query(`SET GLOBAL ${name} = ${right}`);
+    }
   });
 
   test('MYSQL_NOT_LOGGED: a server whose filters keep the database out of its log', async () => {
@@ -107,7 +104,7 @@ describe.each(bothKinds)('what can not work says why and what to do: %s', (kind)
   });
 
   test('MYSQL_NOT_LOGGED: a replica that does not log what it replicates', async () => {
-    await using source = await startOwn(kind, {});
+    const source = await own.fresh(kind);
     await using db = await outboxDatabase(kind, source.url);
     await using replica = await startReplica(source, { settings: { 'log-slave-updates': 'OFF' } });
     const url = changed(db.url, (other) => {
@@ -266,29 +263,3 @@ test.each([
   await using db = await outboxDatabase(kind, server.url);
   expect(await refusal(db.url)).toMatchObject({ code: 'MYSQL_BINLOG_OFF' });
 });
-
-/** Another user, of this test's database alone, and of nothing else than what is given. */
-async function userWith(
-  db: TestMysqlDatabase,
-  privileges: readonly string[],
-): Promise<AsyncDisposable & { readonly url: string; readonly account: string }> {
-  const name = `${db.name}_x`;
-  const account = `'${name}'@'%'`;
-  await db.pool.query(`CREATE USER ${account} IDENTIFIED BY 'reader-secret'`);
-  for (const privilege of privileges) {
-    const on = privilege === 'SELECT' ? `\`${db.name}\`.outbox` : '*.*';
-    await db.pool.query(`GRANT ${privilege} ON ${on} TO ${account}`);
-  }
-  // A user without any privilege in a database may not enter it.
-  if (!privileges.includes('SELECT')) await db.pool.query(`GRANT EVENT ON \`${db.name}\`.* TO ${account}`);
-  return {
-    account,
-    url: changed(db.url, (url) => {
-      url.username = name;
-      url.password = 'reader-secret';
-    }),
-    async [Symbol.asyncDispose]() {
-      await db.pool.query(`DROP USER ${account}`);
-    },
-  };
-}

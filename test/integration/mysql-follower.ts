@@ -116,9 +116,6 @@ export async function refusal(url: string, options: FollowOptions = {}): Promise
   throw new Error('It started.');
 }
 
-export const outboxTable =
-  'CREATE TABLE outbox (id bigint AUTO_INCREMENT PRIMARY KEY, `key` varchar(255) NOT NULL, payload longtext)';
-
 /** One statement, all rows of one key, so that their order shows. */
 export async function insert(
   client: Pick<Connection, 'query'> | Pick<Pool, 'query'>,

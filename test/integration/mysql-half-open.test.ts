@@ -1,13 +1,7 @@
-import { TcpProxy, testMysqlDatabase, type TestMysqlDatabase } from '@strandline/test-kit';
+import { TcpProxy, type TestMysqlDatabase } from '@strandline/test-kit';
 import { describe, expect, test } from 'vitest';
-import {
-  bothKinds,
-  Follower,
-  insert,
-  insertMany,
-  outboxTable,
-  type FollowOptions,
-} from './mysql-follower.js';
+import { outboxDatabase } from './mysql-database.js';
+import { bothKinds, Follower, insert, insertMany, type FollowOptions } from './mysql-follower.js';
 
 /** Short, so that the tests are; no less is allowed. */
 const deadline = { silenceTimeout: 1_000, connectTimeout: 1_000 };
@@ -96,8 +90,7 @@ test(
   'a connection that dies without a word on the way up is an error of the start, in time, or is made anew',
   { timeout: 120_000 },
   async () => {
-    await using db = await testMysqlDatabase('mysql');
-    await db.pool.query(outboxTable);
+    await using db = await outboxDatabase('mysql');
     const refused = await survive(db, deaths(10, [0, 2, 5, 9]), 0);
     expect(refused).toBeGreaterThan(10);
   },
@@ -106,8 +99,7 @@ test(
 describe.each(bothKinds)('a connection that dies without a word: %s', (kind) => {
   if (kind === 'mysql')
     test('in a start snapshot too, where rows are large as well', { timeout: 180_000 }, async () => {
-      await using db = await testMysqlDatabase(kind);
-      await db.pool.query(outboxTable);
+      await using db = await outboxDatabase(kind);
       const large = 'x'.repeat(10_000);
       for (let n = 0; n < 3; n += 1) await insertMany(db.pool, 100, large);
       const refused = await survive(db, deaths(9, [0, 4, 9, 14, 25]), 300, { start: 'snapshot' });
@@ -115,8 +107,7 @@ describe.each(bothKinds)('a connection that dies without a word: %s', (kind) => 
     });
 
   test('is told from one over which the server works for longer than it may be silent', async () => {
-    await using db = await testMysqlDatabase(kind);
-    await db.pool.query(outboxTable);
+    await using db = await outboxDatabase(kind);
     await insertMany(db.pool, 400);
     // To bring the rows in order each of them is looked at, which takes 8 ms a row as measured here and now.
     const characters = Math.round((8 / (await millisecondsToHash(db, 10_000_000))) * 10_000_000);

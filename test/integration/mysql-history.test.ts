@@ -1,33 +1,24 @@
 import { startReplica } from '@strandline/servers';
-import {
-  readerOf,
-  testMysqlDatabase,
-  waitUntil,
-  type MysqlServerKind,
-  type TestMysqlDatabase,
-} from '@strandline/test-kit';
+import { waitUntil, type TestMysqlDatabase } from '@strandline/test-kit';
 import { createConnection, type RowDataPacket } from 'mysql2/promise';
 import { afterAll, describe, expect, test } from 'vitest';
-import { bothKinds, Follower, insert, numbered, outboxTable } from './mysql-follower.js';
+import {
+  binlogFiles,
+  dumps,
+  killDumps,
+  outboxDatabase,
+  POSITION_KINDS,
+  purgeAll,
+  purgeTo,
+  userWith,
+  WITHOUT_GTIDS,
+} from './mysql-database.js';
+import { bothKinds, Follower, insert, numbered } from './mysql-follower.js';
 import { BesideOwner, inspect } from './mysql-reader.js';
 import { OwnMysqlServers } from './own-mysql-servers.js';
 
 const own = new OwnMysqlServers();
 afterAll(() => own[Symbol.asyncDispose]());
-
-const withoutGtids = { 'gtid-mode': 'OFF', 'enforce-gtid-consistency': 'OFF' };
-
-const servers: readonly (readonly [string, MysqlServerKind, Record<string, string>])[] = [
-  ['mysql', 'mysql', {}],
-  ['mysql without GTIDs', 'mysql', withoutGtids],
-  ['mariadb', 'mariadb', {}],
-];
-
-async function outboxDatabase(kind: MysqlServerKind, server?: string): Promise<TestMysqlDatabase> {
-  const db = await testMysqlDatabase(kind, server);
-  await db.pool.query(outboxTable);
-  return db;
-}
 
 /** Waits for the next second of the server's clock, and returns it as ISO 8601. */
 async function nextSecond(db: TestMysqlDatabase): Promise<string> {
@@ -43,41 +34,7 @@ async function nextSecond(db: TestMysqlDatabase): Promise<string> {
   return new Date(Number(next) * 1_000).toISOString();
 }
 
-async function filesOf(db: TestMysqlDatabase): Promise<{ names: string[]; bytes: number }> {
-  const [rows] = await db.pool.query<RowDataPacket[]>('SHOW BINARY LOGS');
-  return {
-    names: rows.map((row) => String(row['Log_name'])),
-    bytes: rows.reduce((sum, row) => sum + Number(row['File_size']), 0),
-  };
-}
-
-async function purgeTo(db: TestMysqlDatabase, file: string): Promise<void> {
-  // A log that a reader has only just left is still in use, and stays.
-  await waitUntil('the old logs are gone', async () => {
-    await db.pool.query('PURGE BINARY LOGS TO ?', [file]);
-    return (await filesOf(db)).names[0] === file;
-  });
-}
-
-async function dumps(db: TestMysqlDatabase): Promise<number[]> {
-  const [rows] = await db.pool.query<RowDataPacket[]>(
-    "SELECT id AS id FROM information_schema.processlist WHERE user = ? AND command LIKE 'Binlog Dump%'",
-    [readerOf(db.name)],
-  );
-  return rows.map((row) => Number(row['id']));
-}
-
-/** Ends every connection that reads the log now. */
-async function endDumps(db: TestMysqlDatabase): Promise<void> {
-  const noSuchThread = 1094;
-  for (const id of await dumps(db)) {
-    await db.pool.query(`KILL ${String(id)}`).catch((error: unknown) => {
-      if ((error as { errno?: number }).errno !== noSuchThread) throw error;
-    });
-  }
-}
-
-describe.each(servers)('a log reader on %s', (_, kind, settings) => {
+describe.each(POSITION_KINDS)('a log reader on %s', (_, kind, settings) => {
   test('starts at the first commit of a given time in any file, and reports that position as its start', async () => {
     const server = await own.fresh(kind, settings);
     await using db = await outboxDatabase(kind, server.url);
@@ -144,7 +101,7 @@ describe.each(servers)('a log reader on %s', (_, kind, settings) => {
     await using reader = await BesideOwner.start(db.url, 'earliest');
     await reader.untilEvents(6);
     for (const payload of ['q1', 'q2', 'q3']) {
-      await endDumps(db);
+      await killDumps(db);
       await db.pool.query('FLUSH BINARY LOGS');
       await insert(db.pool, payload);
       await db.pool.query('FLUSH BINARY LOGS');
@@ -164,18 +121,18 @@ describe.each(servers)('a log reader on %s', (_, kind, settings) => {
     await owner.untilEvents(1);
     await nextSecond(db);
     await db.pool.query('FLUSH BINARY LOGS');
-    const file = (await filesOf(db)).names.at(-1) ?? '';
+    const file = (await binlogFiles(db.pool)).names.at(-1) ?? '';
     await nextSecond(db);
     await insert(db.pool, 'there');
     await owner.untilEvents(2);
-    await purgeTo(db, file);
+    await purgeTo(db.pool, file);
     const { identity } = await inspect(db.url);
     const refusals = [
       await failure(BesideOwner.start(db.url, { time })),
       await failure(BesideOwner.start(db.url, { after: owner.events[0]?.position ?? '', identity })),
     ];
     // No event is missing after the last purged one, but only GTIDs can prove that.
-    for (const error of refusals.slice(0, settings === withoutGtids ? 2 : 1)) {
+    for (const error of refusals.slice(0, settings === WITHOUT_GTIDS ? 2 : 1)) {
       expect(error).toMatchObject({ code: 'MYSQL_HISTORY_GONE' });
       expect(error.message).toContain(file);
       expect(error.message).toContain('binlog_expire_logs_seconds');
@@ -196,10 +153,9 @@ describe.each(servers)('a log reader on %s', (_, kind, settings) => {
     await using reader = await BesideOwner.start(db.url, 'now', { reconnect });
     await insert(db.pool, 'first');
     await reader.untilEvents(1);
-    await endDumps(db);
+    await killDumps(db);
     await insert(db.pool, 'lost');
-    for (let n = 0; n < 2; n += 1) await db.pool.query('FLUSH BINARY LOGS');
-    await purgeTo(db, (await filesOf(db)).names.at(-1) ?? '');
+    await purgeAll(db);
     await insert(db.pool, 'must not come');
     expect(await reader.untilFailed()).toMatchObject({ code: 'MYSQL_HISTORY_GONE' });
     expect(reader.payloads).toEqual(['first']);
@@ -216,7 +172,7 @@ describe.each(servers)('a log reader on %s', (_, kind, settings) => {
     await owner.untilEvents(3);
     const state = await inspect(db.url);
     const { head } = state;
-    expect(state.retainedBytes).toBe((await filesOf(db)).bytes);
+    expect(state.retainedBytes).toBe((await binlogFiles(db.pool)).bytes);
     await owner.until('the head is passed', () => owner.passed.some((at) => state.compare(at, head) >= 0));
     expect(state.bytesBehind(owner.passed.at(-1) ?? '')).toBe(0);
     const [first = '', second = ''] = owner.events.map(({ position }) => position);
@@ -313,7 +269,7 @@ describe.each(bothKinds)('a log reader on a default %s', (kind) => {
 
   test('needs no more privileges than an owner', async () => {
     await using db = await outboxDatabase(kind);
-    await using user = await limitedUser(db);
+    await using user = await userWith(db, ['REPLICATION SLAVE', 'REPLICATION CLIENT', 'SELECT']);
     const { url } = user;
     await insert(db.pool, 'a');
     await using owner = await BesideOwner.start(db.url, 'earliest');
@@ -358,23 +314,6 @@ describe.each(bothKinds)('a log reader on a default %s', (kind) => {
     });
   });
 });
-
-/** A user with the privileges that README names, and no others. */
-async function limitedUser(db: TestMysqlDatabase): Promise<AsyncDisposable & { readonly url: string }> {
-  const url = new URL(db.url);
-  const user = `${db.name}_r`;
-  await db.pool.query(`CREATE USER '${user}'@'%' IDENTIFIED BY 'p'`);
-  const monitor = db.kind === 'mariadb' ? ', BINLOG MONITOR' : '';
-  await db.pool.query(`GRANT REPLICATION SLAVE, REPLICATION CLIENT${monitor} ON *.* TO '${user}'@'%'`);
-  await db.pool.query(`GRANT SELECT ON \`${db.name}\`.outbox TO '${user}'@'%'`);
-  [url.username, url.password] = [user, 'p'];
-  return {
-    url: url.href,
-    [Symbol.asyncDispose]: async () => {
-      await db.pool.query(`DROP USER '${user}'@'%'`);
-    },
-  };
-}
 
 async function failure(opening: Promise<BesideOwner>): Promise<Error & { code: string }> {
   const opened = await opening.catch((error: unknown) => error as Error & { code: string });

@@ -1,16 +1,19 @@
 import { startMysql, type MysqlServer } from '@strandline/servers';
-import {
-  readerOf,
-  testMysqlDatabase,
-  waitUntil,
-  type MysqlServerKind,
-  type TestMysqlDatabase,
-} from '@strandline/test-kit';
+import { waitUntil, type TestMysqlDatabase } from '@strandline/test-kit';
 import type { Offset } from '@strandline/core';
 import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { createConnection, type PoolConnection, type RowDataPacket } from 'mysql2/promise';
+import { createConnection, type RowDataPacket } from 'mysql2/promise';
 import { afterAll, describe, expect, test } from 'vitest';
+import {
+  inSession,
+  killDumps,
+  outboxDatabase,
+  outboxTable,
+  POSITION_KINDS,
+  purgeAll,
+  WITHOUT_GTIDS,
+} from './mysql-database.js';
 import {
   bothKinds,
   failureOf,
@@ -18,7 +21,6 @@ import {
   insert,
   insertMany,
   numbered,
-  outboxTable,
   refusal,
   type FollowOptions,
 } from './mysql-follower.js';
@@ -26,26 +28,6 @@ import { OwnMysqlServers } from './own-mysql-servers.js';
 
 const own = new OwnMysqlServers();
 afterAll(() => own[Symbol.asyncDispose]());
-
-async function outboxDatabase(kind: MysqlServerKind, server?: string): Promise<TestMysqlDatabase> {
-  const db = await testMysqlDatabase(kind, server);
-  await db.pool.query(outboxTable);
-  return db;
-}
-
-const withoutGtids = { 'gtid-mode': 'OFF', 'enforce-gtid-consistency': 'OFF' };
-
-async function inSession(
-  db: TestMysqlDatabase,
-  work: (session: PoolConnection) => Promise<unknown>,
-): Promise<void> {
-  const session = await db.pool.getConnection();
-  try {
-    await work(session);
-  } finally {
-    session.destroy();
-  }
-}
 
 /** A pipeline that has handed out `first` and was stopped. */
 async function ranBefore(db: TestMysqlDatabase, options: FollowOptions = {}): Promise<Follower> {
@@ -56,39 +38,13 @@ async function ranBefore(db: TestMysqlDatabase, options: FollowOptions = {}): Pr
   return follower;
 }
 
-async function purgeAll(db: TestMysqlDatabase): Promise<void> {
-  for (let n = 0; n < 2; n += 1) await db.pool.query('FLUSH BINARY LOGS');
-  const [logs] = await db.pool.query<RowDataPacket[]>('SHOW BINARY LOGS');
-  // A log that a reader has only just left is still in use, and stays.
-  await waitUntil('the old logs are gone', async () => {
-    await db.pool.query('PURGE BINARY LOGS TO ?', [logs.at(-1)?.['Log_name']]);
-    const [left] = await db.pool.query<RowDataPacket[]>('SHOW BINARY LOGS');
-    return left.length === 1;
-  });
-}
-
 async function reset(db: TestMysqlDatabase): Promise<void> {
   // A log says in whole seconds when it was begun.
   await sleep(1_001);
   await db.pool.query(db.kind === 'mysql' ? 'RESET BINARY LOGS AND GTIDS' : 'RESET MASTER');
 }
 
-async function killDump(db: TestMysqlDatabase): Promise<void> {
-  const [rows] = await db.pool.query<RowDataPacket[]>(
-    "SELECT id AS id FROM information_schema.processlist WHERE user = ? AND command LIKE 'Binlog Dump%'",
-    [readerOf(db.name)],
-  );
-  expect(rows).toHaveLength(1);
-  await db.pool.query(`KILL ${String(rows[0]?.['id'])}`);
-}
-
-const servers: readonly (readonly [string, MysqlServerKind, Record<string, string>])[] = [
-  ['mysql', 'mysql', {}],
-  ['mysql without GTIDs', 'mysql', withoutGtids],
-  ['mariadb', 'mariadb', {}],
-];
-
-describe.each(servers)('where a pipeline goes on: %s', (_, kind, settings) => {
+describe.each(POSITION_KINDS)('where a pipeline goes on: %s', (_, kind, settings) => {
   test('behind a rotation of the log, be it read at that time or not', async () => {
     const server = await own.fresh(kind, settings);
     await using db = await outboxDatabase(kind, server.url);
@@ -171,7 +127,7 @@ describe.each(servers)('where a pipeline goes on: %s', (_, kind, settings) => {
     });
     await insert(db.pool, 'first');
     await follower.untilEvents(1);
-    await killDump(db);
+    expect(await killDumps(db)).toBe(1);
     await insert(db.pool, 'lost');
     await purgeAll(db);
     await insert(db.pool, 'must not come');
@@ -202,7 +158,7 @@ describe.each(servers)('where a pipeline goes on: %s', (_, kind, settings) => {
     });
     await insert(db.pool, 'first');
     await follower.untilEvents(1);
-    await killDump(db);
+    expect(await killDumps(db)).toBe(1);
     await reset(db);
     for (let n = 0; n < 40; n += 1) await insert(db.pool, `must not come ${String(n)}`);
     expect((await follower.untilFailed()).code).toMatch(/^(MYSQL_POSITION_AHEAD|MYSQL_OFFSET_FOREIGN)$/);
@@ -239,8 +195,8 @@ describe.each(servers)('where a pipeline goes on: %s', (_, kind, settings) => {
 });
 
 test('an offset in files of another server is of no use', async () => {
-  const one = await own.fresh('mysql', withoutGtids);
-  await using other = await startMysql({ exclusive: true, settings: withoutGtids });
+  const one = await own.fresh('mysql', WITHOUT_GTIDS);
+  await using other = await startMysql({ exclusive: true, settings: WITHOUT_GTIDS });
   await using db = await outboxDatabase('mysql', one.url);
   const { storage } = await ranBefore(db);
   await createSame(other, db);
@@ -341,7 +297,7 @@ describe.each(bothKinds)('two readers with one server id: %s', (kind) => {
     for (let round = 1; round <= 3; round += 1) {
       await insert(db.pool, `r${String(round)}`);
       await follower.untilEvents(round);
-      await killDump(db);
+      expect(await killDumps(db)).toBe(1);
     }
     await insert(db.pool, 'last');
     await follower.untilEvents(4);

@@ -1,53 +1,30 @@
-import { startMariadb, startMysql, type MysqlServer } from '@strandline/servers';
-import {
-  readerOf,
-  testMysqlDatabase,
-  type MysqlServerKind,
-  type TestMysqlDatabase,
-} from '@strandline/test-kit';
+import type { MysqlServer } from '@strandline/servers';
+import { readerOf, type MysqlServerKind, type TestMysqlDatabase } from '@strandline/test-kit';
 import { writeFile } from 'node:fs/promises';
 import path from 'node:path';
 import type { PoolConnection } from 'mysql2/promise';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { bothKinds, Follower, insert, outboxTable } from './mysql-follower.js';
+import { inSession, outboxDatabase } from './mysql-database.js';
+import { bothKinds, Follower, insert } from './mysql-follower.js';
+import { OwnMysqlServers } from './own-mysql-servers.js';
 
 /** Of this file alone: what is logged as a statement here would stop the pipelines of others. */
-const servers = new Map<MysqlServerKind, Promise<MysqlServer>>();
+const own = new OwnMysqlServers();
+afterAll(() => own[Symbol.asyncDispose]());
 
-async function serverUrlOf(kind: MysqlServerKind): Promise<string> {
-  const server = servers.get(kind) ?? startOwn(kind);
-  servers.set(kind, server);
-  return (await server).url;
+async function ownDatabase(kind: MysqlServerKind): Promise<TestMysqlDatabase> {
+  return outboxDatabase(kind, (await own.fresh(kind)).url);
 }
 
-afterAll(async () => {
-  for (const server of servers.values()) await (await server)[Symbol.asyncDispose]();
-});
-
-async function outboxDatabase(kind: MysqlServerKind, server?: string): Promise<TestMysqlDatabase> {
-  const db = await testMysqlDatabase(kind, server ?? (await serverUrlOf(kind)));
-  await db.pool.query(outboxTable);
-  return db;
-}
-
-/** Settings of a session must not come back with its connection. */
-async function inSession(
+function withSettings(
   db: TestMysqlDatabase,
   settings: readonly string[],
   work: (session: PoolConnection) => Promise<unknown>,
 ): Promise<void> {
-  const session = await db.pool.getConnection();
-  try {
+  return inSession(db, async (session) => {
     for (const setting of settings) await session.query(setting);
     await work(session);
-  } finally {
-    session.destroy();
-  }
-}
-
-function startOwn(kind: MysqlServerKind, settings: Record<string, string> = {}): Promise<MysqlServer> {
-  const options = { exclusive: true, settings };
-  return kind === 'mysql' ? startMysql(options) : startMariadb(options);
+  });
 }
 
 /** What was committed before comes; what comes at the wrong statement and after it does not. */
@@ -118,31 +95,31 @@ describe.each(bothKinds)('a change of the outbox that was logged as a statement:
   const inStatements = ['SET SESSION binlog_format = STATEMENT'];
 
   test.each(statements)('%s stops the stream before it', async (_, setUp, statement) => {
-    await using db = await outboxDatabase(kind);
-    await inSession(db, ['SET GLOBAL log_bin_trust_function_creators = ON'], async (session) => {
+    await using db = await ownDatabase(kind);
+    await withSettings(db, ['SET GLOBAL log_bin_trust_function_creators = ON'], async (session) => {
       for (const step of setUp) await session.query(step);
     });
     await using follower = await Follower.start(db.url);
     await insert(db.pool, 'before');
-    await inSession(db, inStatements, (session) => session.query(statement));
+    await withSettings(db, inStatements, (session) => session.query(statement));
     await expectStop(follower, db, 'MYSQL_STATEMENT', /binlog_format/);
   });
 
   test('LOAD DATA stops the stream before it', async () => {
-    await using server = await startOwn(kind);
+    const server = await own.fresh(kind);
     await using db = await outboxDatabase(kind, server.url);
     const file = path.join(server.dataDirectory ?? '/tmp', 'rows.txt');
     await writeFile(file, 'k\ts\n', { mode: 0o644 });
     await using follower = await Follower.start(db.url);
     await insert(db.pool, 'before');
-    await inSession(db, inStatements, (session) =>
+    await withSettings(db, inStatements, (session) =>
       session.query(`LOAD DATA INFILE '${file}' INTO TABLE outbox (\`key\`, payload)`),
     );
     await expectStop(follower, db, 'MYSQL_STATEMENT', /LOAD DATA/);
   });
 
   test('what was inserted as rows in the same transaction is not handed out either', async () => {
-    await using db = await outboxDatabase(kind);
+    await using db = await ownDatabase(kind);
     await using follower = await Follower.start(db.url);
     await insert(db.pool, 'before');
     const session = await db.pool.getConnection();
@@ -157,42 +134,42 @@ describe.each(bothKinds)('a change of the outbox that was logged as a statement:
   });
 
   test('a trigger that was created while the log is read is known too', async () => {
-    await using db = await outboxDatabase(kind);
+    await using db = await ownDatabase(kind);
     await db.pool.query('CREATE TABLE orders (n int)');
     await using follower = await Follower.start(db.url);
     await insert(db.pool, 'before');
-    await inSession(db, inStatements, (session) => session.query('INSERT INTO orders VALUES (1)'));
-    await inSession(db, ['SET GLOBAL log_bin_trust_function_creators = ON'], (session) =>
+    await withSettings(db, inStatements, (session) => session.query('INSERT INTO orders VALUES (1)'));
+    await withSettings(db, ['SET GLOBAL log_bin_trust_function_creators = ON'], (session) =>
       session.query(
         "CREATE TRIGGER orders_outbox AFTER INSERT ON orders FOR EACH ROW INSERT INTO outbox (`key`, payload) VALUES ('k', 's')",
       ),
     );
-    await inSession(db, inStatements, (session) => session.query('INSERT INTO orders VALUES (1)'));
+    await withSettings(db, inStatements, (session) => session.query('INSERT INTO orders VALUES (1)'));
     await expectStop(follower, db, 'MYSQL_STATEMENT', /INSERT INTO/);
   });
 
   test('a procedure that comes to write the outbox only later is followed from what calls it', async () => {
-    await using db = await outboxDatabase(kind);
-    await inSession(db, ['SET GLOBAL log_bin_trust_function_creators = ON'], async (session) => {
+    await using db = await ownDatabase(kind);
+    await withSettings(db, ['SET GLOBAL log_bin_trust_function_creators = ON'], async (session) => {
       await session.query('CREATE TABLE orders (n int)');
       await session.query('CREATE PROCEDURE put() DO 1');
       await session.query('CREATE TRIGGER orders_put AFTER INSERT ON orders FOR EACH ROW CALL put()');
     });
     await using follower = await Follower.start(db.url);
-    await inSession(db, inStatements, async (session) => {
+    await withSettings(db, inStatements, async (session) => {
       await session.query('INSERT INTO orders VALUES (1)');
       await session.query('DROP PROCEDURE put');
       await session.query("CREATE PROCEDURE put() INSERT INTO outbox (`key`, payload) VALUES ('k', 's')");
     });
     await insert(db.pool, 'before');
-    await inSession(db, inStatements, (session) => session.query('INSERT INTO orders VALUES (1)'));
+    await withSettings(db, inStatements, (session) => session.query('INSERT INTO orders VALUES (1)'));
     await expectStop(follower, db, 'MYSQL_STATEMENT', /INSERT INTO/);
   });
 
   test('statements on other tables, and routines whose definitions it may read, do not stop it', async () => {
-    await using db = await outboxDatabase(kind);
+    await using db = await ownDatabase(kind);
     await db.pool.query(`GRANT SELECT, TRIGGER, SHOW VIEW, EXECUTE ON *.* TO ${readerOf(db.name)}`);
-    await inSession(db, ['SET GLOBAL log_bin_trust_function_creators = ON'], async (session) => {
+    await withSettings(db, ['SET GLOBAL log_bin_trust_function_creators = ON'], async (session) => {
       await session.query('CREATE TABLE outbox_archive (n int)');
       await session.query('CREATE TABLE orders (n int)');
       await session.query(
@@ -204,12 +181,12 @@ describe.each(bothKinds)('a change of the outbox that was logged as a statement:
     });
     await using follower = await Follower.start(db.url);
     // One that is made while the log is read, too.
-    await inSession(db, ['SET GLOBAL log_bin_trust_function_creators = ON'], (session) =>
+    await withSettings(db, ['SET GLOBAL log_bin_trust_function_creators = ON'], (session) =>
       session.query(
         'CREATE FUNCTION count_on() RETURNS int DETERMINISTIC MODIFIES SQL DATA BEGIN INSERT INTO outbox_archive VALUES (1); RETURN 1; END',
       ),
     );
-    await inSession(db, inStatements, async (session) => {
+    await withSettings(db, inStatements, async (session) => {
       await session.query('SELECT count_on()');
       await session.query('INSERT INTO outbox_archive VALUES (1)');
       await session.query('INSERT INTO orders VALUES (1)');
@@ -224,31 +201,33 @@ describe.each(bothKinds)('a change of the outbox that was logged as a statement:
 
 describe.each(bothKinds)('rows that lack something: %s', (kind) => {
   test.each(['MINIMAL', 'NOBLOB'])('an image without a mapped column stops it: %s', async (image) => {
-    await using db = await outboxDatabase(kind);
+    await using db = await ownDatabase(kind);
     await using follower = await Follower.start(db.url);
     await insert(db.pool, 'before');
     const setting = `SET SESSION binlog_row_image = ${image}`;
     // Of an insert these images have what was given a value: the payload is left out.
-    await inSession(db, [setting], (session) => session.query("INSERT INTO outbox (`key`) VALUES ('k')"));
+    await withSettings(db, [setting], (session) => session.query("INSERT INTO outbox (`key`) VALUES ('k')"));
     await expectStop(follower, db, 'MYSQL_ROW_IMAGE', /binlog_row_image/);
   });
 
   test('an image without columns that nobody maps is enough', async () => {
-    await using db = await outboxDatabase(kind);
+    await using db = await ownDatabase(kind);
     await db.pool.query('ALTER TABLE outbox ADD note text');
     await using follower = await Follower.start(db.url);
-    await inSession(db, ['SET SESSION binlog_row_image = MINIMAL'], (session) => insert(session, 'minimal'));
+    await withSettings(db, ['SET SESSION binlog_row_image = MINIMAL'], (session) =>
+      insert(session, 'minimal'),
+    );
     await follower.untilEvents(1);
     expect(follower.payloads).toEqual(['minimal']);
   });
 
   test('changes of rows do not stop it, whatever of them the log has', async () => {
-    await using db = await outboxDatabase(kind);
+    await using db = await ownDatabase(kind);
     await db.pool.query('ALTER TABLE outbox ADD data json');
     const settings = ['SET SESSION binlog_row_image = MINIMAL'];
     if (kind === 'mysql') settings.push("SET SESSION binlog_row_value_options = 'PARTIAL_JSON'");
     await using follower = await Follower.start(db.url);
-    await inSession(db, settings, async (session) => {
+    await withSettings(db, settings, async (session) => {
       await session.query(
         `INSERT INTO outbox (\`key\`, payload, data) VALUES ('k', 'x', '{"a": 1, "b": "${'x'.repeat(200)}"}')`,
       );
@@ -278,7 +257,7 @@ describe.each(bothKinds)('DDL in the middle of the stream: %s', (kind) => {
   ];
 
   test('with names in the log each row is read by the layout that it was written with', async () => {
-    await using db = await outboxDatabase(kind);
+    await using db = await ownDatabase(kind);
     // Held back, so that the table is several layouts further on when rows are read.
     let release: () => void = () => undefined;
     const held = new Promise<void>((resolve) => {
@@ -302,7 +281,7 @@ describe.each(bothKinds)('DDL in the middle of the stream: %s', (kind) => {
     ['dropped', 'ALTER TABLE outbox DROP COLUMN payload'],
     ['renamed', 'ALTER TABLE outbox RENAME COLUMN payload TO body'],
   ])('a mapped column that is %s stops it before the first row without it', async (_, statement) => {
-    await using db = await outboxDatabase(kind);
+    await using db = await ownDatabase(kind);
     await using follower = await Follower.start(db.url);
     await insert(db.pool, 'before');
     await db.pool.query(statement);
@@ -317,7 +296,8 @@ describe.each(bothKinds)('DDL in the middle of the stream: %s', (kind) => {
 test.each(bothKinds)(
   'rows of another table are not taken for the outbox where table ids are used again: %s',
   async (kind) => {
-    await using server = await startOwn(kind);
+    const server = await own.fresh(kind);
+    await server.restart();
     await using db = await outboxDatabase(kind, server.url);
     await db.pool.query('CREATE TABLE orders LIKE outbox');
     await using follower = await Follower.start(db.url);
@@ -341,9 +321,8 @@ describe.each(bothKinds)('a log without names (binlog_row_metadata = MINIMAL): %
   const lookalike =
     "ALTER TABLE outbox MODIFY `key` varchar(255) NOT NULL DEFAULT 'd', ADD other varchar(255) NOT NULL DEFAULT 'd'";
   beforeAll(async () => {
-    server = await startOwn(kind, { 'binlog-row-metadata': 'MINIMAL' });
+    server = await own.fresh(kind, { 'binlog-row-metadata': 'MINIMAL' });
   });
-  afterAll(() => server[Symbol.asyncDispose]());
 
   test('is refused unless it is asked for', async () => {
     await using db = await outboxDatabase(kind, server.url);
@@ -351,8 +330,8 @@ describe.each(bothKinds)('a log without names (binlog_row_metadata = MINIMAL): %
   });
 
   test('a setting that changes later stops the stream before the first row without names', async () => {
-    await using own = await startOwn(kind);
-    await using db = await outboxDatabase(kind, own.url);
+    await using db = await outboxDatabase(kind, server.url);
+    await db.pool.query('SET GLOBAL binlog_row_metadata = FULL');
     await using follower = await Follower.start(db.url);
     await insert(db.pool, 'before');
     await db.pool.query('SET GLOBAL binlog_row_metadata = MINIMAL');

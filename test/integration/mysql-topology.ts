@@ -8,6 +8,7 @@ import {
 } from '@strandline/servers';
 import { waitUntil, type MysqlServerKind } from '@strandline/test-kit';
 import type { RowDataPacket } from 'mysql2/promise';
+import { purgeAll } from './mysql-database.js';
 import { InitProject } from './mysql-init-project.js';
 
 /** A project on a primary with one replica. Both servers are its own. */
@@ -67,11 +68,5 @@ export async function endDumps(server: MysqlServer): Promise<void> {
 /** Leaves one new binlog file. */
 export async function purge(app: InitProject, server = app.primary): Promise<void> {
   await endDumps(server);
-  const name = String(
-    (await app.sqlOn(server, 'flush local binary logs', 'show binary logs')).at(-1)?.['Log_name'],
-  );
-  await waitUntil(
-    'one file is left',
-    async () => (await app.sqlOn(server, `purge binary logs to '${name}'`, 'show binary logs')).length === 1,
-  );
+  await purgeAll(server);
 }

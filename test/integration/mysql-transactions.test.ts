@@ -1,40 +1,16 @@
-import { startMariadb, startMysql, type MysqlServer } from '@strandline/servers';
-import {
-  readerOf,
-  testMysqlDatabase,
-  waitUntil,
-  type MysqlServerKind,
-  type TestMysqlDatabase,
-} from '@strandline/test-kit';
+import type { MysqlServer } from '@strandline/servers';
+import { waitUntil, type TestMysqlDatabase } from '@strandline/test-kit';
 import type { PoolConnection } from 'mysql2/promise';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { bothKinds, Follower, insert, insertMany, numbered, outboxTable, refusal } from './mysql-follower.js';
+import { inSession, killDumps, outboxDatabase, WITHOUT_GTIDS } from './mysql-database.js';
+import { bothKinds, Follower, insert, insertMany, numbered, refusal } from './mysql-follower.js';
+import { OwnMysqlServers } from './own-mysql-servers.js';
 
-async function outboxDatabase(kind: MysqlServerKind, server?: string): Promise<TestMysqlDatabase> {
-  const db = await testMysqlDatabase(kind, server);
-  await db.pool.query(outboxTable);
-  return db;
-}
-
-async function inSession(
-  db: TestMysqlDatabase,
-  work: (session: PoolConnection) => Promise<void>,
-): Promise<void> {
-  const session = await db.pool.getConnection();
-  try {
-    await work(session);
-  } finally {
-    // Session settings must not come back with the connection.
-    session.destroy();
-  }
-}
+const own = new OwnMysqlServers();
+afterAll(() => own[Symbol.asyncDispose]());
 
 async function each(session: PoolConnection, statements: readonly string[]): Promise<void> {
   for (const statement of statements) await session.query(statement);
-}
-
-function serverOf(kind: MysqlServerKind): Promise<MysqlServer> {
-  return kind === 'mysql' ? startMysql({ exclusive: true }) : startMariadb({ exclusive: true });
 }
 
 /** What is rolled back stays out of the log as a rule. Beside rows of an engine that can't roll back it is in it. */
@@ -42,10 +18,8 @@ describe.each(bothKinds)('transactions over two engines: %s', (kind) => {
   let server: MysqlServer;
   beforeAll(async () => {
     // With GTIDs MySQL refuses them.
-    const settings = { 'gtid-mode': 'OFF', 'enforce-gtid-consistency': 'OFF' };
-    server = kind === 'mysql' ? await startMysql({ settings }) : await startMariadb({ exclusive: true });
+    server = await own.fresh(kind, kind === 'mysql' ? WITHOUT_GTIDS : {});
   });
-  afterAll(() => server[Symbol.asyncDispose]());
 
   test('a transaction that is rolled back leaves nothing, also when its log has rows of another engine', async () => {
     await using db = await outboxDatabase(kind, server.url);
@@ -145,39 +119,14 @@ describe.each(bothKinds)('only what has committed is handed out: %s', (kind) => 
     const places = follower.payloads.map((payload) => payload?.split(' ')[0]);
     expect(places).toEqual(Array.from({ length: 40 }, (_, n) => String(n)));
   });
-
-  test('cut in the middle of a large transaction, it goes on behind what was handed out', async () => {
-    await using db = await outboxDatabase(kind);
-    // The rest must not fit into the buffers of the socket: the cut would be noticed behind it.
-    const wide = 'r'.repeat(1_000);
-    let cut = false;
-    await using follower = await Follower.start(db.url, {
-      onEvent: async () => {
-        if (follower.events.length !== 5_000 || cut) return;
-        cut = true;
-        expect(await killDump(db)).toBeGreaterThan(0);
-      },
-    });
-    await inSession(db, async (session) => {
-      await session.beginTransaction();
-      await insertMany(session, 25_000, wide);
-      await session.commit();
-    });
-    await insert(db.pool, 'last');
-    await follower.untilEvents(25_001, 40_000);
-    expect(cut).toBe(true);
-    expect(follower.payloads).toEqual([...numbered(25_000, wide), 'last']);
-    expect(follower.log.has('lost the binlog connection')).toBe(true);
-  });
 });
 
 // On a server of their own: one that is undecided anywhere makes every first start refuse, which other tests do meanwhile.
 describe.each(bothKinds)('XA: %s', (kind) => {
   let server: MysqlServer;
   beforeAll(async () => {
-    server = await serverOf(kind);
+    server = await own.fresh(kind);
   });
-  afterAll(() => server[Symbol.asyncDispose]());
 
   test('rows come at XA COMMIT in the order of the commits, and never after XA ROLLBACK', async () => {
     await using db = await outboxDatabase(kind, server.url);
@@ -265,7 +214,7 @@ describe.each(bothKinds)('XA: %s', (kind) => {
     for (const payload of ['x', 'y']) await insert(db.pool, payload);
     await follower.untilEvents(2);
     for (let round = 1; round <= 2; round += 1) {
-      await killDump(db);
+      await killDumps(db);
       await waitUntil(
         'it has connected again',
         () => follower.log.count('lost the binlog connection') >= round,
@@ -290,6 +239,7 @@ describe.each(bothKinds)('XA: %s', (kind) => {
   });
 });
 
+// Last, because MariaDB's settings are global.
 describe('compressed transactions', () => {
   const settings = {
     mysql: ['SET SESSION binlog_transaction_compression = ON'],
@@ -297,7 +247,7 @@ describe('compressed transactions', () => {
   };
 
   test.each(bothKinds)('come like any other, large ones and those of two tables too: %s', async (kind) => {
-    await using server = await serverOf(kind);
+    const server = await own.fresh(kind);
     await using db = await outboxDatabase(kind, server.url);
     await db.pool.query('CREATE TABLE orders (n int, text varchar(100))');
     let slow = true;
@@ -366,16 +316,4 @@ async function decide(db: TestMysqlDatabase, verb: string, name: string): Promis
       },
     ),
   );
-}
-
-/** Ends the readers of the binlog of this test's user. */
-async function killDump(db: TestMysqlDatabase): Promise<number> {
-  const [rows] = await db.pool.query(
-    "SELECT id FROM information_schema.processlist WHERE user = ? AND command LIKE 'Binlog Dump%'",
-    [readerOf(db.name)],
-  );
-  const dumps = rows as Record<string, number>[];
-  for (const dump of dumps)
-    await db.pool.query(`KILL ${String(Object.values(dump)[0])}`).catch(() => undefined);
-  return dumps.length;
 }

@@ -6,9 +6,10 @@ import {
   type MysqlServer,
 } from '@strandline/servers';
 import { testMysqlDatabase, waitUntil, type TestMysqlDatabase } from '@strandline/test-kit';
-import { createConnection, type RowDataPacket } from 'mysql2/promise';
+import { createConnection } from 'mysql2/promise';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { failureOf, Follower, insert, insertMany, numbered, outboxTable, refusal } from './mysql-follower.js';
+import { outboxDatabase, purgeAll } from './mysql-database.js';
+import { failureOf, Follower, insert, insertMany, numbered, refusal } from './mysql-follower.js';
 
 const servers = mysqlServersOfRun();
 
@@ -24,15 +25,9 @@ describe.each(servers)('%s', (name) => {
   });
   afterAll(() => server[Symbol.asyncDispose]());
 
-  async function outboxDatabase(): Promise<TestMysqlDatabase> {
-    const db = await testMysqlDatabase(name, server.url);
-    await db.pool.query(outboxTable);
-    return db;
-  }
-
   // First, because the replica needs the server's whole log.
   test('on a promoted replica a pipeline resumes after the handled events', async () => {
-    await using db = await outboxDatabase();
+    await using db = await outboxDatabase(name, server.url);
     await using replica = await startReplica(server);
     const first = await Follower.start(db.url);
     await insert(db.pool, 'handled');
@@ -52,7 +47,7 @@ describe.each(servers)('%s', (name) => {
   });
 
   test('a pipeline continues after a log rotation, a kill and a restart of the server', async () => {
-    await using db = await outboxDatabase();
+    await using db = await outboxDatabase(name, server.url);
     await using follower = await Follower.start(db.url);
     await insert(db.pool, 'a');
     await follower.untilEvents(1);
@@ -73,7 +68,7 @@ describe.each(servers)('%s', (name) => {
   });
 
   test('an XA transaction is delivered at its commit, and a first start is refused while it is prepared', async () => {
-    await using db = await outboxDatabase();
+    await using db = await outboxDatabase(name, server.url);
     await using follower = await Follower.start(db.url);
     const xid = `'${db.name}','branch',7`;
     const session = await createConnection(db.url);
@@ -99,7 +94,7 @@ describe.each(servers)('%s', (name) => {
   });
 
   test('a compressed transaction is delivered whole, without the rows that it rolled back', async () => {
-    await using db = await outboxDatabase();
+    await using db = await outboxDatabase(name, server.url);
     await using follower = await Follower.start(db.url);
     const session = await createConnection(db.url);
     const compress = {
@@ -120,19 +115,13 @@ describe.each(servers)('%s', (name) => {
   });
 
   test('an offset is refused after its log is purged or reset', async () => {
-    await using db = await outboxDatabase();
+    await using db = await outboxDatabase(name, server.url);
     const first = await Follower.start(db.url);
     await insert(db.pool, 'first');
     await first.untilEvents(1);
     await first.stop();
     await insert(db.pool, 'lost');
-    await db.pool.query('FLUSH BINARY LOGS');
-    const [logs] = await db.pool.query<RowDataPacket[]>('SHOW BINARY LOGS');
-    await waitUntil('the old logs are gone', async () => {
-      await db.pool.query('PURGE BINARY LOGS TO ?', [logs.at(-1)?.['Log_name']]);
-      const [left] = await db.pool.query<RowDataPacket[]>('SHOW BINARY LOGS');
-      return left.length === 1;
-    });
+    await purgeAll(db);
     const { storage } = first;
     expect(await failureOf(db.url, { storage })).toMatchObject({ code: 'MYSQL_PURGED' });
     await resetLog(db);
