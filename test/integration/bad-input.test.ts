@@ -24,7 +24,7 @@ describe('a server that is not there, or not that one', () => {
   test('nobody listens', async () => {
     await using app = await App.create();
     const url = changedUrl(app.db.url, { port: '1' });
-    const error = await app.refusal(app.pipeline({ url }));
+    const error = await app.refusal(app.define({ url }));
     expect(error).toMatchObject({ code: 'PG_UNREACHABLE', transient: true });
     expect(error.message).toMatch(/127\.0\.0\.1:1\/.*ECONNREFUSED/);
   });
@@ -34,7 +34,7 @@ describe('a server that is not there, or not that one', () => {
     const silent = createServer().listen(0, '127.0.0.1');
     await once(silent, 'listening');
     const port = String((silent.address() as AddressInfo).port);
-    const pipeline = app.pipeline({ url: changedUrl(app.db.url, { port }), connectTimeout: 200 });
+    const pipeline = app.define({ url: changedUrl(app.db.url, { port }), connectTimeout: 200 });
     const error = await app.refusal(pipeline);
     expect(error).toMatchObject({ code: 'PG_UNREACHABLE' });
     expect(error.message).toMatch(/timeout/);
@@ -44,7 +44,7 @@ describe('a server that is not there, or not that one', () => {
   test('the password is wrong', async () => {
     await using app = await App.create();
     const url = changedUrl(app.db.url, { password: 'wrong-s3cret' });
-    const error = await app.refusal(app.pipeline({ url }));
+    const error = await app.refusal(app.define({ url }));
     expect(error).toMatchObject({ code: 'PG_AUTHENTICATION', transient: false });
     expect(error.message).toMatch(/refused the login.*pg_hba\.conf/);
     expect(error.message).not.toContain('wrong-s3cret');
@@ -53,9 +53,7 @@ describe('a server that is not there, or not that one', () => {
 
   test('the database does not exist', async () => {
     await using app = await App.create();
-    const error = await app.refusal(
-      app.pipeline({ url: changedUrl(app.db.url, { pathname: '/no_such_db' }) }),
-    );
+    const error = await app.refusal(app.define({ url: changedUrl(app.db.url, { pathname: '/no_such_db' }) }));
     expect(error).toMatchObject({ code: 'PG_DATABASE_MISSING' });
     expect(error.message).toMatch(/no_such_db/);
   });
@@ -80,18 +78,18 @@ describe('rights', () => {
   test('no right to replicate: the remedy gives it', async () => {
     await using app = await App.unprepared();
     await withUser(app, '', async ({ name, url }) => {
-      const refused = await app.refusal(app.pipeline({ url }));
+      const refused = await app.refusal(app.define({ url }));
       expect(refused).toMatchObject({ code: 'PG_PRIVILEGE' });
       expect(refused.message).toContain(`alter role "${name}" with replication; -- as a superuser`);
       await app.sql(refused.remedy);
-      expect(await app.refusal(app.pipeline({ url }))).toMatchObject({ code: 'PG_PUBLICATION_MISSING' });
+      expect(await app.refusal(app.define({ url }))).toMatchObject({ code: 'PG_PUBLICATION_MISSING' });
     });
   });
 
   test('no right to create the publication: the remedy’s command, run by the owner, is enough', async () => {
     await using app = await App.unprepared();
     await withUser(app, 'REPLICATION', async ({ url }) => {
-      const refused = await app.refusal(app.pipeline({ url }));
+      const refused = await app.refusal(app.define({ url }));
       expect(refused).toMatchObject({ code: 'PG_PUBLICATION_MISSING' });
       expect(refused.message).toMatch(/this user may not create it/);
       expect(await app.hasSlot(), 'no slot is left that would hold the log').toBe(false);
@@ -120,7 +118,7 @@ describe('rights', () => {
         `CREATE PUBLICATION ${app.source.publication} FOR TABLE outbox WITH (publish = 'insert')`,
       );
       if (sql !== '') await app.sql(sql.replace('$user', name));
-      const refused = await app.refusal(app.pipeline({ url, start: 'snapshot' }));
+      const refused = await app.refusal(app.define({ url, start: 'snapshot' }));
       expect(refused).toMatchObject({ code: 'PG_PRIVILEGE' });
       expect(refused.message).toMatch(/outbox.*needs select/);
       expect(await app.hasSlot()).toBe(false);
@@ -144,7 +142,7 @@ describe('the outbox table', () => {
   ])('%s', async (_, outbox, message) => {
     await using app = await App.create();
     await app.sql('CREATE VIEW outbox_view AS SELECT * FROM outbox');
-    const error = await app.refusal(app.pipeline({ outbox: { ...app.source.outbox, ...outbox } }));
+    const error = await app.refusal(app.define({ outbox: { ...app.source.outbox, ...outbox } }));
     expect(error).toMatchObject({ code: 'PG_TABLE_MISSING' });
     expect(error.message).toMatch(message);
     expect(await app.hasSlot()).toBe(false);
@@ -153,7 +151,7 @@ describe('the outbox table', () => {
   test('is unlogged: the remedy’s command is enough', async () => {
     await using app = await App.unprepared();
     await app.sql('ALTER TABLE outbox SET UNLOGGED');
-    const refused = await app.refusal(app.pipeline());
+    const refused = await app.refusal(app.define());
     expect(refused).toMatchObject({ code: 'PG_TABLE_UNLOGGED' });
     await app.sql(sqlIn(refused.remedy, 'alter table'));
     const pipeline = await app.start();
@@ -175,7 +173,7 @@ describe('the outbox table', () => {
   ])('lacks the column of %s: it says which, and which there are', async (_, outbox, column) => {
     await using app = await App.create();
     await app.sql('ALTER TABLE outbox ADD shouted text GENERATED ALWAYS AS (upper(key)) VIRTUAL');
-    const error = await app.refusal(app.pipeline({ outbox: { ...app.source.outbox, ...outbox } }));
+    const error = await app.refusal(app.define({ outbox: { ...app.source.outbox, ...outbox } }));
     expect(error).toMatchObject({ code: 'PG_COLUMN_MISSING' });
     expect(error.message).toContain(`public.outbox has no published column ${column}`);
     expect(error.message).toContain('id, key, payload, created_at');
@@ -188,7 +186,7 @@ describe('the publication', () => {
     await using app = await App.create();
     await runBefore(app);
     await app.sql(`DROP PUBLICATION ${app.source.publication}`);
-    const error = await app.refusal(app.pipeline());
+    const error = await app.refusal(app.define());
     expect(error).toMatchObject({ code: 'PG_PUBLICATION_MISSING' });
     expect(error.message).toContain(app.source.slot);
     expect(error.message).toContain(app.source.publication);
@@ -200,7 +198,7 @@ describe('the publication', () => {
     await app.sql(`DROP PUBLICATION ${app.source.publication}`);
     await insert(app, 'unseen');
     await app.sql(`CREATE PUBLICATION ${app.source.publication} FOR TABLE outbox WITH (publish = 'insert')`);
-    const error = await app.refusal(app.pipeline());
+    const error = await app.refusal(app.define());
     expect(error).toMatchObject({
       code: 'PG_PUBLICATION_CHANGED',
       position: app.storage.get('app')?.watermark,
@@ -279,7 +277,7 @@ describe('the publication', () => {
     const named = (sql: string): string =>
       sql.replace('PUBLICATION p', `PUBLICATION ${app.source.publication}`);
     await app.sql(named(make));
-    const refused = await app.refusal(app.pipeline());
+    const refused = await app.refusal(app.define());
     expect(refused).toMatchObject({ code: 'PG_PUBLICATION_MISMATCH' });
     expect(refused.message).toMatch(problem);
     expect(refused.message).toContain(app.source.publication);
@@ -297,7 +295,7 @@ describe('the publication', () => {
       CREATE TABLE outbox (id bigint GENERATED ALWAYS AS IDENTITY, key text, payload text) PARTITION BY HASH (key);
       CREATE TABLE outbox_0 PARTITION OF outbox FOR VALUES WITH (MODULUS 1, REMAINDER 0)`);
     await app.sql(`CREATE PUBLICATION ${app.source.publication} FOR TABLE outbox WITH (publish = 'insert')`);
-    const refused = await app.refusal(app.pipeline());
+    const refused = await app.refusal(app.define());
     expect(refused).toMatchObject({ code: 'PG_PUBLICATION_MISMATCH' });
     expect(refused.message).toMatch(/publish_via_partition_root is off/);
     await app.sql(`ALTER PUBLICATION ${app.source.publication} SET (publish_via_partition_root = true)`);
@@ -312,11 +310,11 @@ describe('the publication', () => {
 describe('create: false', () => {
   test('publication and slot are missing: one after the other, the remedies’ commands are enough', async () => {
     await using app = await App.unprepared();
-    const noPublication = await app.refusal(app.pipeline({ create: false }));
+    const noPublication = await app.refusal(app.define({ create: false }));
     expect(noPublication).toMatchObject({ code: 'PG_PUBLICATION_MISSING' });
     await app.sql(sqlIn(noPublication.remedy, 'create publication'));
 
-    const noSlot = await app.refusal(app.pipeline({ create: false }));
+    const noSlot = await app.refusal(app.define({ create: false }));
     expect(noSlot).toMatchObject({ code: 'PG_SLOT_MISSING' });
     await app.sql(sqlIn(noSlot.message, 'select pg_create_logical_replication_slot'));
     const ids = await insert(app, 'a', 'b');
@@ -333,7 +331,7 @@ describe('the slot', () => {
   test('decodes with another plugin', async () => {
     await using app = await App.create();
     await app.sql(`SELECT pg_create_logical_replication_slot('${app.source.slot}', 'test_decoding')`);
-    const error = await app.refusal(app.pipeline());
+    const error = await app.refusal(app.define());
     expect(error).toMatchObject({ code: 'PG_SLOT_MISMATCH' });
     expect(error.message).toMatch(/uses the plugin test_decoding instead of pgoutput/);
   });
@@ -341,7 +339,7 @@ describe('the slot', () => {
   test('is a physical one', async () => {
     await using app = await App.create();
     await app.sql(`SELECT pg_create_physical_replication_slot('${app.source.slot}')`);
-    const error = await app.refusal(app.pipeline());
+    const error = await app.refusal(app.define());
     expect(error).toMatchObject({ code: 'PG_SLOT_MISMATCH' });
     expect(error.message).toMatch(/is a physical slot/);
     await app.sql(`SELECT pg_drop_replication_slot('${app.source.slot}')`);
@@ -351,7 +349,7 @@ describe('the slot', () => {
     await using app = await App.unprepared();
     await using other = await testDatabase();
     await other.pool.query(`SELECT pg_create_logical_replication_slot($1, 'pgoutput')`, [other.slot()]);
-    const error = await app.refusal(app.pipeline({ slot: other.slot() }));
+    const error = await app.refusal(app.define({ slot: other.slot() }));
     expect(error).toMatchObject({ code: 'PG_SLOT_MISMATCH' });
     expect(error.message).toContain(`belongs to the database ${other.name}`);
   });
@@ -375,7 +373,7 @@ describe('the slot', () => {
     await app.db.waitForSlot(slot, 'active');
     const ids = await insert(app, 'a');
     for (const standby of ['wait', 'fail'] as const) {
-      const error = await app.refusal(app.pipeline({ standby }));
+      const error = await app.refusal(app.define({ standby }));
       expect(error).toMatchObject({ code: 'PG_SLOT_IN_USE' });
       expect(error.message).toMatch(/is being read by pg_recvlogical \(pid \d+\)/);
     }
@@ -392,7 +390,7 @@ describe('the slot', () => {
     await runBefore(app);
     await app.sql(`SELECT pg_drop_replication_slot('${app.source.slot}')`);
     const ids = await insert(app, 'in the gap');
-    const error = await app.refusal(app.pipeline());
+    const error = await app.refusal(app.define());
     expect(error).toMatchObject({ code: 'PG_SLOT_MISSING' });
     expect(error.message).toContain(app.storage.get('app')?.watermark ?? '?');
     expect(await app.hasSlot(), 'no new one is made, which would start behind the gap').toBe(false);
@@ -416,7 +414,7 @@ describe('the slot', () => {
     const ids = await insert(app, 'in the gap');
     await app.sql(sql.replaceAll('$slot', `'${app.source.slot}'`));
     ids.push(...(await insert(app, 'behind it')));
-    const error = await app.refusal(app.pipeline());
+    const error = await app.refusal(app.define());
     expect(error).toMatchObject({ code: 'PG_SLOT_ADVANCED', position: app.storage.get('app')?.watermark });
     app.storage.delete('app');
     await app.sql(`SELECT pg_drop_replication_slot('${app.source.slot}')`);
@@ -431,7 +429,7 @@ describe('the saved offset', () => {
   test('belongs to another slot', async () => {
     await using app = await App.create();
     await runBefore(app);
-    const error = await app.refusal(app.pipeline({ slot: app.db.slot('another') }));
+    const error = await app.refusal(app.define({ slot: app.db.slot('another') }));
     expect(error).toMatchObject({ code: 'PG_OFFSET_FOREIGN', position: app.storage.get('app')?.watermark });
     expect(error.message).toContain(`another replication slot: it was saved for ${app.source.slot}`);
   });
@@ -441,7 +439,7 @@ describe('the saved offset', () => {
     await runBefore(app);
     await app.sql(`SELECT pg_drop_replication_slot('${app.source.slot}')`);
     await using other = await App.unprepared();
-    const error = await app.refusal(app.pipeline({ url: other.db.url }));
+    const error = await app.refusal(app.define({ url: other.db.url }));
     expect(error).toMatchObject({ code: 'PG_OFFSET_FOREIGN' });
     expect(error.message).toContain(`another database: it was saved for ${app.db.name}`);
     // A pipeline that ran before makes nothing: least of all where it does not belong.
@@ -454,7 +452,7 @@ describe('the saved offset', () => {
     await runBefore(app);
     const held = app.storage.get('app') ?? expect.fail('nothing saved');
     app.storage.set('app', { ...held, watermark: 'mysql-bin.000001:4:1' });
-    expect(await app.refusal(app.pipeline())).toMatchObject({ code: 'PG_POSITION' });
+    expect(await app.refusal(app.define())).toMatchObject({ code: 'PG_POSITION' });
     app.storage.set('app', held);
     const ids = await insert(app, 'a');
     const pipeline = await app.start();
@@ -484,7 +482,7 @@ describe('the saved offset', () => {
     await runBefore(app, { start: 'snapshot' });
     const ids = await insert(app, 'while it was away');
     app.storage.clear();
-    expect(await app.refusal(app.pipeline({ start: 'snapshot' }))).toMatchObject({
+    expect(await app.refusal(app.define({ start: 'snapshot' }))).toMatchObject({
       code: 'PG_OFFSET_MISSING',
     });
     const pipeline = await app.start({ start: 'now' });
@@ -527,7 +525,7 @@ describe('while the pipeline runs', () => {
     expect(error).toMatchObject({ code: 'PG_TABLE_CHANGED' });
     expect(error.message).toContain('public.outbox was renamed to public.events');
     await app.sql(`INSERT INTO events (key) VALUES ('e')`);
-    expect(await app.refusal(app.pipeline()), 'under the old name').toMatchObject({
+    expect(await app.refusal(app.define()), 'under the old name').toMatchObject({
       code: 'PG_TABLE_MISSING',
     });
     const renamed = await app.start({ outbox: { ...app.source.outbox, table: 'events' } });
@@ -662,7 +660,7 @@ describe('servers that are set up wrongly', () => {
   test('wal_level is not logical', async () => {
     await using small = await startPostgres({ exclusive: true, settings: { wal_level: 'replica' } });
     await using app = await App.create(small.url);
-    const error = await app.refusal(app.pipeline());
+    const error = await app.refusal(app.define());
     expect(error).toMatchObject({ code: 'PG_WAL_LEVEL' });
     expect(error.message).toMatch(/wal_level = replica.*alter system set wal_level = 'logical'.*restart/);
   });
@@ -671,7 +669,7 @@ describe('servers that are set up wrongly', () => {
     await using app = await App.create(server.url);
     await using bouncer = await startPgBouncer({ upstream: server });
     const { host } = new URL(bouncer.url);
-    const error = await app.refusal(app.pipeline({ url: Object.assign(new URL(app.db.url), { host }).href }));
+    const error = await app.refusal(app.define({ url: Object.assign(new URL(app.db.url), { host }).href }));
     expect(error).toMatchObject({ code: 'PG_POOLER' });
     expect(error.message).toContain(host);
     expect(error.message).toMatch(/host and port of Postgres/);
@@ -681,7 +679,7 @@ describe('servers that are set up wrongly', () => {
     await using app = await App.create();
     await runBefore(app);
     await using other = await App.create(server.url);
-    const error = await app.refusal(app.pipeline({ url: other.db.url }));
+    const error = await app.refusal(app.define({ url: other.db.url }));
     expect(error).toMatchObject({ code: 'PG_OFFSET_FOREIGN' });
     expect(error.message).toMatch(
       /another server \(system identifier\): it was saved for \d+, but this is \d+/,
@@ -693,7 +691,7 @@ describe('servers that are set up wrongly', () => {
     const names = [1, 2, 3].map((n) => app.db.slot(`taken${String(n)}`));
     for (const name of names)
       await app.sql(`SELECT pg_create_logical_replication_slot('${name}', 'pgoutput')`);
-    const error = await app.refusal(app.pipeline());
+    const error = await app.refusal(app.define());
     expect(error).toMatchObject({ code: 'PG_SLOT_LIMIT' });
     expect(error.message).toMatch(/max_replication_slots/);
     await app.sql(`SELECT pg_drop_replication_slot('${names[0] ?? ''}')`);
@@ -716,7 +714,7 @@ describe('servers that are set up wrongly', () => {
           `SELECT current_setting('synchronous_standby_names') = $1`,
           [names],
         );
-        const error = await app.refusal(app.pipeline());
+        const error = await app.refusal(app.define());
         expect(error).toMatchObject({ code: 'PG_SYNC_STANDBY' });
         expect(error.message).toContain(`synchronous_standby_names = ${names}`);
       } finally {
@@ -789,7 +787,7 @@ describe('servers that are set up wrongly', () => {
       const error = await app.failure(pipeline);
       expect(error).toMatchObject({ code: 'PG_SLOT_LOST' });
       expect(error.message).toMatch(/max_slot_wal_keep_size/);
-      expect(await app.refusal(app.pipeline())).toMatchObject({ code: 'PG_SLOT_LOST' });
+      expect(await app.refusal(app.define())).toMatchObject({ code: 'PG_SLOT_LOST' });
     } finally {
       await alterSystem(app, 'RESET max_slot_wal_keep_size');
     }
@@ -810,7 +808,7 @@ describe('servers that are set up wrongly', () => {
     await app.sql(`DO $$ BEGIN
       EXECUTE format('COPY (SELECT) TO %L', current_setting('data_directory') || '/standby.signal'); END $$`);
     await server.restart();
-    const error = await app.refusal(app.pipeline());
+    const error = await app.refusal(app.define());
     expect(error).toMatchObject({ code: 'PG_READ_ONLY' });
     expect(error.message).toMatch(/standby in recovery.*Connect to the primary/);
 
@@ -819,7 +817,7 @@ describe('servers that are set up wrongly', () => {
     const held = app.storage.get('app') ?? expect.fail('nothing saved');
     // Had more of the old timeline been handled than the new primary has of it, that would be told.
     app.storage.set('app', { ...held, watermark: 'FF/0:0' });
-    expect(await app.refusal(app.pipeline())).toMatchObject({ code: 'PG_TIMELINE', position: 'FF/0:0' });
+    expect(await app.refusal(app.define())).toMatchObject({ code: 'PG_TIMELINE', position: 'FF/0:0' });
     app.storage.set('app', held);
     const pipeline = await app.start();
     await app.untilHandled(3);

@@ -1,16 +1,8 @@
-import { recordOf, StrandlineError, type EventRecord, type Offset, type OutboxEvent } from '@strandline/core';
-import {
-  rowsOf,
-  TestLog,
-  testOutbox,
-  waitUntil,
-  type DatabaseKind,
-  type TestOutbox,
-} from '@strandline/test-kit';
+import { recordOf, StrandlineError, type EventRecord, type OutboxEvent } from '@strandline/core';
+import { rowsOf, testOutbox, waitUntil, type DatabaseKind, type TestOutbox } from '@strandline/test-kit';
 import {
   deadLetters,
   definePipeline,
-  memoryOffsets,
   mysql,
   postgres,
   type Pipeline,
@@ -19,22 +11,20 @@ import {
   type Source,
 } from 'strandline';
 import { expect } from 'vitest';
+import { Stage } from './stage.js';
 
 type Options = { readonly [Name in keyof PipelineOptions]?: PipelineOptions[Name] | undefined };
 
 /** An outbox whose pipelines record a history in its database, and the events that they have handled. */
-export class HistoryStage implements AsyncDisposable {
-  readonly log = new TestLog();
-  readonly storage = new Map<string, Offset>();
-  /** Of all pipelines, in the order of handling. */
-  readonly handled: OutboxEvent[] = [];
+export class HistoryStage extends Stage<[options?: Options]> {
   replaysStarted = 0;
-  readonly #pipelines: Pipeline[] = [];
 
   private constructor(
     readonly kind: DatabaseKind,
     readonly outbox: TestOutbox,
-  ) {}
+  ) {
+    super(outbox);
+  }
 
   static async create(kind: DatabaseKind): Promise<HistoryStage> {
     return new HistoryStage(kind, await testOutbox(kind));
@@ -63,24 +53,15 @@ export class HistoryStage implements AsyncDisposable {
     const pipeline = definePipeline({
       name: this.name,
       source: this.source(),
-      offsets: memoryOffsets({ storage: this.storage }),
+      ...this.shared,
       deadLetters: this.store(),
       history: {},
       commitInterval: 10,
-      log: this.log,
-      handle: (event: OutboxEvent) => void this.handled.push(event),
+      handle: this.record,
       onReplayStart: () => (this.replaysStarted += 1),
       ...options,
     } as PipelineOptions);
-    pipeline.finished.catch(() => undefined);
-    this.#pipelines.push(pipeline);
-    return pipeline;
-  }
-
-  async start(options?: Options): Promise<Pipeline> {
-    const pipeline = this.define(options);
-    await pipeline.start();
-    return pipeline;
+    return this.keep(pipeline);
   }
 
   /** Inserts a row for each key, and returns their ids. */
@@ -134,11 +115,6 @@ export class HistoryStage implements AsyncDisposable {
       message: expect.stringMatching(message) as string,
     });
     expect(this.replaysStarted).toBe(started);
-  }
-
-  async [Symbol.asyncDispose](): Promise<void> {
-    await Promise.all(this.#pipelines.map((pipeline) => pipeline.stop()));
-    await this.outbox[Symbol.asyncDispose]();
   }
 }
 

@@ -1,21 +1,14 @@
-import type { Offset, OutboxEvent } from '@strandline/core';
+import type { OutboxEvent } from '@strandline/core';
 import {
   MemoryHistory,
   recorded,
   testKafka,
-  TestLog,
   waitUntil,
   type CommittedOffset,
   type TestKafka,
 } from '@strandline/test-kit';
-import {
-  definePipeline,
-  kafka,
-  memoryOffsets,
-  type KafkaOptions,
-  type Pipeline,
-  type PipelineOptions,
-} from 'strandline';
+import { definePipeline, kafka, type KafkaOptions, type Pipeline, type PipelineOptions } from 'strandline';
+import { Stage } from './stage.js';
 
 type Settings = Partial<Omit<PipelineOptions, 'name' | 'source' | 'log' | 'handle'>>;
 type Common = Pick<PipelineOptions, 'name' | 'source' | 'offsets' | 'log' | 'retry'>;
@@ -23,16 +16,13 @@ type Common = Pick<PipelineOptions, 'name' | 'source' | 'offsets' | 'log' | 'ret
 export const NAME = 'shop';
 
 /** A topic of its own, processes of one pipeline that share it and their stores, and what their handlers have done. */
-export class KafkaShop implements AsyncDisposable {
+export class KafkaShop extends Stage<[settings?: Settings]> {
   readonly history = new MemoryHistory();
-  readonly storage = new Map<string, Offset>();
-  readonly log = new TestLog();
   /** How many records there are. */
   produced = 0;
   /** What a handler does; by default it ends at once. */
   act: (event: OutboxEvent) => unknown = () => undefined;
   readonly #group: string;
-  readonly #pipelines: Pipeline[] = [];
 
   static async open(partitions: number): Promise<KafkaShop> {
     const server = await testKafka();
@@ -43,6 +33,7 @@ export class KafkaShop implements AsyncDisposable {
     readonly kafka: TestKafka,
     readonly topic: string,
   ) {
+    super(kafka);
     this.#group = kafka.group();
   }
 
@@ -56,15 +47,14 @@ export class KafkaShop implements AsyncDisposable {
     return {
       name: NAME,
       source: kafka(this.source),
-      offsets: memoryOffsets({ storage: this.storage }),
-      log: this.log,
+      ...this.shared,
       retry: { initialDelay: 1, maxDelay: 20 },
     };
   }
 
   /** A process that is not started. */
   define(settings: Settings = {}): Pipeline {
-    const run = this.#pipelines.length + 1;
+    const run = this.pipelines.length + 1;
     return this.keep(
       definePipeline({
         ...this.common,
@@ -76,20 +66,6 @@ export class KafkaShop implements AsyncDisposable {
           }),
       }),
     );
-  }
-
-  /** Stops at the end of the test. */
-  keep(pipeline: Pipeline): Pipeline {
-    // Whoever expects it to fail awaits it; for the others the missing events tell.
-    pipeline.finished.catch(() => undefined);
-    this.#pipelines.push(pipeline);
-    return pipeline;
-  }
-
-  async start(settings: Settings = {}): Promise<Pipeline> {
-    const pipeline = this.define(settings);
-    await pipeline.start();
-    return pipeline;
   }
 
   async produce(...records: readonly (readonly [partition: number, key: string])[]): Promise<void> {
@@ -138,10 +114,9 @@ export class KafkaShop implements AsyncDisposable {
     return faults;
   }
 
-  async [Symbol.asyncDispose](): Promise<void> {
+  override [Symbol.asyncDispose](): Promise<void> {
     this.act = () => undefined;
-    await Promise.all(this.#pipelines.map((pipeline) => pipeline.stop()));
-    await this.kafka[Symbol.asyncDispose]();
+    return super[Symbol.asyncDispose]();
   }
 }
 

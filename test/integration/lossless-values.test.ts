@@ -483,7 +483,7 @@ describe('a tableless outbox', () => {
   test('needs no table; its messages come in commit order, with what was written in them', async () => {
     await using app = await App.withTables('CREATE TABLE orders (id int)');
     const { url, slot, publication } = app.source;
-    const pipeline = app.pipeline({
+    const pipeline = app.define({
       url,
       slot,
       publication,

@@ -20,7 +20,7 @@ describe('without a standby', () => {
   test('a second process is refused, by the name of the first; when that has stopped it starts', async () => {
     await using app = await App.create();
     const first = await app.start();
-    const refused = await app.refusal(app.pipeline({ standby: 'fail' }));
+    const refused = await app.refusal(app.define({ standby: 'fail' }));
     expect(refused).toMatchObject({ code: 'PG_SLOT_IN_USE' });
     expect(refused.message).toMatch(/is being read by strandline\/app\/[0-9a-f]{8} \(pid \d+\)/);
     const ids = await insertRows(app.db.pool, rowsOf('a'));

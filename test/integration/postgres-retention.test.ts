@@ -271,6 +271,6 @@ describe('a restart', () => {
     await app.stop(first);
     await insert(app, 'b');
     await app.sql(`SELECT pg_replication_slot_advance('${app.source.slot}', pg_current_wal_lsn())`);
-    expect(await app.refusal(app.pipeline(options))).toMatchObject({ code: 'PG_SLOT_ADVANCED' });
+    expect(await app.refusal(app.define(options))).toMatchObject({ code: 'PG_SLOT_ADVANCED' });
   });
 });

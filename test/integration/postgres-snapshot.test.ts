@@ -67,7 +67,7 @@ describe('a start snapshot on Postgres', () => {
     await open.query('BEGIN');
     await insertRows(open, rowsOf('k0'));
     // At this pace the snapshot and the transaction each take over a second. The transaction exceeds the buffers.
-    const pipeline = app.pipeline(
+    const pipeline = app.define(
       { start: 'snapshot' },
       { window: { events: 50 }, handle: () => new Promise((resolve) => setTimeout(resolve, 20)) },
     );
@@ -444,7 +444,7 @@ describe('several processes that start for the first time at once', () => {
   test('take one snapshot, handle each row once, and have one owner', async () => {
     await using app = await App.create();
     const ids = await insertRows(app.db.pool, rowsInTurn(1_500, 30));
-    const pipelines = [1, 2, 3, 4].map(() => app.pipeline({ start: 'snapshot' }));
+    const pipelines = [1, 2, 3, 4].map(() => app.define({ start: 'snapshot' }));
     await Promise.all(pipelines.map((pipeline) => pipeline.start()));
     ids.push(...(await insertRows(app.db.pool, rowsInTurn(100, 30))));
     await app.untilHandled(1_600);
@@ -473,7 +473,7 @@ describe('the snapshot order', () => {
       await app.sql(
         `INSERT INTO outbox VALUES (${type === 'uuid' ? 'gen_random_uuid()' : `'8'`}, 'a', '', '2026-01-01', 1)`,
       );
-      const refused = await app.refusal(app.pipeline({ start: 'snapshot' }));
+      const refused = await app.refusal(app.define({ start: 'snapshot' }));
       expect(refused).toMatchObject({ code: 'PG_SNAPSHOT_ORDER' });
       expect(refused.message).toContain(`The id id of public.outbox is of type ${type}`);
       expect(await app.hasSlot()).toBe(false);
@@ -488,7 +488,7 @@ describe('the snapshot order', () => {
   test('by a column that does not exist is refused before the slot is created', async () => {
     await using app = await App.create();
     const outbox = { ...app.source.outbox, snapshotOrder: ['createdAt'] };
-    const refused = await app.refusal(app.pipeline({ start: 'snapshot', outbox }));
+    const refused = await app.refusal(app.define({ start: 'snapshot', outbox }));
     expect(refused).toMatchObject({ code: 'PG_SNAPSHOT_ORDER' });
     expect(refused.message).toMatch(/"createdAt".*created_at/);
     expect(await app.hasSlot()).toBe(false);

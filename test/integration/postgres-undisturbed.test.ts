@@ -27,7 +27,7 @@ test('a start that is given up while its slot waits to be made leaves none, whic
   const open = await app.db.pool.connect();
   try {
     await open.query(`BEGIN; INSERT INTO outbox (key) VALUES ('early')`);
-    const pipeline = app.pipeline();
+    const pipeline = app.define();
     const starting = pipeline.start().catch(() => undefined);
     await waitUntil('the slot waits', async () => (await sessions()) > 0);
     await Promise.all([pipeline.stop(), starting]);

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import type { Offset, OutboxPruner } from '@strandline/core';
+import type { OutboxPruner } from '@strandline/core';
 import {
   MysqlTestOutbox,
   TestLog,
@@ -9,7 +9,6 @@ import {
 } from '@strandline/test-kit';
 import {
   definePipeline,
-  memoryOffsets,
   mysql,
   postgres,
   type Pipeline,
@@ -18,6 +17,7 @@ import {
   type RowTime,
   type Source,
 } from 'strandline';
+import { Stage } from './stage.js';
 
 /** Pruning options with which one round follows another at once. */
 export const CONTINUOUSLY = { every: 100, duty: 1 };
@@ -25,15 +25,13 @@ export const CONTINUOUSLY = { every: 100, duty: 1 };
 const MAPPING = { table: 'outbox', id: 'id', key: 'key', payload: 'payload' };
 
 /** Several pipelines on one outbox and one offset store. Each records the ids that it has handled. */
-export class PruneStage implements AsyncDisposable {
-  readonly storage = new Map<string, Offset>();
-  readonly log = new TestLog();
+export class PruneStage extends Stage<[name: string, prune?: PruneOptions, start?: 'now' | 'snapshot']> {
   readonly #outbox: TestOutbox;
   readonly #handled = new Map<string, Set<string>>();
   readonly #holds = new Map<string, Promise<void>>();
-  readonly #pipelines: Pipeline[] = [];
 
   constructor(outbox: TestOutbox) {
+    super();
     this.#outbox = outbox;
   }
 
@@ -43,24 +41,15 @@ export class PruneStage implements AsyncDisposable {
     const pipeline = definePipeline({
       name,
       source: this.#source(name, start),
-      offsets: memoryOffsets({ storage: this.storage }),
+      ...this.shared,
       commitInterval: 20,
-      log: this.log,
       ...(prune === undefined ? {} : { prune }),
       handle: async (event) => {
         await this.#holds.get(name);
         seen.add(event.id);
       },
     });
-    pipeline.finished.catch(() => undefined);
-    this.#pipelines.push(pipeline);
-    return pipeline;
-  }
-
-  async start(...args: Parameters<PruneStage['define']>): Promise<Pipeline> {
-    const pipeline = this.define(...args);
-    await pipeline.start();
-    return pipeline;
+    return this.keep(pipeline);
   }
 
   /** Holds a pipeline's handlers until the returned function is called. */
@@ -82,10 +71,6 @@ export class PruneStage implements AsyncDisposable {
   /** Returns the ids that at least one pipeline has not handled. */
   notHandledByAll(ids: Iterable<string>): string[] {
     return [...ids].filter((id) => [...this.#handled.values()].some((seen) => !seen.has(id)));
-  }
-
-  async [Symbol.asyncDispose](): Promise<void> {
-    await Promise.all(this.#pipelines.map((pipeline) => pipeline.stop()));
   }
 
   /** Connects as the administrator, who may delete rows. Each pipeline has its own slot or server id. */

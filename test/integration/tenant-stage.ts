@@ -1,15 +1,15 @@
-import type { Finding, Offset, OutboxEvent, Source } from '@strandline/core';
-import { TestLog, testDatabase, testMysqlDatabase, waitUntil, type DatabaseKind } from '@strandline/test-kit';
+import type { Finding, Source } from '@strandline/core';
+import { testDatabase, testMysqlDatabase, waitUntil, type DatabaseKind } from '@strandline/test-kit';
 import {
   deadLetters,
   definePipeline,
-  memoryOffsets,
   mysql,
   postgres,
   type Pipeline,
   type PipelineOptions,
   type PostgresOptions,
 } from 'strandline';
+import { Stage } from './stage.js';
 
 export const MAPPING = { id: 'id', key: 'k', payload: 'payload' } as const;
 
@@ -21,11 +21,7 @@ interface SourceOptions extends Pick<PostgresOptions, 'url' | 'outbox' | 'start'
 type Database = AsyncDisposable & { readonly url: string; readonly name: string };
 
 /** A database with a schema for each tenant (on MySQL, a database), and the events that its pipelines have handled. */
-export class TenantStage implements AsyncDisposable {
-  readonly log = new TestLog();
-  readonly storage = new Map<string, Offset>();
-  readonly handled: OutboxEvent[] = [];
-  readonly #pipelines: Pipeline[] = [];
+export class TenantStage extends Stage<[source?: SourceOptions, options?: Partial<PipelineOptions>]> {
   readonly #tenants = new Set<string>();
   #failure: unknown = null;
 
@@ -34,7 +30,9 @@ export class TenantStage implements AsyncDisposable {
     readonly database: Database,
     /** Runs statements on one connection. */
     readonly sql: (...statements: string[]) => Promise<Record<string, unknown>[]>,
-  ) {}
+  ) {
+    super();
+  }
 
   static async create(kind: DatabaseKind): Promise<TenantStage> {
     if (kind === 'postgres') {
@@ -108,24 +106,16 @@ export class TenantStage implements AsyncDisposable {
     const pipeline = definePipeline({
       name: this.database.name,
       source: this.#source(source),
-      offsets: memoryOffsets({ storage: this.storage }),
+      ...this.shared,
       commitInterval: 10,
-      log: this.log,
-      handle: (event: OutboxEvent) => void this.handled.push(event),
+      handle: this.record,
       ...options,
     });
     this.#failure = null;
     pipeline.finished.catch((error: unknown) => {
-      if (pipeline === this.#pipelines.at(-1)) this.#failure = error;
+      if (pipeline === this.pipelines.at(-1)) this.#failure = error;
     });
-    this.#pipelines.push(pipeline);
-    return pipeline;
-  }
-
-  async start(source?: SourceOptions, options?: Partial<PipelineOptions>): Promise<Pipeline> {
-    const pipeline = this.define(source, options);
-    await pipeline.start();
-    return pipeline;
+    return this.keep(pipeline);
   }
 
   /** The findings of `strandline doctor` about the source. */
@@ -165,8 +155,8 @@ export class TenantStage implements AsyncDisposable {
     return this.kind === 'postgres' ? postgres(given) : mysql(given);
   }
 
-  async [Symbol.asyncDispose](): Promise<void> {
-    await Promise.all(this.#pipelines.map((pipeline) => pipeline.stop()));
+  override async [Symbol.asyncDispose](): Promise<void> {
+    await super[Symbol.asyncDispose]();
     for (const tenant of this.#tenants) await this.dropTenant(tenant);
     await this.database[Symbol.asyncDispose]();
   }

@@ -1,4 +1,3 @@
-import type { Offset } from '@strandline/core';
 import {
   MemoryHistory,
   testOutbox,
@@ -7,7 +6,8 @@ import {
   type OutboxRow,
   type TestOutbox,
 } from '@strandline/test-kit';
-import { definePipeline, memoryOffsets, type Pipeline, type ThreadedPipelineOptions } from 'strandline';
+import { definePipeline, type Pipeline, type ThreadedPipelineOptions } from 'strandline';
+import { Stage } from './stage.js';
 
 /** One step of `threads/handler.mjs`. */
 export type Step = Readonly<Record<string, unknown>> & { readonly what: string };
@@ -24,39 +24,30 @@ export function row(key: string, ...steps: readonly Step[]): OutboxRow {
 }
 
 /** A pipeline on an outbox of its own whose handlers run in threads, and what they have done, by the lines of their log. */
-export class ThreadsShop implements AsyncDisposable {
+export class ThreadsShop extends Stage<[settings?: Settings]> {
   readonly history = new MemoryHistory();
-  readonly log = new HistoryLog(this.history);
-  readonly storage = new Map<string, Offset>();
-  readonly #pipelines: Pipeline[] = [];
+  override readonly log = new HistoryLog(this.history);
 
   static async open(): Promise<ThreadsShop> {
     // What threads do with events is the same for every log.
     return new ThreadsShop(await testOutbox('postgres'));
   }
 
-  private constructor(readonly outbox: TestOutbox) {}
+  private constructor(readonly outbox: TestOutbox) {
+    super(outbox);
+  }
 
   define(settings: Settings = {}): Pipeline {
     const pipeline = definePipeline({
       name: 'threads',
       source: this.outbox.source(),
-      offsets: memoryOffsets({ storage: this.storage }),
+      ...this.shared,
       retry: { initialDelay: 1, maxDelay: 20 },
       threads: 2,
       handle: moduleOf('handler'),
       ...settings,
-      log: this.log,
     });
-    pipeline.finished.catch(() => undefined);
-    this.#pipelines.push(pipeline);
-    return pipeline;
-  }
-
-  async start(settings: Settings = {}): Promise<Pipeline> {
-    const pipeline = this.define(settings);
-    await pipeline.start();
-    return pipeline;
+    return this.keep(pipeline);
   }
 
   /**
@@ -95,11 +86,6 @@ export class ThreadsShop implements AsyncDisposable {
         const { key, err } = fields as { key: string; err: { code: string } };
         return { key, code: err.code };
       });
-  }
-
-  async [Symbol.asyncDispose](): Promise<void> {
-    await Promise.all(this.#pipelines.map((pipeline) => pipeline.stop()));
-    await this.outbox[Symbol.asyncDispose]();
   }
 }
 

@@ -37,7 +37,8 @@ export class MysqlTestOutbox extends TestOutbox {
   }
 
   sourceChoice(tuning: SourceTuning = {}): DatabaseChoice {
-    return { mysql: { ...this.#source, ...tuning, url: asReader(tuning.url ?? this.url) } };
+    const outbox = { ...this.#source.outbox, ...tuning.outbox };
+    return { mysql: { ...this.#source, ...tuning, outbox, url: asReader(tuning.url ?? this.url) } };
   }
 
   session(): Promise<MysqlOutboxSession> {

@@ -44,7 +44,8 @@ export class PostgresTestOutbox extends TestOutbox {
   }
 
   sourceChoice(tuning: SourceTuning = {}): DatabaseChoice {
-    return { postgres: { ...this.#source, ...tuning, url: asReader(tuning.url ?? this.url) } };
+    const outbox = { ...this.#source.outbox, ...tuning.outbox };
+    return { postgres: { ...this.#source, ...tuning, outbox, url: asReader(tuning.url ?? this.url) } };
   }
 
   session(): Promise<PostgresOutboxSession> {

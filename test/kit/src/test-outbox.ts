@@ -12,11 +12,13 @@ import type { DatabaseChoice } from './pipeline-process-protocol.js';
 import type { PipelineSessions } from './pipeline-sessions.js';
 import { databaseSourceOf } from './source-choice.js';
 
-/** What every source can be told beside where its outbox is. */
+/** What every source can be told. `outbox` changes single fields of the mapping. */
 export type SourceTuning = Pick<
   PostgresOptions,
-  'url' | 'visibility' | 'standby' | 'connectTimeout' | 'silenceTimeout' | 'reconnect'
->;
+  'url' | 'start' | 'nullKey' | 'visibility' | 'standby' | 'connectTimeout' | 'silenceTimeout' | 'reconnect'
+> & {
+  readonly outbox?: { readonly table?: string; readonly key?: string; readonly snapshotOrder?: string[] };
+};
 
 /** How far a server was told that it may throw its log away. */
 export interface LogRelease {
