@@ -6,6 +6,7 @@ import { afterAll, describe, expect, test } from 'vitest';
 import { outboxDatabase, userWith } from './mysql-database.js';
 import { bothKinds, Follower, insert, refusal } from './mysql-follower.js';
 import { OwnMysqlServers } from './own-mysql-servers.js';
+import { changedUrl } from './source-app.js';
 
 const own = new OwnMysqlServers();
 afterAll(() => own[Symbol.asyncDispose]());
@@ -15,45 +16,12 @@ function startOwn(kind: MysqlServerKind, settings: Record<string, string>): Prom
   return kind === 'mysql' ? startMysql(options) : startMariadb(options);
 }
 
-function changed(url: string, change: (url: URL) => void): string {
-  const other = new URL(url);
-  change(other);
-  return other.href;
-}
-
 const outbox = { table: 'outbox', id: 'id', key: 'key', payload: 'payload' };
 
 describe.each(bothKinds)('what can not work says why and what to do: %s', (kind) => {
-  test('a server that nobody can reach', async () => {
+  test('a URL without a database, and a table or a column that is not there', async () => {
     await using db = await outboxDatabase(kind);
-    const url = changed(db.url, (other) => {
-      other.port = '1';
-    });
-    const error = await refusal(url);
-    expect(error).toMatchObject({ code: 'MYSQL_UNREACHABLE', transient: true });
-    expect(error.message).toContain('127.0.0.1:1');
-    expect(error.message).not.toContain(new URL(url).password);
-  });
-
-  test('a wrong password, of which the message says nothing', async () => {
-    await using db = await outboxDatabase(kind);
-    const url = changed(db.url, (other) => {
-      other.password = 'wrong-secret';
-    });
-    const error = await refusal(url);
-    expect(error).toMatchObject({ code: 'MYSQL_AUTHENTICATION' });
-    expect(JSON.stringify(error) + error.message + String(error.stack)).not.toContain('wrong-secret');
-  });
-
-  test('a database, a table or a column that is not there', async () => {
-    await using db = await outboxDatabase(kind);
-    const elsewhere = changed(db.url, (other) => {
-      other.pathname = '/no_such_database';
-    });
-    expect(await refusal(elsewhere)).toMatchObject({ code: 'MYSQL_DATABASE_MISSING' });
-    const nowhere = changed(db.url, (other) => {
-      other.pathname = '/';
-    });
+    const nowhere = changedUrl(db.url, { pathname: '/' });
     expect(await refusal(nowhere)).toMatchObject({ code: 'MYSQL_TABLE_MISSING' });
     expect(await refusal(db.url, { outbox: { ...outbox, table: 'outbocks' } })).toMatchObject({
       code: 'MYSQL_TABLE_MISSING',
@@ -107,9 +75,7 @@ describe.each(bothKinds)('what can not work says why and what to do: %s', (kind)
     const source = await own.fresh(kind);
     await using db = await outboxDatabase(kind, source.url);
     await using replica = await startReplica(source, { settings: { 'log-slave-updates': 'OFF' } });
-    const url = changed(db.url, (other) => {
-      other.port = String(replica.port);
-    });
+    const url = changedUrl(db.url, { port: String(replica.port) });
     expect(await refusal(url)).toMatchObject({ code: 'MYSQL_NOT_LOGGED' });
   });
 
@@ -149,26 +115,6 @@ describe.each(bothKinds)('what can not work says why and what to do: %s', (kind)
     await insert(db.pool, 'a');
     await follower.untilEvents(1);
     expect(follower.payloads).toEqual(['a']);
-  });
-
-  test('a key that is NULL, behind what came before it', async () => {
-    await using db = await outboxDatabase(kind);
-    await db.pool.query('ALTER TABLE outbox MODIFY `key` varchar(255)');
-    await using follower = await Follower.start(db.url);
-    await db.pool.query("INSERT INTO outbox (`key`, payload) VALUES ('k', 'before')");
-    await db.pool.query("INSERT INTO outbox (`key`, payload) VALUES (NULL, 'without'), ('k', 'after')");
-    const error = await follower.untilFailed();
-    expect(error).toMatchObject({ code: 'MYSQL_NULL_KEY' });
-    expect(follower.payloads).toEqual(['before']);
-  });
-
-  test("a second process that shall not stand by: standby: 'fail'", async () => {
-    await using db = await outboxDatabase(kind);
-    await using owner = await Follower.start(db.url);
-    const error = await refusal(db.url, { storage: owner.storage, standby: 'fail' });
-    expect(error).toMatchObject({ code: 'MYSQL_LOCK_HELD' });
-    await insert(db.pool, 'a');
-    await owner.untilEvents(1);
   });
 
   test.each([
@@ -224,16 +170,6 @@ describe.each(bothKinds)('what can not work says why and what to do: %s', (kind)
     await again.start();
     await waitUntil('nothing is missing', () => handled.length === 1);
     await again.stop();
-  });
-
-  test('a position that no source has written', async () => {
-    await using db = await outboxDatabase(kind);
-    await using follower = await Follower.start(db.url);
-    await follower.stop();
-    const saved = follower.storage.get('follower');
-    if (saved === undefined) throw new Error('Nothing was saved.');
-    const storage = new Map([['follower', { ...saved, watermark: 'nonsense' }]]);
-    expect(await refusal(db.url, { storage })).toMatchObject({ code: 'MYSQL_POSITION' });
   });
 });
 

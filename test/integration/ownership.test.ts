@@ -73,6 +73,30 @@ describe.each(databaseKinds)('%s: a standby takes over', (kind) => {
   });
 });
 
+test.each(databaseKinds)(
+  "%s: with standby: 'fail' a second process is refused until the first has stopped",
+  async (kind) => {
+    await using outbox = await testOutbox(kind);
+    await using app = new Pipelines(outbox);
+    const alone = (): Pipeline => app.define(app.record, { source: { standby: 'fail' } });
+    const first = await app.start();
+    const refused = await app.refusal(alone());
+    expect(refused).toMatchObject({ code: kind === 'postgres' ? 'PG_SLOT_IN_USE' : 'MYSQL_LOCK_HELD' });
+    if (kind === 'postgres')
+      expect(refused.message).toMatch(/is being read by strandline\/app\/[0-9a-f]{8} \(pid \d+\)/);
+    const ids = await outbox.insert(rowsOf('a'));
+    await app.untilHandled(1);
+    expect(first.status().state).toBe('running');
+    await app.stop(first);
+    const second = alone();
+    await second.start();
+    ids.push(...(await outbox.insert(rowsOf('b'))));
+    await app.untilHandled(2);
+    expect(app.ids).toEqual(ids);
+    await app.stop(second);
+  },
+);
+
 // The pipeline detects the pause by its own clock. The cases below lose the lock on MariaDB too.
 describe.each(sourceKinds)('%s: a former owner that was paused during a takeover', (kind) => {
   test('starts no handler when it resumes, although its timers are due', async () => {

@@ -1,39 +1,15 @@
-import type { Offset } from '@strandline/core';
 import {
-  createOutboxTable,
   asReader,
-  createOutbox,
   insertRows,
   outboxSource,
   rowsInTurn,
   rowsOf,
   TcpProxy,
-  testDatabase,
-  TestLog,
   waitUntil,
 } from '@strandline/test-kit';
-import { definePipeline, memoryOffsets, postgres, type Pipeline } from 'strandline';
+import type { Pipeline, PostgresOptions } from 'strandline';
 import { describe, expect, test } from 'vitest';
 import { App } from './source-app.js';
-
-describe('without a standby', () => {
-  test('a second process is refused, by the name of the first; when that has stopped it starts', async () => {
-    await using app = await App.create();
-    const first = await app.start();
-    const refused = await app.refusal(app.define({ standby: 'fail' }));
-    expect(refused).toMatchObject({ code: 'PG_SLOT_IN_USE' });
-    expect(refused.message).toMatch(/is being read by strandline\/app\/[0-9a-f]{8} \(pid \d+\)/);
-    const ids = await insertRows(app.db.pool, rowsOf('a'));
-    await app.untilHandled(1);
-    expect(first.status().state).toBe('running');
-    await app.stop(first);
-    const second = await app.start({ standby: 'fail' });
-    ids.push(...(await insertRows(app.db.pool, rowsOf('b'))));
-    await app.untilHandled(2);
-    expect(app.ids).toEqual(ids);
-    await app.stop(second);
-  });
-});
 
 describe('a session of one’s own that the server still believes in', () => {
   test('is ended and replaced by its own process; nothing comes twice', async () => {
@@ -70,98 +46,62 @@ describe('a session of one’s own that the server still believes in', () => {
   }
 });
 
-test('a process that comes back when another one has taken over, and read on, stands by', async () => {
-  await using db = await testDatabase();
-  const source = await createOutbox(db);
-  const storage = new Map<string, Offset>();
-  const handled: string[] = [];
-  const log = new TestLog();
-  const pipelineOfOne = (initialDelay: number): Pipeline =>
-    definePipeline({
-      name: 'former-owner',
-      source: postgres({ ...source, reconnect: { initialDelay } }),
-      offsets: memoryOffsets({ storage }),
-      log,
-      handle: ({ id }) => handled.push(id),
-    });
-  await using former = pipelineOfOne(4_000);
-  await using newer = pipelineOfOne(100);
-  await former.start();
-  await newer.start();
-  await insertRows(db.pool, rowsOf('a'));
-  await waitUntil('the first row is handled', () => handled.length === 1);
+describe('a process that comes back when another one has taken over', () => {
+  /** The standby replaces an owner that waits four seconds before it reconnects. */
+  async function takeOver(app: App, options: Partial<PostgresOptions> = {}): Promise<[Pipeline, Pipeline]> {
+    const former = await app.start({ ...options, reconnect: { initialDelay: 4_000 } });
+    const newer = await app.start({ ...options, reconnect: { initialDelay: 100 } });
+    await insertRows(app.db.pool, rowsOf('a'));
+    await app.untilHandled(1);
+    await waitUntil('it is saved', () => former.status().unsaved === 0);
+    await app.db.pool.query(
+      'SELECT pg_terminate_backend(active_pid, 5000) FROM pg_replication_slots WHERE slot_name = $1',
+      [app.source.slot],
+    );
+    await waitUntil('the other one has taken over', () => newer.status().state === 'running');
+    await insertRows(app.db.pool, rowsOf('b'));
+    return [former, newer];
+  }
 
-  await db.pool.query(
-    `SELECT pg_terminate_backend(pid, 5000) FROM pg_stat_replication
-     WHERE application_name LIKE 'strandline/former-owner/%'`,
-  );
-  await waitUntil('the other one has taken over', () => newer.status().state === 'running');
-  await insertRows(db.pool, rowsOf('b'));
-  const { rows } = await db.pool.query<{ lsn: string }>('SELECT pg_current_wal_lsn()::text AS lsn');
-  await db.waitFor(
-    'the slot is released further than the former owner has read',
-    'SELECT confirmed_flush_lsn >= $2::pg_lsn FROM pg_replication_slots WHERE slot_name = $1',
-    [db.slot(), rows[0]?.lsn],
-  );
-  expect(former.status()).toMatchObject({ state: 'running', source: { state: 'reconnecting' } });
-  await waitUntil('the former owner stands by', () => former.status().state === 'standby');
-  expect(log.has('stopped by an error')).toBe(false);
-  expect(handled).toEqual(['1', '2']);
-});
+  test('and read on, stands by', async () => {
+    await using app = await App.create();
+    const [former] = await takeOver(app);
+    const { rows } = await app.db.pool.query<{ lsn: string }>('SELECT pg_current_wal_lsn()::text AS lsn');
+    await app.db.waitFor(
+      'the slot is released further than the former owner has read',
+      'SELECT confirmed_flush_lsn >= $2::pg_lsn FROM pg_replication_slots WHERE slot_name = $1',
+      [app.source.slot, rows[0]?.lsn],
+    );
+    expect(former.status()).toMatchObject({ state: 'running', source: { state: 'reconnecting' } });
+    await waitUntil('the former owner stands by', () => former.status().state === 'standby');
+    expect(app.log.has('stopped by an error')).toBe(false);
+    expect(app.ids).toEqual(['1', '2']);
+  });
 
-test('a process that comes back when another one has taken over, and stopped, does nothing again, wherever the slot stands', async () => {
-  await using db = await testDatabase();
-  const source = await createOutbox(db);
-  const storage = new Map<string, Offset>();
-  const handled: string[] = [];
-  const pipelineOfOne = (initialDelay: number): Pipeline =>
-    definePipeline({
-      name: 'former-owner',
-      // The slot stays where it is, so that it does not tell.
-      source: postgres({ ...source, retention: { age: 3_600_000 }, reconnect: { initialDelay } }),
-      offsets: memoryOffsets({ storage }),
-      log: new TestLog(),
-      handle: ({ id }) => handled.push(id),
-    });
-  await using former = pipelineOfOne(4_000);
-  await using newer = pipelineOfOne(100);
-  await former.start();
-  await newer.start();
-  await insertRows(db.pool, rowsOf('a'));
-  await waitUntil('the first row is handled', () => handled.length === 1);
-
-  await db.pool.query(
-    `SELECT pg_terminate_backend(pid, 5000) FROM pg_stat_replication
-     WHERE application_name LIKE 'strandline/former-owner/%'`,
-  );
-  await waitUntil('the other one has taken over', () => newer.status().state === 'running');
-  await insertRows(db.pool, rowsOf('b'));
-  await waitUntil('it has handled the second row', () => handled.length === 2);
-  await newer.stop();
-  expect(former.status().source?.state).toBe('reconnecting');
-  await insertRows(db.pool, rowsOf('c'));
-  await waitUntil('the former owner goes on', () => handled.length >= 3);
-  expect(handled).toEqual(['1', '2', '3']);
-  expect(former.status().epoch).toBe(3);
+  test('and stopped, does nothing again, wherever the slot stands', async () => {
+    await using app = await App.create();
+    // The slot stays where it is, so that it does not tell.
+    const [former, newer] = await takeOver(app, { retention: { age: 3_600_000 } });
+    await app.untilHandled(2);
+    await newer.stop();
+    expect(former.status().source?.state).toBe('reconnecting');
+    await insertRows(app.db.pool, rowsOf('c'));
+    await app.untilHandled(3);
+    expect(app.ids).toEqual(['1', '2', '3']);
+    expect(former.status().epoch).toBe(3);
+  });
 });
 
 test('of two processes that create the publication at once both start', async () => {
-  await using db = await testDatabase();
-  await createOutboxTable(db);
-  const source = outboxSource(db);
+  await using app = await App.unprepared();
+  const { db, source } = app;
   const other = await db.pool.connect();
   await other.query('BEGIN');
   await other.query(
     `CREATE PUBLICATION ${source.publication} FOR TABLE outbox
      WITH (publish = 'insert', publish_via_partition_root = true)`,
   );
-  await using pipeline = definePipeline({
-    name: 'former-owner',
-    source: postgres(source),
-    offsets: memoryOffsets(),
-    log: new TestLog(),
-    handle: () => undefined,
-  });
+  const pipeline = app.define();
   const started = pipeline.start();
   started.catch(() => undefined);
   await db.waitFor(
