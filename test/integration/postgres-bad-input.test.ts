@@ -134,6 +134,23 @@ describe('the outbox table', () => {
     await app.stop(pipeline);
   });
 
+  test('has a child table, whose rows would not be in the stream', async () => {
+    await using app = await App.create();
+    await app.sql('CREATE TABLE outbox_2026 () INHERITS (outbox)');
+    expect(await app.refusal(app.define())).toMatchObject({ code: 'PG_TABLE_INHERITED' });
+  });
+
+  test('has a partition whose rows never reach the log', async () => {
+    await using app = await App.create();
+    await app.sql(`DROP TABLE outbox;
+      CREATE TABLE outbox (id bigint, key text, payload text) PARTITION BY LIST (key);
+      CREATE TABLE logged PARTITION OF outbox FOR VALUES IN ('a');
+      CREATE UNLOGGED TABLE unlogged PARTITION OF outbox FOR VALUES IN ('b')`);
+    const error = await app.refusal(app.define());
+    expect(error).toMatchObject({ code: 'PG_TABLE_UNLOGGED' });
+    expect(error.message).toContain('public.unlogged');
+  });
+
   test.each([
     ['id', { id: 'nr' }, '"nr"'],
     ['key', { key: 'order_id' }, '"order_id"'],
@@ -165,12 +182,23 @@ describe('the publication', () => {
     expect(error.message).toContain(app.source.publication);
   });
 
-  test('was dropped and made anew: what was inserted in between can not be in the stream', async () => {
+  test.each([
+    [
+      'was dropped and made anew',
+      'DROP PUBLICATION $name',
+      `CREATE PUBLICATION $name FOR TABLE outbox WITH (publish = 'insert')`,
+    ],
+    [
+      'lost the table and got it back',
+      'ALTER PUBLICATION $name DROP TABLE outbox',
+      'ALTER PUBLICATION $name ADD TABLE outbox',
+    ],
+  ])('%s while no process ran: the rows in between are reported', async (_, off, on) => {
     await using app = await App.unprepared();
     await runBefore(app);
-    await app.sql(`DROP PUBLICATION ${app.source.publication}`);
+    await app.sql(off.replace('$name', app.source.publication));
     await insert(app, 'unseen');
-    await app.sql(`CREATE PUBLICATION ${app.source.publication} FOR TABLE outbox WITH (publish = 'insert')`);
+    await app.sql(on.replace('$name', app.source.publication));
     const error = await app.refusal(app.define());
     expect(error).toMatchObject({
       code: 'PG_PUBLICATION_CHANGED',
@@ -357,45 +385,6 @@ describe('the slot', () => {
     expect(app.ids.slice(1)).toEqual(ids);
     await app.stop(pipeline);
   });
-
-  test('is gone, though the pipeline has an offset', async () => {
-    await using app = await App.create();
-    await runBefore(app);
-    await app.sql(`SELECT pg_drop_replication_slot('${app.source.slot}')`);
-    const ids = await insert(app, 'in the gap');
-    const error = await app.refusal(app.define());
-    expect(error).toMatchObject({ code: 'PG_SLOT_MISSING' });
-    expect(error.message).toContain(app.storage.get('app')?.watermark ?? '?');
-    expect(await app.hasSlot(), 'no new one is made, which would start behind the gap').toBe(false);
-    // The remedy: the offset deleted, and every row that is still there.
-    app.storage.delete('app');
-    const pipeline = await app.start({ start: 'snapshot' });
-    await app.untilHandled(3);
-    expect(app.ids.slice(2)).toEqual(ids);
-    await app.stop(pipeline);
-  });
-
-  test.each([
-    ['advanced', `SELECT pg_replication_slot_advance($slot, pg_current_wal_lsn())`],
-    [
-      'dropped and made anew',
-      `SELECT pg_drop_replication_slot($slot); SELECT pg_create_logical_replication_slot($slot, 'pgoutput')`,
-    ],
-  ])('was %s by someone: the gap is told, and the remedy’s way works', async (_, sql) => {
-    await using app = await App.create();
-    await runBefore(app);
-    const ids = await insert(app, 'in the gap');
-    await app.sql(sql.replaceAll('$slot', `'${app.source.slot}'`));
-    ids.push(...(await insert(app, 'behind it')));
-    const error = await app.refusal(app.define());
-    expect(error).toMatchObject({ code: 'PG_SLOT_ADVANCED', position: app.storage.get('app')?.watermark });
-    app.storage.delete('app');
-    await app.sql(`SELECT pg_drop_replication_slot('${app.source.slot}')`);
-    const pipeline = await app.start({ start: 'snapshot' });
-    await app.untilHandled(4);
-    expect(app.ids.slice(2)).toEqual(ids);
-    await app.stop(pipeline);
-  });
 });
 
 describe('the saved offset', () => {
@@ -418,22 +407,6 @@ describe('the saved offset', () => {
     // A pipeline that ran before makes nothing: least of all where it does not belong.
     const { rows } = await other.db.pool.query('SELECT pubname FROM pg_publication');
     expect(rows).toEqual([]);
-  });
-
-  test('is gone while the slot is there: it resumes where the slot stands, and says so', async () => {
-    await using app = await App.create();
-    await runBefore(app);
-    const ids = await insert(app, 'while it was away');
-    app.storage.clear();
-    const pipeline = await app.start();
-    await app.untilHandled(2);
-    expect(app.ids.slice(1)).toEqual(ids);
-    expect(app.log.lines).toContainEqual({
-      level: 'warn',
-      message: "the slot exists but there is no saved offset; resuming at the slot's position",
-      fields: expect.objectContaining({ slot: app.source.slot }) as unknown,
-    });
-    await app.stop(pipeline);
   });
 
   test('is gone while the slot is there, with start: snapshot: it can not know, and asks', async () => {

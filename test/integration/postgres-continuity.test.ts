@@ -348,30 +348,45 @@ test('messages in a LATIN1 database keep their text', async () => {
 });
 
 describe('the slot', () => {
+  const DROP = "select pg_drop_replication_slot('$name')";
   const CREATE = "select pg_create_logical_replication_slot('$name', 'pgoutput')";
+  const ADVANCE = "select pg_replication_slot_advance('$name', pg_current_wal_lsn())";
 
   test.each([
-    ['PG_SLOT_MISSING', 'select', SNAPSHOT, [1, 1, 2, 3]],
-    ['PG_SLOT_ADVANCED', CREATE, SNAPSHOT, [1, 1, 2, 3]],
-    ['PG_SLOT_ADVANCED', CREATE, 'was handled', [1, 3]],
-  ])('%s: the remedy works (%#)', async (code, statement, remedy, ids) => {
+    ['PG_SLOT_MISSING', [DROP], SNAPSHOT, [1, 1, 2, 3]],
+    ['PG_SLOT_ADVANCED', [ADVANCE], SNAPSHOT, [1, 1, 2, 3]],
+    ['PG_SLOT_ADVANCED', [DROP, CREATE], SNAPSHOT, [1, 1, 2, 3]],
+    ['PG_SLOT_ADVANCED', [DROP, CREATE], 'was handled', [1, 3]],
+  ])('%s: the remedy works (%#)', async (code, statements, remedy, ids) => {
     await using app = await Deployment.create(server);
     await app.startWithRow();
-    await app.dropSlot();
-    await app.sql(row(2), statement, row(3));
+    await app.release();
+    await app.sql(row(2), ...statements, row(3));
     await app.start();
-    await app.follow(await app.failure(code), remedy);
+    const error = await app.failure(code);
+    if (code === 'PG_SLOT_ADVANCED') expect(error.position).toBe(app.offset.watermark);
+    else {
+      expect(error.message).toContain(app.offset.watermark);
+      const slots = await app.sql("select from pg_replication_slots where slot_name = '$name'");
+      expect(slots, 'a new slot would start after the gap').toEqual([]);
+    }
+    await app.follow(error, remedy);
     await app.delivers(...ids);
   });
 
   test('stands in for a lost offset; losing both is reported', async () => {
     await using app = await Deployment.create(server);
-    await app.start();
+    await app.startWithRow();
     await app.stop();
     app.storage.clear();
-    await app.sql(row(1));
+    await app.sql(row(2));
     await app.start();
-    await app.delivers(1);
+    await app.delivers(1, 2);
+    expect(app.log.lines).toContainEqual({
+      level: 'warn',
+      message: "the slot exists but there is no saved offset; resuming at the slot's position",
+      fields: expect.objectContaining({ slot: app.slot }) as unknown,
+    });
     expect(app.log.has('no offset and no slot')).toBe(false);
     await app.dropSlot();
     app.storage.clear();

@@ -14,6 +14,7 @@ import {
 } from 'strandline';
 import { expect } from 'vitest';
 import { examine } from '../../packages/cli/src/inspect/examine.js';
+import { explained } from './stage.js';
 
 export const PLAIN = 'create table outbox (id int, key text, payload text)';
 export const PARTITIONED = `${PLAIN} partition by list (id); create table rest partition of outbox default`;
@@ -156,7 +157,7 @@ export class Deployment implements AsyncDisposable {
   async failure(code: string): Promise<StrandlineError> {
     const error = await waitUntil(`it stops with ${code}`, () => this.#error ?? undefined);
     expect(error.code, error.message).toBe(code);
-    return error;
+    return explained(error, this.log, this.admin);
   }
 
   /** Waits until the saved offset has reached the current end of the log. */
@@ -171,7 +172,7 @@ export class Deployment implements AsyncDisposable {
   /** Runs the commands in the sentence of the remedy that contains these words, in their order, and starts. */
   async follow({ remedy }: StrandlineError, words: string): Promise<void> {
     const sentence = remedy.split('. ').find((text) => text.includes(words)) ?? expect.fail(remedy);
-    await this.#released();
+    await this.release();
     const commands = /(?:select|alter table|insert into|create publication) [^;]+;|`strandline [^`]+`/g;
     for (const [command] of sentence.matchAll(commands)) {
       if (command === '`strandline offsets reset`') await this.define().offset.reset();
@@ -181,9 +182,17 @@ export class Deployment implements AsyncDisposable {
     await this.start(sentence.includes("start: 'snapshot'") ? { start: 'snapshot' } : {});
   }
 
+  /** Stops the pipeline, and waits until the server has freed its slot. */
+  async release(): Promise<void> {
+    await this.stop();
+    await this.until(
+      "select where not exists (select from pg_replication_slots where slot_name = '$name' and active)",
+    );
+  }
+
   /** Stops the pipeline and drops its slot. */
   async dropSlot(): Promise<void> {
-    await this.#released();
+    await this.release();
     await this.sql(
       "select pg_drop_replication_slot(slot_name) from pg_replication_slots where slot_name = '$name'",
     );
@@ -191,12 +200,5 @@ export class Deployment implements AsyncDisposable {
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.dropSlot();
-  }
-
-  async #released(): Promise<void> {
-    await this.stop();
-    await this.until(
-      "select where not exists (select from pg_replication_slots where slot_name = '$name' and active)",
-    );
   }
 }

@@ -88,10 +88,7 @@ export abstract class DatabaseStage<Args extends unknown[]> extends Stage<Args> 
     expect(pipeline.status().state).toBe('stopped');
   }
 
-  /**
-   * The error that `start()` rejects with. Its message must end with the remedy, and neither it nor the log may contain
-   * the password or the URL.
-   */
+  /** The error that `start()` rejects with, checked by `explained`. */
   refusal(pipeline: Pipeline): Promise<StrandlineError> {
     return this.#explained(pipeline, pipeline.start());
   }
@@ -106,13 +103,18 @@ export abstract class DatabaseStage<Args extends unknown[]> extends Stage<Args> 
       () => expect.fail('there was no error'),
       (reason: unknown) => reason,
     );
-    if (!(error instanceof StrandlineError)) throw new Error(`not explained: ${inspect(error)}`);
     expect(pipeline.status().state).toBe('failed');
-    expect(error.remedy.length).toBeGreaterThan(20);
-    expect(error.message.endsWith(error.remedy)).toBe(true);
-    const written = inspect(error, { depth: 12, showHidden: true }) + inspect(this.log.lines, { depth: 12 });
-    for (const secret of [this.#url, decodeURIComponent(new URL(this.#url).password)])
-      if (secret !== '') expect(written).not.toContain(secret);
-    return error as StrandlineError;
+    return explained(error, this.log, this.#url);
   }
+}
+
+/** Checks that the message ends with the remedy, and that neither the error nor the log has the URL or its password. */
+export function explained(error: unknown, log: TestLog, url: string): StrandlineError {
+  if (!(error instanceof StrandlineError)) throw new Error(`not explained: ${inspect(error)}`);
+  expect(error.remedy.length).toBeGreaterThan(20);
+  expect(error.message.endsWith(error.remedy)).toBe(true);
+  const written = inspect(error, { depth: 12, showHidden: true }) + inspect(log.lines, { depth: 12 });
+  for (const secret of [url, decodeURIComponent(new URL(url).password)])
+    if (secret !== '') expect(written).not.toContain(secret);
+  return error as StrandlineError;
 }
