@@ -83,6 +83,11 @@ describe('rights', () => {
       'ALTER TABLE outbox ENABLE ROW LEVEL SECURITY; GRANT SELECT ON outbox TO $user',
       'ALTER ROLE $user BYPASSRLS',
     ],
+    [
+      'a policy that shows only some rows',
+      `ALTER TABLE outbox ENABLE ROW LEVEL SECURITY; CREATE POLICY one ON outbox USING (key = 'a'); GRANT SELECT ON outbox TO $user`,
+      'ALTER ROLE $user BYPASSRLS',
+    ],
   ])('%s: only a snapshot needs it, and is refused before there is a slot', async (_, sql, repair) => {
     await using app = await App.unprepared();
     const ids = await insert(app, 'a');

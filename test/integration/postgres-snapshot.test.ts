@@ -1,29 +1,23 @@
-import {
-  StrandlineError,
-  type BookmarkStore,
-  type InstanceStore,
-  type Offset,
-  type OffsetStore,
-} from '@strandline/core';
+import { StrandlineError, type Offset } from '@strandline/core';
 import {
   faultless,
   idsOf,
   insertRows,
   judge,
   MemoryHistory,
+  offsetsWith,
+  PostgresTestOutbox,
   recorded,
   rowsInTurn,
   rowsOf,
-  TestLog,
   waitUntil,
   watchFor,
   type CommittedEvent,
 } from '@strandline/test-kit';
-import { definePipeline, memoryOffsets, postgres, type OutboxEvent, type Pipeline } from 'strandline';
+import { definePipeline, postgres, type OutboxEvent, type Pipeline } from 'strandline';
 import { describe, expect, test } from 'vitest';
+import { inSnapshot, SnapshotStage } from './snapshot-stage.js';
 import { App, changedUrl } from './source-app.js';
-
-const inSnapshot = ({ position }: OutboxEvent): boolean => position.startsWith('snapshot:');
 
 /** Whether the creation of a slot is waiting for older transactions. */
 const SLOT_CREATION_WAITS = `SELECT EXISTS (SELECT FROM pg_stat_activity WHERE datname = current_database()
@@ -118,70 +112,13 @@ describe('a start snapshot on Postgres', () => {
   });
 });
 
-/** An offset store that simulates a crash: it saves nothing once `dead` is set. */
-class CrashingOffsets implements OffsetStore {
-  readonly name = 'memory';
-  readonly bookmarks: BookmarkStore;
-  readonly instances: InstanceStore;
-  readonly controls: OffsetStore['controls'];
-  dead = false;
-  readonly #store: OffsetStore;
-  readonly #claiming: (n: number, claim: () => Promise<Offset>) => Promise<Offset>;
-  #claims = 0;
-
-  constructor(
-    readonly storage: Map<string, Offset>,
-    claiming: (n: number, claim: () => Promise<Offset>) => Promise<Offset> = (_, claim) => claim(),
-  ) {
-    this.#store = memoryOffsets({ storage });
-    this.bookmarks = this.#store.bookmarks;
-    this.instances = this.#store.instances;
-    this.controls = this.#store.controls;
-    this.#claiming = claiming;
-  }
-
-  load(pipeline: string): Promise<Offset | null> {
-    return this.#store.load(pipeline);
-  }
-
-  claim(pipeline: string, seed: Parameters<OffsetStore['claim']>[1]): Promise<Offset> {
-    this.#claims += 1;
-    return this.#claiming(this.#claims, () => this.#store.claim(pipeline, seed));
-  }
-
-  commit(pipeline: string, offset: Offset): ReturnType<OffsetStore['commit']> {
-    if (!this.dead) return this.#store.commit(pipeline, offset);
-    return Promise.reject(
-      new StrandlineError('OFFSETS_UNAVAILABLE', 'The process is dead.', 'None.', { transient: true }),
-    );
-  }
-
-  replace(...given: Parameters<OffsetStore['replace']>): ReturnType<OffsetStore['replace']> {
-    return this.#store.replace(...given);
-  }
-
-  replaced(pipeline: string): ReturnType<OffsetStore['replaced']> {
-    return this.#store.replaced(pipeline);
-  }
-
-  list(): ReturnType<OffsetStore['list']> {
-    return this.#store.list();
-  }
-
-  close(): Promise<void> {
-    return this.#store.close();
-  }
-}
-
 /** More than the keys whose handlers are held. */
 const CONCURRENCY = 16;
 
 /** Successive runs of a pipeline on one outbox. Each may end in a crash. */
-class CrashingRuns implements AsyncDisposable {
+class CrashingRuns {
   readonly history = new MemoryHistory();
-  readonly log = new TestLog();
   readonly positions = new Map<string, string>();
-  readonly #pipelines: Pipeline[] = [];
   #run = 0;
 
   constructor(
@@ -196,7 +133,14 @@ class CrashingRuns implements AsyncDisposable {
   ): Promise<{ pipeline: Pipeline; crash: () => Promise<void> }> {
     this.#run += 1;
     const run = this.#run;
-    const offsets = new CrashingOffsets(this.app.storage);
+    const store = this.app.shared.offsets;
+    let isDead = false;
+    const dead = new StrandlineError('OFFSETS_UNAVAILABLE', 'The process is dead.', 'None.', {
+      transient: true,
+    });
+    const offsets = offsetsWith(store, {
+      commit: (name, offset) => (isDead ? Promise.reject(dead) : store.commit(name, offset)),
+    });
     const pipeline = definePipeline({
       name: 'app',
       source: postgres({ ...this.app.source, start: 'snapshot', ...this.options }),
@@ -205,7 +149,7 @@ class CrashingRuns implements AsyncDisposable {
       concurrency: CONCURRENCY,
       window: { events: window },
       drainTimeout: 0,
-      log: this.log,
+      log: this.app.log,
       handle: (event, { attempt, signal }) =>
         recorded(this.history.record, { run, attempt, events: [event] }, async () => {
           this.positions.set(event.id, event.position);
@@ -217,13 +161,11 @@ class CrashingRuns implements AsyncDisposable {
           });
         }),
     });
-    pipeline.finished.catch(() => undefined);
-    this.#pipelines.push(pipeline);
-    await pipeline.start();
+    await this.app.keep(pipeline).start();
     return {
       pipeline,
       crash: async () => {
-        offsets.dead = true;
+        isDead = true;
         await pipeline.stop();
       },
     };
@@ -232,10 +174,6 @@ class CrashingRuns implements AsyncDisposable {
   /** The committed events for the checker, each at the position where a handler saw it. */
   committed(rows: readonly { readonly id: string; readonly key: string }[]): CommittedEvent[] {
     return rows.map(({ id, key }) => ({ id, key, position: this.positions.get(id) ?? 'never seen' }));
-  }
-
-  async [Symbol.asyncDispose](): Promise<void> {
-    await Promise.all(this.#pipelines.map((pipeline) => pipeline.stop()));
   }
 
   get saved(): Offset {
@@ -261,7 +199,7 @@ describe('a crash in the middle of the snapshot', () => {
       );
       added.push(...rows);
     };
-    await using runs = new CrashingRuns(app);
+    const runs = new CrashingRuns(app);
     const { history } = runs;
     /** Deletes rows, except those whose handler was interrupted: the test checks that they are redelivered. */
     const remove = async (condition: string): Promise<void> => {
@@ -348,58 +286,59 @@ describe('a crash in the middle of the snapshot', () => {
     }
   });
 
-  test('between the first claim and the creation of the slot loses no row', async () => {
-    await using app = await App.create();
-    const ids = await insertRows(app.db.pool, rowsOf('a', 'b'));
-    const offsets = new CrashingOffsets(app.storage, async (n, claim) => {
-      const offset = await claim();
-      if (n === 1) throw new Error('killed');
-      return offset;
+  test.each([
+    ['between the first claim and the creation of the slot loses no row', 1, true, 3],
+    [
+      'between the creation of the slot and the second claim leads to a new slot and a new snapshot',
+      2,
+      false,
+      3,
+    ],
+    ['during the second claim, which was saved, keeps the slot and its snapshot', 2, true, 2],
+  ])('%s', async (_, fatalClaim, isSaved, snapshotRows) => {
+    await using outbox = await PostgresTestOutbox.create();
+    await using stage = new SnapshotStage(outbox);
+    const ids = await outbox.insert(rowsOf('a', 'b'));
+    const store = stage.shared.offsets;
+    let claims = 0;
+    const offsets = offsetsWith(store, {
+      async claim(name, seed) {
+        claims += 1;
+        if (claims < fatalClaim) return store.claim(name, seed);
+        if (isSaved) await store.claim(name, seed);
+        throw new Error('killed');
+      },
     });
-    await expect(crashing(app, offsets).start()).rejects.toMatchObject({ cause: { message: 'killed' } });
-    expect(app.storage.get('app')?.watermark).toBe('snapshot:start');
-    expect(await app.hasSlot()).toBe(false);
-    ids.push(...(await insertRows(app.db.pool, rowsOf('c'))));
-    const pipeline = await app.start({ start: 'snapshot' });
-    ids.push(...(await insertRows(app.db.pool, rowsOf('d'))));
-    await app.untilHandled(4);
-    expect(app.ids).toEqual(ids);
-    await app.stop(pipeline);
+    await expect(stage.start(stage.record, { offsets })).rejects.toMatchObject({
+      cause: { message: 'killed' },
+    });
+    expect(stage.storage.get('app')?.watermark).toBe('snapshot:start');
+    const slots = await outbox.db.pool.query('SELECT FROM pg_replication_slots WHERE slot_name = $1', [
+      outbox.db.slot(),
+    ]);
+    expect(slots.rowCount).toBe(fatalClaim === 1 ? 0 : 1);
+    ids.push(...(await outbox.insert(rowsOf('c'))));
+    const pipeline = await stage.start();
+    ids.push(...(await outbox.insert(rowsOf('d'))));
+    await stage.untilHandled(4);
+    expect(stage.ids).toEqual(ids);
+    expect(stage.handled.filter(inSnapshot).map(({ id }) => id)).toEqual(ids.slice(0, snapshotRows));
+    await stage.stop(pipeline);
   });
 
-  test('between the creation of the slot and the second claim leads to a new slot and a new snapshot', async () => {
-    await using app = await App.create();
-    const ids = await insertRows(app.db.pool, rowsOf('a', 'b'));
-    const offsets = new CrashingOffsets(app.storage, (n, claim) =>
-      n === 2 ? Promise.reject(new Error('killed')) : claim(),
+  test('does not repeat rows whose id a cast to its type would cut', async () => {
+    await using outbox = await PostgresTestOutbox.create();
+    await using stage = new SnapshotStage(outbox, { outbox: { snapshotOrder: ['id'] } });
+    // More than one fetch, and one row after them.
+    await outbox.db.pool.query(
+      `ALTER TABLE outbox DROP id, ADD id char(6) PRIMARY KEY;
+       INSERT INTO outbox (id, key)
+       SELECT 'A' || lpad(n::text, 5, '0'), CASE n WHEN 1201 THEN 'slow' ELSE 'done' END FROM generate_series(1, 1201) n`,
     );
-    await expect(crashing(app, offsets).start()).rejects.toMatchObject({ cause: { message: 'killed' } });
-    expect(await app.hasSlot()).toBe(true);
-    ids.push(...(await insertRows(app.db.pool, rowsOf('c'))));
-    const pipeline = await app.start({ start: 'snapshot' });
-    ids.push(...(await insertRows(app.db.pool, rowsOf('d'))));
-    await app.untilHandled(4);
-    expect(app.ids).toEqual(ids);
-    expect(app.handled.filter(inSnapshot).map(({ id }) => id)).toEqual(ids.slice(0, 3));
-    await app.stop(pipeline);
-  });
-
-  test('during the second claim, which was saved, keeps the slot and its snapshot', async () => {
-    await using app = await App.create();
-    const ids = await insertRows(app.db.pool, rowsOf('a', 'b'));
-    const offsets = new CrashingOffsets(app.storage, async (n, claim) => {
-      const offset = await claim();
-      if (n === 2) throw new Error('killed');
-      return offset;
-    });
-    await expect(crashing(app, offsets).start()).rejects.toMatchObject({ cause: { message: 'killed' } });
-    ids.push(...(await insertRows(app.db.pool, rowsOf('c'))));
-    const pipeline = await app.start({ start: 'snapshot' });
-    ids.push(...(await insertRows(app.db.pool, rowsOf('d'))));
-    await app.untilHandled(4);
-    expect(app.ids).toEqual(ids);
-    expect(app.handled.filter(inSnapshot).map(({ id }) => id)).toEqual(ids.slice(0, 2));
-    await app.stop(pipeline);
+    await stage.interrupt(['done'], ({ watermark }) => watermark === 'snapshot:["A01200"]');
+    await stage.start();
+    await stage.untilHandled(['A01201']);
+    expect(stage.ids).toEqual(['A01201']);
   });
 
   test('loses no event when the order column has many equal values', async () => {
@@ -413,7 +352,7 @@ describe('a crash in the middle of the snapshot', () => {
     const { rows } = await app.db.pool.query<{ id: string; key: string }>(
       'SELECT id, key FROM outbox ORDER BY created_at, id',
     );
-    await using runs = new CrashingRuns(app, {
+    const runs = new CrashingRuns(app, {
       outbox: { ...app.source.outbox, snapshotOrder: ['created_at'] },
     });
     const { history } = runs;
@@ -428,16 +367,6 @@ describe('a crash in the middle of the snapshot', () => {
     expect(rest).toMatchObject(faultless);
     expect(duplicates.length).toBeLessThanOrEqual(CONCURRENCY);
   });
-
-  function crashing(app: App, offsets: OffsetStore): Pipeline {
-    return definePipeline({
-      name: 'app',
-      source: postgres({ ...app.source, start: 'snapshot' }),
-      offsets,
-      log: app.log,
-      handle: () => undefined,
-    });
-  }
 });
 
 describe('several processes that start for the first time at once', () => {
@@ -457,6 +386,35 @@ describe('several processes that start for the first time at once', () => {
     for (const pipeline of pipelines) await app.stop(pipeline);
     expect(app.ids.toSorted((a, b) => Number(a) - Number(b))).toEqual(ids);
     expect(app.log.has('lost ownership')).toBe(false);
+  });
+
+  test('take one snapshot when both have found no offset and no slot', async () => {
+    await using outbox = await PostgresTestOutbox.create();
+    await using stage = new SnapshotStage(outbox);
+    await using lock = await outbox.session();
+    await outbox.insert(rowsOf('a', 'b', 'c'));
+    const keys = `hashtext('strandline'), hashtext('${outbox.db.slot()}')`;
+    await lock.run(`SELECT pg_advisory_lock(${keys})`);
+    let loads = 0;
+    const states = (): string[] => pipelines.map((pipeline) => pipeline.status().state).toSorted();
+    const pipelines = [1, 2].map(() => {
+      const store = stage.shared.offsets;
+      const offsets = offsetsWith(store, { load: (name) => store.load(name).finally(() => (loads += 1)) });
+      // Nothing settles before the other process has had its turn.
+      const handle = async (event: OutboxEvent): Promise<void> => {
+        await waitUntil('the other one stands by', () => states().includes('standby'));
+        stage.record(event);
+      };
+      return stage.define(handle, { offsets });
+    });
+    const started = Promise.all(pipelines.map((pipeline) => pipeline.start()));
+    await waitUntil('both have looked', () => loads === 2);
+    await lock.run(`SELECT pg_advisory_unlock(${keys})`);
+    await started;
+    await stage.untilHandled(['1', '2', '3', ...(await outbox.insert(rowsOf('after')))]);
+    expect(stage.log.has('lost ownership')).toBe(false);
+    expect(stage.ids.toSorted()).toEqual(['1', '2', '3', '4']);
+    expect(states()).toEqual(['running', 'standby']);
   });
 });
 
