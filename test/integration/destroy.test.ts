@@ -1,4 +1,4 @@
-import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { readdirSync } from 'node:fs';
 import type { Offset } from '@strandline/core';
 import {
   TestLog,
@@ -19,15 +19,10 @@ import {
   type PipelineOptions,
   type PostgresOptions,
 } from 'strandline';
-import { afterEach, describe, expect, test, vi } from 'vitest';
-import { loadConfig } from '../../packages/cli/src/config/load-config.js';
+import { describe, expect, test } from 'vitest';
 import { foreignTable, shop } from './foreign-outbox.js';
+import { InitFolder } from './init-folder.js';
 import { KafkaShop } from './kafka-shop.js';
-import { CommandFolder, CONFIG } from './strandline-command.js';
-
-afterEach(() => {
-  vi.unstubAllEnvs();
-});
 
 const OUTBOX = { table: 'outbox', id: 'id', key: 'k' };
 const outcomes = (items: Awaited<ReturnType<Pipeline['destroy']>>): string[] =>
@@ -37,67 +32,45 @@ test.each<DatabaseKind>(['postgres', 'mysql', 'mariadb'])(
   'destroy removes a pipeline that init set up on %s, and prints what its role may not do',
   async (kind) => {
     await using db = await shop(kind);
-    await using folder = new CommandFolder();
+    await using project = new InitFolder();
     const { table, inserts } = foreignTable('Rails', kind);
     await db.run(table);
-    writeFileSync(folder.file(CONFIG), '');
-    const init = await folder.ask([
-      'init',
-      '--url',
-      db.url,
-      '--role',
-      db.role,
-      '--apply',
-      '--out',
-      'made.ts',
-    ]);
+    const init = await project.runInit('--url', db.url, '--role', db.role, '--apply');
     expect(init, init.stderr).toMatchObject({ code: 0 });
-    const [, url = ''] =
-      /^DATABASE_URL=(.*)$/m.exec(readFileSync(folder.file('.env.strandline'), 'utf8')) ?? [];
-    const directory = folder.file('offsets');
-    const config = readFileSync(folder.file('made.ts'), 'utf8')
-      .replace("env('DATABASE_URL')", JSON.stringify(url))
-      .replace(/directory: '.*'/, `directory: ${JSON.stringify(directory)}`)
-      .replace('import { ', 'import { PermanentError, ')
-      .replace(/ctx\.log\.info\(.*\);/, "throw new PermanentError('no');");
-    for (const name of [CONFIG, 'first.mjs', 'again.mjs']) writeFileSync(folder.file(name), config);
-    vi.stubEnv('LOG_LEVEL', 'silent');
-    const load = async (name: string): Promise<Pipeline> =>
-      (await loadConfig(folder.file(name)))[0] ?? Promise.reject(new Error('The config has no pipeline.'));
+    project.fails = () => true;
 
     {
-      await using pipeline = await load('first.mjs');
-      await pipeline.start();
+      await using pipeline = await project.start();
       for (const insert of inserts) await db.run(insert);
       await waitUntil('all are parked', () => pipeline.status().settled === inserts.length);
       await pipeline.bookmark('before');
       await pipeline.control.hold('0');
-      const refused = await folder.ask(['destroy', '--yes']);
+      const refused = await project.command('destroy', '--yes');
       expect(refused).toMatchObject({ code: 1, stdout: '' });
       expect(refused.stderr).toMatch(/PIPELINE_RUNNING|PG_SLOT_IN_USE|MYSQL_LOCK_HELD/);
     }
 
     const listed = await waitUntil('the server has noticed the stop', async () => {
-      const answer = await folder.ask(['destroy', '--dry-run']);
+      const answer = await project.command('destroy', '--dry-run');
       return answer.code === 0 ? answer.stdout : null;
     });
     expect(listed).toMatch(/^remove .*offset, 1 bookmark/m);
     expect(listed).toMatch(/^remove .*letters: 6 rows/m);
-    const unconfirmed = await folder.ask(['destroy']);
+    const unconfirmed = await project.command('destroy');
     expect(unconfirmed.stderr).toContain('CLI_CONFIRMATION');
     expect(unconfirmed.stdout).toMatch(
       kind === 'postgres' ? /^remove +replication slot/ : /^remove +start record/,
     );
 
-    const done = await folder.ask(['destroy', '--yes']);
+    const done = await project.command('destroy', '--yes');
     expect(done, done.stderr).toMatchObject({ code: 1, stderr: '' });
     expect(done.stdout.match(/^denied .*/gm)).toHaveLength(1);
-    expect(readdirSync(directory)).toEqual([]);
+    expect(readdirSync(project.offsetsDirectory)).toEqual([]);
     await db.run(/^ {2}(.*;)$/m.exec(done.stdout)?.[1] ?? 'no statement was printed');
-    const repeated = await folder.ask(['destroy', '--yes', '--json']);
+    const repeated = await project.command('destroy', '--yes', '--json');
     expect(repeated.code).toBe(0);
     expect(JSON.parse(repeated.stdout)).toMatchObject({ items: [] });
-    await using after = await load('again.mjs');
+    const after = await project.define();
     expect(await after.deadLetters?.counts()).toEqual({ keys: 0, waiting: 0, skipped: 0 });
     // The outbox is still there.
     await db.run('select payload from outbox_events');

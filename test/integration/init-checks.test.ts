@@ -1,13 +1,13 @@
-import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { parseEnv } from 'node:util';
+import { readdirSync } from 'node:fs';
 import type { Finding } from '@strandline/core';
 import { withConnection } from '@strandline/servers';
-import { databaseKinds, TestLog, type DatabaseKind } from '@strandline/test-kit';
+import { databaseKinds, runSql, TestLog, type DatabaseKind } from '@strandline/test-kit';
 import pg from 'pg';
 import { deadLetters, definePipeline, memoryOffsets, mysql, postgres, type Pipeline } from 'strandline';
 import { describe, expect, test } from 'vitest';
 import { shop, type Shop } from './foreign-outbox.js';
-import { CommandFolder, CONFIG } from './strandline-command.js';
+import { InitFolder } from './init-folder.js';
+import { CONFIG } from './strandline-command.js';
 
 const COLUMNS = '(id bigint primary key, k varchar(20) not null, payload text)';
 
@@ -20,8 +20,7 @@ interface Report {
 }
 
 /** A database with an outbox, and a folder in which the command runs. */
-class Project implements AsyncDisposable {
-  readonly folder = new CommandFolder();
+class Project extends InitFolder {
   readonly #tenants: string[] = [];
   readonly #pipelines: Pipeline[] = [];
 
@@ -29,7 +28,7 @@ class Project implements AsyncDisposable {
     readonly kind: DatabaseKind,
     readonly db: Shop,
   ) {
-    writeFileSync(this.folder.file(CONFIG), '');
+    super();
   }
 
   static async create(kind: DatabaseKind): Promise<Project> {
@@ -39,23 +38,19 @@ class Project implements AsyncDisposable {
     return new Project(kind, db);
   }
 
-  get url(): string {
-    return parseEnv(readFileSync(this.folder.file('.env.strandline'), 'utf8'))['DATABASE_URL'] ?? '';
-  }
-
   get pattern(): string {
     return `${this.db.name}_*.outbox`;
   }
 
   async init(...flags: string[]): Promise<Report> {
     const table = flags.includes('--table') ? [] : ['--table', 'outbox'];
-    const args = ['init', '--url', this.db.url, '--role', this.db.role, '--key', 'k', '--out', CONFIG];
-    const { code, stdout, stderr } = await this.folder.ask([...args, ...table, '--json', ...flags]);
+    const args = ['--url', this.db.url, '--role', this.db.role, '--key', 'k', ...table, '--json'];
+    const { code, stdout, stderr } = await this.runInit(...args, ...flags);
     return { ...(JSON.parse(stdout) as Report), code, stderr };
   }
 
   async failures(): Promise<readonly Finding[]> {
-    const { stdout } = await this.folder.ask(['doctor', '--json'], { DATABASE_URL: this.url });
+    const { stdout } = await this.command('doctor', '--json');
     const { pipelines } = JSON.parse(stdout) as { pipelines: { findings: Finding[] }[] };
     return pipelines.flatMap(({ findings }) => failed(findings));
   }
@@ -92,10 +87,10 @@ class Project implements AsyncDisposable {
     return pipeline;
   }
 
-  async [Symbol.asyncDispose](): Promise<void> {
+  override async [Symbol.asyncDispose](): Promise<void> {
     for (const pipeline of this.#pipelines) await pipeline.stop();
     if (this.kind !== 'postgres') for (const name of this.#tenants) await this.db.run(`drop schema ${name}`);
-    await this.folder[Symbol.asyncDispose]();
+    await super[Symbol.asyncDispose]();
     await this.db[Symbol.asyncDispose]();
   }
 }
@@ -106,18 +101,6 @@ function failed(findings: readonly Finding[] = []): readonly Finding[] {
 
 function names(findings: readonly Finding[]): string[] {
   return findings.map(({ check }) => check);
-}
-
-async function column(url: string, sql: string): Promise<unknown[]> {
-  if (!url.startsWith('postgres'))
-    return withConnection(url, async (connection) => (await connection.query(sql))[0] as unknown[]);
-  const client = new pg.Client(url);
-  await client.connect();
-  try {
-    return (await client.query(sql)).rows as unknown[];
-  } finally {
-    await client.end();
-  }
 }
 
 describe.each(databaseKinds)('init --apply on %s', (kind) => {
@@ -160,7 +143,7 @@ describe.each(databaseKinds)('init --apply on %s', (kind) => {
         ? `select slot_name from pg_replication_slots where database = current_database()
            union all select tablename from pg_tables where schemaname = 'strandline'`
         : "show tables like 'strandline%'";
-    expect(await column(url, left)).toEqual([]);
+    expect(await runSql(url, left)).toEqual([]);
     expect(readdirSync(project.folder.file('.'))).not.toContain('offsets');
   });
 

@@ -1,7 +1,7 @@
 import { sourceKinds, type DatabaseKind } from '@strandline/test-kit';
 import { expect, test } from 'vitest';
-import { shop } from './foreign-outbox.js';
-import { initAndRun } from './init-layout-run.js';
+import { shop, type Shop } from './foreign-outbox.js';
+import { InitFolder } from './init-folder.js';
 
 interface Event {
   readonly n: number;
@@ -114,6 +114,23 @@ const LAYOUTS: readonly Layout[] = [
   },
 ];
 
+/**
+ * Runs init, and accepts its first proposal if it asks for the key. Then runs the config as the restricted role until three
+ * events are delivered.
+ */
+async function initAndRun(db: Shop, flags: readonly string[], insert: () => Promise<void>) {
+  await using project = new InitFolder('strandline.config.ts');
+  const args = ['--url', db.url, '--role', db.role, '--apply', ...flags];
+  const first = await project.runInit(...args);
+  const proposed = first.code === 2 ? (/^ +--key '?([^\s']+)/m.exec(first.stderr)?.[1] ?? null) : null;
+  const last = proposed === null ? first : await project.runInit(...args, '--key', proposed);
+  expect(last.code, last.stdout + last.stderr).toBe(0);
+  const pipeline = await project.start();
+  await insert();
+  await Promise.race([pipeline.finished, project.untilHandled(3)]);
+  return { proposed, events: project.handled };
+}
+
 test.each(LAYOUTS)('init maps $name on $kind', async (layout) => {
   await using db = await shop(layout.kind);
   const insert = async (events: readonly Event[]): Promise<void> => {
@@ -122,7 +139,7 @@ test.each(LAYOUTS)('init maps $name on $kind', async (layout) => {
   await db.run(layout.ddl);
   if (layout.isEmpty !== true) await insert(eventsFrom(1));
   const expected = eventsFrom(4);
-  const { proposed, events } = await initAndRun(db, [], 3, () => insert(expected));
+  const { proposed, events } = await initAndRun(db, [], () => insert(expected));
   expect(proposed).toBe(layout.asks ?? null);
   const delivered = events.map(({ id, key, type, payload }) => ({ id, key, type, payload }));
   expect(delivered.toSorted((a, b) => a.id.localeCompare(b.id))).toEqual(
@@ -143,7 +160,7 @@ test.each(sourceKinds)(
       db.run(`create table ${name} (id bigint primary key, aggregate_id bigint not null, payload json)`);
     await create('outbox_a');
     await create('outbox_b');
-    const { events } = await initAndRun(db, ['--table', 'outbox_*'], 3, async () => {
+    const { events } = await initAndRun(db, ['--table', 'outbox_*'], async () => {
       await create('outbox_c');
       for (const name of ['b', 'c', 'a']) await db.run(`insert into outbox_${name} values (1, 42, '{}')`);
     });

@@ -1,16 +1,8 @@
-import { readFileSync, writeFileSync } from 'node:fs';
-import { parseEnv } from 'node:util';
-import { withConnection } from '@strandline/servers';
-import { TestLog, waitUntil, type DatabaseKind } from '@strandline/test-kit';
-import type { OutboxEvent, Pipeline } from 'strandline';
+import { runSql, type DatabaseKind } from '@strandline/test-kit';
 import { expect } from 'vitest';
-import { loadConfig } from '../../packages/cli/src/config/load-config.js';
 import { shop, type Shop } from './foreign-outbox.js';
-import { CommandFolder, CONFIG, type Answered } from './strandline-command.js';
-
-/** How a loaded config reaches the service that wrote it. */
-const services = new Map<string, Service>();
-Object.assign(globalThis, { initServices: services });
+import { InitFolder } from './init-folder.js';
+import type { Answered } from './strandline-command.js';
 
 export const OUTBOX_COLUMNS = '(id bigint primary key, k varchar(20), payload text)';
 
@@ -51,10 +43,7 @@ export class Services implements AsyncDisposable {
   }
 
   async transaction(statements: readonly string[]): Promise<void> {
-    if (this.kind === 'postgres') return this.db.run(statements.join(';'));
-    await withConnection(this.db.url, async (connection) => {
-      for (const statement of ['begin', ...statements, 'commit']) await connection.query(statement);
-    });
+    await runSql(this.db.url, 'begin', ...statements, 'commit');
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -67,31 +56,17 @@ export class Services implements AsyncDisposable {
   }
 }
 
-/** The config that `init --apply` wrote, with a handler that records its calls. */
-export class Service implements AsyncDisposable {
-  readonly log = new TestLog();
-  readonly handled: OutboxEvent[] = [];
-  readonly #folder = new CommandFolder();
-  readonly #admin: string;
-  readonly #pipelines: Pipeline[] = [];
-  /** Whether the handler fails permanently for an event. */
-  fails: (event: OutboxEvent) => boolean = () => false;
+/** A service with its own pipeline name and role, which `init --apply` sets up as `admin`. */
+export class Service extends InitFolder {
   /** The steps that the latest `init` reported. */
   steps: readonly InitStep[] = [];
-  #config = '';
-  #copies = 0;
 
   constructor(
     readonly name: string,
     readonly role: string,
-    admin: string,
+    readonly admin: string,
   ) {
-    this.#admin = admin;
-    services.set(name, this);
-  }
-
-  get offsetsDirectory(): string {
-    return this.#folder.file('offsets');
+    super();
   }
 
   /** Returns the statements that it ran. */
@@ -106,70 +81,13 @@ export class Service implements AsyncDisposable {
     tables: readonly string[],
     flags: readonly string[],
   ): Promise<Answered & Pick<Service, 'steps'>> {
-    const folder = this.#folder;
-    writeFileSync(folder.file(CONFIG), '');
-    const answer = await folder.ask([
-      ...['init', '--url', this.#admin, '--role', this.role, '--name', this.name, '--key', 'k'],
+    const answer = await this.runInit(
+      ...['--url', this.admin, '--role', this.role, '--name', this.name, '--key', 'k'],
       ...tables.flatMap((table) => ['--table', table]),
-      ...['--out', CONFIG, '--offsets-directory', this.offsetsDirectory, '--force', '--apply', '--json'],
-      ...flags,
-    ]);
-    expect(answer.stdout, answer.stderr).not.toBe('');
-    const self = `globalThis.initServices.get('${this.name}')`;
-    const url = parseEnv(readFileSync(folder.file('.env.strandline'), 'utf8'))['DATABASE_URL'];
-    this.#config = readFileSync(folder.file(CONFIG), 'utf8');
-    this.edit("env('DATABASE_URL')", JSON.stringify(url));
-    this.edit('handle(event', `log: ${self}.log, $&`);
-    this.edit('import {', '$& PermanentError,');
-    this.edit(
-      /ctx\.log\.info\(.*\);/,
-      `if (${self}.fails(event)) throw new PermanentError('refused'); ${self}.handled.push(event);`,
+      ...['--force', '--apply', '--json', ...flags],
     );
+    expect(answer.stdout, answer.stderr).not.toBe('');
     this.steps = (JSON.parse(answer.stdout) as Pick<Service, 'steps'>).steps;
     return { ...answer, steps: this.steps };
-  }
-
-  /** Runs a command with the config and the role that `init` has set up. */
-  command(...args: readonly string[]): Promise<Answered> {
-    return this.#folder.ask(
-      args,
-      parseEnv(readFileSync(this.#folder.file('.env.strandline'), 'utf8')) as Record<string, string>,
-    );
-  }
-
-  edit(pattern: string | RegExp, replacement: string): void {
-    expect(this.#config).toMatch(pattern);
-    this.#config = this.#config.replace(pattern, replacement);
-  }
-
-  /** A module is loaded only once, so each pipeline gets its own copy of the config. */
-  async define(): Promise<Pipeline> {
-    this.#copies += 1;
-    const file = this.#folder.file(`copy-${String(this.#copies)}.mjs`);
-    writeFileSync(file, this.#config);
-    const [pipeline = expect.fail('The config has no pipeline.')] = await loadConfig(file);
-    pipeline.finished.catch(() => undefined);
-    this.#pipelines.push(pipeline);
-    return pipeline;
-  }
-
-  async start(): Promise<Pipeline> {
-    const pipeline = await this.define();
-    await pipeline.start();
-    return pipeline;
-  }
-
-  async stop(): Promise<void> {
-    for (const pipeline of this.#pipelines.splice(0)) await pipeline.stop();
-  }
-
-  async untilHandled(count: number): Promise<void> {
-    await waitUntil(`${this.name} has handled ${String(count)} events`, () => this.handled.length >= count);
-  }
-
-  async [Symbol.asyncDispose](): Promise<void> {
-    await this.stop();
-    await this.#folder[Symbol.asyncDispose]();
-    services.delete(this.name);
   }
 }

@@ -1,44 +1,17 @@
 import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import { Readable } from 'node:stream';
-import { main } from '@strandline/cli';
 import { waitUntil } from '@strandline/test-kit';
 import { afterEach, describe, expect, test, vi } from 'vitest';
 import { loadConfig } from '../../packages/cli/src/config/load-config.js';
 import { foreignTable, shop } from './foreign-outbox.js';
+import { runCommand, type Answered } from './strandline-command.js';
 
 afterEach(() => {
   vi.unstubAllEnvs();
 });
 
-interface Run {
-  readonly code: number;
-  readonly stdout: string;
-  readonly stderr: string;
-}
-
-/** The command in this process, without a terminal. */
-function strandline(...args: string[]): Promise<Run> {
-  return strandlineTo(null, ...args);
-}
-
-/** @param failure of every write to stdout */
-async function strandlineTo(failure: Error | null, ...args: string[]): Promise<Run> {
-  const written = { stdout: '', stderr: '' };
-  const output = (name: 'stdout' | 'stderr') => ({
-    write(text: string, done?: (error?: Error | null) => void) {
-      written[name] += text;
-      done?.(name === 'stdout' ? failure : null);
-    },
-  });
-  const code = await main(args, {
-    stdin: Readable.from([]),
-    stdout: output('stdout'),
-    stderr: output('stderr'),
-  });
-  return { code, ...written };
-}
+const strandline = (...args: string[]): Promise<Answered> => runCommand(args);
 
 /** The working directory of one test, away from the repository: no package.json, no tsconfig. */
 class Folder implements Disposable {
@@ -199,7 +172,7 @@ describe('strandline init', () => {
     using folder = new Folder();
     await db.run(foreignTable('Rails', 'postgres').table);
     const gone = Object.assign(new Error('write EPIPE'), { code: 'EPIPE' });
-    const ran = await strandlineTo(gone, 'init', '--url', db.url, '--role', db.role, '--apply');
+    const ran = await runCommand(['init', '--url', db.url, '--role', db.role, '--apply'], gone);
     expect(ran).toMatchObject({ code: 0, stderr: '' });
     expect(folder.read('strandline.config.ts')).toContain('outbox_events');
     vi.stubEnv('DATABASE_URL', urlIn(folder.read('.env.strandline')).href);

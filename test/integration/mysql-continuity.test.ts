@@ -270,7 +270,7 @@ describe.each(['mysql', 'mariadb'] as const)('a stock %s, set up by init', (kind
     await app.start();
     await insert(2);
     await app.delivered(1, 2);
-    expect(app.events.map(({ key, payload }) => [key, payload])).toEqual([
+    expect(app.handled.map(({ key, payload }) => [key, payload])).toEqual([
       ['Ä1 ', { amount: 100 }],
       ['a1', { amount: 200 }],
     ]);
@@ -309,7 +309,7 @@ describe.each(['mysql', 'mariadb'] as const)('a stock %s, set up by init', (kind
     await app.delivered(1, 1, 2);
     await app.insert(9);
     await app.delivered(1, 1, 2, 9);
-    expect(app.events[2]?.payloadText).toBe('{"amount": 200}');
+    expect(app.handled[2]?.payloadText).toBe('{"amount": 200}');
   });
 
   test('a log that lost its tail, as in a restored disk snapshot, is refused', async () => {
@@ -477,7 +477,7 @@ describe('a change of gtid_mode', () => {
     await owner.stop();
     await app.insert(5);
     await app.delivered(1, 2, 3, 4, 5);
-    for (const { transaction } of app.events.slice(3)) expect(transaction.id).toMatch(/^[\da-f-]{36}:\d+$/);
+    for (const { transaction } of app.handled.slice(3)) expect(transaction.id).toMatch(/^[\da-f-]{36}:\d+$/);
   });
 });
 

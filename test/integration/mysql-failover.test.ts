@@ -96,7 +96,7 @@ describe.each(bothKinds)('a failover of %s', (kind) => {
     await topology.cut();
     await topology.note(5);
     const { watermark: last } = await readToEnd(app);
-    const [watermark = '', , first = ''] = app.events.map(({ position }) => position);
+    const [watermark = '', , first = ''] = app.handled.map(({ position }) => position);
     await app.changeOffset({ watermark, completed: [{ first, last }] });
     await topology.failOver();
     await app.insert(4);

@@ -1,53 +1,30 @@
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import path from 'node:path';
-import { Readable } from 'node:stream';
-import { main } from '@strandline/cli';
-import type {
-  LogReaderRequest,
-  Offset,
-  OffsetChange,
-  OutboxEvent,
-  Source,
-  StrandlineError,
-} from '@strandline/core';
+import { rmSync } from 'node:fs';
+import type { LogReaderRequest, Offset, OffsetChange, Source, StrandlineError } from '@strandline/core';
 import { withConnection, type MysqlServer } from '@strandline/servers';
-import { TestLog, waitUntil } from '@strandline/test-kit';
+import { waitUntil } from '@strandline/test-kit';
 import type { RowDataPacket } from 'mysql2/promise';
 import { fileOffsets, mysql, type MysqlOptions, type Pipeline } from 'strandline';
-import { expect, vi } from 'vitest';
-import { loadConfig } from '../../packages/cli/src/config/load-config.js';
-import { CONFIG } from './strandline-command.js';
-
-/** Node loads a config that names the build by its URL. Otherwise the command compiles each copy, to redirect the import. */
-const STRANDLINE = new URL('../../packages/strandline/dist/index.js', import.meta.url).href;
+import { expect } from 'vitest';
+import { InitFolder } from './init-folder.js';
 
 const COLUMNS = 'id bigint primary key auto_increment, k varchar(64) not null, payload text';
 
-/** How a loaded config reaches the project that wrote it. */
-const projects: InitProject[] = [];
-Object.assign(globalThis, { initProjects: projects });
+let projects = 0;
 
 /** A new database with an outbox, and the config and least-privilege user that `strandline init --apply` makes for it. */
-export class InitProject implements AsyncDisposable {
-  readonly events: OutboxEvent[] = [];
-  readonly log = new TestLog();
+export class InitProject extends InitFolder {
   /** Of the database and of the user. */
-  readonly name = `shop${String(projects.length)}`;
-  readonly #index = projects.push(this) - 1;
-  readonly #folder = mkdtempSync(path.join(tmpdir(), 'strandline-project-'));
-  readonly #offsets = path.join(this.#folder, 'offsets');
-  readonly #running: Pipeline[] = [];
+  readonly name = `shop${String((projects += 1))}`;
   /** The server that the pipeline reads; statements go to `primary`. */
   server: MysqlServer;
   /** Set to connect through a proxy instead. */
   port: number | null = null;
   /** Added to the generated source options. */
   options: { -readonly [Name in keyof MysqlOptions]?: MysqlOptions[Name] } = {};
-  #configs = 0;
   #error: StrandlineError | null = null;
 
   private constructor(public primary: MysqlServer) {
+    super();
     this.server = primary;
   }
 
@@ -70,27 +47,31 @@ export class InitProject implements AsyncDisposable {
     const { name } = project;
     const url = await server.createDatabase(name);
     await project.sql(`create table outbox (${columns})`);
-    const before = process.cwd();
-    process.chdir(project.#folder);
-    try {
-      const mapping = '--table outbox --key k --no-dead-letters --apply'.split(' ');
-      await strandline(
-        ['init', '--url', url, '--role', name, ...mapping, '--out', CONFIG, ...flags],
-        exitCode,
-      );
-    } finally {
-      process.chdir(before);
-    }
+    const mapping = '--table outbox --key k --no-dead-letters --apply'.split(' ');
+    const { code, stdout, stderr } = await project.runInit(
+      '--url',
+      url,
+      '--role',
+      name,
+      ...mapping,
+      ...flags,
+    );
+    expect(code, stdout + stderr).toBe(exitCode);
+    project.edit(/firstStart: .*/, `$& ...${project.self}.options,`);
     return project;
   }
 
+  override get url(): string {
+    return Object.assign(new URL(super.url), { port: String(this.port ?? this.server.port) }).href;
+  }
+
   get ids(): number[] {
-    return this.events.map(({ id }) => Number(id));
+    return this.handled.map(({ id }) => Number(id));
   }
 
   /** The source as the generated user, for calls that no command makes directly. */
   get source(): Source {
-    return mysql({ url: this.#url, outbox: { table: 'outbox', id: 'id', key: 'k' }, ...this.options });
+    return mysql({ url: this.url, outbox: { table: 'outbox', id: 'id', key: 'k' }, ...this.options });
   }
 
   get request(): Omit<LogReaderRequest, 'from'> {
@@ -118,7 +99,7 @@ export class InitProject implements AsyncDisposable {
   async heldBack(): Promise<string> {
     const pipeline = `${this.name}-outbox`;
     const offset = await this.offset();
-    const source = mysql({ url: this.#url, outbox: { table: 'outbox', id: 'id', key: 'k' } });
+    const source = mysql({ url: this.url, outbox: { table: 'outbox', id: 'id', key: 'k' } });
     const { signal } = new AbortController();
     await using pruner = await source.pruner?.({
       pipeline,
@@ -136,21 +117,15 @@ export class InitProject implements AsyncDisposable {
   }
 
   /** A refusal is reported by `failure` or `delivered`. */
-  async start(): Promise<Pipeline> {
-    const [pipeline] = await loadConfig(this.#writeConfig());
-    if (pipeline === undefined) throw new Error('The config has no pipeline.');
+  override async start(): Promise<Pipeline> {
+    const pipeline = await this.define();
     const fail = (error: unknown): void => {
       this.#error = error as StrandlineError;
     };
     this.#error = null;
-    this.#running.push(pipeline);
     pipeline.finished.catch(fail);
     await pipeline.start().catch(fail);
     return pipeline;
-  }
-
-  async stop(): Promise<void> {
-    for (const pipeline of this.#running.splice(0)) await pipeline.stop();
   }
 
   /** Starts, delivers these new rows and stops. */
@@ -166,7 +141,7 @@ export class InitProject implements AsyncDisposable {
   async delivered(...ids: number[]): Promise<void> {
     await waitUntil(
       `${ids.join()} are delivered`,
-      () => this.#error !== null || this.events.length >= ids.length,
+      () => this.#error !== null || this.handled.length >= ids.length,
     );
     if (this.#error !== null) throw this.#error;
     expect(this.ids).toEqual(ids);
@@ -205,7 +180,7 @@ export class InitProject implements AsyncDisposable {
   }
 
   offset(): Promise<Offset | null> {
-    return fileOffsets({ directory: this.#offsets }).load(`${this.name}-outbox`);
+    return fileOffsets({ directory: this.offsetsDirectory }).load(`${this.name}-outbox`);
   }
 
   /** Rewrites the offset of the stopped pipeline. */
@@ -213,48 +188,18 @@ export class InitProject implements AsyncDisposable {
     const read = await this.offset();
     if (read === null) throw new Error('There is no offset.');
     const { identity, watermark, completed } = { ...read, ...change };
-    const offsets = fileOffsets({ directory: this.#offsets });
+    const offsets = fileOffsets({ directory: this.offsetsDirectory });
     await offsets.replace(`${this.name}-outbox`, read, { identity, watermark, completed });
   }
 
   loseOffset(): void {
-    rmSync(this.#offsets, { recursive: true });
-  }
-
-  async [Symbol.asyncDispose](): Promise<void> {
-    await this.stop();
-    rmSync(this.#folder, { recursive: true });
+    rmSync(this.offsetsDirectory, { recursive: true });
   }
 
   async #run(command: string): Promise<void> {
     const words = (command.match(/'.*'|\S+/g) ?? []).map((word) => word.replaceAll("'", ''));
-    await strandline([...words, '--config', this.#writeConfig(), '--yes']);
-  }
-
-  #read(name: string): string {
-    return readFileSync(path.join(this.#folder, name), 'utf8');
-  }
-
-  get #url(): string {
-    const url = new URL(printed(this.#read('.env.strandline'), /^DATABASE_URL=(.*)$/m));
-    url.port = String(this.port ?? this.server.port);
-    return url.href;
-  }
-
-  /** The generated config with a recording handler, under a new name because a module is loaded only once. */
-  #writeConfig(): string {
-    const self = `globalThis.initProjects[${String(this.#index)}]`;
-    const text = this.#read(CONFIG)
-      .replace("from 'strandline'", `from ${JSON.stringify(STRANDLINE)}`)
-      .replace("env('DATABASE_URL')", JSON.stringify(this.#url))
-      .replace(/directory: '.*'/, `directory: ${JSON.stringify(this.#offsets)}`)
-      .replace(/firstStart: .*/, `$& ...${self}.options,`)
-      .replace('handle(event', `log: ${self}.log, $&`)
-      .replace(/ctx\.log\.info\(.*\);/, `${self}.events.push(event);`);
-    this.#configs += 1;
-    const file = path.join(this.#folder, `run${String(this.#configs)}.config.mjs`);
-    writeFileSync(file, text);
-    return file;
+    const { code, stdout, stderr } = await this.command(...words, '--config', this.copyConfig(), '--yes');
+    expect(code, stdout + stderr).toBe(0);
   }
 }
 
@@ -265,19 +210,4 @@ export function row(id: number, table = 'outbox'): string {
 function printed(text: string, pattern: RegExp): string {
   expect(text).toMatch(pattern);
   return pattern.exec(text)?.[1] ?? '';
-}
-
-async function strandline(args: string[], exitCode = 0): Promise<void> {
-  let written = '';
-  const output = {
-    write(text: string, done?: (error?: Error | null) => void): void {
-      written += text;
-      done?.(null);
-    },
-  };
-  // The command sets a log level unless there is one.
-  vi.stubEnv('LOG_LEVEL', 'warn');
-  const code = await main(args, { stdin: Readable.from([]), stdout: output, stderr: output });
-  vi.unstubAllEnvs();
-  expect(code, written).toBe(exitCode);
 }

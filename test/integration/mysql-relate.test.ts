@@ -43,7 +43,7 @@ describe.each(bothKinds)('the relation of a %s log to a saved position', (kind) 
     if (relation?.kind !== 'forked') throw new Error(`The log is ${String(relation?.kind)}.`);
     const state = await app.source.inspect(app.request);
     const positions = [
-      ...app.events.map(({ position }) => position),
+      ...app.handled.map(({ position }) => position),
       common.watermark,
       lost.watermark,
       state.head,
@@ -71,7 +71,7 @@ describe.each(bothKinds)('the relation of a %s log to a saved position', (kind) 
     await app.start();
     await app.insert(1);
     await app.delivered(1);
-    const saved = { ...(await head(app)), watermark: app.events[0]?.position ?? '' };
+    const saved = { ...(await head(app)), watermark: app.handled[0]?.position ?? '' };
     expect(await relate(app, saved)).toEqual(SAME);
     expect(await relate(app, { ...saved, watermark: 'snapshot:start' })).toEqual(SAME);
     expect(await relate(app, { identity: { source: 'postgres' }, watermark: '0/1:0' })).toEqual(UNRELATED);

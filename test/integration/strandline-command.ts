@@ -2,7 +2,7 @@ import { main } from '@strandline/cli';
 import { createProjectFolder, programFile, restoreEnvironment } from '@strandline/test-kit';
 import { spawn, type ChildProcessByStdio } from 'node:child_process';
 import { once } from 'node:events';
-import { copyFileSync, rmSync } from 'node:fs';
+import { copyFileSync, existsSync, rmSync } from 'node:fs';
 import path from 'node:path';
 import { Readable } from 'node:stream';
 
@@ -38,6 +38,23 @@ export interface Answered {
 }
 
 /**
+ * Runs the command in this process, without a terminal.
+ *
+ * @param failure of every write to stdout
+ */
+export async function runCommand(args: readonly string[], failure: Error | null = null): Promise<Answered> {
+  const written = { stdout: '', stderr: '' };
+  const into = (name: 'stdout' | 'stderr') => ({
+    write(text: string, done?: (error?: Error | null) => void): void {
+      written[name] += text;
+      done?.(name === 'stdout' ? failure : null);
+    },
+  });
+  const code = await main(args, { stdin: Readable.from([]), stdout: into('stdout'), stderr: into('stderr') });
+  return { code, ...written };
+}
+
+/**
  * A folder inside the repository, where a config imports `strandline` as in a project that installed it. At the end
  * what was started there is killed.
  */
@@ -66,34 +83,22 @@ export class CommandFolder implements AsyncDisposable {
    * that end by themselves, since signals are the process's.
    */
   async ask(args: readonly string[], env: Readonly<Record<string, string>> = {}): Promise<Answered> {
-    const answer = { code: 0, stdout: '', stderr: '' };
-    const into = (name: 'stdout' | 'stderr') => ({
-      write: (text: string, done?: () => void): void => {
-        answer[name] += text;
-        done?.();
-      },
-    });
     // A module is loaded once a process, and a pipeline is closed with the command that has used it.
     this.#asked += 1;
     const config = this.file(`asked-${String(this.#asked)}-${CONFIG}`);
-    copyFileSync(this.file(CONFIG), config);
+    if (existsSync(this.file(CONFIG))) copyFileSync(this.file(CONFIG), config);
     const before = { directory: process.cwd(), env: { ...process.env } };
     const listeners = new Set(PROCESS_EVENTS.flatMap((name) => listenersOf(name)));
     try {
       process.chdir(this.#path);
       Object.assign(process.env, { LOG_LEVEL: '', ...env, STRANDLINE_CONFIG: config });
-      answer.code = await main(args, {
-        stdin: Readable.from([]),
-        stdout: into('stdout'),
-        stderr: into('stderr'),
-      });
+      return await runCommand(args);
     } finally {
       process.chdir(before.directory);
       restoreEnvironment(before.env);
       for (const name of PROCESS_EVENTS)
         for (const listener of listenersOf(name)) if (!listeners.has(listener)) process.off(name, listener);
     }
-    return answer;
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
