@@ -1,21 +1,15 @@
-import type { DiagnosisRequest, Finding } from '@strandline/core';
-import { MysqlTestOutbox, TestLog, uniqueName } from '@strandline/test-kit';
+import { MysqlTestOutbox, TestLog } from '@strandline/test-kit';
 import type { RowDataPacket } from 'mysql2';
-import { definePipeline, memoryOffsets, mysql } from 'strandline';
+import { definePipeline, memoryOffsets, mysql, type Source } from 'strandline';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { assertExplained } from '@strandline/conformance';
+import { Patient, problems } from './doctor-patient.js';
 
 type Options = Parameters<typeof mysql>[0];
 
-/** An outbox, and a user of its own who may log in and nothing else. */
-class Patient implements AsyncDisposable {
-  readonly user = uniqueName();
-
-  private constructor(readonly outbox: MysqlTestOutbox) {}
-
-  static async create(kind: 'mysql' | 'mariadb'): Promise<Patient> {
-    const patient = new Patient(await MysqlTestOutbox.create(kind));
-    await patient.run(`create user '${patient.user}'@'%' identified by 'secret'`);
+class MysqlPatient extends Patient<MysqlTestOutbox, Partial<Options>> {
+  static async create(kind: 'mysql' | 'mariadb'): Promise<MysqlPatient> {
+    const patient = new MysqlPatient(await MysqlTestOutbox.create(kind));
+    await patient.run(`create user '${patient.role}'@'%' identified by 'secret'`);
     return patient;
   }
 
@@ -29,51 +23,25 @@ class Patient implements AsyncDisposable {
     for (const statement of statements) await this.outbox.db.pool.query(statement);
   }
 
-  async diagnose(
-    more: Partial<Options> = {},
-    request: Partial<DiagnosisRequest> = {},
-    asUser = true,
-  ): Promise<ReadonlyMap<string, Finding>> {
-    const choice = this.outbox.sourceChoice();
-    const own = 'mysql' in choice ? choice.mysql : undefined;
-    const url = new URL(this.outbox.url);
-    if (asUser) [url.username, url.password, url.pathname] = [this.user, 'secret', ''];
-    const table = { table: `${this.outbox.db.name}.outbox`, id: 'id', key: 'key', payload: 'payload' };
-    const source = mysql({ ...own, url: url.href, outbox: table, ...more });
-    const { signal } = new AbortController();
-    const asked = { pipeline: 'orders', signal, log: new TestLog(), offset: null, lag: null, ...request };
-    const findings = (await source.diagnose?.(asked)) ?? [];
-    findings.forEach(assertExplained);
-    return new Map(findings.map((finding) => [finding.check, finding]));
-  }
-
-  /** What fails, or may not be asked, is changed as its remedy says, and is well then. */
-  async cure(check: string, more: Partial<Options> = {}): Promise<void> {
-    const before = (await this.diagnose(more)).get(check);
-    expect(before?.result, `${check}: ${before?.found ?? 'not found'}`).not.toBe('pass');
-    await this.run(before?.remedy ?? '');
-    const after = (await this.diagnose(more)).get(check);
-    expect(after?.result, `${check}: ${after?.found ?? 'not found'}`).toBe('pass');
+  protected source(url: URL, changes?: Partial<Options>): Source {
+    // A user without any privilege in a database may not enter it.
+    if (url.username === this.role) url.pathname = '';
+    const outbox = { table: `${this.outbox.db.name}.outbox`, id: 'id', key: 'key', payload: 'payload' };
+    return mysql({ url: url.href, start: 'now', outbox, ...changes });
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await this.run(`drop user '${this.user}'@'%'`);
+    await this.run(`drop user '${this.role}'@'%'`);
     await this.outbox[Symbol.asyncDispose]();
   }
 }
 
-function problems(findings: ReadonlyMap<string, Finding>): Record<string, string> {
-  return Object.fromEntries(
-    [...findings].flatMap(([check, { result }]) => (result === 'pass' ? [] : [[check, result]])),
-  );
-}
-
 describe.each(['mysql', 'mariadb'] as const)('%s', (kind) => {
-  let patient: Patient;
+  let patient: MysqlPatient;
   const advice = kind === 'mysql' ? { 'mysql-gtid': 'warn' } : {};
   let healthy: Record<string, string>;
   beforeAll(async () => {
-    patient = await Patient.create(kind);
+    patient = await MysqlPatient.create(kind);
     healthy = problems(await patient.diagnose({}, {}, false));
   });
   afterAll(async () => {
@@ -94,7 +62,7 @@ describe.each(['mysql', 'mariadb'] as const)('%s', (kind) => {
     expect(findings.get('mysql-binlog-format')?.result).toBe('pass');
     // MySQL shows nobody's undecided XA transactions to who may not recover them, MariaDB shows them to everyone.
     expect(findings.get('mysql-undecided-xa')?.result).toBe(kind === 'mysql' ? 'warn' : 'pass');
-    await patient.run(`grant select on \`${patient.outbox.db.name}\`.outbox to '${patient.user}'@'%'`);
+    await patient.run(`grant select on \`${patient.outbox.db.name}\`.outbox to '${patient.role}'@'%'`);
     for (const check of ['mysql-replication-slave', 'mysql-replication-client']) await patient.cure(check);
     if (kind === 'mysql') await patient.cure('mysql-lock-tables', { start: 'snapshot' });
     if (kind === 'mysql') {
@@ -115,7 +83,7 @@ describe.each(['mysql', 'mariadb'] as const)('%s', (kind) => {
   ])('%s of %s', async (check, ddl) => {
     const { name } = patient.outbox.db;
     await patient.run(ddl);
-    await patient.run(`grant select on \`${name}\`.t to '${patient.user}'@'%'`);
+    await patient.run(`grant select on \`${name}\`.t to '${patient.role}'@'%'`);
     const remedied = { outbox: { table: `${name}.t`, id: 'id', key: 'key' } };
     const before = (await patient.diagnose(remedied)).get(check);
     expect(before?.result).not.toBe('pass');
@@ -171,7 +139,7 @@ describe.each(['mysql', 'mariadb'] as const)('%s', (kind) => {
 
 describe('RDS', () => {
   test('keeps its binlog by a setting of its own, which is off as it comes', async () => {
-    await using patient = await Patient.create('mysql');
+    await using patient = await MysqlPatient.create('mysql');
     // As the service has it: a table for the settings, and a procedure that changes them.
     await patient.run(`create table mysql.rds_configuration (name varchar(100) primary key, value varchar(100), description varchar(300));
       insert into mysql.rds_configuration values ('binlog retention hours', null, '')`);
@@ -180,8 +148,8 @@ describe('RDS', () => {
        update mysql.rds_configuration set value = hours where name = setting`,
     );
     try {
-      await patient.run(`grant select on \`${patient.outbox.db.name}\`.outbox to '${patient.user}'@'%';
-        grant execute on procedure mysql.rds_set_configuration to '${patient.user}'@'%'`);
+      await patient.run(`grant select on \`${patient.outbox.db.name}\`.outbox to '${patient.role}'@'%';
+        grant execute on procedure mysql.rds_set_configuration to '${patient.role}'@'%'`);
       const unasked = (await patient.diagnose()).get('mysql-binlog-age');
       expect(unasked).toMatchObject({ result: 'warn' });
       await patient.run(unasked?.remedy ?? '');

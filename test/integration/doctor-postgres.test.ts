@@ -1,89 +1,41 @@
 import { PostgresDatabase } from '@strandline/postgres/setup';
-import type { DiagnosisRequest, Finding } from '@strandline/core';
+import type { DiagnosisRequest } from '@strandline/core';
 import { startPgBouncer, startPostgres, type PostgresServer } from '@strandline/servers';
-import { PostgresTestOutbox, TestLog, uniqueName, waitUntil } from '@strandline/test-kit';
+import { outboxSource, PostgresTestOutbox, TestLog, waitUntil } from '@strandline/test-kit';
 import pg from 'pg';
-import { definePipeline, memoryOffsets, postgres } from 'strandline';
+import { definePipeline, memoryOffsets, postgres, type Source } from 'strandline';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { assertExplained } from '@strandline/conformance';
+import { Patient, problems, type Findings } from './doctor-patient.js';
 
 type Options = Parameters<typeof postgres>[0];
 /** An option that is undefined takes one of the outbox away. */
 type Changes = { readonly [Name in keyof Options]?: Options[Name] | undefined };
 
-/** An outbox, and a role of its own that may log in and nothing else. */
-class Patient implements AsyncDisposable {
-  readonly role = uniqueName();
-  readonly #admin: pg.Client;
-
-  private constructor(
-    readonly outbox: PostgresTestOutbox,
-    admin: pg.Client,
-  ) {
-    this.#admin = admin;
-  }
-
-  static async create(serverUrl?: string): Promise<Patient> {
-    const outbox = await PostgresTestOutbox.create(serverUrl);
-    const admin = new pg.Client({ connectionString: outbox.url });
-    await admin.connect();
-    const patient = new Patient(outbox, admin);
+class PostgresPatient extends Patient<PostgresTestOutbox, Changes> {
+  static async create(serverUrl?: string): Promise<PostgresPatient> {
+    const patient = new PostgresPatient(await PostgresTestOutbox.create(serverUrl));
     await patient.run(`create role ${patient.role} login password 'secret'`);
     return patient;
   }
 
-  async run(sql: string): Promise<void> {
-    await this.#admin.query(sql);
+  async run(script: string): Promise<void> {
+    await this.outbox.db.pool.query(script);
   }
 
-  /** @param more over the options of the outbox; `asRole` logs in as the role */
-  async diagnose(
-    more: Changes = {},
-    request: Partial<DiagnosisRequest> = {},
-    asRole = true,
-  ): Promise<ReadonlyMap<string, Finding>> {
-    const choice = this.outbox.sourceChoice();
-    const own = 'postgres' in choice ? choice.postgres : undefined;
-    const url = new URL(this.outbox.url);
-    if (asRole) [url.username, url.password] = [this.role, 'secret'];
-    const source = postgres({ ...own, url: url.href, ...more } as Options);
-    const { signal } = new AbortController();
-    const asked = { pipeline: 'orders', signal, log: new TestLog(), offset: null, lag: null, ...request };
-    const findings = (await source.diagnose?.(asked)) ?? [];
-    findings.forEach(assertExplained);
-    return new Map(findings.map((finding) => [finding.check, finding]));
-  }
-
-  /** What fails, or may not be asked, is changed as its remedy says, and is well then. */
-  async cure(check: string, more: Changes = {}): Promise<void> {
-    const before = (await this.diagnose(more)).get(check);
-    expect(before?.result, `${check}: ${before?.found ?? 'not found'}`).not.toBe('pass');
-    await this.run(before?.remedy ?? '');
-    const after = (await this.diagnose(more)).get(check);
-    expect(after?.result, `${check}: ${after?.found ?? 'not found'}`).toBe('pass');
+  protected source(url: URL, changes?: Changes): Source {
+    return postgres({ ...outboxSource(this.outbox.db, url.href), ...changes } as Options);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await this.#admin.query(`drop owned by ${this.role}`);
-    await this.#admin.query(`drop role ${this.role}`);
-    await this.#admin.end();
+    await this.run(`drop owned by ${this.role}; drop role ${this.role}`);
     await this.outbox[Symbol.asyncDispose]();
   }
 }
 
-/** What is to be done; but for transactions of other tests, which the server has, too. */
-function problems(findings: ReadonlyMap<string, Finding>): Record<string, string> {
-  return Object.fromEntries(
-    [...findings].flatMap(([check, { result }]) =>
-      result === 'pass' || check === 'postgres-open-transactions' ? [] : [[check, result]],
-    ),
-  );
-}
-
 describe('the remedies are statements that make it pass', () => {
-  let patient: Patient;
+  let patient: PostgresPatient;
   beforeAll(async () => {
-    patient = await Patient.create();
+    patient = await PostgresPatient.create();
   });
   afterAll(async () => {
     await patient[Symbol.asyncDispose]();
@@ -179,7 +131,7 @@ describe('the remedies are statements that make it pass', () => {
 
 describe('the slot', () => {
   test('that runs, one of a stranger, one of another kind, and an offset that it does not reach', async () => {
-    await using patient = await Patient.create();
+    await using patient = await PostgresPatient.create();
     const { outbox } = patient;
     const offsets = memoryOffsets();
     const pipeline = definePipeline({
@@ -187,7 +139,7 @@ describe('the slot', () => {
       handle: () => undefined,
     });
     await pipeline.start();
-    const diagnose = async (request: Partial<DiagnosisRequest> = {}): Promise<ReadonlyMap<string, Finding>> =>
+    const diagnose = async (request: Partial<DiagnosisRequest> = {}): Promise<Findings> =>
       patient.diagnose({}, request, false);
     const running = await diagnose({ offset: await offsets.load('orders') });
     expect(problems(running)).toEqual({});
@@ -251,7 +203,7 @@ describe('the slot', () => {
 });
 
 test('it leaves nothing behind', async () => {
-  await using patient = await Patient.create();
+  await using patient = await PostgresPatient.create();
   const { pool } = patient.outbox.db;
   const left = async (): Promise<unknown> => {
     const { rows } = await pool.query(
@@ -269,14 +221,14 @@ test('it leaves nothing behind', async () => {
 
 describe('with the defaults of', () => {
   let server: PostgresServer;
-  let patient: Patient;
+  let patient: PostgresPatient;
   beforeAll(async () => {
     // As they come: no logical log.
     server = await startPostgres({
       exclusive: true,
       settings: { wal_level: 'replica', max_replication_slots: '0', max_wal_senders: '1' },
     });
-    patient = await Patient.create(server.url);
+    patient = await PostgresPatient.create(server.url);
   });
   afterAll(async () => {
     await patient[Symbol.asyncDispose]();
