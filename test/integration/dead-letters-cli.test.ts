@@ -1,11 +1,13 @@
-import { testOutbox, waitUntil, type DatabaseKind, type TestOutbox } from '@strandline/test-kit';
+import { testOutbox, waitUntil, type TestOutbox } from '@strandline/test-kit';
 import { once } from 'node:events';
-import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { rmSync, writeFileSync } from 'node:fs';
 import { createServer, type AddressInfo } from 'node:net';
 import type { Failure } from '@strandline/core';
 import { deadLetterDesk } from 'strandline';
 import { describe, expect, test } from 'vitest';
-import { CommandFolder, CONFIG, type Answered } from './strandline-command.js';
+import { CliShop } from './cli-shop.js';
+import { lettersIn } from './failing-shop.js';
+import { CONFIG, type Answered } from './strandline-command.js';
 
 /** In the errors of the handler and in connection strings, and in no answer. */
 const PASSWORD = 'hunter2-and-more';
@@ -24,36 +26,17 @@ interface Exported {
 }
 
 /** A pipeline whose handler fails for a key while there is a file of its name, in a process of its own. */
-class Shop implements AsyncDisposable {
-  readonly folder = new CommandFolder();
-  /** All that was answered; the log of the run tells what its handler throws. */
-  answers = '';
-
-  constructor(
-    readonly outbox: TestOutbox,
-    readonly letters: object,
-  ) {
-    const choice = outbox.sourceChoice();
-    const source =
-      'mysql' in choice
-        ? `mysql(${JSON.stringify(choice.mysql)})`
-        : `postgres(${JSON.stringify(choice.postgres)})`;
-    writeFileSync(
-      this.folder.file(CONFIG),
-      `import { deadLetters, definePipeline, fileOffsets, mysql, PermanentError, postgres } from 'strandline';
-      import { appendFileSync, existsSync } from 'node:fs';
-      export default definePipeline({
-        name: 'orders',
-        source: ${source},
-        offsets: fileOffsets({ directory: 'offsets' }),
-        deadLetters: deadLetters(${JSON.stringify(letters)}),
-        parking: { poll: 50 },
-        handle({ id, key }) {
-          if (existsSync('broken-' + key))
-            throw new PermanentError('no stock of ' + key + ' at postgres://shop:${PASSWORD}@db/shop');
-          appendFileSync('handled', key + id + '\\n');
-        },
-      });`,
+class Shop extends CliShop {
+  constructor(outbox: TestOutbox, letters: object) {
+    super(
+      outbox,
+      `deadLetters: deadLetters(${JSON.stringify(letters)}),
+      parking: { poll: 50 },
+      handle({ id, key }) {
+        if (existsSync('broken-' + key))
+          throw new PermanentError('no stock of ' + key + ' at postgres://shop:${PASSWORD}@db/shop');
+        appendFileSync('handled', key + id + '\\n');
+      }`,
     );
   }
 
@@ -65,17 +48,13 @@ class Shop implements AsyncDisposable {
     rmSync(this.folder.file(`broken-${key}`));
   }
 
-  insert(keys: string): Promise<string[]> {
-    return this.outbox.insert(
-      keys.split('').map((key) => ({ key, payload: JSON.stringify({ text: PAYLOAD }) })),
-    );
+  override insert(keys: string): Promise<string[]> {
+    return super.insert(keys, JSON.stringify({ text: PAYLOAD }));
   }
 
   /** What was handled of a key, in order. */
   handled(key: string): string[] {
-    const file = this.folder.file('handled');
-    const lines = existsSync(file) ? readFileSync(file, 'utf8').split('\n') : [];
-    return lines.filter((line) => line.startsWith(key));
+    return this.lines('handled', key);
   }
 
   async sees(key: string, ...ids: (string | undefined)[]): Promise<void> {
@@ -84,28 +63,13 @@ class Shop implements AsyncDisposable {
     expect(this.handled(key)).toEqual(expected);
   }
 
-  async asks(...args: string[]): Promise<Answered> {
-    const answer = await this.folder.ask(['dead-letters', ...args]);
-    this.answers += answer.stdout + answer.stderr;
-    return answer;
+  asks(...args: string[]): Promise<Answered> {
+    return this.command('dead-letters', ...args);
   }
 
-  async tells(...args: string[]): Promise<Answer> {
-    const { code, stdout, stderr } = await this.asks(...args, '--json');
-    expect(code, stderr).toBe(0);
-    return JSON.parse(stdout) as Answer;
+  tells(...args: string[]): Promise<Answer> {
+    return this.json('dead-letters', ...args);
   }
-
-  [Symbol.asyncDispose](): Promise<void> {
-    return this.folder[Symbol.asyncDispose]();
-  }
-}
-
-function placeOf(
-  kind: DatabaseKind,
-  { url }: TestOutbox,
-): { postgres: { url: string } } | { mysql: { url: string } } {
-  return kind === 'postgres' ? { postgres: { url } } : { mysql: { url } };
 }
 
 describe.each(['postgres', 'mysql'] as const)('strandline dead-letters on %s', (kind) => {
@@ -114,11 +78,10 @@ describe.each(['postgres', 'mysql'] as const)('strandline dead-letters on %s', (
     { timeout: PATIENCE },
     async () => {
       await using outbox = await testOutbox(kind);
-      const place = placeOf(kind, outbox);
+      const place = lettersIn(outbox.url);
       await using shop = new Shop(outbox, place);
       shop.breaks('a', 'b', 'd');
-      const run = shop.folder.start(['run']);
-      await run.says('"msg":"ready: running orders"');
+      const run = await shop.start();
       const [a1, b2, d3, a4, b5, d6, c7, a8] = await shop.insert('abdabdca');
       await shop.sees('c', c7);
       const desk = deadLetterDesk(place);

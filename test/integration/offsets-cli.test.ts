@@ -1,7 +1,7 @@
 import { testOutbox, waitUntil, type TestOutbox } from '@strandline/test-kit';
-import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
-import { CommandFolder, CONFIG, type Answered, type StrandlineCommand } from './strandline-command.js';
+import { CliShop } from './cli-shop.js';
 
 /** Each test starts several processes in turn, possibly on two busy cores. */
 const TIMEOUT = 180_000;
@@ -19,66 +19,14 @@ interface Shown {
 }
 
 /** A pipeline in a child process, which appends the key of each event to a file. */
-class Shop implements AsyncDisposable {
-  readonly folder = new CommandFolder();
-  #run: StrandlineCommand | null = null;
-
-  constructor(readonly outbox: TestOutbox) {
-    const choice = outbox.sourceChoice();
-    const source =
-      'mysql' in choice
-        ? `mysql(${JSON.stringify(choice.mysql)})`
-        : `postgres(${JSON.stringify({ ...choice.postgres, retention: { age: 3_600_000 } })})`;
-    writeFileSync(
-      this.folder.file(CONFIG),
-      `import { definePipeline, fileOffsets, mysql, postgres } from 'strandline';
-      import { appendFileSync } from 'node:fs';
-      export default definePipeline({
-        name: 'orders',
-        source: ${source},
-        offsets: fileOffsets({ directory: 'offsets' }),
-        handle({ key }) { appendFileSync('handled', key); },
-      });`,
-    );
-  }
-
-  /** The keys of the handled events, in order. */
-  get handled(): string {
-    const file = this.folder.file('handled');
-    return existsSync(file) ? readFileSync(file, 'utf8') : '';
-  }
-
-  insert(keys: string): Promise<string[]> {
-    return this.outbox.insert(keys.split('').map((key) => ({ key, payload: '{}' })));
-  }
-
-  async start(): Promise<void> {
-    this.#run = this.folder.start(['run']);
-    await this.#run.says('"msg":"ready: running orders"');
-  }
-
-  async stop(): Promise<void> {
-    this.#run?.child.kill('SIGTERM');
-    expect(await this.#run?.exitCode()).toBe(0);
+class Shop extends CliShop {
+  constructor(outbox: TestOutbox) {
+    super(outbox, "handle({ key }) { appendFileSync('handled', key); }", { retention: { age: 3_600_000 } });
   }
 
   async expectHandled(keys: string): Promise<void> {
-    await waitUntil(`${keys} are handled`, () => this.handled.length >= keys.length);
-    expect(this.handled).toBe(keys);
-  }
-
-  command(...args: string[]): Promise<Answered> {
-    return this.folder.ask(args);
-  }
-
-  async json<T>(...args: string[]): Promise<T> {
-    const { code, stdout, stderr } = await this.command(...args, '--json');
-    expect(code, stderr).toBe(0);
-    return JSON.parse(stdout) as T;
-  }
-
-  [Symbol.asyncDispose](): Promise<void> {
-    return this.folder[Symbol.asyncDispose]();
+    await waitUntil(`${keys} are handled`, () => this.read('handled').length >= keys.length);
+    expect(this.read('handled')).toBe(keys);
   }
 }
 

@@ -1,22 +1,12 @@
 import { PostgresTestOutbox, readerOf, waitUntil } from '@strandline/test-kit';
-import { writeFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { CommandFolder, CONFIG } from './strandline-command.js';
+import { CliShop } from './cli-shop.js';
 
 test('strandline prune tells how much would go, deletes what all have settled, and names who has not', async () => {
   await using outbox = await PostgresTestOutbox.create();
   await outbox.db.pool.query(`grant delete on outbox to ${readerOf(outbox.db.name)}`);
-  await using folder = new CommandFolder();
-  const choice = outbox.sourceChoice();
-  if (!('postgres' in choice)) throw new Error('it is Postgres');
-  const source = JSON.stringify(choice.postgres);
-  writeFileSync(
-    folder.file(CONFIG),
-    `import { definePipeline, fileOffsets, postgres } from 'strandline';
-    export default definePipeline({
-      name: 'orders', source: postgres(${source}), offsets: fileOffsets({ directory: 'offsets' }), handle() {},
-    });`,
-  );
+  await using shop = new CliShop(outbox, 'handle() {}');
+  const { folder } = shop;
   const asks = async (
     ...args: string[]
   ): Promise<{ code: number | null; stdout: string; stderr: string }> => {

@@ -1,7 +1,7 @@
 import { rowsInTurn, testOutbox, waitUntil, type TestOutbox } from '@strandline/test-kit';
-import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { rmSync, writeFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
-import { CommandFolder, CONFIG, type Answered } from './strandline-command.js';
+import { CliShop } from './cli-shop.js';
 
 const PAYLOAD = 'the-payload-of-4711';
 const KEYS = 3;
@@ -11,30 +11,15 @@ const TIMEOUT = 120_000;
  * A pipeline in child processes. Its live handler halts at the first event, so that Postgres retains the log. A
  * replay blocks on the key k1 while the file `held` exists.
  */
-class Shop implements AsyncDisposable {
-  readonly folder = new CommandFolder();
-
-  constructor(readonly outbox: TestOutbox) {
-    const choice = outbox.sourceChoice();
-    const source =
-      'mysql' in choice
-        ? `mysql(${JSON.stringify(choice.mysql)})`
-        : `postgres(${JSON.stringify(choice.postgres)})`;
-    writeFileSync(
-      this.folder.file(CONFIG),
-      `import { definePipeline, fileOffsets, mysql, PermanentError, postgres } from 'strandline';
-      import { appendFileSync, existsSync } from 'node:fs';
-      import { setTimeout as sleep } from 'node:timers/promises';
-      export default definePipeline({
-        name: 'orders',
-        source: ${source},
-        offsets: fileOffsets({ directory: 'offsets' }),
-        async handle({ id, key }, { replay }) {
-          if (!replay && key === 'anchor') throw new PermanentError('anchor');
-          while (replay && key === 'k1' && existsSync('held')) await sleep(10);
-          appendFileSync(replay ? 'replayed' : 'handled', key + ' ' + id + '\\n');
-        },
-      });`,
+class Shop extends CliShop {
+  constructor(outbox: TestOutbox) {
+    super(
+      outbox,
+      `async handle({ id, key }, { replay }) {
+        if (!replay && key === 'anchor') throw new PermanentError('anchor');
+        while (replay && key === 'k1' && existsSync('held')) await sleep(10);
+        appendFileSync(replay ? 'replayed' : 'handled', key + ' ' + id + '\\n');
+      }`,
     );
   }
 
@@ -46,31 +31,18 @@ class Shop implements AsyncDisposable {
     rmSync(this.folder.file('held'));
   }
 
-  /** The recorded events whose key has this prefix. The default leaves out the anchor. */
-  lines(file: 'handled' | 'replayed', key = 'k'): string[] {
-    const name = this.folder.file(file);
-    if (!existsSync(name)) return [];
-    return readFileSync(name, 'utf8')
-      .split('\n')
-      .filter((line) => line.startsWith(key));
+  /** The default prefix leaves out the anchor. */
+  override lines(file: 'handled' | 'replayed', key = 'k'): string[] {
+    return super.lines(file, key);
   }
 
   /** Starts the live pipeline, inserts events, and waits until they are handled. */
   async deliver(events: number): Promise<void> {
-    const run = this.folder.start(['run']);
-    await run.says('"msg":"ready: running orders"');
+    await this.start();
     await this.outbox.insert([{ key: 'anchor' }]);
     const payload = JSON.stringify({ text: PAYLOAD });
     await this.outbox.insert(rowsInTurn(events, KEYS).map((row) => ({ ...row, payload })));
     await waitUntil('all are handled', () => this.lines('handled').length === events);
-  }
-
-  command(...args: string[]): Promise<Answered> {
-    return this.folder.ask(args);
-  }
-
-  [Symbol.asyncDispose](): Promise<void> {
-    return this.folder[Symbol.asyncDispose]();
   }
 }
 
