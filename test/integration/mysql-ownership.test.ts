@@ -25,17 +25,11 @@ test.each(['mysql', 'mariadb'] as const)(
     const history = new MemoryHistory();
     const handler = new ScriptedHandler(history.record, { hold: ['k1'] });
     const aborted: string[] = [];
-    await using pipeline = definePipeline({
-      name: 'owner',
-      source: outbox.source(),
-      offsets: memoryOffsets(),
-      log: new TestLog(),
-      handle: (event, ctx) => {
-        ctx.signal.addEventListener('abort', () => aborted.push(event.key));
-        return handler.handle(event, ctx);
-      },
+    await using pipelines = new Pipelines(outbox, 'owner');
+    const pipeline = await pipelines.start((event, ctx) => {
+      ctx.signal.addEventListener('abort', () => aborted.push(event.key));
+      return handler.handle(event, ctx);
     });
-    await pipeline.start();
     const [, b = ''] = await outbox.insert(rowsOf('k1', 'k1'));
     await history.until('A runs', () => history.isRunning('k1', 1));
 
