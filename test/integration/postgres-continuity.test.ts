@@ -1,8 +1,8 @@
 import { startPostgres, type PostgresServer } from '@strandline/servers';
-import { waitUntil } from '@strandline/test-kit';
+import { STOCK, waitUntil } from '@strandline/test-kit';
 import { postgres } from 'strandline';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { connect, Deployment, MAPPING, PARTITIONED, PLAIN, row, STOCK } from './postgres-deployment.js';
+import { connect, Deployment, MAPPING, PARTITIONED, PLAIN, row } from './postgres-deployment.js';
 
 let server: PostgresServer;
 beforeAll(async () => {

@@ -19,8 +19,6 @@ import { explained } from './stage.js';
 export const PLAIN = 'create table outbox (id int, key text, payload text)';
 export const PARTITIONED = `${PLAIN} partition by list (id); create table rest partition of outbox default`;
 export const MAPPING = { table: 'outbox', id: 'id', key: 'key', payload: 'payload' };
-/** The defaults of the settings that test servers raise. */
-export const STOCK = { max_replication_slots: '10', max_wal_senders: '10', max_connections: '100' };
 
 export const row = (id: number): string => `insert into outbox values (${String(id)}, 'k', 'p${String(id)}')`;
 

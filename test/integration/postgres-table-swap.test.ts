@@ -1,7 +1,7 @@
 import { startPostgres, type PostgresServer } from '@strandline/servers';
-import { waitUntil } from '@strandline/test-kit';
+import { STOCK, waitUntil } from '@strandline/test-kit';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { Deployment, PARTITIONED, PLAIN, row, STOCK } from './postgres-deployment.js';
+import { Deployment, PARTITIONED, PLAIN, row } from './postgres-deployment.js';
 import { runbookCommands } from './runbook.js';
 
 let server: PostgresServer;

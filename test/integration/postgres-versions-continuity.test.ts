@@ -1,8 +1,8 @@
 import { startPostgres } from '@strandline/servers';
-import { TestLog } from '@strandline/test-kit';
+import { STOCK, TestLog } from '@strandline/test-kit';
 import { definePipeline, memoryOffsets, postgres } from 'strandline';
 import { expect, test } from 'vitest';
-import { Deployment, MAPPING, row, STOCK } from './postgres-deployment.js';
+import { Deployment, MAPPING, row } from './postgres-deployment.js';
 
 test('Postgres 13 is refused by its version', async () => {
   await using server = await startPostgres({ version: '13' });

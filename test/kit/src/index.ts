@@ -18,6 +18,7 @@ export { EffectCounters } from './effect-counters.js';
 export { FailoverStage, type StageOptions } from './failover/failover-stage.js';
 export { MysqlChain } from './failover/mysql-chain.js';
 export { PostgresChain } from './failover/postgres-chain.js';
+export { Cluster, STOCK } from './failover/postgres-cluster.js';
 export type { CommandProcess } from './failover/shop-project.js';
 export { runSql } from './failover/sql-session.js';
 export { FileHistory, historyWriter } from './history-file.js';

@@ -1,28 +1,26 @@
-import { startPostgres, type PostgresServer } from '@strandline/servers';
-import { execFileSync } from 'node:child_process';
-import { chmodSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import path from 'node:path';
+import type { PostgresServer } from '@strandline/servers';
 import { waitUntil } from '../wait-until.js';
 import type { FailoverStage } from './failover-stage.js';
+import { Cluster } from './postgres-cluster.js';
 import { runSql } from './sql-session.js';
-
-/** The defaults of the settings that test servers raise. */
-const STOCK = { max_replication_slots: '10', max_wal_senders: '10', max_connections: '100' };
 
 /**
  * A primary with cascading standbys, one for each failover. The first standby is synchronous, so a failover loses no
  * commit that was visible.
  */
 export class PostgresChain implements AsyncDisposable {
-  readonly #folder = mkdtempSync(path.join(tmpdir(), 'strandline-failover-'));
+  readonly #cluster: Cluster;
   readonly #servers: PostgresServer[] = [];
   #primary = 0;
 
+  private constructor(version: string) {
+    this.#cluster = new Cluster(version);
+  }
+
   static async start(version: string, standbys: number): Promise<PostgresChain> {
-    const chain = new PostgresChain();
+    const chain = new PostgresChain(version);
     try {
-      await chain.#build(version, standbys);
+      await chain.#build(standbys);
       return chain;
     } catch (error) {
       await chain[Symbol.asyncDispose]();
@@ -88,7 +86,7 @@ export class PostgresChain implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     await Promise.all(this.#servers.map((server) => server.stop('immediate')));
     await Promise.all(this.#servers.map((server) => server[Symbol.asyncDispose]()));
-    rmSync(this.#folder, { recursive: true, force: true });
+    this.#cluster[Symbol.dispose]();
   }
 
   #server(index: number): PostgresServer {
@@ -97,28 +95,13 @@ export class PostgresChain implements AsyncDisposable {
     return server;
   }
 
-  async #build(version: string, standbys: number): Promise<void> {
-    chmodSync(this.#folder, 0o755);
-    const home = (index: number): string => path.join(this.#folder, String(index));
+  async #build(standbys: number): Promise<void> {
     const start = async (settings: Record<string, string>): Promise<void> => {
-      const persistTo = home(this.#servers.length);
-      this.#servers.push(
-        await startPostgres({
-          version,
-          exclusive: true,
-          origin: 'local',
-          persistTo,
-          settings: { ...STOCK, ...settings },
-        }),
-      );
+      this.#servers.push(await this.#cluster.start(String(this.#servers.length), settings));
     };
     await start({});
     await this.primary.stop();
-    for (let index = 1; index <= standbys; index += 1) {
-      // `cp` keeps the owner, which is another user when the tests run as root.
-      execFileSync('cp', ['-a', home(0), home(index)]);
-      writeFileSync(path.join(home(index), 'data', 'standby.signal'), '');
-    }
+    for (let index = 1; index <= standbys; index += 1) this.#cluster.copyAsStandby('0', String(index));
     await this.primary.start();
     for (let index = 1; index <= standbys; index += 1)
       await start({
