@@ -24,6 +24,39 @@ const options = {
 /** Played in every run. Unlike seeds, they keep their meaning when the drawing of scenarios changes. */
 export const found: readonly FoundScenario[] = [
   {
+    name: 'seed 919555: a wall clock that was set back hid a freeze from the next handler call',
+    scenario: {
+      seed: 919555,
+      keys: ['a', 'b'],
+      processes: 2,
+      commits: [[], [], ['a', 'a'], ['b'], ['b', 'b', 'a'], ['b']].map((keys) => ({ at: 0, keys })),
+      ownership: 'slot',
+      ownEnd: false,
+      behaviour: { ...behaviour, answersAtOnce: 1, longest: 60 },
+      poison: null,
+      options: {
+        ...options,
+        hasLetters: false,
+        concurrency: 1,
+        batch: 4,
+        window: 12,
+        maxPerKey: 2,
+        overflow: 'pause',
+        onFailure: 'halt',
+        attempts: 1,
+        jitter: 'none',
+        commitInterval: 20,
+      },
+      faults: [
+        { at: 64, kind: 'cut', member: 1, lasts: 500 },
+        { at: 87, kind: 'outage', lasts: 30 },
+        { at: 93, kind: 'pause', member: 0, lasts: 3_000 },
+        { at: 121, kind: 'skew', member: 0, by: -3_600_000 },
+      ],
+      unattended: { kind: 'mixed', poisonKeys: [], breakerKeys: 2, defers: 0.2, rateLimit: 100 },
+    },
+  },
+  {
     name: "the progress beyond an offset overlapped an earlier owner's range",
     scenario: {
       seed: 4867,

@@ -202,6 +202,12 @@ const delivery: readonly Mutation[] = [
     becomes: 'const STALL = Infinity;',
   },
   {
+    name: 'only the wall clock shows a stall',
+    file: 'pipeline/delivery/engine/ownership-guard.js',
+    line: 'Math.max(now - this.#seen, wall - this.#seenWall)',
+    becomes: 'wall - this.#seenWall',
+  },
+  {
     name: 'the epoch is forgotten',
     file: 'stores/local/memory-offsets.js',
     line: 'if (stored !== undefined && stored.epoch > offset.epoch)',

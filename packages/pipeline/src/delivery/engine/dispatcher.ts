@@ -82,7 +82,7 @@ export class Dispatcher {
     const { batches } = executor;
     if (this.#sliceStart === 0) this.#openSlice();
     while (this.#taking) {
-      // The only clock read of a call: the guard, the slice and telemetry share it.
+      // A call reads the wall clock once: the guard, the slice and telemetry share it.
       const wall = Date.now();
       if (guard.unconfirmedAt(wall)) break;
       // A clock that was set back ends the slice too.

@@ -3,8 +3,6 @@ import { Condition, raceWithAbort } from '../../support/promises.js';
 
 /** Milliseconds between clock checks. */
 const HEARTBEAT = 250;
-/** Handler calls between reads of the monotonic clock, which cost 60 ns, or 1% of an event. */
-const CALLS_PER_CHECK = 16;
 /** A longer gap between checks, in milliseconds, is a stall. No server gives a silent owner's log away that soon. */
 const STALL = 1_000;
 
@@ -29,10 +27,12 @@ export class OwnershipGuard {
   readonly #heartbeat: NodeJS.Timeout | undefined;
   #disconnected = false;
   #proving = false;
-  /** Both clocks are needed: the monotonic one may stop while the machine is suspended. */
+  /**
+   * Every check reads both clocks. The monotonic one may stop while the machine is suspended, and the wall clock may be set
+   * back during a stall.
+   */
   #seen = performance.now();
   #seenWall = Date.now();
-  #calls = 0;
   #stalls = 0;
 
   constructor(options: OwnershipGuardOptions) {
@@ -41,17 +41,12 @@ export class OwnershipGuard {
   }
 
   get unconfirmed(): boolean {
-    this.#check();
-    return this.#disconnected || this.#proving;
+    return this.unconfirmedAt(Date.now());
   }
 
-  /** A cheaper `unconfirmed` for a caller that has read `Date.now()`, which shows every stall unless it was just set back. */
+  /** `unconfirmed` for a caller that has just read `Date.now()`. */
   unconfirmedAt(wall: number): boolean {
-    if (this.#options.prove !== null) {
-      this.#calls += 1;
-      if (this.#calls % CALLS_PER_CHECK === 0 || wall - this.#seenWall > STALL) this.#check();
-      else this.#seenWall = wall;
-    }
+    this.#check(wall);
     return this.#disconnected || this.#proving;
   }
 
@@ -70,12 +65,13 @@ export class OwnershipGuard {
     clearInterval(this.#heartbeat);
   }
 
-  readonly #check = (): void => {
+  readonly #check = (wall = Date.now()): void => {
     const { prove, log } = this.#options;
     if (prove === null) return;
-    const [now, wall] = [performance.now(), Date.now()];
+    const now = performance.now();
     const gap = Math.max(now - this.#seen, wall - this.#seenWall);
-    [this.#seen, this.#seenWall] = [now, wall];
+    this.#seen = now;
+    this.#seenWall = wall;
     if (gap <= STALL) return;
     this.#stalls += 1;
     if (this.#proving) return;

@@ -84,13 +84,15 @@ describe('ownership', () => {
     expect(setup.guard.unconfirmedAt(Date.now())).toBe(true);
   });
 
-  it('is checked within sixteen calls if the wall clock was set back during a freeze', () => {
-    const setup = new Setup();
-    vi.spyOn(performance, 'now').mockReturnValue(performance.now() + 1_500);
-    vi.setSystemTime(Date.now() - 3_600_000);
-    const seen = Array.from({ length: 16 }, () => setup.guard.unconfirmedAt(Date.now()));
-    expect(seen).toContain(true);
-  });
+  it.each([1_500, 3_600_000])(
+    'is checked before the next call if the wall clock was set back by %i ms during a freeze',
+    (back) => {
+      const { guard } = new Setup();
+      freeze(1_500);
+      vi.setSystemTime(Date.now() - back);
+      expect(guard.unconfirmedAt(Date.now())).toBe(true);
+    },
+  );
 
   it('stays confirmed over many short calls that add up to a long time', () => {
     const setup = new Setup();
