@@ -6,7 +6,7 @@ import { fileOffsets, memoryOffsets } from '@strandline/stores/local';
 import { redisOffsets } from '@strandline/stores/redis';
 import { testRedis, testRedisCluster, uniqueName, type TestRedisCluster } from '@strandline/test-kit';
 import type { Cluster, Redis } from 'ioredis';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { offsetStoreSuite, type OffsetStoreBackend } from 'strandline/adapter';
 import { describeSuite } from './describe-suite.js';
 
@@ -79,6 +79,29 @@ describeSuite(
       [Symbol.asyncDispose]: () => redis[Symbol.asyncDispose](),
     });
   }),
+);
+
+// Not in the suite: a store that ignores the revision only repeats more events after a late claim.
+it.each(['memory', 'files', 'Redis'] as const)(
+  '%s: a claim keeps the identity of an offset that was saved after its revision',
+  async (kind) => {
+    const directory = await mkdtemp(path.join(tmpdir(), 'strandline-offsets-'));
+    onTestFinished(() => rm(directory, { recursive: true }));
+    await using redis = await testRedis();
+    const open = {
+      memory: () => memoryOffsets(),
+      files: () => fileOffsets({ directory }),
+      Redis: () => redisOffsets({ url: redis.url, keyPrefix: redis.key('offsets') }),
+    };
+    const store = open[kind]();
+    onTestFinished(() => store.close());
+    const seed = { identity: { checkpoint: 'earlier' }, watermark: '0/1000:0' };
+    const saved = { ...(await store.claim('shop', seed, 0)), identity: { checkpoint: 'later' }, revision: 1 };
+    await store.commit('shop', saved);
+    expect(await store.claim('shop', seed, 0)).toEqual({ ...saved, epoch: 2 });
+    expect(await store.load('shop')).toEqual({ ...saved, epoch: 2 });
+    expect(await store.claim('shop', seed, 1)).toEqual({ ...saved, epoch: 3, identity: seed.identity });
+  },
 );
 
 describe('on three nodes', () => {

@@ -71,8 +71,11 @@ export interface OffsetStore {
   /**
    * Takes ownership: atomically increments the epoch and returns the resulting offset. A missing offset is
    * created from `seed`; in an existing one, only the identity is replaced.
+   *
+   * @param revision that of the offset from which the seed's identity was derived. An offset with another revision keeps
+   * its identity: a claim can arrive after later commits, even after its process has ended, and must not undo them.
    */
-  claim(pipeline: string, seed: OffsetSeed): Promise<Offset>;
+  claim(pipeline: string, seed: OffsetSeed, revision?: number): Promise<Offset>;
   /** Saves the offset atomically, fenced by epoch and then by revision. */
   commit(pipeline: string, offset: Offset): Promise<CommitResult>;
   /**

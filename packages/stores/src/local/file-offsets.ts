@@ -82,8 +82,8 @@ class FileOffsets implements OffsetStore {
     return this.#serialized(pipeline, (files) => newestOffset(files, pipeline));
   }
 
-  claim(pipeline: string, seed: OffsetSeed): Promise<Offset> {
-    return this.#serialized(pipeline, (files) => claim(files, pipeline, seed));
+  claim(pipeline: string, seed: OffsetSeed, revision?: number): Promise<Offset> {
+    return this.#serialized(pipeline, (files) => claim(files, pipeline, seed, revision));
   }
 
   async commit(pipeline: string, offset: Offset): Promise<CommitResult> {

@@ -22,6 +22,7 @@ import {
   MemoryInstances,
   type MemoryRecords,
 } from './memory-records.js';
+import { claimedOffset } from './claimed-offset.js';
 
 export interface MemoryOffsetsOptions {
   /**
@@ -58,13 +59,11 @@ class MemoryOffsets implements OffsetStore {
     return this.#run(pipeline, () => this.#storage.get(pipeline) ?? null);
   }
 
-  claim(pipeline: string, seed: OffsetSeed): Promise<Offset> {
+  claim(pipeline: string, seed: OffsetSeed, revision?: number): Promise<Offset> {
     return this.#run(pipeline, () => {
       const stored = this.#storage.get(pipeline);
       const epoch = this.#epochOf(pipeline) + 1;
-      const first = { ...seed, completed: [], epoch, revision: 0, savedAt: new Date().toISOString() };
-      const next = stored === undefined ? first : { ...stored, identity: seed.identity, epoch };
-      return this.#save(pipeline, next);
+      return this.#save(pipeline, claimedOffset(stored ?? null, epoch, seed, revision));
     });
   }
 

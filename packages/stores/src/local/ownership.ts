@@ -1,19 +1,21 @@
 import path from 'node:path';
 import type { CommitResult, Offset, OffsetSeed, RegisteredPipeline } from '@strandline/core';
+import { claimedOffset } from './claimed-offset.js';
 import type { EpochFiles } from './epoch-files.js';
 import { directoryName } from './pipeline-name.js';
 import { decode, encode, misplaced, pipelineOf } from './record.js';
 
 /** `fileOffsets` describes the guarantees of `claim` and `commit`. */
-export async function claim(files: EpochFiles, pipeline: string, seed: OffsetSeed): Promise<Offset> {
+export async function claim(
+  files: EpochFiles,
+  pipeline: string,
+  seed: OffsetSeed,
+  revision?: number,
+): Promise<Offset> {
   // Refuse an unreadable offset before taking an epoch, which would fence the newer release that owns it.
   await newestOffset(files, pipeline);
   const epoch = await takeEpoch(files);
-  const former = await newestOffset(files, pipeline, epoch);
-  const offset: Offset =
-    former === null
-      ? { ...seed, completed: [], epoch, revision: 0, savedAt: new Date().toISOString() }
-      : { ...former, identity: seed.identity, epoch };
+  const offset = claimedOffset(await newestOffset(files, pipeline, epoch), epoch, seed, revision);
   await files.write(epoch, encode(pipeline, offset));
   await files.removeBelow(epoch);
   return offset;

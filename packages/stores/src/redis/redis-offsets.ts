@@ -75,7 +75,7 @@ class RedisOffsets implements OffsetStore {
     return isAbsent ? null : decode(hash, key, this.name);
   }
 
-  async claim(pipeline: string, seed: OffsetSeed): Promise<Offset> {
+  async claim(pipeline: string, seed: OffsetSeed, revision?: number): Promise<Offset> {
     const key = this.#calls.keyOf(pipeline, 'offset');
     this.#attempts += 1;
     const attempt = String(this.#attempts);
@@ -88,6 +88,7 @@ class RedisOffsets implements OffsetStore {
         new Date().toISOString(),
         this.#claimant,
         attempt,
+        String(revision ?? ''),
       ],
     });
     return decode(

@@ -50,8 +50,8 @@ local none = missing or vacant == 'reset'
 `;
 
 /**
- * Arguments: identity, seed watermark, time, claimant, attempt. Each write is a single HSET, so it is atomic even if
- * the server stops during the script.
+ * Arguments: identity, seed watermark, time, claimant, attempt, and the revision that was read or an empty string. Each
+ * write is a single HSET, so it is atomic even if the server stops during the script.
  *
  * A claim that timed out can still arrive after a later claim by the same store, on a new connection, has succeeded. It
  * would raise the epoch again and fence its own process. The hash therefore records the last claimant and attempt, and
@@ -64,6 +64,8 @@ if last[1] ~= ARGV[4] or (counter(last[2]) or 0) < tonumber(ARGV[5]) then
   if none then
     redis.call('HSET', key, 'format', '${format}', 'identity', ARGV[1], 'watermark', ARGV[2], 'completed', '[]',
       'epoch', mine, 'revision', '0', 'savedAt', ARGV[3], 'claimant', ARGV[4], 'attempt', ARGV[5], 'vacant', '')
+  elseif ARGV[6] ~= '' and tonumber(ARGV[6]) ~= revision then
+    redis.call('HSET', key, 'epoch', mine, 'claimant', ARGV[4], 'attempt', ARGV[5], 'vacant', '')
   else
     redis.call('HSET', key, 'identity', ARGV[1], 'epoch', mine,
       'claimant', ARGV[4], 'attempt', ARGV[5], 'vacant', '')

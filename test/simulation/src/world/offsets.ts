@@ -57,8 +57,8 @@ export class SimulatedOffsets implements UsedMethods {
     return Promise.resolve(null);
   }
 
-  claim(pipeline: string, seed: OffsetSeed): Promise<Offset> {
-    return this.#calls.call(() => this.#world.offsets.claim(pipeline, seed));
+  claim(pipeline: string, seed: OffsetSeed, revision?: number): Promise<Offset> {
+    return this.#calls.call(() => this.#world.offsets.claim(pipeline, seed, revision));
   }
 
   commit(pipeline: string, offset: Offset): Promise<CommitResult> {
