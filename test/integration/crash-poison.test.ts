@@ -6,7 +6,7 @@ import { lettersIn } from './failing-shop.js';
 import { CommandFolder, CONFIG, type StrandlineCommand } from './strandline-command.js';
 
 /** More starts than it may take until the event is found. */
-const LIVES = 8;
+const LIVES = 9;
 /** So many processes one after the other, on a machine that may have two busy cores. */
 const PATIENCE = 120_000;
 
@@ -41,6 +41,7 @@ class Mine implements AsyncDisposable {
         deadLetters: deadLetters(${JSON.stringify(lettersIn(outbox.url))}),
         commitInterval: 10,
         async handle({ id, key }) {
+          if (key.startsWith('at once')) ${end};
           // Others are in flight beside it.
           if (key === 'poison') await new Promise((resolve) => setTimeout(resolve, 50));
           if (key === 'poison') ${end};
@@ -108,8 +109,8 @@ describe.each(
         failure: { error: { code: 'HANDLER_CRASH' } },
       });
       expect(behind).toMatchObject({ reason: 'behind', event: { id: follower } });
-      // Three ends at one place make it a suspect, the fourth convicts it; the first ones may have got on a little.
-      expect(lives).toBeGreaterThanOrEqual(5);
+      // Three ends at one place make it a suspect, two more convict it; the first ones may have got on a little.
+      expect(lives).toBeGreaterThanOrEqual(6);
       await waitUntil('the others are handled', () => new Set(mine.handled()).size === 3);
       expect(new Set(mine.handled())).toEqual(
         new Set([`a${String(a1)}`, `b${String(b3)}`, `c${String(c5)}`]),
@@ -138,5 +139,48 @@ test(
       expect(run.stderr + run.stdout).not.toContain('one at a time to find the cause');
     }
     expect(await mine.letters()).toEqual([]);
+  },
+);
+
+/** Starts processes until so many events are parked, and returns how many have crashed before that. */
+async function crashesUntilParked(mine: Mine, count: number): Promise<number> {
+  for (let crashes = 0; ; crashes += 1) {
+    expect(crashes, 'crashes until they were found').toBeLessThan(LIVES * count);
+    const run = mine.start();
+    const isParked = async (): Promise<boolean> => (await mine.letters()).length === count;
+    await waitUntil(
+      'it has crashed, or they are parked',
+      async () => run.child.exitCode !== null || isParked(),
+      {
+        deadlineMs: 60_000,
+        everyMs: 50,
+      },
+    );
+    if (await isParked()) return crashes;
+  }
+}
+
+test(
+  'sessions that call no handler are not crashes, and events that end the process at its first call are still found',
+  { timeout: PATIENCE },
+  async () => {
+    await using outbox = await testOutbox('postgres');
+    await using mine = new Mine(outbox, ENDS['process.exit']);
+    const killedWhenReady = async (): Promise<void> => {
+      const run = mine.start();
+      await run.says('"msg":"ready: running orders"');
+      run.child.kill('SIGKILL');
+      await run.exitCode();
+      expect(run.stderr + run.stdout).not.toContain('one at a time to find the cause');
+    };
+    await killedWhenReady();
+    expect(await mine.folder.start(['pause']).exitCode()).toBe(0);
+    const ids = await outbox.insert([{ key: 'at once a' }, { key: 'at once b' }]);
+    for (let life = 0; life < 4; life += 1) await killedWhenReady();
+    expect(await mine.folder.start(['resume']).exitCode()).toBe(0);
+
+    // Three begin the search, and each event takes two more.
+    expect(await crashesUntilParked(mine, 2)).toBeGreaterThanOrEqual(7);
+    expect(await mine.letters()).toMatchObject(ids.map((id) => ({ reason: 'crash', event: { id } })));
   },
 );

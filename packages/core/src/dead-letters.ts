@@ -109,13 +109,17 @@ export interface DeadLetterLimits {
  */
 export type DeadLetterResult = 'stored' | 'fenced' | 'full';
 
-/** What is known about recent crashes of the pipeline's owners. */
+/**
+ * What is known about recent crashes of the pipeline's owners. An owner has crashed if it called `suspect`, and not
+ * `release` after that. One that never called `suspect` has run no handler, so it neither extends nor ends a series.
+ */
 export interface CrashRecord {
-  /** The previous owner did not shut down gracefully. */
+  /** `inARow` is not 0. */
   readonly unclean: boolean;
   /**
-   * The number of consecutive crashes without progress: between their claims, either the saved watermark or the
-   * oldest of the released keys' first dead letters stayed the same. A dead letter does not hold back the watermark.
+   * The number of consecutive crashes with this `suspect` or, if there is none, without progress: between their claims,
+   * either the saved watermark or the oldest of the released keys' first dead letters stayed the same. A dead letter does
+   * not hold back the watermark.
    */
   readonly inARow: number;
   /** The `identity` of the event that was running alone when the process crashed; null if there was none. */
@@ -235,9 +239,9 @@ export interface DeadLetterStore {
     limit: number,
     recordDiscarded?: (events: readonly DiscardedEvent[]) => Promise<'stored' | 'fenced'>,
   ): Promise<number>;
-  /** Records the event that is now running alone, or null for none. */
+  /** Records that the owner calls handlers, and the event that is now running alone, or null for none. */
   suspect(fence: DeadLetterFence, identity: string | null): Promise<'stored' | 'fenced'>;
-  /** Records a graceful shutdown of the owner. */
+  /** Records a graceful shutdown of the owner. If it has called handlers, that ends a series of crashes. */
   release(fence: DeadLetterFence): Promise<void>;
   /** Reports pending migrations and, with `apply`, runs them, as `claim` does. Absent if the store has no schema. */
   migrate?(options: { readonly apply: boolean }): Promise<MigrationReport>;

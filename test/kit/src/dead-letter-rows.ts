@@ -53,6 +53,8 @@ export interface StoredPipeline {
 /** The release time of a key that an operator has released, which precedes every scheduled one. */
 export const AT_ONCE = 0;
 
+export const NO_CRASHES: CrashRecord = { unclean: false, inARow: 0, suspect: null };
+
 /** The contents of an in-memory dead-letter table, and the operations on them. */
 export class DeadLetterRows {
   readonly pipelines = new Map<string, StoredPipeline>();
@@ -74,11 +76,8 @@ export class DeadLetterRows {
     if (entry.epoch < epoch) {
       const oldestReleased = this.#oldestReleased(entry);
       const isSameLetter = oldestReleased !== null && oldestReleased === entry.oldestReleased;
-      const before = entry.watermark === watermark || isSameLetter ? entry.crashes.inARow : 0;
-      entry.crashes = entry.running
-        ? { unclean: true, inARow: before + 1, suspect: entry.suspect }
-        : { unclean: false, inARow: 0, suspect: null };
-      Object.assign(entry, { epoch, running: true, watermark, oldestReleased, suspect: null });
+      entry.crashes = crashesAfter(entry, entry.watermark === watermark || isSameLetter);
+      Object.assign(entry, { epoch, running: false, watermark, oldestReleased, suspect: null });
       for (const key of entry.keys.keys()) if (waitingOf(entry, key).length === 0) entry.keys.delete(key);
     }
     const keys = [...entry.keys].flatMap(([key, at]): ParkedKey[] => {
@@ -269,7 +268,7 @@ function emptyPipeline(): StoredPipeline {
     suspect: null,
     firstPlace: 1,
     nextPlace: 1,
-    crashes: { unclean: false, inARow: 0, suspect: null },
+    crashes: NO_CRASHES,
     oldestReleased: null,
     writes: 0,
     restore: 'none',
@@ -277,6 +276,12 @@ function emptyPipeline(): StoredPipeline {
     letters: new Map(),
     keys: new Map(),
   };
+}
+
+function crashesAfter({ running, suspect, crashes }: StoredPipeline, isStalled: boolean): CrashRecord {
+  if (!running) return isStalled ? crashes : NO_CRASHES;
+  const continues = suspect === null ? isStalled : suspect === crashes.suspect;
+  return { unclean: true, inARow: continues ? crashes.inARow + 1 : 1, suspect };
 }
 
 function unseen(entry: StoredPipeline, letters: readonly NewDeadLetter[]): NewDeadLetter[] {

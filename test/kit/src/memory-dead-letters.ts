@@ -5,6 +5,7 @@ import {
   byId,
   isHeld,
   DeadLetterRows,
+  NO_CRASHES,
   toLetter,
   waitingOf,
   type StoredLetter,
@@ -95,6 +96,7 @@ export class MemoryDeadLetters {
       suspect: (fence, identity) =>
         done(() =>
           this.#table.write(fence, (entry) => {
+            entry.running = true;
             entry.suspect = identity;
             return 'stored';
           }),
@@ -102,6 +104,7 @@ export class MemoryDeadLetters {
       release: (fence) =>
         done(() => {
           this.#table.write(fence, (entry) => {
+            if (entry.running) entry.crashes = NO_CRASHES;
             entry.running = false;
             entry.suspect = null;
           });

@@ -1,3 +1,4 @@
+import type { CrashRecord, DeadLetterStore } from '@strandline/core';
 import assert from 'node:assert/strict';
 import { assertFields } from '../assertions.js';
 import { closing } from '../case.js';
@@ -15,6 +16,16 @@ import {
 } from './fixtures.js';
 
 const next = { pipeline: PIPELINE, epoch: 2 };
+
+function record(inARow: number, suspect: string | null = null): CrashRecord {
+  return { unclean: inARow > 0, inARow, suspect };
+}
+
+/** Claims the store as an owner that has not called a handler yet. */
+async function start(store: DeadLetterStore, epoch: number, watermark = 'w0'): Promise<unknown> {
+  const result = await store.claim({ pipeline: PIPELINE, epoch }, watermark);
+  return result === 'fenced' ? result : result.crashes;
+}
 
 export function claimCases(each: Each): void {
   each('the first claim reports no keys and no crashes', async ({ backend }) => {
@@ -102,6 +113,7 @@ export function claimCases(each: Each): void {
     await client.retry(PIPELINE, { key: 'k' });
     await using successor = closing(backend.open());
     await successor.claim(next, 'w0');
+    await successor.suspect(next, null);
     assert.equal(await store.park(fence, 'k', lettersOf('k', 3, 3), 'behind', NO_LIMITS), 'fenced');
     assert.equal(await store.skip(fence, letter(event('s', 4), 'failed'), NO_LIMITS), 'fenced');
     assert.equal(await store.handled(fence, [head]), 'fenced');
@@ -122,12 +134,13 @@ export function claimCases(each: Each): void {
     });
   });
 
-  each('the crash record counts consecutive crashes at one watermark', async ({ store }) => {
+  each('the crash record counts consecutive crashes at one watermark', async ({ store, fence }) => {
     const claim = async (epoch: number, watermark: string): Promise<unknown> => {
-      const result = await store.claim({ pipeline: PIPELINE, epoch }, watermark);
-      return result === 'fenced' ? result : result.crashes;
+      const crashes = await start(store, epoch, watermark);
+      await store.suspect({ ...fence, epoch }, null);
+      return crashes;
     };
-    const record = (inARow: number): unknown => ({ unclean: inARow > 0, inARow, suspect: null });
+    await store.suspect(fence, null);
     assert.deepEqual(await claim(2, 'w0'), record(1));
     assert.deepEqual(await claim(3, 'w0'), record(2));
     assert.deepEqual(await claim(3, 'w0'), record(2)); // A repeated call has the same result.
@@ -147,8 +160,10 @@ export function claimCases(each: Each): void {
       const restart = async (): Promise<unknown> => {
         fence = { ...fence, epoch: fence.epoch + 1 };
         const result = await store.claim(fence, `w${String(fence.epoch)}`);
+        await store.suspect(fence, null);
         return result === 'fenced' ? result : result.crashes.inARow;
       };
+      await store.suspect(fence, null);
       await parked(claimed, 'stays parked', 1, 1);
       await parked(claimed, 'a', 2, 3);
       await parked(claimed, 'b', 4, 5);
@@ -166,6 +181,33 @@ export function claimCases(each: Each): void {
       assert.deepEqual([await restart(), await restart()], [0, 1]);
     },
   );
+
+  each(
+    'an owner that calls no handler neither extends nor ends a series of crashes',
+    async ({ store, fence }) => {
+      assert.deepEqual(await start(store, 2), record(0));
+      await store.suspect({ ...fence, epoch: 2 }, 'x');
+      assert.deepEqual(await start(store, 3), record(1, 'x'));
+      assert.deepEqual(await start(store, 4), record(1, 'x'));
+      await store.release({ ...fence, epoch: 4 });
+      assert.deepEqual(await start(store, 5), record(1, 'x'));
+      // Progress still ends it.
+      assert.deepEqual(await start(store, 6, 'w1'), record(0));
+    },
+  );
+
+  each('the crash record of a suspect counts only the crashes during its call', async ({ store, fence }) => {
+    const crash = async (epoch: number, suspect: string | null, watermark = 'w0'): Promise<unknown> => {
+      await store.suspect({ ...fence, epoch }, suspect);
+      return start(store, epoch + 1, watermark);
+    };
+    assert.deepEqual(await crash(1, null), record(1));
+    assert.deepEqual(await crash(2, null), record(2));
+    assert.deepEqual(await crash(3, 'x'), record(1, 'x'));
+    assert.deepEqual(await crash(4, 'y'), record(1, 'y'));
+    // Other keys may have moved the watermark meanwhile.
+    assert.deepEqual(await crash(5, 'y', 'w1'), record(2, 'y'));
+  });
 
   each('the crash record names the event that was running alone', async ({ store, fence }) => {
     const claim = async (epoch: number): Promise<unknown> => {

@@ -1,15 +1,19 @@
-import { identityOf, type CrashRecord, type OutboxEvent, type Strand } from '@strandline/core';
+import { identityOf, readThrown, type CrashRecord, type OutboxEvent, type Strand } from '@strandline/core';
+import { within } from '@strandline/core/timing';
 import { eventsIn, NOT_CALLED, type AnyHandler } from '../engine/handlers.js';
 import type { SessionContext } from '../engine/session-context.js';
 import { HandlerCrashError } from '../../support/errors.js';
-import type { DeadLetterTable } from './table.js';
+import { RECORD_WAIT, type DeadLetterTable } from './table.js';
 
 /** Consecutive crashes without progress that make the pending events suspects. */
 const SUSPICIOUS = 3;
+/** Consecutive crashes during one event's call that blame it. One is no evidence: any kill finds some event running. */
+const CONCLUSIVE = 2;
 
 /**
- * Finds the event whose handler ends the process. After repeated crashes without progress, events run one at a time, each
- * recorded in the table before its call. The one on record after the next crash fails without being called.
+ * Finds the event whose handler ends the process. Only a session that calls handlers can count as a crash, so it says so
+ * in the table before its first call. After repeated crashes without progress, events run one at a time, each recorded in
+ * the table before its call. One that is on record at two crashes in a row fails without being called again.
  */
 export class CrashDetector {
   readonly #context: SessionContext;
@@ -22,12 +26,15 @@ export class CrashDetector {
   /** Dead letters that have crashed the process before. */
   readonly #watched = new WeakSet<OutboxEvent>();
   #isWatching = false;
+  #hasAnnounced = false;
+  /** The writes that the next call waits for. */
+  #awaited = 0;
 
   constructor(context: SessionContext, table: DeadLetterTable, { suspect, inARow }: CrashRecord) {
     this.#context = context;
     this.#table = table;
     this.#crashes = inARow;
-    this.#culprit = suspect;
+    this.#culprit = inARow >= CONCLUSIVE ? suspect : null;
     if (suspect === null && inARow < SUSPICIOUS) return;
     this.#left = context.config.window.events;
     context.executor.slots.isExclusive = true;
@@ -41,7 +48,22 @@ export class CrashDetector {
     return this.#left > 0;
   }
 
-  /** The head runs alone and on record, so that one more crash is enough to identify it. */
+  /** To be asked only when a call is ready to start. After a refusal, the session dispatches again by itself. */
+  readonly mayCall = (): boolean => {
+    if (!this.#hasAnnounced) void this.delayCalls(this.#table.announceCalls());
+    this.#hasAnnounced = true;
+    return this.#awaited === 0;
+  };
+
+  /** Starts no call until a write has ended, because the call may end the process. */
+  async delayCalls(write: Promise<void>): Promise<void> {
+    this.#awaited += 1;
+    await within(RECORD_WAIT, write);
+    this.#awaited -= 1;
+    this.#context.advance();
+  }
+
+  /** The head runs alone and on record, so that a crash makes it the suspect at once. */
   watch(strand: Strand): void {
     this.#isWatching = true;
     this.#watched.add(strand.head.event);
@@ -98,6 +120,11 @@ export class CrashDetector {
       await this.#table.call((store, fence) => store.suspect(fence, null));
     }
   }
+}
+
+/** Whether a call has failed because its event was blamed. */
+export function isCrash(error: unknown): boolean {
+  return readThrown(error).isError && error instanceof HandlerCrashError;
 }
 
 /** The stored identity of a suspect. */

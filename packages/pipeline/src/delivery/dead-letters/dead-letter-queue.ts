@@ -6,7 +6,7 @@ import type { SessionContext } from '../engine/session-context.js';
 import { Tasks } from '../../support/promises.js';
 import { AheadProbes } from './ahead-probes.js';
 import { CatchUp } from './catch-up.js';
-import { CrashDetector } from './crash-detector.js';
+import { CrashDetector, isCrash } from './crash-detector.js';
 import { FollowerWriter } from './follower-writer.js';
 import { HeadWriter } from './head-writer.js';
 import { Isolation } from './isolation.js';
@@ -58,6 +58,7 @@ export class DeadLetterQueue {
   readonly probes: AheadProbes;
   readonly #context: SessionContext;
   readonly #claimed: ClaimedTable;
+  readonly #committer: Committer;
   readonly #keys = new StoredKeys();
   readonly #released: ReleasedKeys;
   readonly #pages: LoadedPages;
@@ -83,6 +84,7 @@ export class DeadLetterQueue {
     const parts = { ...base, catchUp, followers, crashes, released };
     this.#context = context;
     this.#claimed = claimed;
+    this.#committer = session.committer;
     this.table = table;
     this.catchUp = catchUp;
     this.followers = followers;
@@ -160,6 +162,7 @@ export class DeadLetterQueue {
     if (strand.origin === 'log') this.heads.exhausted(strand, error);
     else if (strand.origin === 'table') this.#pages.exhausted(strand, error);
     else this.probes.stopped(strand);
+    if (isCrash(error)) void this.crashes.delayCalls(this.#saveCulprit());
   }
 
   readonly settled = (): void => {
@@ -195,6 +198,15 @@ export class DeadLetterQueue {
     await this.#lookAhead.tasks.idle();
     await this.#releaser.tasks.idle();
     await this.#writes.idle();
+  }
+
+  /**
+   * The crash record names one event. If a second fatal event ran before the first was stored, each would replace the other
+   * there forever. A skipped event also needs the offset, or it would run again.
+   */
+  async #saveCulprit(): Promise<void> {
+    await this.#writes.idle();
+    if (!this.#stopping.signal.aborted) await this.#committer.commit();
   }
 
   #stopped(strand: Strand): void {

@@ -1,7 +1,6 @@
 import {
   invariant,
   isUndeliverable,
-  readThrown,
   type DeadLetterResult,
   type NewDeadLetter,
   type Strand,
@@ -9,10 +8,10 @@ import {
 import type { HaltedKeys } from '../engine/halted-keys.js';
 import type { SessionContext } from '../engine/session-context.js';
 import { errorFields } from '../../support/error-fields.js';
-import { HandlerCrashError } from '../../support/errors.js';
 import type { Tasks } from '../../support/promises.js';
 import { emit } from '../../telemetry/channels.js';
 import type { CatchUp } from './catch-up.js';
+import { isCrash } from './crash-detector.js';
 import { failureOf, lastFailureOf, scheduleRetry } from './failure.js';
 import type { ReleasedKeys } from './released-keys.js';
 import { saveAttempts, type SavedAttempts } from './saved-attempts.js';
@@ -64,7 +63,7 @@ export class HeadWriter {
       this.#halt(strand, error);
       return;
     }
-    const reason = readThrown(error).isError && error instanceof HandlerCrashError ? 'crash' : 'failed';
+    const reason = isCrash(error) ? 'crash' : 'failed';
     const letter: NewDeadLetter = { event, reason, failure: failureOf(strand, error) };
     void this.#store(strand, letter, onFailure, () => {
       this.#halt(

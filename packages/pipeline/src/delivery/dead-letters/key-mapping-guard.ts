@@ -33,20 +33,14 @@ export async function checkKeyMapping(
   if (mapping === undefined) return false;
   const { store, fence } = claimed;
   const record = store.keyMappings?.();
-  try {
-    const recorded = await record?.load(fence.pipeline).catch(unlessMissing(context.log));
-    await compare(mapping, recorded ?? null, { ...context, config, store, parkedKeys: claimed.keys.length });
-    const isChanged = typeof recorded === 'string' && recorded !== mapping.description;
-    const hasMoved = (isChanged || mapping.isComputed) && (await moveToKeys(config, claimed, context));
-    if (isChanged) await beforeChange();
-    if (recorded !== undefined && recorded !== mapping.description)
-      await record?.save(fence, mapping.description).catch(unlessMissing(context.log));
-    return hasMoved;
-  } catch (error) {
-    // A start that ends here must not count as a crash of a handler.
-    await store.release(fence).catch(() => undefined);
-    throw error;
-  }
+  const recorded = await record?.load(fence.pipeline).catch(unlessMissing(context.log));
+  await compare(mapping, recorded ?? null, { ...context, config, store, parkedKeys: claimed.keys.length });
+  const isChanged = typeof recorded === 'string' && recorded !== mapping.description;
+  const hasMoved = (isChanged || mapping.isComputed) && (await moveToKeys(config, claimed, context));
+  if (isChanged) await beforeChange();
+  if (recorded !== undefined && recorded !== mapping.description)
+    await record?.save(fence, mapping.description).catch(unlessMissing(context.log));
+  return hasMoved;
 }
 
 async function moveToKeys(

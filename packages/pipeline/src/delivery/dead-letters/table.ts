@@ -13,7 +13,7 @@ import {
   type ParkedKey,
   type Position,
 } from '@strandline/core';
-import { pause } from '@strandline/core/timing';
+import { pause, within } from '@strandline/core/timing';
 import { storedAs, type PipelineConfig } from '../../config/config.js';
 import type { SessionContext } from '../engine/session-context.js';
 import { precedesLog } from '../../support/earlier-position.js';
@@ -31,6 +31,8 @@ const PRUNE_EVERY = 10_000;
 const PRUNE_CHUNK = 1_000;
 /** From this many on, handled dead letters are deleted at once if possible. Fewer stay visible until the next deletion. */
 const BULK = 100;
+/** The most milliseconds that handler calls wait for a write of the crash detection. */
+export const RECORD_WAIT = 5_000;
 /** Dead letters stored per transaction. */
 export const WRITE_CHUNK = 500;
 
@@ -77,6 +79,7 @@ export class DeadLetterTable {
   #settledTo: Position | null = null;
   #prunedAt = 0;
   #pruning: Promise<void> | null = null;
+  #announcing: Promise<unknown> | null = null;
   #closed = false;
 
   /** @param stopping once it aborts, failed calls are not retried */
@@ -177,12 +180,26 @@ export class DeadLetterTable {
     });
   }
 
+  /**
+   * Records that this session is about to call handlers, so that its end can count as a crash. It makes one attempt, because
+   * delivery must not depend on the table. Without the record, one crash goes uncounted.
+   */
+  async announceCalls(): Promise<void> {
+    const { store, fence } = this.#claimed;
+    const writing = store.suspect(fence, null).catch((error: unknown) => {
+      this.#context.log.debug({ err: errorFields(error) }, 'cannot record the first handler call');
+    });
+    await (this.#announcing = within(RECORD_WAIT, writing));
+  }
+
   /** @param graceful records that the next owner need not suspect a crash */
   async close(graceful: boolean): Promise<void> {
     const { log } = this.#context;
     this.#closed = true;
     await this.#pruning;
     if (!graceful) return;
+    // It would undo the release if it arrived second.
+    await this.#announcing;
     await this.#claimed.store.release(this.#claimed.fence).catch((error: unknown) => {
       log.warn(
         { err: errorFields(error) },

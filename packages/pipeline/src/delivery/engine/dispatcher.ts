@@ -21,6 +21,7 @@ export class Dispatcher {
   calling = false;
   readonly #context: SessionContext;
   readonly #handle: AnyHandler;
+  readonly #mayCall: () => boolean;
   readonly #outcomes: Outcomes;
   readonly #batchOutcomes: BatchOutcomes;
   readonly #linger: Linger;
@@ -33,12 +34,19 @@ export class Dispatcher {
   /** Created on demand, so that `pump` checks for idleness only during a drain. */
   #idle: Condition | null = null;
 
-  constructor(context: SessionContext, handle: Handler | BatchHandler, exhausted: OnExhausted) {
+  /** @param mayCall asked when a call is ready to start. After a refusal, its owner must call `pump`. */
+  constructor(
+    context: SessionContext,
+    handle: Handler | BatchHandler,
+    exhausted: OnExhausted,
+    mayCall = (): boolean => true,
+  ) {
     const { config, labels, scope } = context;
     const dispatch = this.pump.bind(this);
     this.#context = context;
     this.gate = context.gate;
     this.#handle = handle as AnyHandler;
+    this.#mayCall = mayCall;
     this.#outcomes = new Outcomes(context, exhausted, dispatch);
     this.#batchOutcomes = new BatchOutcomes(context, this.#outcomes);
     // A replay reads a backlog, and its last batch would wait for events that never come.
@@ -104,7 +112,7 @@ export class Dispatcher {
 
   #startStrand(wall: number): boolean {
     const { executor, scope } = this.#context;
-    if (!executor.canTake || !this.gate.allows()) return false;
+    if (!executor.canTake || !this.#mayCall() || !this.gate.allows()) return false;
     const strand = executor.take(this.gate.nextProbe());
     if (strand === null) return false;
     this.#call(strand, null, scope.isBatched ? strand.inFlightEvents() : null, wall);
@@ -113,7 +121,7 @@ export class Dispatcher {
 
   #startBatch(batches: CrossKeyBatches, wall: number): boolean {
     const hasLive = batches.canTake('live') && !this.#lingers(batches);
-    if (!(hasLive || batches.canTake('stored')) || !this.gate.allows()) return false;
+    if (!(hasLive || batches.canTake('stored')) || !this.#mayCall() || !this.gate.allows()) return false;
     const batch = batches.take(this.gate.nextProbe(), !hasLive);
     const first = batch?.strands[0];
     if (batch === null || first === undefined) return false;

@@ -14,6 +14,7 @@ import { Committer } from '../engine/committer.js';
 import { Dispatcher } from '../engine/dispatcher.js';
 import { HaltedKeys } from '../engine/halted-keys.js';
 import { refusingUndeliverable } from '../engine/handlers.js';
+import type { OnExhausted } from '../engine/outcomes.js';
 import { SessionContext, type ContextOptions } from '../engine/session-context.js';
 import type { OpenedHistory } from '../history/open-history.js';
 import { Recorder } from '../history/recorder.js';
@@ -97,7 +98,7 @@ export class Session implements SessionView {
     this.admission = new Admission(context, { backpressure, committer, deadLetters, recorder, earlier });
     const handle =
       deadLetters === null ? context.config.handle : refusingUndeliverable(deadLetters.crashes.handler());
-    this.dispatcher = new Dispatcher(context, handle, (strand, error) => {
+    const exhausted: OnExhausted = (strand, error) => {
       const ending = failWith?.(strand, error);
       if (ending === 'skip') this.executor.failures.skip(strand);
       else if (ending !== undefined) {
@@ -105,7 +106,8 @@ export class Session implements SessionView {
         this.shutdown.begin(ending);
       } else if (this.deadLetters === null) this.halted.halt(strand, error);
       else this.deadLetters.exhausted(strand, error);
-    });
+    };
+    this.dispatcher = new Dispatcher(context, handle, exhausted, deadLetters?.crashes.mayCall);
     this.controls = controls === undefined ? null : new ControlSync(context, controls, this.backpressure);
     this.keeper = options.replayOf === undefined ? new OffsetKeeper(context, this.committer) : null;
     this.interventions = new Interventions(context, this.deadLetters, this.controls);

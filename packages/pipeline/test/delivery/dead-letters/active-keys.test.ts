@@ -31,7 +31,11 @@ describe('a healthy key whose first event lies between failing keys is probed fo
 
 it('probes keys from beyond the window during crash detection', async () => {
   const harness = withBadKeys();
-  for (const epoch of [1, 2, 3]) await harness.table.store().claim({ pipeline: 'shop', epoch }, 'p0');
+  const store = harness.table.store();
+  for (const epoch of [1, 2, 3]) {
+    await store.claim({ pipeline: 'shop', epoch }, 'p0');
+    await store.suspect({ pipeline: 'shop', epoch }, null);
+  }
   await harness.start(SMALL);
   harness.put([...keysOf('bad', 400), 'good']);
   await pass(500);

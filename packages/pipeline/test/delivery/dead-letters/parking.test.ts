@@ -483,15 +483,23 @@ describe('parking.schedule', () => {
   });
 });
 
-/** Records sessions that crashed without progress, the last one while it was handling `suspect`. */
-async function crash({ store }: FaultyDeadLetters, times: number, suspect?: string): Promise<void> {
-  for (let n = 0; n < times; n += 1)
-    await store.claim({ pipeline: 'shop', epoch: (lastEpoch += 1) }, position(0));
-  if (suspect !== undefined) await store.suspect({ pipeline: 'shop', epoch: lastEpoch }, suspect);
+/** Records sessions that crashed without progress, each while it was handling `suspect`. */
+async function crash(
+  { store }: FaultyDeadLetters,
+  times: number,
+  suspect: string | null = null,
+): Promise<void> {
+  for (let n = 0; n < times; n += 1) {
+    const fence = { pipeline: 'shop', epoch: (lastEpoch += 1) };
+    await store.claim(fence, position(0));
+    await store.suspect(fence, suspect);
+  }
+  store.suspect.mockClear();
 }
 
+/** The records after the one that announces the session's first call. */
 function suspectsOf({ store }: FaultyDeadLetters): (string | null)[] {
-  return store.suspect.mock.calls.map(([, suspect]) => suspect);
+  return store.suspect.mock.calls.slice(1).map(([, suspect]) => suspect);
 }
 
 describe('an event whose handler ends the process', () => {
@@ -506,7 +514,7 @@ describe('an event whose handler ends the process', () => {
 
     const [, killer] = events('abc');
     if (killer === undefined) throw new Error('no event');
-    await crash(table, 4, nameOf(killer));
+    await crash(table, 2, nameOf(killer));
     const next = await new Setup(table).start();
     next.stream.give(events('abcb'), 5);
     await settled(next, 5);
@@ -518,11 +526,63 @@ describe('an event whose handler ends the process', () => {
     await next.stop();
   });
 
+  it.each(['park', 'skip'] as const)(
+    'is stored and saved before the next event can end the process (%s)',
+    async (onFailure) => {
+      const table = new FaultyDeadLetters();
+      await crash(table, 2, events('a').map(nameOf)[0]);
+      const setup = new Setup(table, { onFailure, commitInterval: 60_000 });
+      const atCall: unknown[] = [];
+      await setup.start(() => void atCall.push(table.all.length, setup.session?.committer.watermark));
+      setup.stream.give(events('ab'), 3);
+      await until('the next event is called', () => atCall.length > 0);
+      expect(atCall).toEqual([1, position(1)]);
+      await setup.stop();
+    },
+  );
+
+  it('is not blamed for a single crash during its call', async () => {
+    const table = new FaultyDeadLetters();
+    await crash(table, 3);
+    await crash(table, 1, events('a').map(nameOf)[0]);
+    const setup = await new Setup(table).start();
+    setup.stream.give(events('ab'), 3);
+    await settled(setup, 3);
+    expect(setup.seen).toEqual(['1', '2']);
+    expect(suspectsOf(table)).toHaveLength(4);
+    await setup.stop();
+  });
+
+  it('is not searched for after sessions that called no handler', async () => {
+    const table = new FaultyDeadLetters();
+    table.store.release.mockRejectedValue(new Error('unreachable'));
+    for (let n = 0; n < 3; n += 1) await (await new Setup(table).start()).stop();
+    const setup = await new Setup(table).start();
+    expect(setup.session?.deadLetters?.status().suspecting).toBe(false);
+    await setup.stop();
+  });
+
+  it('cannot run before its session is on record, unless the table fails', async () => {
+    const setup = await new Setup().start();
+    const answer = gate();
+    const { suspect } = setup.table.store;
+    suspect.mockReturnValueOnce(answer.promise.then(() => Promise.reject(new Error('unreachable'))));
+    setup.stream.give(events('ab'), 3);
+    await until('the record is being written', () => suspect.mock.calls.length === 1);
+    expect(setup.seen).toEqual([]);
+    answer.open();
+    await settled(setup, 3);
+    expect(setup.seen).toEqual(['1', '2']);
+    expect(suspect).toHaveBeenCalledOnce();
+    await setup.stop();
+  });
+
   it('is not suspected by a process that has only lost its ownership', async () => {
     const { store } = new FaultyDeadLetters();
     const process = () => ({ name: 'shop', deadLetters: store });
     const crashesAt = async (config: object, epoch: number) => {
       const claimed = await claimTable(config as never, { epoch, watermark: position(0) } as never);
+      await store.suspect({ pipeline: 'shop', epoch }, null);
       return claimed === 'fenced' ? claimed : claimed?.crashes.inARow;
     };
     const survivor = process();

@@ -23,7 +23,7 @@ export async function claim(
   const taken = owner.epoch === fence.epoch ? owner : takenBy(owner, fence.epoch, watermark, oldestReleased);
   if (taken !== owner) {
     await session.run(
-      `update ${tables.owners} set epoch = ?, running = 1, watermark = ?, crashes = ?, crash_suspect = ?,
+      `update ${tables.owners} set epoch = ?, running = 0, watermark = ?, crashes = ?, crash_suspect = ?,
         suspect = null where id = ?`,
       [
         taken.epoch,
@@ -51,9 +51,16 @@ function takenBy(owner: Owner, epoch: number, watermark: string, oldestReleased:
   const stalled =
     owner.progress.claimedAt === watermark ||
     (oldestReleased !== undefined && owner.progress.oldestReleased === oldestReleased);
-  const crashes = owner.running ? (stalled ? owner.crashes : 0) + 1 : 0;
   const progress = { ...owner.progress, claimedAt: watermark, oldestReleased };
-  return { ...owner, epoch, progress, crashes, crashSuspect: owner.running ? owner.suspect : null };
+  return { ...owner, epoch, progress, ...crashesAfter(owner, stalled) };
+}
+
+/** The crash record once this owner has been replaced. */
+function crashesAfter(owner: Owner, stalled: boolean): Pick<Owner, 'crashes' | 'crashSuspect'> {
+  const { running, suspect, crashes, crashSuspect } = owner;
+  if (!running) return stalled ? { crashes, crashSuspect } : { crashes: 0, crashSuspect: null };
+  const continues = suspect === null ? stalled : suspect === crashSuspect;
+  return { crashes: continues ? crashes + 1 : 1, crashSuspect: suspect };
 }
 
 async function insertOwner(
@@ -98,7 +105,7 @@ async function parkedKeys(
   }
 }
 
-/** Records the event that is being handled in isolation, as the suspect if the process crashes. */
+/** From now on an end without `release` is a crash. Its suspect is the event that is being handled in isolation, if any. */
 export async function noteSuspect(
   session: SqlSession,
   tables: Tables,
@@ -107,16 +114,19 @@ export async function noteSuspect(
 ): Promise<'stored' | 'fenced'> {
   const owner = await fencedOwner(session, tables, fence);
   if (owner === 'fenced') return 'fenced';
-  await session.run(`update ${tables.owners} set suspect = ? where id = ?`, [
+  await session.run(`update ${tables.owners} set running = 1, suspect = ? where id = ?`, [
     toStoredOrNull(identity),
     owner.id,
   ]);
   return 'stored';
 }
 
-/** Records a graceful shutdown. A former owner's call is ignored. */
+/** Records a graceful shutdown. It is ignored from a former owner, and from one that has called no handler. */
 export async function release(session: SqlSession, tables: Tables, fence: DeadLetterFence): Promise<void> {
   const owner = await lockOwner(session, tables, fence.pipeline);
-  if (owner === null || owner.epoch > fence.epoch) return;
-  await session.run(`update ${tables.owners} set running = 0, suspect = null where id = ?`, [owner.id]);
+  if (owner === null || owner.epoch > fence.epoch || !owner.running) return;
+  await session.run(
+    `update ${tables.owners} set running = 0, suspect = null, crashes = 0, crash_suspect = null where id = ?`,
+    [owner.id],
+  );
 }

@@ -13,14 +13,14 @@ export interface Owner {
   readonly pipeline: string;
   /** The highest epoch that has claimed it. */
   readonly epoch: number;
-  /** The owner of that epoch has not shut down gracefully. */
+  /** The owner of that epoch has begun to call handlers, and has not shut down gracefully. */
   readonly running: boolean;
   readonly progress: OwnerProgress;
   /** Differs after a failover of the database. */
   readonly server: string;
-  /** Consecutive crashes without progress, up to that of the previous owner. */
+  /** `CrashRecord.inARow` at the last claim. */
   readonly crashes: number;
-  /** The event that the previous owner was handling in isolation when it crashed. */
+  /** The event that was being handled in isolation at the last of those crashes. */
   readonly crashSuspect: string | null;
   readonly suspect: string | null;
   /** Dead letters that are waiting or skipped. `limits.inAll` applies to this count. */
