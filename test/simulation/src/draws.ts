@@ -12,7 +12,9 @@ export type Purpose =
   | 'lost request'
   | 'restart'
   | 'culprit'
-  | 'report';
+  | 'report'
+  | 'first call'
+  | 'first call time';
 
 const PURPOSES: readonly Purpose[] = [
   'handler',
@@ -28,6 +30,8 @@ const PURPOSES: readonly Purpose[] = [
   'restart',
   'culprit',
   'report',
+  'first call',
+  'first call time',
 ];
 
 /**

@@ -1,3 +1,4 @@
+import { named } from './outage-scenario.js';
 import type { Scenario } from './scenario.js';
 
 /** A minimized regression schedule. It once broke a promise in the product, or detects a mutation that few seeds do. */
@@ -23,6 +24,34 @@ const options = {
 
 /** Played in every run. Unlike seeds, they keep their meaning when the drawing of scenarios changes. */
 export const found: readonly FoundScenario[] = [
+  {
+    name: 'seed 10099: failed starts counted as crashes, and one kill then parked a healthy event',
+    scenario: {
+      seed: 10099,
+      keys: named('k', 11),
+      processes: 1,
+      commits: [{ at: 41, keys: named('k', 11) }],
+      ownership: 'lock',
+      ownEnd: false,
+      behaviour: { ...behaviour, answersAtOnce: 0.3 },
+      poison: null,
+      options: {
+        ...options,
+        concurrency: 3,
+        attempts: 5,
+        initialDelay: 10,
+        jitter: 'full',
+        commitInterval: 100,
+      },
+      faults: [
+        { at: 40, kind: 'outage', lasts: 3_000 },
+        { at: 1_686, kind: 'kill', member: 0 },
+        { at: 1_686, kind: 'try now', member: 0, key: 'k6' },
+      ],
+      checkpoints: true,
+      unattended: { kind: 'outage', poisonKeys: [], breakerKeys: 3, defers: 0 },
+    },
+  },
   {
     name: 'seed 919555: a wall clock that was set back hid a freeze from the next handler call',
     scenario: {
@@ -152,7 +181,7 @@ export const found: readonly FoundScenario[] = [
         jitter: 'full',
         handlerTimeout: 15,
       },
-      faults: [{ at: 217, kind: 'cut', member: 0, lasts: 5 }],
+      faults: [{ at: 206, kind: 'cut', member: 0, lasts: 5 }],
     },
   },
   {

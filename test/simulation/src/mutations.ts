@@ -196,6 +196,18 @@ const delivery: readonly Mutation[] = [
     becomes: '',
   },
   {
+    name: 'a session that calls no handler counts as a crash',
+    file: 'test-kit/dead-letter-rows.js',
+    line: '{ epoch, running: false, watermark,',
+    becomes: '{ epoch, running: true, watermark,',
+  },
+  {
+    name: 'one crash is enough to blame an event',
+    file: 'pipeline/delivery/dead-letters/crash-detector.js',
+    line: 'const CONCLUSIVE = 2;',
+    becomes: 'const CONCLUSIVE = 1;',
+  },
+  {
     name: 'a process that stood still trusts its memory',
     file: 'pipeline/delivery/engine/ownership-guard.js',
     line: 'const STALL = 1_000;',

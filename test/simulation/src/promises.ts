@@ -1,5 +1,6 @@
 import type { Offset, OutboxEvent, Position, StoredCheckpoint } from '@strandline/core';
 import type { Machine } from './clock.js';
+import { exempt } from './exemptions.js';
 import { compare, LOG_START, type Log, type Row } from './world/log.js';
 
 /** The observed state of one row. */
@@ -26,6 +27,8 @@ interface Hold {
 
 /** Milliseconds within which an owner must notice a hold from another process, once the faults are over. */
 const HOLD_NOTICED_WITHIN = 1_500;
+/** The crashes after which events run alone, and after which one of them may be blamed. */
+const CRASHES = { search: 3, blame: 5 };
 /** The name under which all keys are held. */
 export const ALL_KEYS = '*';
 
@@ -62,6 +65,8 @@ export class Promises {
   readonly #keys = new Map<string, KeyState>();
   readonly #running = new Map<Machine, Running>();
   readonly #holds = new Map<string, Hold>();
+  /** The epochs of the sessions that have had a handler to call. No other session can have crashed. */
+  readonly #calling = new Set<number>();
   readonly #now: () => number;
   /** The time at which the faults ended. */
   quietSince = Infinity;
@@ -102,7 +107,8 @@ export class Promises {
   /** An offset whose checkpoint could not be stored does not count: the owner may begin at the last one that was. */
   #fallBack({ watermark, completed }: Offset): void {
     const stored = this.#checkpoint;
-    if (stored === null || this.#named === undefined || this.#named === stored.id) return;
+    if (stored === null || this.#named === undefined) return;
+    if (!exempt('resumeAtCheckpoint', this.#named !== stored.id)) return;
     if (compare(stored.watermark, this.#savedWatermark) < 0) this.#savedWatermark = stored.watermark;
     const covered = new Set(this.#covered(watermark, completed));
     const takenBack = this.#log.rows.filter((row) => !covered.has(row) && this.#of(row).isAcknowledged);
@@ -152,18 +158,20 @@ export class Promises {
   }
 
   /**
-   * Checks the number of unsettled events against its limit. A failed head admits the log up to its key's dead letters, and
-   * after a resume at an older checkpoint that includes the rows that were taken back.
+   * Checks the number of unsettled events against the window. A failed head admits the log up to its key's dead letters: one
+   * more window of events that an earlier owner settled but did not save, and the rows that a checkpoint has taken back.
    */
   holds(unsettled: number, limit: number): void {
-    const window = limit + this.#takenBack;
+    const mayCatchUp = exempt('catchUpWindow', this.seen.terms > 1 && this.seen.parked > 0);
+    const window = mayCatchUp ? 2 * limit + this.#takenBack : limit;
     this.#require(
       unsettled <= window,
       `6: ${String(unsettled)} events are admitted, and ${String(window)} may be`,
     );
   }
 
-  ended(machine: Machine, rows: readonly Row[], hasSucceeded: boolean): void {
+  /** @param isSuspect the call was made during a search for the event that crashes the process */
+  ended(machine: Machine, rows: readonly Row[], hasSucceeded: boolean, isSuspect: boolean): void {
     const key = rows[0]?.event.key ?? '';
     this.#trace(() => `${machine.name} ${hasSucceeded ? 'is done with' : 'fails with'} ${namesOf(rows)}`);
     this.#runningIn(machine).delete(key);
@@ -171,12 +179,25 @@ export class Promises {
     for (const row of rows) {
       const state = this.#of(row);
       state.hasSucceeded = true;
-      if (this.#owner !== machine || state.letter !== 'none') continue;
+      if (this.#owner !== machine || state.letter !== 'none' || exempt('repeatedSuspect', isSuspect))
+        continue;
       state.settledIn = this.seen.terms;
       state.settledAt = this.#now();
     }
     // A call that a former owner finishes does not affect the new owner's sequence.
     if (this.#owner === machine) this.#keyOf(key).last = rows.at(-1)?.nth ?? NaN;
+  }
+
+  /** A session is about to call a handler. */
+  calls(epoch: number): void {
+    this.#calling.add(epoch);
+  }
+
+  /** A session looks for an event that ends the process, or blames one. */
+  suspects(step: keyof typeof CRASHES): void {
+    const earlier = this.#calling.size - 1;
+    if (earlier < CRASHES[step])
+      this.broken ??= `too few crashes: a ${step} follows ${String(earlier)} sessions that called handlers`;
   }
 
   handlersIn(machine: Machine): number {
@@ -208,7 +229,7 @@ export class Promises {
       const { settledIn, settledAt, isAcknowledged, letter } = this.#of(row);
       // A row can settle between the reading of the watermark and the send, though no time passes.
       const isSettled = (settledIn === this.seen.terms && settledAt < this.#now()) || isAcknowledged;
-      return isSettled && letter === 'none' && !covered.has(row);
+      return isSettled && !covered.has(row) && !exempt('repeatedDeadLetter', letter !== 'none');
     });
     this.#require(
       forgotten === undefined,
@@ -308,7 +329,8 @@ export class Promises {
 
   #checkHold(machine: Machine, key: string, hold: Hold | undefined): void {
     if (hold === undefined) return;
-    const heard = this.#now() - Math.max(hold.since, this.quietSince) > HOLD_NOTICED_WITHIN;
+    const since = exempt('unreadHold', hold.since < this.quietSince) ? this.quietSince : hold.since;
+    const heard = this.#now() - since > HOLD_NOTICED_WITHIN;
     this.#require(
       !hold.known.has(machine) && !heard,
       `of operators: a handler of key ${key} starts though it is held, and its process knows`,
@@ -318,7 +340,11 @@ export class Promises {
   #checkOrder(key: string, rows: readonly Row[]): void {
     const state = this.#keyOf(key);
     const [head] = rows;
-    if (state.term !== this.seen.terms && head !== undefined && head.nth <= state.last) {
+    if (
+      exempt('repeatedSuffix', state.term !== this.seen.terms) &&
+      head !== undefined &&
+      head.nth <= state.last
+    ) {
       // Each new session may repeat a suffix of the handled events once.
       state.last = head.nth - 1;
     }
@@ -339,7 +365,9 @@ export class Promises {
     const state = this.#of(row);
     if (state.starts > 0 && state.hasSucceeded) this.seen.redelivered += 1;
     state.starts += 1;
-    const isOver = state.letter === 'handled' || (state.letter === 'none' && state.hasSucceeded);
+    const isOver =
+      state.letter === 'handled' ||
+      (state.hasSucceeded && !exempt('repeatedDeadLetter', state.letter === 'waiting'));
     this.#require(
       !(state.isAcknowledged && isOver),
       `5: row ${String(row.n)} is delivered again though it was saved as settled`,
@@ -351,7 +379,7 @@ export class Promises {
     const rows = this.#log.ofKey(key);
     for (let nth = last + 1; nth < rows.length; nth += 1) {
       const row = rows[nth];
-      if (row !== undefined && !this.#of(row).isLeftOut) return nth;
+      if (row !== undefined && !exempt('leftOut', this.#of(row).isLeftOut)) return nth;
     }
     return Infinity;
   }
@@ -359,7 +387,7 @@ export class Promises {
   #waitingBut(keys: ReadonlySet<string>): Row | undefined {
     return this.#log.rows.find((row) => {
       const { hasSucceeded, isLeftOut } = this.#of(row);
-      return !keys.has(row.event.key) && !hasSucceeded && !isLeftOut;
+      return !keys.has(row.event.key) && !hasSucceeded && !exempt('leftOut', isLeftOut);
     });
   }
 

@@ -1,5 +1,5 @@
 import type { DeadLetterStore, DeadLetterResult } from '@strandline/core';
-import { FaultyCalls } from './faulty-calls.js';
+import { FaultyCalls, type FaultyCallsOptions } from './faulty-calls.js';
 import type { Member } from './member.js';
 import type { World } from './world.js';
 
@@ -7,14 +7,18 @@ import type { World } from './world.js';
 export function simulatedLetters(world: World, member: Member): DeadLetterStore {
   const store = world.letters.store();
   const { promises } = world;
-  const calls = new FaultyCalls(world, member, {
+  const network: FaultyCallsOptions = {
     purpose: 'letters',
     // A transaction that timed out can still commit, and a retry waits for its lock.
     fates: ['lost', 'unanswered', 'late'],
     unfinished: world.unfinishedLetters,
     code: 'LETTERS_UNAVAILABLE',
     isAway: () => world.lettersAway > 0,
-  });
+  };
+  const calls = new FaultyCalls(world, member, network);
+  // The record of a session's first handler call has draws of its own, so that it does not change those of a seed.
+  const firstCalls = new FaultyCalls(world, member, { ...network, purpose: 'first call' });
+  let announced = 0;
   const noted = async (work: Promise<DeadLetterResult>, note: () => void): Promise<DeadLetterResult> => {
     const result = await work;
     if (result === 'stored') note();
@@ -51,6 +55,7 @@ export function simulatedLetters(world: World, member: Member): DeadLetterStore 
     park: (fence, key, letters, where, limits, retryAt) =>
       calls.call(() =>
         noted(store.park(fence, key, letters, where, limits, retryAt), () => {
+          if (letters.some(({ reason }) => reason === 'crash')) promises.suspects('blame');
           for (const { event } of letters) promises.stored(event);
         }),
       ),
@@ -78,7 +83,13 @@ export function simulatedLetters(world: World, member: Member): DeadLetterStore 
     unpark: (fence, key) => calls.call(() => store.unpark(fence, key)),
     released: (fence, limit) => calls.call(() => store.released(fence, limit), { onlyReads: true }),
     prune: (fence, isSettled, limit) => calls.call(() => store.prune(fence, isSettled, limit)),
-    suspect: (fence, identity) => calls.call(() => store.suspect(fence, identity)),
+    suspect: (fence, identity) => {
+      const isFirst = announced !== fence.epoch;
+      announced = fence.epoch;
+      promises.calls(fence.epoch);
+      if (identity !== null) promises.suspects('search');
+      return (isFirst ? firstCalls : calls).call(() => store.suspect(fence, identity));
+    },
     release: (fence) => calls.call(() => store.release(fence)),
     desk: () => store.desk(),
     close: () => Promise.resolve(),

@@ -15,7 +15,7 @@ export type Fate =
   | 'late';
 
 export interface FaultyCallsOptions {
-  readonly purpose: Extract<Purpose, 'offsets' | 'letters'>;
+  readonly purpose: Extract<Purpose, 'offsets' | 'letters' | 'first call'>;
   readonly fates: readonly Exclude<Fate, 'answered'>[];
   readonly code: string;
   readonly isAway: () => boolean;

@@ -5,13 +5,17 @@ import {
   type HandlerContext,
   type OutboxEvent,
 } from '@strandline/core';
+import { exempt } from '../exemptions.js';
 import { byKey, succeededOf, SUCCESS, type CallResult } from './call-result.js';
 import type { Row } from './log.js';
 import type { Member } from './member.js';
 import type { World } from './world.js';
 
 /** One handler call. */
-interface Call {
+export interface Call {
+  readonly member: Member;
+  /** It runs alone, in the search for an event that crashes the process. */
+  readonly isSuspect: boolean;
   readonly events: readonly OutboxEvent[];
   readonly rows: readonly Row[];
   readonly ctx: HandlerContext;
@@ -25,8 +29,6 @@ const DEFAULT_ATTEMPTS = 10;
 export class Handlers {
   readonly #world: World;
   readonly #member: Member;
-  /** One window, plus one for the events before a key's dead letters that an earlier owner settled but did not save. */
-  readonly #mostUnsettled: number;
   /** Keys that have failed by themselves, and so may spend attempts. */
   readonly #blamed = new Set<string>();
   /** For each row, the keys of the last batch that threw with it. They may be waiting for its next call. */
@@ -37,8 +39,6 @@ export class Handlers {
   constructor(world: World, member: Member) {
     this.#world = world;
     this.#member = member;
-    const { window, hasLetters } = world.scenario.options;
-    this.#mostUnsettled = hasLetters ? 2 * window : window;
   }
 
   readonly handle = (event: OutboxEvent, ctx: HandlerContext): unknown => this.handleBatch([event], ctx);
@@ -52,11 +52,26 @@ export class Handlers {
     const nth = head === undefined ? 0 : promises.startsOf(head);
     const groups = scenario.batching?.acrossKeys && head !== undefined ? byKey(rows).values() : [rows];
     for (const group of groups) promises.started(this.#member, this.#member.mayNotStart, group);
-    promises.holds(this.#member.pipeline.status().unsettled, this.#mostUnsettled);
+    const { unsettled, suspecting } = this.#member.pipeline.status();
+    promises.holds(unsettled, scenario.options.window);
+    this.#checkOverlap(rows);
     this.#checkBatch(rows, ctx.attempt);
     if (head !== undefined) this.#checkAttempt(head, ctx.attempt);
-    return this.#work({ events, rows, ctx }, nth);
+    const call = { member: this.#member, isSuspect: suspecting, events, rows, ctx };
+    this.#world.calls.add(call);
+    return this.#work(call, nth);
   };
+
+  /** Another process may still run one of these keys only if it has been told to stop, or cannot know that it must. */
+  #checkOverlap(rows: readonly Row[]): void {
+    const { calls, promises } = this.#world;
+    for (const { member, rows: running, ctx } of calls) {
+      const shared = rows.find((row) => running.some(({ event }) => event.key === row.event.key));
+      if (shared === undefined || member.isDead) continue;
+      if (!exempt('overlapWithFormerOwner', member.stream?.isCut === true || ctx.signal.aborted))
+        promises.broken ??= `promise 2: two processes run handlers of key ${shared.event.key} at once`;
+    }
+  }
 
   #checkBatch(rows: readonly Row[], attempt: number): void {
     const { promises, scenario } = this.#world;
@@ -144,7 +159,10 @@ export class Handlers {
   /** The call ends when the faults are over or, if `heeds`, when its signal aborts. */
   #hang(call: Call, heeds: boolean): Promise<void> {
     const { hung } = this.#world;
-    const keys = call.rows.flatMap((row) => this.#suspects.get(row) ?? [row.event.key]);
+    const keys = call.rows.flatMap((row) => {
+      const others = this.#suspects.get(row) ?? [];
+      return exempt('sharedBatch', others.length > 0) ? others : [row.event.key];
+    });
     const entry = { member: this.#member, keys, end: (): void => undefined };
     hung.add(entry);
     return new Promise((resolve, reject) => {
@@ -163,7 +181,9 @@ export class Handlers {
     });
   }
 
-  #end({ events, rows, ctx }: Call, result: CallResult): void {
+  #end(call: Call, result: CallResult): void {
+    const { events, rows, ctx } = call;
+    this.#world.calls.delete(call);
     const groups = byKey(rows);
     for (const [index, row] of rows.entries()) {
       const event = events[index];
@@ -179,6 +199,7 @@ export class Handlers {
         this.#member,
         succeeded.length > 0 ? succeeded : group,
         succeeded.length > 0,
+        call.isSuspect,
       );
     }
   }

@@ -63,8 +63,7 @@ export class SimulatedOffsets implements UsedMethods {
 
   commit(pipeline: string, offset: Offset): Promise<CommitResult> {
     const { promises } = this.#world;
-    // With a dead-letter table, a call can settle later than its handler ends, because suspects are recorded there.
-    if (!this.#world.scenario.options.hasLetters) promises.sent(this.#member, offset);
+    promises.sent(this.#member, withAhead(offset));
     return this.#calls.call(
       async () => {
         const result = await this.#world.offsets.commit(pipeline, offset);

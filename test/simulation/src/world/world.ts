@@ -6,8 +6,10 @@ import { Random } from '@strandline/test-kit/random';
 import { Clock } from '../clock.js';
 import { ALL_KEYS, Promises, type Seen } from '../promises.js';
 import { Draws } from '../draws.js';
+import { exempt } from '../exemptions.js';
 import type { PlannedFault, Scenario } from '../scenario.js';
 import { Destination } from './destination.js';
+import type { Call } from './handlers.js';
 import { Log, type Row } from './log.js';
 import { configOf, Member, PARKING_CONCURRENCY, PIPELINE } from './member.js';
 import { Server } from './server.js';
@@ -45,6 +47,8 @@ export class World {
   readonly offsets: OffsetStore;
   readonly letters: MemoryDeadLetters;
   readonly unfinishedLetters = new UnfinishedWork();
+  /** The handler calls that have not ended, in all processes. */
+  readonly calls = new Set<Call>();
   /** Handlers that do not end. */
   readonly hung = new Set<{
     readonly member: Member;
@@ -194,7 +198,7 @@ export class World {
         return;
       case 'cut':
         this.#with(fault.member, (member) => {
-          if (!member.isPaused) member.stream?.cut(fault.lasts);
+          if (!exempt('shortFreeze', member.isPaused)) member.stream?.cut(fault.lasts);
         });
         return;
       case 'skew':
@@ -367,7 +371,7 @@ export class World {
   #pause(member: Member, lasts: number): void {
     const { stream } = member;
     // A disconnected client must time out before the server releases its lock, and a frozen process could not.
-    if (member.isPaused || stream?.isUnaware === true) return;
+    if (member.isPaused || exempt('shortFreeze', stream?.isUnaware === true)) return;
     member.isPaused = true;
     const isDropped = lasts > SERVER_TIMEOUT && stream !== null && !stream.isCut;
     if (isDropped)
@@ -405,14 +409,21 @@ export class World {
 
   /** Checks that only the keys with hung handlers wait, if the concurrency and the window leave capacity for others. */
   async #isolated(): Promise<void> {
-    const { concurrency, window, maxPerKey, overflow, onFailure } = this.scenario.options;
+    const { concurrency, window, maxPerKey, overflow } = this.scenario.options;
     const stuck = new Set([...this.hung].flatMap(({ keys }) => keys));
-    if (stuck.size === 0 || stuck.size >= concurrency || window < this.log.rows.length) return;
-    // Hung calls for dead letters may hold every permit of the release.
-    if (this.promises.seen.parked > 0 && stuck.size >= PARKING_CONCURRENCY) return;
-    if ((maxPerKey < Infinity && overflow === 'pause') || onFailure === 'halt') return;
-    // A former owner first waits for its handlers, and suspects run one at a time. Either can begin during the wait.
-    const allWork = (): boolean => [...this.hung].every(({ member }) => this.#works(member));
+    if (stuck.size === 0) return;
+    const calls = this.promises.seen.parked > 0 ? Math.min(concurrency, PARKING_CONCURRENCY) : concurrency;
+    if (exempt('noFreeCall', this.hung.size >= calls)) return;
+    // Every other value of `overflow` comes with the option `maxPerKey`.
+    if (exempt('fullWindow', overflow !== 'automatic' && window < this.log.rows.length)) return;
+    if (exempt('fullKey', overflow === 'pause' && maxPerKey < Infinity)) return;
+    // Either can begin during the wait.
+    const allWork = (): boolean =>
+      [...this.hung].every(
+        ({ member }) =>
+          !exempt('formerOwnerWaits', !this.#owns(member)) &&
+          !exempt('crashSearch', member.pipeline.status().suspecting),
+      );
     if (!allWork()) return;
     await this.#until(() => this.promises.isDoneBut(stuck) || !allWork(), ISOLATED);
     if (allWork()) this.promises.nothingWaitsBut(stuck);
@@ -420,10 +431,11 @@ export class World {
   }
 
   /** Whether it owns the log according to the store as well, because another process's claim may have arrived late. */
-  #works(member: Member): boolean {
-    const { epoch, suspecting } = member.pipeline.status();
-    const isOwner = this.promises.isOwner(member) && this.#storage.get(PIPELINE)?.epoch === epoch;
-    return isOwner && !member.mayNotStart && !suspecting;
+  #owns(member: Member): boolean {
+    const { epoch } = member.pipeline.status();
+    return (
+      this.promises.isOwner(member) && this.#storage.get(PIPELINE)?.epoch === epoch && !member.mayNotStart
+    );
   }
 
   async #finish(): Promise<void> {
@@ -439,7 +451,7 @@ export class World {
 
   #hasParkedKey(): boolean {
     return this.#processes.some(
-      (member) => member !== null && this.#works(member) && member.pipeline.status().parked > 0,
+      (member) => member !== null && this.#owns(member) && member.pipeline.status().parked > 0,
     );
   }
 
@@ -469,7 +481,7 @@ export class World {
     for (const key of [ALL_KEYS, ...ordered]) void this.#order(key, false);
     const helped =
       this.scenario.unattended === undefined ? this.scenario.keys : [...this.destination.needOperator];
-    if (helped.length === 0) return;
+    if (!exempt('needsOperator', helped.length > 0)) return;
     for (const key of helped) void this.#operate('retry', key);
     for (const member of this.#processes)
       if (member !== null && !member.isPaused && member.pipeline.status().halted > 0) this.#stop(member);

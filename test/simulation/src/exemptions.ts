@@ -1,0 +1,83 @@
+/** Where an oracle accepts less than the promises say, with the sentence of the manual that states the limit. */
+export const EXEMPTIONS = {
+  resumeAtCheckpoint: {
+    page: 'docs/reference/promises.md',
+    sentence: 'Those events are repeated if the pipeline restarts before the next checkpoint.',
+  },
+  repeatedDeadLetter: {
+    page: 'docs/reference/promises.md',
+    sentence:
+      'An event that was being parked, or handled from the dead-letter table, at the time of a crash can be delivered again.',
+  },
+  repeatedSuspect: {
+    page: 'docs/reference/promises.md',
+    sentence:
+      'During the [search for an event that crashes the process](failure-handling.md#events-that-crash-the-process), an event settles only when the SQL store has recorded the end of its call.',
+  },
+  repeatedSuffix: {
+    page: 'docs/reference/promises.md',
+    sentence:
+      'Any change of owner repeats the events whose progress the former owner did not save, as a crash does.',
+  },
+  leftOut: {
+    page: 'docs/reference/promises.md',
+    sentence:
+      "An event that an operator or `onFailure: 'skip'` has skipped or discarded counts as settled, and the later events of its key pass it.",
+  },
+  needsOperator: {
+    page: 'docs/reference/promises.md',
+    sentence:
+      'A parked or halted key waits for an operator, unless a [retry schedule](failure-handling.md#slow-retry-schedule) applies to it.',
+  },
+  fullWindow: {
+    page: 'docs/reference/promises.md',
+    sentence:
+      "Without `deadLetters`, with `overflow: 'pause'` or `maxPerKey`, or at `parking.limits`, a stuck key keeps its events in the window (10,000 events by default).",
+  },
+  fullKey: {
+    page: 'docs/reference/promises.md',
+    sentence: "With `overflow: 'pause'`, reading also stops when one key reaches `maxPerKey`.",
+  },
+  noFreeCall: {
+    page: 'docs/reference/promises.md',
+    sentence:
+      'Handlers that do not end can take every call that `concurrency` or `parking.concurrency` allows, and other keys then wait.',
+  },
+  sharedBatch: {
+    page: 'docs/reference/promises.md',
+    sentence: 'The keys of a batch wait for its call, and for the calls that split it after a failure.',
+  },
+  crashSearch: {
+    page: 'docs/reference/promises.md',
+    sentence: 'During the search for an event that crashes the process, each call holds up all other keys.',
+  },
+  formerOwnerWaits: {
+    page: 'docs/reference/promises.md',
+    sentence: 'A process that has lost ownership cannot take over again until its handlers have ended.',
+  },
+  catchUpWindow: {
+    page: 'docs/reference/promises.md',
+    sentence:
+      "After a change of owner, a failed event makes the pipeline read on to its key's dead letters, even if the window is full.",
+  },
+  overlapWithFormerOwner: {
+    page: 'docs/reference/promises.md',
+    sentence:
+      "Handlers that are running when a process freezes, is disconnected or loses ownership continue until they observe `ctx.signal`, and can overlap with the new owner's.",
+  },
+  shortFreeze: {
+    page: 'docs/reference/promises.md',
+    sentence:
+      'A takeover during a freeze of a second or less is noticed only when the process next hears from a server.',
+  },
+  unreadHold: {
+    page: 'docs/reference/promises.md',
+    sentence:
+      'An owner that is frozen, or cannot reach the store of the pause and holds, applies a new one only when it has read it.',
+  },
+} as const;
+
+/** Marks the place in an oracle at which an exemption applies. */
+export function exempt(_name: keyof typeof EXEMPTIONS, applies: boolean): boolean {
+  return applies;
+}
