@@ -67,6 +67,8 @@ export class Promises {
   readonly #holds = new Map<string, Hold>();
   /** The epochs of the sessions that have had a handler to call. No other session can have crashed. */
   readonly #calling = new Set<number>();
+  /** The last ownership session that has looked for an event that crashes the process. */
+  #searchedIn = 0;
   readonly #now: () => number;
   /** The time at which the faults ended. */
   quietSince = Infinity;
@@ -170,8 +172,7 @@ export class Promises {
     );
   }
 
-  /** @param isSuspect the call was made during a search for the event that crashes the process */
-  ended(machine: Machine, rows: readonly Row[], hasSucceeded: boolean, isSuspect: boolean): void {
+  ended(machine: Machine, rows: readonly Row[], hasSucceeded: boolean): void {
     const key = rows[0]?.event.key ?? '';
     this.#trace(() => `${machine.name} ${hasSucceeded ? 'is done with' : 'fails with'} ${namesOf(rows)}`);
     this.#runningIn(machine).delete(key);
@@ -179,7 +180,11 @@ export class Promises {
     for (const row of rows) {
       const state = this.#of(row);
       state.hasSucceeded = true;
-      if (this.#owner !== machine || state.letter !== 'none' || exempt('repeatedSuspect', isSuspect))
+      if (
+        this.#owner !== machine ||
+        state.letter !== 'none' ||
+        exempt('repeatedSuspect', this.#searchedIn === this.seen.terms)
+      )
         continue;
       state.settledIn = this.seen.terms;
       state.settledAt = this.#now();
@@ -195,6 +200,7 @@ export class Promises {
 
   /** A session looks for an event that ends the process, or blames one. */
   suspects(step: keyof typeof CRASHES): void {
+    this.#searchedIn = this.seen.terms;
     const earlier = this.#calling.size - 1;
     if (earlier < CRASHES[step])
       this.broken ??= `too few crashes: a ${step} follows ${String(earlier)} sessions that called handlers`;

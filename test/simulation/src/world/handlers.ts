@@ -14,8 +14,6 @@ import type { World } from './world.js';
 /** One handler call. */
 export interface Call {
   readonly member: Member;
-  /** It runs alone, in the search for an event that crashes the process. */
-  readonly isSuspect: boolean;
   readonly events: readonly OutboxEvent[];
   readonly rows: readonly Row[];
   readonly ctx: HandlerContext;
@@ -52,12 +50,11 @@ export class Handlers {
     const nth = head === undefined ? 0 : promises.startsOf(head);
     const groups = scenario.batching?.acrossKeys && head !== undefined ? byKey(rows).values() : [rows];
     for (const group of groups) promises.started(this.#member, this.#member.mayNotStart, group);
-    const { unsettled, suspecting } = this.#member.pipeline.status();
-    promises.holds(unsettled, scenario.options.window);
+    promises.holds(this.#member.pipeline.status().unsettled, scenario.options.window);
     this.#checkOverlap(rows);
     this.#checkBatch(rows, ctx.attempt);
     if (head !== undefined) this.#checkAttempt(head, ctx.attempt);
-    const call = { member: this.#member, isSuspect: suspecting, events, rows, ctx };
+    const call = { member: this.#member, events, rows, ctx };
     this.#world.calls.add(call);
     return this.#work(call, nth);
   };
@@ -199,7 +196,6 @@ export class Handlers {
         this.#member,
         succeeded.length > 0 ? succeeded : group,
         succeeded.length > 0,
-        call.isSuspect,
       );
     }
   }
