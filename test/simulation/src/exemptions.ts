@@ -75,6 +75,11 @@ export const EXEMPTIONS = {
     sentence:
       'An owner that is frozen, or cannot reach the store of the pause and holds, applies a new one only when it has read it.',
   },
+  raisedThreshold: {
+    page: 'docs/reference/failure-handling.md',
+    sentence:
+      'Each reopening then takes ten times as many new keys, until 10 calls in a row have succeeded or no new key has failed for 10 seconds. An outage of fewer keys during that time does not open it, so they use up their attempts.',
+  },
 } as const;
 
 /** Marks the place in an oracle at which an exemption applies. */

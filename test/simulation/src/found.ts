@@ -25,6 +25,34 @@ const options = {
 /** Played in every run. Unlike seeds, they keep their meaning when the drawing of scenarios changes. */
 export const found: readonly FoundScenario[] = [
   {
+    name: 'seed 5069691: an outage began just after a probe had closed the breaker, which then needs more keys to open',
+    scenario: {
+      seed: 5069691,
+      keys: named('k', 11),
+      processes: 1,
+      commits: [
+        { at: 0, keys: named('k', 11) },
+        { at: 44, keys: named('k', 11) },
+      ],
+      ownership: 'lock',
+      ownEnd: true,
+      behaviour: { ...behaviour, answersAtOnce: 0.3, longest: 60 },
+      poison: null,
+      options: {
+        ...options,
+        concurrency: 4,
+        attempts: 2,
+        initialDelay: 10,
+        jitter: 'none',
+        handlerTimeout: 15,
+        commitInterval: 100,
+      },
+      faults: [{ at: 43, kind: 'outage', lasts: 600 }],
+      checkpoints: false,
+      unattended: { kind: 'outage', poisonKeys: [], breakerKeys: 3, defers: 0 },
+    },
+  },
+  {
     name: 'seed 10099: failed starts counted as crashes, and one kill then parked a healthy event',
     scenario: {
       seed: 10099,

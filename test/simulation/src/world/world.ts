@@ -252,10 +252,14 @@ export class World {
 
   #outage(lasts: number): void {
     this.destination.outages += 1;
+    // Handlers that time out can open the breaker before the outage, and a probe then closes it.
+    const hasOpened = this.#processes.some(
+      (member) => (member?.pipeline.status().breaker?.openings ?? 0) > 0,
+    );
     this.clock.after(lasts, () => {
       this.#traceLine(() => 'the outage is over');
       this.destination.outages -= 1;
-      if (this.scenario.unattended?.kind !== 'outage') return;
+      if (this.scenario.unattended?.kind !== 'outage' || exempt('raisedThreshold', hasOpened)) return;
       const problem = this.destination.problemAfterOutage(lasts, this.promises.seen.terms, this.#givenUp());
       if (problem !== null) this.promises.broken ??= problem;
     });
