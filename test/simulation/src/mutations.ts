@@ -226,6 +226,18 @@ const delivery: readonly Mutation[] = [
     becomes: 'if (false)',
   },
   {
+    name: 'a late claim replaces the identity of a newer offset',
+    file: 'stores/local/claimed-offset.js',
+    line: 'isOutdated ? stored.identity : seed.identity',
+    becomes: 'seed.identity',
+  },
+  {
+    name: 'a command counts as applied by a session that began during it',
+    file: 'pipeline/operations/controls.js',
+    line: 'current.every((one) => sessions.includes(one))',
+    becomes: 'sessions.length > 0',
+  },
+  {
     name: 'a late commit is taken for a new one',
     file: 'stores/local/memory-offsets.js',
     line: 'if (!isLost && stored.revision >= offset.revision)',

@@ -151,7 +151,7 @@ export class ControlOperations implements ControlClient {
   async #change(edit: Edit): Promise<CommandResult> {
     const { name, offsets, runner, sqlControls } = this.#context;
     const sessions = runner.sessions();
-    const outcome = { changed: false, here: sessions.length > 0 };
+    const outcome = { changed: false };
     await editControls(offsets.controls, name, sessions, (read) => {
       const by = edit(read);
       outcome.changed = by !== null;
@@ -159,6 +159,8 @@ export class ControlOperations implements ControlClient {
     });
     // An earlier attempt may have reached the SQL store, but not the copy that older processes read.
     if (!outcome.changed) await sqlControls?.sync(name);
-    return outcome;
+    // A session that has begun meanwhile may have read the controls before this change.
+    const current = runner.sessions();
+    return { ...outcome, here: current.length > 0 && current.every((one) => sessions.includes(one)) };
   }
 }

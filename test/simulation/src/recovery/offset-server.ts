@@ -48,7 +48,7 @@ export class OffsetServer {
     return {
       name: 'simulated',
       load: (pipeline) => current.load(pipeline),
-      claim: (pipeline, seed) => record((store) => store.claim(pipeline, seed)),
+      claim: (pipeline, seed, revision) => record((store) => store.claim(pipeline, seed, revision)),
       commit: (pipeline, offset) => record((store) => store.commit(pipeline, offset)),
       replace: async (pipeline, read, by) => {
         const storage = (): Offset | null => this.#storage.get(pipeline) ?? null;

@@ -46,9 +46,13 @@ export class OffsetClaim {
     const identity = this.#identity(seed, before.saved ?? before.offset);
     // A lost offset comes back as it was just read, or as the checkpoint. The source's seed lacks an unfinished repair.
     const kept = { identity, watermark: (before.saved ?? before.offset ?? seed).watermark };
-    let saved = await config.offsets.claim(name, kept);
+    const revision = before.saved?.revision ?? 0;
+    let saved = await config.offsets.claim(name, kept, revision);
+    // The former owner has committed since the load, and may have named a newer checkpoint. It is fenced now.
+    if (saved.revision !== revision) return this.claim(seed);
     // An offset store that has lost its epoch would be fenced by the SQL store.
-    while (saved.epoch <= (before.owner?.epoch ?? 0)) saved = await config.offsets.claim(name, kept);
+    while (saved.epoch <= (before.owner?.epoch ?? 0))
+      saved = await config.offsets.claim(name, kept, revision);
     const { owner, behind } = before;
     const found = checkpointsOf(config) === undefined ? null : resumingOn(server, progressOf(saved, owner));
     const resumed = found?.offset ?? saved;
