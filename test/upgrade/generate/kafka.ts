@@ -20,11 +20,11 @@ const VARIANTS = [
 export async function kafkaFixture(checkout: string): Promise<KafkaFixture> {
   const { writeNote, withMark } = await released<typeof Completed>(
     checkout,
-    'source-kafka',
-    'offsets/completed.js',
+    'kafka',
+    'source/offsets/completed.js',
   );
-  const { newestOf } = await released<typeof Newest>(checkout, 'source-kafka', 'offsets/newest.js');
-  const { identityOf } = await released<typeof Identity>(checkout, 'source-kafka', 'identity.js');
+  const { newestOf } = await released<typeof Newest>(checkout, 'kafka', 'source/offsets/newest.js');
+  const { identityOf } = await released<typeof Identity>(checkout, 'kafka', 'source/identity.js');
   return {
     identity: identityOf('cluster-id', 'orders', 'topic-id', 3),
     commits: VARIANTS.map(({ completed, mark, replacedAt }) => {

@@ -65,7 +65,7 @@ pipelines:
 
 /** A `strandline.yaml` that the release accepts. Loading it connects to nothing. */
 export async function yamlFixture(checkout: string): Promise<YamlFixture> {
-  const { loadConfig } = await released<typeof LoadConfig>(checkout, 'cli', 'load-config.js');
+  const { loadConfig } = await released<typeof LoadConfig>(checkout, 'cli', 'config/load-config.js');
   const directory = mkdtempSync(path.join(tmpdir(), 'strandline-golden-'));
   try {
     const file = path.join(directory, 'strandline.yaml');
