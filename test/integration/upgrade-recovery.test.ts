@@ -1,40 +1,14 @@
-import { recordOf } from '@strandline/core';
-import { startPostgres } from '@strandline/servers';
-import { databaseKinds, waitUntil, type DatabaseKind } from '@strandline/test-kit';
+import { databaseKinds } from '@strandline/test-kit';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import * as strandline from 'strandline';
-import { afterAll, describe, expect, onTestFinished, test } from 'vitest';
+import { describe, expect, onTestFinished, test } from 'vitest';
 import { loadConfig } from '../../packages/cli/src/config/load-config.js';
-import { DATABASE, GoldenDatabase } from '../upgrade/database.js';
-import { fixture, PIPELINE, releases, type StoredPipeline } from '../upgrade/fixtures.js';
-import type { RecoveryPipeline } from '../upgrade/recovery-pipeline.js';
-import { restore } from '../upgrade/restore.js';
-import { OwnMysqlServers } from './own-mysql-servers.js';
+import { fixture, releases } from '../upgrade/fixtures.js';
+import { untilParked } from '../upgrade/recovery-pipeline.js';
+import { expectWhole, restorer } from './upgrade-stage.js';
 
-const mysqlServers = new OwnMysqlServers();
-afterAll(() => mysqlServers[Symbol.asyncDispose]());
-
-async function restored(kind: DatabaseKind, stored: StoredPipeline): Promise<RecoveryPipeline> {
-  const server = await (kind === 'postgres' ? startPostgres({ exclusive: true }) : mysqlServers.fresh(kind));
-  const db = new GoldenDatabase(strandline, kind, await server.createDatabase(DATABASE), PIPELINE);
-  onTestFinished(async () => {
-    if (kind !== 'postgres') await db.run(`drop database ${DATABASE}`);
-    await db[Symbol.asyncDispose]();
-    if (kind === 'postgres') await server[Symbol.asyncDispose]();
-  });
-  return restore(db, stored);
-}
-
-async function expectWhole(golden: RecoveryPipeline, stored: StoredPipeline): Promise<void> {
-  await using pipeline = golden.define();
-  expect(await pipeline.deadLetters?.migrate()).toMatchObject({ sql: '' });
-  expect(await pipeline.control.controls()).toEqual(stored.controls);
-  const letters = (await pipeline.deadLetters?.list()) ?? [];
-  expect(letters.map((letter) => ({ ...letter, event: recordOf(letter.event) }))).toEqual(stored.letters);
-  expect(await pipeline.verify()).toMatchObject({ ...stored.verified, gap: null });
-}
+const restored = restorer();
 
 describe.each(releases('yaml'))('release %s', (release) => {
   describe.each(databaseKinds)('on %s', (kind) => {
@@ -44,7 +18,7 @@ describe.each(releases('yaml'))('release %s', (release) => {
       const golden = await restored(kind, replaying);
       await expectWhole(golden, replaying);
       {
-        await using remapped = golden.define('type');
+        await using remapped = golden.define({ source: golden.source('type') });
         await expect(remapped.start()).rejects.toMatchObject({ code: 'PIPELINE_KEY_MAPPING' });
       }
 
@@ -54,7 +28,7 @@ describe.each(releases('yaml'))('release %s', (release) => {
       await golden.insert({ 11: 'a', 12: 'held', 13: 'bad', 14: 'b' });
       await pipeline.control.resume();
       await golden.untilHandled(14);
-      await waitUntil('13 is parked', async () => (await pipeline.deadLetters?.counts())?.waiting === 3);
+      await untilParked(pipeline, 3);
       expect(golden.live).toEqual(['14']);
 
       const replay = await pipeline.replay({ from: { position: replaying.replayFrom }, key: 'a' });

@@ -2,6 +2,7 @@ import type { Source } from '@strandline/core';
 import mysql from 'mysql2/promise';
 import pg from 'pg';
 import type * as Strandline from 'strandline';
+import { waitUntil } from '../kit/src/wait-until.js';
 
 /** The package `strandline` of a release, or of the working tree. */
 export type Library = typeof Strandline;
@@ -36,6 +37,12 @@ export class GoldenDatabase implements AsyncDisposable {
   /** Postgres: continues in the next WAL segment. */
   async switchWal(): Promise<void> {
     await this.run("select pg_logical_emit_message(false, 'filler', ''), pg_switch_wal()");
+  }
+
+  /** Postgres: resolves when the server has noticed that the last reader has left. */
+  async untilSlotsAreFree(): Promise<void> {
+    const active = 'select 1 from pg_replication_slots where active';
+    await waitUntil('the slots are free', async () => (await this.run(active)).length === 0);
   }
 
   source(outbox: Strandline.OutboxTableOptions, start: 'now' | 'snapshot'): Source {

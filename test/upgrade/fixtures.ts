@@ -79,12 +79,51 @@ export interface StoredPipeline {
   readonly controls: Controls;
   readonly letters: readonly StoredLetter[];
   readonly verified: Readonly<Record<string, number>>;
+  /** The name under which the release knew the server of its SQL store. Absent before 5b5a124. */
+  readonly storeServer?: string;
+  /** The part of the log that the pipeline has yet to read. Absent if that has no event. */
+  readonly log?: UnreadLog;
+}
+
+export interface UnreadLog {
+  readonly after: string;
+  /** One transaction each. */
+  readonly events: readonly { readonly insert: string; readonly position: string }[];
+  readonly through: string;
 }
 
 /** `generate/recovery.ts` describes the two pipelines. */
 export interface RecoveryFixture {
   readonly replaying: StoredPipeline & { readonly replayFrom: string };
   readonly repairing: StoredPipeline;
+}
+
+/** `generate/progress.ts` describes these pipelines. */
+export interface ProgressFixture {
+  readonly crashed: StoredPipeline;
+  readonly moved: StoredPipeline;
+  readonly openGaps: StoredPipeline & { readonly beforeOpenGaps: string };
+  readonly doubtful: StoredPipeline;
+  readonly accepted: StoredPipeline;
+}
+
+/** `generate/plans.ts` describes these pipelines. */
+export interface PlansFixture {
+  readonly marked: StoredPipeline;
+  readonly replayingKeys: StoredPipeline & { readonly replayed: readonly string[] };
+  readonly catchingUp: StoredPipeline & { readonly transactions: Readonly<Record<string, unknown>> };
+}
+
+export interface RelaysFixture {
+  readonly events: readonly EventRecord[];
+  /** By the name of a relay in `relays.ts`: the messages of a live delivery, and then those of a replay. */
+  readonly messages: Readonly<Record<string, readonly unknown[]>>;
+  /** The partition of each key in a Kafka topic with `count` partitions. */
+  readonly partitions: readonly {
+    readonly key: string;
+    readonly count: number;
+    readonly partition: number;
+  }[];
 }
 
 export interface YamlFixture {
@@ -102,6 +141,13 @@ export interface Fixtures {
   readonly 'postgres-recovery': RecoveryFixture;
   readonly 'mysql-recovery': RecoveryFixture;
   readonly 'mariadb-recovery': RecoveryFixture;
+  readonly 'postgres-progress': ProgressFixture;
+  readonly 'mysql-progress': ProgressFixture;
+  readonly 'mariadb-progress': ProgressFixture;
+  readonly 'postgres-plans': PlansFixture;
+  readonly 'mysql-plans': PlansFixture;
+  readonly 'mariadb-plans': PlansFixture;
+  readonly relays: RelaysFixture;
   readonly yaml: YamlFixture;
 }
 

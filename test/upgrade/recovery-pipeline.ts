@@ -1,6 +1,6 @@
 // The generator runs these with a release, and the tests with the working tree.
 import type { Offset } from '@strandline/core';
-import type { OutboxEvent, Pipeline } from 'strandline';
+import type { DeadLetterStore, OutboxEvent, Pipeline, PipelineOptions, ReplayOptions } from 'strandline';
 import { TestLog } from '../kit/src/test-log.js';
 import { waitUntil } from '../kit/src/wait-until.js';
 import type { GoldenDatabase } from './database.js';
@@ -9,10 +9,27 @@ import { PIPELINE } from './fixtures.js';
 export const OUTBOX_DDL =
   'create table outbox (id bigint primary key, k varchar(20), type varchar(20), payload text)';
 
+/** A replay of several keys, of which the first has no event. */
+export const KEY_REPLAY = {
+  from: 'earliest',
+  keys: ['mistyped', 'a', 'b', 'c', 'd', 'e'],
+} as const satisfies ReplayOptions;
+
+export const START_FROM = { pipeline: 'origin', at: 'earliest' } as const;
+
+/** Outbox rows, as the key of each id. */
+export type Rows = Readonly<Record<number, string | null>>;
+
+export function insertOf(id: string, key: string | null): string {
+  return `insert into outbox values (${id}, ${key === null ? 'null' : `'${key}'`}, 'changed', '{"n": ${id}}')`;
+}
+
 /** A pipeline with dead letters and a history, and the ids that its handler was given. */
 export class RecoveryPipeline {
   readonly live: string[] = [];
   readonly replayed: string[] = [];
+  /** Every event that was handled, live or in a replay. */
+  readonly events: OutboxEvent[] = [];
   /** The ids for which the handler fails. */
   failing: readonly string[] = [];
 
@@ -21,24 +38,32 @@ export class RecoveryPipeline {
     readonly storage = new Map<string, Offset>(),
   ) {}
 
-  define(key = 'k'): Pipeline {
-    const { library, kind, url } = this.db;
+  define(options: Partial<PipelineOptions> = {}): Pipeline {
+    const { library } = this.db;
     const pipeline = library.definePipeline({
       name: PIPELINE,
-      source: this.source(key),
+      source: this.source(),
       offsets: library.memoryOffsets({ storage: this.storage }),
-      deadLetters: library.deadLetters(kind === 'postgres' ? { postgres: { url } } : { mysql: { url } }),
+      deadLetters: this.store(),
       history: {},
       log: new TestLog(),
       retry: { attempts: 1 },
-      handle: ({ id }: OutboxEvent, { replay }) => {
+      handle: (event: OutboxEvent, { replay }) => {
+        const { id } = event;
         if (this.failing.includes(id))
           throw Object.assign(new library.PermanentError('refused'), { stack: 'refused' });
         (replay ? this.replayed : this.live).push(id);
+        this.events.push(event);
       },
+      ...options,
     });
     pipeline.finished.catch(() => undefined);
     return pipeline;
+  }
+
+  store(): DeadLetterStore {
+    const { library, kind, url } = this.db;
+    return library.deadLetters(kind === 'postgres' ? { postgres: { url } } : { mysql: { url } });
   }
 
   source(key = 'k'): Pipeline['source'] {
@@ -47,13 +72,24 @@ export class RecoveryPipeline {
     return (kind === 'postgres' ? library.postgres : library.mysql)({ url, outbox, start: 'now' });
   }
 
-  /** One transaction for each row, given as id and key. */
-  async insert(rows: Readonly<Record<number, string>>): Promise<void> {
-    for (const [id, key] of Object.entries(rows))
-      await this.db.run(`insert into outbox values (${id}, '${key}', 'changed', '{"n": ${id}}')`);
+  /** One transaction for each row. */
+  async insert(rows: Rows): Promise<void> {
+    for (const [id, key] of Object.entries(rows)) await this.db.run(insertOf(id, key));
+  }
+
+  /** The ids of a key's handled events, in the order of the calls. */
+  idsOf(key: string): string[] {
+    return this.events.filter((event) => event.key === key).map(({ id }) => id);
   }
 
   async untilHandled(...ids: readonly number[]): Promise<void> {
     await waitUntil(`${ids.join()} are handled`, () => ids.every((id) => this.live.includes(String(id))));
   }
+}
+
+export async function untilParked(pipeline: Pipeline, count: number): Promise<void> {
+  await waitUntil(
+    `${String(count)} events are parked`,
+    async () => (await pipeline.deadLetters?.counts())?.waiting === count,
+  );
 }

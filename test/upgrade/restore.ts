@@ -1,12 +1,11 @@
 import type { Offset, SourceIdentity } from '@strandline/core';
-import { withConnection } from '@strandline/servers';
 import assert from 'node:assert/strict';
-import { inLog } from '../../packages/pipeline/src/support/repair-position.js';
 import { TestLog } from '../kit/src/test-log.js';
-import { waitUntil } from '../kit/src/wait-until.js';
+import { continueBinlog, continueWal } from './continue-log.js';
 import type { GoldenDatabase } from './database.js';
-import { PIPELINE, type StoredPipeline } from './fixtures.js';
+import { PIPELINE, type StoredPipeline, type UnreadLog } from './fixtures.js';
 import { RecoveryPipeline } from './recovery-pipeline.js';
+import { withField } from './stored-text.js';
 
 /** Fields of a Postgres identity that cannot be set on another server. */
 const LOCAL_FIELDS = [
@@ -19,53 +18,80 @@ const LOCAL_FIELDS = [
   'serverStart',
 ];
 
-/**
- * Loads a fixture into an empty database, and makes the server's log continue at the fixture's watermark, so that every stored
- * position is valid as it is. The server must be new, and the test's own.
+/** The fields in which settled progress, replays and plans name the server of the SQL store. */
+const STORE_SERVER_FIELDS = ['server', 'replayServer'];
+
+/*
+ * How 5b5a124 names that server. The working tree is not asked, so that a change of the name fails the tests: it would make
+ * every upgrade look like a failover.
  */
-export async function restore(db: GoldenDatabase, stored: StoredPipeline): Promise<RecoveryPipeline> {
-  const offset = inLog(stored.offsets[PIPELINE] ?? assert.fail('no offset'));
-  const { offsets } = await (db.kind === 'postgres' ? intoPostgres : intoMysql)(db, stored, offset);
+const POSTGRES_NAME = 'select extract(epoch from pg_postmaster_start_time())::text as name';
+const MYSQL_NAME = `select concat(@@server_id, if(@@innodb_flush_log_at_trx_commit = 1 and @@sync_binlog = 1, '',
+    concat(' ', unix_timestamp() - cast(variable_value as signed)))) as name
+  from /*!50700 performance_schema.global_status */ /*M! information_schema.global_status */
+  where variable_name = 'Uptime'`;
+
+/**
+ * Loads a fixture into an empty database, and makes the server's log continue where the fixture's does, so that every stored
+ * position is valid as it is. The server must be new, and the test's own.
+ *
+ * It takes the place of the fixture's `storeServer`. Without that field, the pipeline sees a failover of its SQL store.
+ */
+export async function restore(db: GoldenDatabase, golden: StoredPipeline): Promise<RecoveryPipeline> {
+  const { identity, watermark, completed } = golden.offsets[PIPELINE] ?? assert.fail('no offset');
+  // A new event at a position inside a completed range would count as settled.
+  const through = inLog(completed.at(-1)?.last ?? watermark);
+  const log = golden.log ?? { after: inLog(watermark), events: [], through };
+  const stored = await withStoreServer(db, golden);
+  const { offsets } = await (db.kind === 'postgres'
+    ? intoPostgres(db, stored, identity, log)
+    : intoMysql(db, stored, log));
   // Otherwise the history would expire as the fixture ages.
   for (const table of ['strandline_history_segments', 'strandline_history_spans'])
     await db.run(`update ${table} set written_at = ${String(Date.now())}`);
   return new RecoveryPipeline(db, new Map(Object.entries(offsets)));
 }
 
-/** The server becomes a promoted replica that has purged its binlog up to the watermark. */
+/** A row of a repair or of a `startFrom` plan ends with the position after which the log continues. */
+function inLog(watermark: string): string {
+  const prefix = 'snapshot:';
+  if (!watermark.startsWith(prefix)) return watermark;
+  return (JSON.parse(watermark.slice(prefix.length)) as string[]).at(-1) ?? '';
+}
+
+async function withStoreServer(db: GoldenDatabase, stored: StoredPipeline): Promise<StoredPipeline> {
+  const { storeServer } = stored;
+  if (storeServer === undefined) return stored;
+  const [row] = await db.run(db.kind === 'postgres' ? POSTGRES_NAME : MYSQL_NAME);
+  const name = String(row?.['name']);
+  return STORE_SERVER_FIELDS.reduce((done, field) => withField(done, field, storeServer, name), stored);
+}
+
 async function intoMysql(
   db: GoldenDatabase,
   stored: StoredPipeline,
-  { watermark }: Offset,
+  log: UnreadLog,
 ): Promise<StoredPipeline> {
-  const [, , , gtid = '', executed = ''] = watermark.split(';');
-  const continueLog =
-    db.kind === 'mysql'
-      ? [
-          'reset binary logs and gtids',
-          `set global gtid_purged = '${[executed, gtid].filter(Boolean).join()}'`,
-        ]
-      : ['reset master', `set global gtid_binlog_state = '${gtid || executed}'`];
-  await withConnection(db.url, async (connection) => {
-    for (const statement of [...stored.dump, ...continueLog]) await connection.query(statement);
-  });
+  for (const statement of stored.dump) await db.run(statement);
+  await continueBinlog(db, log);
   return stored;
 }
 
 async function intoPostgres(
   db: GoldenDatabase,
   golden: StoredPipeline,
-  offset: Offset,
+  from: SourceIdentity,
+  log: UnreadLog,
 ): Promise<StoredPipeline> {
   const isOutbox = (statement: string): boolean => /^(create table|insert into) outbox /.test(statement);
   for (const statement of golden.dump.filter(isOutbox)) await db.run(statement);
-  const stored = withIdentity(golden, offset.identity, await createSlot(db));
+  const to = await createSlot(db);
+  const stored = LOCAL_FIELDS.filter((field) => field in from).reduce(
+    (done, field) => withField(done, field, from[field] ?? '', to[field] ?? ''),
+    golden,
+  );
   for (const statement of stored.dump.filter((one) => !isOutbox(one))) await db.run(statement);
-  const [lsn = ''] = offset.watermark.split(':');
-  while ((await db.run(`select 1 where pg_current_wal_lsn() <= '${lsn}'`)).length > 0) await db.switchWal();
-  const active = 'select 1 from pg_replication_slots where active';
-  await waitUntil('the slot is free', async () => (await db.run(active)).length === 0);
-  await db.run(`select pg_replication_slot_advance('${offset.identity['slot'] ?? ''}', '${lsn}')`);
+  await continueWal(db, from['slot'] ?? '', log);
   return stored;
 }
 
@@ -82,14 +108,4 @@ async function createSlot(db: GoldenDatabase): Promise<SourceIdentity> {
   await pipeline.start();
   await pipeline.stop();
   return storage.get(PIPELINE)?.identity ?? assert.fail('no offset');
-}
-
-/** Identities are JSON, also inside the quoted rows of the dump. */
-function withIdentity(stored: StoredPipeline, from: SourceIdentity, to: SourceIdentity): StoredPipeline {
-  let text = JSON.stringify(stored);
-  for (const field of LOCAL_FIELDS) {
-    const pattern = new RegExp(`("${field}[\\\\"]+:[\\\\"]+)${from[field] ?? ''}(?=[\\\\"])`, 'g');
-    text = text.replace(pattern, (_, name: string) => name + (to[field] ?? ''));
-  }
-  return JSON.parse(text) as StoredPipeline;
 }

@@ -2,11 +2,23 @@
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
-import { FIXTURES, type Fixtures } from '../fixtures.js';
+import type { Kind, Library } from '../database.js';
+import {
+  FIXTURES,
+  type Fixtures,
+  type PlansFixture,
+  type ProgressFixture,
+  type RecoveryFixture,
+} from '../fixtures.js';
 import { databaseFixture } from './databases.js';
 import { kafkaFixture } from './kafka.js';
 import { storeFixtures } from './offset-stores.js';
+import { plansFixture } from './plans.js';
+import { progressFixture } from './progress.js';
 import { recoveryFixture } from './recovery.js';
+import { relaysFixture } from './relays.js';
+import { released } from './release.js';
+import { Stage } from './stage.js';
 import { yamlFixture } from './yaml.js';
 
 const [checkout] = process.argv.slice(2);
@@ -14,10 +26,16 @@ if (checkout === undefined) throw new Error('Name a built checkout of the releas
 const commit = execFileSync('git', ['-C', checkout, 'rev-parse', '--short=7', 'HEAD'], { encoding: 'utf8' });
 
 const yaml = await yamlFixture(checkout);
+const library = await released<Library>(checkout, 'strandline');
+const [postgres, mysql, mariadb] = [
+  await pipelineFixtures('postgres'),
+  await pipelineFixtures('mysql'),
+  await pipelineFixtures('mariadb'),
+];
 const recovery = {
-  'postgres-recovery': await recoveryFixture(checkout, 'postgres'),
-  'mysql-recovery': await recoveryFixture(checkout, 'mysql'),
-  'mariadb-recovery': await recoveryFixture(checkout, 'mariadb'),
+  'postgres-recovery': postgres.recovery,
+  'mysql-recovery': mysql.recovery,
+  'mariadb-recovery': mariadb.recovery,
 };
 const databases = {
   postgres: await databaseFixture(checkout, 'postgres'),
@@ -28,6 +46,13 @@ const fixtures: Fixtures = {
   ...databases,
   ...recovery,
   ...(await storeFixtures(checkout, databases, Object.entries(recovery))),
+  'postgres-progress': postgres.progress,
+  'mysql-progress': mysql.progress,
+  'mariadb-progress': mariadb.progress,
+  'postgres-plans': postgres.plans,
+  'mysql-plans': mysql.plans,
+  'mariadb-plans': mariadb.plans,
+  relays: await relaysFixture(checkout),
   yaml,
   kafka: await kafkaFixture(checkout),
 };
@@ -35,3 +60,14 @@ const directory = path.join(FIXTURES, commit.trim());
 mkdirSync(directory, { recursive: true });
 for (const [name, contents] of Object.entries(fixtures))
   writeFileSync(path.join(directory, `${name}.json`), `${JSON.stringify(contents, null, 2)}\n`);
+
+async function pipelineFixtures(
+  kind: Kind,
+): Promise<{ recovery: RecoveryFixture; progress: ProgressFixture; plans: PlansFixture }> {
+  const stage = new Stage(library, kind);
+  return {
+    recovery: await recoveryFixture(stage),
+    progress: await progressFixture(stage),
+    plans: await plansFixture(stage),
+  };
+}

@@ -1,0 +1,145 @@
+// The generator runs these with a release, and the tests with the working tree.
+import { Reader, readRecordsBatch } from '@platformatic/kafka';
+import { EventEmitter } from 'node:events';
+import type { BrokerRelay, HandlerContext, KafkaRelay, OutboxEvent, RelayKafkaOptions } from 'strandline';
+import type * as Testing from 'strandline/testing';
+import { ScriptedBroker } from '../../packages/kafka/test/relay/scripted-broker.js';
+import type { Library } from './database.js';
+import { PIPELINE } from './fixtures.js';
+
+type Send = (relay: BrokerRelay | KafkaRelay) => Promise<void>;
+
+/** Creates a relay whose client records what it is given, has `send` use it, and returns the record. */
+type Capture = (library: Library, send: Send) => Promise<unknown[]>;
+
+const copyHeaders = ['tenant', 'big'];
+/** Each request has one entry. */
+const ACCEPTED = { Successful: [{ Id: '0' }] };
+
+function unused(): never {
+  throw new Error('The relay has called a method that sends no message.');
+}
+
+const sqs: Capture = async (library, send) => {
+  const sent: unknown[] = [];
+  const sendMessageBatch = (input: unknown): object => (sent.push(input), ACCEPTED);
+  const client = { send: unused, listQueues: unused, sendMessageBatch };
+  await send(
+    library.relaySqs({ queueUrl: 'http://localhost/123456789012/orders.fifo', client, copyHeaders }),
+  );
+  return sent;
+};
+
+const sns: Capture = async (library, send) => {
+  const sent: unknown[] = [];
+  const publishBatch = (input: unknown): object => (sent.push(input), ACCEPTED);
+  const client = { send: unused, listTopics: unused, publishBatch };
+  await send(library.relaySns({ topicArn: 'arn:aws:sns:eu-west-1:123456789012:orders.fifo', client }));
+  return sent;
+};
+
+const rabbitmq: Capture = async (library, send) => {
+  const sent: unknown[] = [];
+  const channel = Object.assign(new EventEmitter(), {
+    publish(
+      exchange: string,
+      routingKey: string,
+      body: Buffer,
+      properties: object,
+      confirm: (error: null) => void,
+    ) {
+      sent.push({ exchange, routingKey, body: textOf(body), properties });
+      confirm(null);
+    },
+  });
+  const connection = Object.assign(new EventEmitter(), {
+    createConfirmChannel: () => Promise.resolve(channel),
+    close: () => Promise.resolve(),
+  });
+  const client = { connect: () => Promise.resolve(connection) };
+  await send(library.relayRabbitmq({ url: 'amqp://localhost', exchange: 'orders', client, copyHeaders }));
+  return sent;
+};
+
+const nats: Capture = async (library, send) => {
+  const sent: unknown[] = [];
+  const publish = (
+    subject: string,
+    body: string | Buffer,
+    { msgID, headers }: { msgID: string; headers: URLSearchParams },
+  ): Promise<object> =>
+    Promise.resolve({
+      seq: sent.push({
+        subject,
+        body: textOf(Buffer.from(body)),
+        msgID,
+        headers: Object.fromEntries(headers),
+      }),
+    });
+  const client = {
+    connect: () => Promise.resolve({ isClosed: () => false, close: () => Promise.resolve() }),
+    // It has the one method that the relay needs, `append`.
+    headers: () => new URLSearchParams(),
+    jetstream: () => ({ publish }),
+  };
+  await send(library.relayNats({ url: 'nats://localhost', subject: 'orders.${key}', client, copyHeaders }));
+  return sent;
+};
+
+/** This relay takes no client, so its records are read from the wire. */
+function kafka(options: Partial<RelayKafkaOptions>): Capture {
+  return async (library, send) => {
+    const sent: unknown[] = [];
+    await using broker = await ScriptedBroker.start();
+    broker.produce = (batch) => {
+      const { records, firstTimestamp } = readRecordsBatch(Reader.from(batch));
+      for (const { key, value, headers, timestampDelta } of records)
+        sent.push({
+          key: textOf(key),
+          value: textOf(value),
+          headers: headers.map((header) => header.map(textOf)),
+          timestamp: Number(firstTimestamp + timestampDelta),
+        });
+      return null;
+    };
+    await send(library.relayKafka({ brokers: broker.address, topic: broker.topic, ...options }));
+    return sent;
+  };
+}
+
+export const RELAYS: Readonly<Record<string, Capture>> = {
+  sqs,
+  sns,
+  rabbitmq,
+  nats,
+  kafka: kafka({}),
+  'kafka with JSON converters': kafka({
+    keyConverter: 'json',
+    valueConverter: 'json',
+    tombstoneOnEmptyPayload: true,
+  }),
+};
+
+/** Sends the events one at a time: all of them live, and then the first in a replay. */
+export function sending(events: readonly OutboxEvent[], { testContext }: typeof Testing): Send {
+  const replay: Partial<HandlerContext> = {
+    pipeline: `${PIPELINE}-replay`,
+    replay: true,
+    replayRun: { id: '6f1c2a52-0000-4000-8000-000000000000', rebuilds: null },
+  };
+  return async (relay) => {
+    try {
+      for (const event of events) await relay(event, testContext({ event, pipeline: PIPELINE }));
+      for (const event of events.slice(0, 1)) await relay(event, testContext({ event, ...replay }));
+    } finally {
+      await relay.close();
+    }
+  };
+}
+
+/** Readable where the bytes are UTF-8, and exact in either case. */
+function textOf(bytes: Buffer | null): string | { readonly hex: string } | null {
+  if (bytes === null) return null;
+  const text = bytes.toString();
+  return Buffer.from(text).equals(bytes) ? text : { hex: bytes.toString('hex') };
+}
