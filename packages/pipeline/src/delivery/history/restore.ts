@@ -11,7 +11,7 @@ import {
 } from '@strandline/core';
 import { currentRows } from '../../support/current-rows.js';
 import { PipelineError } from '../../support/errors.js';
-import { UNKNOWN_KEY, withError, withFields } from '../../support/undeliverable.js';
+import { parkable, UNKNOWN_KEY, withError, withFields } from '../../support/undeliverable.js';
 import { contentOf, hasChecksum, wasUndeliverable } from './entries.js';
 
 /** Rows read per query. */
@@ -80,6 +80,18 @@ export class Restorer {
     for await (const page of pages)
       for (let from = 0; from < page.length; from += ROWS_PER_QUERY)
         yield await this.restorePage(page.slice(from, from + ROWS_PER_QUERY));
+  }
+
+  /** Events of the log, with each undeliverable one replaced by its row if that has been corrected. */
+  async corrected(events: readonly OutboxEvent[]): Promise<readonly OutboxEvent[]> {
+    if (!events.some(isUndeliverable)) return events;
+    const outbox = await (this.#outbox ??= this.#open());
+    const rows =
+      outbox === null ? [] : await currentRows(outbox, events.filter(isUndeliverable).map(parkable));
+    return events.map((event) => {
+      const row = isUndeliverable(event) ? rows.shift() : null;
+      return row && !isUndeliverable(row) ? row : event;
+    });
   }
 
   /** Idempotent. */

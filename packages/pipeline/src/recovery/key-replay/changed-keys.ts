@@ -1,8 +1,9 @@
-import type { LogReader, LogStart } from '@strandline/core';
+import type { LogStart } from '@strandline/core';
 import { Restorer } from '../../delivery/history/restore.js';
 import { entriesOf, stretchesOf, type Stretch } from '../../delivery/history/stretches.js';
 import { Timeline } from '../../delivery/history/timeline.js';
 import { UNKNOWN_KEY } from '../../support/undeliverable.js';
+import { withCorrections } from '../replay/corrected-log.js';
 import { gapError, type Omissions } from '../replay/incomplete.js';
 import { LogSlice } from '../replay/log-slice.js';
 import { isPlannedAgain, refuseDuringRepair, startIn } from '../replay/recorded-log.js';
@@ -65,10 +66,14 @@ async function* inLog(
   { after, through }: Stretch,
 ): AsyncGenerator<readonly string[]> {
   const from = { after, identity: state.identity };
-  await using reader: LogReader = await request.source.reader({ ...request.opening, from });
+  const { source, opening } = request;
+  await using reader = withCorrections(
+    await source.reader({ ...opening, from }),
+    new Restorer(source, opening, ''),
+  );
   const slice = new LogSlice(reader, { undeliverable: 'include' }, { until: through, before: null });
   for await (const { events } of slice.read()) yield withoutUnknown(events);
-  request.opening.signal.throwIfAborted();
+  opening.signal.throwIfAborted();
 }
 
 function withoutUnknown(events: readonly { readonly key: string }[]): string[] {

@@ -173,7 +173,7 @@ export class HandlerWork implements ReplayWork {
       return new PipelineError(
         'REPLAY_FAILED',
         `The replay has reached an undeliverable event. ${problemOf(head.event.undeliverable(''))}`,
-        `Correct its row or the mapping, or skip its dead letter, and start the same replay again. ${resumes} A corrected row is used only if the history has the event. To pass over all such events, add --allow-incomplete.`,
+        `Correct its row or the mapping, or skip its dead letter, and start the same replay again. ${resumes} To pass over all such events, add --allow-incomplete.`,
         { key, position },
       );
     }

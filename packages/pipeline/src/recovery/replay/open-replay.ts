@@ -11,10 +11,12 @@ import { storedAs, type PipelineConfig } from '../../config/config.js';
 import { checkpointsOf } from '../../delivery/checkpoint/progress.js';
 import type { SharedLimits } from '../../delivery/engine/session-context.js';
 import { holdWhileUnfinished } from '../../delivery/history/hold.js';
+import { Restorer } from '../../delivery/history/restore.js';
 import { isFromTable } from '../../delivery/history/spans.js';
 import { keyDigest } from '../../delivery/state/redact.js';
 import { errorFields } from '../../support/error-fields.js';
 import { PipelineError } from '../../support/errors.js';
+import { withCorrections } from './corrected-log.js';
 import { endOf, invalidRange, resolveRange, withSameInstants } from './requested-range.js';
 import { adviseRestart, inSnapshotError, partialRebuildError } from './incomplete.js';
 import type { ReplayRequest } from './options.js';
@@ -133,8 +135,10 @@ async function openLog(
 ): Promise<OpenedRange> {
   const mayLackEarlier =
     from === 'earliest' && state?.isWhole !== true && (await config.offsets.load(storedAs(config))) !== null;
-  const reader = await config.source.reader({ pipeline: config.name, signal, log, from });
-  const omissions = mayLackEarlier || reader.mayLackEarlier === true ? [LOG_ONLY] : [];
+  const opening = { pipeline: config.name, signal, log };
+  const source = await config.source.reader({ ...opening, from });
+  const reader = withCorrections(source, new Restorer(config.source, opening, ''));
+  const omissions = mayLackEarlier || source.mayLackEarlier === true ? [LOG_ONLY] : [];
   const isPartialRebuild = mayLackEarlier && config.history !== undefined;
   return { reader, omissions, isPartialRebuild, isOrdered: true, tableOrder: null };
 }

@@ -11,6 +11,7 @@ import type { Step } from '../../delivery/history/sequence.js';
 import { isFromTable } from '../../delivery/history/spans.js';
 import { entriesOf, recorded } from '../../delivery/history/stretches.js';
 import { withFields } from '../../support/undeliverable.js';
+import { withCorrections } from './corrected-log.js';
 import { gapError, unrestorableError } from './incomplete.js';
 import { LogSlice } from './log-slice.js';
 import type { OlderRows } from './older-rows.js';
@@ -114,7 +115,10 @@ export class RouteReader implements LogReader {
 
   async *#fromLog({ after, through }: Leg, options: ReadOptions): AsyncGenerator<SourceBatch> {
     const log = (this.#log ??= await this.#options.openLog(after));
-    const slice = new LogSlice(log, options, { until: through, before: null });
+    const slice = new LogSlice(withCorrections(log, this.#options.restorer), options, {
+      until: through,
+      before: null,
+    });
     try {
       if (this.#isClosed) return;
       for await (const { events, passed } of slice.read())
