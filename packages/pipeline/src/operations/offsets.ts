@@ -10,7 +10,7 @@ import {
 } from '@strandline/core';
 import { replacing } from '../delivery/checkpoint/fields.js';
 import { loadProgress, withSettledAhead, type ProgressConfig } from '../delivery/checkpoint/progress.js';
-import { relationTo } from '../delivery/history/generations.js';
+import { rangesInLog } from '../delivery/history/generations.js';
 import type { LogTarget } from '../recovery/replay/options.js';
 import { PipelineError } from '../support/errors.js';
 import type { OperationsContext } from './context.js';
@@ -170,8 +170,8 @@ export class OffsetOperations implements OffsetClient {
   async #stillHolds(read: Offset | null, state: LogState): Promise<boolean> {
     if (read === null || read.completed.length === 0) return false;
     const { name: pipeline, source, signal, log } = this.#context;
-    const { kind } = await relationTo(source, { pipeline, signal, log }, read, state.identity);
-    return kind === 'same' && (await loadProgress(this.#config)).behind === null;
+    const ranges = await rangesInLog(source, { pipeline, signal, log }, read, state.identity);
+    return ranges.length > 0 && (await loadProgress(this.#config)).behind === null;
   }
 
   async #mayReplace({ force = false }: ReplaceOptions = {}): Promise<void> {

@@ -1,15 +1,16 @@
 import {
   StrandlineError,
   type CheckpointStore,
+  type LogReaderRequest,
   type Offset,
   type OffsetChange,
-  type Position,
   type StoredCheckpoint,
   type StoredOwner,
 } from '@strandline/core';
 import { storedAs, type PipelineConfig } from '../../config/config.js';
 import { PipelineError } from '../../support/errors.js';
 import { SILENT_LOG } from '../../telemetry/logger.js';
+import { relationTo } from '../history/generations.js';
 import { isSameLog, MARK_FIELD } from '../history/spans.js';
 import { rangesOn } from './ahead.js';
 import { AHEAD_FIELD, CHECKPOINT_FIELD, parseCheckpointId, without } from './fields.js';
@@ -57,7 +58,24 @@ export async function loadProgress(config: ProgressConfig): Promise<ClaimedProgr
   const owner = await withReserved(config, saved, await checkpoints.load(name));
   const wasReset = saved === null && owner !== null && (await config.offsets.replaced(name)) !== null;
   if (wasReset) return { saved, owner, offset: null, behind: null, server: null };
-  return resumingOn(saved && (await serverFor(config, saved)), progressOf(saved, owner));
+  const progress = await unlessForked(config, progressOf(saved, owner));
+  return resumingOn(saved && (await serverFor(config, saved)), progress);
+}
+
+/**
+ * A checkpoint that a restore has brought back is given the saved offset's identity, which knows of later events. That is wrong
+ * if the log has forked before the checkpoint since: on the new timeline its position lies behind events that were never read.
+ * It then keeps its own identity, from which the source learns of the fork.
+ */
+async function unlessForked(config: ProgressConfig, progress: SavedProgress): Promise<SavedProgress> {
+  const { offset, owner, behind } = progress;
+  const checkpoint = owner?.checkpoint ?? null;
+  if (behind !== 'SQL store' || checkpoint === null || offset === null) return progress;
+  const relation = await askSource(config, (opening) =>
+    relationTo(config.source, opening, checkpoint, offset.identity),
+  );
+  if (relation?.kind !== 'forked') return progress;
+  return { ...progress, offset: { ...offset, identity: atCheckpoint(checkpoint, offset.epoch).identity } };
 }
 
 /** An offset that an operator restores or moves, with what has settled since its checkpoint among its ranges. */
@@ -157,15 +175,21 @@ async function withReserved(
   const { reserved, identity, ...checkpoint } = owner.checkpoint;
   const { watermark, fields } = reserved;
   const isSaved = saved?.identity[CHECKPOINT_FIELD] === checkpoint.id && saved.watermark === watermark;
-  if (!isSaved && (await startOfLog(config)) !== watermark) return owner;
+  if (
+    !isSaved &&
+    (await askSource(config, (opening) => config.source.inspect(opening)))?.earliest !== watermark
+  )
+    return owner;
   return { ...owner, checkpoint: { ...checkpoint, watermark, identity: { ...identity, ...fields } } };
 }
 
 /** Null after a permanent error, which is reported when the log is opened. */
-async function startOfLog({ name: pipeline, source }: ProgressConfig): Promise<Position | null> {
+async function askSource<T>(
+  { name: pipeline }: ProgressConfig,
+  ask: (opening: Omit<LogReaderRequest, 'from'>) => Promise<T>,
+): Promise<T | null> {
   try {
-    return (await source.inspect({ pipeline, signal: new AbortController().signal, log: SILENT_LOG }))
-      .earliest;
+    return await ask({ pipeline, signal: new AbortController().signal, log: SILENT_LOG });
   } catch (error) {
     if (error instanceof StrandlineError && !error.transient) return null;
     throw error;

@@ -2,7 +2,9 @@ import type {
   HistorySpan,
   LogReaderRequest,
   LogRelation,
+  OffsetChange,
   OffsetSeed,
+  PositionRange,
   Source,
   SourceIdentity,
 } from '@strandline/core';
@@ -30,6 +32,19 @@ export async function relationTo(
   return (
     (await recovery?.relate?.(seed)) ?? { kind: isSameLog(identity, current, 'any') ? 'same' : 'unrelated' }
   );
+}
+
+/** An offset's settled ranges, or none if the log has forked before their end: new events have taken their positions then. */
+export async function rangesInLog(
+  source: Source,
+  request: Omit<LogReaderRequest, 'from'>,
+  { identity, completed }: OffsetChange,
+  current: SourceIdentity,
+): Promise<readonly PositionRange[]> {
+  const watermark = completed.at(-1)?.last;
+  if (watermark === undefined) return [];
+  const { kind } = await relationTo(source, request, { identity, watermark }, current);
+  return kind === 'same' ? completed : [];
 }
 
 /** Where the history was last extended. Null if it has nothing of the present generation. */

@@ -6,6 +6,7 @@ import {
   type OffsetChange,
   type Position,
 } from '@strandline/core';
+import { rangesInLog } from '../../delivery/history/generations.js';
 import { readIds, type OnIds } from '../repair/unread-ids.js';
 import { problemOf } from '../../support/errors.js';
 import { inLog } from '../../support/repair-position.js';
@@ -110,7 +111,9 @@ async function locateGap(
   const saved = inLog(offset);
   const { identity, start } = reader;
   if (reader.compare(start, saved.watermark) > 0) {
-    const completed = saved.completed.filter(({ last }) => reader.compare(last, start) > 0);
+    const { source, pipeline, signal, log } = context;
+    const ranges = await rangesInLog(source, { pipeline, signal, log }, saved, identity);
+    const completed = ranges.filter(({ last }) => reader.compare(last, start) > 0);
     return { ...lost, offset, resume: { identity, watermark: start, completed } };
   }
   // A running owner has released the log up to a newer offset.
