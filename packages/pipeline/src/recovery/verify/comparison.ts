@@ -93,7 +93,8 @@ export class Comparison {
       throw unavailable('outboxes has changed since it last ran', 'Start it with this config first.');
     const gaps = timeline === null ? [] : openGaps(timeline, earlier, log.offset.watermark, gap !== null);
     const hasGap = gap !== null || gaps.length > 0;
-    this.#check = timeline !== null && hasGap ? new RowCheck(context, timeline, gaps) : null;
+    this.#check =
+      timeline !== null && hasGap ? new RowCheck(context, timeline, gaps, gap && log.offset) : null;
     await this.#addSettled();
     if (gap?.kind === 'lost') await this.#check?.checkUnsettled();
     const baseline = await this.#addBaseline();

@@ -8,10 +8,14 @@ import {
 } from '@strandline/core';
 import { hasChecksum, wasUndeliverable } from '../../delivery/history/entries.js';
 import { isRowOf, ROWS_PER_QUERY } from '../../delivery/history/restore.js';
+import type { Step } from '../../delivery/history/sequence.js';
+import { isSameLog } from '../../delivery/history/spans.js';
 import { entriesOf } from '../../delivery/history/stretches.js';
 import type { Timeline } from '../../delivery/history/timeline.js';
+import { AlreadySettled } from '../../delivery/session/already-settled.js';
+import { inLog } from '../../support/repair-position.js';
 import { referencesOf } from '../repair/rows.js';
-import type { VerifyContext } from './context.js';
+import type { CheckedOffset, VerifyContext } from './context.js';
 import type { OpenGap } from './gaps.js';
 
 /**
@@ -33,9 +37,17 @@ export class RowCheck {
   readonly #contentsChangedAt: string;
   readonly #context: VerifyContext;
   readonly #timeline: Timeline;
+  readonly #lostAfter: CheckedOffset | null;
   #unsettled: ReadonlySet<string> = new Set();
 
-  constructor(context: VerifyContext, timeline: Timeline, gaps: readonly OpenGap[]) {
+  /** @param lostAfter the saved offset, if the log does not continue it */
+  constructor(
+    context: VerifyContext,
+    timeline: Timeline,
+    gaps: readonly OpenGap[],
+    lostAfter: CheckedOffset | null,
+  ) {
+    this.#lostAfter = lostAfter;
     this.#firstGap = Math.min(...gaps.map(({ span, isCovered }) => (isCovered ? Infinity : span)));
     this.#contentsChangedAt = timeline.notes.contentsChangedAt(context.config.source.keyMapping);
     this.#context = context;
@@ -62,11 +74,12 @@ export class RowCheck {
     const isSettled = (id: string): boolean => !this.#unsettled.has(id);
     for (const step of timeline.steps) {
       const keptBefore = this.kept;
+      const isOwed = this.#owedIn(step);
       const stretch = { step, after: step.isTable ? step.span.after : step.start, through: step.end };
       for await (const page of entriesOf(timeline, stretch, { content: true })) {
         onRecorded(page.map(({ id }) => id));
         for (const entries of chunksOf(page.filter(hasId)))
-          yield (await this.#matching(entries)).filter(isSettled);
+          yield (await this.#matching(entries, isOwed)).filter(isSettled);
       }
       if (step.span.id < this.#firstGap) this.#keptBeforeGaps += this.kept - keptBefore;
     }
@@ -114,21 +127,46 @@ export class RowCheck {
     return rows.flatMap((row) => (row !== null && isUndeliverable(row) ? [row.id] : []));
   }
 
-  async #matching(entries: readonly HistoryEntry[]): Promise<readonly string[]> {
+  /**
+   * Tells the events of a step that the lost log would have delivered again, although the history has them as settled. That is so
+   * after the offset has gone back. If a key had repeated only its first events by then, it would otherwise end on an old one.
+   * Where a store has lost writes, the offset is a bare checkpoint, which nothing was repeated from yet, and the history decides.
+   */
+  #owedIn({ span, generation, isTable }: Step): (entry: HistoryEntry) => boolean {
+    const { steps, compare } = this.#timeline;
+    const offset = this.#lostAfter;
+    const isOfOffset =
+      offset?.behind === null &&
+      generation === steps.at(-1)?.generation &&
+      isSameLog(span.identity, offset.identity, 'any') &&
+      // An operator may have set it in a newer generation, which has no span yet.
+      (generation === 0 || offset.revision > 0);
+    if (!isOfOffset || isTable) return () => false;
+    const settled = new AlreadySettled(inLog(offset), compare);
+    return ({ position }) => settled.lookUp(position) === 'new';
+  }
+
+  async #matching(
+    entries: readonly HistoryEntry[],
+    isOwed: (entry: HistoryEntry) => boolean,
+  ): Promise<readonly string[]> {
     const { outbox, config } = this.#context;
     const { retention, payloads } = config.history;
     const rows = await outbox.read(entries);
     // Pruning deletes a row once no replay needs it.
     const prunedBefore = Date.now() - (payloads ? (config.prune?.keep ?? retention) : retention);
+    const owed = entries.map(isOwed);
     this.deleted += entries.filter(
-      ({ transaction }, index) => rows[index] === null && Date.parse(transaction.commitTime) > prunedBefore,
+      ({ transaction }, index) =>
+        rows[index] === null && (owed[index] === true || Date.parse(transaction.commitTime) > prunedBefore),
     ).length;
     const { keysChangedAt } = this.#timeline.notes;
     return entries
-      .filter((entry, index) =>
-        this.#judge(entry, rows[index] ?? null, (row) =>
-          isRowOf(entry, row, keysChangedAt, this.#contentsChangedAt),
-        ),
+      .filter(
+        (entry, index) =>
+          this.#judge(entry, rows[index] ?? null, (row) =>
+            isRowOf(entry, row, keysChangedAt, this.#contentsChangedAt),
+          ) && owed[index] === false,
       )
       .map(({ id }) => id);
   }
