@@ -14,9 +14,11 @@ export interface Step {
   readonly end: Position;
   /** The step before it ends earlier, or in another generation. */
   readonly followsGap: boolean;
+  /** Spans that lay in that gap have expired and were deleted, so no repair accounts for all of it. */
+  readonly followsExpired: boolean;
 }
 
-type Unlinked = Omit<Step, 'followsGap' | 'generation'>;
+type Unlinked = Omit<Step, 'followsGap' | 'followsExpired' | 'generation'>;
 
 /** Puts the spans in the order of delivery. A repair divides the span of the log in which it took place. */
 export function sequenceOf(spans: readonly HistorySpan[], compare: Compare): readonly Step[] {
@@ -27,10 +29,17 @@ export function sequenceOf(spans: readonly HistorySpan[], compare: Compare): rea
     for (const step of stepsOf(members, compare, generation)) {
       const previous = steps.at(-1);
       const touches = previous?.generation === generation && compare(previous.end, step.start) >= 0;
-      steps.push({ ...step, generation, followsGap: previous !== undefined && !touches });
+      const followsGap = previous !== undefined && !touches;
+      const followsExpired = followsGap && lacksBetween(spans, previous.span.id, step.span.id);
+      steps.push({ ...step, generation, followsGap, followsExpired });
     }
   }
   return steps;
+}
+
+/** Spans are numbered without holes, and only expiry deletes one. */
+function lacksBetween(spans: readonly HistorySpan[], first: number, last: number): boolean {
+  return spans.filter(({ id }) => first < id && id < last).length < last - first - 1;
 }
 
 /** The plan of a repair's span; null for any other span. */

@@ -122,6 +122,7 @@ function isBridged(timeline: Timeline, step: Step, among: readonly Step[]): bool
   return (
     follower?.generation === step.generation &&
     follower.start === step.start &&
+    !follower.followsExpired &&
     timeline.isRepaired(follower, among)
   );
 }

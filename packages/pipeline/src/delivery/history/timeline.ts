@@ -134,7 +134,8 @@ export class Timeline {
     for (const step of this.steps) {
       const { span } = step;
       // A gap before the oldest entry that is left is no part of the range.
-      if (isEmpty && step.followsGap) found = { position: this.startOf(step), isOrigin: false };
+      if (step.followsExpired || (isEmpty && step.followsGap))
+        found = { position: this.startOf(step), isOrigin: false };
       const { skipped, page } = await this.#seek(span, ({ writtenAt }) => writtenAt < cutoff);
       // Entries expire in the order of recording, so the history is incomplete before the last expired one.
       const last = skipped?.last ?? (hasExpired(span) ? span.after : undefined);
