@@ -1,6 +1,6 @@
 import type { Offset, Position } from '@strandline/core';
 import { pause } from '@strandline/core/timing';
-import { loadProgress } from '../delivery/checkpoint/progress.js';
+import { loadProgress, type SavedProgress } from '../delivery/checkpoint/progress.js';
 import type { PipelineConfig } from '../config/config.js';
 import { planOf } from '../delivery/history/sequence.js';
 import { isFromTable } from '../delivery/history/spans.js';
@@ -33,8 +33,11 @@ export async function deliverRepair(
   const plan = new RepairPlan(context.lists, pipeline, start.plan);
   const rows = await plan.size(start);
   let settled = start.row;
+  let behind: SavedProgress['behind'] = null;
   const hasLeft = async (): Promise<boolean> => {
-    const { offset } = await loadProgress(config);
+    const progress = await loadProgress(config);
+    const { offset } = progress;
+    ({ behind } = progress);
     const count = offset === null ? null : settledRows(offset, start.plan, rows);
     if (count !== null && count > settled) onProgress?.(count, rows);
     settled = count ?? settled;
@@ -54,7 +57,7 @@ export async function deliverRepair(
   let state: RepairReport['state'] = 'interrupted';
   try {
     for (let stalled = 0; !signal.aborted && lifecycle.failure === null && !(await hasLeft());) {
-      const obstacle = obstacleOf(runner);
+      const obstacle = obstacleOf(runner, behind);
       stalled = obstacle === null ? 0 : stalled + 1;
       if (obstacle !== null && stalled >= BLOCKED_POLLS) {
         state = obstacle;
@@ -90,10 +93,15 @@ async function isRecorded({ history, pipeline }: VerifyContext, plan: string): P
   return spans.some((span) => planOf(span) === plan && !isFromTable(span.through));
 }
 
-/** Detects the states that only an operator can resolve. */
-function obstacleOf(runner: LogRunner): 'paused' | 'blocked' | null {
+/** Detects the states in which waiting is of no use. */
+function obstacleOf(
+  runner: LogRunner,
+  behind: SavedProgress['behind'],
+): Exclude<Delivery['state'], 'completed'> | null {
   const { owned, paused, strands, halted, held, running, backoff } = runner.status();
   if (!owned || running > 0) return null;
   if (paused === 'operator' || paused === 'replay') return 'paused';
+  // A session notices a restored store when it writes, and this one has delivered its last row.
+  if (strands === 0 && behind === 'SQL store') return 'interrupted';
   return strands > 0 && backoff === 0 && halted + held >= strands ? 'blocked' : null;
 }
