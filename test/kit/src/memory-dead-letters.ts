@@ -1,4 +1,10 @@
-import type { CheckpointStore, DeadLetterStoreClient, DeadLetterStore, StoredOwner } from '@strandline/core';
+import type {
+  CheckpointStore,
+  DeadLetterStoreClient,
+  DeadLetterStore,
+  StoredCheckpoint,
+  StoredOwner,
+} from '@strandline/core';
 import { done } from './done.js';
 import {
   AT_ONCE,
@@ -42,6 +48,10 @@ export class MemoryDeadLetters {
   /** The dead letters of a pipeline in every state, without a promise, for a test's own checks. */
   all(pipeline: string): readonly Readonly<StoredLetter>[] {
     return this.#table.matching(pipeline, {});
+  }
+
+  checkpoint(pipeline: string): StoredCheckpoint | null {
+    return this.#table.pipelines.get(pipeline)?.checkpoint ?? null;
   }
 
   store(): DeadLetterStore {

@@ -1,4 +1,4 @@
-import type { HistoryEntry, HistoryFence, HistoryStore, RecordedId } from '@strandline/core';
+import type { HistoryEntry, HistoryFence, HistorySpan, HistoryStore, RecordedId } from '@strandline/core';
 import { done } from './done.js';
 import { HistoryTable } from './history-table.js';
 
@@ -24,6 +24,10 @@ export class MemoryHistory {
   /** The entries of a pipeline, without a promise, for a test's own checks. */
   all(pipeline: string): readonly HistoryEntry[] {
     return this.#tables.get(pipeline)?.segments.flatMap(({ entries }) => entries) ?? [];
+  }
+
+  spans(pipeline: string): readonly HistorySpan[] {
+    return this.#tables.get(pipeline)?.state().spans ?? [];
   }
 
   store(): HistoryStore {

@@ -1,5 +1,6 @@
 /** Where an oracle accepts less than the promises say, with the sentence of the manual that states the limit. */
 export const EXEMPTIONS = {
+  // Delivery
   resumeAtCheckpoint: {
     page: 'docs/reference/promises.md',
     sentence: 'Those events are repeated if the pipeline restarts before the next checkpoint.',
@@ -79,6 +80,67 @@ export const EXEMPTIONS = {
     page: 'docs/reference/failure-handling.md',
     sentence:
       'Each reopening then takes ten times as many new keys, until 10 calls in a row have succeeded or no new key has failed for 10 seconds. An outage of fewer keys during that time does not open it, so they use up their attempts.',
+  },
+
+  // Recovery
+  beforeHistory: {
+    page: 'docs/reference/promises.md',
+    sentence: 'Rows that are older than the history, or committed while it was off, are not checked.',
+  },
+  deletedWithoutTrace: {
+    page: 'docs/reference/promises.md',
+    sentence:
+      'An event that the history never recorded, and whose row was deleted, is reported only if [something shows](verify.md#answers) that the outbox deletes its rows.',
+  },
+  disguisedRow: {
+    page: 'docs/reference/promises.md',
+    sentence:
+      'Of a row that is older than the history only the id is kept, so a new row that takes this id can pass for the old one.',
+  },
+  deletedDuringRepair: {
+    page: 'docs/reference/promises.md',
+    sentence: 'A row that is deleted during a repair is reported when the repair reaches it, and not before.',
+  },
+  outdatedAnswer: {
+    page: 'docs/reference/promises.md',
+    sentence: 'A failover, restore or truncation while a command runs can make its answer out of date.',
+  },
+  acceptedLoss: {
+    page: 'docs/reference/promises.md',
+    sentence: 'A possible loss that an operator has accepted is not reported again.',
+  },
+  keylessRow: {
+    page: 'docs/reference/promises.md',
+    sentence: 'A parked row whose key is unknown is ordered with no key until it gets one.',
+  },
+  confirmedRepair: {
+    page: 'docs/reference/verify.md',
+    sentence:
+      'The repair asks first if it gives up a log or moves to [another database](../runbooks/major-upgrade.md), may deliver a row twice or after newer events of its key',
+  },
+  restoredSetOffset: {
+    page: 'docs/reference/promises.md',
+    sentence:
+      'An offset that an operator has set overrides the checkpoint, also when a restore of the offset store brings it back.',
+  },
+  unnoticedRestore: {
+    page: 'docs/reference/promises.md',
+    sentence:
+      "If the two differ at a start, or the store's server has changed, the pipeline resumes from the checkpoint, and so repeats the events whose dead letters, history or inbox effects may be gone.",
+  },
+  lostHold: {
+    page: 'docs/reference/promises.md',
+    sentence: 'One that no running owner had applied yet is lost unnoticed.',
+  },
+  forgottenNeighbour: {
+    page: 'docs/reference/pruning.md',
+    sentence:
+      "They are recognized by the pruning pipeline's history and by the offset that its move replaced. List them in `pipelines` if it has neither any more.",
+  },
+  unreplayableRange: {
+    page: 'docs/reference/replay.md',
+    sentence:
+      '**A missing row, or a gap that neither the log nor a [repair](verify.md) covers,** gives `REPLAY_INCOMPLETE`.',
   },
 } as const;
 

@@ -1,6 +1,7 @@
 import { PermanentError, SNAPSHOT_PREFIX, type OutboxEvent } from '@strandline/core';
 import type { ReplayStart } from '@strandline/pipeline';
 import { parsePipelineOptions, pipelineOf, type Pipeline } from '@strandline/pipeline/parsed';
+import { exempt } from '../exemptions.js';
 import type { Row } from './database.js';
 import { isDamaged, rowNumberOf } from './events.js';
 import { nameOf, PIPELINE } from './oracle.js';
@@ -50,6 +51,9 @@ export class Client {
     const served = (method: string): void => {
       if (setup.sharedStore && WRITES.has(method)) world.database.commit([], world.clock.wall);
     };
+    const replaced = (method: string): void => {
+      if (method === 'replace' && name === PIPELINE) world.offsetReplaced();
+    };
     const store = world.store.store({ state: setup.stateTables });
     const offsets = name === PIPELINE ? world.offsets : world.neighbourOffsets;
     const history = { retention: setup.expires ? SHORT_RETENTION : LONG_RETENTION, payloads: setup.payloads };
@@ -63,7 +67,10 @@ export class Client {
       parsePipelineOptions({
         name,
         source: new RecoverySource(world, process),
-        offsets: process.remote({ code: 'OFFSETS_UNAVAILABLE', failing }, () => offsets.store),
+        offsets: process.remote(
+          { code: 'OFFSETS_UNAVAILABLE', failing, served: replaced },
+          () => offsets.store,
+        ),
         deadLetters: process.remote({ code: 'LETTERS_UNAVAILABLE', failing, served }, () => store),
         ...((world.hasHistory || name !== PIPELINE) && { history }),
         ...(world.hasHistory && name === PIPELINE && { onGap: setup.onGap }),
@@ -99,7 +106,7 @@ export class Client {
     await process.call(this.#store, () => {
       world.say(() => `${process.name} handles ${nameOf(row)} at ${event.position}`);
       // A session that began before a restore cannot know of it yet. Its events must come again.
-      if (restoresAtOpen === world.storeRestores) world.oracle.applying(row);
+      if (!exempt('unnoticedRestore', restoresAtOpen !== world.storeRestores)) world.oracle.applying(row);
       const isRepaired = event.position.startsWith(SNAPSHOT_PREFIX);
       world.seen.corrected += Number(isDamaged(row));
       world.seen.repaired += Number(isRepaired);

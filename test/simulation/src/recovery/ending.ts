@@ -1,3 +1,4 @@
+import { exempt } from '../exemptions.js';
 import { PIPELINE } from './oracle.js';
 import { pointOf } from './positions.js';
 import { replay } from './replaying.js';
@@ -27,8 +28,7 @@ export async function finish(world: World): Promise<void> {
   }
   if (first !== 'complete' && (await verdict(world)) === 'unknown') await verify(world, true);
   const last = first === 'complete' ? first : await verdict(world);
-  if (last !== 'complete' && last !== 'VERIFY_UNAVAILABLE')
-    oracle.broken('verify is not satisfied by a repair and an acceptance', last);
+  if (last !== 'complete') oracle.broken('verify is not satisfied by a repair and an acceptance', last);
   oracle.finished();
   await operator.liftControls();
   await rebuild(world, first === 'complete' && oracle.excuses.size === 0);
@@ -53,9 +53,8 @@ async function rebuild(world: World, isVerified: boolean): Promise<void> {
     killAfter: null,
   });
   if (outcome.kind === 'killed') oracle.broken('a replay hangs', 'at the end');
-  // After a move, nothing shows that a failover of the old cluster had discarded recorded events.
-  if (database.system > 1 && world.discarded.size > 0) return;
-  if (!isVerified || expires || world.wasHistoryOff || !(payloads || hasRows)) return;
+  if (exempt('unreplayableRange', !isVerified || expires || world.wasHistoryOff || !(payloads || hasRows)))
+    return;
   if (outcome.kind === 'failed') oracle.broken('a whole history cannot be replayed', outcome.message);
   if (outcome.kind === 'done' && !outcome.value.complete)
     oracle.broken('a whole history cannot be replayed', 'it is not complete');

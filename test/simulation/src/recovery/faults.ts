@@ -1,3 +1,4 @@
+import { exempt } from '../exemptions.js';
 import { FORKED, lastEventOf } from './continuity.js';
 import { PIPELINE } from './oracle.js';
 import type { Fault, Scheduled } from './scenario.js';
@@ -79,8 +80,13 @@ export class Faults {
       case 'restore offsets': {
         const { generation } = offsets;
         const restore = offsets.backUp();
+        const saved = offsets.saved(PIPELINE);
+        const isSet = saved !== undefined && this.wasOffsetSet && !('checkpoint' in saved.identity);
         return () => {
-          if (offsets.generation === generation) this.#loseOffsets(restore);
+          if (offsets.generation !== generation) return;
+          this.#loseOffsets(restore);
+          // A slot may have been released beyond it.
+          this.mayStop ||= exempt('restoredSetOffset', isSet && this.#world.scenario.setup.log === 'slot');
         };
       }
       case 'lose offsets':
@@ -148,7 +154,8 @@ export class Faults {
       const isWatched = isPrepared && world.service.isRunning && world.scenario.setup.failingCalls === 0;
       const openedAt = world.owners.get(PIPELINE)?.openedAt ?? Infinity;
       for (const [key, heldAt] of world.holds)
-        if (!isWatched || world.clock.now - Math.max(heldAt, openedAt) < HOLD_NOTED) world.holds.delete(key);
+        if (exempt('lostHold', !isWatched || world.clock.now - Math.max(heldAt, openedAt) < HOLD_NOTED))
+          world.holds.delete(key);
     };
   }
 

@@ -486,4 +486,319 @@ export const found: readonly { readonly name: string; readonly scenario: Recover
       },
     ),
   },
+  {
+    name: 'a replay without a history stopped at a row that had been corrected',
+    scenario: scenario(
+      2926,
+      { log: 'binlog', history: false },
+      {
+        commits: [
+          {
+            at: 374,
+            rows: [
+              { key: 'c', fate: 'keyless' },
+              { key: 'a', fate: 'ok' },
+              { key: 'b', fate: 'unreadable' },
+            ],
+          },
+          commit(2639, 'b'),
+        ],
+        commands: [
+          { at: 1446, kind: 'retry' },
+          { at: 1787, kind: 'replay', from: 'earliest', key: null, option: 'none', killAfter: null },
+        ],
+      },
+    ),
+  },
+  {
+    name: 'a replay stopped at a corrected row that a repair had delivered',
+    scenario: scenario(
+      4687,
+      { log: 'binlog', oldRows: 2 },
+      {
+        commits: [
+          {
+            at: 3200,
+            rows: [
+              { key: 'a', fate: 'ok' },
+              { key: 'a', fate: 'keyless' },
+              { key: 'c', fate: 'unreadable' },
+            ],
+          },
+          commit(3509, 'ab'),
+        ],
+        faults: [{ at: 2058, kind: 'reuse ids', down: 600 }],
+        commands: [{ at: 3152, kind: 'offset forward' }],
+      },
+    ),
+  },
+  {
+    name: 'a replay stopped at a corrected row from before the history',
+    scenario: scenario(
+      6378,
+      { log: 'binlog' },
+      {
+        commits: [{ at: 2347, rows: [{ key: 'c', fate: 'unreadable' }] }],
+        commands: [
+          { at: 2123, kind: 'switch history' },
+          { at: 2941, kind: 'switch history' },
+        ],
+      },
+    ),
+  },
+  {
+    name: 'a restored checkpoint from before a fork was read as a position after it',
+    scenario: scenario(
+      5006781,
+      { log: 'binlog', stateTables: true },
+      {
+        commits: [commit(131, 'b')],
+        faults: [
+          { at: 1615, kind: 'failover', down: 0, lag: 1615 },
+          { at: 2973, kind: 'restore store', down: 600, lag: 2000 },
+        ],
+      },
+    ),
+  },
+  {
+    name: 'a checkpoint that was restored during a repair passed over the rows after a fork',
+    scenario: scenario(
+      5002593,
+      { log: 'slot', standby: true, oldRows: 2 },
+      {
+        commits: [
+          commit(716, 'c'),
+          {
+            at: 1659,
+            rows: [
+              { key: 'c', fate: 'poison' },
+              { key: 'c', fate: 'ok' },
+              { key: 'c', fate: 'flaky' },
+            ],
+          },
+          commit(1745, 'c'),
+        ],
+        faults: [
+          { at: 1744, kind: 'failover', down: 50, lag: 1744 },
+          { at: 1744, kind: 'lose log', down: 50 },
+          { at: 2314, kind: 'restore store', down: 0, lag: 150 },
+        ],
+        commands: [
+          { at: 31, kind: 'replay', from: 'earliest', key: null, option: 'fromTable', killAfter: null },
+        ],
+      },
+    ),
+  },
+  {
+    name: 'the log was lost while an offset that had been moved back was repeating a key',
+    scenario: scenario(
+      5001843,
+      { log: 'binlog', sharedStore: true, slowest: 400 },
+      {
+        commits: [commit(821, 'abc'), commit(1191, 'aba'), commit(1630, 'cac'), commit(1703, 'aB')],
+        faults: [{ at: 3565, kind: 'move', down: 0 }],
+        commands: [
+          { at: 806, kind: 'verify' },
+          { at: 2863, kind: 'offset back' },
+        ],
+      },
+    ),
+  },
+  {
+    name: 'a repair bridged a span that had expired',
+    scenario: scenario(
+      5003806,
+      { log: 'slot', stateTables: true, expires: true, failingCalls: 0.02, slowest: 400 },
+      {
+        commits: [commit(309, 'ca'), commit(2652, 'c'), commit(2939, 'ccc'), commit(3000, 'b')],
+        faults: [
+          { at: 895, kind: 'crash', down: 600 },
+          { at: 1761, kind: 'restore store', down: 600, lag: 20 },
+          { at: 3585, kind: 'failover', down: 0, lag: 600 },
+        ],
+        commands: [
+          { at: 970, kind: 'offset back' },
+          { at: 3333, kind: 'offset back' },
+        ],
+      },
+    ),
+  },
+  {
+    name: 'a repair waited for ever after the store had gone back behind its last row',
+    scenario: scenario(
+      5006990,
+      { log: 'slot', stateTables: true, slowest: 400 },
+      {
+        commits: [
+          commit(1783, 'c'),
+          commit(1797, 'ba'),
+          commit(1807, 'b'),
+          commit(1826, 'bb'),
+          commit(1864, 'cba'),
+        ],
+        faults: [
+          { at: 1878, kind: 'lose log', down: 50 },
+          { at: 3639, kind: 'restore store', down: 600, lag: 150 },
+        ],
+        commands: [{ at: 2823, kind: 'verify' }],
+      },
+    ),
+  },
+  {
+    name: 'a settled range beyond a fork enclosed a repair',
+    scenario: scenario(
+      5007223,
+      {
+        log: 'binlog',
+        onGap: 'repair',
+        standby: true,
+        sharedStore: true,
+        stateTables: true,
+        failingCalls: 0.02,
+        slowest: 400,
+      },
+      {
+        commits: [commit(683, 'CB')],
+        faults: [
+          { at: 865, kind: 'failover', down: 0, lag: 150 },
+          { at: 865, kind: 'lose log', down: 0 },
+        ],
+        commands: [{ at: 3102, kind: 'offset forward' }],
+      },
+    ),
+  },
+  {
+    name: 'a restore brought back an offset that an operator had set',
+    scenario: scenario(
+      5001562,
+      { log: 'slot' },
+      {
+        commits: [commit(2417, 'b')],
+        faults: [{ at: 3193, kind: 'restore offsets', down: 50, lag: 2000 }],
+        commands: [{ at: 886, kind: 'offset forward' }],
+      },
+    ),
+  },
+  {
+    name: 'a pipeline without a history forgot the cluster on which its neighbour had stayed',
+    scenario: scenario(
+      5002228,
+      { log: 'slot', history: false, neighbour: true },
+      {
+        faults: [
+          { at: 3308, kind: 'move', down: 0 },
+          { at: 3586, kind: 'lose log', down: 100 },
+        ],
+        commands: [{ at: 3640, kind: 'prune' }],
+      },
+    ),
+  },
+  {
+    name: 'rows were truncated in a log that a repair then gave up',
+    scenario: scenario(
+      5005549,
+      { log: 'binlog', sharedStore: true, failingCalls: 0.02 },
+      {
+        commits: [commit(1549, 'c')],
+        faults: [
+          { at: 700, kind: 'move', down: 50 },
+          { at: 2860, kind: 'reuse ids', down: 0 },
+        ],
+      },
+    ),
+  },
+  {
+    name: 'rows were truncated while the first repair was planned',
+    scenario: scenario(
+      5006832,
+      { log: 'binlog' },
+      {
+        commits: [
+          {
+            at: 2626,
+            rows: [
+              { key: 'c', fate: 'poison' },
+              { key: 'c', fate: 'ok' },
+              { key: 'c', fate: 'flaky' },
+            ],
+          },
+          commit(3269, 'B'),
+        ],
+        faults: [
+          { at: 3194, kind: 'lose log', down: 600 },
+          { at: 3304, kind: 'reuse ids', down: 50 },
+        ],
+      },
+    ),
+  },
+  {
+    name: 'a row was deleted after a repair had read it',
+    scenario: scenario(
+      5009105,
+      {
+        log: 'slot',
+        onGap: 'repair',
+        standby: true,
+        sharedStore: true,
+        expires: true,
+        oldRows: 2,
+        slowest: 400,
+      },
+      {
+        commits: [commit(295, 'aaB'), { at: 524, rows: [{ key: 'c', fate: 'poison' }] }, commit(618, 'aa')],
+        faults: [
+          { at: 330, kind: 'lose log', down: 0 },
+          { at: 616, kind: 'reuse ids', down: 0 },
+        ],
+        commands: [{ at: 766, kind: 'verify' }],
+      },
+    ),
+  },
+  {
+    name: 'a dead letter that was never recorded lost its row',
+    scenario: scenario(
+      5004020,
+      { log: 'slot' },
+      {
+        commits: [
+          {
+            at: 0,
+            rows: [
+              { key: 'b', fate: 'keyless' },
+              { key: 'c', fate: 'ok' },
+              { key: 'a', fate: 'flaky' },
+            ],
+          },
+        ],
+        faults: [{ at: 624, kind: 'reuse ids', down: 600 }],
+        commands: [{ at: 467, kind: 'offset forward' }],
+      },
+    ),
+  },
+  {
+    name: 'a failover ended the repetition of a key whose rows were gone',
+    scenario: scenario(
+      5001609,
+      { log: 'binlog', slowest: 400 },
+      {
+        commits: [
+          commit(181, 'baa'),
+          commit(853, 'b'),
+          commit(864, 'a'),
+          commit(869, 'acc'),
+          commit(889, 'b'),
+          commit(1092, 'aac'),
+          commit(1977, 'c'),
+          commit(2249, 'baa'),
+          commit(3224, 'b'),
+        ],
+        faults: [
+          { at: 1527, kind: 'reuse ids', down: 600 },
+          { at: 3250, kind: 'lose offsets', down: 50 },
+          { at: 3693, kind: 'failover', down: 0, lag: 2000 },
+        ],
+        commands: [{ at: 2451, kind: 'verify' }],
+      },
+    ),
+  },
 ];

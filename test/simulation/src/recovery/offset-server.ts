@@ -10,6 +10,7 @@ export class OffsetServer {
   #storage = new Map<string, Offset>();
   #current: OffsetStore = memoryOffsets({ storage: this.#storage });
   #changes: Change[] = [];
+  #replaced = new Map<string, Offset | undefined>();
 
   /** Its parts change with each loss, so a client must not keep them. */
   store: OffsetStore = this.#recording();
@@ -18,16 +19,24 @@ export class OffsetServer {
     return this.#storage.get(pipeline);
   }
 
+  /** The offset that the last replacement of the pipeline's offset has put aside. */
+  replaced(pipeline: string): Offset | undefined {
+    return this.#replaced.get(pipeline);
+  }
+
   /** Returns a function that restores the present contents. */
   backUp(): () => void {
     const changes = [...this.#changes];
+    const replaced = new Map(this.#replaced);
     return () => {
       this.#rebuild(changes);
+      this.#replaced = replaced;
     };
   }
 
   lose(): void {
     this.#rebuild([]);
+    this.#replaced.clear();
   }
 
   #rebuild(changes: Change[]): void {
@@ -54,8 +63,10 @@ export class OffsetServer {
         const storage = (): Offset | null => this.#storage.get(pipeline) ?? null;
         const before = storage();
         const result = current.replace(pipeline, read, by);
+        if (storage() === before) return result;
+        this.#replaced.set(pipeline, before ?? undefined);
         // When it is repeated, the offset that it replaces has another `savedAt`.
-        if (storage() !== before) this.#changes.push((store) => store.replace(pipeline, storage(), by));
+        this.#changes.push((store) => store.replace(pipeline, storage(), by));
         return result;
       },
       replaced: (pipeline) => current.replaced(pipeline),

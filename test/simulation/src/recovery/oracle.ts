@@ -1,3 +1,4 @@
+import { exempt } from '../exemptions.js';
 import type { Row } from './database.js';
 
 export const PIPELINE = 'orders';
@@ -25,6 +26,9 @@ export interface Facts {
   /** It has the id of a row from before the history, of which only the id is recorded. */
   isDisguised(row: Row): boolean;
   readonly hasNeighbour: boolean;
+  /** The neighbour has stayed on a cluster that neither the pipeline's history nor its replaced offset names. */
+  readonly hasForgottenNeighbour: boolean;
+  readonly isInRepair: boolean;
 }
 
 /**
@@ -116,7 +120,7 @@ export class Oracle {
     const open = this.#unsettled().filter((row) => rows.includes(row) && this.#facts.letterOf(row) === null);
     if (verdict === 'unknown')
       this.doubted(
-        open.filter((row) => !missing.has(row.id) || !this.#facts.isInTable(row)),
+        [...open, ...this.#unrepeated()].filter((row) => !missing.has(row.id) || !this.#facts.isInTable(row)),
         'declared',
       );
     if (verdict !== 'complete') return;
@@ -125,6 +129,13 @@ export class Oracle {
         this.excuses.set(row, 'accepted');
         continue;
       }
+      if (
+        exempt(
+          'deletedDuringRepair',
+          this.#facts.isInRepair && !this.#facts.isInTable(row) && this.excuses.has(row),
+        )
+      )
+        continue;
       if (!this.#facts.isComing(row))
         this.broken(
           `${command} reports success over a gap${this.#kindOf(row)}`,
@@ -137,7 +148,7 @@ export class Oracle {
 
   /** The operator was told that rows may be lost. That does not cover those that are still on their way. */
   doubted(rows: readonly Row[], excuse: 'declared' | 'accepted'): void {
-    for (const row of this.#unsettled()) {
+    for (const row of [...this.#unsettled(), ...this.#unrepeated()]) {
       const isLost = this.excuses.has(row) || !this.#facts.isComing(row);
       if (rows.includes(row) && isLost && this.excuses.get(row) !== 'accepted') this.excuses.set(row, excuse);
     }
@@ -157,10 +168,19 @@ export class Oracle {
     for (const row of this.#unsettled()) if (this.#isTraceless(row)) this.excuses.set(row, 'accepted');
   }
 
+  /** A repair has moved the offset past these rows, so the log will not deliver them. */
+  leftToRepair(rows: readonly Row[]): void {
+    for (const row of this.#unsettled())
+      if (rows.includes(row) && this.#facts.letterOf(row) === null && this.#isDeletedWithoutTrace(row))
+        this.excuses.set(row, 'accepted');
+  }
+
   pruned(row: Row): void {
     if (!this.owed.includes(row)) return;
     const hasRead = (pipeline: string): boolean => this.#read.has(`${pipeline} ${String(row.n)}`);
-    if (this.#facts.hasNeighbour && !hasRead(NEIGHBOUR) && !this.#facts.isDeadLetterOfNeighbour(row))
+    const isAwaited =
+      this.#facts.hasNeighbour && !exempt('forgottenNeighbour', this.#facts.hasForgottenNeighbour);
+    if (isAwaited && !hasRead(NEIGHBOUR) && !this.#facts.isDeadLetterOfNeighbour(row))
       this.broken('prune deletes a row that another pipeline has not read', nameOf(row));
     if (!hasRead(PIPELINE) && this.#facts.letterOf(row) === null && this.#isJudged(row))
       this.broken('prune deletes an unread row', nameOf(row));
@@ -175,7 +195,7 @@ export class Oracle {
       const newest = this.owed.findLast((row) => effects.some((effect) => effect.row === row));
       const last = effects.at(-1);
       if (last === undefined || newest === undefined || last.row === newest) continue;
-      if (!last.isReviewed && !this.excuses.has(newest))
+      if (!exempt('confirmedRepair', last.isReviewed) && !this.excuses.has(newest))
         this.broken('a key ends on an old event', `${nameOf(last.row)} is handled after ${nameOf(newest)}`);
     }
   }
@@ -190,18 +210,32 @@ export class Oracle {
     return this.owed.filter((row) => !applied.has(row) && this.#facts.letterOf(row) !== 'skipped');
   }
 
+  /** The rows that were handled, and are due again because an older row of their key has been repeated since. */
+  #unrepeated(): Row[] {
+    const last = new Map(this.#facts.effects.map(({ row }) => [row.key, row.n]));
+    return this.owed.filter(
+      (row) =>
+        row.n > (last.get(row.key) ?? Infinity) && this.#facts.effects.some((effect) => effect.row === row),
+    );
+  }
+
   /** A row that the operator has passed over is still missing, if the table and the history can show that. */
   #isJudged(row: Row): boolean {
     const excuse = this.excuses.get(row);
-    if (excuse === 'passed') return this.#facts.isInTable(row) && row.n >= this.unrecordedBelow;
-    return excuse !== 'accepted';
+    if (excuse === 'passed')
+      return this.#facts.isInTable(row) && !exempt('beforeHistory', row.n < this.unrecordedBelow);
+    return !exempt('acceptedLoss', excuse === 'accepted');
   }
 
-  /** The limits of `verify`: a lost row is invisible if nothing shows that rows get deleted, or under the id of an old one. */
   #isTraceless(row: Row): boolean {
-    const facts = this.#facts;
-    if (facts.isDisguised(row) && (this.excuses.has(row) || !facts.isComing(row))) return true;
-    return !facts.isComing(row) && !facts.isInTable(row) && !facts.showsDeletions();
+    const isComing = this.#facts.isComing(row);
+    if (exempt('disguisedRow', this.#facts.isDisguised(row) && (this.excuses.has(row) || !isComing)))
+      return true;
+    return !isComing && this.#isDeletedWithoutTrace(row);
+  }
+
+  #isDeletedWithoutTrace(row: Row): boolean {
+    return exempt('deletedWithoutTrace', !this.#facts.isInTable(row) && !this.#facts.showsDeletions());
   }
 
   #kindOf(row: Row): string {
@@ -219,7 +253,7 @@ export class Oracle {
 
 /** A row without a key cannot hold up the later rows of the key that its correction gives it. */
 export function isOrdered({ fate }: Row): boolean {
-  return fate !== 'keyless';
+  return !exempt('keylessRow', fate === 'keyless');
 }
 
 export function nameOf({ n, id, key }: Row): string {

@@ -1,3 +1,4 @@
+import { exempt } from '../exemptions.js';
 import type { Row } from './database.js';
 import { nameOf, type Oracle } from './oracle.js';
 import { KEYS } from './scenario.js';
@@ -30,7 +31,14 @@ export class ReplayOracle {
   /** Where a repair has changed the live order, either order will do. */
   #checkOrder(key: string, replayed: readonly Row[]): void {
     const live = this.#oracle.effectsOf(key);
-    if (live.some(({ isReviewed }) => isReviewed) || !isInOrder(live.map(({ row }) => row))) return;
+    if (
+      exempt(
+        'confirmedRepair',
+        live.some(({ isReviewed }) => isReviewed),
+      ) ||
+      !isInOrder(live.map(({ row }) => row))
+    )
+      return;
     if (!isInOrder(replayed))
       this.#oracle.broken(
         'a complete replay is out of order',

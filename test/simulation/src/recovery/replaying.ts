@@ -1,4 +1,5 @@
 import type { ReplayOptions, ReplaySummary } from '@strandline/pipeline';
+import { exempt } from '../exemptions.js';
 import { Client } from './client.js';
 import type { Row } from './database.js';
 import { isDamaged } from './events.js';
@@ -46,7 +47,7 @@ export async function replay(world: World, command: ReplayCommand): Promise<Outc
   };
   let outcome = await run(killAfter ?? COMMAND_TIMEOUT);
   if (outcome.kind === 'killed') outcome = await run(COMMAND_TIMEOUT);
-  if (faults.count !== faultsBefore) return outcome;
+  if (exempt('outdatedAnswer', faults.count !== faultsBefore)) return outcome;
 
   const start = clients.findLast(({ replayStart }) => replayStart !== null)?.replayStart;
   if (start?.complete === false && world.hasHistory && option === 'none')
@@ -77,10 +78,14 @@ export async function replay(world: World, command: ReplayCommand): Promise<Outc
   return outcome;
 }
 
-/** The limit of `verify` applies to replays: the row was never recorded, its log is lost, and nothing shows its deletion. */
+/** The row was never recorded, its part of the log was lost or skipped, and nothing shows its deletion. */
 function isTraceless(world: World, row: Row): boolean {
-  if (!world.faults.hasLostLog || world.isInTable(row) || world.showsDeletions()) return false;
-  return !world.store.history.all(PIPELINE).some(({ position }) => position === positionOf(row.point));
+  const { hasLostLog, wasOffsetSet } = world.faults;
+  if (!(hasLostLog || wasOffsetSet) || world.isInTable(row) || world.showsDeletions()) return false;
+  const isRecorded = world.store.history
+    .all(PIPELINE)
+    .some(({ position }) => position === positionOf(row.point));
+  return exempt('deletedWithoutTrace', !isRecorded);
 }
 
 /** A row of the present cluster. */

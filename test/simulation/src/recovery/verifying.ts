@@ -1,4 +1,5 @@
 import type { MissingRow, RepairReport, VerifyReport } from '@strandline/pipeline';
+import { exempt } from '../exemptions.js';
 import { Client } from './client.js';
 import type { Outcome, World } from './world.js';
 
@@ -34,7 +35,7 @@ class Judgement {
   judge(command: string, verdict: string, { gap }: VerifyReport): void {
     const { oracle, faults, seen } = this.#world;
     if (gap !== null) faults.reported(gap.code);
-    if (verdict === 'complete' && faults.count !== this.#faults) return;
+    if (verdict === 'complete' && exempt('outdatedAnswer', faults.count !== this.#faults)) return;
     seen.verdicts += 1;
     oracle.verdict(command, verdict, verdict === 'complete' ? this.#rows : oracle.owed, this.missing);
   }

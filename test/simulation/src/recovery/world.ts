@@ -119,14 +119,23 @@ export class World implements Facts {
     this.oracle.unrecordedBelow = Math.min(this.oracle.unrecordedBelow, this.rows.length);
   }
 
-  /** A repair runs, or the offset is in one. */
+  /** A repair runs, or the offset or the checkpoint is in one. */
   get isInRepair(): boolean {
     const isPlanned = this.repairLock?.process.isDead === false;
+    const progress = [this.offsets.saved(PIPELINE), this.store.letters.checkpoint(PIPELINE)];
     return (
-      this.isRepairing ||
-      isPlanned ||
-      this.offsets.saved(PIPELINE)?.watermark.startsWith(SNAPSHOT_PREFIX) === true
+      this.isRepairing || isPlanned || progress.some((one) => one?.watermark.startsWith(SNAPSHOT_PREFIX))
     );
+  }
+
+  /** A command has replaced an offset. If that is the pipeline's and begins a repair, the earlier rows are left to the repair. */
+  offsetReplaced(): void {
+    const log = /^snapshot:\["repair","\w+","0","(.+)"\]$/.exec(
+      this.offsets.saved(PIPELINE)?.watermark ?? '',
+    )?.[1];
+    if (log === undefined) return;
+    const { system } = this.database;
+    this.oracle.leftToRepair(this.rows.filter((row) => row.system !== system || row.point <= pointOf(log)));
   }
 
   /** Throws the first violation. */
@@ -271,6 +280,12 @@ export class World implements Facts {
 
   get hasNeighbour(): boolean {
     return this.scenario.setup.neighbour;
+  }
+
+  get hasForgottenNeighbour(): boolean {
+    const system = this.neighbourOffsets.saved(NEIGHBOUR)?.identity['system'];
+    const known = [this.database, this.offsets.replaced(PIPELINE), ...this.store.history.spans(PIPELINE)];
+    return system !== undefined && !known.some((one) => one?.identity['system'] === system);
   }
 
   async #run(): Promise<void> {
