@@ -9,9 +9,9 @@ import {
   type LogState,
 } from '@strandline/core';
 import type { HistoryConfig } from '../config/history.js';
-import { isFromTable } from '../delivery/history/spans.js';
 import { entriesOf } from '../delivery/history/stretches.js';
 import type { RecordedLog } from '../recovery/replay/recorded-log.js';
+import { isLogPosition } from '../support/position.js';
 
 /** How long a replay can start at a bookmark. */
 export interface Lifetime {
@@ -37,7 +37,7 @@ export async function lifetimeInHistory(
   if (found === null || first === undefined) return null;
   if (
     first.generation === 0 &&
-    !isFromTable(found.position) &&
+    isLogPosition(found.position) &&
     timeline.compare(found.position, first.start) < 0
   )
     return null;

@@ -2,15 +2,14 @@ import type { Offset, Position } from '@strandline/core';
 import { pause } from '@strandline/core/timing';
 import { loadProgress, type SavedProgress } from '../delivery/checkpoint/progress.js';
 import type { PipelineConfig } from '../config/config.js';
-import { planOf } from '../delivery/history/sequence.js';
-import { isFromTable } from '../delivery/history/spans.js';
+import { hasFinished } from '../delivery/history/spans.js';
 import { RepairPlan } from '../recovery/repair/plan.js';
-import { parseRepairPosition, type RepairPosition } from '../support/repair-position.js';
 import { Lifecycle } from '../runners/lifecycle.js';
 import { LogRunner } from '../runners/log-runner.js';
 import { KeyHistory } from '../telemetry/key-history.js';
 import type { VerifyContext } from '../recovery/verify/context.js';
 import type { RepairOptions, RepairReport } from '../recovery/verify/report.js';
+import { repairOf, type RepairPosition } from '../support/position.js';
 
 export type Delivery = Pick<RepairReport, 'rows' | 'settled' | 'state'>;
 
@@ -79,9 +78,9 @@ export async function deliverRepair(
 
 /** Null if the offset is not in this repair. */
 function settledRows({ watermark, completed }: Offset, plan: string, rows: number): number | null {
-  const at = parseRepairPosition(watermark);
+  const at = repairOf(watermark);
   if (at?.plan !== plan) return null;
-  const rowOf = (position: Position): number => parseRepairPosition(position)?.row ?? rows + 1;
+  const rowOf = (position: Position): number => repairOf(position)?.row ?? rows + 1;
   return completed.reduce(
     (sum, { first, last }) => sum + Math.min(rows, rowOf(last)) - rowOf(first) + 1,
     at.row,
@@ -90,7 +89,7 @@ function settledRows({ watermark, completed }: Offset, plan: string, rows: numbe
 
 async function isRecorded({ history, pipeline }: VerifyContext, plan: string): Promise<boolean> {
   const spans = (await history.state(pipeline))?.spans ?? [];
-  return spans.some((span) => planOf(span) === plan && !isFromTable(span.through));
+  return hasFinished(spans, plan);
 }
 
 /** Detects the states in which waiting is of no use. */

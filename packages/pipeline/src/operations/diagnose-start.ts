@@ -15,10 +15,10 @@ import { requireProgress } from '../delivery/checkpoint/progress.js';
 import type { PipelineConfig } from '../config/config.js';
 import { previewKeyMapping } from '../delivery/dead-letters/key-mapping-guard.js';
 import { planLost, RepairPlan } from '../recovery/repair/plan.js';
-import { inLog, parseRepairPosition } from '../support/repair-position.js';
 import { isNew } from '../recovery/start-from/first-start.js';
 import { Origin } from '../recovery/start-from/origin.js';
 import { OnGap } from '../recovery/verify/on-gap.js';
+import { inLog, repairOf } from '../support/position.js';
 
 // Doctor has no rules of its own about a start. It calls the functions that a start calls, and reports their errors.
 
@@ -102,7 +102,7 @@ export async function diagnoseStores(
 async function checkProgress(config: PipelineConfig): Promise<Verdict | null> {
   const { saved, offset, owner, behind } = await requireProgress(config);
   if (offset === null) return null;
-  const repair = parseRepairPosition(offset.watermark);
+  const repair = repairOf(offset.watermark);
   if (repair !== null) {
     const lists = config.deadLetters?.idLists?.();
     if (lists === undefined) throw planLost(repair);

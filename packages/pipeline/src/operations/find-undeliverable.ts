@@ -1,15 +1,14 @@
 import {
   isUndeliverable,
-  SNAPSHOT_PREFIX,
   type LogReader,
   type Offset,
   type Position,
   type PositionRange,
   type UndeliverableEvent,
 } from '@strandline/core';
-import { inLog } from '../support/repair-position.js';
 import { AlreadySettled } from '../delivery/session/already-settled.js';
 import { PipelineError } from '../support/errors.js';
+import { inLog, isLogPosition } from '../support/position.js';
 import type { OperationsContext } from './context.js';
 
 /** Milliseconds to wait for the server to release the log of a process that has just stopped. */
@@ -35,7 +34,7 @@ export async function findUndeliverable(
 ): Promise<FoundEvent> {
   const { name: pipeline, source, signal, log } = context;
   const { watermark: after, identity } = inLog(offset);
-  const inSnapshot = after.startsWith(SNAPSHOT_PREFIX);
+  const inSnapshot = !isLogPosition(after);
   const state = await source.inspect({ pipeline, signal, log });
   if (state.compare(position, state.head) > 0) throw cannotSkip(position, `the log ends at ${state.head}`);
   if (!inSnapshot && state.compare(position, after) <= 0) throw cannotSkip(position, 'it is already settled');

@@ -2,7 +2,7 @@ import type { HistoryEntry, DeadLetterState, Position } from '@strandline/core';
 import { z } from 'zod';
 import type { HistoryConfig } from '../config/history.js';
 import { validated } from '../config/validation.js';
-import { isFromTable } from '../delivery/history/spans.js';
+import { isLogSpan } from '../delivery/history/spans.js';
 import type { OperationsContext } from './context.js';
 import type { DeadLetterClient } from './dead-letters.js';
 
@@ -111,7 +111,7 @@ export class HistoryOperations implements HistoryClient {
     const states = await Promise.all(names.map((name) => store.state(name)));
     const ranges = states
       .flatMap((state) => state?.spans ?? [])
-      .filter(({ obsolete, after }) => !obsolete && !isFromTable(after))
+      .filter((span) => !span.obsolete && isLogSpan(span))
       .map(({ after, through, since }) => ({ after, through, since }));
     return { retention, payloads, ranges };
   }

@@ -3,7 +3,7 @@ import type { LogTarget } from '../recovery/replay/options.js';
 import { checkTarget, resolveTarget } from '../recovery/replay/targets.js';
 import { requireTime, TIME_EXAMPLES } from '../recovery/replay/time.js';
 import { PipelineError } from '../support/errors.js';
-import { parseRepairPosition } from '../support/repair-position.js';
+import { repairOf } from '../support/position.js';
 import type { OperationsContext } from './context.js';
 
 export interface LocatedPosition {
@@ -106,7 +106,7 @@ export interface Reach {
 export const UNKNOWN: Reach = { bytes: null, reachable: null };
 
 export function reachOf(given: Position, state: LogState, earliest: Position | null = state.earliest): Reach {
-  const position = parseRepairPosition(given)?.log ?? given;
+  const position = repairOf(given)?.log ?? given;
   const fromHead = tryCompare(state, position, state.head);
   if (fromHead === null) return UNKNOWN;
   const fromEarliest = earliest === null ? -1 : tryCompare(state, position, earliest);

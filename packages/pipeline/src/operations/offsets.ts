@@ -1,5 +1,4 @@
 import {
-  SNAPSHOT_PREFIX,
   StrandlineError,
   type InstanceReport,
   type LogState,
@@ -8,11 +7,12 @@ import {
   type Position,
   type ReplacedOffset,
 } from '@strandline/core';
-import { replacing } from '../delivery/checkpoint/fields.js';
 import { loadProgress, withSettledAhead, type ProgressConfig } from '../delivery/checkpoint/progress.js';
 import { rangesInLog } from '../delivery/history/generations.js';
 import type { LogTarget } from '../recovery/replay/options.js';
 import { PipelineError } from '../support/errors.js';
+import { isLogPosition } from '../support/position.js';
+import { replacing } from '../support/progress.js';
 import type { OperationsContext } from './context.js';
 import { inspect, locate, mustBeReachable, reachOf, UNKNOWN } from './locate.js';
 import { completedAbove, moveOf, type OffsetMove } from './offset-move.js';
@@ -233,7 +233,7 @@ export class OffsetOperations implements OffsetClient {
 
 function viewOf(offset: Offset | null, state: LogState, earliest: Position | null): OffsetLogView {
   // A position in the start snapshot precedes the whole log, and says nothing about how much of it is needed.
-  const isInLog = offset !== null && !offset.watermark.startsWith(SNAPSHOT_PREFIX);
+  const isInLog = offset !== null && isLogPosition(offset.watermark);
   const { bytes, reachable } = isInLog ? reachOf(offset.watermark, state, earliest) : UNKNOWN;
   return { head: state.head, earliest, bytesBehind: bytes, reachable };
 }

@@ -1,16 +1,14 @@
 import {
   isRenumbered,
   OwnershipLostError,
-  RENUMBERED_FIELD,
   type Logger,
   type LogRelation,
   type OffsetSeed,
   type SourceStream,
 } from '@strandline/core';
 import { firstCheckpoint } from '../delivery/checkpoint/first-checkpoint.js';
-import { controlsField, type ControlMemory } from '../delivery/checkpoint/control-memory.js';
+import { versionOf, type ControlMemory } from '../delivery/checkpoint/control-memory.js';
 import { deadLetterPages, moveEarlierDeadLetters } from '../delivery/checkpoint/earlier-dead-letters.js';
-import { CONTROLS_FIELD } from '../delivery/checkpoint/fields.js';
 import type { ClaimedProgress } from '../delivery/checkpoint/progress.js';
 import { storedAs, type PipelineConfig } from '../config/config.js';
 import { checkKeyMapping } from '../delivery/dead-letters/key-mapping-guard.js';
@@ -21,7 +19,8 @@ import { HistoryNotes, listsOf } from '../delivery/history/notes.js';
 import { openHistory } from '../delivery/history/open-history.js';
 import { isSameLog } from '../delivery/history/spans.js';
 import type { SessionOptions } from '../delivery/session/session.js';
-import { inLog } from '../support/repair-position.js';
+import { inLog } from '../support/position.js';
+import { decodeProgress, recordsOf } from '../support/progress.js';
 
 export type Ownership = Required<
   Pick<SessionOptions, 'stream' | 'claimed' | 'recording' | 'checkpoint' | 'controls'>
@@ -64,17 +63,17 @@ export async function claimStore(request: ClaimRequest): Promise<Ownership> {
   });
   // Read before the first dispatch: a held key must not run just because a process has died.
   const controls = await request.controls.load(progress.offset ?? stream.offset);
-  const fields = {
-    ...recording?.fields,
-    ...claimed?.renumbered?.fieldsAt(stream.offset.watermark),
-    [CONTROLS_FIELD]: controlsField(controls),
+  const records = {
+    historyMark: recording?.historyMark,
+    ...claimed?.renumbered?.recordsAt(stream.offset.watermark),
+    controls: versionOf(controls),
   };
   return {
     stream,
     claimed,
     recording,
     controls,
-    checkpoint: unlessFenced(await firstCheckpoint(config, stream, progress, fields)),
+    checkpoint: unlessFenced(await firstCheckpoint(config, stream, progress, records)),
   };
 }
 
@@ -97,7 +96,7 @@ async function withRenumbered(
   claimed: ClaimedTable | null,
 ): Promise<ClaimedTable | null> {
   const saved = progress.offset?.identity ?? stream.identity;
-  if (claimed === null || !(saved[RENUMBERED_FIELD] === 'yes' || isRenumbered(saved, stream.identity)))
+  if (claimed === null || !(recordsOf(saved).isRenumbered === true || isRenumbered(saved, stream.identity)))
     return claimed;
   const pages = deadLetterPages(claimed.store, claimed.fence.pipeline, signal);
   return { ...claimed, renumbered: await RenumberedDeadLetters.load(pages, stream, stream.offset.watermark) };
@@ -109,7 +108,8 @@ async function relationOfDeadLetters(request: ClaimRequest, { keys }: ClaimedTab
   const checkpoint = progress.owner?.checkpoint ?? null;
   if (checkpoint !== null) return relationOf(request, checkpoint);
   // A partition has no checkpoint, and an older release wrote none. The source has checked an offset that an owner saved.
-  if (keys.length === 0 || (progress.offset?.revision ?? 0) > 0) return { kind: 'same' };
+  if (keys.length === 0 || (progress.offset !== null && decodeProgress(progress.offset).isCommitted))
+    return { kind: 'same' };
   const replaced = (await config.offsets.replaced(storedAs(config)))?.offset ?? null;
   const relation = replaced === null ? null : await relationOf(request, replaced);
   if (relation !== null && relation.kind !== 'same') return relation;

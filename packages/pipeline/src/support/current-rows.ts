@@ -1,5 +1,28 @@
-import { isUndeliverable, type OutboxEvent, type OutboxReader } from '@strandline/core';
+import {
+  isUndeliverable,
+  type OutboxEvent,
+  type OutboxReader,
+  type Position,
+  type RowReference,
+} from '@strandline/core';
 import { parkable, UNKNOWN_KEY } from './undeliverable.js';
+import { repairPosition } from './position.js';
+
+/** For a row that is read from the table. As in a start snapshot, its transaction is unknown and its time is that of reading. */
+export function referenceOf(id: string, position: Position, ordinal: number): RowReference {
+  return {
+    id,
+    position,
+    transaction: { id: '0', ordinal, commitTime: new Date().toISOString().replace('Z', '000Z') },
+  };
+}
+
+/** Rows that are only looked at, so that their positions mean nothing. A row that is gone is null. */
+export function rowsWithIds(outbox: OutboxReader, ids: readonly string[]): ReturnType<OutboxReader['read']> {
+  return outbox.read(
+    ids.map((id, index) => referenceOf(id, repairPosition({ plan: '', row: index + 1, log: '' }), index + 1)),
+  );
+}
 
 /**
  * Maps events that were undeliverable again, with the present mapping. It uses the columns that were kept, and if that is

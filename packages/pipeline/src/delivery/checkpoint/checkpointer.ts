@@ -1,10 +1,4 @@
-import {
-  OwnershipLostError,
-  type CheckpointStore,
-  type Controls,
-  type Position,
-  type SourceIdentity,
-} from '@strandline/core';
+import { OwnershipLostError, type CheckpointStore, type Controls, type Position } from '@strandline/core';
 import { within } from '@strandline/core/timing';
 import { storedAs } from '../../config/config.js';
 import type { RenumberedDeadLetters } from '../dead-letters/renumbered.js';
@@ -13,9 +7,16 @@ import type { SessionContext } from '../engine/session-context.js';
 import type { Recorder } from '../history/recorder.js';
 import { errorFields } from '../../support/error-fields.js';
 import { isRetryable } from '../../support/errors.js';
-import { aheadField } from './ahead.js';
-import { controlsField } from './control-memory.js';
-import { CHECKPOINT_FIELD, checkpointId, CONTROLS_FIELD, ownFields, unbound } from './fields.js';
+import {
+  checkpointId,
+  fieldsOf,
+  recordsOf,
+  unbound,
+  type ControlsVersion,
+  type Records,
+} from '../../support/progress.js';
+import { aheadOf } from './ahead.js';
+import { isVersionOf, versionOf } from './control-memory.js';
 import type { FirstCheckpoint } from './first-checkpoint.js';
 import { CheckpointSchedule } from './schedule.js';
 
@@ -45,8 +46,8 @@ export class Checkpointer implements CommitPrerequisite {
   /** The checkpoint that the next offset names, and the one that the saved offset names. */
   #named: string;
   #acknowledged: string | null;
-  #fields: SourceIdentity;
-  #savedControls: string | undefined;
+  #records: Records;
+  #savedControls: ControlsVersion | undefined;
   /** The count of events when the offset last moved. */
   #covered: number;
   #writing: Promise<void> | null = null;
@@ -70,8 +71,8 @@ export class Checkpointer implements CommitPrerequisite {
     this.#stored = { id: first.id, watermark: context.stream.offset.watermark, version: this.#version() };
     this.#named = first.id;
     this.#acknowledged = first.follows;
-    this.#fields = { ...first.identity, [CHECKPOINT_FIELD]: first.id };
-    this.#savedControls = first.identity[CONTROLS_FIELD];
+    this.#records = { ...recordsOf(first.identity), checkpoint: first.id };
+    this.#savedControls = this.#records.controls;
   }
 
   /** The log may be released up to here, once the offset is saved too. */
@@ -80,7 +81,7 @@ export class Checkpointer implements CommitPrerequisite {
   }
 
   get needsCommit(): boolean {
-    if (this.#recorder?.needsCommit === true || controlsField(this.#controls()) !== this.#savedControls)
+    if (this.#recorder?.needsCommit === true || !isVersionOf(this.#controls(), this.#savedControls))
       return true;
     // Commit at once: an offset that names no checkpoint would be mistaken for one that an operator has set.
     return this.#acknowledged === null || this.#isDue(this.#context.executor.progress.watermark);
@@ -96,38 +97,38 @@ export class Checkpointer implements CommitPrerequisite {
     return isEarly && isCurrent && this.#recorder?.needsCommit !== true;
   }
 
-  ahead(saved: Positions, now: Positions): SourceIdentity | null {
-    return aheadField(this.#server, saved, now, (a, b) => this.#context.stream.compare(a, b));
+  ahead(saved: Positions, now: Positions): Records | null {
+    return aheadOf(this.#server, saved, now, (a, b) => this.#context.stream.compare(a, b));
   }
 
-  async beforeCommit(watermark: Position, revision: number): Promise<SourceIdentity> {
+  async beforeCommit(watermark: Position, revision: number): Promise<Records> {
     const { settled } = this.#context.executor.progress;
     const events = this.#events;
     const recorded = await this.#recorder?.beforeCommit(watermark);
     const version = this.#version(settled);
-    const fields = {
+    const records = {
       ...recorded,
-      ...this.#renumbered?.fieldsAt(watermark),
-      [CONTROLS_FIELD]: controlsField(this.#controls()),
+      ...this.#renumbered?.recordsAt(watermark),
+      controls: versionOf(this.#controls()),
     };
     if (version !== this.#stored.version || this.#isDue(watermark)) {
       const id = checkpointId(this.#context.stream.offset.epoch, revision);
       await (this.#recorder === null
-        ? this.#saveIfReachable({ id, watermark, version }, fields)
-        : this.#save({ id, watermark, version }, fields));
+        ? this.#saveIfReachable({ id, watermark, version }, records)
+        : this.#save({ id, watermark, version }, records));
       this.#named = id;
     }
     this.#covered = events;
-    return (this.#fields = { ...fields, [CHECKPOINT_FIELD]: this.#named });
+    return (this.#records = { ...records, checkpoint: this.#named });
   }
 
-  unchanged(): SourceIdentity {
-    return { ...ownFields(this.#fields), [CONTROLS_FIELD]: controlsField(this.#controls()) };
+  unchanged(): Records {
+    return { ...this.#records, controls: versionOf(this.#controls()) };
   }
 
-  saved(fields: SourceIdentity): void {
-    this.#acknowledged = fields[CHECKPOINT_FIELD] ?? null;
-    this.#savedControls = fields[CONTROLS_FIELD];
+  saved({ checkpoint, controls }: Records): void {
+    this.#acknowledged = checkpoint ?? null;
+    this.#savedControls = controls;
   }
 
   async close(): Promise<void> {
@@ -155,10 +156,10 @@ export class Checkpointer implements CommitPrerequisite {
     );
   }
 
-  async #save(written: Written, fields: SourceIdentity): Promise<void> {
+  async #save(written: Written, records: Records): Promise<void> {
     const { config, stream } = this.#context;
     const { id, watermark } = written;
-    const identity = unbound({ ...stream.identity, ...fields });
+    const identity = unbound({ ...stream.identity, ...fieldsOf(records) });
     this.#schedule.attempted();
     const fence = { pipeline: storedAs(config), epoch: stream.offset.epoch };
     if (
@@ -170,7 +171,7 @@ export class Checkpointer implements CommitPrerequisite {
     this.#stored = written;
   }
 
-  async #saveIfReachable(written: Written, fields: SourceIdentity): Promise<void> {
+  async #saveIfReachable(written: Written, records: Records): Promise<void> {
     const { log, signals } = this.#context;
     const mustWait = this.#hasFailed && this.#schedule.waited < OUTAGE_WAIT;
     if (this.#writing !== null || mustWait) return;
@@ -185,7 +186,7 @@ export class Checkpointer implements CommitPrerequisite {
           'cannot save the checkpoint in the SQL store; delivery continues, and a restart would repeat the events from now on',
         );
     };
-    this.#writing = this.#save(written, fields)
+    this.#writing = this.#save(written, records)
       .then(() => {
         this.#hasFailed = false;
       }, failed)

@@ -3,7 +3,7 @@ import { pause } from '@strandline/core/timing';
 import { changeControls } from '../state/change-controls.js';
 import { withEntries } from '../state/control-merge.js';
 import { replayHoldOf } from '../state/replay-holds.js';
-import { CONTROLS_FIELD } from './fields.js';
+import { recordsOf, type ControlsVersion } from '../../support/progress.js';
 
 /** Milliseconds between a standby's polls. */
 const POLL_INTERVAL = 1_000;
@@ -14,9 +14,13 @@ const POLL_INTERVAL = 1_000;
  */
 const VERSIONS = 8;
 
-/** The revision and the number of entries. The offset store must not hold the keys. */
-export function controlsField({ revision, paused, held }: Controls): string {
-  return `${String(revision)}:${String(held.length + Number(paused !== null))}`;
+export function versionOf({ revision, paused, held }: Controls): ControlsVersion {
+  return { revision, entries: held.length + Number(paused !== null) };
+}
+
+export function isVersionOf(controls: Controls, version: ControlsVersion | undefined): boolean {
+  const { revision, entries } = versionOf(controls);
+  return revision === version?.revision && entries === version.entries;
 }
 
 /** The pauses and holds that this process has seen, to put them back when the SQL store has lost them between two sessions. */
@@ -24,8 +28,8 @@ export class ControlMemory {
   readonly #store: ControlStore;
   readonly #pipeline: string;
   readonly #log: Logger;
-  /** By `controlsField`, oldest first. `seenAt` is when they were last known to be current, ISO 8601. */
-  readonly #seen = new Map<string, { readonly controls: Controls; readonly seenAt: string }>();
+  /** One for each version, oldest first. `seenAt` is when they were last known to be current, ISO 8601. */
+  #seen: readonly { readonly controls: Controls; readonly seenAt: string }[] = [];
 
   constructor(store: ControlStore, pipeline: string, log: Logger) {
     this.#store = store;
@@ -34,10 +38,8 @@ export class ControlMemory {
   }
 
   remember(controls: Controls, seenAt: string = new Date().toISOString()): void {
-    const field = controlsField(controls);
-    this.#seen.delete(field);
-    this.#seen.set(field, { controls, seenAt });
-    for (const old of [...this.#seen.keys()].slice(0, -VERSIONS)) this.#seen.delete(old);
+    const others = this.#seen.filter((one) => !isVersionOf(one.controls, versionOf(controls)));
+    this.#seen = [...others, { controls, seenAt }].slice(-VERSIONS);
   }
 
   /** Polls and remembers the controls while this process is a standby. Never rejects. */
@@ -56,10 +58,9 @@ export class ControlMemory {
    */
   async load({ identity }: Offset): Promise<Controls> {
     const stored = await this.#store.load(this.#pipeline);
-    const field = identity[CONTROLS_FIELD] ?? '0:0';
-    const [revision = 0, entries = 0] = field.split(':').map(Number);
+    const { revision, entries } = recordsOf(identity).controls ?? { revision: 0, entries: 0 };
     if (stored.revision >= revision) return stored;
-    const known = this.#seen.get(field);
+    const known = this.#seen.find(({ controls }) => isVersionOf(controls, { revision, entries }));
     if (known !== undefined) {
       this.#log.warn({}, 'The SQL store had lost changes of the pause and holds; saving them again.');
       // If a replay's hold has reappeared, the store lost its release and perhaps the replay's last effects. Keep the

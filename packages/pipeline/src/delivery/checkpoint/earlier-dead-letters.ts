@@ -1,6 +1,6 @@
 import type { DeadLetter, DeadLetterStore, LogRelation, Position } from '@strandline/core';
-import { isFromTable, type Compare } from '../history/spans.js';
-import { EARLIER_LOG, precedesLog } from '../../support/earlier-position.js';
+import type { Compare } from '../history/spans.js';
+import { EARLIER_LOG, isLogPosition, precedesLog } from '../../support/position.js';
 
 /** Pages are small, because dead letters are read with their payloads. */
 const PAGE = 100;
@@ -46,7 +46,7 @@ export async function moveEarlierDeadLetters(
   if (relation.kind === 'same' || store.reposition === undefined) return false;
   const isGone = (position: Position): boolean =>
     !precedesLog(position) &&
-    (relation.kind === 'unrelated' || (!isFromTable(position) && compare(position, relation.at) > 0));
+    (relation.kind === 'unrelated' || (isLogPosition(position) && compare(position, relation.at) > 0));
   let hasMoved = false;
   for await (const letters of deadLetterPages(store, pipeline, signal)) {
     const ids = letters.filter(({ event }) => isGone(event.position)).map(({ id }) => id);

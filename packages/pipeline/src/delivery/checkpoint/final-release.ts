@@ -9,9 +9,10 @@ import type {
 } from '@strandline/core';
 import { withDeadline } from '@strandline/core/timing';
 import type { PipelineConfig } from '../../config/config.js';
-import { isCut, isFromTable, logSpans, MARK_FIELD, markOf, withMark } from '../history/spans.js';
+import { isCut, logSpans, markOf, withMark } from '../history/spans.js';
 import { errorFields } from '../../support/error-fields.js';
-import { CHECKPOINT_FIELD, checkpointId, unbound } from './fields.js';
+import { isLogPosition } from '../../support/position.js';
+import { checkpointId, fieldsOf, recordsOf, unbound } from '../../support/progress.js';
 import { checkpointsOf, loadProgress } from './progress.js';
 
 /** Milliseconds by which the release may delay a stop. It normally waits for one flush of the log. */
@@ -82,11 +83,11 @@ class FinalRelease {
   async #load(): Promise<Stopped> {
     this.#signal.throwIfAborted();
     const { saved, owner, offset, behind } = await loadProgress(this.#config);
-    const named = saved?.identity[CHECKPOINT_FIELD];
+    const named = recordsOf(saved?.identity ?? {}).checkpoint;
     const checkpoint = owner?.checkpoint ?? null;
     if (offset === null || named === undefined || checkpoint === null || behind !== null)
       throw new Error('the offset and the checkpoint differ');
-    if (offset.completed.length > 0 || isFromTable(checkpoint.watermark)) throw new Error(UNSETTLED);
+    if (offset.completed.length > 0 || !isLogPosition(checkpoint.watermark)) throw new Error(UNSETTLED);
     return { offset, checkpoint, named };
   }
 
@@ -104,7 +105,7 @@ class FinalRelease {
       await this.#save(epoch, checkpoint);
       throw new Error(UNSETTLED);
     }
-    const identity = { ...stream.identity, ...fieldsAt(end), [CHECKPOINT_FIELD]: id };
+    const identity = { ...stream.identity, ...fieldsAt(end), ...fieldsOf({ checkpoint: id }) };
     const next = { ...offset, identity, watermark: end, revision, savedAt: new Date().toISOString() };
     if ((await this.#config.offsets.commit(this.#config.name, next)) !== 'saved')
       throw new Error('the offset has changed');
@@ -120,7 +121,7 @@ class FinalRelease {
   /** The mark that extends the history from the offset to a later position. */
   async #historyFields(stream: SourceStream, offset: Offset): Promise<(end: Position) => SourceIdentity> {
     const { name, history } = this.#config;
-    if (offset.identity[MARK_FIELD] === undefined) return () => ({});
+    if (recordsOf(offset.identity).historyMark === undefined) return () => ({});
     const compare = (a: Position, b: Position): number => stream.compare(a, b);
     const spans = (await history?.store.state(name))?.spans ?? [];
     const last = logSpans(withMark(spans, offset, compare), compare).at(-1);
@@ -132,7 +133,7 @@ class FinalRelease {
       compare(last.through, offset.watermark) < 0
     )
       throw new Error('the history does not reach the offset');
-    return (end) => ({ [MARK_FIELD]: markOf(span, end) });
+    return (end) => fieldsOf({ historyMark: markOf(span, end) });
   }
 }
 

@@ -1,8 +1,8 @@
 import type { CheckpointStore, SourceIdentity, SourceStream } from '@strandline/core';
 import { isDeepStrictEqual } from 'node:util';
 import { storedAs, type PipelineConfig } from '../../config/config.js';
+import { checkpointId, fieldsOf, recordsOf, unbound, type Records } from '../../support/progress.js';
 import { rangesOn } from './ahead.js';
-import { CHECKPOINT_FIELD, checkpointId, unbound } from './fields.js';
 import { checkpointsOf, type ClaimedProgress } from './progress.js';
 
 export interface FirstCheckpoint {
@@ -20,7 +20,7 @@ export async function firstCheckpoint(
   config: PipelineConfig,
   stream: SourceStream,
   { saved, offset: claimed, server }: ClaimedProgress,
-  fields: SourceIdentity,
+  records: Records,
 ): Promise<FirstCheckpoint | 'fenced' | null> {
   const store = checkpointsOf(config);
   if (store === undefined) return null;
@@ -30,13 +30,13 @@ export async function firstCheckpoint(
     saved !== null &&
     watermark === claimed?.watermark &&
     isDeepStrictEqual(completed, rangesOn(server, saved));
-  const follows = holds ? (saved.identity[CHECKPOINT_FIELD] ?? null) : null;
+  const follows = holds ? (recordsOf(saved.identity).checkpoint ?? null) : null;
   // The store has failed over since the offset was claimed with the ranges that applied to the former server.
   if (((await store.server?.()) ?? null) !== server) return 'fenced';
   const first = {
     id: checkpointId(epoch, revision),
     follows,
-    identity: unbound({ ...stream.identity, ...fields }),
+    identity: unbound({ ...stream.identity, ...fieldsOf(records) }),
   };
   const result = await store.save({ pipeline: storedAs(config), epoch }, { ...first, watermark });
   return result === 'fenced' ? result : { ...first, store, server };

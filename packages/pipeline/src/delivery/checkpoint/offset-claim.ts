@@ -1,8 +1,7 @@
 import { StrandlineError, type Offset, type OffsetSeed, type SourceIdentity } from '@strandline/core';
 import { storedAs, type PipelineConfig } from '../../config/config.js';
-import { MARK_FIELD } from '../history/spans.js';
 import { PipelineError } from '../../support/errors.js';
-import { ownFields, without } from './fields.js';
+import { recordsOf, withoutRecords, withRecords } from '../../support/progress.js';
 import { checkpointsOf, progressOf, requireProgress, resumingOn, type ClaimedProgress } from './progress.js';
 
 /**
@@ -33,16 +32,16 @@ export class OffsetClaim {
   readonly claim = async (seed: OffsetSeed): Promise<Offset> => {
     const config = this.#config;
     const name = storedAs(config);
-    const hasFields =
+    const hasRecords =
       config.partition === undefined && (config.history ?? checkpointsOf(config)) !== undefined;
-    if (!hasFields) {
-      const saved = await config.offsets.claim(name, { ...seed, identity: without(seed.identity) });
+    if (!hasRecords) {
+      const saved = await config.offsets.claim(name, { ...seed, identity: withoutRecords(seed.identity) });
       this.progress = { saved, owner: null, offset: saved, behind: null, server: null };
       return saved;
     }
     const server = (await checkpointsOf(config)?.server?.()) ?? null;
     const before = await requireProgress(config);
-    // A claim replaces the identity and keeps the positions, so the fields that describe those must stay.
+    // A claim replaces the identity and keeps the positions, so the records that describe those must stay.
     const identity = this.#identity(seed, before.saved ?? before.offset);
     // A lost offset comes back as it was just read, or as the checkpoint. The source's seed lacks an unfinished repair.
     const kept = { identity, watermark: (before.saved ?? before.offset ?? seed).watermark };
@@ -86,11 +85,10 @@ export class OffsetClaim {
   }
 
   #identity(seed: OffsetSeed, offset: Offset | null): SourceIdentity {
-    const { [MARK_FIELD]: mark = '', ...others } = ownFields(offset?.identity ?? {});
-    return {
-      ...without(seed.identity),
+    const { historyMark = '', ...others } = recordsOf(offset?.identity ?? {});
+    return withRecords(withoutRecords(seed.identity), {
       ...(checkpointsOf(this.#config) && others),
-      ...(this.#config.history && { [MARK_FIELD]: mark }),
-    };
+      ...(this.#config.history && { historyMark }),
+    });
   }
 }

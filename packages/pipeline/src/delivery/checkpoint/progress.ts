@@ -11,9 +11,9 @@ import { storedAs, type PipelineConfig } from '../../config/config.js';
 import { PipelineError } from '../../support/errors.js';
 import { SILENT_LOG } from '../../telemetry/logger.js';
 import { relationTo } from '../history/generations.js';
-import { isSameLog, MARK_FIELD } from '../history/spans.js';
+import { isSameLog } from '../history/spans.js';
+import { asCommitted, parseCheckpointId, recordsOf, withRecords } from '../../support/progress.js';
 import { rangesOn } from './ahead.js';
-import { AHEAD_FIELD, CHECKPOINT_FIELD, parseCheckpointId, without } from './fields.js';
 
 export type ProgressConfig = Pick<
   PipelineConfig,
@@ -45,10 +45,7 @@ export function checkpointsOf(config: ProgressConfig): CheckpointStore | undefin
   return isPartitioned ? undefined : config.deadLetters?.checkpoints;
 }
 
-/**
- * The offset applies if it names the SQL store's checkpoint, or none. Otherwise one of the two stores has gone back in time,
- * and the checkpoint applies: only the events before it are sure to have their dead letters, history and effects.
- */
+/** Reads both stores, and decides as `progressOf` does. An offset that an operator has reset does not count as lost. */
 export async function loadProgress(config: ProgressConfig): Promise<ClaimedProgress> {
   const name = storedAs(config);
   // Load the offset first, so that a running owner can only make the checkpoint seem newer, never older.
@@ -88,7 +85,7 @@ export async function withSettledAhead<T extends OffsetChange>(
 
 /** The server of the SQL store, if the offset's progress depends on it. */
 async function serverFor(config: ProgressConfig, { identity }: OffsetChange): Promise<string | null> {
-  return identity[AHEAD_FIELD] === undefined ? null : ((await checkpointsOf(config)?.server?.()) ?? null);
+  return recordsOf(identity).ahead === undefined ? null : ((await checkpointsOf(config)?.server?.()) ?? null);
 }
 
 /** Like `loadProgress`. Throws `PIPELINE_STORE_BEHIND` if the SQL store has lost its checkpoint altogether. */
@@ -104,8 +101,27 @@ export async function requireProgress(config: ProgressConfig): Promise<ClaimedPr
   );
 }
 
+/**
+ * Decides where a start resumes. A commit writes the checkpoint first, and then an offset that names it. If the two do not fit, a
+ * store has gone back in time, and the checkpoint applies: only the events before it are sure to have their dead letters, history
+ * and effects.
+ *
+ * | The offset names | The SQL store has               | Cause                                  | Resumes at | Ranges  | `behind`     |
+ * | ---------------- | ------------------------------- | -------------------------------------- | ---------- | ------- | ------------ |
+ * | (no offset)      | no owner                        | the first start                        | nowhere    |         |              |
+ * | (no offset)      | an owner                        | the offset is lost                     | checkpoint | none    | offset store |
+ * | no checkpoint    | anything                        | an operator, a repair or 0.2.0 set it  | offset     | kept    |              |
+ * | checkpoint A     | A                               | the normal case                        | offset     | kept    |              |
+ * | checkpoint A     | B, written directly after A     | a crash between the two writes         | checkpoint | kept    |              |
+ * | checkpoint A     | another newer one               | the offset store was restored          | checkpoint | none    | offset store |
+ * | checkpoint A     | an older one                    | the SQL store failed over, or restored | checkpoint | none    | SQL store    |
+ * | checkpoint A     | none, and a later owner than A's | 0.2.0 has claimed, which removes it   | offset     | kept    |              |
+ * | checkpoint A     | none, and no such owner         | it is empty, or another database       | offset     | kept    | SQL store    |
+ *
+ * `requireProgress` refuses the last row. In the second, an owner that has no checkpoint gives no position.
+ */
 export function progressOf(saved: Offset | null, owner: StoredOwner | null): SavedProgress {
-  const named = saved?.identity[CHECKPOINT_FIELD];
+  const named = recordsOf(saved?.identity ?? {}).checkpoint;
   const checkpoint = owner?.checkpoint ?? null;
   const found = { saved, owner, offset: saved };
   if (saved === null) {
@@ -113,15 +129,14 @@ export function progressOf(saved: Offset | null, owner: StoredOwner | null): Sav
     return { ...found, offset: checkpoint && atCheckpoint(checkpoint, owner.epoch), behind: 'offset store' };
   }
   if (named === undefined) return { ...found, behind: null };
-  // Revision 0 would mean that an operator has set it.
-  const offset = { ...saved, revision: Math.max(1, saved.revision) };
+  // Only an owner names a checkpoint, even if a claim has had to create the offset again.
+  const offset = asCommitted(saved);
   if (named === checkpoint?.id) return { ...found, offset, behind: null };
   if (checkpoint === null) {
-    // An older release removes the checkpoint when it claims the store.
     return { ...found, behind: (owner?.epoch ?? 0) > parseCheckpointId(named).epoch ? null : 'SQL store' };
   }
   const { identity, watermark, completed } = atCheckpoint(checkpoint, saved.epoch);
-  // A crash between the two writes of a commit. The settled ranges were not written to the SQL store, and still hold.
+  // The settled ranges were not written to the SQL store, and still hold.
   if (checkpoint.follows === named)
     return { ...found, offset: { ...offset, identity, watermark }, behind: null };
   if (isNewer(checkpoint.id, named))
@@ -129,13 +144,11 @@ export function progressOf(saved: Offset | null, owner: StoredOwner | null): Sav
   // The source must still learn which events were handled, to detect whether its log has lost any of them.
   const isComparable =
     isSameLog(identity, saved.identity, 'any') && identity['outboxes'] === saved.identity['outboxes'];
-  const mark = identity[MARK_FIELD];
-  const newest = {
-    ...identity,
-    ...(isComparable && saved.identity),
-    ...(mark !== undefined && { [MARK_FIELD]: mark }),
-    [CHECKPOINT_FIELD]: checkpoint.id,
-  };
+  const { historyMark } = recordsOf(identity);
+  const newest = withRecords(
+    { ...identity, ...(isComparable && saved.identity) },
+    { checkpoint: checkpoint.id, ...(historyMark !== undefined && { historyMark }) },
+  );
   return { ...found, offset: { ...offset, identity: newest, watermark, completed }, behind: 'SQL store' };
 }
 
@@ -144,14 +157,14 @@ export function resumingOn(server: string | null, progress: SavedProgress): Clai
   if (offset === null) return { ...progress, server };
   const hasCheckpoint = saved !== null && behind === null && (owner?.checkpoint ?? null) !== null;
   const completed = hasCheckpoint ? rangesOn(server, saved) : offset.completed;
-  const identity = without(offset.identity, [AHEAD_FIELD]);
+  const identity = withRecords(offset.identity, { ahead: undefined });
   return { ...progress, server, offset: { ...offset, identity, completed } };
 }
 
 function atCheckpoint({ id, identity, watermark }: StoredCheckpoint, epoch: number): Offset {
   const savedAt = new Date(0).toISOString();
   return {
-    identity: { ...identity, [CHECKPOINT_FIELD]: id },
+    identity: withRecords(identity, { checkpoint: id }),
     watermark,
     completed: [],
     epoch,
@@ -174,7 +187,7 @@ async function withReserved(
   if (owner?.checkpoint?.reserved === undefined) return owner;
   const { reserved, identity, ...checkpoint } = owner.checkpoint;
   const { watermark, fields } = reserved;
-  const isSaved = saved?.identity[CHECKPOINT_FIELD] === checkpoint.id && saved.watermark === watermark;
+  const isSaved = saved?.watermark === watermark && recordsOf(saved.identity).checkpoint === checkpoint.id;
   if (
     !isSaved &&
     (await askSource(config, (opening) => config.source.inspect(opening)))?.earliest !== watermark

@@ -1,7 +1,7 @@
 import type { OutboxEvent, Position } from '@strandline/core';
 import type { SessionContext } from '../engine/session-context.js';
-import { precedesLog } from '../../support/earlier-position.js';
 import { raceWithAbort } from '../../support/promises.js';
+import { precedesLog } from '../../support/position.js';
 import type { RenumberedDeadLetters } from './renumbered.js';
 import { PARKED, RELEASED, type StoredKey, type StoredKeys } from './stored-keys.js';
 import type { ClaimedTable } from './table.js';

@@ -1,8 +1,8 @@
 import { invariant, isUndeliverable, type DeadLetter, type Strand } from '@strandline/core';
 import type { SessionContext } from '../engine/session-context.js';
-import { precedesLog } from '../../support/earlier-position.js';
 import { errorFields } from '../../support/error-fields.js';
 import type { Tasks } from '../../support/promises.js';
+import { precedesLog } from '../../support/position.js';
 import type { CrashDetector } from './crash-detector.js';
 import { failureOf, joinFailures, scheduleRetry } from './failure.js';
 import { HandledBuffer } from './handled-buffer.js';

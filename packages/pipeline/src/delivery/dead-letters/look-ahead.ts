@@ -1,8 +1,9 @@
-import { isUndeliverable, SNAPSHOT_PREFIX, type OutboxEvent, type Position } from '@strandline/core';
+import { isUndeliverable, type OutboxEvent, type Position } from '@strandline/core';
 import type { SessionContext } from '../engine/session-context.js';
 import { errorFields } from '../../support/error-fields.js';
 import { Tasks } from '../../support/promises.js';
 import { parkable } from '../../support/undeliverable.js';
+import { isLogPosition } from '../../support/position.js';
 import type { CatchUp } from './catch-up.js';
 import { KeySample } from './key-sample.js';
 import type { StoredKeys } from './stored-keys.js';
@@ -65,7 +66,7 @@ export class LookAhead {
   search(): LookAheadAnswer {
     this.#askedAt = performance.now();
     // The rest of a snapshot or repair comes before the log, and no reader of the log would see it.
-    if (this.#parts.catchUp.position.startsWith(SNAPSHOT_PREFIX)) return 'unreadable';
+    if (!isLogPosition(this.#parts.catchUp.position)) return 'unreadable';
     // Restart the search when the breaker opens or closes: other keys become idle then, and the search has already
     // passed their events.
     const { state, openings } = this.#context.gate.status();

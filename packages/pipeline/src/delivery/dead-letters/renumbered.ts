@@ -1,16 +1,15 @@
 import {
   recordOf,
-  RENUMBERED_FIELD,
   restoreEvent,
-  SNAPSHOT_PREFIX,
   type DeadLetter,
   type NewDeadLetter,
   type OutboxEvent,
   type Position,
-  type SourceIdentity,
   type SourceStream,
 } from '@strandline/core';
 import { crc32 } from 'node:zlib';
+import { isLogPosition } from '../../support/position.js';
+import type { Records } from '../../support/progress.js';
 
 type Log = Pick<SourceStream, 'compare'>;
 
@@ -51,8 +50,7 @@ export class RenumberedDeadLetters {
     const letters = new RenumberedDeadLetters(log);
     for await (const page of pages)
       for (const { event } of page)
-        if (!event.position.startsWith(SNAPSHOT_PREFIX) && log.compare(event.position, watermark) > 0)
-          letters.#add(event);
+        if (isLogPosition(event.position) && log.compare(event.position, watermark) > 0) letters.#add(event);
     return letters;
   }
 
@@ -62,11 +60,11 @@ export class RenumberedDeadLetters {
   }
 
   /**
-   * The field to add to an offset's identity, so that the next start loads them too. It is always set, because a source
+   * The record to save with an offset, so that the next start loads them too. It is always set, because a source
    * may keep the previous value of an omitted field.
    */
-  fieldsAt(watermark: Position): SourceIdentity {
-    return { [RENUMBERED_FIELD]: this.isAheadOf(watermark) ? 'yes' : 'no' };
+  recordsAt(watermark: Position): Records {
+    return { isRenumbered: this.isAheadOf(watermark) };
   }
 
   /**

@@ -16,11 +16,11 @@ import {
 import { pause, within } from '@strandline/core/timing';
 import { storedAs, type PipelineConfig } from '../../config/config.js';
 import type { SessionContext } from '../engine/session-context.js';
-import { precedesLog } from '../../support/earlier-position.js';
 import { errorFields } from '../../support/error-fields.js';
 import { parkedError, UNKNOWN_KEY } from '../../support/undeliverable.js';
 import { emit } from '../../telemetry/channels.js';
 import type { StoredReason } from '../../telemetry/counters.js';
+import { precedesLog } from '../../support/position.js';
 import { markedIfUndeliverable } from './failure.js';
 import type { RenumberedDeadLetters } from './renumbered.js';
 

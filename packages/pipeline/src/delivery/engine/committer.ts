@@ -4,13 +4,13 @@ import {
   type Offset,
   type Position,
   type PositionRange,
-  type SourceIdentity,
 } from '@strandline/core';
 import { within } from '@strandline/core/timing';
 import { storedAs } from '../../config/config.js';
 import { errorFields } from '../../support/error-fields.js';
 import { isRetryable } from '../../support/errors.js';
 import { emit } from '../../telemetry/channels.js';
+import { fieldsOf, type Records } from '../../support/progress.js';
 import type { SessionContext } from './session-context.js';
 
 /** The most milliseconds between saves of the progress while a SQL store has not answered. It may be cut off. */
@@ -31,16 +31,16 @@ export interface CommitPrerequisite {
   /** It needs a commit even if the offset has not changed. */
   readonly needsCommit: boolean;
   start(): void;
-  /** Stores everything that is settled now, and returns the fields to add to the offset's identity. */
-  beforeCommit(watermark: Position, revision: number): Promise<SourceIdentity>;
+  /** Stores everything that is settled now, and returns the records to save with the offset. */
+  beforeCommit(watermark: Position, revision: number): Promise<Records>;
   /** Whether the offset should stay where it is for now, so that more events share the next `beforeCommit`. */
   mayWait?(): boolean;
-  /** The field that records the progress beyond an offset that stays. Null if there is none for this progress. */
-  ahead?(saved: Positions, now: Positions): SourceIdentity | null;
-  /** The fields for the last watermark that `beforeCommit` accepted, or for the claimed one. */
-  unchanged?(): SourceIdentity;
-  /** The offset store has acknowledged an offset with these fields. */
-  saved?(fields: SourceIdentity): void;
+  /** The record of the progress beyond an offset that stays. Null if there is none for this progress. */
+  ahead?(saved: Positions, now: Positions): Records | null;
+  /** The records for the last watermark that `beforeCommit` accepted, or for the claimed one. */
+  unchanged?(): Records;
+  /** The offset store has acknowledged an offset with these records. */
+  saved?(records: Records): void;
   /** Never rejects. */
   close(): Promise<void>;
 }
@@ -199,24 +199,24 @@ export class Committer {
     if (prerequisite === null) return this.#send(positions, {});
     const { progress } = this.#context.executor;
     const { settled } = progress;
-    const fields = await this.#prepare(prerequisite, positions.watermark);
+    const records = await this.#prepare(prerequisite, positions.watermark);
     // Events that have settled meanwhile may be saved already, and this offset must not take that back.
     const ahead = progress.settled === settled ? null : this.#aheadOf(positions);
-    return this.#send(positions, { ...fields, ...ahead });
+    return this.#send(positions, { ...records, ...ahead });
   }
 
-  /** The field for the present progress beyond these positions. */
-  #aheadOf(positions: Positions): SourceIdentity | null {
+  /** The record of the present progress beyond these positions. */
+  #aheadOf(positions: Positions): Records | null {
     const { watermark } = this.#context.executor.progress;
     const now = { watermark, completed: this.#checkpoint().completed };
     return this.#prerequisite?.ahead?.(positions, now) ?? null;
   }
 
-  #stay(ahead: SourceIdentity | null): Promise<CommitResult> {
+  #stay(ahead: Records | null): Promise<CommitResult> {
     return this.#send(this.#sent, { ...this.#prerequisite?.unchanged?.(), ...ahead });
   }
 
-  async #prepare(prerequisite: CommitPrerequisite, watermark: Position): Promise<SourceIdentity> {
+  async #prepare(prerequisite: CommitPrerequisite, watermark: Position): Promise<Records> {
     const { config, executor, signals } = this.#context;
     const storing = prerequisite.beforeCommit(watermark, this.#revision);
     try {
@@ -239,18 +239,18 @@ export class Committer {
     }
   }
 
-  async #send({ watermark, completed }: Positions, fields: SourceIdentity): Promise<CommitResult> {
+  async #send({ watermark, completed }: Positions, records: Records): Promise<CommitResult> {
     const { config, stream } = this.#context;
     this.#sent = { watermark, completed };
     const result = await config.offsets.commit(storedAs(config), {
-      identity: { ...stream.identity, ...fields },
+      identity: { ...stream.identity, ...fieldsOf(records) },
       watermark,
       completed,
       epoch: stream.offset.epoch,
       revision: this.#revision,
       savedAt: new Date().toISOString(),
     });
-    if (result === 'saved' || result === 'restored') this.#prerequisite?.saved?.(fields);
+    if (result === 'saved' || result === 'restored') this.#prerequisite?.saved?.(records);
     return result;
   }
 

@@ -8,8 +8,8 @@ import type {
   Source,
   SourceIdentity,
 } from '@strandline/core';
-import { parseRepairPosition } from '../../support/repair-position.js';
-import { cutAt, isFromTable, isSameLog, withSource, type Compare } from './spans.js';
+import { repairOf } from '../../support/position.js';
+import { cutAt, isLogSpan, isSameLog, reachesLog, withSource, type Compare } from './spans.js';
 
 /*
  * Positions are compared only within one generation of the log. The spans of earlier generations are `obsolete`, and a field
@@ -28,7 +28,7 @@ export async function relationTo(
   current: SourceIdentity,
 ): Promise<LogRelation> {
   const recovery = await source.recovery?.(request);
-  const seed = { identity, watermark: parseRepairPosition(watermark)?.log ?? watermark };
+  const seed = { identity, watermark: repairOf(watermark)?.log ?? watermark };
   return (
     (await recovery?.relate?.(seed)) ?? { kind: isSameLog(identity, current, 'any') ? 'same' : 'unrelated' }
   );
@@ -50,7 +50,7 @@ export async function rangesInLog(
 /** Where the history was last extended. Null if it has nothing of the present generation. */
 export function recordedEnd(spans: readonly HistorySpan[]): OffsetSeed | null {
   const current = spans.filter(({ obsolete }) => !obsolete);
-  const newest = current.findLast(({ after }) => !isFromTable(after)) ?? current.at(-1);
+  const newest = current.findLast(isLogSpan) ?? current.at(-1);
   return newest === undefined ? null : { identity: newest.identity, watermark: newest.through };
 }
 
@@ -67,8 +67,8 @@ export function rebased(
     if (relation.kind === 'unrelated')
       return { ...span, obsolete: true, identity: { ...span.identity, [FIELD]: generation } };
     const { at } = relation;
-    if (!isFromTable(span.after) && log.compare(span.after, at) > 0) return voided(span);
-    const isCut = !isFromTable(span.through) && log.compare(span.through, at) > 0;
+    if (isLogSpan(span) && log.compare(span.after, at) > 0) return voided(span);
+    const isCut = reachesLog(span) && log.compare(span.through, at) > 0;
     return withSource(isCut ? cutAt(span, at) : span, log.identity);
   });
 }

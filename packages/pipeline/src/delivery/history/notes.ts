@@ -1,6 +1,6 @@
 import type { HistorySpan, IdListStore, KeyMapping, Position } from '@strandline/core';
 import type { PipelineConfig } from '../../config/config.js';
-import { planOf } from './sequence.js';
+import { planOf } from './spans.js';
 
 /** A reason why it is unknown whether every event was delivered. */
 export interface Doubt {

@@ -9,12 +9,13 @@ import {
 } from '@strandline/core';
 import { storedAs, type PipelineConfig } from '../../config/config.js';
 import type { HistoryConfig } from '../../config/history.js';
+import { decodeProgress } from '../../support/progress.js';
 import { earlierGenerations, rebased, recordedEnd } from './generations.js';
 import { LogWriter } from './log-writer.js';
 import { gapName, HistoryNotes, listsOf } from './notes.js';
 import { OwnedHistory } from './owned-history.js';
 import { sequenceOf } from './sequence.js';
-import { isFromTable, logSpans, MARK_FIELD, withMark, type Compare } from './spans.js';
+import { isLogSpan, logSpans, reachesLog, withMark, type Compare } from './spans.js';
 import { TableWriter } from './table-writer.js';
 
 /** A claimed history, positioned at the claimed watermark. */
@@ -23,8 +24,8 @@ export interface OpenedHistory {
   readonly writer: LogWriter | TableWriter;
   /** Whether the history reached the watermark already. Otherwise a new span has begun. */
   readonly continues: boolean;
-  /** To add to the identity of an offset at that watermark. */
-  readonly fields: SourceIdentity;
+  /** For an offset at that watermark. */
+  readonly historyMark: string;
 }
 
 interface FollowedLog {
@@ -70,20 +71,21 @@ export async function openHistory(
     },
   };
   const owned = await claimHistory(config.history, { pipeline: storedAs(config), epoch }, log);
-  const found = isFromTable(watermark)
-    ? tableSpan(owned.spans, stream)
-    : around(owned.spans, watermark, compare);
+  const { at, isCommitted } = decodeProgress(stream.offset);
+  const found =
+    at.kind === 'log'
+      ? around(owned.spans, watermark, compare)
+      : tableSpan(owned.spans, watermark, isCommitted);
   const span = found ?? {
     ...owned.newSpan(watermark),
-    ...((await isFirstStart(config, owned, stream)) && { since: null }),
+    ...(!isCommitted && (await isFirstStart(config, owned)) && { since: null }),
   };
   await keepNotes(config, owned.spans, found === undefined ? span : null, stream);
   if (found === undefined) await owned.save([span]);
-  const writer = isFromTable(watermark)
-    ? new TableWriter(owned, span, compare)
-    : new LogWriter(owned, watermark, compare);
-  const fields = { [MARK_FIELD]: writer instanceof LogWriter ? writer.mark(watermark) : '' };
-  return { owned, writer, fields, continues: found !== undefined };
+  const writer =
+    at.kind === 'log' ? new LogWriter(owned, watermark, compare) : new TableWriter(owned, span, compare);
+  const historyMark = writer instanceof LogWriter ? writer.mark(watermark) : '';
+  return { owned, writer, historyMark, continues: found !== undefined };
 }
 
 /** Records the mapping, and three facts that the spans no longer show once they expire: the origin, a move, and a gap. */
@@ -102,33 +104,33 @@ async function keepNotes(
   if (earlierGenerations(all).length > 0) await notes.setMoved();
   if (begun === null || spans.length === 0 || notes.gap(gapName(begun), begun.after) !== undefined) return;
   const step = sequenceOf(all, (a, b) => stream.compare(a, b)).find(({ span }) => span.id === begun.id);
-  // An operator's change resets the revision, so a higher one means that a process without a history has moved the offset.
-  const state = stream.offset.revision > 0 ? 'unrecorded' : 'open';
+  // An owner has taken the offset beyond the history only if it ran without one.
+  const state = decodeProgress(stream.offset).isCommitted ? 'unrecorded' : 'open';
   // A snapshot that has just begun has no step in the sequence yet.
   if (step?.followsGap ?? true) await notes.setGap(gapName(begun), { state, endsAt: begun.after });
 }
 
 function around(spans: readonly HistorySpan[], at: Position, compare: Compare): HistorySpan | undefined {
-  if (isFromTable(at)) return undefined;
   return logSpans(spans, compare).find(
     ({ after, through }) => compare(after, at) <= 0 && compare(at, through) <= 0,
   );
 }
 
 /** The span of the snapshot or repair that the offset is in, if an earlier owner has begun it. */
-function tableSpan(spans: readonly HistorySpan[], { offset }: SourceStream): HistorySpan | undefined {
-  const span = spans.findLast(({ obsolete, after }) => !obsolete && isFromTable(after));
+function tableSpan(
+  spans: readonly HistorySpan[],
+  watermark: Position,
+  isCommitted: boolean,
+): HistorySpan | undefined {
+  const span = spans.findLast((one) => !one.obsolete && !isLogSpan(one));
   // An offset that was never committed may begin another snapshot.
-  const isSame = offset.revision > 0 || (span?.after === offset.watermark && isFromTable(span.through));
+  const isSame = isCommitted || (span?.after === watermark && !reachesLog(span));
   return isSame ? span : undefined;
 }
 
-/** Whether the pipeline has never delivered anything, so that no event precedes its history. */
-async function isFirstStart(
-  config: PipelineConfig,
-  owned: OwnedHistory,
-  { offset }: SourceStream,
-): Promise<boolean> {
-  if (owned.spans.length > 0 || offset.revision > 0) return false;
-  return offset.epoch === 1 || (await config.offsets.replaced(owned.fence.pipeline)) === null;
+/** Whether an offset that no owner has committed is the pipeline's first, so that no event precedes its history. */
+async function isFirstStart(config: PipelineConfig, { spans, fence }: OwnedHistory): Promise<boolean> {
+  return (
+    spans.length === 0 && (fence.epoch === 1 || (await config.offsets.replaced(fence.pipeline)) === null)
+  );
 }

@@ -1,19 +1,14 @@
-import {
-  invariant,
-  type HistoryEntry,
-  type OutboxEvent,
-  type Position,
-  type SourceIdentity,
-} from '@strandline/core';
+import { invariant, type HistoryEntry, type OutboxEvent, type Position } from '@strandline/core';
 import type { SessionContext } from '../engine/session-context.js';
 import { errorFields } from '../../support/error-fields.js';
+import { isLogPosition } from '../../support/position.js';
+import type { Records } from '../../support/progress.js';
 import { entryOf } from './entries.js';
 import { EntryQueue } from './entry-queue.js';
 import { Expiry } from './expiry.js';
 import { LogWriter } from './log-writer.js';
 import type { OpenedHistory } from './open-history.js';
 import type { OwnedHistory } from './owned-history.js';
-import { isFromTable, MARK_FIELD } from './spans.js';
 import { TableWriter } from './table-writer.js';
 
 /** The queue may hold this many windows: one of unsettled events, and two of settled events that wait for a commit. */
@@ -65,12 +60,12 @@ export class Recorder {
 
   add(event: OutboxEvent, filtered: boolean): void {
     this.#queue.push(entryOf(event, this.#payloads, filtered));
-    if (isFromTable(event.position)) this.#tableEnd = this.#queue.end;
+    if (!isLogPosition(event.position)) this.#tableEnd = this.#queue.end;
     if (this.#payloads) this.#bytes += event.bytes;
   }
 
   passed(position: Position): void {
-    if (this.#logStart === null && !isFromTable(position)) this.#logStart = position;
+    if (this.#logStart === null && isLogPosition(position)) this.#logStart = position;
   }
 
   get isFull(): boolean {
@@ -93,16 +88,15 @@ export class Recorder {
     return this.#owned.revision;
   }
 
-  /** Makes the history cover everything that is settled now. Returns the fields to save with the watermark. */
-  async beforeCommit(watermark: Position): Promise<SourceIdentity> {
+  /** Makes the history cover everything that is settled now. Returns the records to save with the watermark. */
+  async beforeCommit(watermark: Position): Promise<Records> {
     const { config } = this.#context;
     await this.#exclusively(() => this.#write());
     if (config.partition !== undefined) {
       await this.#saveEnd();
       return {};
     }
-    const mark = this.#writer instanceof LogWriter ? this.#writer.mark(watermark) : '';
-    return { [MARK_FIELD]: mark };
+    return { historyMark: this.#writer instanceof LogWriter ? this.#writer.mark(watermark) : '' };
   }
 
   /** Never rejects. */
@@ -165,14 +159,15 @@ export class Recorder {
     const last = entries.at(-1)?.position ?? watermark;
     if (this.#writer instanceof TableWriter) {
       await this.#writer.write(entries.slice(0, fromTable));
-      if (isFromTable(last) && isFromTable(watermark)) return;
+      if (!isLogPosition(last) && !isLogPosition(watermark)) return;
       invariant(this.#logStart !== null, 'the source returned no log position for the end of its snapshot');
       await this.#writer.finish(this.#logStart);
       this.#writer = new LogWriter(this.#owned, this.#logStart, (a, b) => stream.compare(a, b));
       await this.#writer.saveEnd();
     }
-    const isBehind = isFromTable(last) || (!isFromTable(watermark) && stream.compare(last, watermark) < 0);
+    const isBehind =
+      !isLogPosition(last) || (isLogPosition(watermark) && stream.compare(last, watermark) < 0);
     const through = isBehind ? watermark : last;
-    if (!isFromTable(through)) await this.#writer.write(entries.slice(fromTable), through);
+    if (isLogPosition(through)) await this.#writer.write(entries.slice(fromTable), through);
   }
 }

@@ -1,7 +1,7 @@
 import type { HistorySpan, Position } from '@strandline/core';
-import { parseRepairPosition } from '../../support/repair-position.js';
+import { isLogPosition, repairOf } from '../../support/position.js';
 import { earlierGenerations } from './generations.js';
-import { isFromTable, logSpans, type Compare } from './spans.js';
+import { isLogSpan, logSpans, type Compare } from './spans.js';
 
 /** A part of the sequence that the handler was given: a range of the log, or the rows of a snapshot or repair. */
 export interface Step {
@@ -42,11 +42,6 @@ function lacksBetween(spans: readonly HistorySpan[], first: number, last: number
   return spans.filter(({ id }) => first < id && id < last).length < last - first - 1;
 }
 
-/** The plan of a repair's span; null for any other span. */
-export function planOf({ after }: HistorySpan): string | null {
-  return parseRepairPosition(after)?.plan ?? null;
-}
-
 function stepsOf(spans: readonly HistorySpan[], compare: Compare, generation: number): readonly Unlinked[] {
   try {
     return interleaved(
@@ -63,7 +58,7 @@ function stepsOf(spans: readonly HistorySpan[], compare: Compare, generation: nu
 function interleaved(spans: readonly HistorySpan[], compare: Compare): readonly Unlinked[] {
   const tables = spans
     .flatMap((span): Unlinked[] => {
-      const at = isFromTable(span.after) ? locationOf(span, spans) : undefined;
+      const at = !isLogSpan(span) ? locationOf(span, spans) : undefined;
       return at === undefined ? [] : [{ span, isTable: true, start: at, end: at }];
     })
     .sort((a, b) => compare(a.start, b.start));
@@ -91,8 +86,6 @@ function locationOf(
   { id, after, through }: HistorySpan,
   spans: readonly HistorySpan[],
 ): Position | undefined {
-  if (!isFromTable(through)) return through;
-  return (
-    parseRepairPosition(after)?.log ?? spans.find((next) => next.id > id && !isFromTable(next.after))?.after
-  );
+  if (isLogPosition(through)) return through;
+  return repairOf(after)?.log ?? spans.find((next) => next.id > id && isLogSpan(next))?.after;
 }

@@ -1,31 +1,42 @@
 import { crc32 } from 'node:zlib';
-import {
-  SNAPSHOT_PREFIX,
-  type HistoryEntry,
-  type HistorySpan,
-  type HistoryStore,
-  type OffsetSeed,
-  type Position,
-  type SourceIdentity,
+import type {
+  HistoryEntry,
+  HistorySpan,
+  HistoryStore,
+  OffsetSeed,
+  Position,
+  SourceIdentity,
 } from '@strandline/core';
+import { isLogPosition, repairOf } from '../../support/position.js';
+import { recordsOf } from '../../support/progress.js';
 import type { EntryList } from './entry-queue.js';
 
 export type Compare = (a: Position, b: Position) => number;
 
-/** The watermark of a pipeline that has not handled any row of its start snapshot. */
-export const SNAPSHOT_START: Position = `${SNAPSHOT_PREFIX}start`;
+/** Whether it is a range of the log. Otherwise it has the rows of a snapshot or repair. */
+export function isLogSpan({ after }: HistorySpan): boolean {
+  return isLogPosition(after);
+}
 
-/** Whether a position belongs to a row that was read from the table. Such positions cannot be compared with each other. */
-export function isFromTable(position: Position): boolean {
-  return position.startsWith(SNAPSHOT_PREFIX);
+/** A span of rows ends at its last row until all are recorded, and from then on at the position where the log continues. */
+export function reachesLog({ through }: HistorySpan): boolean {
+  return isLogPosition(through);
+}
+
+/** The plan of a repair's span; null for any other span. */
+export function planOf({ after }: HistorySpan): string | null {
+  return repairOf(after)?.plan ?? null;
+}
+
+/** Whether all rows of a plan are recorded in one of these spans. */
+export function hasFinished(spans: readonly HistorySpan[], plan: string): boolean {
+  return spans.some((span) => planOf(span) === plan && reachesLog(span));
 }
 
 /** The usable spans of the log, in its order. They can touch, but not overlap. */
 export function logSpans(spans: readonly HistorySpan[], compare: Compare): HistorySpan[] {
   return spans
-    .filter(
-      ({ obsolete, after, through }) => !obsolete && !isFromTable(after) && compare(after, through) <= 0,
-    )
+    .filter((span) => !span.obsolete && isLogSpan(span) && compare(span.after, span.through) <= 0)
     .sort((a, b) => compare(a.after, b.after) || compare(a.through, b.through));
 }
 
@@ -125,15 +136,13 @@ export function isSameLog(a: SourceIdentity, b: SourceIdentity, servers: 'same' 
  * A partition needs no mark, because its log is not the history's database.
  */
 
-/** The field of an offset's identity that holds the mark. Pruners also read its presence as "this pipeline records". */
-export const MARK_FIELD = 'history';
-
 export function markOf({ id, through }: HistorySpan, watermark: Position): string {
   return crc32(`${String(id)} ${through} ${watermark}`).toString(36);
 }
 
 function markedSpan(spans: readonly HistorySpan[], offset: OffsetSeed): HistorySpan | undefined {
-  const { system, [MARK_FIELD]: mark } = offset.identity;
+  const { system } = offset.identity;
+  const mark = recordsOf(offset.identity).historyMark;
   return spans.find((span) => span.identity['system'] === system && markOf(span, offset.watermark) === mark);
 }
 
@@ -143,10 +152,10 @@ export function withMark(
   offset: OffsetSeed | null,
   compare: Compare,
 ): readonly HistorySpan[] {
-  if (offset === null || isFromTable(offset.watermark)) return spans;
+  if (offset === null || !isLogPosition(offset.watermark)) return spans;
   const marked = markedSpan(spans, offset);
   return spans.map((span) =>
-    span === marked && !isFromTable(span.after) && compare(span.through, offset.watermark) < 0
+    span === marked && isLogSpan(span) && compare(span.through, offset.watermark) < 0
       ? { ...withSource(span, offset.identity), through: offset.watermark }
       : span,
   );

@@ -1,10 +1,9 @@
 import type { HistoryEntry, HistoryRead, Position } from '@strandline/core';
 import { storedAs } from '../../config/config.js';
-import { earlierPosition, parseEarlierPosition } from '../../support/earlier-position.js';
 import { PipelineError } from '../../support/errors.js';
-import { parseRepairPosition } from '../../support/repair-position.js';
-import { planOf, type Step } from './sequence.js';
-import { entriesBetween, isFromTable } from './spans.js';
+import { decodePosition, earlierPosition, isLogPosition, recordedPosition } from '../../support/position.js';
+import type { Step } from './sequence.js';
+import { entriesBetween, planOf } from './spans.js';
 import type { Timeline } from './timeline.js';
 
 /** Consecutive events of a range. Positions are those of `Timeline.positionIn`. */
@@ -90,7 +89,7 @@ async function* pagesOf(
 ): AsyncGenerator<readonly HistoryEntry[]> {
   if (step === null) return;
   const [store, name, span] = [request.history.store, storedAs(request), step.span.id];
-  const [after, through] = [recorded(range.after), recorded(range.through)];
+  const [after, through] = [recordedPosition(range.after), recordedPosition(range.through)];
   if (!step.isTable) {
     yield* entriesBetween(store, name, { ...read, span, after, through }, compare);
     return;
@@ -107,11 +106,6 @@ async function* pagesOf(
     if (hasBegun) yield page.slice(from);
   }
   if (!hasBegun) throw notRecorded(range.after);
-}
-
-/** The position that the live handler saw. */
-export function recorded(position: Position): Position {
-  return parseEarlierPosition(position)?.position ?? position;
 }
 
 /** The step that follows a gap may itself be outside the range, as a repair that began before its first time is. */
@@ -132,15 +126,17 @@ function logPositionOf({ generation, span }: Step, position: Position): Position
 }
 
 function locate({ steps }: Timeline, text: Position): { readonly point: Point; readonly table?: Step } {
-  const earlier = parseEarlierPosition(text);
-  if (earlier === null && !isFromTable(text)) return { point: { generation: 0, position: text } };
-  const plan = parseRepairPosition(text)?.plan ?? null;
+  const at = decodePosition(text);
+  if (at.kind === 'log') return { point: { generation: 0, position: text } };
+  const earlier = at.kind === 'earlier log' ? at.recorded : null;
+  const plan = at.kind === 'repair' ? at.plan : null;
   const step = steps.find(({ span, generation, isTable }) =>
     earlier === null ? generation === 0 && isTable && planOf(span) === plan : span.id === earlier.span,
   );
   if (step === undefined) throw notRecorded(text);
   const { generation } = step;
-  if (!isFromTable(recorded(text))) return { point: { generation, position: recorded(text) } };
+  if (isLogPosition(recordedPosition(text)))
+    return { point: { generation, position: recordedPosition(text) } };
   return { point: { generation, position: step.start }, table: step };
 }
 

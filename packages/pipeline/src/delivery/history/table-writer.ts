@@ -2,8 +2,7 @@ import type { HistoryEntry, HistorySpan, Position } from '@strandline/core';
 import type { EntryList } from './entry-queue.js';
 import { isVoid } from './generations.js';
 import type { OwnedHistory } from './owned-history.js';
-import { planOf } from './sequence.js';
-import { entriesBetween, isFromTable, type Compare } from './spans.js';
+import { entriesBetween, isLogSpan, planOf, reachesLog, type Compare } from './spans.js';
 
 /** Records the rows of a start snapshot or a repair. Their positions have no order of their own, so ids reveal repeats. */
 export class TableWriter {
@@ -39,7 +38,7 @@ export class TableWriter {
   }
 
   async #extend(entries: EntryList, through: Position): Promise<void> {
-    const end = isFromTable(this.#span.through) ? through : this.#span.through;
+    const end = reachesLog(this.#span) ? this.#span.through : through;
     this.#span = await this.#history.extend(this.#span, entries, end);
   }
 
@@ -63,9 +62,9 @@ export class TableWriter {
     const { store, fence, spans } = this.#history;
     for (const span of spans.filter((one) => among.includes(one.id) && !isVoid(one, spans))) {
       const range = { span: span.id, after: span.after, through: span.through, key, content: false };
-      const pages = isFromTable(span.after)
-        ? store.read(fence.pipeline, range)
-        : entriesBetween(store, fence.pipeline, range, this.#compare);
+      const pages = isLogSpan(span)
+        ? entriesBetween(store, fence.pipeline, range, this.#compare)
+        : store.read(fence.pipeline, range);
       for await (const page of pages)
         if (page.some((other) => other.id === id && other.checksum === checksum)) return true;
     }

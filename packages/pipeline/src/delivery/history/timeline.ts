@@ -10,12 +10,11 @@ import type {
 } from '@strandline/core';
 import { storedAs, type PipelineConfig } from '../../config/config.js';
 import type { HistoryConfig } from '../../config/history.js';
-import { earlierPosition } from '../../support/earlier-position.js';
-import { inLog } from '../../support/repair-position.js';
+import { earlierPosition, inLog, isLogPosition } from '../../support/position.js';
 import { rebased, recordedEnd, relationTo } from './generations.js';
 import { gapName, HistoryNotes, listsOf } from './notes.js';
-import { planOf, sequenceOf, type Step } from './sequence.js';
-import { hasExpired, isFromTable, withMark, type Compare } from './spans.js';
+import { sequenceOf, type Step } from './sequence.js';
+import { hasExpired, planOf, reachesLog, withMark, type Compare } from './spans.js';
 
 export interface TimelineRequest extends Pick<
   PipelineConfig,
@@ -94,7 +93,7 @@ export class Timeline {
   /** Whether the source's log has the events after a position of the present generation. */
   isInLog(position: Position): boolean {
     const { earliest } = this.state;
-    return earliest !== null && !isFromTable(position) && this.compare(earliest, position) <= 0;
+    return earliest !== null && isLogPosition(position) && this.compare(earliest, position) <= 0;
   }
 
   /** A position of a step, in a form that no other step has. Only the present generation keeps its own. */
@@ -118,7 +117,7 @@ export class Timeline {
     if (!isOld && (note?.state !== 'repaired' || note.doubts.length > 0)) return false;
     if (note?.plan === null) return true;
     // The note names the repair that was planned last, which may have been abandoned while the span's own continued.
-    const finished = among.flatMap(({ span: one }) => (isFromTable(one.through) ? [] : (planOf(one) ?? [])));
+    const finished = among.flatMap(({ span: one }) => (reachesLog(one) ? (planOf(one) ?? []) : []));
     return finished.some((plan) => plan === note?.plan || plan === planOf(span));
   }
 

@@ -1,6 +1,6 @@
 import type { Position, SourceIdentity } from '@strandline/core';
-import { parseEarlierPosition } from '../../support/earlier-position.js';
 import { PipelineError } from '../../support/errors.js';
+import { recordedPosition } from '../../support/position.js';
 
 /**
  * An aggregate position lists one position per partition, in order and separated by spaces: `0:17 3:1042`. It says
@@ -14,7 +14,7 @@ const PARTITION_MARK = '@';
 
 /** Null if the text is not the position of a partition. */
 export function partitionOf(position: Position): number | null {
-  const number = /^(\d{1,6}):./.exec(parseEarlierPosition(position)?.position ?? position)?.[1];
+  const number = /^(\d{1,6}):./.exec(recordedPosition(position))?.[1];
   return number === undefined ? null : Number(number);
 }
 

@@ -11,14 +11,15 @@ import type { PipelineConfig } from '../../config/config.js';
 import { hasChecksum } from '../../delivery/history/entries.js';
 import { isVoid } from '../../delivery/history/generations.js';
 import { ROWS_PER_QUERY } from '../../delivery/history/restore.js';
-import { isCut, isFromTable } from '../../delivery/history/spans.js';
-import { referencesOf } from '../../recovery/repair/rows.js';
+import { isCut } from '../../delivery/history/spans.js';
 import { unlessStopped } from '../../support/errors.js';
 import type { EventName } from '../../support/handled-events.js';
 import { UNKNOWN_KEY } from '../../support/undeliverable.js';
 import type { OperationsContext } from '../context.js';
 import type { DeadLetterOperations } from '../dead-letters.js';
 import { inspect } from '../locate.js';
+import { rowsWithIds } from '../../support/current-rows.js';
+import { isLogPosition } from '../../support/position.js';
 
 export type FinalState = 'delivered' | 'parked' | 'skipped';
 
@@ -97,7 +98,7 @@ export class EventStates {
       const span = spans.find(({ id }) => id === entry.span);
       if ((entry.key !== key && entry.key !== UNKNOWN_KEY) || span === undefined || isVoid(span, spans))
         continue;
-      if (!isCut(span) || isFromTable(entry.position)) return entry;
+      if (!isCut(span) || !isLogPosition(entry.position)) return entry;
       this.#log ??= await inspect(this.#context);
       if (this.#log.compare(entry.position, span.through) <= 0) return entry;
     }
@@ -116,7 +117,7 @@ export class EventStates {
       for (let from = 0; outbox && from < events.length; from += ROWS_PER_QUERY) {
         const page = events.slice(from, from + ROWS_PER_QUERY);
         const ids = page.map(({ id }) => id);
-        const found = await outbox.read(referencesOf(ids, { plan: '', row: 0, log: '' }));
+        const found = await rowsWithIds(outbox, ids);
         for (const [index, event] of page.entries()) {
           const [row, checksum = null] = [found[index], known.get(event.id)?.expiredChecksum];
           if (row?.key === event.key && (checksum === null || hasChecksum(row, checksum)))

@@ -3,10 +3,12 @@ import { ROWS_PER_QUERY } from '../../delivery/history/restore.js';
 import type { Timeline } from '../../delivery/history/timeline.js';
 import { PipelineError, problemOf } from '../../support/errors.js';
 import { inSnapshotError } from '../replay/incomplete.js';
-import { isEvent, OlderRows, parseRowPosition, referencesAt, rowError } from '../replay/older-rows.js';
+import { isEvent, OlderRows, referencesAt, rowError } from '../replay/older-rows.js';
 import type { OpenReplayRequest } from '../replay/open-replay.js';
 import { NOT_FROM_ORIGIN, noTable, RecordedLog, ROWS_DELETED, ROWS_UNKNOWN } from '../replay/recorded-log.js';
 import { hasLostRows, timelinePosition } from '../replay/replay-start.js';
+import { rowsWithIds } from '../../support/current-rows.js';
+import { decodePosition } from '../../support/position.js';
 import type { PlanSettings } from './plan.js';
 
 const HAS_OLDER_ROWS =
@@ -98,8 +100,9 @@ export class KeyRanges {
       return;
     }
     const { after, identity } = this.#start;
+    const at = decodePosition(after);
     const history =
-      parseRowPosition(after)?.history ?? (await timelinePosition(timeline, { watermark: after, identity }));
+      at.kind === 'older row' ? at.history : await timelinePosition(timeline, { watermark: after, identity });
     const rows = new OlderRows(outbox, { row: 0, id: '', history });
     try {
       // Nothing was recorded of the rows from before a history that was turned on later. Any deleted row casts doubt on them.
@@ -113,7 +116,7 @@ export class KeyRanges {
       let count = 0;
       for await (const ids of rows.ids(timeline)) {
         this.#replay.signal.throwIfAborted();
-        for (const row of await outbox.read(referencesAt(ids.map((id) => ({ row: 1, id, history }))))) {
+        for (const row of await rowsWithIds(outbox, ids)) {
           if (row === null) this.#problem = ROWS_DELETED;
           else if (keys.has(row.key)) count += this.#addOlder(row);
         }
@@ -150,7 +153,8 @@ export class KeyRanges {
   async *#olderRows(
     keys: readonly string[],
   ): AsyncGenerator<{ readonly key: string; readonly id: string; readonly row: OutboxEvent | null }> {
-    const history = parseRowPosition(this.#start.after)?.history ?? '';
+    const at = decodePosition(this.#start.after);
+    const history = at.kind === 'older row' ? at.history : '';
     const all = keys.flatMap((key) => (this.#older.get(key) ?? []).map((id) => ({ key, id })));
     const outbox = all.length === 0 ? null : await this.#outbox();
     try {

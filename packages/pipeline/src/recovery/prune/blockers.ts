@@ -1,5 +1,4 @@
 import type { HeldBack, OutboxPruner, Position, SourceIdentity } from '@strandline/core';
-import { without } from '../../delivery/checkpoint/fields.js';
 import { isSameLog } from '../../delivery/history/spans.js';
 import type { KnownPipeline, PipelineRegistry } from './registry.js';
 
@@ -78,5 +77,8 @@ export async function leftBehind(
 /** Without the table's oid, which means nothing in another cluster. */
 function movedTo(here: SourceIdentity, identity: SourceIdentity): SourceIdentity {
   const cluster = Object.entries(here).filter(([field]) => CLUSTER_FIELDS.includes(field));
-  return { ...without(identity, ['tableOid']), ...Object.fromEntries(cluster) };
+  return Object.fromEntries([
+    ...Object.entries(identity).filter(([field]) => field !== 'tableOid'),
+    ...cluster,
+  ]);
 }

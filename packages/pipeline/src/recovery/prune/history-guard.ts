@@ -11,7 +11,8 @@ import type {
   RowScan,
   SourceIdentity,
 } from '@strandline/core';
-import { isFromTable, isSameLog, MARK_FIELD } from '../../delivery/history/spans.js';
+import { isLogSpan, isSameLog } from '../../delivery/history/spans.js';
+import { decodeProgress, recordsOf } from '../../support/progress.js';
 import type { PipelineRegistry } from './registry.js';
 
 export interface HistoryGuardOptions {
@@ -64,9 +65,10 @@ export class HistoryGuard {
     for (const { pipeline, offset, identity } of found) {
       // A pipeline without an offset has settled nothing, so no row gets this far.
       if (offset === null || pruner.relationOf(identity) === 'other') continue;
-      const records = (isRecording && pipeline === own?.pipeline) || MARK_FIELD in identity;
-      // An operator's change of the offset removes the mark, and resets the revision.
-      if (!records && offset.revision > 0) continue;
+      const records =
+        (isRecording && pipeline === own?.pipeline) || recordsOf(identity).historyMark !== undefined;
+      // An operator's change of the offset removes the mark.
+      if (!records && decodeProgress(offset).isCommitted) continue;
       const state = (await store?.state(pipeline)) ?? null;
       const idOf = (id: string): string => idFor(identity, own?.identity ?? identity, id);
       if (state !== null) recordings.push({ pipeline, idOf, isContinuous: isContinuous(state, offset) });
@@ -169,7 +171,7 @@ const TABLE_PREFIX = /^[^:]+\.[^:]+:/;
  * one of the log begins where the last one ends, and the offset has not changed since its owner last ran.
  */
 export function isContinuous({ spans, epoch }: HistoryState, offset: Offset): boolean {
-  const inLog = spans.filter(({ after }) => !isFromTable(after));
+  const inLog = spans.filter(isLogSpan);
   const touches = inLog.every(({ after, identity, obsolete }, index) => {
     const previous = inLog[index - 1];
     const follows =

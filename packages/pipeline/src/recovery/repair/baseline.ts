@@ -1,11 +1,5 @@
 import { randomBytes } from 'node:crypto';
-import {
-  SNAPSHOT_PREFIX,
-  type IdListStore,
-  type Logger,
-  type Offset,
-  type OutboxReader,
-} from '@strandline/core';
+import type { IdListStore, Logger, Offset, OutboxReader } from '@strandline/core';
 import { pause, within } from '@strandline/core/timing';
 import type { PipelineConfig } from '../../config/config.js';
 import { checksumOf } from '../../delivery/history/entries.js';
@@ -13,8 +7,8 @@ import { listsOf } from '../../delivery/history/notes.js';
 import { errorFields } from '../../support/error-fields.js';
 import { isRetryable } from '../../support/errors.js';
 import { IdJoin } from '../../support/id-join.js';
-import { parseRepairPosition } from '../../support/repair-position.js';
-import { referencesOf } from './rows.js';
+import { rowsWithIds } from '../../support/current-rows.js';
+import { decodeProgress, type Progress } from '../../support/progress.js';
 import { StartPlan } from './start-plan.js';
 import { readUnreadIds } from './unread-ids.js';
 
@@ -82,7 +76,7 @@ export async function hasReusedIds(outbox: OutboxReader, { sample = {} }: Baseli
 }
 
 async function fingerprints(outbox: OutboxReader, ids: readonly string[]): Promise<Record<string, number>> {
-  const rows = await outbox.read(referencesOf(ids, { plan: '', row: 0, log: '' }));
+  const rows = await rowsWithIds(outbox, ids);
   return Object.fromEntries(rows.flatMap((row) => (row === null ? [] : [[row.id, checksumOf(row)]])));
 }
 
@@ -141,9 +135,10 @@ export class Baseline {
   async start(offset: Offset, recorded: boolean): Promise<void> {
     const { lists, pipeline } = this.#request;
     const earlier = await baselineLists(lists, pipeline);
-    const scope = scopeDue(earlier, offset, recorded);
+    const progress = decodeProgress(offset);
+    const scope = scopeDue(earlier, progress, recorded);
     if (scope === null) return;
-    if (parseRepairPosition(offset.watermark) !== null) this.#start = await StartPlan.load(lists, pipeline);
+    if (progress.at.kind === 'repair') this.#start = await StartPlan.load(lists, pipeline);
     const list = newList();
     await lists.setNote(pipeline, list, JSON.stringify({ scope, takenAt: null }));
     for (const { list: other, takenAt } of earlier) if (takenAt === null) await lists.remove(pipeline, other);
@@ -225,14 +220,13 @@ export class Baseline {
 
 function scopeDue(
   earlier: readonly BaselineList[],
-  { watermark, revision }: Offset,
+  { at, isCommitted }: Progress,
   recorded: boolean,
 ): ScannedScope | null {
   const unfinished = earlier.filter(({ takenAt }) => takenAt === null);
-  // An operator's change resets the revision, so this offset was advanced by a process that recorded nothing.
-  if ((!recorded && revision > 0) || unfinished.some(({ scope }) => scope === 'all')) return 'all';
+  // An owner that recorded nothing has advanced this offset.
+  if ((!recorded && isCommitted) || unfinished.some(({ scope }) => scope === 'all')) return 'all';
   // Each session of a start snapshot applies the filter to the rows as they are then.
-  const inSnapshot = watermark.startsWith(SNAPSHOT_PREFIX) && parseRepairPosition(watermark) === null;
-  if (inSnapshot || unfinished.length > 0) return 'filtered-out';
+  if (at.kind === 'snapshot' || unfinished.length > 0) return 'filtered-out';
   return earlier.length === 0 ? 'all' : null;
 }

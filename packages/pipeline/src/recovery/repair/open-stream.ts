@@ -1,8 +1,8 @@
 import type { Offset, OpenRequest, SourceStream } from '@strandline/core';
 import type { PipelineConfig } from '../../config/config.js';
 import { PipelineError } from '../../support/errors.js';
+import { inLog, repairOf } from '../../support/position.js';
 import { planLost, RepairPlan } from './plan.js';
-import { inLog, parseRepairPosition } from '../../support/repair-position.js';
 import { RepairStream } from './repair-stream.js';
 
 /**
@@ -18,7 +18,7 @@ export async function openStream(
     ...request,
     load: async () => {
       const offset = await request.load();
-      if (repairOnly && parseRepairPosition(offset?.watermark ?? '') === null)
+      if (repairOnly && repairOf(offset?.watermark) === null)
         throw new PipelineError(
           'PIPELINE_OFFSET_MOVED',
           'Another process has finished the repair, or has moved the offset.',
@@ -32,7 +32,7 @@ export async function openStream(
     },
   });
   const { claimed: offset } = last;
-  const after = parseRepairPosition(offset?.watermark ?? '');
+  const after = repairOf(offset?.watermark);
   if (offset === undefined || after === null) return stream;
   try {
     const { pipeline, signal, log } = request;

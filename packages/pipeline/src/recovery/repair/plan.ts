@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto';
 import type { IdListStore } from '@strandline/core';
 import { HistoryNotes } from '../../delivery/history/notes.js';
 import { PipelineError } from '../../support/errors.js';
-import type { RepairPosition } from '../../support/repair-position.js';
+import type { RepairPosition } from '../../support/position.js';
 import { StartPlan } from './start-plan.js';
 
 const PREFIX = 'repair:';

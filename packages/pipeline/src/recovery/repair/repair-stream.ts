@@ -9,7 +9,7 @@ import type {
   SourceStatus,
   SourceStream,
 } from '@strandline/core';
-import { parseRepairPosition } from '../../support/repair-position.js';
+import { repairOf } from '../../support/position.js';
 import { readRepairRows, type RepairRows } from './rows.js';
 
 interface RepairStreamParts extends Omit<RepairRows, 'signal'> {
@@ -110,7 +110,7 @@ export class RepairStream implements SourceStream {
   }
 
   #rowOf(position: Position): number | null {
-    const parsed = parseRepairPosition(position);
+    const parsed = repairOf(position);
     return parsed?.plan === this.#parts.plan.id ? parsed.row : null;
   }
 

@@ -1,16 +1,11 @@
-import {
-  isUndeliverable,
-  type Logger,
-  type OutboxEvent,
-  type OutboxReader,
-  type RowReference,
-} from '@strandline/core';
+import { isUndeliverable, type Logger, type OutboxEvent, type OutboxReader } from '@strandline/core';
 import { pause } from '@strandline/core/timing';
 import { errorFields } from '../../support/error-fields.js';
 import { isRetryable } from '../../support/errors.js';
+import { referenceOf } from '../../support/current-rows.js';
+import { repairPosition, type RepairPosition } from '../../support/position.js';
 import { planLost, type RepairPlan } from './plan.js';
 import { readStartPage } from './start-rows.js';
-import { repairPosition, type RepairPosition } from '../../support/repair-position.js';
 
 /** Milliseconds. */
 const RETRY_DELAY = 1_000;
@@ -51,24 +46,14 @@ export async function* readRepairRows(rows: RepairRows): AsyncGenerator<readonly
 async function readPage(at: RepairPosition, rows: RepairRows): ReturnType<typeof readStartPage> {
   const { plan, outbox } = rows;
   if (outbox === null) throw planLost(at);
-  const references = referencesOf(await plan.after(at), at);
+  const references = (await plan.after(at)).map((id, index) => {
+    const row = at.row + index + 1;
+    return referenceOf(id, repairPosition({ ...at, row }), row);
+  });
   const found = await outbox.read(references);
   if (found.includes(null)) await plan.noteDeletedRows();
   const events = references.flatMap(({ id }, index) => deliverable(found[index] ?? null, id, rows));
   return { events, rows: references.length };
-}
-
-/** As in a start snapshot, the transaction is unknown and the time is that of reading. */
-export function referencesOf(ids: readonly string[], after: RepairPosition): RowReference[] {
-  const commitTime = new Date().toISOString().replace('Z', '000Z');
-  return ids.map((id, index) => {
-    const row = after.row + index + 1;
-    return {
-      id,
-      position: repairPosition({ ...after, row }),
-      transaction: { id: '0', ordinal: row, commitTime },
-    };
-  });
 }
 
 /** The row was deliverable when the repair was planned. If it no longer is, `verify` goes on listing it. */

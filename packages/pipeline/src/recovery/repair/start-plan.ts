@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import type { HistoryEntry, IdListStore, Position } from '@strandline/core';
-import { parseRepairPosition } from '../../support/repair-position.js';
+import { repairOf } from '../../support/position.js';
 
 const NOTE = 'start from';
 const PREFIX = 'start:';
@@ -92,7 +92,7 @@ export class StartPlan {
 
   /** Whether an offset with this watermark has entries left to deliver. */
   hasEntriesAfter(watermark: Position): boolean {
-    const at = parseRepairPosition(watermark);
+    const at = repairOf(watermark);
     return at?.plan === this.#note.plan && at.row < this.#note.events;
   }
 

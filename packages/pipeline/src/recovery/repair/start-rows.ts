@@ -1,7 +1,7 @@
 import type { HistoryEntry, Logger, OutboxEvent, OutboxReader } from '@strandline/core';
 import { Restorer } from '../../delivery/history/restore.js';
 import { PipelineError } from '../../support/errors.js';
-import { repairPosition, type RepairPosition } from '../../support/repair-position.js';
+import { repairPosition, type RepairPosition } from '../../support/position.js';
 import { planLost } from './plan.js';
 import type { StartPlan } from './start-plan.js';
 

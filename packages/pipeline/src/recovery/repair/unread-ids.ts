@@ -11,7 +11,7 @@ import {
 import { loadProgress, type ProgressConfig } from '../../delivery/checkpoint/progress.js';
 import { AlreadySettled } from '../../delivery/session/already-settled.js';
 import type { PipelineConfig } from '../../config/config.js';
-import { inLog } from '../../support/repair-position.js';
+import { inLog } from '../../support/position.js';
 
 const ATTEMPTS = 10;
 

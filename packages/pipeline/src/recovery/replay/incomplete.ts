@@ -1,6 +1,7 @@
 import type { Unrestorable } from '../../delivery/history/restore.js';
-import { recorded, type Stretch } from '../../delivery/history/stretches.js';
+import { type Stretch } from '../../delivery/history/stretches.js';
 import { PipelineError, problemOf } from '../../support/errors.js';
+import { recordedPosition } from '../../support/position.js';
 
 const ANYWAY = 'To replay what there is, add --allow-incomplete.';
 
@@ -22,7 +23,7 @@ export class Omissions {
 export function gapError({ after, through }: Stretch): PipelineError {
   return new PipelineError(
     'REPLAY_INCOMPLETE',
-    `Neither the history nor the log has the events between ${recorded(after)} and ${recorded(through)}.`,
+    `Neither the history nor the log has the events between ${recordedPosition(after)} and ${recordedPosition(through)}.`,
     'If the log was lost or the offset was moved forward, run strandline verify --repair. A range is also missing if it is ' +
       `past history.retention, history was off, or its rows were deleted. Use --to '${after}' or --from '${through}'. ${ANYWAY}`,
     { position: after },

@@ -1,53 +1,30 @@
 import {
   isUndeliverable,
-  SNAPSHOT_PREFIX,
   type OutboxEvent,
   type OutboxReader,
   type Position,
   type RowReference,
 } from '@strandline/core';
 import { ROWS_PER_QUERY } from '../../delivery/history/restore.js';
-import { isFromTable } from '../../delivery/history/spans.js';
 import { entriesOf, stretchesOf } from '../../delivery/history/stretches.js';
 import { Timeline } from '../../delivery/history/timeline.js';
 import { readUnreadIds } from '../repair/unread-ids.js';
-import { parseEarlierPosition } from '../../support/earlier-position.js';
 import { PipelineError } from '../../support/errors.js';
 import { IdJoin } from '../../support/id-join.js';
+import { referenceOf } from '../../support/current-rows.js';
+import { isLogPosition, olderRowPosition, type OlderRowPosition } from '../../support/position.js';
 import type { Omissions } from './incomplete.js';
-
-/** A row of the table in a replay. The list of rows is not stored, so the id shows whether it is still the same. */
-interface RowPosition {
-  /** 1-based; 0 before the first row. */
-  readonly row: number;
-  readonly id: string;
-  /** The history continues after this position. */
-  readonly history: Position;
-}
-
-const PREFIX = `${SNAPSHOT_PREFIX}["older row",`;
-
-export function rowPosition({ row, id, history }: RowPosition): Position {
-  return PREFIX + JSON.stringify([String(row), id, history]).slice(1);
-}
-
-/** Null for any other position. */
-export function parseRowPosition(position: Position): RowPosition | null {
-  if (!position.startsWith(PREFIX)) return null;
-  const [row = '', id = '', history = ''] = JSON.parse(`[${position.slice(PREFIX.length)}`) as string[];
-  return { row: Number(row), id, history };
-}
 
 /** The outbox rows that neither the history nor the unread log has after a position, in the order of a repair. */
 export class OlderRows {
   readonly order: string;
   readonly #outbox: OutboxReader;
-  readonly #after: RowPosition;
+  readonly #after: OlderRowPosition;
   readonly #join = new IdJoin();
   #isLenient = false;
 
   /** Takes over the reader, and closes it in `close`. */
-  constructor(outbox: OutboxReader, after: RowPosition) {
+  constructor(outbox: OutboxReader, after: OlderRowPosition) {
     this.#outbox = outbox;
     this.#after = after;
     this.order = outbox.order;
@@ -78,8 +55,8 @@ export class OlderRows {
     const end = await this.#outbox.logEnd();
     // A held or slow key can keep the offset behind the start of the history. The range lacks the events in between.
     const { history } = this.#after;
-    const isInThisLog = parseEarlierPosition(history) === null && !isFromTable(history);
-    const precedesRange = (position: Position): boolean => isInThisLog && compare(position, history) <= 0;
+    const precedesRange = (position: Position): boolean =>
+      isLogPosition(history) && compare(position, history) <= 0;
     await readUnreadIds(request, opening, end, (ids) => join.addKnown('pending', ids), precedesRange);
     const timeline = await Timeline.read(request, state);
     for (const stretch of stretchesOf(timeline, { after: this.#after.history, until: end })) {
@@ -125,13 +102,8 @@ export class OlderRows {
   }
 }
 
-export function referencesAt(rows: readonly RowPosition[]): RowReference[] {
-  const commitTime = new Date().toISOString().replace('Z', '000Z');
-  return rows.map((at) => ({
-    id: at.id,
-    position: rowPosition(at),
-    transaction: { id: '0', ordinal: at.row, commitTime },
-  }));
+export function referencesAt(rows: readonly OlderRowPosition[]): RowReference[] {
+  return rows.map((at) => referenceOf(at.id, olderRowPosition(at), at.row));
 }
 
 export function isEvent(row: OutboxEvent | null): row is OutboxEvent {

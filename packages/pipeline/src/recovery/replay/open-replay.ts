@@ -12,10 +12,11 @@ import { checkpointsOf } from '../../delivery/checkpoint/progress.js';
 import type { SharedLimits } from '../../delivery/engine/session-context.js';
 import { holdWhileUnfinished } from '../../delivery/history/hold.js';
 import { Restorer } from '../../delivery/history/restore.js';
-import { isFromTable } from '../../delivery/history/spans.js';
 import { keyDigest } from '../../delivery/state/redact.js';
 import { errorFields } from '../../support/error-fields.js';
 import { PipelineError } from '../../support/errors.js';
+import { isLogPosition } from '../../support/position.js';
+import { decodeProgress } from '../../support/progress.js';
 import { withCorrections } from './corrected-log.js';
 import { endOf, invalidRange, resolveRange, withSameInstants } from './requested-range.js';
 import { adviseRestart, inSnapshotError, partialRebuildError } from './incomplete.js';
@@ -178,7 +179,7 @@ export async function forgetOffset(
 async function refuseDuringSnapshot({ history, partition, offsets, name }: PipelineConfig): Promise<void> {
   if (history === undefined || partition !== undefined) return;
   const offset = await offsets.load(name);
-  if (offset !== null && isFromTable(offset.watermark)) throw inSnapshotError();
+  if (offset !== null && !isLogPosition(offset.watermark)) throw inSnapshotError();
 }
 
 async function closeOnError<T>(reader: LogReader, work: () => Promise<T>): Promise<T> {
@@ -204,7 +205,7 @@ async function claimOffset(
   if (isResuming === isNew) throw taken(replay.request.name);
   // Rows of the table and events of an earlier log have no order, so those that were settled above the watermark are
   // handled again. So is everything after them: a key must not end with such a row when it has later events.
-  const isKept = isOrdered && !offset.completed.some(({ first }) => isFromTable(first));
+  const isKept = isOrdered && !offset.completed.some(({ first }) => !isLogPosition(first));
   return {
     reader,
     range,
@@ -215,8 +216,8 @@ async function claimOffset(
   };
 }
 
-function isUntouched({ revision, completed, watermark }: Offset, { after }: ReplayRange): boolean {
-  return revision === 0 && completed.length === 0 && watermark === after;
+function isUntouched(offset: Offset, { after }: ReplayRange): boolean {
+  return !decodeProgress(offset).isCommitted && offset.completed.length === 0 && offset.watermark === after;
 }
 
 export function taken(name: string): PipelineError {

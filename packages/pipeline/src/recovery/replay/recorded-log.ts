@@ -9,15 +9,14 @@ import {
 import { storedAs, type PipelineConfig } from '../../config/config.js';
 import { Hold } from '../../delivery/history/hold.js';
 import { Restorer } from '../../delivery/history/restore.js';
-import { planOf } from '../../delivery/history/sequence.js';
-import { isFromTable } from '../../delivery/history/spans.js';
+import { hasFinished } from '../../delivery/history/spans.js';
 import { stretchesOf, type Stretch } from '../../delivery/history/stretches.js';
 import { Timeline } from '../../delivery/history/timeline.js';
 import { PipelineError } from '../../support/errors.js';
-import { parseRepairPosition } from '../../support/repair-position.js';
 import { UNKNOWN_KEY } from '../../support/undeliverable.js';
+import { decodePosition, olderRowPosition, repairOf } from '../../support/position.js';
 import { gapError, inSnapshotError, Omissions, unrestorableError } from './incomplete.js';
-import { OlderRows, parseRowPosition, rowPosition } from './older-rows.js';
+import { OlderRows } from './older-rows.js';
 import type { ReplayRequest } from './options.js';
 import { earliestOf, hasLostRows, timelinePosition, positionAt } from './replay-start.js';
 import { RouteReader } from './route-reader.js';
@@ -134,7 +133,8 @@ async function openRange(
   const keys = wanted && new Set([...wanted, UNKNOWN_KEY]);
   const { position: start, isOrigin } =
     range.fromTable && from === 'earliest' ? await tableStart(timeline) : await startIn(timeline, from);
-  const row = parseRowPosition(start);
+  const at = decodePosition(start);
+  const row = at.kind === 'older row' ? at : null;
   const after = row?.history ?? start;
   refuseDuringRepair(timeline, after, until);
   const restorer = new Restorer(source, opening, timeline.notes.keysChangedAt);
@@ -218,7 +218,7 @@ export async function tableStart(
   const stretches = stretchesOf(timeline, { after: oldest.position, until: timeline.state.head });
   const gap = stretches.findLastIndex(({ step }, index) => step === null && index < stretches.length - 1);
   const history = stretches[gap]?.through ?? oldest.position;
-  return { position: rowPosition({ row: 0, id: '', history }), isOrigin: oldest.isOrigin && gap < 0 };
+  return { position: olderRowPosition({ row: 0, id: '', history }), isOrigin: oldest.isOrigin && gap < 0 };
 }
 
 export function refuseDuringRepair(
@@ -226,8 +226,14 @@ export function refuseDuringRepair(
   after: Position,
   until: Position,
 ): void {
-  const repair = parseRepairPosition(offset?.watermark ?? '');
-  if (repair === null || steps.some(({ span }) => planOf(span) === repair.plan && !isFromTable(span.through)))
+  const repair = repairOf(offset?.watermark);
+  if (
+    repair === null ||
+    hasFinished(
+      steps.map(({ span }) => span),
+      repair.plan,
+    )
+  )
     return;
   if (compare(after, repair.log) <= 0 && compare(repair.log, until) <= 0) throw inSnapshotError();
 }

@@ -6,10 +6,10 @@ import {
   type Position,
 } from '@strandline/core';
 import { relationTo } from '../../delivery/history/generations.js';
-import { isFromTable, isSameLog } from '../../delivery/history/spans.js';
+import { isSameLog } from '../../delivery/history/spans.js';
 import { entriesOf, stretchesOf } from '../../delivery/history/stretches.js';
 import type { Timeline } from '../../delivery/history/timeline.js';
-import { earlierPosition, precedesLog } from '../../support/earlier-position.js';
+import { earlierPosition, isLogPosition, precedesLog } from '../../support/position.js';
 import { tooEarlyError } from './incomplete.js';
 import { LogSlice } from './log-slice.js';
 import { isReadable } from './route.js';
@@ -25,14 +25,14 @@ export async function earliestOf(timeline: Timeline): Promise<Earliest> {
   const { request, state, notes, compare } = timeline;
   const oldest = await timeline.oldest(Date.now() - request.history.retention);
   const { earliest, identity } = state;
-  if (earliest === null || isFromTable(oldest.position) || compare(earliest, oldest.position) >= 0)
+  if (earliest === null || !isLogPosition(oldest.position) || compare(earliest, oldest.position) >= 0)
     return oldest;
   const openLog = (after: Position): Promise<LogReader> =>
     request.source.reader({ ...request.opening, from: { after, identity } });
   if (!(await isReadable({ step: null, after: earliest, through: oldest.position }, { openLog })))
     return oldest;
   const { origin } = notes;
-  const hasOrigin = origin !== undefined && !isFromTable(origin) && compare(earliest, origin) <= 0;
+  const hasOrigin = origin !== undefined && isLogPosition(origin) && compare(earliest, origin) <= 0;
   return {
     position: earliest,
     isOrigin: oldest.isOrigin || (!timeline.mayHaveMoved && (state.isWhole === true || hasOrigin)),
@@ -43,7 +43,7 @@ export async function earliestOf(timeline: Timeline): Promise<Earliest> {
 export async function timelinePosition(timeline: Timeline, saved: OffsetSeed): Promise<Position> {
   const { request, state, steps, compare } = timeline;
   const { watermark: position, identity } = saved;
-  if (isFromTable(position) || identity === state.identity) return position;
+  if (!isLogPosition(position) || identity === state.identity) return position;
   const relation = await relationTo(request.source, request.opening, saved, state.identity);
   if (relation.kind === 'forked' && compare(position, relation.at) > 0) return relation.at;
   if (relation.kind !== 'unrelated') return position;
@@ -68,7 +68,10 @@ export async function positionAt(timeline: Timeline, time: string): Promise<Posi
   const [first] = steps;
   const origin = first?.span.since === null ? timeline.startOf(first) : null;
   const logPrecedes =
-    origin !== null && state.earliest !== null && !isFromTable(origin) && compare(state.earliest, origin) < 0;
+    origin !== null &&
+    state.earliest !== null &&
+    isLogPosition(origin) &&
+    compare(state.earliest, origin) < 0;
   if (after === null && beforeEntry !== null && origin !== null && !logPrecedes) return origin;
   // The present log says nothing about the time of an earlier one.
   const log = [after, beforeEntry].some((known) => precedesLog(known ?? ''))

@@ -1,8 +1,7 @@
 import type { LogState, Offset } from '@strandline/core';
 import type { PipelineConfig } from '../../config/config.js';
-import { isFromTable } from '../../delivery/history/spans.js';
-import { recorded as recordedPosition } from '../../delivery/history/stretches.js';
 import { PipelineError } from '../../support/errors.js';
+import { isLogPosition, recordedPosition } from '../../support/position.js';
 import type { LogEnd } from './log-slice.js';
 import type { ReplayRequest } from './options.js';
 import { withoutRange, type ReplayRange } from './range.js';
@@ -58,7 +57,7 @@ export async function endOf(
     return { until: (await recorded?.timeline.find(to.time))?.beforeEntry ?? state.head, before: to.time };
   }
   const { position, identity = state.identity } = to;
-  if (recorded !== null && isFromTable(recordedPosition(position)))
+  if (recorded !== null && !isLogPosition(recordedPosition(position)))
     throw invalidRange(`A replay cannot end at ${position}, inside a snapshot.`);
   const until =
     recorded === null

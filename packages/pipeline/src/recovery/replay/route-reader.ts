@@ -8,9 +8,9 @@ import {
 } from '@strandline/core';
 import { storedAs } from '../../config/config.js';
 import type { Step } from '../../delivery/history/sequence.js';
-import { isFromTable } from '../../delivery/history/spans.js';
-import { entriesOf, recorded } from '../../delivery/history/stretches.js';
+import { entriesOf } from '../../delivery/history/stretches.js';
 import { withFields } from '../../support/undeliverable.js';
+import { isLogPosition, recordedPosition } from '../../support/position.js';
 import { withCorrections } from './corrected-log.js';
 import { gapError, unrestorableError } from './incomplete.js';
 import { LogSlice } from './log-slice.js';
@@ -48,7 +48,7 @@ export class RouteReader implements LogReader {
   /** Whether `compare` orders all of its positions. */
   get isOrdered(): boolean {
     const { rows, legs } = this.#options;
-    return rows === null && !legs.some(({ after }) => isFromTable(after));
+    return rows === null && !legs.some(({ after }) => !isLogPosition(after));
   }
 
   async *read(options: ReadOptions = {}): AsyncGenerator<SourceBatch> {
@@ -65,7 +65,7 @@ export class RouteReader implements LogReader {
   /** Outside the present log, a position is only known to lie between the start and the end. A replay needs no more. */
   compare(a: Position, b: Position): number {
     if (a === b) return 0;
-    if (!isFromTable(a) && !isFromTable(b)) return this.#options.timeline.compare(a, b);
+    if (isLogPosition(a) && isLogPosition(b)) return this.#options.timeline.compare(a, b);
     return b === this.start || a === this.#options.until ? 1 : -1;
   }
 
@@ -137,7 +137,8 @@ export class RouteReader implements LogReader {
     const spans = (await request.history.store.state(storedAs(request)))?.spans ?? [];
     const after = spans.find(({ id }) => id === span.id)?.after;
     const isKept =
-      after === span.after || (after !== undefined && !isTable && compare(after, recorded(leg.after)) <= 0);
+      after === span.after ||
+      (after !== undefined && !isTable && compare(after, recordedPosition(leg.after)) <= 0);
     if (!isKept) throw gapError(leg);
   }
 }

@@ -15,9 +15,9 @@ import { entryOf } from '../../delivery/history/entries.js';
 import { listsOf } from '../../delivery/history/notes.js';
 import { isRowOf, ROWS_PER_QUERY } from '../../delivery/history/restore.js';
 import { PipelineError } from '../../support/errors.js';
-import { repairPosition } from '../../support/repair-position.js';
 import { StartPlan } from '../repair/start-plan.js';
 import { LogSlice } from '../replay/log-slice.js';
+import { repairPosition } from '../../support/position.js';
 import { Origin } from './origin.js';
 
 type Opening = Omit<LogReaderRequest, 'from'>;

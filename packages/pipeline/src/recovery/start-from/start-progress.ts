@@ -1,13 +1,12 @@
 import type { IdListStore, Logger } from '@strandline/core';
 import { pause } from '@strandline/core/timing';
 import type { PipelineConfig } from '../../config/config.js';
-import { planOf } from '../../delivery/history/sequence.js';
-import { isFromTable } from '../../delivery/history/spans.js';
+import { hasFinished } from '../../delivery/history/spans.js';
 import type { Session } from '../../delivery/session/session.js';
 import type { StartFromStatus } from '../../status/status.js';
 import { errorFields } from '../../support/error-fields.js';
-import { parseRepairPosition } from '../../support/repair-position.js';
 import { StartPlan } from '../repair/start-plan.js';
+import { isLogPosition, repairOf } from '../../support/position.js';
 
 /** Milliseconds. */
 const POLL_INTERVAL = 100;
@@ -50,7 +49,7 @@ export class StartProgress {
       caughtUpAt = null,
       isOver,
     } = this.#plan?.note ?? {};
-    const at = parseRepairPosition(session?.executor.progress.watermark ?? '');
+    const at = repairOf(session?.executor.progress.watermark);
     const hasLeft = isOver === true || (session !== null && at?.plan !== plan);
     const remaining = events === null ? null : hasLeft ? 0 : events - (at?.row ?? 0);
     return {
@@ -83,7 +82,7 @@ export class StartProgress {
   async #check(session: Session, signal: AbortSignal): Promise<void> {
     const { name: pipeline, source } = this.#config;
     const { committer, executor, stream } = session;
-    if (!(await until(() => !isFromTable(committer.watermark), signal))) return;
+    if (!(await until(() => isLogPosition(committer.watermark), signal))) return;
     // The stream may have added an omission.
     await this.load();
     const plan = this.#plan;
@@ -107,9 +106,7 @@ export class StartProgress {
     const { plan: id, events, omissions } = plan.note;
     const spans = (await history?.store.state(name))?.spans ?? [];
     const wasDelivered =
-      events === 0 ||
-      parseRepairPosition(stream.offset.watermark)?.plan === id ||
-      spans.some((span) => planOf(span) === id && !isFromTable(span.through));
+      events === 0 || repairOf(stream.offset.watermark)?.plan === id || hasFinished(spans, id);
     await plan.update({ isOver: true, omissions: wasDelivered ? omissions : [...omissions, LEFT_EARLY] });
   }
 }

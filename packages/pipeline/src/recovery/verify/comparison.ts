@@ -4,11 +4,11 @@ import { HistoryNotes, type Doubt } from '../../delivery/history/notes.js';
 import { Timeline } from '../../delivery/history/timeline.js';
 import { acceptRows, hasReusedIds, type BaselineList } from '../repair/baseline.js';
 import { RepairPlan } from '../repair/plan.js';
-import { referencesOf } from '../repair/rows.js';
 import { StartPlan } from '../repair/start-plan.js';
 import type { OnIds } from '../repair/unread-ids.js';
 import { IdJoin, type Reason } from '../../support/id-join.js';
-import { parseRepairPosition } from '../../support/repair-position.js';
+import { rowsWithIds } from '../../support/current-rows.js';
+import { repairOf } from '../../support/position.js';
 import { loadBaseline, loadOffset, unavailable, type VerifyContext } from './context.js';
 import { CHANGED_IDS, gapDoubts, risksOf, verdictOf, type Findings } from './findings.js';
 import { distinct, notedDoubts, openGaps, type OpenGap } from './gaps.js';
@@ -174,9 +174,7 @@ export class Comparison {
       const recorded = await history.lookUp(pipeline, candidates);
       const isMissing = (id: string): boolean =>
         recorded.get(id)?.pending !== false || this.#check?.isRefuted(id, recorded.get(id)) === true;
-      const events = await outbox.read(
-        referencesOf([...new Set(candidates)].filter(isMissing), { plan: '', row: 0, log: '' }),
-      );
+      const events = await rowsWithIds(outbox, [...new Set(candidates)].filter(isMissing));
       yield events.filter((event) => event !== null).map((event) => missingRowOf(event, config));
     }
   }
@@ -223,7 +221,7 @@ export class Comparison {
 
   /** After a gap, its remaining rows are missing again. */
   async #addUnfinishedRepair({ offset, gap }: RemainingLog): Promise<void> {
-    let at = parseRepairPosition(offset.watermark);
+    let at = repairOf(offset.watermark);
     if (at === null || gap !== null) return;
     const plan = new RepairPlan(this.#context.lists, this.#context.pipeline, at.plan);
     for (const size = await plan.size(at); at.row < size;) {

@@ -1,22 +1,20 @@
-import {
-  SNAPSHOT_PREFIX,
-  type DeadLetterStore,
-  type HistoryStore,
-  type IdListStore,
-  type Logger,
-  type LogRecovery,
-  type Offset,
-  type OffsetStore,
-  type OutboxReader,
-  type Source,
+import type {
+  DeadLetterStore,
+  HistoryStore,
+  IdListStore,
+  Logger,
+  LogRecovery,
+  Offset,
+  OffsetStore,
+  OutboxReader,
+  Source,
 } from '@strandline/core';
 import { requireProgress, type SavedProgress } from '../../delivery/checkpoint/progress.js';
 import type { PipelineConfig } from '../../config/config.js';
 import type { HistoryConfig } from '../../config/history.js';
-import { MARK_FIELD } from '../../delivery/history/spans.js';
 import { baselineLists, type BaselineList } from '../repair/baseline.js';
-import { parseRepairPosition } from '../../support/repair-position.js';
 import { PipelineError } from '../../support/errors.js';
+import { decodeProgress, type Progress } from '../../support/progress.js';
 
 /** Everything that a comparison reads. It is also the request for the source's readers. */
 export interface VerifyContext {
@@ -80,7 +78,8 @@ export async function openContext(
 }
 
 /** Where a start would resume, with the offset store's own copy. */
-export type CheckedOffset = Offset & Pick<SavedProgress, 'saved' | 'behind'>;
+export type CheckedOffset = Offset &
+  Pick<SavedProgress, 'saved' | 'behind'> & { readonly progress: Progress };
 
 /** Throws `VERIFY_UNAVAILABLE` unless the history accounts for all that it covers. */
 export async function loadOffset({ config }: VerifyContext): Promise<CheckedOffset> {
@@ -90,15 +89,15 @@ export async function loadOffset({ config }: VerifyContext): Promise<CheckedOffs
       'it has no offset',
       'If it never ran, start it. If the offset was lost or reset, run `strandline offsets set now`, and then `strandline verify --repair`.',
     );
-  const { watermark, revision, identity } = offset;
-  if (watermark.startsWith(SNAPSHOT_PREFIX) && parseRepairPosition(watermark) === null)
+  const progress = decodeProgress(offset);
+  if (progress.at.kind === 'snapshot')
     throw unavailable('its start snapshot is not finished', `Let it finish. ${RESNAPSHOT}`);
-  if (revision > 0 && identity[MARK_FIELD] === undefined)
+  if (progress.isCommitted && progress.historyMark === undefined)
     throw unavailable(
       'its last owner did not record history',
       `Run every process with history: {}; rows committed after that can be verified. ${RESNAPSHOT}`,
     );
-  return { ...offset, saved, behind };
+  return { ...offset, progress, saved, behind };
 }
 
 /** The lists of rows that are not judged. Throws `VERIFY_UNAVAILABLE` unless they are complete. */

@@ -1,10 +1,10 @@
 import type { Position } from '@strandline/core';
 import { gapName, type Doubt, type GapNote } from '../../delivery/history/notes.js';
-import { planOf } from '../../delivery/history/sequence.js';
-import { hasExpired, isFromTable } from '../../delivery/history/spans.js';
+import { hasExpired, planOf } from '../../delivery/history/spans.js';
 import type { Timeline } from '../../delivery/history/timeline.js';
 import type { BaselineList } from '../repair/baseline.js';
-import { parseRepairPosition } from '../../support/repair-position.js';
+import { repairOf } from '../../support/position.js';
+import { decodeProgress } from '../../support/progress.js';
 
 /** A gap behind the saved offset, whose rows no repair has looked for. */
 export interface OpenGap {
@@ -37,7 +37,7 @@ export function openGaps(
       .flatMap(({ scope, takenAt }) => (scope === 'all' ? (takenAt ?? []) : []))
       .toSorted()
       .at(-1) ?? '';
-  const repair = parseRepairPosition(watermark);
+  const repair = repairOf(watermark);
   const lastSnapshot = steps.findLast(({ isTable, span }) => isTable && planOf(span) === null)?.span.id ?? 0;
   const open = (name: string, span: number, note: GapNote | undefined, isAhead = false): OpenGap => ({
     name,
@@ -95,6 +95,8 @@ export function distinct(doubts: readonly Doubt[]): readonly Doubt[] {
 /** The watermark, if an operator has set it beyond the history and no owner has started there yet. */
 function movedPastHistory({ offset, steps, compare }: Timeline): Position | null {
   const last = steps.at(-1);
-  if (offset?.revision !== 0 || last === undefined || isFromTable(offset.watermark)) return null;
+  if (offset === null || last === undefined) return null;
+  const { at, isCommitted } = decodeProgress(offset);
+  if (isCommitted || at.kind !== 'log') return null;
   return last.generation < 0 || compare(offset.watermark, last.end) > 0 ? offset.watermark : null;
 }

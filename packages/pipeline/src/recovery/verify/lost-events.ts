@@ -4,9 +4,10 @@ import type { PipelineConfig } from '../../config/config.js';
 import { relationTo } from '../../delivery/history/generations.js';
 import { HistoryNotes, listsOf } from '../../delivery/history/notes.js';
 import type { RecentEvent } from '../../delivery/history/recorder.js';
-import { entriesBetween, isFromTable, type Compare } from '../../delivery/history/spans.js';
+import { entriesBetween, type Compare } from '../../delivery/history/spans.js';
 import type { TimelineRequest } from '../../delivery/history/timeline.js';
 import type { ReadEvents } from '../repair/gap-policy.js';
+import { isLogPosition } from '../../support/position.js';
 
 /** The most ids in an error message, and in a log line. */
 const IDS_IN_MESSAGE = 20;
@@ -76,7 +77,7 @@ async function forkOf(
 }
 
 function follows(position: Position, { at, compare }: Fork): boolean {
-  return !isFromTable(position) && compare(position, at) > 0;
+  return isLogPosition(position) && compare(position, at) > 0;
 }
 
 function readAfter(read: ReadEvents | null, fork: Fork | null): readonly RecentEvent[] {
@@ -90,7 +91,7 @@ async function recordedAfter(
   const found: RecentEvent[] = [];
   const unsettled = new Set(await store.pendingIds(name));
   for (const { id: span, obsolete, through, after: start } of (await store.state(name))?.spans ?? []) {
-    if (obsolete || isFromTable(start) || compare(through, after) <= 0) continue;
+    if (obsolete || !isLogPosition(start) || compare(through, after) <= 0) continue;
     for await (const page of entriesBetween(store, name, { span, after, through, content: false }, compare)) {
       found.push(...page.filter(({ id, filtered }) => filtered !== true && !unsettled.has(id)));
       if (found.length >= IDS_IN_LOG) return found;

@@ -5,6 +5,7 @@ import { writeRepairRecord } from '../repair/record.js';
 import type { GapPolicy, ReadEvents } from '../repair/gap-policy.js';
 import { errorFields } from '../../support/error-fields.js';
 import { addToProblem, problemOf } from '../../support/errors.js';
+import { decodeProgress } from '../../support/progress.js';
 import { openContext, type VerifyContext } from './context.js';
 import { describeLostEvents, reportUnnoticedLoss, type LostEventsRequest } from './lost-events.js';
 import { planRepair, withRepairLock, type LockedContext } from './plan-repair.js';
@@ -133,6 +134,6 @@ function notRepaired(error: StrandlineError, reason: string): StrandlineError {
  */
 async function fenceFormerOwner({ offsets, pipeline }: VerifyContext, saved: Offset | null): Promise<void> {
   const latest = await offsets.load(pipeline);
-  if (latest !== null && latest.revision > 0 && latest.epoch === saved?.epoch)
+  if (latest !== null && decodeProgress(latest).isCommitted && latest.epoch === saved?.epoch)
     await offsets.claim(pipeline, latest);
 }

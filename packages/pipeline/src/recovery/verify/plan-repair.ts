@@ -1,18 +1,13 @@
 import type { LogRelation, OffsetChange, Position } from '@strandline/core';
 import { moveEarlierDeadLetters } from '../../delivery/checkpoint/earlier-dead-letters.js';
-import { replacing } from '../../delivery/checkpoint/fields.js';
 import { relationTo } from '../../delivery/history/generations.js';
 import { HistoryNotes } from '../../delivery/history/notes.js';
 import { claimHistory } from '../../delivery/history/open-history.js';
 import { RepairPlan } from '../repair/plan.js';
 import { PipelineError } from '../../support/errors.js';
 import { IdJoin } from '../../support/id-join.js';
-import {
-  inLog,
-  parseRepairPosition,
-  repairPosition,
-  type RepairPosition,
-} from '../../support/repair-position.js';
+import { inLog, repairOf, repairPosition, type RepairPosition } from '../../support/position.js';
+import { replacing } from '../../support/progress.js';
 import { Comparison, type Compared, type Restarted } from './comparison.js';
 import { loadBaseline, loadOffset, type CheckedOffset, type VerifyContext } from './context.js';
 import { distinct } from './gaps.js';
@@ -90,7 +85,7 @@ export async function planRepair(
       await onMissing?.(rows);
     }, restarted);
     const { report: found, log } = compared;
-    const unfinished = log.gap === null ? parseRepairPosition(log.offset.watermark) : null;
+    const unfinished = log.gap === null ? repairOf(log.offset.watermark) : null;
     if (unfinished !== null) return { found, at: unfinished, rows: 0, continued: true };
     if (accept === true && found.unknown > 0) await comparison.acceptUnknown();
     if (log.gap === null && found.missing === found.undeliverable) {

@@ -9,7 +9,7 @@ import {
 import { rangesInLog } from '../../delivery/history/generations.js';
 import { readIds, type OnIds } from '../repair/unread-ids.js';
 import { problemOf } from '../../support/errors.js';
-import { inLog } from '../../support/repair-position.js';
+import { inLog } from '../../support/position.js';
 import { loadOffset, type CheckedOffset, type VerifyContext } from './context.js';
 import type { LogGap } from './report.js';
 

@@ -13,8 +13,8 @@ import { isSameLog } from '../../delivery/history/spans.js';
 import { entriesOf } from '../../delivery/history/stretches.js';
 import type { Timeline } from '../../delivery/history/timeline.js';
 import { AlreadySettled } from '../../delivery/session/already-settled.js';
-import { inLog } from '../../support/repair-position.js';
-import { referencesOf } from '../repair/rows.js';
+import { rowsWithIds } from '../../support/current-rows.js';
+import { inLog } from '../../support/position.js';
 import type { CheckedOffset, VerifyContext } from './context.js';
 import type { OpenGap } from './gaps.js';
 
@@ -87,11 +87,9 @@ export class RowCheck {
     for await (const page of history.rememberedChecksums(pipeline)) {
       onRecorded(page.map(({ id }) => id));
       for (const marks of chunksOf(page)) {
-        const rows = await outbox.read(
-          referencesOf(
-            marks.map(({ id }) => id),
-            { plan: '', row: 0, log: '' },
-          ),
+        const rows = await rowsWithIds(
+          outbox,
+          marks.map(({ id }) => id),
         );
         const same = marks.filter(({ id, checksum }, index) =>
           this.#judge(
@@ -140,7 +138,7 @@ export class RowCheck {
       generation === steps.at(-1)?.generation &&
       isSameLog(span.identity, offset.identity, 'any') &&
       // An operator may have set it in a newer generation, which has no span yet.
-      (generation === 0 || offset.revision > 0);
+      (generation === 0 || offset.progress.isCommitted);
     if (!isOfOffset || isTable) return () => false;
     const settled = new AlreadySettled(inLog(offset), compare);
     return ({ position }) => settled.lookUp(position) === 'new';

@@ -1,6 +1,6 @@
 import type { Offset, StoredOwner } from '@strandline/core';
 import { expect, test } from 'vitest';
-import { aheadField } from '../../../src/delivery/checkpoint/ahead.js';
+import { aheadOf } from '../../../src/delivery/checkpoint/ahead.js';
 import { progressOf, resumingOn } from '../../../src/delivery/checkpoint/progress.js';
 
 const completed = [{ first: '30', last: '40' }];
@@ -98,7 +98,7 @@ test.each([
   const saved = offsetNaming('2.5');
   const identity = {
     ...saved.identity,
-    ...aheadField('a', saved, { watermark: '50', completed: later }, (a, b) => Number(a) - Number(b)),
+    ...aheadOf('a', saved, { watermark: '50', completed: later }, (a, b) => Number(a) - Number(b)),
   };
   const { offset } = resumingOn(server, progressOf({ ...saved, identity }, owner));
   expect(offset?.completed).toEqual(ranges);

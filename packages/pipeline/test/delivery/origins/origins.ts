@@ -1,6 +1,6 @@
 import { PermanentError, SNAPSHOT_PREFIX, type OutboxEvent } from '@strandline/core';
 import type { Pipeline } from '../../../src/index.js';
-import { parseRepairPosition } from '../../../src/support/repair-position.js';
+import { repairOf } from '../../../src/support/position.js';
 import { FILLER, PIPELINE, type Options, type Row, type OriginHarness } from './origin-harness.js';
 
 export type OriginName = 'log' | 'snapshot' | 'dead letter' | 'overflow' | 'repair' | 'replay';
@@ -72,7 +72,7 @@ export const origins: readonly Origin[] = [
       for (let state = 'blocked'; state === 'blocked';)
         ({ state } = await pipeline.repair({ review: () => undefined }));
     },
-    brought: ({ position }) => parseRepairPosition(position) !== null,
+    brought: ({ position }) => repairOf(position) !== null,
   },
   {
     name: 'replay',

@@ -9,7 +9,7 @@ import {
   aggregateIdentity,
   joinPositions,
 } from '../../../src/delivery/partitions/aggregate-position.js';
-import { earlierPosition } from '../../../src/support/earlier-position.js';
+import { earlierPosition } from '../../../src/support/position.js';
 
 const compare = (a: string, b: string): number =>
   compareAggregates(a, b, (_, one, other) => Number(one.split(':')[1]) - Number(other.split(':')[1]));

@@ -1,0 +1,130 @@
+import { RENUMBERED_FIELD, type Offset, type PositionRange, type SourceIdentity } from '@strandline/core';
+import { z } from 'zod';
+import { decodePosition, type DecodedPosition } from './position.js';
+
+/*
+ * The stored format of an offset has one extensible part, its `identity`: a map of texts that describes the source's log. The
+ * pipeline keeps records of its own in further fields of that map. This file is the only one that knows their names and texts.
+ * A replay's offset has its range there too (`recovery/replay/range.ts`), and a span of the history has three fields in its own
+ * copy of the map (`delivery/history/spans.ts` and `generations.ts`).
+ */
+
+/** The pipeline's records in an identity. */
+export interface Records {
+  /** The id of the checkpoint that the offset relies on. An offset that an operator, a repair or an older release saved has none. */
+  readonly checkpoint?: string | undefined;
+  /** The events that have settled since that checkpoint. */
+  readonly ahead?: Ahead | undefined;
+  /** The pause and holds that the owner had applied. */
+  readonly controls?: ControlsVersion | undefined;
+  /** See `markOf`. It may be empty: any value says that the owner has recorded a history. */
+  readonly historyMark?: string | undefined;
+  /** Dead letters whose positions count the rows of other tables lie ahead of the watermark. */
+  readonly isRenumbered?: boolean | undefined;
+}
+
+export interface Ahead {
+  /** The server that the SQL store was on. */
+  readonly server: string;
+  readonly completed: readonly PositionRange[];
+}
+
+/** It identifies a pause and holds without naming them, because the offset store must not hold the keys. */
+export interface ControlsVersion {
+  readonly revision: number;
+  readonly entries: number;
+}
+
+/** What an offset says about its pipeline. */
+export interface Progress extends Records {
+  /** The kind of its watermark: the pipeline is in the log, in its start snapshot or in a repair. */
+  readonly at: DecodedPosition;
+  /**
+   * An owner has saved it, so events up to it were delivered. Otherwise it is where an operator, a repair or the first start has
+   * placed it, and says nothing about what precedes it. The stores tell the two apart by the revision, which only owners raise.
+   */
+  readonly isCommitted: boolean;
+}
+
+const FIELDS: readonly string[] = ['checkpoint', 'ahead', 'controls', 'history', RENUMBERED_FIELD];
+
+const aheadSchema = z.object({
+  server: z.string(),
+  completed: z.array(z.object({ first: z.string(), last: z.string() })),
+});
+
+export function decodeProgress({ identity, watermark, revision }: Offset): Progress {
+  return { ...recordsOf(identity), at: decodePosition(watermark), isCommitted: revision > 0 };
+}
+
+/** The offset as one that an owner has saved. */
+export function asCommitted(offset: Offset): Offset {
+  return { ...offset, revision: Math.max(1, offset.revision) };
+}
+
+export function recordsOf(identity: SourceIdentity): Records {
+  const { checkpoint, ahead, controls, history, [RENUMBERED_FIELD]: renumbered } = identity;
+  const [revision = 0, entries = 0] = controls?.split(':').map(Number) ?? [];
+  return {
+    checkpoint,
+    ahead: ahead === undefined ? undefined : aheadOf(ahead),
+    controls: controls === undefined ? undefined : { revision, entries },
+    historyMark: history,
+    isRenumbered: renumbered === undefined ? undefined : renumbered === 'yes',
+  };
+}
+
+export function fieldsOf({
+  checkpoint,
+  ahead,
+  controls,
+  historyMark,
+  isRenumbered,
+}: Records): SourceIdentity {
+  return {
+    ...(historyMark !== undefined && { history: historyMark }),
+    ...(isRenumbered !== undefined && { [RENUMBERED_FIELD]: isRenumbered ? 'yes' : 'no' }),
+    ...(controls && { controls: `${String(controls.revision)}:${String(controls.entries)}` }),
+    ...(checkpoint !== undefined && { checkpoint }),
+    ...(ahead && { ahead: JSON.stringify(ahead) }),
+  };
+}
+
+/** Only the source's own fields. */
+export function withoutRecords(identity: SourceIdentity): SourceIdentity {
+  return Object.fromEntries(Object.entries(identity).filter(([field]) => !FIELDS.includes(field)));
+}
+
+/** Changes some records. One that is given as `undefined` is removed. */
+export function withRecords(identity: SourceIdentity, change: Records): SourceIdentity {
+  return { ...withoutRecords(identity), ...fieldsOf({ ...recordsOf(identity), ...change }) };
+}
+
+/** Removes the reference to a checkpoint. An offset without it applies regardless of the store's checkpoint. */
+export function unbound(identity: SourceIdentity): SourceIdentity {
+  return withRecords(identity, { checkpoint: undefined, ahead: undefined });
+}
+
+/** The identity for an offset that an operator puts in place of another. The pause and holds stay the same. */
+export function replacing(saved: Offset | null, identity: SourceIdentity): SourceIdentity {
+  return withRecords(unbound(identity), { controls: recordsOf(saved?.identity ?? {}).controls });
+}
+
+/** Checkpoints are ordered by the epoch and revision of the commit that wrote them. */
+export function checkpointId(epoch: number, revision: number): string {
+  return `${String(epoch)}.${String(revision)}`;
+}
+
+export function parseCheckpointId(id: string): { readonly epoch: number; readonly revision: number } {
+  const [epoch = 0, revision = 0] = id.split('.').map(Number);
+  return { epoch, revision };
+}
+
+/** A record that cannot be read counts as absent, which only repeats its events. */
+function aheadOf(text: string): Ahead | undefined {
+  try {
+    return aheadSchema.safeParse(JSON.parse(text)).data;
+  } catch {
+    return undefined;
+  }
+}
