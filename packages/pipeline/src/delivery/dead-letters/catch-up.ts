@@ -24,7 +24,7 @@ export class CatchUp {
   /** Failed heads in `untilReached`. */
   #waiting = 0;
   /** Keeps the event and not its position, because an event's position is computed on first access. */
-  #logAt: { readonly position: Position };
+  #logAt: { readonly position: Position; readonly key?: string };
 
   constructor(context: SessionContext, claimed: ClaimedTable, { keys, stopping }: CatchUpParts) {
     const { stream } = context;
@@ -47,6 +47,11 @@ export class CatchUp {
     return this.#logAt.position;
   }
 
+  /** Whether that position is an event of this key. */
+  endsWith(key: string): boolean {
+    return this.#logAt.key === key;
+  }
+
   /** Called before an event is admitted. */
   reached(event: OutboxEvent): void {
     const position = this.#renumbered?.read(event, this.#context.executor.parked.has(event.key)) ?? null;
@@ -63,7 +68,7 @@ export class CatchUp {
   }
 
   passed(position: Position): void {
-    this.#logAt = { position };
+    if (position !== this.#logAt.position) this.#logAt = { position };
     this.#renumbered?.passed(position);
     for (const stored of this.#keys.in('ahead')) this.#parkIfReached(stored, position);
   }

@@ -49,7 +49,13 @@ async function moveToKeys(
   context: { readonly log: Logger; readonly signal: AbortSignal },
 ): Promise<boolean> {
   if (!keys.some(({ key }) => key === UNKNOWN_KEY)) return false;
-  const letters = new UndeliverableLetters({ ...context, config, write: (query) => query(store, fence) });
+  const letters = new UndeliverableLetters({
+    // No event has been admitted yet.
+    into: (_, store) => store(null),
+    ...context,
+    config,
+    write: (query) => query(store, fence),
+  });
   const moved = await letters.resolveUnknownKey();
   context.signal.throwIfAborted();
   if (moved === null) throw new OwnershipLostError('The dead-letter table has a newer owner.');

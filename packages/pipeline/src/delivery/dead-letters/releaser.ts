@@ -1,3 +1,4 @@
+import type { Position } from '@strandline/core';
 import type { DeadLetter } from '@strandline/core';
 import type { Committer } from '../engine/committer.js';
 import type { SessionContext } from '../engine/session-context.js';
@@ -50,6 +51,8 @@ export class Releaser {
   readonly #budget: PageBudget;
   readonly #undeliverable: UndeliverableLetters;
   readonly #progress = new Condition();
+  /** Released keys whose first dead letters are still being written by `#moveInto`. */
+  readonly #receiving = new Set<string>();
 
   constructor(context: SessionContext, parts: ReleaserParts) {
     this.#context = context;
@@ -57,7 +60,13 @@ export class Releaser {
     this.#budget = new PageBudget(context.config);
     const { config, log } = context;
     const write = parts.table.write.bind(parts.table);
-    this.#undeliverable = new UndeliverableLetters({ config, log, signal: parts.stopping, write });
+    this.#undeliverable = new UndeliverableLetters({
+      config,
+      log,
+      signal: parts.stopping,
+      write,
+      into: (key, store) => this.#moveInto(key, store),
+    });
     parts.stopping.addEventListener('abort', () => {
       this.#progress.notify();
     });
@@ -87,7 +96,7 @@ export class Releaser {
     const { key } = stored;
     // The key's earlier live events must be saved first, or a crash would redeliver them after its dead letters.
     committer.expedite(settled);
-    const end = (await this.#until(() => committer.savedSettled >= settled))
+    const end = (await this.#until(() => committer.savedSettled >= settled && !this.#receiving.has(key)))
       ? await this.#deliver(stored)
       : 'waits';
     if (end === 'parked') stored.isOverflow = false;
@@ -156,6 +165,31 @@ export class Releaser {
       'a parked key is live again: all its dead letters were handled',
     );
     return true;
+  }
+
+  /**
+   * Moves corrected rows to a key. If it is live, they become its first dead letters, and after a crash it counts as parked from
+   * their position (see `CatchUp`). Their own position may precede events of the key that are live now, which would then be stored
+   * behind newer ones. So they take the position that the log has reached, and the key's later events are diverted from there.
+   */
+  async #moveInto<T>(key: string, store: (position: Position | null) => Promise<T>): Promise<T | null> {
+    const { keys, catchUp, committer, released } = this.#parts;
+    const { strands } = this.#context.executor;
+    const isLive = (): boolean => keys.get(key) === undefined;
+    // An event at that very position would be diverted after a crash, so it must not be one that can come again.
+    while (isLive() && catchUp.endsWith(key) && (strands.has(key) || committer.unsaved > 0)) {
+      if (this.#isStopping()) return null;
+      await this.#progress.wait();
+    }
+    if (!isLive()) return store(null);
+    this.#receiving.add(key);
+    released.release(key);
+    try {
+      return await store(catchUp.position);
+    } finally {
+      this.#receiving.delete(key);
+      this.recheck();
+    }
   }
 
   #waitsForLog({ key, furthest }: StoredKey): boolean {

@@ -5,6 +5,7 @@ import {
   type Logger,
   type NewDeadLetter,
   type OutboxEvent,
+  type Position,
 } from '@strandline/core';
 import { pause } from '@strandline/core/timing';
 import type { PipelineConfig } from '../../config/config.js';
@@ -28,6 +29,8 @@ interface UndeliverableLettersOptions {
   readonly signal: AbortSignal;
   /** Runs a call of the store. Null means that the session is ending. */
   readonly write: DeadLetterTable['write'];
+  /** Runs `store` when the key can take dead letters, with the position that they must have, if any. Null as for `write`. */
+  readonly into: <T>(key: string, store: (position: Position | null) => Promise<T>) => Promise<T | null>;
 }
 
 /**
@@ -97,10 +100,16 @@ export class UndeliverableLetters {
     moved: ReadonlyMap<string, readonly NewDeadLetter[]>,
     done: readonly DeadLetter[],
   ): Promise<boolean> {
-    const { write, log } = this.#options;
+    const { write, into, log } = this.#options;
     const results = await Promise.all(
       [...moved].map(([key, letters]) =>
-        write((store, fence) => store.park(fence, key, letters, 'behind', NO_LIMITS)),
+        into(key, (position) => {
+          const placed =
+            position === null
+              ? letters
+              : letters.map((letter) => ({ ...letter, event: withFields(letter.event, { position }) }));
+          return write((store, fence) => store.park(fence, key, placed, 'behind', NO_LIMITS));
+        }),
       ),
     );
     if (results.some((result) => result !== 'stored')) return false;
