@@ -9,13 +9,20 @@ import type {
   SourceIdentity,
 } from '@strandline/core';
 import { repairOf } from '../../support/position.js';
-import { cutAt, isLogSpan, isSameLog, reachesLog, withSource, type Compare } from './spans.js';
+import {
+  cutAt,
+  GENERATION_FIELD,
+  isLogSpan,
+  isSameLog,
+  reachesLog,
+  withSource,
+  type Compare,
+} from './spans.js';
 
 /*
  * Positions are compared only within one generation of the log. The spans of earlier generations are `obsolete`, and a field
  * of their identity says which belong together.
  */
-const FIELD = 'generation';
 
 /** The generation field of spans whose events the database has lost. They belong to no generation. */
 const VOID = 'void';
@@ -63,9 +70,10 @@ export function rebased(
   if (relation.kind === 'same') return spans;
   const generation = String(spans.find(({ obsolete }) => !obsolete)?.id);
   return spans.map((span) => {
-    if (span.obsolete) return span.identity[FIELD] === undefined && isVoid(span, spans) ? voided(span) : span;
+    if (span.obsolete)
+      return span.identity[GENERATION_FIELD] === undefined && isVoid(span, spans) ? voided(span) : span;
     if (relation.kind === 'unrelated')
-      return { ...span, obsolete: true, identity: { ...span.identity, [FIELD]: generation } };
+      return { ...span, obsolete: true, identity: { ...span.identity, [GENERATION_FIELD]: generation } };
     const { at } = relation;
     if (isLogSpan(span) && log.compare(span.after, at) > 0) return voided(span);
     const isCut = reachesLog(span) && log.compare(span.through, at) > 0;
@@ -78,7 +86,7 @@ export function isVoid(span: HistorySpan, spans: readonly HistorySpan[]): boolea
 }
 
 export function voided(span: HistorySpan): HistorySpan {
-  return { ...span, obsolete: true, identity: { ...span.identity, [FIELD]: VOID } };
+  return { ...span, obsolete: true, identity: { ...span.identity, [GENERATION_FIELD]: VOID } };
 }
 
 /** The spans of each earlier generation, oldest first. */
@@ -93,7 +101,7 @@ export function earlierGenerations(spans: readonly HistorySpan[]): readonly (rea
 
 /** Version 0.2.0 wrote no field. It made all spans obsolete for another log, and only the later ones after a fork. */
 function generationOf({ id, identity }: HistorySpan, spans: readonly HistorySpan[]): string | null {
-  const generation = identity[FIELD];
+  const generation = identity[GENERATION_FIELD];
   if (generation !== undefined) return generation === VOID ? null : generation;
   if (spans.some((other) => !other.obsolete && other.id < id)) return null;
   return JSON.stringify([identity['source'], identity['system'], identity['database'], identity['server']]);

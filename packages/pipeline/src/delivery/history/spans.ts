@@ -91,6 +91,9 @@ const BEGINS_FIELD = 'begins';
 /** Marks a span that has void entries after its end. */
 const CUT_FIELD = 'cut';
 
+/** Says which obsolete spans belong together: see `generations.ts`. */
+export const GENERATION_FIELD = 'generation';
+
 /** Whether entries of the span have expired. Version 0.2.0 did not note where a span began. */
 export function hasExpired({ identity, after }: HistorySpan): boolean {
   return (identity[BEGINS_FIELD] ?? after) !== after;
@@ -98,9 +101,11 @@ export function hasExpired({ identity, after }: HistorySpan): boolean {
 
 /** The span with the source's present identity. */
 export function withSource(span: HistorySpan, identity: SourceIdentity): HistorySpan {
+  const generation = span.identity[GENERATION_FIELD];
   const own = {
     [BEGINS_FIELD]: span.identity[BEGINS_FIELD] ?? span.after,
     ...(isCut(span) && { [CUT_FIELD]: '' }),
+    ...(generation !== undefined && { [GENERATION_FIELD]: generation }),
   };
   return { ...span, identity: { ...identity, ...own } };
 }
