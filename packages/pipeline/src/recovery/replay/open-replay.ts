@@ -8,7 +8,7 @@ import {
   type Offset,
 } from '@strandline/core';
 import { storedAs, type PipelineConfig } from '../../config/config.js';
-import { checkpointsOf } from '../../delivery/checkpoint/progress.js';
+import { checkpointsOf, loadProgress } from '../../delivery/checkpoint/progress.js';
 import type { SharedLimits } from '../../delivery/engine/session-context.js';
 import { holdWhileUnfinished } from '../../delivery/history/hold.js';
 import { Restorer } from '../../delivery/history/restore.js';
@@ -134,14 +134,20 @@ async function openLog(
   from: RangeRequest['from'],
   state: LogState | null,
 ): Promise<OpenedRange> {
-  const mayLackEarlier =
-    from === 'earliest' && state?.isWhole !== true && (await config.offsets.load(storedAs(config))) !== null;
+  const mayLackEarlier = from === 'earliest' && state?.isWhole !== true && (await hasRun(config));
   const opening = { pipeline: config.name, signal, log };
   const source = await config.source.reader({ ...opening, from });
   const reader = withCorrections(source, new Restorer(config.source, opening, ''));
   const omissions = mayLackEarlier || source.mayLackEarlier === true ? [LOG_ONLY] : [];
   const isPartialRebuild = mayLackEarlier && config.history !== undefined;
   return { reader, omissions, isPartialRebuild, isOrdered: true, tableOrder: null };
+}
+
+/** If the offset is lost, the SQL store still knows. */
+async function hasRun(config: PipelineConfig): Promise<boolean> {
+  return (
+    (await config.offsets.load(storedAs(config))) !== null || (await loadProgress(config)).behind !== null
+  );
 }
 
 export function offsetNameOf({ config, request }: Pick<OpenReplayRequest, 'config' | 'request'>): string {
