@@ -92,6 +92,7 @@ export class Client {
     const world = this.#world;
     const { process } = this;
     const { restoresAtOpen } = process;
+    const ownsLog = (): boolean => world.owners.get(PIPELINE) === process;
     const row = this.#rowOf(event);
     world.seen.calls += 1;
     // Not at the start: its scan of the existing rows may still be running then.
@@ -110,7 +111,7 @@ export class Client {
       const isRepaired = event.position.startsWith(SNAPSHOT_PREFIX);
       world.seen.corrected += Number(isDamaged(row));
       world.seen.repaired += Number(isRepaired);
-      world.effects.push({ row, isReviewed: isRepaired && row.n < world.reviewedBelow });
+      world.effects.push({ row, isReviewed: isRepaired && row.n < world.reviewedBelow, isLate: !ownsLog() });
     });
   }
 

@@ -801,4 +801,119 @@ export const found: readonly { readonly name: string; readonly scenario: Recover
       },
     ),
   },
+  {
+    name: 'a repair stored an unrecorded dead letter again, behind a newer one that the log still had',
+    scenario: scenario(
+      2126,
+      { log: 'binlog' },
+      {
+        commits: [commit(653, 'Abc'), commit(1651, 'a'), commit(1755, 'a')],
+        faults: [{ at: 1808, kind: 'purge log', lag: 150, down: 50 }],
+      },
+    ),
+  },
+  {
+    name: 'a corrected row parked its new key from before an event that was held',
+    scenario: scenario(
+      2122,
+      { log: 'binlog' },
+      {
+        commits: [
+          {
+            at: 1030,
+            rows: [
+              { key: 'c', fate: 'ok' },
+              { key: 'c', fate: 'keyless' },
+            ],
+          },
+          commit(2066, 'c'),
+          commit(3317, 'c'),
+        ],
+        faults: [{ at: 3452, kind: 'purge log', lag: 600, down: 0 }],
+        commands: [
+          { at: 1452, kind: 'hold', key: 'c', lasts: 2500 },
+          { at: 2930, kind: 'retry' },
+        ],
+      },
+    ),
+  },
+  {
+    name: 'a replay without a history took a lost offset for a pipeline that had never run',
+    scenario: scenario(
+      1258,
+      { log: 'slot', sharedStore: true, stateTables: true, slowest: 400 },
+      {
+        commits: [commit(2240, 'b'), commit(2536, 'a'), commit(2681, 'c')],
+        faults: [
+          { at: 3014, kind: 'purge log', lag: 600, down: 50 },
+          { at: 3787, kind: 'lose offsets', down: 0 },
+        ],
+        commands: [
+          { at: 2821, kind: 'switch history' },
+          {
+            at: 3505,
+            kind: 'replay',
+            from: 'earliest',
+            key: null,
+            option: 'allowIncomplete',
+            killAfter: null,
+          },
+        ],
+      },
+    ),
+  },
+  {
+    name: 'the mark of a restored offset took a span out of its generation',
+    scenario: scenario(
+      5413,
+      { log: 'binlog', onGap: 'repair', standby: true, sharedStore: true, failingCalls: 0.02, slowest: 400 },
+      {
+        commits: [
+          {
+            at: 671,
+            rows: [
+              { key: 'a', fate: 'unreadable' },
+              { key: 'b', fate: 'ok' },
+              { key: 'b', fate: 'ok' },
+            ],
+          },
+        ],
+        faults: [
+          { at: 1140, kind: 'lose log', down: 0 },
+          { at: 3379, kind: 'move', down: 600 },
+          { at: 3614, kind: 'restore offsets', down: 600, lag: 2000 },
+        ],
+      },
+    ),
+  },
+  {
+    name: "a former owner's handler ended after the new owner's",
+    scenario: scenario(
+      9479,
+      { log: 'slot', onGap: 'repair', standby: true, expires: true, slowest: 400 },
+      {
+        commits: [
+          commit(497, 'b'),
+          commit(615, 'aba'),
+          commit(2104, 'abb'),
+          commit(2183, 'ab'),
+          commit(2767, 'c'),
+          commit(2958, 'c'),
+          commit(2958, 'b'),
+          commit(3251, 'a'),
+          commit(3329, 'c'),
+          commit(3417, 'c'),
+          commit(3668, 'b'),
+          commit(3777, 'bb'),
+        ],
+        faults: [
+          { at: 544, kind: 'restore store', down: 544, lag: 150 },
+          { at: 2082, kind: 'lose log', down: 0 },
+          { at: 2327, kind: 'lose log', down: 0 },
+          { at: 3707, kind: 'purge log', lag: 600, down: 0 },
+        ],
+        commands: [{ at: 3921, kind: 'prune' }],
+      },
+    ),
+  },
 ];

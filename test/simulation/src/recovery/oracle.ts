@@ -9,6 +9,8 @@ export interface Effect {
   readonly row: Row;
   /** It came from a repair whose review had warned the operator of the order. */
   readonly isReviewed: boolean;
+  /** Its process had lost the log while the handler ran. */
+  readonly isLate: boolean;
 }
 
 /** The present state of the world, as far as the oracle needs it. */
@@ -195,6 +197,7 @@ export class Oracle {
       const newest = this.owed.findLast((row) => effects.some((effect) => effect.row === row));
       const last = effects.at(-1);
       if (last === undefined || newest === undefined || last.row === newest) continue;
+      if (exempt('overlapWithFormerOwner', last.isLate)) continue;
       if (!exempt('confirmedRepair', last.isReviewed) && !this.excuses.has(newest))
         this.broken('a key ends on an old event', `${nameOf(last.row)} is handled after ${nameOf(newest)}`);
     }

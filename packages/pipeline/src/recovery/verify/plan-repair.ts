@@ -11,7 +11,7 @@ import { replacing } from '../../support/progress.js';
 import { Comparison, type Compared, type Restarted } from './comparison.js';
 import { loadBaseline, loadOffset, type CheckedOffset, type VerifyContext } from './context.js';
 import { distinct } from './gaps.js';
-import { recordedRanges } from './recorded-ranges.js';
+import { lettersAcross, recordedRanges } from './repeats.js';
 import { readRemainingLog, type RemainingLog } from './remaining-log.js';
 import type { MissingRow, VerifyOptions, VerifyReport } from './report.js';
 
@@ -114,7 +114,7 @@ export async function planRepair(
     }
     const at = { plan: plan.id, row: 0, log: resume.watermark };
     // Even an empty plan runs: the session that it needs records the new start in the history.
-    const rows = await plan.write(plannedIds(comparison, expected));
+    const rows = await plan.write(plannedIds(comparison, expected, await lettersAcross(context, at.log)));
     const { pending } = await expected.join(context.signal);
     const completed = rows === 0 ? resume.completed : await recordedRanges(context, resume);
     await context.confirmLock();
@@ -150,12 +150,20 @@ function deliverableIds(rows: readonly MissingRow[]): string[] {
   return rows.filter(({ undeliverable }) => undeliverable === null).map(({ id }) => id);
 }
 
-async function* plannedIds(comparison: Comparison, expected: IdJoin): AsyncGenerator<readonly string[]> {
+/** @param across by key, the rows that must follow if the key has a missing one */
+async function* plannedIds(
+  comparison: Comparison,
+  expected: IdJoin,
+  across: ReadonlyMap<string, readonly string[]>,
+): AsyncGenerator<readonly string[]> {
+  const keys = new Set<string>();
   for await (const rows of comparison.missing()) {
     const ids = deliverableIds(rows);
     await expected.addKnown('pending', ids);
+    for (const { key } of rows) if (key !== null && across.has(key)) keys.add(key);
     yield ids;
   }
+  for (const key of keys) yield across.get(key) ?? [];
 }
 
 /**

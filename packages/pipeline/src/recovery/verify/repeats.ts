@@ -1,0 +1,77 @@
+import {
+  isUndeliverable,
+  type OffsetChange,
+  type OutboxEvent,
+  type Position,
+  type PositionRange,
+} from '@strandline/core';
+import { deadLetterPages } from '../../delivery/checkpoint/earlier-dead-letters.js';
+import { logSpans, type Compare } from '../../delivery/history/spans.js';
+import { AlreadySettled } from '../../delivery/session/already-settled.js';
+import { isLogPosition } from '../../support/position.js';
+import { eventsUntil } from '../repair/unread-ids.js';
+import type { VerifyContext } from './context.js';
+
+/*
+ * The offset and the dead letters are saved more often than the history, so after a crash they know of a few more settled events.
+ * A repair goes by the history, and repeats those of them that precede the log. A key must then also repeat whatever followed
+ * them. Suppose that its events 1 and 2 were settled just before the crash, and the binlog now begins between the two. If event 2
+ * stayed settled, the key would see 1, 2, 1. This file has one function for each way in which event 2 can stay settled.
+ */
+
+/** The settled ranges that an offset may keep: those before the first event that it has as settled and the history does not. */
+export async function recordedRanges(
+  context: VerifyContext,
+  resume: OffsetChange,
+): Promise<readonly PositionRange[]> {
+  const { config, source, history, outbox, pipeline, signal, log } = context;
+  const { identity, watermark, completed } = resume;
+  if (completed.length === 0) return [];
+  const spans = (await history.state(pipeline))?.spans ?? [];
+  const pending = new Set(await history.pendingIds(pipeline));
+  const end = await outbox.logEnd();
+  await using reader = await source.reader({ pipeline, signal, log, from: { after: watermark, identity } });
+  const compare: Compare = (a, b) => reader.compare(a, b);
+  const recordedTo = logSpans(spans, compare).at(-1)?.through ?? watermark;
+  const settled = new AlreadySettled(resume, compare);
+  const isUnrecorded = (event: OutboxEvent): boolean =>
+    // An event that an operator has skipped is never recorded, and no repair repeats it.
+    !(isUndeliverable(event) && config.onUndeliverable === 'stop') &&
+    (pending.has(event.id) || compare(event.position, recordedTo) > 0);
+  let reached = watermark;
+  for await (const events of eventsUntil(reader, end, signal)) {
+    for (const event of events) {
+      if (settled.lookUp(event.position) === 'settled' && isUnrecorded(event))
+        return completed
+          .filter(({ first }) => compare(first, reached) <= 0)
+          .map((range) => (compare(range.last, reached) > 0 ? { ...range, last: reached } : range));
+      if (settled.passed) return completed;
+      reached = event.position;
+    }
+  }
+  return completed;
+}
+
+/**
+ * For each key with waiting dead letters on both sides of the log's start, the ids of those after it, in commit order. The key's
+ * missing rows are stored behind them, and the log does not store an event twice, so the repair itself has to repeat them.
+ */
+export async function lettersAcross(
+  { source, deadLetters, pipeline, signal, log }: VerifyContext,
+  start: Position,
+): Promise<ReadonlyMap<string, readonly string[]>> {
+  const state = await source.inspect({ pipeline, signal, log });
+  const parked = new Set<string>();
+  const later: Pick<OutboxEvent, 'id' | 'key' | 'position'>[] = [];
+  for await (const letters of deadLetterPages(deadLetters, pipeline, signal)) {
+    for (const { event } of letters.filter((letter) => letter.state === 'waiting')) {
+      const { id, key, position } = event;
+      if (isLogPosition(position) && state.compare(position, start) > 0) later.push({ id, key, position });
+      else parked.add(key);
+    }
+  }
+  const ids = new Map([...parked].map((key) => [key, [] as string[]]));
+  for (const { id, key } of later.sort((a, b) => state.compare(a.position, b.position)))
+    ids.get(key)?.push(id);
+  return ids;
+}
