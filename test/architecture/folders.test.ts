@@ -34,7 +34,7 @@ const LAYERS: Readonly<Record<string, string>> = {
 
   'packages/pipeline/src': '* api operations runners recovery status delivery telemetry config support',
   'packages/pipeline/src/api': 'routing *',
-  'packages/pipeline/src/recovery': '* start-from key-replay verify replay repair prune',
+  'packages/pipeline/src/recovery': '* start-from key-replay verify replay coverage repair prune',
   'packages/pipeline/src/delivery':
     'partitions session checkpoint history dead-letters threads engine state *',
 

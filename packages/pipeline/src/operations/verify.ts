@@ -2,8 +2,8 @@ import type { PipelineConfig } from '../config/config.js';
 import { HistoryNotes, type Doubt } from '../delivery/history/notes.js';
 import { Comparison } from '../recovery/verify/comparison.js';
 import { openContext, type VerifyContext } from '../recovery/verify/context.js';
-import { CHANGED_IDS, standingDoubts, verdictOf } from '../recovery/verify/findings.js';
-import { distinct, notedDoubts, type OpenGap } from '../recovery/verify/gaps.js';
+import { CHANGED_IDS, standingDoubts } from '../recovery/verify/findings.js';
+import { distinct } from '../recovery/coverage/gaps.js';
 import {
   planRepair,
   withRepairLock,
@@ -14,6 +14,8 @@ import type { RepairOptions, RepairReport, VerifyOptions, VerifyReport } from '.
 import { orderProblem } from '../recovery/verify/safety.js';
 import { PipelineError } from '../support/errors.js';
 import { Tasks } from '../support/promises.js';
+import { notedDoubts, type OpenGap } from '../recovery/coverage/gaps.js';
+import { verdictOf } from '../recovery/coverage/coverage.js';
 import type { OperationsContext } from './context.js';
 import { deliverRepair, type Delivery } from './deliver-repair.js';
 import { mustNotRun } from './offsets.js';

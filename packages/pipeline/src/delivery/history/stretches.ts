@@ -1,9 +1,9 @@
 import type { HistoryEntry, HistoryRead, Position } from '@strandline/core';
 import { storedAs } from '../../config/config.js';
 import { PipelineError } from '../../support/errors.js';
-import { decodePosition, earlierPosition, isLogPosition, recordedPosition } from '../../support/position.js';
+import { recordedPosition } from '../../support/position.js';
 import type { Step } from './sequence.js';
-import { entriesBetween, planOf } from './spans.js';
+import { entriesBetween } from './spans.js';
 import type { Timeline } from './timeline.js';
 
 /** Consecutive events of a range. Positions are those of `Timeline.positionIn`. */
@@ -14,59 +14,6 @@ export interface Stretch {
   readonly after: Position;
   /** Inclusive. Rows of the table run to the end of their step. */
   readonly through: Position;
-}
-
-export interface Range {
-  readonly after: Position;
-  readonly until: Position;
-  /** If the range was given by times, ISO 8601: a snapshot or repair belongs to it only if it began in between. */
-  readonly since?: string | null | undefined;
-  readonly before?: string | null | undefined;
-}
-
-/** A position in the log of one generation. */
-interface Point {
-  readonly generation: number;
-  readonly position: Position;
-}
-
-/** Divides a range into the parts that the history has and those that it lacks. A repaired gap is neither. */
-export function stretchesOf(timeline: Timeline, range: Range): readonly Stretch[] {
-  const order = (a: Point, b: Point): number =>
-    a.generation - b.generation || timeline.compare(a.position, b.position);
-  const { point: from, table } = locate(timeline, range.after);
-  const { point: to } = locate(timeline, range.until);
-  const steps = timeline.steps.slice(table && timeline.steps.indexOf(table)).filter((step) => {
-    const { generation, span } = step;
-    const start = { generation, position: step.start };
-    if (step === table) return true;
-    if (!step.isTable) return order({ generation, position: step.end }, from) >= 0 && order(start, to) <= 0;
-    const began = span.since ?? '';
-    if ((began !== '' && began < (range.since ?? '')) || began > (range.before ?? began)) return false;
-    // A position that follows a snapshot also precedes a repair there, because a repair begins at the saved offset.
-    return order(start, from) >= (planOf(span) === null ? 1 : 0) && order(start, to) <= 0;
-  });
-  const stretches: Stretch[] = [];
-  let [reached, after] = [from, table === undefined ? range.after : logPositionOf(table, table.end)];
-  for (const step of steps) {
-    const { generation } = step;
-    const start = { generation, position: step.start };
-    const startText = logPositionOf(step, step.start);
-    if (order(reached, start) < 0) {
-      if (!isBridged(timeline, step, steps)) stretches.push({ step: null, after, through: startText });
-      [reached, after] = [start, startText];
-    }
-    if (step.isTable) {
-      stretches.push({ step, after: step === table ? range.after : timeline.startOf(step), through: after });
-      continue;
-    }
-    const end = { generation, position: step.end };
-    const through = order(end, to) < 0 ? end : to;
-    if (order(reached, through) >= 0) continue;
-    stretches.push({ step, after, through: timeline.positionIn(step, through.position) });
-    [reached, after] = [through, timeline.positionIn(step, through.position)];
-  }
-  return order(reached, to) < 0 ? [...stretches, { step: null, after, through: range.until }] : stretches;
 }
 
 /** The entries of a stretch in pages, with their recorded positions. */
@@ -108,39 +55,7 @@ async function* pagesOf(
   if (!hasBegun) throw notRecorded(range.after);
 }
 
-/** The step that follows a gap may itself be outside the range, as a repair that began before its first time is. */
-function isBridged(timeline: Timeline, step: Step, among: readonly Step[]): boolean {
-  const follower = timeline.steps
-    .slice(0, timeline.steps.indexOf(step) + 1)
-    .findLast(({ followsGap }) => followsGap);
-  return (
-    follower?.generation === step.generation &&
-    follower.start === step.start &&
-    !follower.followsExpired &&
-    timeline.isRepaired(follower, among)
-  );
-}
-
-function logPositionOf({ generation, span }: Step, position: Position): Position {
-  return generation === 0 ? position : earlierPosition(span.id, position);
-}
-
-function locate({ steps }: Timeline, text: Position): { readonly point: Point; readonly table?: Step } {
-  const at = decodePosition(text);
-  if (at.kind === 'log') return { point: { generation: 0, position: text } };
-  const earlier = at.kind === 'earlier log' ? at.recorded : null;
-  const plan = at.kind === 'repair' ? at.plan : null;
-  const step = steps.find(({ span, generation, isTable }) =>
-    earlier === null ? generation === 0 && isTable && planOf(span) === plan : span.id === earlier.span,
-  );
-  if (step === undefined) throw notRecorded(text);
-  const { generation } = step;
-  if (isLogPosition(recordedPosition(text)))
-    return { point: { generation, position: recordedPosition(text) } };
-  return { point: { generation, position: step.start }, table: step };
-}
-
-function notRecorded(position: Position): Error {
+export function notRecorded(position: Position): Error {
   return new PipelineError(
     'REPLAY_INCOMPLETE',
     `The history has no row at ${position}.`,

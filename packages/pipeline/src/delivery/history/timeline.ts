@@ -12,9 +12,9 @@ import { storedAs, type PipelineConfig } from '../../config/config.js';
 import type { HistoryConfig } from '../../config/history.js';
 import { earlierPosition, inLog, isLogPosition } from '../../support/position.js';
 import { rebased, recordedEnd, relationTo } from './generations.js';
-import { gapName, HistoryNotes, listsOf } from './notes.js';
+import { HistoryNotes, listsOf } from './notes.js';
 import { sequenceOf, type Step } from './sequence.js';
-import { hasExpired, planOf, reachesLog, withMark, type Compare } from './spans.js';
+import { hasExpired, planOf, withMark, type Compare } from './spans.js';
 
 export interface TimelineRequest extends Pick<
   PipelineConfig,
@@ -106,19 +106,6 @@ export class Timeline {
 
   startOf(step: Step): Position {
     return this.positionIn(step, step.isTable ? step.span.after : step.start);
-  }
-
-  /** Whether every event of the gap before a step is in a finished repair among these steps, or there was none. */
-  isRepaired({ span }: Step, among: readonly Step[] = this.steps): boolean {
-    if (hasExpired(span)) return false;
-    const note = this.notes.gaps.get(gapName(span));
-    // Version 0.2.0 noted nothing. Without payloads, a replay finds out by itself if the outbox deletes its rows.
-    const isOld = note === undefined && planOf(span) !== null && !this.request.history.payloads;
-    if (!isOld && (note?.state !== 'repaired' || note.doubts.length > 0)) return false;
-    if (note?.plan === null) return true;
-    // The note names the repair that was planned last, which may have been abandoned while the span's own continued.
-    const finished = among.flatMap(({ span: one }) => (reachesLog(one) ? (planOf(one) ?? []) : []));
-    return finished.some((plan) => plan === note?.plan || plan === planOf(span));
   }
 
   /** The position before the oldest entry that was written at `cutoff` or later, and whether no event precedes it. */

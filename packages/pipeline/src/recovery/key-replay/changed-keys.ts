@@ -1,12 +1,13 @@
 import type { LogStart } from '@strandline/core';
 import { Restorer } from '../../delivery/history/restore.js';
-import { entriesOf, stretchesOf, type Stretch } from '../../delivery/history/stretches.js';
+import { entriesOf, type Stretch } from '../../delivery/history/stretches.js';
 import { Timeline } from '../../delivery/history/timeline.js';
 import { UNKNOWN_KEY } from '../../support/undeliverable.js';
 import { withCorrections } from '../replay/corrected-log.js';
-import { gapError, type Omissions } from '../replay/incomplete.js';
+import { omissionError, type Omissions } from '../replay/incomplete.js';
 import { LogSlice } from '../replay/log-slice.js';
 import { isPlannedAgain, refuseDuringRepair, startIn } from '../replay/recorded-log.js';
+import { coverage } from '../coverage/coverage.js';
 
 /**
  * Yields the key of each event after a point, in pages, some more than once. It needs no outbox rows. Filtered events count, because the filter
@@ -38,10 +39,12 @@ async function* keysAfter(
   const { head: until } = timeline.state;
   refuseDuringRepair(timeline, after, until);
   const since = typeof from === 'object' && 'time' in from ? from.time : null;
-  for (const stretch of stretchesOf(timeline, { after, until, since })) {
+  const covered = await coverage(timeline, { after, until, since });
+  for (const omission of covered.omissions)
+    if (omission.cause === 'gap') omissions.add(omissionError(omission));
+  for (const stretch of covered.stretches) {
     if (stretch.step !== null) yield* inHistory(timeline, stretch);
     else if (timeline.isInLog(stretch.after)) yield* inLog(timeline, stretch);
-    else omissions.add(gapError(stretch));
   }
 }
 

@@ -2,6 +2,7 @@ import type { Unrestorable } from '../../delivery/history/restore.js';
 import { type Stretch } from '../../delivery/history/stretches.js';
 import { PipelineError, problemOf } from '../../support/errors.js';
 import { recordedPosition } from '../../support/position.js';
+import type { Omission } from '../coverage/coverage.js';
 
 const ANYWAY = 'To replay what there is, add --allow-incomplete.';
 
@@ -20,6 +21,30 @@ export class Omissions {
   }
 }
 
+const OLDER_EVENTS = {
+  'left out': 'Events from before the history are left out: they have expired, or it was turned on later.',
+  'rows deleted': 'Outbox rows that are older than the history have been deleted.',
+  'rows unknown': 'Outbox rows may have been deleted before the history was turned on.',
+} as const;
+
+/** The omissions of events that precede the history. A range without them is still whole from its start on. */
+export function isOlder(omission: Omission): boolean {
+  return omission.cause in OLDER_EVENTS;
+}
+
+export function omissionError(omission: Omission): PipelineError {
+  if (omission.cause === 'gap') return gapError(omission.stretch);
+  const problem =
+    omission.cause === 'doubtful repair'
+      ? `A repair in the range is incomplete. ${omission.problem}`
+      : OLDER_EVENTS[omission.cause];
+  return new PipelineError('REPLAY_INCOMPLETE', problem, ANYWAY);
+}
+
+export function sentenceOf(omission: Omission): string {
+  return problemOf(omissionError(omission));
+}
+
 export function gapError({ after, through }: Stretch): PipelineError {
   return new PipelineError(
     'REPLAY_INCOMPLETE',
@@ -28,10 +53,6 @@ export function gapError({ after, through }: Stretch): PipelineError {
       `past history.retention, history was off, or its rows were deleted. Use --to '${after}' or --from '${through}'. ${ANYWAY}`,
     { position: after },
   );
-}
-
-export function lossyRepairError(problem: string): PipelineError {
-  return new PipelineError('REPLAY_INCOMPLETE', `A repair in the range is incomplete. ${problem}`, ANYWAY);
 }
 
 /** @param since the time from which the history is complete */

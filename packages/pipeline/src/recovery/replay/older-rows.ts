@@ -1,18 +1,11 @@
-import {
-  isUndeliverable,
-  type OutboxEvent,
-  type OutboxReader,
-  type Position,
-  type RowReference,
-} from '@strandline/core';
+import { isUndeliverable, type OutboxEvent, type OutboxReader, type RowReference } from '@strandline/core';
 import { ROWS_PER_QUERY } from '../../delivery/history/restore.js';
-import { entriesOf, stretchesOf } from '../../delivery/history/stretches.js';
 import { Timeline } from '../../delivery/history/timeline.js';
-import { readUnreadIds } from '../repair/unread-ids.js';
 import { PipelineError } from '../../support/errors.js';
 import { IdJoin } from '../../support/id-join.js';
 import { referenceOf } from '../../support/current-rows.js';
-import { isLogPosition, olderRowPosition, type OlderRowPosition } from '../../support/position.js';
+import { olderRowPosition, type OlderRowPosition } from '../../support/position.js';
+import { findOlderRows } from '../coverage/older-rows.js';
 import type { Omissions } from './incomplete.js';
 
 /** The outbox rows that neither the history nor the unread log has after a position, in the order of a repair. */
@@ -32,41 +25,13 @@ export class OlderRows {
 
   /** Finds the rows, and checks that they can be delivered. */
   async find(timeline: Timeline, omissions: Omissions): Promise<void> {
-    await this.#scan(timeline);
+    await findOlderRows(timeline, this.#outbox, this.#after.history, this.#join);
     for await (const { failed } of this.#pages()) {
       timeline.request.opening.signal.throwIfAborted();
       if (failed === undefined || this.#isLenient) continue;
       omissions.add(rowError(failed));
       this.#isLenient = true;
     }
-  }
-
-  /** Finds the rows and yields their ids, in place of `find` and `read`. */
-  async *ids(timeline: Timeline): AsyncGenerator<readonly string[]> {
-    await this.#scan(timeline);
-    yield* this.#join.unmatched(ROWS_PER_QUERY);
-  }
-
-  /** Reads in the order that makes `verify` exact. */
-  async #scan({ request, state, compare }: Timeline): Promise<void> {
-    const join = this.#join;
-    const { opening } = request;
-    for await (const ids of this.#outbox.scan('insertion')) await join.addRows(ids);
-    const end = await this.#outbox.logEnd();
-    // A held or slow key can keep the offset behind the start of the history. The range lacks the events in between.
-    const { history } = this.#after;
-    const precedesRange = (position: Position): boolean =>
-      isLogPosition(history) && compare(position, history) <= 0;
-    await readUnreadIds(request, opening, end, (ids) => join.addKnown('pending', ids), precedesRange);
-    const timeline = await Timeline.read(request, state);
-    for (const stretch of stretchesOf(timeline, { after: this.#after.history, until: end })) {
-      for await (const entries of entriesOf(timeline, stretch, { content: false }))
-        await join.addKnown(
-          'delivered',
-          entries.map(({ id }) => id),
-        );
-    }
-    await join.join(opening.signal);
   }
 
   async *read(): AsyncGenerator<readonly OutboxEvent[]> {

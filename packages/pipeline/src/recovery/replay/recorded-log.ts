@@ -10,15 +10,24 @@ import { storedAs, type PipelineConfig } from '../../config/config.js';
 import { Hold } from '../../delivery/history/hold.js';
 import { Restorer } from '../../delivery/history/restore.js';
 import { hasFinished } from '../../delivery/history/spans.js';
-import { stretchesOf, type Stretch } from '../../delivery/history/stretches.js';
+import type { Stretch } from '../../delivery/history/stretches.js';
 import { Timeline } from '../../delivery/history/timeline.js';
 import { PipelineError } from '../../support/errors.js';
 import { UNKNOWN_KEY } from '../../support/undeliverable.js';
 import { decodePosition, olderRowPosition, repairOf } from '../../support/position.js';
-import { gapError, inSnapshotError, Omissions, unrestorableError } from './incomplete.js';
+import { coverage } from '../coverage/coverage.js';
+import { stretchesOf } from '../coverage/divide.js';
+import {
+  inSnapshotError,
+  isOlder,
+  omissionError,
+  Omissions,
+  sentenceOf,
+  unrestorableError,
+} from './incomplete.js';
 import { OlderRows } from './older-rows.js';
 import type { ReplayRequest } from './options.js';
-import { earliestOf, hasLostRows, timelinePosition, positionAt } from './replay-start.js';
+import { earliestOf, positionAt, timelinePosition } from './replay-start.js';
 import { RouteReader } from './route-reader.js';
 import { planRoute } from './route.js';
 
@@ -36,11 +45,6 @@ export function isPlannedAgain(error: unknown, attempt: number): boolean {
     attempt < ATTEMPTS && error instanceof StrandlineError && String(error.code).endsWith('_HISTORY_GONE')
   );
 }
-
-export const NOT_FROM_ORIGIN =
-  'Events from before the history are left out: they have expired, or it was turned on later.';
-export const ROWS_DELETED = 'Outbox rows that are older than the history have been deleted.';
-export const ROWS_UNKNOWN = 'Outbox rows may have been deleted before the history was turned on.';
 
 export interface RangeRequest extends Pick<ReplayRequest, 'filter' | 'allowIncomplete' | 'fromTable'> {
   readonly from: LogStart;
@@ -114,9 +118,12 @@ export class RecordedLog {
   ): Promise<{ readonly position: Position; readonly stretches: readonly Stretch[] }> {
     const { timeline } = this;
     const { position } = await startIn(timeline, from);
-    const stretches = stretchesOf(timeline, { after: position, until: timeline.state.head });
-    const gap = stretches.find(({ step, after }) => step === null && !timeline.isInLog(after));
-    if (gap !== undefined) throw gapError(gap);
+    const { stretches, omissions } = await coverage(timeline, {
+      after: position,
+      until: timeline.state.head,
+    });
+    const gap = omissions.find(({ cause }) => cause === 'gap');
+    if (gap !== undefined) throw omissionError(gap);
     return { position, stretches };
   }
 }
@@ -151,10 +158,18 @@ async function openRange(
     const since = typeof from === 'object' && 'time' in from ? from.time : null;
     const route = { timeline, restorer, openLog, keys };
     await rows?.find(timeline, omissions);
-    const isLossy =
-      !isOrigin && (!outbox || (await hasLostRows(timeline, after, (ids) => outbox.existing(ids))));
-    const stretches = stretchesOf(timeline, { after, until, since, before });
-    const legs = await planRoute(stretches, {
+    const covered = await coverage(timeline, {
+      after,
+      until,
+      since,
+      before,
+      isOrigin,
+      outbox,
+      fromTable: readsTable,
+    });
+    const older = covered.omissions.filter(isOlder);
+    for (const omission of covered.omissions) if (!isOlder(omission)) omissions.add(omissionError(omission));
+    const legs = await planRoute(covered.stretches, {
       ...route,
       omissions,
       prefersLog: prefersLog && keys === undefined,
@@ -178,16 +193,10 @@ async function openRange(
       release,
       isLenient: allowIncomplete,
     });
-    const isUnknown = !isOrigin && timeline.notes.origin === undefined;
-    const older = isLossy
-      ? [rows === null ? NOT_FROM_ORIGIN : ROWS_DELETED]
-      : isUnknown
-        ? [ROWS_UNKNOWN]
-        : [];
     return {
       reader,
-      omissions: [...older, ...omissions.sentences],
-      isPartialRebuild: isLossy,
+      omissions: [...older.map(sentenceOf), ...omissions.sentences],
+      isPartialRebuild: older.some(({ cause }) => cause !== 'rows unknown'),
       isOrdered: reader.isOrdered,
       tableOrder: rows?.order ?? null,
     };

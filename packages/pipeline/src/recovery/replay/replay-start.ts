@@ -7,9 +7,9 @@ import {
 } from '@strandline/core';
 import { relationTo } from '../../delivery/history/generations.js';
 import { isSameLog } from '../../delivery/history/spans.js';
-import { entriesOf, stretchesOf } from '../../delivery/history/stretches.js';
 import type { Timeline } from '../../delivery/history/timeline.js';
 import { earlierPosition, isLogPosition, precedesLog } from '../../support/position.js';
+import { stretchesOf } from '../coverage/divide.js';
 import { tooEarlyError } from './incomplete.js';
 import { LogSlice } from './log-slice.js';
 import { isReadable } from './route.js';
@@ -84,27 +84,6 @@ export async function positionAt(timeline: Timeline, time: string): Promise<Posi
   const start = after ?? origin;
   if (start === null) throw tooEarlyError(time, first?.span.since ?? null);
   return skipEarlier(timeline, start, isEarlier);
-}
-
-/** Whether rows that precede a position in the history, or have expired from it, were deleted from the outbox. */
-export async function hasLostRows(
-  timeline: Timeline,
-  position: Position,
-  existing: (ids: readonly string[]) => Promise<readonly string[]>,
-): Promise<boolean> {
-  const { request, notes, steps } = timeline;
-  if (notes.hasDeletedRows || [...notes.gaps.values()].some(({ doubts }) => doubts.length > 0)) return true;
-  const lacksRows = async (page: readonly { readonly id: string }[]): Promise<boolean> => {
-    const ids = [...new Set(page.map(({ id }) => id))];
-    return new Set(await existing(ids)).size < ids.length;
-  };
-  for await (const page of request.history.store.rememberedChecksums(request.name))
-    if (await lacksRows(page)) return true;
-  const after = steps[0] === undefined ? position : timeline.startOf(steps[0]);
-  for (const stretch of after === position ? [] : stretchesOf(timeline, { after, until: position }))
-    for await (const page of entriesOf(timeline, stretch, { content: false }))
-      if (await lacksRows(page)) return true;
-  return false;
 }
 
 /** Continues in the log if the history ends before the time. A gap is left for the replay's own check to report. */

@@ -1,9 +1,8 @@
 import { isUndeliverable, StrandlineError, type LogReader, type Position } from '@strandline/core';
-import { gapName } from '../../delivery/history/notes.js';
 import type { Restorer, Unrestorable } from '../../delivery/history/restore.js';
 import { entriesOf, type Stretch } from '../../delivery/history/stretches.js';
 import type { Timeline } from '../../delivery/history/timeline.js';
-import { gapError, lossyRepairError, unrestorableError, type Omissions } from './incomplete.js';
+import { unrestorableError, type Omissions } from './incomplete.js';
 import { LogSlice } from './log-slice.js';
 
 /** A stretch of a replay, and where its events come from. */
@@ -25,8 +24,8 @@ export interface RouteRequest {
 }
 
 /**
- * Chooses the history or the log for each stretch, by reading it. An incomplete range is thus detected before the
- * replay starts.
+ * Chooses the history or the log for each stretch, by reading it. An event that cannot be restored is thus detected
+ * before the replay starts. A gap has no leg.
  */
 export async function planRoute(
   stretches: readonly Stretch[],
@@ -67,12 +66,7 @@ async function legsOf(stretch: Stretch, request: RouteRequest): Promise<readonly
   const isInLog = step?.isTable !== true && timeline.isInLog(after);
   if (isInLog && (step === null || (prefersLog && (await isReadable(stretch, request)))))
     return [{ ...stretch, source: 'log' }];
-  if (step === null) {
-    omissions.add(gapError(stretch));
-    return [];
-  }
-  const doubt = step.isTable ? timeline.notes.gaps.get(gapName(step.span))?.doubts[0] : undefined;
-  if (doubt !== undefined) omissions.add(lossyRepairError(doubt.problem));
+  if (step === null) return [];
   const { first, count, ofKeys } = await unrestorableIn(stretch, request);
   if (first === undefined) return [{ ...stretch, source: 'history' }];
   const { earliest } = timeline.state;

@@ -1,6 +1,6 @@
 import type { Doubt } from '../../delivery/history/notes.js';
-import type { OpenGap } from './gaps.js';
-import type { LogGap, Verdict } from './report.js';
+import type { OpenGap } from '../coverage/gaps.js';
+import type { LogGap } from './report.js';
 import type { RowCheck } from './row-check.js';
 
 export interface Findings {
@@ -103,9 +103,4 @@ export function risksOf(
       'The type of the id column has changed, so it delivers earlier rows again under new idempotency keys.',
   ];
   return risks.filter((risk) => risk !== false);
-}
-
-export function verdictOf(isMissing: boolean, doubts: readonly Doubt[]): Verdict {
-  if (isMissing) return 'missing';
-  return doubts.length > 0 ? 'unknown' : 'complete';
 }

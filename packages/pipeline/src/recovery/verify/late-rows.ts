@@ -1,5 +1,5 @@
+import type { OpenGap } from '../coverage/gaps.js';
 import type { VerifyContext } from './context.js';
-import type { OpenGap } from './gaps.js';
 import type { MissingRow } from './report.js';
 
 /** The most keys that are remembered as checked. */

@@ -10,7 +10,7 @@ import { inLog, repairOf, repairPosition, type RepairPosition } from '../../supp
 import { replacing } from '../../support/progress.js';
 import { Comparison, type Compared, type Restarted } from './comparison.js';
 import { loadBaseline, loadOffset, type CheckedOffset, type VerifyContext } from './context.js';
-import { distinct } from './gaps.js';
+import { distinct } from '../coverage/gaps.js';
 import { lettersAcross, recordedRanges } from './repeats.js';
 import { readRemainingLog, type RemainingLog } from './remaining-log.js';
 import type { MissingRow, VerifyOptions, VerifyReport } from './report.js';

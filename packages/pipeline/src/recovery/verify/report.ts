@@ -1,8 +1,6 @@
 import type { GapKind } from '@strandline/core';
 import type { Doubt } from '../../delivery/history/notes.js';
-
-/** `unknown`: no row is known to be missing, but events may have been lost. */
-export type Verdict = 'complete' | 'missing' | 'unknown';
+import type { Verdict } from '../coverage/coverage.js';
 
 /** A committed row that was never delivered, and that the stream will not deliver. */
 export interface MissingRow {

@@ -15,8 +15,8 @@ import type { Timeline } from '../../delivery/history/timeline.js';
 import { AlreadySettled } from '../../delivery/session/already-settled.js';
 import { rowsWithIds } from '../../support/current-rows.js';
 import { inLog } from '../../support/position.js';
+import type { OpenGap } from '../coverage/gaps.js';
 import type { CheckedOffset, VerifyContext } from './context.js';
-import type { OpenGap } from './gaps.js';
 
 /**
  * After a gap, an id alone does not show that its row was delivered: a new row may have taken the id of an old one. This reads

@@ -1,10 +1,57 @@
 import type { Position } from '@strandline/core';
 import { gapName, type Doubt, type GapNote } from '../../delivery/history/notes.js';
-import { hasExpired, planOf } from '../../delivery/history/spans.js';
+import { hasExpired, hasFinished, planOf } from '../../delivery/history/spans.js';
+import type { Step } from '../../delivery/history/sequence.js';
 import type { Timeline } from '../../delivery/history/timeline.js';
 import type { BaselineList } from '../repair/baseline.js';
 import { repairOf } from '../../support/position.js';
 import { decodeProgress } from '../../support/progress.js';
+
+/**
+ * A gap is a part of the log that the history lacks. The span that follows it names it, and a note (`GapNote`) records what is
+ * known about it. The note outlasts the span, so that a possible loss is still reported when the history has expired.
+ *
+ * ```
+ *  offset moved past it ──► open ──► planned ──► repaired
+ *  log lost ─────────────────────────►  │
+ *                                       └──────► doubtful
+ *  owner without a history ──► unrecorded
+ * ```
+ *
+ * - `open`: nobody has looked for its rows. The next owner notes it when it begins a span away from the last one.
+ * - `planned`: a repair has listed its missing rows, and they are not all recorded yet. The plan may also have been abandoned.
+ * - `repaired`: that repair's span is finished, or no row was missing. This is not stored: the note says `repaired` from the
+ *   planning on, and the spans show whether it came true.
+ * - `doubtful`: a repair has found that the table may lack some of its events. That is final. An operator's acceptance quiets
+ *   `verify`, but a replay still cannot have those events.
+ * - `unrecorded`: its events were delivered, and cannot be replayed.
+ */
+export type GapState = 'open' | 'planned' | 'repaired' | 'doubtful' | 'unrecorded';
+
+/**
+ * The state of the gap before a step.
+ *
+ * @param among the steps in which the repair must lie. A replay of a range without that repair lacks the gap's events.
+ */
+export function stateOf(
+  timeline: Timeline,
+  { span }: Step,
+  among: readonly Step[] = timeline.steps,
+): GapState {
+  const note = timeline.notes.gaps.get(gapName(span));
+  if (note !== undefined && note.doubts.length > 0) return 'doubtful';
+  // Version 0.2.0 noted nothing. Without payloads, a replay finds out by itself if the outbox deletes its rows.
+  const isOldRepair = planOf(span) !== null && !timeline.request.history.payloads;
+  const noted = note?.state ?? (isOldRepair ? 'repaired' : 'open');
+  if (noted !== 'repaired') return noted;
+  if (hasExpired(span)) return 'planned';
+  if (note?.plan === null) return 'repaired';
+  // Two plans can have the rows. Repair A begins this span, and is interrupted. A second look plans repair B, which rewrites the
+  // note and then fails before it moves the offset. A finishes after all, and the note names a plan that never ran.
+  const spans = among.map((step) => step.span);
+  const plans = [note?.plan, planOf(span)];
+  return plans.some((plan) => typeof plan === 'string' && hasFinished(spans, plan)) ? 'repaired' : 'planned';
+}
 
 /** A gap behind the saved offset, whose rows no repair has looked for. */
 export interface OpenGap {
@@ -14,14 +61,17 @@ export interface OpenGap {
   /** Set if it ends at the saved offset, where no span has begun yet. */
   readonly endsAt?: Position;
   readonly isAccepted: boolean;
-  /** A snapshot has followed it, or a repair that a newer gap interrupted. No event can have overtaken a row of its key. */
+  /**
+   * No event can have overtaken a row of this gap, so repairing it reorders nothing. Either a new start snapshot has delivered the
+   * table since, or the pipeline has got no further than the gap's own repair, which a newer gap has interrupted.
+   */
   readonly isCovered: boolean;
   /** The existing rows were recorded again afterwards, which hides those of the gap. */
   readonly isHidden: boolean;
 }
 
 /**
- * The gaps of the timeline, and those whose spans have expired.
+ * The gaps that `verify` must look into: those of the timeline, and those whose spans have expired.
  *
  * @param watermark where a start would resume. Unless the log has a gap there, a repair that it is in will still deliver its rows.
  */
@@ -59,14 +109,11 @@ export function openGaps(
     // The offset was moved back, and the log will fill the gap. If it is lost, the next repair replaces an unfinished one.
     const isAhead = generation === 0 && compare(start, repair?.log ?? watermark) > 0;
     if (isAhead && !(hasGap && note?.state === 'repaired')) continue;
+    const state = stateOf(timeline, step);
     // Version 0.2.0 left no note, but recorded the existing rows again after running without a history.
-    const wasDelivered =
-      note === undefined
-        ? Date.parse(span.since ?? '') <= Date.parse(scannedAt)
-        : note.state === 'unrecorded';
+    const wasDelivered = note === undefined && Date.parse(span.since ?? '') <= Date.parse(scannedAt);
     const isRepairing = !hasGap && note !== undefined && note.plan === repair?.plan;
-    const isDoubtful = note !== undefined && note.doubts.length > 0;
-    if (followsGap && !wasDelivered && !isDoubtful && !timeline.isRepaired(step) && !isRepairing)
+    if (followsGap && (state === 'open' || state === 'planned') && !wasDelivered && !isRepairing)
       found.push(open(name, span.id, note, isAhead));
   }
   const endsAt = movedPastHistory(timeline);
