@@ -12,7 +12,7 @@ export type {
 export type { BreakerOptions } from './config/breaker.js';
 export type { BreakerStatus } from './delivery/engine/destination.js';
 export type { ControlClient, CommandResult } from './operations/controls.js';
-export type { KeyHistoryEntry, KeyHistoryKind } from './telemetry/key-history.js';
+export type { KeyHistoryEntry, KeyHistoryKind } from './telemetry/happenings.js';
 export type { Intervention, InterventionOptions } from './delivery/session/interventions.js';
 export type { CommandOptions } from './operations/control-limits.js';
 export type { PayloadView } from './operations/keys.js';

@@ -53,7 +53,7 @@ import { HandledEvents } from '../support/handled-events.js';
 import { emit } from '../telemetry/channels.js';
 import type { Totals } from '../telemetry/counters.js';
 import type { GroupingLog } from '../telemetry/grouping-log.js';
-import { KeyHistory } from '../telemetry/key-history.js';
+import { Happenings } from '../telemetry/happenings.js';
 import { defaultLogger, pipelineLogger } from '../telemetry/logger.js';
 import type { PipelineState } from '../telemetry/states.js';
 import { configure } from './configure.js';
@@ -98,14 +98,14 @@ class PipelineFacade implements Pipeline {
     const state = new StateRouter(configured, log);
     const config = { ...configured, offsets: state.offsets };
     const lifecycle = new Lifecycle({ name, log, changed: this.#stateChanged, close: () => this.#close() });
-    const history = new KeyHistory();
+    const happenings = new Happenings();
     const handled = new HandledEvents();
-    const options = { config, log, lifecycle, history, handled: config.history && handled };
+    const options = { config, log, lifecycle, happenings, handled: config.history && handled };
     const runner = partitioned
       ? new PartitionedRunner(options, partitioned)
       : new LogRunner({ ...options, gaps: new OnGap(config, lifecycle.signal, log) });
     const { offsets } = runner;
-    const parts = { name, source, offsets, log, history, runner, lifecycle, signal: lifecycle.signal };
+    const parts = { name, source, offsets, log, happenings, runner, lifecycle, signal: lifecycle.signal };
     const identity = new IdentityGuard(parts, config);
     const context = { ...parts, identity, sqlControls: state.sqlControls };
     this.#state = state;

@@ -5,7 +5,7 @@ import type { Session } from '../delivery/session/session.js';
 import type { SessionView } from '../delivery/session/view.js';
 import type { SqlControls } from '../delivery/state/sql-controls.js';
 import { PipelineError } from '../support/errors.js';
-import type { KeyHistory } from '../telemetry/key-history.js';
+import type { Happenings } from '../telemetry/happenings.js';
 
 export interface OperationsContext {
   readonly name: string;
@@ -17,7 +17,7 @@ export interface OperationsContext {
   readonly identity: IdentityCheck;
   /** Null without a SQL store. */
   readonly sqlControls: Pick<SqlControls, 'sync' | 'pauseInOffsetStore'> | null;
-  readonly history: KeyHistory;
+  readonly happenings: Happenings;
   readonly lifecycle: Pick<Lifecycle, 'state'>;
   readonly runner: Pick<Runner, 'storedNames'> & { sessions(): readonly OperatedSession[] };
 }

@@ -6,7 +6,7 @@ import { hasFinished } from '../delivery/history/spans.js';
 import { RepairPlan } from '../recovery/repair/plan.js';
 import { Lifecycle } from '../runners/lifecycle.js';
 import { LogRunner } from '../runners/log-runner.js';
-import { KeyHistory } from '../telemetry/key-history.js';
+import { Happenings } from '../telemetry/happenings.js';
 import type { VerifyContext } from '../recovery/verify/context.js';
 import type { RepairOptions, RepairReport } from '../recovery/verify/report.js';
 import { repairOf, type RepairPosition } from '../support/position.js';
@@ -47,7 +47,7 @@ export async function deliverRepair(
     config: { ...config, prune: undefined },
     log,
     lifecycle,
-    history: new KeyHistory(),
+    happenings: new Happenings(),
     repairOnly: true,
   });
   const started = lifecycle.start(() => runner.run());

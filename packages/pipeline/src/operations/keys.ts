@@ -42,7 +42,7 @@ export class KeyOperations {
   }
 
   async key(key: string): Promise<KeyView> {
-    const { name, offsets, history } = this.#context;
+    const { name, offsets, happenings } = this.#context;
     const session = sessionWith(this.#context, key) ?? null;
     const isHere = session !== null && hasKey(session, key);
     const [controls, letters, owned] = await Promise.all([
@@ -59,7 +59,7 @@ export class KeyOperations {
       ...letters,
       held: controls.held.find((one) => isSameKey(one.key, key)) ?? null,
       paused: controls.paused,
-      happenings: history.of(key),
+      happenings: happenings.of(key),
     };
   }
 

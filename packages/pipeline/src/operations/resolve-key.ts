@@ -27,11 +27,11 @@ export async function resolveKey(
   );
 }
 
-function* keysInMemory({ runner, history }: OperationsContext): Generator<string> {
+function* keysInMemory({ runner, happenings }: OperationsContext): Generator<string> {
   for (const { executor } of runner.sessions()) {
     for (const { key } of executor.strands.values()) yield key;
     yield* executor.parked.keys();
   }
   // Key history also has the abbreviations under which keys were held.
-  for (const key of history.keys()) if (abbreviatedPrefix(key) === null) yield key;
+  for (const key of happenings.keys()) if (abbreviatedPrefix(key) === null) yield key;
 }

@@ -214,9 +214,9 @@ export class LogRunner implements Runner {
   }
 
   async #runSession(ownership: Ownership): Promise<void> {
-    const { config, log, history, handled, shared, lifecycle } = this.#options;
+    const { config, log, happenings, handled, shared, lifecycle } = this.#options;
     const { name: pipeline, source, offsets, prune } = config;
-    const session = new Session({ config, log, history, shared, counters: this.#counters, ...ownership });
+    const session = new Session({ config, log, happenings, shared, counters: this.#counters, ...ownership });
     const { epoch, watermark } = session.stream.offset;
     this.#gaps.continued(this.#session);
     session.executor.strands.onHandled = handled?.add ?? null;

@@ -143,7 +143,7 @@ export class PartitionedRunner implements Runner {
   }
 
   #start(partition: number): void {
-    const { history, handled, lifecycle: parent } = this.#options;
+    const { happenings, handled, lifecycle: parent } = this.#options;
     const source = this.#source.partition(partition);
     const config = { ...this.#options.config, source, partition, offsets: this.offsets.store };
     const log = this.#options.log.child({ partition });
@@ -151,7 +151,15 @@ export class PartitionedRunner implements Runner {
       if (parent.hasWorked) this.#updateState();
     };
     const lifecycle = new Lifecycle({ name: config.name, log, changed });
-    const runner = new LogRunner({ config, log, lifecycle, history, handled, parent, shared: this.#shared });
+    const runner = new LogRunner({
+      config,
+      log,
+      lifecycle,
+      happenings,
+      handled,
+      parent,
+      shared: this.#shared,
+    });
     lifecycle.finished.catch((error: unknown) => {
       this.#fail(inPartition(error, partition));
     });

@@ -5,14 +5,14 @@ import type { InstanceDetails } from '../status/instance-details.js';
 import type { RunnerStatus } from '../status/status.js';
 import type { HandledEvents } from '../support/handled-events.js';
 import type { Totals } from '../telemetry/counters.js';
-import type { KeyHistory } from '../telemetry/key-history.js';
+import type { Happenings } from '../telemetry/happenings.js';
 import type { Lifecycle } from './lifecycle.js';
 
 export interface RunnerOptions {
   readonly config: PipelineConfig;
   readonly log: Logger;
   readonly lifecycle: Lifecycle;
-  readonly history: KeyHistory;
+  readonly happenings: Happenings;
   /** Absent if nobody can wait for an event. */
   readonly handled?: HandledEvents | undefined;
 }

@@ -8,7 +8,7 @@ import {
   type ShortError,
 } from '@strandline/core';
 import type { SessionView } from '../delivery/session/view.js';
-import type { KeyHistoryEntry } from '../telemetry/key-history.js';
+import type { KeyHistoryEntry } from '../telemetry/happenings.js';
 import { snapshotOf, viewOf, type StrandView } from './strand-view.js';
 
 /** The most events and dead letters that a view lists. */

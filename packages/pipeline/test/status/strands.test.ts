@@ -1,6 +1,6 @@
 import { Executor } from '@strandline/core';
 import { describe, expect, it, vi } from 'vitest';
-import { KeyHistory } from '../../src/telemetry/key-history.js';
+import { Happenings } from '../../src/telemetry/happenings.js';
 import { listStrands } from '../../src/status/strand-list.js';
 import type { Session } from '../../src/delivery/session/session.js';
 import { FaultyDeadLetters } from '../helpers/faulty-dead-letters.js';
@@ -196,7 +196,7 @@ describe('the view of a key', () => {
 
 describe('the key history', () => {
   it('is bounded per key and in total, and evicts the least recently active key first', () => {
-    const happenings = new KeyHistory();
+    const happenings = new Happenings();
     for (let n = 0; n < 60; n += 1) happenings.add('a', { what: 'failed', attempt: n });
     expect(happenings.of('a').map(({ attempt }) => attempt)).toEqual(
       Array.from({ length: 50 }, (_, n) => n + 10),

@@ -215,7 +215,7 @@ export class HeadWriter {
   }
 
   #report(strand: Strand, { event, reason }: NewDeadLetter, outcome: keyof typeof OUTCOMES): void {
-    const { history, log } = this.#context;
+    const { happenings, log } = this.#context;
     const { key, position, id } = event;
     const fields = { key, position, id, attempt: strand.attempt };
     const text = OUTCOMES[outcome];
@@ -224,11 +224,11 @@ export class HeadWriter {
     if (reason === 'operator') log.warn(fields, `operator command: ${text}`);
     else if (reason !== 'undeliverable')
       log.error({ ...fields, err: errorFields(strand.lastError) }, `handler failed permanently: ${text}`);
-    history.addHead(strand, outcome);
+    happenings.addHead(strand, outcome);
   }
 
   #halt(strand: Strand, error: unknown, problem?: string): void {
-    this.#context.history.addHead(strand, 'halted');
+    this.#context.happenings.addHead(strand, 'halted');
     this.#parts.halted.halt(strand, error, problem, () => {
       if (this.restore(strand)) this.#parts.halted.retry(strand);
       else if (this.#context.executor.failures.giveUp(strand)) this.exhausted(strand, error);

@@ -195,7 +195,7 @@ export class LoadedPages {
   }
 
   async #giveUp(page: Page, error: unknown): Promise<void> {
-    const { config, executor, history, log } = this.#context;
+    const { config, executor, happenings, log } = this.#context;
     const { table, released } = this.#parts;
     const { stored, strand, letters } = page;
     const letter = letters[strand.settled];
@@ -214,7 +214,7 @@ export class LoadedPages {
       (await table.write(async (store, fence) =>
         skips ? store.skipFailed?.(fence, letter, failure) : store.failed(fence, letter, failure, retryAt),
       )) === 'stored';
-    if (isStored) history.addHead(strand, skips ? 'skipped' : 'parked');
+    if (isStored) happenings.addHead(strand, skips ? 'skipped' : 'parked');
     if (isStored && skips) {
       log.error(fields, 'handler failed permanently: the event is skipped and kept in the dead-letter table');
       this.#passed(page, letter);

@@ -149,7 +149,7 @@ export class Releaser {
 
   /** Suspends the key's writes, and makes it live if the table confirms that no dead letter came in between. */
   async #unpark(stored: StoredKey): Promise<boolean> {
-    const { executor, history, labels, log } = this.#context;
+    const { executor, happenings, labels, log } = this.#context;
     const { keys, table, followers } = this.#parts;
     const { key } = stored;
     executor.parked.suspend(key);
@@ -158,7 +158,7 @@ export class Releaser {
     executor.parked.unpark(key);
     keys.delete(stored);
     followers.unparked(key);
-    history.add(key, { what: 'live again' });
+    happenings.add(key, { what: 'live again' });
     emit('strandline:key:released', () => ({ ...labels, key }));
     log.info(
       { key, handled: stored.handled },

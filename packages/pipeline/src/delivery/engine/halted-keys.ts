@@ -51,8 +51,8 @@ export class HaltedKeys {
 
   /** Gives a halted head a full set of attempts. */
   readonly retry = (strand: Strand): void => {
-    const { executor, history } = this.#context;
-    history.addHead(strand, 'retried');
+    const { executor, happenings } = this.#context;
+    happenings.addHead(strand, 'retried');
     executor.failures.tryAfresh(strand);
     this.#context.advance();
   };

@@ -158,7 +158,7 @@ export class InFlight {
   };
 
   readonly #sweep = (): void => {
-    const { executor, history } = this.#context;
+    const { executor, happenings } = this.#context;
     const sweeps = this.#hasTimeout ? SWEEPS : HUNG_AFTER / HUNG_SWEEP_INTERVAL;
     for (const slot of this.#busy) {
       const { strand, batch, ctx } = slot;
@@ -167,7 +167,7 @@ export class InFlight {
       const { event } = strand.head;
       if (batch !== null) executor.batches?.overdue(batch, this.#hasTimeout);
       else if (this.#hasTimeout) executor.markStuck(strand);
-      for (const one of batch?.strands ?? [strand]) history.addHead(one, 'stuck');
+      for (const one of batch?.strands ?? [strand]) happenings.addHead(one, 'stuck');
       slot.stuckAt = performance.now();
       timeOut(this.#context, event, ctx);
     }

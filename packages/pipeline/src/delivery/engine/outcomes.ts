@@ -49,7 +49,7 @@ export class Outcomes {
 
   /** Defers, retries or gives up the events that the strand has in flight. */
   failed(strand: Strand, ctx: CallContext, thrown: unknown): void {
-    const { executor, counters, gate, history, log } = this.#context;
+    const { executor, counters, gate, happenings, log } = this.#context;
     const delay = deferralOf(thrown);
     if (delay !== null) {
       gate.withdrawn(ctx);
@@ -59,7 +59,7 @@ export class Outcomes {
     }
     const error = withoutEventText(thrown, strand.inFlightEvents());
     const fields = failureFields(strand, error);
-    history.addHead(strand, 'failed', error);
+    happenings.addHead(strand, 'failed', error);
     const charge = this.#charge(strand, ctx, error);
     const decision = executor.fail(strand, error, performance.now(), ctx.notBefore, charge);
     const outcome: HandlerCallOutcome | 'held' = executor.failures.narrow(strand)

@@ -3,7 +3,7 @@ import type { PipelineConfig } from '../../config/config.js';
 import { canonicalKey } from '../../support/short-key.js';
 import type { PipelineLabels } from '../../telemetry/channels.js';
 import { Counters } from '../../telemetry/counters.js';
-import { KeyHistory } from '../../telemetry/key-history.js';
+import { Happenings } from '../../telemetry/happenings.js';
 import { CallGate } from './call-gate.js';
 import { CallQueue } from './call-queue.js';
 import { Destination } from './destination.js';
@@ -52,7 +52,7 @@ export interface ContextOptions {
   readonly log: Logger;
   /** Given when they outlive the session. */
   readonly counters?: Counters;
-  readonly history?: KeyHistory;
+  readonly happenings?: Happenings;
   readonly shared?: SharedLimits | undefined;
   /** In a replay, the pipeline whose events are replayed. */
   readonly replayOf?: string;
@@ -66,7 +66,7 @@ export class SessionContext {
   readonly stream: SourceStream;
   readonly log: Logger;
   readonly counters: Counters;
-  readonly history: KeyHistory;
+  readonly happenings: Happenings;
   readonly shared: SharedLimits | undefined;
   readonly expectsFailure: ContextOptions['expectsFailure'];
   readonly executor: Executor;
@@ -87,7 +87,7 @@ export class SessionContext {
     this.stream = stream;
     this.log = log;
     this.counters = options.counters ?? new Counters();
-    this.history = options.history ?? new KeyHistory();
+    this.happenings = options.happenings ?? new Happenings();
     this.shared = shared;
     this.expectsFailure = options.expectsFailure;
     const waiter = { wake: signals.dispatch };

@@ -112,7 +112,7 @@ export class ControlSync {
   }
 
   #update(controls: Controls): void {
-    const { history, log } = this.#context;
+    const { happenings, log } = this.#context;
     const wasPaused = this.current.paused !== null;
     const held = without(controls.held, this.current.held);
     const released = without(this.current.held, controls.held);
@@ -124,14 +124,14 @@ export class ControlSync {
     for (const [{ replay }] of byReplay(replayHolds({ held: released })))
       log.info({ replay }, 'Live events no longer wait for a replay.');
     for (const { key, by, note } of held.filter(isOperators)) {
-      history.add(key, { what: 'held', by, note });
+      happenings.add(key, { what: 'held', by, note });
       log.info(
         { key, by, note },
         'an operator is holding this key; its events wait, and other keys continue',
       );
     }
     for (const { key } of released.filter(isOperators)) {
-      history.add(key, { what: 'released' });
+      happenings.add(key, { what: 'released' });
       log.info({ key }, 'an operator released this key');
     }
     if (controls.paused !== null && !wasPaused) {

@@ -71,7 +71,7 @@ export class Interventions {
 
   /** Retries a head in backoff at once, or a halted one with a full set of attempts. An open breaker probes with it. */
   retry(key: string, options: InterventionOptions): Intervention {
-    const { executor, gate, history, log } = this.#context;
+    const { executor, gate, happenings, log } = this.#context;
     const strand = this.#strandOf(key, options.position, 'any');
     const { attempt, state } = strand;
     const { position } = strand.head.event;
@@ -83,7 +83,7 @@ export class Interventions {
       this.#restore(strand);
       executor.failures.tryAfresh(strand);
     } else executor.failures.tryNow(strand);
-    history.add(key, { what: 'retried', position, attempt });
+    happenings.add(key, { what: 'retried', position, attempt });
     log.info({ key, position, attempt }, "retrying the first event of this key at an operator's request");
     this.#context.advance();
     return { key, position, outcome: 'done' };

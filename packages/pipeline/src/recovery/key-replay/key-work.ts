@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import type { LogReader, Offset, Position, SourceIdentity } from '@strandline/core';
 import { checkpointsOf } from '../../delivery/checkpoint/progress.js';
-import { holdWhileUnfinished } from '../../delivery/history/hold.js';
+import { pinWhileUnfinished } from '../../delivery/history/pin.js';
 import { PipelineError } from '../../support/errors.js';
 import type { LiveHold } from '../replay/live-hold.js';
 import { forgetOffset, taken } from '../replay/open-replay.js';
@@ -220,7 +220,7 @@ export class KeyWork implements ReplayWork {
       throw taken(request.name);
     const offset = await config.offsets.claim(request.name, seed);
     this.#epoch = offset.epoch;
-    await holdWhileUnfinished(config, request.name, true);
+    await pinWhileUnfinished(config, request.name, true);
     return { offset, range };
   };
 

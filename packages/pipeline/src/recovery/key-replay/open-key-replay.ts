@@ -1,5 +1,5 @@
 import { pause } from '@strandline/core/timing';
-import { Hold } from '../../delivery/history/hold.js';
+import { Pin } from '../../delivery/history/pin.js';
 import { listsOf } from '../../delivery/history/notes.js';
 import { Timeline } from '../../delivery/history/timeline.js';
 import { replayHolds } from '../../delivery/state/replay-holds.js';
@@ -35,9 +35,9 @@ export async function openKeyReplay(replay: KeyReplayRequest): Promise<RunningRe
       'Add history: {} beside deadLetters, or replay one key at a time with key (--key).',
     );
   const inherited = replay.holdOf === null ? new Set<string>() : await keysLeftHeld(replay);
-  const historyHold = new Hold(history, config.name, log);
-  const release = (): Promise<void> => historyHold.release();
-  await historyHold.take();
+  const pin = new Pin(history, config.name, log);
+  const release = (): Promise<void> => pin.release();
+  await pin.take();
   try {
     const opening = { pipeline: config.name, signal, log };
     const timeline = await Timeline.read(

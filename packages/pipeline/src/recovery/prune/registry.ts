@@ -88,7 +88,7 @@ export class PipelineRegistry {
     const found: KnownPipeline[] = [];
     for (const pipeline of new Set([...saved.keys(), ...owners.keys()])) {
       const one = await this.#describe(pipeline, saved.get(pipeline) ?? null, owners.get(pipeline) ?? null);
-      // A replay from the log needs no rows, and one from the history protects its rows with a hold.
+      // A replay from the log needs no rows, and one from the history protects its rows with a pin.
       if (one.identity['replay'] === undefined) found.push(one);
     }
     return found;

@@ -10,7 +10,7 @@ import {
 import { storedAs, type PipelineConfig } from '../../config/config.js';
 import { checkpointsOf, loadProgress } from '../../delivery/checkpoint/progress.js';
 import type { SharedLimits } from '../../delivery/engine/session-context.js';
-import { holdWhileUnfinished } from '../../delivery/history/hold.js';
+import { pinWhileUnfinished } from '../../delivery/history/pin.js';
 import { Restorer } from '../../delivery/history/restore.js';
 import { keyDigest } from '../../delivery/state/redact.js';
 import { errorFields } from '../../support/error-fields.js';
@@ -169,7 +169,7 @@ export async function forgetOffset(
   try {
     const saved = await config.offsets.load(name);
     if (saved?.epoch !== epoch) return;
-    await holdWhileUnfinished(config, request.name, false);
+    await pinWhileUnfinished(config, request.name, false);
     await config.offsets.replace(name, saved, null);
     await alsoRemove?.();
   } catch (error) {
@@ -206,7 +206,7 @@ async function claimOffset(
   const seed = { identity: withRange(reader.identity, range), watermark: range.after };
   const offset = await replay.config.offsets.claim(offsetNameOf(replay), seed);
   const isNew = isUntouched(offset, range);
-  await holdWhileUnfinished(replay.config, replay.request.name, true);
+  await pinWhileUnfinished(replay.config, replay.request.name, true);
   // Another process has begun or finished it since its offset was loaded, so the reader is at the wrong position.
   if (isResuming === isNew) throw taken(replay.request.name);
   // Rows of the table and events of an earlier log have no order, so those that were settled above the watermark are

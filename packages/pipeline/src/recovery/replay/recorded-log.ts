@@ -7,7 +7,7 @@ import {
   type Position,
 } from '@strandline/core';
 import { storedAs, type PipelineConfig } from '../../config/config.js';
-import { Hold } from '../../delivery/history/hold.js';
+import { Pin } from '../../delivery/history/pin.js';
 import { Restorer } from '../../delivery/history/restore.js';
 import { hasFinished } from '../../delivery/history/spans.js';
 import type { Stretch } from '../../delivery/history/stretches.js';
@@ -92,19 +92,19 @@ export class RecordedLog {
   /** Throws `REPLAY_INCOMPLETE` for a gap or a missing row, unless the request allows those. */
   async open(range: RangeRequest): Promise<OpenedRange> {
     const { request } = this.timeline;
-    const hold = new Hold(request.history, storedAs(request), request.opening.log);
-    await hold.take();
+    const pin = new Pin(request.history, storedAs(request), request.opening.log);
+    await pin.take();
     for (let attempt = 1; ; attempt += 1) {
       try {
-        // Read again, because entries may have expired before the hold.
+        // Read again, because entries may have expired before the pin.
         const state = attempt === 1 ? this.timeline.state : await request.source.inspect(request.opening);
         return await openRange(await Timeline.read(request, state), range, {
-          hold,
+          pin,
           prefersLog: attempt === 1,
         });
       } catch (error) {
         if (isPlannedAgain(error, attempt)) continue;
-        await hold.release();
+        await pin.release();
         throw error;
       }
     }
@@ -131,7 +131,7 @@ export class RecordedLog {
 async function openRange(
   timeline: Timeline,
   range: RangeRequest,
-  { hold, prefersLog }: { readonly hold: Hold; readonly prefersLog: boolean },
+  { pin, prefersLog }: { readonly pin: Pin; readonly prefersLog: boolean },
 ): Promise<OpenedRange> {
   const { source, opening } = timeline.request;
   const { from, until, before, allowIncomplete, filter, group } = range;
@@ -182,7 +182,7 @@ async function openRange(
     });
     const firstInLog = legs.find((leg) => leg.source === 'log');
     const log = firstInLog === undefined ? null : await openLog(firstInLog.after);
-    const release = (): Promise<unknown> => Promise.all([close(), hold.release()]);
+    const release = (): Promise<unknown> => Promise.all([close(), pin.release()]);
     const reader = new RouteReader({
       ...route,
       start,

@@ -131,7 +131,7 @@ export class RouteReader implements LogReader {
     if (!slice.isOver) await this.close();
   }
 
-  /** The hold lapses if the store is unreachable for long, and comes too late for a deletion that had begun. */
+  /** The pin lapses if the store is unreachable for long, and comes too late for a deletion that had begun. */
   async #checkNotExpired(leg: Leg, { span, isTable }: Step): Promise<void> {
     const { request, compare } = this.#options.timeline;
     const spans = (await request.history.store.state(storedAs(request)))?.spans ?? [];

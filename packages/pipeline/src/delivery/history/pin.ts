@@ -4,14 +4,14 @@ import { storedAs, type PipelineConfig } from '../../config/config.js';
 import type { HistoryConfig } from '../../config/history.js';
 import { errorFields } from '../../support/error-fields.js';
 
-/** Milliseconds for which a hold outlasts a process that has crashed. */
+/** Milliseconds for which a pin outlasts a process that has crashed. */
 const LEASE = 300_000;
 
-/** Milliseconds for which an unfinished replay can be resumed for certain. Nothing else ends the hold of a forgotten one. */
+/** Milliseconds for which an unfinished replay can be resumed for certain. Nothing else ends the pin of a forgotten one. */
 const RESUMABLE = 86_400_000;
 
 /** Keeps the history between the attempts at a replay. One from `earliest` begins just where the entries expire next. */
-export async function holdWhileUnfinished(
+export async function pinWhileUnfinished(
   config: PipelineConfig,
   replay: string,
   isUnfinished: boolean,
@@ -22,14 +22,14 @@ export async function holdWhileUnfinished(
 }
 
 /** While a replay runs, no entry expires, and no row that an entry needs is pruned. */
-export class Hold {
+export class Pin {
   readonly #save: (lapsesAt: number) => Promise<void>;
   readonly #log: Logger;
   #timer: NodeJS.Timeout | undefined;
 
   constructor({ store }: HistoryConfig, pipeline: string, log: Logger) {
-    const hold = { holder: randomUUID(), cutoff: 0 };
-    this.#save = (lapsesAt) => store.hold(pipeline, { ...hold, lapsesAt });
+    const pin = { holder: randomUUID(), cutoff: 0 };
+    this.#save = (lapsesAt) => store.hold(pipeline, { ...pin, lapsesAt });
     this.#log = log;
   }
 

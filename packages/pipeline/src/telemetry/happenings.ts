@@ -24,7 +24,7 @@ export type KeyHistoryKind =
   | 'released'
   | 'retried';
 
-/** An entry in a key's history. It contains no payload. */
+/** A recent failure of a key, or a command for it. It contains no payload. */
 export interface KeyHistoryEntry {
   /** ISO 8601 UTC. */
   readonly at: string;
@@ -41,7 +41,7 @@ export interface KeyHistoryEntry {
 type NewEntry = Omit<KeyHistoryEntry, 'at' | 'error'> & { readonly thrown?: unknown };
 
 /** Recent failures and operator commands by key, in bounded memory. Successful events are not recorded. */
-export class KeyHistory {
+export class Happenings {
   /** Least recently changed first. */
   readonly #keys = new Map<string, KeyHistoryEntry[]>();
   #count = 0;
