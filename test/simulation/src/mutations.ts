@@ -138,8 +138,8 @@ const delivery: readonly Mutation[] = [
   {
     name: 'a slow commit takes back the progress saved meanwhile',
     file: 'pipeline/delivery/engine/committer.js',
-    line: '{ ...fields, ...ahead });',
-    becomes: 'fields);',
+    line: '{ ...records, ...ahead });',
+    becomes: 'records);',
   },
   {
     name: 'the completed set is dropped',
@@ -508,7 +508,7 @@ const recovery: readonly Mutation[] = [
   {
     name: 'a resume at the checkpoint forgets which events were handled',
     file: 'pipeline/delivery/checkpoint/progress.js',
-    line: '...(isComparable && saved.identity),',
+    line: '...(isComparable && saved.identity)',
     becomes: '',
   },
   {
@@ -579,13 +579,13 @@ const recovery: readonly Mutation[] = [
   },
   {
     name: 'every gap counts as repaired in a replay',
-    file: 'pipeline/delivery/history/stretches.js',
+    file: 'pipeline/recovery/coverage/divide.js',
     line: 'if (!isBridged(timeline, step, steps))',
     becomes: 'if (false)',
   },
   {
     name: 'doubts do not change the verdict',
-    file: 'pipeline/recovery/verify/findings.js',
+    file: 'pipeline/recovery/coverage/coverage.js',
     line: "doubts.length > 0 ? 'unknown' : 'complete'",
     becomes: "'complete'",
   },
@@ -609,7 +609,7 @@ const recovery: readonly Mutation[] = [
   },
   {
     name: 'an interrupted repair keeps the next one from running by itself',
-    file: 'pipeline/recovery/verify/gaps.js',
+    file: 'pipeline/recovery/coverage/gaps.js',
     line: "note?.state === 'repaired' && (repair !== null || isAhead)",
     becomes: 'false',
   },
@@ -651,9 +651,9 @@ const recovery: readonly Mutation[] = [
   },
   {
     name: 'a replay from the oldest entry is always complete',
-    file: 'pipeline/recovery/replay/recorded-log.js',
-    line: 'const isLossy = !isOrigin &&',
-    becomes: 'const isLossy = false &&',
+    file: 'pipeline/recovery/coverage/coverage.js',
+    line: 'let older = isOrigin ?',
+    becomes: 'let older = true ?',
   },
   {
     name: 'a replay leaves out a deleted row silently',
@@ -672,6 +672,48 @@ const recovery: readonly Mutation[] = [
     file: 'pipeline/recovery/verify/plan-repair.js',
     line: 'rows === 0 ? resume.completed',
     becomes: 'true ? resume.completed',
+  },
+  {
+    name: 'a repair does not repeat the dead letters after its rows',
+    file: 'pipeline/recovery/verify/plan-repair.js',
+    line: 'across.has(key)',
+    becomes: 'false',
+  },
+  {
+    name: 'a repair leaves out what a lost log was about to repeat',
+    file: 'pipeline/recovery/verify/row-check.js',
+    line: 'if (!isOfOffset || isTable)',
+    becomes: 'if (true)',
+  },
+  {
+    name: 'a restored checkpoint takes the timeline after a fork',
+    file: 'pipeline/delivery/checkpoint/progress.js',
+    line: "if (relation?.kind !== 'forked')",
+    becomes: 'if (true)',
+  },
+  {
+    name: 'a corrected row parks its new key from its old position',
+    file: 'pipeline/delivery/dead-letters/releaser.js',
+    line: 'store(catchUp.position)',
+    becomes: 'store(null)',
+  },
+  {
+    name: 'a replay ignores the corrections of rows in the log',
+    file: 'pipeline/delivery/history/restore.js',
+    line: 'if (!events.some(isUndeliverable))',
+    becomes: 'if (true)',
+  },
+  {
+    name: 'a replay overlooks a span that has expired',
+    file: 'pipeline/delivery/history/sequence.js',
+    line: 'followsGap && lacksBetween',
+    becomes: 'false && lacksBetween',
+  },
+  {
+    name: 'a mark takes a span out of its generation',
+    file: 'pipeline/delivery/history/spans.js',
+    line: 'generation !== undefined &&',
+    becomes: 'false &&',
   },
   {
     name: 'a skipped event stops a replay',
@@ -703,9 +745,9 @@ const projections: readonly Mutation[] = [
   },
   {
     name: 'a key with expired events is rebuilt from the rest',
-    file: 'pipeline/recovery/key-replay/key-ranges.js',
-    line: 'else if (keys.has(row.key))',
-    becomes: 'else if (false)',
+    file: 'pipeline/recovery/coverage/coverage.js',
+    line: '!keys.has(row.key)',
+    becomes: 'true',
   },
   {
     name: 'a second pipeline is caught up in spite of a parked key',

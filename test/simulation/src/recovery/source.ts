@@ -73,9 +73,11 @@ export class RecoverySource implements Source {
     const cursor = new Cursor(this.#world, this.#process, start);
     const close = (): Promise<void> => {
       cursor.close();
+      request.signal.removeEventListener('abort', aborted);
       return Promise.resolve();
     };
-    request.signal.addEventListener('abort', () => void close());
+    const aborted = (): void => void close();
+    request.signal.addEventListener('abort', aborted);
     return {
       identity: this.#world.database.identity,
       start: positionOf(start),

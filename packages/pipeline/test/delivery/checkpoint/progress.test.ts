@@ -2,6 +2,7 @@ import type { Offset, StoredOwner } from '@strandline/core';
 import { expect, test } from 'vitest';
 import { aheadOf } from '../../../src/delivery/checkpoint/ahead.js';
 import { progressOf, resumingOn } from '../../../src/delivery/checkpoint/progress.js';
+import { fieldsOf } from '../../../src/support/progress.js';
 
 const completed = [{ first: '30', last: '40' }];
 
@@ -98,7 +99,9 @@ test.each([
   const saved = offsetNaming('2.5');
   const identity = {
     ...saved.identity,
-    ...aheadOf('a', saved, { watermark: '50', completed: later }, (a, b) => Number(a) - Number(b)),
+    ...fieldsOf(
+      aheadOf('a', saved, { watermark: '50', completed: later }, (a, b) => Number(a) - Number(b)) ?? {},
+    ),
   };
   const { offset } = resumingOn(server, progressOf({ ...saved, identity }, owner));
   expect(offset?.completed).toEqual(ranges);
