@@ -1,24 +1,65 @@
 import { databaseKinds, MemoryDeadLetters, testDatabase, testMysqlDatabase } from '@strandline/test-kit';
 import { deadLetters } from 'strandline';
 import { deadLetterStoreSuite } from 'strandline/adapter';
+import { describe, expect, test } from 'vitest';
 import { describeSuite } from './describe-suite.js';
 
-describeSuite(
-  'memory as a dead-letter store',
-  deadLetterStoreSuite(() => {
+async function tablesIn(kind: 'memory' | (typeof databaseKinds)[number]) {
+  if (kind === 'memory') {
     const table = new MemoryDeadLetters();
-    return Promise.resolve({ open: () => table.store(), [Symbol.asyncDispose]: () => Promise.resolve() });
-  }),
-);
+    return { open: () => table.store(), [Symbol.asyncDispose]: () => Promise.resolve() };
+  }
+  const db = await (kind === 'postgres' ? testDatabase() : testMysqlDatabase(kind));
+  return {
+    open: () => deadLetters({ [kind === 'postgres' ? 'postgres' : 'mysql']: { url: db.url } }),
+    [Symbol.asyncDispose]: () => db[Symbol.asyncDispose](),
+  };
+}
 
-for (const kind of databaseKinds)
+const kinds = ['memory', ...databaseKinds] as const;
+
+for (const kind of kinds)
   describeSuite(
     `${kind} as a dead-letter store`,
-    deadLetterStoreSuite(async () => {
-      const db = await (kind === 'postgres' ? testDatabase() : testMysqlDatabase(kind));
-      return {
-        open: () => deadLetters({ [kind === 'postgres' ? 'postgres' : 'mysql']: { url: db.url } }),
-        [Symbol.asyncDispose]: () => db[Symbol.asyncDispose](),
-      };
-    }),
+    deadLetterStoreSuite(() => tablesIn(kind)),
   );
+
+// These are not in the exported suite, which a store that was written for 0.3.0 must still pass.
+describe.each(kinds)('the crash record in %s', (kind) => {
+  const fence = (epoch: number) => ({ pipeline: 'shop', epoch });
+  const record = (inARow: number, suspect: string | null = null) => ({
+    crashes: { unclean: inARow > 0, inARow, suspect },
+  });
+
+  test('an owner that calls no handler neither extends nor ends a series of crashes', async () => {
+    await using tables = await tablesIn(kind);
+    const store = tables.open();
+    await using _ = { [Symbol.asyncDispose]: () => store.close() };
+    await store.claim(fence(1), 'w0');
+    expect(await store.claim(fence(2), 'w0')).toMatchObject(record(0));
+    await store.suspect(fence(2), 'x');
+    expect(await store.claim(fence(3), 'w0')).toMatchObject(record(1, 'x'));
+    expect(await store.claim(fence(4), 'w0')).toMatchObject(record(1, 'x'));
+    await store.release(fence(4));
+    expect(await store.claim(fence(5), 'w0')).toMatchObject(record(1, 'x'));
+    // Progress still ends it.
+    expect(await store.claim(fence(6), 'w1')).toMatchObject(record(0));
+  });
+
+  test('with a suspect, only the crashes during its call count', async () => {
+    await using tables = await tablesIn(kind);
+    const store = tables.open();
+    await using _ = { [Symbol.asyncDispose]: () => store.close() };
+    const crash = async (epoch: number, suspect: string | null, watermark = 'w0') => {
+      await store.suspect(fence(epoch), suspect);
+      return store.claim(fence(epoch + 1), watermark);
+    };
+    await store.claim(fence(1), 'w0');
+    expect(await crash(1, null)).toMatchObject(record(1));
+    expect(await crash(2, null)).toMatchObject(record(2));
+    expect(await crash(3, 'x')).toMatchObject(record(1, 'x'));
+    expect(await crash(4, 'y')).toMatchObject(record(1, 'y'));
+    // Other keys may have moved the watermark meanwhile.
+    expect(await crash(5, 'y', 'w1')).toMatchObject(record(2, 'y'));
+  });
+});

@@ -182,33 +182,6 @@ export function claimCases(each: Each): void {
     },
   );
 
-  each(
-    'an owner that calls no handler neither extends nor ends a series of crashes',
-    async ({ store, fence }) => {
-      assert.deepEqual(await start(store, 2), record(0));
-      await store.suspect({ ...fence, epoch: 2 }, 'x');
-      assert.deepEqual(await start(store, 3), record(1, 'x'));
-      assert.deepEqual(await start(store, 4), record(1, 'x'));
-      await store.release({ ...fence, epoch: 4 });
-      assert.deepEqual(await start(store, 5), record(1, 'x'));
-      // Progress still ends it.
-      assert.deepEqual(await start(store, 6, 'w1'), record(0));
-    },
-  );
-
-  each('the crash record of a suspect counts only the crashes during its call', async ({ store, fence }) => {
-    const crash = async (epoch: number, suspect: string | null, watermark = 'w0'): Promise<unknown> => {
-      await store.suspect({ ...fence, epoch }, suspect);
-      return start(store, epoch + 1, watermark);
-    };
-    assert.deepEqual(await crash(1, null), record(1));
-    assert.deepEqual(await crash(2, null), record(2));
-    assert.deepEqual(await crash(3, 'x'), record(1, 'x'));
-    assert.deepEqual(await crash(4, 'y'), record(1, 'y'));
-    // Other keys may have moved the watermark meanwhile.
-    assert.deepEqual(await crash(5, 'y', 'w1'), record(2, 'y'));
-  });
-
   each('the crash record names the event that was running alone', async ({ store, fence }) => {
     const claim = async (epoch: number): Promise<unknown> => {
       const result = await store.claim({ pipeline: PIPELINE, epoch }, 'w0');
