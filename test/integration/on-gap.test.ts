@@ -73,8 +73,9 @@ describe.each(sourceKinds)('on %s', (kind) => {
 
 describe('the rows of a waiting key that other keys have overtaken', () => {
   /** Rows 2 to 4 wait. The point that `mark` takes lies between rows 5 and 6 of another key, which are handled. */
-  async function overtake<T>(app: VerifyProject, mark: () => Promise<T>): Promise<T> {
+  async function overtake<T>(app: VerifyProject, mark: () => Promise<T>, options = ''): Promise<T> {
     await init(app);
+    app.edit('  history:', `${options}\n  history:`);
     await app.deliver([1]);
     await (await app.start()).control.hold('waits');
     await app.insert([2, 3, 4], 'waits');
@@ -105,6 +106,15 @@ describe('the rows of a waiting key that other keys have overtaken', () => {
       await expectWhole(app);
     },
   );
+
+  test.each(sourceKinds)('%s: are repaired before those that have overflowed', async (kind) => {
+    await using app = await VerifyProject.create(kind, servers);
+    const purge = await overtake(app, () => app.markLog(), 'maxPerKey: 1,');
+    await purge();
+
+    await (await app.start()).control.release('waits');
+    await expectWhole(app);
+  });
 
   test('are repaired when the offset was moved past them', async () => {
     await using app = await VerifyProject.create('postgres', servers);

@@ -113,6 +113,11 @@ export const EXEMPTIONS = {
     page: 'docs/reference/promises.md',
     sentence: 'A parked row whose key is unknown is ordered with no key until it gets one.',
   },
+  rewoundParkedKey: {
+    page: 'docs/reference/promises.md',
+    sentence:
+      'If `offsets set` moves back over events that were skipped or repaired, a parked key gets them behind its dead letters, so release such keys first.',
+  },
   confirmedRepair: {
     page: 'docs/reference/verify.md',
     sentence:

@@ -675,15 +675,21 @@ const recovery: readonly Mutation[] = [
   },
   {
     name: 'a repair does not repeat the dead letters after its rows',
+    file: 'pipeline/recovery/verify/parked-keys.js',
+    line: 'parked.isAppendedTo = true;',
+    becomes: ';',
+  },
+  {
+    name: 'a repair stores the head of an overflowed key behind its dead letters',
     file: 'pipeline/recovery/verify/plan-repair.js',
-    line: 'across.has(key)',
-    becomes: 'false',
+    line: 'await parked.place(at);',
+    becomes: '',
   },
   {
     name: 'a repair leaves out what a lost log was about to repeat',
     file: 'pipeline/recovery/verify/row-check.js',
-    line: 'if (!isOfOffset || isTable)',
-    becomes: 'if (true)',
+    line: 'isOfOffset && !isTable ?',
+    becomes: 'false ?',
   },
   {
     name: 'a restored checkpoint takes the timeline after a fork',

@@ -19,7 +19,7 @@ import { HistoryNotes, listsOf } from '../delivery/history/notes.js';
 import { openHistory } from '../delivery/history/open-history.js';
 import { isSameLog } from '../delivery/history/spans.js';
 import type { SessionOptions } from '../delivery/session/session.js';
-import { inLog } from '../support/position.js';
+import { inLog, repairOf } from '../support/position.js';
 import { decodeProgress, recordsOf } from '../support/progress.js';
 
 export type Ownership = Required<
@@ -86,6 +86,7 @@ async function claimDeadLetters(request: ClaimRequest): Promise<ClaimedTable | n
     relation: await relationOfDeadLetters(request, claimed),
     compare: (a: string, b: string): number => stream.compare(a, b),
     signal,
+    plan: repairOf(stream.offset.watermark)?.plan,
   };
   if (!(await moveEarlierDeadLetters(claimed.store, change))) return claimed;
   return unlessFenced(await claimTable(config, stream.offset));

@@ -78,6 +78,7 @@ export class Client {
         handle: (event: OutboxEvent) => (name === PIPELINE ? this.#handle(event) : this.#note(name, event)),
         handlers: { rebuild: (event: OutboxEvent) => this.#rebuild(event) },
         onFailure: setup.onFailure,
+        ...(setup.overflows && { maxPerKey: 2 }),
         onUndeliverable: 'park',
         breaker: false,
         parking: { poll: 250 },

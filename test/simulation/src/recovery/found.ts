@@ -27,6 +27,18 @@ export const found: readonly { readonly name: string; readonly scenario: Recover
     ),
   },
   {
+    name: 'a repair stored the events that a held key had in memory behind those that had overflowed',
+    scenario: scenario(
+      1,
+      { log: 'binlog', onGap: 'repair', overflows: true },
+      {
+        commits: [commit(100, 'a'), commit(1_400, 'ccc'), commit(1_450, 'c'), commit(1_700, 'c')],
+        faults: [{ at: 2_400, kind: 'purge log', down: 0, lag: 800 }],
+        commands: [{ at: 202, kind: 'hold', key: 'c', lasts: 2_500 }],
+      },
+    ),
+  },
+  {
     name: 'a repair repeated an unrecorded event, and the purged log did not repeat the next one of its key',
     scenario: scenario(
       138,
@@ -913,6 +925,149 @@ export const found: readonly { readonly name: string; readonly scenario: Recover
           { at: 3707, kind: 'purge log', lag: 600, down: 0 },
         ],
         commands: [{ at: 3921, kind: 'prune' }],
+      },
+    ),
+  },
+  {
+    name: 'a repair stored a repeated event behind the recorded dead letter that had followed it',
+    scenario: scenario(
+      7000111,
+      { log: 'binlog' },
+      {
+        commits: [
+          {
+            at: 1107,
+            rows: [
+              { key: 'c', fate: 'ok' },
+              { key: 'c', fate: 'unreadable' },
+            ],
+          },
+        ],
+        faults: [
+          { at: 1758, kind: 'failover', down: 600, lag: 150 },
+          { at: 2770, kind: 'purge log', lag: 60, down: 0 },
+        ],
+        commands: [{ at: 1310, kind: 'hold', key: 'c', lasts: 2500 }],
+      },
+    ),
+  },
+  {
+    name: 'a repair repeated an event after the offset was lost, and not its dead letter',
+    scenario: scenario(
+      7001051,
+      { log: 'binlog', slowest: 400 },
+      {
+        commits: [commit(501, 'ba'), commit(636, 'A'), commit(1464, 'cC')],
+        faults: [
+          { at: 1238, kind: 'prepared failover', down: 600, lag: 600 },
+          { at: 2393, kind: 'lose offsets', down: 600 },
+          { at: 3146, kind: 'lose log', down: 50 },
+        ],
+      },
+    ),
+  },
+  {
+    name: 'a plan that never ran hid that another had finished at the same gap',
+    scenario: scenario(
+      21049,
+      { log: 'slot', onGap: 'repair', standby: true, slowest: 400 },
+      {
+        commits: [commit(2364, 'bAb'), commit(3789, 'a')],
+        faults: [
+          { at: 2950, kind: 'lose log', down: 0 },
+          { at: 3253, kind: 'lose log', down: 0 },
+          { at: 3507, kind: 'lose log', down: 50 },
+        ],
+      },
+    ),
+  },
+  {
+    name: 'a fork on a new cluster made the spans of the old one void',
+    scenario: scenario(
+      7006511,
+      { log: 'binlog', sharedStore: true },
+      {
+        commits: [commit(1011, 'bC')],
+        faults: [
+          { at: 835, kind: 'move', down: 50 },
+          { at: 1136, kind: 'failover', down: 0, lag: 150 },
+        ],
+      },
+    ),
+  },
+  {
+    name: 'an offset was moved back over a skipped event of a parked key',
+    scenario: scenario(
+      22207,
+      { log: 'binlog' },
+      {
+        commits: [
+          {
+            at: 373,
+            rows: [
+              { key: 'b', fate: 'ok' },
+              { key: 'c', fate: 'poison' },
+            ],
+          },
+          commit(470, 'c'),
+          commit(753, 'c'),
+        ],
+        commands: [
+          { at: 420, kind: 'offset forward' },
+          { at: 1387, kind: 'offset back' },
+        ],
+      },
+    ),
+  },
+  {
+    name: 'an offset was moved back over a repaired event of a parked key',
+    scenario: scenario(
+      7006456,
+      { log: 'binlog', sharedStore: true, oldRows: 2 },
+      {
+        commits: [commit(2824, 'ac'), commit(3223, 'C'), commit(3691, 'C')],
+        faults: [
+          { at: 1835, kind: 'move', down: 50 },
+          { at: 2112, kind: 'prepared failover', down: 50, lag: 20 },
+        ],
+        commands: [
+          { at: 2323, kind: 'prune' },
+          { at: 2505, kind: 'offset back' },
+        ],
+      },
+    ),
+  },
+  {
+    name: 'a row that was never recorded was truncated after a fork',
+    scenario: scenario(
+      7000750,
+      { log: 'binlog', sharedStore: true, failingCalls: 0.02 },
+      {
+        commits: [commit(265, 'c'), commit(426, 'bc')],
+        faults: [
+          { at: 440, kind: 'failover', down: 0, lag: 150 },
+          { at: 2418, kind: 'reuse ids', down: 50 },
+        ],
+      },
+    ),
+  },
+  {
+    name: 'only lost commits showed that rows were truncated',
+    scenario: scenario(
+      7004669,
+      { log: 'binlog' },
+      {
+        commits: [
+          commit(1346, 'ab'),
+          commit(1355, 'b'),
+          commit(1386, 'C'),
+          commit(1499, 'cc'),
+          commit(2561, 'a'),
+        ],
+        faults: [
+          { at: 1363, kind: 'failover', down: 0, lag: 600 },
+          { at: 1425, kind: 'reuse ids', down: 50 },
+        ],
       },
     ),
   },

@@ -78,10 +78,11 @@ export async function replay(world: World, command: ReplayCommand): Promise<Outc
   return outcome;
 }
 
-/** The row was never recorded, its part of the log was lost or skipped, and nothing shows its deletion. */
+/** The row was never recorded, its part of the log was lost, given up or skipped, and nothing shows its deletion. */
 function isTraceless(world: World, row: Row): boolean {
   const { hasLostLog, wasOffsetSet } = world.faults;
-  if (!(hasLostLog || wasOffsetSet) || world.isInTable(row) || world.showsDeletions()) return false;
+  const hasGap = hasLostLog || wasOffsetSet || world.discarded.size > 0;
+  if (!hasGap || world.isInTable(row) || world.showsDeletions()) return false;
   const isRecorded = world.store.history
     .all(PIPELINE)
     .some(({ position }) => position === positionOf(row.point));

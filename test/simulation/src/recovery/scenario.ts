@@ -78,6 +78,8 @@ export interface Setup {
   /** Rows in the table before the first start. */
   readonly oldRows: number;
   readonly onFailure: 'park' | 'skip';
+  /** A key with two events in memory overflows to the dead-letter table. */
+  readonly overflows: boolean;
   readonly onReplayStart: boolean;
   readonly onGap: 'stop' | 'repair';
   /** A second process of the pipeline stands by. */
@@ -101,6 +103,7 @@ export const PLAIN_SETUP: Omit<Setup, 'log'> = {
   samePayloads: false,
   oldRows: 0,
   onFailure: 'park',
+  overflows: false,
   onReplayStart: false,
   onGap: 'stop',
   standby: false,
@@ -117,7 +120,7 @@ const SPAN = 4_000;
 export function recoveryScenarioOf(seed: number): RecoveryScenario {
   const random = new Random(seed ^ 0x7ec0);
   const gaps = new Random(seed ^ 0x6a95);
-  const setup = drawSetup(random, gaps);
+  const setup = { ...drawSetup(random, gaps), overflows: new Random(seed ^ 0x0f10).chance(0.15) };
   const faults = times(random.pick([0, 1, 1, 1, 2, 2, 3, 4]), () => drawFault(random, setup));
   if (setup.onGap === 'repair') faults.push(...drawLostLogs(gaps, faults));
   const commands = times(random.between(0, 4), () => ({
@@ -168,7 +171,7 @@ function drawPurge(random: Random): Pick<RecoveryScenario, 'commits' | 'faults' 
   };
 }
 
-function drawSetup(random: Random, gaps: Random): Setup {
+function drawSetup(random: Random, gaps: Random): Omit<Setup, 'overflows'> {
   const onGap = gaps.chance(0.35) ? 'repair' : 'stop';
   return {
     onGap,

@@ -1,4 +1,4 @@
-import { SNAPSHOT_PREFIX, StrandlineError, type Logger } from '@strandline/core';
+import { SNAPSHOT_PREFIX, StrandlineError, type HistoryEntry, type Logger } from '@strandline/core';
 import type { Pipeline } from '@strandline/pipeline';
 import { MemorySqlStore } from '@strandline/test-kit/memory-sql-store';
 import { Random } from '@strandline/test-kit/random';
@@ -265,9 +265,10 @@ export class World implements Facts {
 
   showsDeletions(): boolean {
     const { table } = this.database.contents;
-    return (
-      this.scenario.setup.deletesRows || this.store.history.all(PIPELINE).some(({ id }) => !table.has(id))
-    );
+    const isVoid = ({ id, transaction }: HistoryEntry): boolean =>
+      [...this.discarded].some((row) => row.id === id && row.transaction === transaction.id);
+    const entries = this.store.history.all(PIPELINE);
+    return this.scenario.setup.deletesRows || entries.some((entry) => !table.has(entry.id) && !isVoid(entry));
   }
 
   isDisguised({ id, n }: Row): boolean {

@@ -1,6 +1,6 @@
 import type { DeadLetter, DeadLetterStore, LogRelation, Position } from '@strandline/core';
 import type { Compare } from '../history/spans.js';
-import { EARLIER_LOG, isLogPosition, precedesLog } from '../../support/position.js';
+import { EARLIER_LOG, isLogPosition, precedesLog, repairOf } from '../../support/position.js';
 
 /** Pages are small, because dead letters are read with their payloads. */
 const PAGE = 100;
@@ -31,6 +31,8 @@ interface LogChange {
   readonly relation: LogRelation;
   readonly compare: Compare;
   readonly signal: AbortSignal;
+  /** The plan of the repair that begins the new log. A position in it is of that log already. */
+  readonly plan?: string | undefined;
 }
 
 /**
@@ -41,11 +43,12 @@ interface LogChange {
  */
 export async function moveEarlierDeadLetters(
   store: DeadLetterStore,
-  { pipeline, relation, compare, signal }: LogChange,
+  { pipeline, relation, compare, signal, plan }: LogChange,
 ): Promise<boolean> {
   if (relation.kind === 'same' || store.reposition === undefined) return false;
   const isGone = (position: Position): boolean =>
     !precedesLog(position) &&
+    (plan === undefined || repairOf(position)?.plan !== plan) &&
     (relation.kind === 'unrelated' || (isLogPosition(position) && compare(position, relation.at) > 0));
   let hasMoved = false;
   for await (const letters of deadLetterPages(store, pipeline, signal)) {

@@ -1,6 +1,6 @@
 import type { Position } from '@strandline/core';
 import { gapName, type Doubt, type GapNote } from '../../delivery/history/notes.js';
-import { hasExpired, hasFinished, planOf } from '../../delivery/history/spans.js';
+import { hasExpired, planOf, reachesLog } from '../../delivery/history/spans.js';
 import type { Step } from '../../delivery/history/sequence.js';
 import type { Timeline } from '../../delivery/history/timeline.js';
 import type { BaselineList } from '../repair/baseline.js';
@@ -35,7 +35,7 @@ export type GapState = 'open' | 'planned' | 'repaired' | 'doubtful' | 'unrecorde
  */
 export function stateOf(
   timeline: Timeline,
-  { span }: Step,
+  { span, generation, start }: Step,
   among: readonly Step[] = timeline.steps,
 ): GapState {
   const note = timeline.notes.gaps.get(gapName(span));
@@ -46,11 +46,15 @@ export function stateOf(
   if (noted !== 'repaired') return noted;
   if (hasExpired(span)) return 'planned';
   if (note?.plan === null) return 'repaired';
-  // Two plans can have the rows. Repair A begins this span, and is interrupted. A second look plans repair B, which rewrites the
-  // note and then fails before it moves the offset. A finishes after all, and the note names a plan that never ran.
-  const spans = among.map((step) => step.span);
-  const plans = [note?.plan, planOf(span)];
-  return plans.some((plan) => typeof plan === 'string' && hasFinished(spans, plan)) ? 'repaired' : 'planned';
+  // The note names the plan that was made last, which may never have run: a second process can rewrite the note, and then find
+  // that the first has moved the offset. A repair that has finished at the end of the gap has its rows too.
+  const isAtEnd = (other: Step): boolean =>
+    other.span.id >= span.id && other.generation === generation && other.start === start;
+  const hasRows = (other: Step): boolean => {
+    const plan = planOf(other.span);
+    return plan !== null && reachesLog(other.span) && (plan === note?.plan || isAtEnd(other));
+  };
+  return among.some(hasRows) ? 'repaired' : 'planned';
 }
 
 /** A gap behind the saved offset, whose rows no repair has looked for. */

@@ -3,6 +3,7 @@ import { moveEarlierDeadLetters } from '../../delivery/checkpoint/earlier-dead-l
 import { relationTo } from '../../delivery/history/generations.js';
 import { HistoryNotes } from '../../delivery/history/notes.js';
 import { claimHistory } from '../../delivery/history/open-history.js';
+import { isSameLog } from '../../delivery/history/spans.js';
 import { RepairPlan } from '../repair/plan.js';
 import { PipelineError } from '../../support/errors.js';
 import { IdJoin } from '../../support/id-join.js';
@@ -11,7 +12,8 @@ import { replacing } from '../../support/progress.js';
 import { Comparison, type Compared, type Restarted } from './comparison.js';
 import { loadBaseline, loadOffset, type CheckedOffset, type VerifyContext } from './context.js';
 import { distinct } from '../coverage/gaps.js';
-import { lettersAcross, recordedRanges } from './repeats.js';
+import { ParkedKeys } from './parked-keys.js';
+import { recordedRanges } from './recorded-ranges.js';
 import { readRemainingLog, type RemainingLog } from './remaining-log.js';
 import type { MissingRow, VerifyOptions, VerifyReport } from './report.js';
 
@@ -113,13 +115,15 @@ export async function planRepair(
       await approve(compared, comparison, true);
     }
     const at = { plan: plan.id, row: 0, log: resume.watermark };
+    const parked = await ParkedKeys.read(context, at.log);
     // Even an empty plan runs: the session that it needs records the new start in the history.
-    const rows = await plan.write(plannedIds(comparison, expected, await lettersAcross(context, at.log)));
+    const rows = await plan.write(plannedIds(comparison, expected, parked));
     const { pending } = await expected.join(context.signal);
     const completed = rows === 0 ? resume.completed : await recordedRanges(context, resume);
     await context.confirmLock();
     await noteRepaired(context, compared, plan.id);
     if (pending < expected.rows) await plan.noteDeletedRows(false);
+    await parked.place(at);
     await plan.finish(rows);
     mayBeUsed = true;
     await planned?.(rows, log.offset.watermark);
@@ -150,20 +154,18 @@ function deliverableIds(rows: readonly MissingRow[]): string[] {
   return rows.filter(({ undeliverable }) => undeliverable === null).map(({ id }) => id);
 }
 
-/** @param across by key, the rows that must follow if the key has a missing one */
 async function* plannedIds(
   comparison: Comparison,
   expected: IdJoin,
-  across: ReadonlyMap<string, readonly string[]>,
+  parked: ParkedKeys,
 ): AsyncGenerator<readonly string[]> {
-  const keys = new Set<string>();
   for await (const rows of comparison.missing()) {
     const ids = deliverableIds(rows);
     await expected.addKnown('pending', ids);
-    for (const { key } of rows) if (key !== null && across.has(key)) keys.add(key);
+    parked.add(rows.filter(({ undeliverable }) => undeliverable === null));
     yield ids;
   }
-  for (const key of keys) yield across.get(key) ?? [];
+  yield parked.repeated();
 }
 
 /**
@@ -191,7 +193,9 @@ async function changeLog(
       identity: resume.identity,
       compare,
       marks: [inLog(offset)],
-      relationTo: (): Promise<LogRelation> => Promise.resolve(relation),
+      // A store that has gone back may still be on the log before the offset's.
+      relationTo: ({ identity }): Promise<LogRelation> =>
+        Promise.resolve(isSameLog(identity, offset.identity, 'any') ? relation : { kind: 'unrelated' }),
     },
   );
   return resume;

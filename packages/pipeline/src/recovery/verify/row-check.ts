@@ -15,8 +15,19 @@ import type { Timeline } from '../../delivery/history/timeline.js';
 import { AlreadySettled } from '../../delivery/session/already-settled.js';
 import { rowsWithIds } from '../../support/current-rows.js';
 import { inLog } from '../../support/position.js';
+import { UNKNOWN_KEY } from '../../support/undeliverable.js';
 import type { OpenGap } from '../coverage/gaps.js';
 import type { CheckedOffset, VerifyContext } from './context.js';
+import type { WaitingLetter } from './parked-keys.js';
+
+/** The facts about a log that does not continue the saved offset. */
+export interface LostLog {
+  readonly offset: CheckedOffset;
+  /** The waiting dead letters by their events' ids. */
+  readonly waiting: ReadonlyMap<string, WaitingLetter>;
+  /** The ids of the events that were read and, as far as the history knows, never settled. */
+  readonly pending: ReadonlySet<string>;
+}
 
 /**
  * After a gap, an id alone does not show that its row was delivered: a new row may have taken the id of an old one. This reads
@@ -37,17 +48,13 @@ export class RowCheck {
   readonly #contentsChangedAt: string;
   readonly #context: VerifyContext;
   readonly #timeline: Timeline;
-  readonly #lostAfter: CheckedOffset | null;
+  readonly #lost: LostLog | null;
+  /** The keys with a recorded event that a repair will store behind their dead letters. */
+  readonly #repairedKeys = new Set<string>();
   #unsettled: ReadonlySet<string> = new Set();
 
-  /** @param lostAfter the saved offset, if the log does not continue it */
-  constructor(
-    context: VerifyContext,
-    timeline: Timeline,
-    gaps: readonly OpenGap[],
-    lostAfter: CheckedOffset | null,
-  ) {
-    this.#lostAfter = lostAfter;
+  constructor(context: VerifyContext, timeline: Timeline, gaps: readonly OpenGap[], lost: LostLog | null) {
+    this.#lost = lost;
     this.#firstGap = Math.min(...gaps.map(({ span, isCovered }) => (isCovered ? Infinity : span)));
     this.#contentsChangedAt = timeline.notes.contentsChangedAt(context.config.source.keyMapping);
     this.#context = context;
@@ -126,22 +133,30 @@ export class RowCheck {
   }
 
   /**
-   * Tells the events of a step that the lost log would have delivered again, although the history has them as settled. That is so
-   * after the offset has gone back. If a key had repeated only its first events by then, it would otherwise end on an old one.
-   * Where a store has lost writes, the offset is a bare checkpoint, which nothing was repeated from yet, and the history decides.
+   * Tells the events of a step that a repair of the lost log must deliver although the history has them as settled, because their
+   * key would otherwise end on an older event. To be asked for each entry, in order.
+   *
+   * - The log would have repeated it, because the offset has gone back. Where a store has lost writes, the offset is a bare
+   *   checkpoint, from which nothing was repeated yet, and the history decides.
+   * - It is a dead letter, and the repair stores an earlier event of its key behind it.
    */
   #owedIn({ span, generation, isTable }: Step): (entry: HistoryEntry) => boolean {
+    if (this.#lost === null) return () => false;
     const { steps, compare } = this.#timeline;
-    const offset = this.#lostAfter;
+    const { offset, waiting } = this.#lost;
     const isOfOffset =
-      offset?.behind === null &&
+      offset.behind === null &&
       generation === steps.at(-1)?.generation &&
       isSameLog(span.identity, offset.identity, 'any') &&
       // An operator may have set it in a newer generation, which has no span yet.
       (generation === 0 || offset.progress.isCommitted);
-    if (!isOfOffset || isTable) return () => false;
-    const settled = new AlreadySettled(inLog(offset), compare);
-    return ({ position }) => settled.lookUp(position) === 'new';
+    const settled = isOfOffset && !isTable ? new AlreadySettled(inLog(offset), compare) : null;
+    return ({ id, key, position }) => {
+      const isRepeated = settled?.lookUp(position) === 'new';
+      if (key !== UNKNOWN_KEY && (isRepeated || (this.#unsettled.has(id) && waiting.has(id))))
+        this.#repairedKeys.add(key);
+      return isRepeated || (waiting.has(id) && this.#repairedKeys.has(key));
+    };
   }
 
   async #matching(

@@ -1,22 +1,14 @@
-import {
-  isUndeliverable,
-  type OffsetChange,
-  type OutboxEvent,
-  type Position,
-  type PositionRange,
-} from '@strandline/core';
-import { deadLetterPages } from '../../delivery/checkpoint/earlier-dead-letters.js';
+import { isUndeliverable, type OffsetChange, type OutboxEvent, type PositionRange } from '@strandline/core';
 import { logSpans, type Compare } from '../../delivery/history/spans.js';
 import { AlreadySettled } from '../../delivery/session/already-settled.js';
-import { isLogPosition } from '../../support/position.js';
 import { eventsUntil } from '../repair/unread-ids.js';
 import type { VerifyContext } from './context.js';
 
 /*
- * The offset and the dead letters are saved more often than the history, so after a crash they know of a few more settled events.
+ * The offset is saved more often than the history, so after a crash it knows of a few more settled events.
  * A repair goes by the history, and repeats those of them that precede the log. A key must then also repeat whatever followed
  * them. Suppose that its events 1 and 2 were settled just before the crash, and the binlog now begins between the two. If event 2
- * stayed settled, the key would see 1, 2, 1. This file has one function for each way in which event 2 can stay settled.
+ * stayed settled, the key would see 1, 2, 1.
  */
 
 /** The settled ranges that an offset may keep: those before the first event that it has as settled and the history does not. */
@@ -50,28 +42,4 @@ export async function recordedRanges(
     }
   }
   return completed;
-}
-
-/**
- * For each key with waiting dead letters on both sides of the log's start, the ids of those after it, in commit order. The key's
- * missing rows are stored behind them, and the log does not store an event twice, so the repair itself has to repeat them.
- */
-export async function lettersAcross(
-  { source, deadLetters, pipeline, signal, log }: VerifyContext,
-  start: Position,
-): Promise<ReadonlyMap<string, readonly string[]>> {
-  const state = await source.inspect({ pipeline, signal, log });
-  const parked = new Set<string>();
-  const later: Pick<OutboxEvent, 'id' | 'key' | 'position'>[] = [];
-  for await (const letters of deadLetterPages(deadLetters, pipeline, signal)) {
-    for (const { event } of letters.filter((letter) => letter.state === 'waiting')) {
-      const { id, key, position } = event;
-      if (isLogPosition(position) && state.compare(position, start) > 0) later.push({ id, key, position });
-      else parked.add(key);
-    }
-  }
-  const ids = new Map([...parked].map((key) => [key, [] as string[]]));
-  for (const { id, key } of later.sort((a, b) => state.compare(a.position, b.position)))
-    ids.get(key)?.push(id);
-  return ids;
 }

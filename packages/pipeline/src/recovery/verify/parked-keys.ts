@@ -1,0 +1,125 @@
+import type { DeadLetter, Position } from '@strandline/core';
+import { deadLetterPages } from '../../delivery/checkpoint/earlier-dead-letters.js';
+import { isLogPosition, repairPosition, type RepairPosition } from '../../support/position.js';
+import type { VerifyContext } from './context.js';
+import type { MissingRow } from './report.js';
+
+/** The part of a waiting dead letter that a repair needs. */
+export interface WaitingLetter extends Pick<DeadLetter, 'id' | 'reason'> {
+  readonly key: string;
+  readonly position: Position;
+}
+
+/** By the ids of their events, in the order in which they were stored. */
+export async function waitingLetters({
+  deadLetters,
+  pipeline,
+  signal,
+}: VerifyContext): Promise<ReadonlyMap<string, WaitingLetter>> {
+  const waiting = new Map<string, WaitingLetter>();
+  for await (const letters of deadLetterPages(deadLetters, pipeline, signal))
+    for (const { id, reason, state, event } of letters)
+      if (state === 'waiting')
+        waiting.set(event.id, { id, reason, key: event.key, position: event.position });
+  return waiting;
+}
+
+interface ParkedKey {
+  /** The event id of its first dead letter. */
+  readonly first: string;
+  /** Its dead letters that the remaining log has too. */
+  readonly inLog: { readonly id: string; readonly position: Position }[];
+  /** Its planned rows that were read and never settled, with their numbers in the plan. */
+  readonly unsettled: Map<string, number>;
+  /** It has planned rows that are stored behind its dead letters. */
+  isAppendedTo: boolean;
+}
+
+/**
+ * Keeps the order of the keys that are parked before the log continues. A repair's rows are stored behind such a key's dead
+ * letters, which is right for the rows of the gap itself. Two other kinds of row need more:
+ *
+ * - When a held or slow key overflows, its oldest events stay in memory. If the log is lost then, they must still run first.
+ *   A key counts as parked from the position of its first dead letter, so that one is given a position after those rows.
+ * - After a crash, the repair repeats rows that were settled and not yet recorded. The dead letters that followed them must be
+ *   repeated too. The remaining log does not do that, because an event is stored only once, so they are added to the plan.
+ */
+export class ParkedKeys {
+  readonly #context: VerifyContext;
+  readonly #waiting: ReadonlyMap<string, WaitingLetter>;
+  readonly #pending: ReadonlySet<string>;
+  readonly #keys = new Map<string, ParkedKey>();
+  #rows = 0;
+
+  /** @param start the log continues after this position */
+  static async read(context: VerifyContext, start: Position): Promise<ParkedKeys> {
+    const { source, history, pipeline, signal, log } = context;
+    const state = await source.inspect({ pipeline, signal, log });
+    const waiting = await waitingLetters(context);
+    const parked = new ParkedKeys(context, waiting, new Set(await history.pendingIds(pipeline)));
+    const isInLog = (position: Position): boolean =>
+      isLogPosition(position) && state.compare(position, start) > 0;
+    for (const [first, { key, position }] of waiting)
+      if (!isInLog(position) && !parked.#keys.has(key))
+        parked.#keys.set(key, { first, inLog: [], unsettled: new Map(), isAppendedTo: false });
+    for (const [id, { key, position }] of waiting)
+      if (isInLog(position)) parked.#keys.get(key)?.inLog.push({ id, position });
+    for (const { inLog } of parked.#keys.values())
+      inLog.sort((a, b) => state.compare(a.position, b.position));
+    return parked;
+  }
+
+  private constructor(
+    context: VerifyContext,
+    waiting: ReadonlyMap<string, WaitingLetter>,
+    pending: ReadonlySet<string>,
+  ) {
+    this.#context = context;
+    this.#waiting = waiting;
+    this.#pending = pending;
+  }
+
+  /** Takes the plan's rows, in order. */
+  add(rows: readonly MissingRow[]): void {
+    for (const { id, key } of rows) {
+      this.#rows += 1;
+      const parked = key === null ? undefined : this.#keys.get(key);
+      if (parked === undefined) continue;
+      if (this.#pending.has(id) && !this.#waiting.has(id)) parked.unsettled.set(id, this.#rows);
+      else parked.isAppendedTo = true;
+    }
+  }
+
+  /** The ids with which the plan must end. */
+  repeated(): readonly string[] {
+    return [...this.#keys.values()].flatMap(({ isAppendedTo, inLog }) =>
+      isAppendedTo ? inLog.map(({ id }) => id) : [],
+    );
+  }
+
+  /**
+   * Moves the first dead letter of each key behind the unsettled rows that precede it. The table says which those are, because
+   * the history of a key that has waited until its log expired may have expired too.
+   */
+  async place(plan: RepairPosition): Promise<void> {
+    const { outbox, deadLetters, pipeline } = this.#context;
+    const keys = [...this.#keys.values()].filter(({ unsettled }) => unsettled.size > 0);
+    if (keys.length === 0) return;
+    const keyOf = new Map(
+      keys.flatMap((key) => [key.first, ...key.unsettled.keys()].map((id) => [id, key] as const)),
+    );
+    const lastRows = new Map<ParkedKey, number>();
+    const moves: { readonly letter: string; readonly row: number }[] = [];
+    for await (const ids of outbox.scan('insertion')) {
+      for (const id of ids) {
+        const key = keyOf.get(id);
+        if (key === undefined) continue;
+        const [row, last, letter] = [key.unsettled.get(id), lastRows.get(key), this.#waiting.get(id)];
+        if (row !== undefined) lastRows.set(key, row);
+        else if (last !== undefined && letter !== undefined) moves.push({ letter: letter.id, row: last + 1 });
+      }
+    }
+    for (const { letter, row } of moves)
+      await deadLetters.reposition?.(pipeline, [letter], repairPosition({ ...plan, row }));
+  }
+}
