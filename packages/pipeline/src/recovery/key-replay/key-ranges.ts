@@ -1,7 +1,7 @@
 import type { LogReader, OutboxEvent, OutboxReader, Position } from '@strandline/core';
 import { ROWS_PER_QUERY } from '../../delivery/history/restore.js';
 import type { Timeline } from '../../delivery/history/timeline.js';
-import { PipelineError, problemOf } from '../../support/errors.js';
+import { problemOf, type PipelineError } from '../../support/errors.js';
 import { inSnapshotError, sentenceOf } from '../replay/incomplete.js';
 import { isEvent, referencesAt, rowError } from '../replay/older-rows.js';
 import type { OpenReplayRequest } from '../replay/open-replay.js';

@@ -1,6 +1,6 @@
 import { isUndeliverable, type OutboxEvent, type OutboxReader, type RowReference } from '@strandline/core';
 import { ROWS_PER_QUERY } from '../../delivery/history/restore.js';
-import { Timeline } from '../../delivery/history/timeline.js';
+import type { Timeline } from '../../delivery/history/timeline.js';
 import { PipelineError } from '../../support/errors.js';
 import { IdJoin } from '../../support/id-join.js';
 import { referenceOf } from '../../support/current-rows.js';
