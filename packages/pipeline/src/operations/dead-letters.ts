@@ -16,6 +16,7 @@ import {
 import { PipelineError } from '../support/errors.js';
 import type { EventName } from '../support/handled-events.js';
 import { sum, sumFields } from '../support/sums.js';
+import { pages } from '../support/pages.js';
 import type { OperationsContext } from './context.js';
 
 /** A `DeadLetterFilter` whose `olderThan` may have a unit. */
@@ -209,16 +210,14 @@ async function idsByKey(
   filter: DeadLetterQuery,
 ): Promise<Map<string, { id: string; place: number }[]>> {
   const keys = new Map<string, { id: string; place: number }[]>();
-  for (let after: string | null = null; ;) {
-    const page = await client.list(filter, { after });
+  for await (const page of pages((after) => client.list(filter, { after }))) {
     for (const { id, place, event } of page) {
       const known = keys.get(event.key);
       if (known === undefined) keys.set(event.key, [{ id, place }]);
       else known.push({ id, place });
-      after = id;
     }
-    if (page.length === 0) return keys;
   }
+  return keys;
 }
 
 function filterOf({ olderThan, ...rest }: DeadLetterQuery): DeadLetterFilter {
@@ -231,20 +230,18 @@ function overviewOf(client: DeadLetterStoreClient): DeadLetterOverview {
     client.overview ?? {
       parkedKeys: async (pipeline) => (await client.counts(pipeline)).keys,
       async failures(pipeline, first) {
-        for (let after = first; ;) {
-          const page = await client.list(pipeline, { state: 'waiting' }, { after, limit: PAGE });
+        for await (const page of pages(listing(client, pipeline, { state: 'waiting' }), first)) {
           const failures = page.flatMap(failureOf);
-          if (failures.length > 0 || page.length === 0) return failures;
-          after = page.at(-1)?.id ?? null;
+          if (failures.length > 0) return failures;
         }
+        return [];
       },
       async findKey(pipeline, _prefix, matches) {
-        for (let after: string | null = null; ;) {
-          const page: readonly DeadLetter[] = await client.list(pipeline, {}, { after, limit: PAGE });
+        for await (const page of pages(listing(client, pipeline, {}))) {
           const found = page.find(({ event }) => matches(event.key));
-          if (found !== undefined || page.length === 0) return found?.event.key ?? null;
-          after = page.at(-1)?.id ?? null;
+          if (found !== undefined) return found.event.key;
         }
+        return null;
       },
     }
   );
@@ -257,18 +254,23 @@ async function listedOutcomes(
 ): Promise<DeadLetterOutcome[]> {
   const found: DeadLetterOutcome[] = [];
   for (const key of new Set(events.map((event) => event.key))) {
-    let after: string | null = null;
-    do {
-      const page: readonly DeadLetter[] = await client.list(pipeline, { key }, { after, limit: PAGE });
+    for await (const page of pages(listing(client, pipeline, { key }))) {
       for (const { event, state, reason } of page) {
         const waiting = reason === 'overflow' ? 'released' : 'parked';
         if (state !== 'handled')
           found.push({ key, id: event.id, outcome: state === 'waiting' ? waiting : 'skipped' });
       }
-      after = page.at(-1)?.id ?? null;
-    } while (after !== null);
+    }
   }
   return found;
+}
+
+function listing(
+  client: DeadLetterStoreClient,
+  pipeline: string,
+  filter: DeadLetterFilter,
+): (after: string | null) => Promise<readonly DeadLetter[]> {
+  return (after) => client.list(pipeline, filter, { after, limit: PAGE });
 }
 
 function failureOf({ id, event, failure }: DeadLetter): DeadLetterFailure[] {

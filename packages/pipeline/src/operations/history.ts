@@ -3,6 +3,7 @@ import { z } from 'zod';
 import type { HistoryConfig } from '../config/history.js';
 import { validated } from '../config/validation.js';
 import { isLogSpan } from '../delivery/history/spans.js';
+import { pages } from '../support/pages.js';
 import type { OperationsContext } from './context.js';
 import type { DeadLetterClient } from './dead-letters.js';
 
@@ -118,12 +119,8 @@ export class HistoryOperations implements HistoryClient {
 
   async #deadLetterStates(key: string): Promise<ReadonlyMap<string, RecordedEvent['state']>> {
     const states = new Map<string, RecordedEvent['state']>();
-    for (let after: string | null = null; ;) {
-      const page: Awaited<ReturnType<DeadLetterClient['list']>> =
-        (await this.#deadLetters?.list({ key }, { after, limit: 1_000 })) ?? [];
+    for await (const page of pages((after) => this.#deadLetters?.list({ key }, { after, limit: 1_000 })))
       for (const { event, state } of page) states.set(event.id, STATES[state]);
-      after = page.at(-1)?.id ?? null;
-      if (after === null) return states;
-    }
+    return states;
   }
 }

@@ -1,6 +1,7 @@
 import type { DeadLetter, DeadLetterStore, LogRelation, Position } from '@strandline/core';
 import type { Compare } from '../history/spans.js';
 import { EARLIER_LOG, isLogPosition, precedesLog, repairOf } from '../../support/position.js';
+import { pages } from '../../support/pages.js';
 
 /** Pages are small, because dead letters are read with their payloads. */
 const PAGE = 100;
@@ -13,14 +14,10 @@ export async function* deadLetterPages(
 ): AsyncGenerator<readonly DeadLetter[]> {
   const client = store.desk();
   try {
-    for (let after: string | null = null; ;) {
+    yield* pages((after) => {
       signal.throwIfAborted();
-      const letters = await client.list(pipeline, {}, { after, limit: PAGE });
-      const last = letters.at(-1);
-      if (last === undefined) return;
-      yield letters;
-      after = last.id;
-    }
+      return client.list(pipeline, {}, { after, limit: PAGE });
+    });
   } finally {
     await client.close();
   }

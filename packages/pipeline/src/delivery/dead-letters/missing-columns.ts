@@ -1,5 +1,6 @@
 import type { Logger } from '@strandline/core';
 import { errorFields } from '../../support/error-fields.js';
+import { pages } from '../../support/pages.js';
 import type { ClaimedTable } from './table.js';
 import { needsRow } from './undeliverable-letters.js';
 
@@ -18,18 +19,17 @@ export async function retryMissingColumns(
   const client = store.desk();
   const seen = new Set<string>();
   try {
-    for (let after: string | null = null; ;) {
-      const page = await client.list(fence.pipeline, MISSING_COLUMN, { after, limit: PAGE });
-      for (const { id, event } of page) {
+    for await (const page of pages((after) =>
+      client.list(fence.pipeline, MISSING_COLUMN, { after, limit: PAGE }),
+    )) {
+      for (const { event } of page) {
         if (signal.aborted) return;
-        after = id;
         if (seen.has(event.key)) continue;
         seen.add(event.key);
         const [first] = await store.read(fence, event.key, 1);
         if (first !== undefined && needsRow(first))
           await client.retry(fence.pipeline, { key: event.key, state: 'waiting' });
       }
-      if (page.length === 0) return;
     }
   } catch (error) {
     if (!signal.aborted) log.warn({ err: errorFields(error) }, 'cannot retry the rows that lacked a column');

@@ -9,6 +9,7 @@ import {
 } from '@strandline/core';
 import { storedAs, type PipelineConfig } from '../../config/config.js';
 import { errorFields } from '../../support/error-fields.js';
+import { pages } from '../../support/pages.js';
 
 const PAGE = 200;
 
@@ -37,14 +38,13 @@ export async function* recomputeKeys(request: RecomputeRequest): AsyncGenerator<
   const client = store.desk();
   let reader: OutboxReader | null = outbox ?? null;
   try {
-    for (let after: string | null = null; ;) {
+    for await (const page of pages((after) =>
+      client.list(storedAs(config), { state: 'waiting' }, { after, limit: PAGE }),
+    )) {
       signal.throwIfAborted();
-      const page = await client.list(storedAs(config), { state: 'waiting' }, { after, limit: PAGE });
-      if (page.length === 0) return;
       const rows = (await reader?.read(page.map(({ event }) => event)).catch(unreadable)) ?? null;
       if (rows === null) reader = null;
       for (const [index, letter] of page.entries()) {
-        after = letter.id;
         // An event without a key is ordered with no other.
         if (!letter.event.key.startsWith('unordered:'))
           yield { letter, key: keyOf(rows?.[index] ?? null, letter) };

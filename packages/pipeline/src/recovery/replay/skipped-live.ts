@@ -1,15 +1,10 @@
-import type {
-  DeadLetter,
-  DeadLetterStoreClient,
-  HandlerContext,
-  Logger,
-  OutboxEvent,
-} from '@strandline/core';
+import type { DeadLetterStoreClient, HandlerContext, Logger, OutboxEvent } from '@strandline/core';
 import { storedAs, type PipelineConfig } from '../../config/config.js';
 import { BatchCallContext } from '../../delivery/engine/batch-context.js';
 import { eventsIn, type AnyHandler } from '../../delivery/engine/handlers.js';
 import { errorFields } from '../../support/error-fields.js';
 import { UNKNOWN_KEY } from '../../support/undeliverable.js';
+import { pages } from '../../support/pages.js';
 
 const PAGE = 1_000;
 /** The most dead letters that are cached, so that a key with many is not listed once for each. */
@@ -74,13 +69,10 @@ export class SkippedLive {
     // An event without a key holds up no other, live or here.
     const states = ['skipped', 'discarded', ...(key === UNKNOWN_KEY ? (['waiting'] as const) : [])] as const;
     for (const state of states) {
-      let after: string | null = null;
-      do {
-        const page: readonly DeadLetter[] =
-          (await this.#client?.list(storedAs(this.#config), { key, state }, { after, limit: PAGE })) ?? [];
+      for await (const page of pages((after) =>
+        this.#client?.list(storedAs(this.#config), { key, state }, { after, limit: PAGE }),
+      ))
         for (const { event } of page) this.#letters.add(nameOf(event));
-        after = page.at(-1)?.id ?? null;
-      } while (after !== null);
     }
   }
 

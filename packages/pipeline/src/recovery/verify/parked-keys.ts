@@ -5,30 +5,30 @@ import type { VerifyContext } from './context.js';
 import type { MissingRow } from './report.js';
 
 /** The part of a waiting dead letter that a repair needs. */
-export interface WaitingLetter extends Pick<DeadLetter, 'id' | 'reason'> {
+export interface WaitingLetter extends Pick<DeadLetter, 'id' | 'place' | 'reason'> {
   readonly key: string;
   readonly position: Position;
 }
 
-/** By the ids of their events, in the order in which they were stored. */
+/** By the ids of their events, each key's in their order. */
 export async function waitingLetters({
   deadLetters,
   pipeline,
   signal,
 }: VerifyContext): Promise<ReadonlyMap<string, WaitingLetter>> {
-  const waiting = new Map<string, WaitingLetter>();
+  const waiting: (readonly [string, WaitingLetter])[] = [];
   for await (const letters of deadLetterPages(deadLetters, pipeline, signal))
-    for (const { id, reason, state, event } of letters)
+    for (const { id, place, reason, state, event } of letters)
       if (state === 'waiting')
-        waiting.set(event.id, { id, reason, key: event.key, position: event.position });
-  return waiting;
+        waiting.push([event.id, { id, place, reason, key: event.key, position: event.position }]);
+  return new Map(waiting.sort(([, a], [, b]) => a.place - b.place));
 }
 
 interface ParkedKey {
   /** The event id of its first dead letter. */
   readonly first: string;
-  /** Its dead letters that the remaining log has too. */
-  readonly inLog: { readonly id: string; readonly position: Position }[];
+  /** The event ids of its dead letters that the remaining log has too. */
+  readonly inLog: string[];
   /** Its planned rows that were read and never settled, with their numbers in the plan. */
   readonly unsettled: Map<string, number>;
   /** It has planned rows that are stored behind its dead letters. */
@@ -59,13 +59,11 @@ export class ParkedKeys {
     const parked = new ParkedKeys(context, waiting, new Set(await history.pendingIds(pipeline)));
     const isInLog = (position: Position): boolean =>
       isLogPosition(position) && state.compare(position, start) > 0;
-    for (const [first, { key, position }] of waiting)
-      if (!isInLog(position) && !parked.#keys.has(key))
-        parked.#keys.set(key, { first, inLog: [], unsettled: new Map(), isAppendedTo: false });
-    for (const [id, { key, position }] of waiting)
-      if (isInLog(position)) parked.#keys.get(key)?.inLog.push({ id, position });
-    for (const { inLog } of parked.#keys.values())
-      inLog.sort((a, b) => state.compare(a.position, b.position));
+    for (const [id, { key, position }] of waiting) {
+      if (isInLog(position)) parked.#keys.get(key)?.inLog.push(id);
+      else if (!parked.#keys.has(key))
+        parked.#keys.set(key, { first: id, inLog: [], unsettled: new Map(), isAppendedTo: false });
+    }
     return parked;
   }
 
@@ -92,9 +90,7 @@ export class ParkedKeys {
 
   /** The ids with which the plan must end. */
   repeated(): readonly string[] {
-    return [...this.#keys.values()].flatMap(({ isAppendedTo, inLog }) =>
-      isAppendedTo ? inLog.map(({ id }) => id) : [],
-    );
+    return [...this.#keys.values()].flatMap(({ isAppendedTo, inLog }) => (isAppendedTo ? inLog : []));
   }
 
   /**
