@@ -39,6 +39,28 @@ export const found: readonly { readonly name: string; readonly scenario: Recover
     ),
   },
   {
+    name: 'a repair went on naming a start of the log that a failover had discarded',
+    scenario: scenario(
+      2,
+      { log: 'binlog' },
+      {
+        commits: [
+          commit(50, 'a'),
+          commit(700, 'c'),
+          commit(1_600, ''),
+          commit(1_610, ''),
+          commit(2_600, 'b'),
+        ],
+        faults: [{ at: 2_500, kind: 'failover', down: 0, lag: 1_000 }],
+        commands: [
+          { at: 100, kind: 'hold', key: 'c', lasts: 6_000 },
+          { at: 600, kind: 'offset forward' },
+          { at: 1_900, kind: 'repair', killAfter: 1_500 },
+        ],
+      },
+    ),
+  },
+  {
     name: 'a repair repeated an unrecorded event, and the purged log did not repeat the next one of its key',
     scenario: scenario(
       138,

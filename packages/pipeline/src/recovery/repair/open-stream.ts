@@ -1,7 +1,7 @@
 import type { Offset, OpenRequest, SourceStream } from '@strandline/core';
 import type { PipelineConfig } from '../../config/config.js';
 import { PipelineError } from '../../support/errors.js';
-import { inLog, repairOf } from '../../support/position.js';
+import { inLog, repairOf, repairPosition } from '../../support/position.js';
 import { planLost, RepairPlan } from './plan.js';
 import { RepairStream } from './repair-stream.js';
 
@@ -32,9 +32,13 @@ export async function openStream(
     },
   });
   const { claimed: offset } = last;
-  const after = repairOf(offset?.watermark);
-  if (offset === undefined || after === null) return stream;
+  const saved = repairOf(offset?.watermark);
+  if (offset === undefined || saved === null) return stream;
   try {
+    // The source goes back to a fork that has discarded no event. The next commit names the new timeline, on which the old
+    // position would lie behind events that were never read.
+    const { watermark: start } = stream.offset;
+    const after = stream.compare(start, saved.log) < 0 ? { ...saved, log: start } : saved;
     const { pipeline, signal, log } = request;
     const lists = config.deadLetters?.idLists?.();
     if (lists === undefined) throw planLost(after);
@@ -49,7 +53,12 @@ export async function openStream(
     const parks = config.onUndeliverable === 'park';
     const allowsIncomplete = config.startFrom?.allowIncomplete === true;
     const rows = { plan, size, outbox, after, log, parks, allowsIncomplete };
-    return new RepairStream({ ...rows, stream, offset, thenLog: !repairOnly });
+    return new RepairStream({
+      ...rows,
+      stream,
+      offset: { ...offset, watermark: repairPosition(after) },
+      thenLog: !repairOnly,
+    });
   } catch (error) {
     await stream.close();
     throw error;
