@@ -25,8 +25,7 @@ export async function waitingLetters({
 }
 
 interface ParkedKey {
-  /** The event id of its first dead letter. */
-  readonly first: string;
+  readonly first: WaitingLetter;
   /** The event ids of its dead letters that the remaining log has too. */
   readonly inLog: string[];
   /** Its planned rows that were read and never settled, with their numbers in the plan. */
@@ -59,10 +58,11 @@ export class ParkedKeys {
     const parked = new ParkedKeys(context, waiting, new Set(await history.pendingIds(pipeline)));
     const isInLog = (position: Position): boolean =>
       isLogPosition(position) && state.compare(position, start) > 0;
-    for (const [id, { key, position }] of waiting) {
+    for (const [id, letter] of waiting) {
+      const { key, position } = letter;
       if (isInLog(position)) parked.#keys.get(key)?.inLog.push(id);
       else if (!parked.#keys.has(key))
-        parked.#keys.set(key, { first: id, inLog: [], unsettled: new Map(), isAppendedTo: false });
+        parked.#keys.set(key, { first: letter, inLog: [], unsettled: new Map(), isAppendedTo: false });
     }
     return parked;
   }
@@ -99,23 +99,23 @@ export class ParkedKeys {
    */
   async place(plan: RepairPosition): Promise<void> {
     const { outbox, deadLetters, pipeline } = this.#context;
-    const keys = [...this.#keys.values()].filter(({ unsettled }) => unsettled.size > 0);
-    if (keys.length === 0) return;
-    const keyOf = new Map(
-      keys.flatMap((key) => [key.first, ...key.unsettled.keys()].map((id) => [id, key] as const)),
-    );
-    const lastRows = new Map<ParkedKey, number>();
-    const moves: { readonly letter: string; readonly row: number }[] = [];
+    const keyOf = new Map<string, ParkedKey>();
+    for (const key of this.#keys.values()) for (const id of key.unsettled.keys()) keyOf.set(id, key);
+    if (keyOf.size === 0) return;
+    const [lastRows, places] = [new Map<ParkedKey, number>(), new Map<ParkedKey, number>()];
     for await (const ids of outbox.scan('insertion')) {
       for (const id of ids) {
-        const key = keyOf.get(id);
+        const letter = this.#waiting.get(id);
+        const key = letter === undefined ? keyOf.get(id) : this.#keys.get(letter.key);
         if (key === undefined) continue;
-        const [row, last, letter] = [key.unsettled.get(id), lastRows.get(key), this.#waiting.get(id)];
-        if (row !== undefined) lastRows.set(key, row);
-        else if (last !== undefined && letter !== undefined) moves.push({ letter: letter.id, row: last + 1 });
+        const last = lastRows.get(key);
+        if (letter === undefined) lastRows.set(key, key.unsettled.get(id) ?? 0);
+        // A corrected row that has moved to the key is stored as an overflow, and can be older than the rows in memory.
+        else if (last !== undefined && (letter === key.first || key.first.reason === 'overflow'))
+          places.set(key, last + 1);
       }
     }
-    for (const { letter, row } of moves)
-      await deadLetters.reposition?.(pipeline, [letter], repairPosition({ ...plan, row }));
+    for (const [{ first }, row] of places)
+      await deadLetters.reposition?.(pipeline, [first.id], repairPosition({ ...plan, row }));
   }
 }
