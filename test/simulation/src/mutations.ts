@@ -694,8 +694,14 @@ const recovery: readonly Mutation[] = [
   {
     name: 'a restored checkpoint takes the timeline after a fork',
     file: 'pipeline/delivery/checkpoint/progress.js',
-    line: "if (relation?.kind !== 'forked')",
-    becomes: 'if (true)',
+    line: 'isDiscarded(config.source, opening, checkpoint)',
+    becomes: 'false',
+  },
+  {
+    name: 'every promotion counts as a fork before the checkpoint',
+    file: 'pipeline/delivery/history/generations.js',
+    line: 'state.compare(position, relation.at) > 0',
+    becomes: 'true',
   },
   {
     name: 'a corrected row parks its new key from its old position',

@@ -120,9 +120,7 @@ export class OffsetOperations implements OffsetClient {
     const state = await inspect(this.#context);
     const { position, identity } = await locate(target, state, this.#context);
     const settled = read && (await withSettledAhead(this.#config, read));
-    const completed = (await this.#stillHolds(settled, state))
-      ? completedAbove(settled, position, state)
-      : [];
+    const completed = (await this.#stillHolds(settled)) ? completedAbove(settled, position, state) : [];
     return this.#replace(read, { identity, watermark: position, completed }, state, review);
   }
 
@@ -167,10 +165,10 @@ export class OffsetOperations implements OffsetClient {
   }
 
   /** Whether the offset's settled ranges hold. After a fork new events take their positions, and a SQL store that went back lacks their dead letters. */
-  async #stillHolds(read: Offset | null, state: LogState): Promise<boolean> {
+  async #stillHolds(read: Offset | null): Promise<boolean> {
     if (read === null || read.completed.length === 0) return false;
     const { name: pipeline, source, signal, log } = this.#context;
-    const ranges = await rangesInLog(source, { pipeline, signal, log }, read, state.identity);
+    const ranges = await rangesInLog(source, { pipeline, signal, log }, read);
     return ranges.length > 0 && (await loadProgress(this.#config)).behind === null;
   }
 

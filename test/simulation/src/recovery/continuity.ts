@@ -46,5 +46,7 @@ export function relate(database: Database, saved: OffsetSeed): LogRelation {
   if (saved.identity['system'] !== String(database.system)) return { kind: 'unrelated' };
   const fork = database.forkOf(Number(saved.identity['timeline']));
   const read = Math.max(lastEventOf(saved), pointOf(saved.watermark));
-  return read > fork ? { kind: 'forked', at: positionOf(fork) } : { kind: 'same' };
+  // Postgres reports every promotion, and MySQL only one that has discarded something.
+  const isReported = 'server' in saved.identity ? read > fork : fork < Infinity;
+  return isReported ? { kind: 'forked', at: positionOf(fork) } : { kind: 'same' };
 }

@@ -10,7 +10,7 @@ import {
 import { storedAs, type PipelineConfig } from '../../config/config.js';
 import { PipelineError } from '../../support/errors.js';
 import { SILENT_LOG } from '../../telemetry/logger.js';
-import { relationTo } from '../history/generations.js';
+import { isDiscarded } from '../history/generations.js';
 import { isSameLog } from '../history/spans.js';
 import { asCommitted, parseCheckpointId, recordsOf, withRecords } from '../../support/progress.js';
 import { rangesOn } from './ahead.js';
@@ -68,10 +68,8 @@ async function unlessForked(config: ProgressConfig, progress: SavedProgress): Pr
   const { offset, owner, behind } = progress;
   const checkpoint = owner?.checkpoint ?? null;
   if (behind !== 'SQL store' || checkpoint === null || offset === null) return progress;
-  const relation = await askSource(config, (opening) =>
-    relationTo(config.source, opening, checkpoint, offset.identity),
-  );
-  if (relation?.kind !== 'forked') return progress;
+  if ((await askSource(config, (opening) => isDiscarded(config.source, opening, checkpoint))) !== true)
+    return progress;
   return { ...progress, offset: { ...offset, identity: atCheckpoint(checkpoint, offset.epoch).identity } };
 }
 

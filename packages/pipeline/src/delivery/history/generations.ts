@@ -8,7 +8,7 @@ import type {
   Source,
   SourceIdentity,
 } from '@strandline/core';
-import { repairOf } from '../../support/position.js';
+import { isLogPosition, repairOf } from '../../support/position.js';
 import {
   cutAt,
   GENERATION_FIELD,
@@ -41,17 +41,30 @@ export async function relationTo(
   );
 }
 
-/** An offset's settled ranges, or none if the log has forked before their end: new events have taken their positions then. */
+/** Whether the log no longer has a position: it is another log, or has forked before it, so that new events take its place. */
+export async function isDiscarded(
+  source: Source,
+  request: Omit<LogReaderRequest, 'from'>,
+  saved: OffsetSeed,
+): Promise<boolean> {
+  const state = await source.inspect(request);
+  const relation = await relationTo(source, request, saved, state.identity);
+  if (relation.kind !== 'forked') return relation.kind === 'unrelated';
+  // Postgres reports a fork after every promotion, also one that has discarded nothing.
+  const position = repairOf(saved.watermark)?.log ?? saved.watermark;
+  return isLogPosition(position) && state.compare(position, relation.at) > 0;
+}
+
+/** An offset's settled ranges, or none if the log has discarded their end. */
 export async function rangesInLog(
   source: Source,
   request: Omit<LogReaderRequest, 'from'>,
   { identity, completed }: OffsetChange,
-  current: SourceIdentity,
 ): Promise<readonly PositionRange[]> {
   const watermark = completed.at(-1)?.last;
-  if (watermark === undefined) return [];
-  const { kind } = await relationTo(source, request, { identity, watermark }, current);
-  return kind === 'same' ? completed : [];
+  return watermark === undefined || (await isDiscarded(source, request, { identity, watermark }))
+    ? []
+    : completed;
 }
 
 /** Where the history was last extended. Null if it has nothing of the present generation. */

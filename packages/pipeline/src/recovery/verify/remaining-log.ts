@@ -112,7 +112,7 @@ async function locateGap(
   const { identity, start } = reader;
   if (reader.compare(start, saved.watermark) > 0) {
     const { source, pipeline, signal, log } = context;
-    const ranges = await rangesInLog(source, { pipeline, signal, log }, saved, identity);
+    const ranges = await rangesInLog(source, { pipeline, signal, log }, saved);
     const completed = ranges.filter(({ last }) => reader.compare(last, start) > 0);
     return { ...lost, offset, resume: { identity, watermark: start, completed } };
   }
