@@ -19,7 +19,7 @@ import { HistoryNotes, listsOf } from '../delivery/history/notes.js';
 import { openHistory } from '../delivery/history/open-history.js';
 import { isSameLog } from '../delivery/history/spans.js';
 import type { SessionOptions } from '../delivery/session/session.js';
-import { inLog, repairOf } from '../support/position.js';
+import { inLog, isLogPosition, repairOf } from '../support/position.js';
 import { decodeProgress, recordsOf } from '../support/progress.js';
 
 export type Ownership = Required<
@@ -105,9 +105,18 @@ async function withRenumbered(
 
 /** How the log relates to the one that the dead letters came from. */
 async function relationOfDeadLetters(request: ClaimRequest, { keys }: ClaimedTable): Promise<LogRelation> {
-  const { config, progress, signal, log } = request;
+  const { config, stream, progress, signal, log } = request;
   const checkpoint = progress.owner?.checkpoint ?? null;
-  if (checkpoint !== null) return relationOf(request, checkpoint);
+  if (checkpoint !== null) {
+    const relation = await relationOf(request, checkpoint);
+    // Keys may have been parked since the checkpoint, in a part of the log that a failover has discarded.
+    const [furthest] = keys
+      .map(({ position }) => position)
+      .filter((position) => relation.kind === 'same' && isLogPosition(position))
+      .sort((a, b) => stream.compare(b, a));
+    const isAhead = furthest !== undefined && stream.compare(furthest, checkpoint.watermark) > 0;
+    return isAhead ? relationOf(request, { ...checkpoint, watermark: furthest }) : relation;
+  }
   // A partition has no checkpoint, and an older release wrote none. The source has checked an offset that an owner saved.
   if (keys.length === 0 || (progress.offset !== null && decodeProgress(progress.offset).isCommitted))
     return { kind: 'same' };
