@@ -142,6 +142,10 @@ export const EXEMPTIONS = {
     sentence:
       "They are recognized by the pruning pipeline's history and by the offset that its move replaced. List them in `pipelines` if it has neither any more.",
   },
+  prunedUnderOldId: {
+    page: 'docs/reference/pruning.md',
+    sentence: 'Ids must not be reused.',
+  },
   unreplayableRange: {
     page: 'docs/reference/replay.md',
     sentence:

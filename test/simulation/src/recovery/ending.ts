@@ -78,7 +78,7 @@ async function catchUp(world: World): Promise<void> {
     const isCaughtUp = service.isRunning && isQuiet && !isWaiting && hasSaved(world, target);
     caughtUpAt = isCaughtUp ? Math.min(caughtUpAt, clock.now) : Infinity;
     // A session notices a restore only when it next writes.
-    if (clock.now - caughtUpAt >= (oracle.outstanding().length === 0 ? 0 : GRACE)) {
+    if (clock.now - caughtUpAt >= (oracle.isAtRest ? 0 : GRACE)) {
       world.isCaughtUp = true;
       oracle.finished();
       return;

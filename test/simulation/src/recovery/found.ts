@@ -1093,4 +1093,78 @@ export const found: readonly { readonly name: string; readonly scenario: Recover
       },
     ),
   },
+  {
+    name: 'a repair stored an unrecorded event behind the dead letter that had followed it',
+    scenario: scenario(
+      8001804,
+      { log: 'slot', oldRows: 2 },
+      {
+        commits: [
+          commit(2203, 'b'),
+          { at: 2586, rows: [{ key: 'c', fate: 'keyless' }] },
+          {
+            at: 2857,
+            rows: [
+              { key: 'b', fate: 'unreadable' },
+              { key: 'a', fate: 'ok' },
+              { key: 'a', fate: 'ok' },
+            ],
+          },
+        ],
+        faults: [
+          { at: 2225, kind: 'restore store', down: 0, lag: 20 },
+          { at: 3008, kind: 'lose log', down: 100 },
+        ],
+      },
+    ),
+  },
+  {
+    name: 'a second restore came while a key was repeating its events',
+    scenario: scenario(
+      8003059,
+      { log: 'binlog', stateTables: true, history: false, failingCalls: 0.02, slowest: 400 },
+      {
+        commits: [
+          commit(1904, 'c'),
+          commit(1909, 'b'),
+          commit(1983, 'a'),
+          commit(2194, 'cab'),
+          commit(2797, 'cc'),
+        ],
+        faults: [
+          { at: 1173, kind: 'crash', down: 0 },
+          { at: 2043, kind: 'purge log', lag: 150, down: 50 },
+          { at: 2211, kind: 'restore store', down: 0, lag: 600 },
+          { at: 3887, kind: 'restore store', down: 0, lag: 600 },
+        ],
+        commands: [{ at: 493, kind: 'hold', key: 'c', lasts: 2500 }],
+      },
+    ),
+  },
+  {
+    name: 'a skipped row was pruned under the id of a recorded one',
+    scenario: scenario(
+      8003792,
+      { log: 'slot', expires: true },
+      {
+        commits: [commit(2374, 'b'), commit(2441, 'a')],
+        faults: [{ at: 2408, kind: 'reuse ids', down: 0 }],
+        commands: [
+          { at: 2383, kind: 'offset forward' },
+          { at: 3718, kind: 'prune' },
+        ],
+      },
+    ),
+  },
+  {
+    name: 'a dead letter beyond a fork was ahead of an offset that an operator had set',
+    scenario: scenario(
+      8000280,
+      { log: 'binlog', history: false, slowest: 400 },
+      {
+        commits: [commit(2177, 'a'), commit(2354, 'C'), commit(2668, 'a')],
+        faults: [{ at: 3194, kind: 'failover', down: 50, lag: 2000 }],
+      },
+    ),
+  },
 ];

@@ -110,6 +110,11 @@ export class Oracle {
     return this.#unsettled().filter((row) => !this.excuses.has(row));
   }
 
+  /** No row has still to be handled or repeated. */
+  get isAtRest(): boolean {
+    return this.outstanding().length === 0 && this.#unrepeated().length === 0;
+  }
+
   /** An operator's command may pass over these rows, or undo part of their redelivery. */
   passed(rows: readonly Row[]): void {
     for (const row of rows) if (this.excuses.get(row) !== 'accepted') this.excuses.set(row, 'passed');
@@ -199,6 +204,8 @@ export class Oracle {
       this.#facts.hasNeighbour && !exempt('forgottenNeighbour', this.#facts.hasForgottenNeighbour);
     if (isAwaited && !hasRead(NEIGHBOUR) && !this.#facts.isDeadLetterOfNeighbour(row))
       this.broken('prune deletes a row that another pipeline has not read', nameOf(row));
+    const hasOldId = this.owed.some((other) => other.id === row.id && other.n < row.n);
+    if (exempt('prunedUnderOldId', hasOldId && this.excuses.has(row))) return;
     if (!hasRead(PIPELINE) && this.#facts.letterOf(row) === null && this.#isJudged(row))
       this.broken('prune deletes an unread row', nameOf(row));
   }

@@ -19,7 +19,7 @@ import { LateRows } from './late-rows.js';
 import { waitingLetters } from './parked-keys.js';
 import { readAfter, readRemainingLog, type RemainingLog } from './remaining-log.js';
 import type { MissingRow, VerifyOptions, VerifyReport } from './report.js';
-import { RowCheck, type LostLog } from './row-check.js';
+import { RowCheck } from './row-check.js';
 
 /** Pages are small, because rows are read with their payloads. */
 const PAGE = 100;
@@ -37,7 +37,6 @@ export type Restarted = RemainingLog & { readonly resume: OffsetChange };
 
 /** The result of reading the table and everything that accounts for its rows. */
 interface Read extends Pick<Compared, 'log' | 'gaps'> {
-  readonly lost: LostLog | null;
   /** Whether there is a gap, after the saved offset or before it. */
   readonly hasGap: boolean;
   readonly baseline: readonly BaselineList[];
@@ -97,21 +96,17 @@ export class Comparison {
       throw unavailable('outboxes has changed since it last ran', 'Start it with this config first.');
     const gaps = timeline === null ? [] : openGaps(timeline, earlier, log.offset.watermark, gap !== null);
     const hasGap = gap !== null || gaps.length > 0;
-    const lost = gap && {
-      offset: log.offset,
-      waiting: await waitingLetters(context),
-      pending: new Set(await context.history.pendingIds(context.pipeline)),
-    };
+    const lost = gap && { offset: log.offset, waiting: await waitingLetters(context) };
     this.#check = timeline !== null && hasGap ? new RowCheck(context, timeline, gaps, lost) : null;
     await this.#addSettled();
     if (gap?.kind === 'lost') await this.#check?.checkUnsettled();
     const baseline = await this.#addBaseline();
     const isRetyped = rowTypes.replaces(this.#knownTypes);
-    return { log, lost, gaps, hasGap, baseline, isRetyped, counts: await join.join(signal) };
+    return { log, gaps, hasGap, baseline, isRetyped, counts: await join.join(signal) };
   }
 
   async #judge(
-    { log, lost, gaps, hasGap, baseline, isRetyped, counts }: Read,
+    { log, gaps, hasGap, baseline, isRetyped, counts }: Read,
     onMissing: VerifyOptions['onMissing'],
   ): Promise<Compared> {
     const context = this.#context;
@@ -119,7 +114,7 @@ export class Comparison {
     const { gap } = log;
     // With a gap, some of those rows are really missing.
     const isUnknown = isRetyped && !hasGap;
-    const late = new LateRows(context, gaps, lost);
+    const late = new LateRows(context, gaps, gap !== null);
     const { reused, ...listed } = await this.#listMissing(isUnknown ? undefined : onMissing, late);
     const missing = isUnknown
       ? { missing: 0, undeliverable: 0, missingRows: [], unknown: listed.missing }

@@ -28,8 +28,11 @@ interface ParkedKey {
   readonly first: WaitingLetter;
   /** The event ids of its dead letters that the remaining log has too. */
   readonly inLog: string[];
-  /** Its planned rows that were read and never settled, with their numbers in the plan. */
+  /** Its planned rows that are no dead letters: the number of the last one in the plan, and those of the unsettled ones. */
+  lastRow?: number;
   readonly unsettled: Map<string, number>;
+  /** The number of the row from which it must count as parked, if rows precede its dead letters. */
+  parkedAt?: number;
   /** It has planned rows that are stored behind its dead letters. */
   isAppendedTo: boolean;
 }
@@ -38,7 +41,7 @@ interface ParkedKey {
  * Keeps the order of the keys that are parked before the log continues. A repair's rows are stored behind such a key's dead
  * letters, which is right for the rows of the gap itself. Two other kinds of row need more:
  *
- * - When a held or slow key overflows, its oldest events stay in memory. If the log is lost then, they must still run first.
+ * - Rows that precede the dead letters must run first, as the oldest events of an overflowed key, which had stayed in memory.
  *   A key counts as parked from the position of its first dead letter, so that one is given a position after those rows.
  * - After a crash, the repair repeats rows that were settled and not yet recorded. The dead letters that followed them must be
  *   repeated too. The remaining log does not do that, because an event is stored only once, so they are added to the plan.
@@ -83,7 +86,10 @@ export class ParkedKeys {
       this.#rows += 1;
       const parked = key === null ? undefined : this.#keys.get(key);
       if (parked === undefined) continue;
-      if (this.#pending.has(id) && !this.#waiting.has(id)) parked.unsettled.set(id, this.#rows);
+      const letter = this.#waiting.get(id);
+      if (letter === undefined) parked.lastRow = this.#rows;
+      else parkAfter(parked, letter, parked.lastRow);
+      if (letter === undefined && this.#pending.has(id)) parked.unsettled.set(id, this.#rows);
       else parked.isAppendedTo = true;
     }
   }
@@ -93,29 +99,39 @@ export class ParkedKeys {
     return [...this.#keys.values()].flatMap(({ isAppendedTo, inLog }) => (isAppendedTo ? inLog : []));
   }
 
-  /**
-   * Moves the first dead letter of each key behind the unsettled rows that precede it. The table says which those are, because
-   * the history of a key that has waited until its log expired may have expired too.
-   */
+  /** Gives the first dead letter of each key a position after the rows that precede it. */
   async place(plan: RepairPosition): Promise<void> {
-    const { outbox, deadLetters, pipeline } = this.#context;
+    const { deadLetters, pipeline } = this.#context;
+    await this.#compareInTable();
+    for (const { first, parkedAt: row } of this.#keys.values())
+      if (row !== undefined)
+        await deadLetters.reposition?.(pipeline, [first.id], repairPosition({ ...plan, row }));
+  }
+
+  /**
+   * Finds the unsettled rows that precede dead letters which are not in the plan. It asks the table, because the history of a
+   * key that has waited until its log expired may have expired too.
+   */
+  async #compareInTable(): Promise<void> {
     const keyOf = new Map<string, ParkedKey>();
     for (const key of this.#keys.values()) for (const id of key.unsettled.keys()) keyOf.set(id, key);
     if (keyOf.size === 0) return;
-    const [lastRows, places] = [new Map<ParkedKey, number>(), new Map<ParkedKey, number>()];
-    for await (const ids of outbox.scan('insertion')) {
+    const lastRows = new Map<ParkedKey, number | undefined>();
+    for await (const ids of this.#context.outbox.scan('insertion')) {
       for (const id of ids) {
         const letter = this.#waiting.get(id);
         const key = letter === undefined ? keyOf.get(id) : this.#keys.get(letter.key);
         if (key === undefined) continue;
-        const last = lastRows.get(key);
-        if (letter === undefined) lastRows.set(key, key.unsettled.get(id) ?? 0);
-        // A corrected row that has moved to the key is stored as an overflow, and can be older than the rows in memory.
-        else if (last !== undefined && (letter === key.first || key.first.reason === 'overflow'))
-          places.set(key, last + 1);
+        if (letter === undefined) lastRows.set(key, key.unsettled.get(id));
+        else parkAfter(key, letter, lastRows.get(key));
       }
     }
-    for (const [{ first }, row] of places)
-      await deadLetters.reposition?.(pipeline, [first.id], repairPosition({ ...plan, row }));
   }
+}
+
+/** Notes that a row of the plan precedes a dead letter of its key. */
+function parkAfter(key: ParkedKey, letter: WaitingLetter, row: number | undefined): void {
+  // A corrected row that has moved to the key is stored as an overflow, and can be older than the rows in memory.
+  const counts = letter === key.first || key.first.reason === 'overflow';
+  if (counts && row !== undefined) key.parkedAt = Math.max(key.parkedAt ?? 0, row + 1);
 }

@@ -21,12 +21,10 @@ import type { CheckedOffset, VerifyContext } from './context.js';
 import type { WaitingLetter } from './parked-keys.js';
 
 /** The facts about a log that does not continue the saved offset. */
-export interface LostLog {
+interface LostLog {
   readonly offset: CheckedOffset;
   /** The waiting dead letters by their events' ids. */
   readonly waiting: ReadonlyMap<string, WaitingLetter>;
-  /** The ids of the events that were read and, as far as the history knows, never settled. */
-  readonly pending: ReadonlySet<string>;
 }
 
 /**
