@@ -44,7 +44,9 @@ async function verdict(world: World): Promise<string> {
 async function rebuild(world: World, isVerified: boolean): Promise<void> {
   const { scenario, oracle, database } = world;
   const { expires, payloads } = scenario.setup;
-  const hasRows = oracle.owed.every((row) => database.contents.table.get(row.id) === row);
+  const hasRows = [...oracle.owed, ...world.effects.map(({ row }) => row)].every(
+    (row) => database.contents.table.get(row.id) === row,
+  );
   const outcome = await replay(world, {
     kind: 'replay',
     from: 'earliest',

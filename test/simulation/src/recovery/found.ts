@@ -1167,4 +1167,119 @@ export const found: readonly { readonly name: string; readonly scenario: Recover
       },
     ),
   },
+  {
+    name: 'a row of a gap that had reused the id of a dead letter was taken for it',
+    scenario: scenario(
+      9002515,
+      { log: 'slot' },
+      {
+        commits: [
+          commit(1851, 'c'),
+          commit(1943, 'a'),
+          commit(1950, 'a'),
+          commit(1986, 'c'),
+          {
+            at: 2270,
+            rows: [
+              { key: 'b', fate: 'ok' },
+              { key: 'b', fate: 'poison' },
+              { key: 'b', fate: 'flaky' },
+            ],
+          },
+          {
+            at: 3291,
+            rows: [
+              { key: 'a', fate: 'flaky' },
+              { key: 'b', fate: 'poison' },
+              { key: 'a', fate: 'poison' },
+            ],
+          },
+          commit(3340, 'baB'),
+        ],
+        faults: [
+          { at: 2563, kind: 'reuse ids', down: 600 },
+          { at: 3330, kind: 'lose log', down: 0 },
+        ],
+      },
+    ),
+  },
+  {
+    name: 'missing rows were deleted between the scan and their listing',
+    scenario: scenario(
+      9005415,
+      { log: 'binlog', onGap: 'repair', stateTables: true, oldRows: 2, slowest: 400, overflows: true },
+      {
+        commits: [
+          commit(1705, 'b'),
+          {
+            at: 1944,
+            rows: [
+              { key: 'b', fate: 'ok' },
+              { key: 'c', fate: 'unreadable' },
+            ],
+          },
+          commit(2013, 'b'),
+          commit(2207, 'c'),
+          {
+            at: 3062,
+            rows: [
+              { key: 'b', fate: 'ok' },
+              { key: 'b', fate: 'ok' },
+              { key: 'c', fate: 'unreadable' },
+            ],
+          },
+          {
+            at: 3221,
+            rows: [
+              { key: 'b', fate: 'keyless' },
+              { key: 'a', fate: 'ok' },
+            ],
+          },
+        ],
+        faults: [
+          { at: 1894, kind: 'lose log', down: 0 },
+          { at: 1927, kind: 'lose offsets', down: 0 },
+          { at: 2118, kind: 'lose log', down: 0 },
+          { at: 3065, kind: 'lose log', down: 0 },
+          { at: 3201, kind: 'reuse ids', down: 0 },
+        ],
+        commands: [{ at: 403, kind: 'hold', key: 'a', lasts: 2500 }],
+      },
+    ),
+  },
+  {
+    name: 'only a later truncation showed that the rows of an earlier repair were incomplete',
+    scenario: scenario(
+      9001394,
+      { log: 'slot', standby: true, payloads: true, slowest: 400 },
+      {
+        commits: [commit(963, 'baa'), commit(1664, 'aaa')],
+        faults: [
+          { at: 1509, kind: 'reuse ids', down: 600 },
+          { at: 1846, kind: 'move', down: 0 },
+          { at: 2322, kind: 'reuse ids', down: 0 },
+        ],
+        commands: [
+          { at: 202, kind: 'replay', from: 'earliest', key: null, option: 'fromTable', killAfter: null },
+          { at: 348, kind: 'verify' },
+          { at: 471, kind: 'verify' },
+          { at: 640, kind: 'replay', from: 'middle', key: null, option: 'none', killAfter: null },
+        ],
+      },
+    ),
+  },
+  {
+    name: 'rows from before the first start were delivered, and then truncated',
+    scenario: scenario(
+      9005662,
+      { log: 'binlog', oldRows: 2 },
+      {
+        faults: [
+          { at: 2783, kind: 'reuse ids', down: 0 },
+          { at: 3805, kind: 'lose log', down: 100 },
+        ],
+        commands: [{ at: 898, kind: 'offset back' }],
+      },
+    ),
+  },
 ];

@@ -50,6 +50,8 @@ export class Oracle {
   /** The rows since the first start that no failover has discarded, in commit order. */
   owed: readonly Row[] = [];
   readonly excuses = new Map<Row, Excuse>();
+  /** The rows that were gone when a repair began, at which time nothing showed that rows get deleted. */
+  readonly traceless = new Set<Row>();
   /** Rows below this number were committed, or may have been read, while the history was off. */
   unrecordedBelow = 0;
   readonly #facts: Facts;
@@ -192,8 +194,9 @@ export class Oracle {
 
   /** A repair has moved the offset past these rows, so the log will not deliver them. */
   leftToRepair(rows: readonly Row[]): void {
+    for (const row of rows) if (this.#isDeletedWithoutTrace(row)) this.traceless.add(row);
     for (const row of this.#unsettled())
-      if (rows.includes(row) && this.#facts.letterOf(row) === null && this.#isDeletedWithoutTrace(row))
+      if (rows.includes(row) && this.traceless.has(row) && this.#facts.letterOf(row) === null)
         this.excuses.set(row, 'accepted');
   }
 

@@ -82,7 +82,8 @@ export async function replay(world: World, command: ReplayCommand): Promise<Outc
 function isTraceless(world: World, row: Row): boolean {
   const { hasLostLog, wasOffsetSet } = world.faults;
   const hasGap = hasLostLog || wasOffsetSet || world.discarded.size > 0;
-  if (!hasGap || world.isInTable(row) || world.showsDeletions()) return false;
+  const isShown = world.showsDeletions() && !world.oracle.traceless.has(row);
+  if (!hasGap || world.isInTable(row) || isShown) return false;
   const isRecorded = world.store.history
     .all(PIPELINE)
     .some(({ position }) => position === positionOf(row.point));

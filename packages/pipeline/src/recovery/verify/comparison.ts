@@ -177,7 +177,11 @@ export class Comparison {
       const recorded = await history.lookUp(pipeline, candidates);
       const isMissing = (id: string): boolean =>
         recorded.get(id)?.pending !== false || this.#check?.isRefuted(id, recorded.get(id)) === true;
-      const events = await rowsWithIds(outbox, [...new Set(candidates)].filter(isMissing));
+      const ids = [...new Set(candidates)].filter(isMissing);
+      const events = await rowsWithIds(outbox, ids);
+      // A row that was missing at the scan, and has been deleted since.
+      const gone = ids.filter((id, index) => events[index] === null && recorded.get(id)?.pending !== false);
+      if (this.#check !== null) this.#check.deleted += gone.length;
       yield events.filter((event) => event !== null).map((event) => missingRowOf(event, config));
     }
   }

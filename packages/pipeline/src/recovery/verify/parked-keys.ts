@@ -1,13 +1,16 @@
-import type { DeadLetter, Position } from '@strandline/core';
+import type { DeadLetter, OutboxEvent, Position } from '@strandline/core';
 import { deadLetterPages } from '../../delivery/checkpoint/earlier-dead-letters.js';
+import { checksumOf, hasChecksum } from '../../delivery/history/entries.js';
+import { rowsWithIds } from '../../support/current-rows.js';
 import { isLogPosition, repairPosition, type RepairPosition } from '../../support/position.js';
 import type { VerifyContext } from './context.js';
 import type { MissingRow } from './report.js';
 
 /** The part of a waiting dead letter that a repair needs. */
 export interface WaitingLetter extends Pick<DeadLetter, 'id' | 'place' | 'reason'> {
-  readonly key: string;
-  readonly position: Position;
+  readonly event: Pick<OutboxEvent, 'id' | 'key' | 'type' | 'position'>;
+  /** Null for an undeliverable row, which may be corrected. */
+  readonly checksum: number | null;
 }
 
 /** By the ids of their events, each key's in their order. */
@@ -16,12 +19,15 @@ export async function waitingLetters({
   pipeline,
   signal,
 }: VerifyContext): Promise<ReadonlyMap<string, WaitingLetter>> {
-  const waiting: (readonly [string, WaitingLetter])[] = [];
-  for await (const letters of deadLetterPages(deadLetters, pipeline, signal))
-    for (const { id, place, reason, state, event } of letters)
-      if (state === 'waiting')
-        waiting.push([event.id, { id, place, reason, key: event.key, position: event.position }]);
-  return new Map(waiting.sort(([, a], [, b]) => a.place - b.place));
+  const waiting: WaitingLetter[] = [];
+  for await (const letters of deadLetterPages(deadLetters, pipeline, signal)) {
+    for (const { id, place, reason, event } of letters.filter(({ state }) => state === 'waiting')) {
+      const { key, type, position } = event;
+      const checksum = reason === 'undeliverable' ? null : checksumOf(event);
+      waiting.push({ id, place, reason, checksum, event: { id: event.id, key, type, position } });
+    }
+  }
+  return new Map(waiting.sort((a, b) => a.place - b.place).map((letter) => [letter.event.id, letter]));
 }
 
 interface ParkedKey {
@@ -62,7 +68,7 @@ export class ParkedKeys {
     const isInLog = (position: Position): boolean =>
       isLogPosition(position) && state.compare(position, start) > 0;
     for (const [id, letter] of waiting) {
-      const { key, position } = letter;
+      const { key, position } = letter.event;
       if (isInLog(position)) parked.#keys.get(key)?.inLog.push(id);
       else if (!parked.#keys.has(key))
         parked.#keys.set(key, { first: letter, inLog: [], unsettled: new Map(), isAppendedTo: false });
@@ -101,11 +107,15 @@ export class ParkedKeys {
 
   /** Gives the first dead letter of each key a position after the rows that precede it. */
   async place(plan: RepairPosition): Promise<void> {
-    const { deadLetters, pipeline } = this.#context;
+    const { deadLetters, outbox, pipeline } = this.#context;
     await this.#compareInTable();
-    for (const { first, parkedAt: row } of this.#keys.values())
-      if (row !== undefined)
+    for (const { first, parkedAt: row } of this.#keys.values()) {
+      if (row === undefined) continue;
+      // If the ids have started over, the rows that seem to precede it are new ones.
+      const [found] = await rowsWithIds(outbox, [first.event.id]);
+      if (found && hasRow(first, found))
         await deadLetters.reposition?.(pipeline, [first.id], repairPosition({ ...plan, row }));
+    }
   }
 
   /**
@@ -120,7 +130,7 @@ export class ParkedKeys {
     for await (const ids of this.#context.outbox.scan('insertion')) {
       for (const id of ids) {
         const letter = this.#waiting.get(id);
-        const key = letter === undefined ? keyOf.get(id) : this.#keys.get(letter.key);
+        const key = letter === undefined ? keyOf.get(id) : this.#keys.get(letter.event.key);
         if (key === undefined) continue;
         if (letter === undefined) lastRows.set(key, key.unsettled.get(id));
         else parkAfter(key, letter, lastRows.get(key));
@@ -134,4 +144,9 @@ function parkAfter(key: ParkedKey, letter: WaitingLetter, row: number | undefine
   // A corrected row that has moved to the key is stored as an overflow, and can be older than the rows in memory.
   const counts = letter === key.first || key.first.reason === 'overflow';
   if (counts && row !== undefined) key.parkedAt = Math.max(key.parkedAt ?? 0, row + 1);
+}
+
+function hasRow({ event: { key, type }, checksum }: WaitingLetter, row: OutboxEvent): boolean {
+  if (checksum !== null) return key === row.key && hasChecksum(row, checksum);
+  return key === row.key && (type === null || type === row.type);
 }
