@@ -1,4 +1,4 @@
-import type { DeadLetter, OutboxEvent, Position } from '@strandline/core';
+import type { DeadLetter, OutboxEvent, Position, PositionRange } from '@strandline/core';
 import { deadLetterPages } from '../../delivery/checkpoint/earlier-dead-letters.js';
 import { checksumOf, hasChecksum } from '../../delivery/history/entries.js';
 import { rowsWithIds } from '../../support/current-rows.js';
@@ -32,15 +32,11 @@ export async function waitingLetters({
 
 interface ParkedKey {
   readonly first: WaitingLetter;
-  /** The event ids of its dead letters that the remaining log has too. */
-  readonly inLog: string[];
   /** Its planned rows that are no dead letters: the number of the last one in the plan, and those of the unsettled ones. */
   lastRow?: number;
   readonly unsettled: Map<string, number>;
   /** The number of the row from which it must count as parked, if rows precede its dead letters. */
   parkedAt?: number;
-  /** It has planned rows that are stored behind its dead letters. */
-  isAppendedTo: boolean;
 }
 
 /**
@@ -49,14 +45,16 @@ interface ParkedKey {
  *
  * - Rows that precede the dead letters must run first, as the oldest events of an overflowed key, which had stayed in memory.
  *   A key counts as parked from the position of its first dead letter, so that one is given a position after those rows.
- * - After a crash, the repair repeats rows that were settled and not yet recorded. The dead letters that followed them must be
- *   repeated too. The remaining log does not do that, because an event is stored only once, so they are added to the plan.
+ * - Rows that are dead letters already, and that a crash has left without a record. Stored again, they would follow the key's
+ *   later dead letters. They count as settled instead, so that the repair only records them.
  */
 export class ParkedKeys {
   readonly #context: VerifyContext;
   readonly #waiting: ReadonlyMap<string, WaitingLetter>;
   readonly #pending: ReadonlySet<string>;
   readonly #keys = new Map<string, ParkedKey>();
+  /** The numbers of the planned rows that are dead letters. */
+  readonly #stored: number[] = [];
   #rows = 0;
 
   /** @param start the log continues after this position */
@@ -67,11 +65,10 @@ export class ParkedKeys {
     const parked = new ParkedKeys(context, waiting, new Set(await history.pendingIds(pipeline)));
     const isInLog = (position: Position): boolean =>
       isLogPosition(position) && state.compare(position, start) > 0;
-    for (const [id, letter] of waiting) {
+    for (const letter of waiting.values()) {
       const { key, position } = letter.event;
-      if (isInLog(position)) parked.#keys.get(key)?.inLog.push(id);
-      else if (!parked.#keys.has(key))
-        parked.#keys.set(key, { first: letter, inLog: [], unsettled: new Map(), isAppendedTo: false });
+      if (!isInLog(position) && !parked.#keys.has(key))
+        parked.#keys.set(key, { first: letter, unsettled: new Map() });
     }
     return parked;
   }
@@ -87,35 +84,47 @@ export class ParkedKeys {
   }
 
   /** Takes the plan's rows, in order. */
-  add(rows: readonly MissingRow[]): void {
+  async add(rows: readonly MissingRow[]): Promise<void> {
+    const letters = await this.#inTable(rows.flatMap(({ id }) => this.#waiting.get(id) ?? []));
     for (const { id, key } of rows) {
       this.#rows += 1;
       const parked = key === null ? undefined : this.#keys.get(key);
+      const letter = letters.find(({ event }) => event.id === id);
       if (parked === undefined) continue;
-      const letter = this.#waiting.get(id);
-      if (letter === undefined) parked.lastRow = this.#rows;
-      else parkAfter(parked, letter, parked.lastRow);
-      if (letter === undefined && this.#pending.has(id)) parked.unsettled.set(id, this.#rows);
-      else parked.isAppendedTo = true;
+      if (letter === undefined) {
+        parked.lastRow = this.#rows;
+        if (this.#pending.has(id)) parked.unsettled.set(id, this.#rows);
+      } else {
+        parkAfter(parked, letter, parked.lastRow);
+        this.#stored.push(this.#rows);
+      }
     }
   }
 
-  /** The ids with which the plan must end. */
-  repeated(): readonly string[] {
-    return [...this.#keys.values()].flatMap(({ isAppendedTo, inLog }) => (isAppendedTo ? inLog : []));
+  /** The settled ranges with which the repair begins. */
+  settled(plan: RepairPosition): readonly PositionRange[] {
+    return this.#stored
+      .map((row) => repairPosition({ ...plan, row }))
+      .map((first) => ({ first, last: first }));
   }
 
   /** Gives the first dead letter of each key a position after the rows that precede it. */
   async place(plan: RepairPosition): Promise<void> {
-    const { deadLetters, outbox, pipeline } = this.#context;
+    const { deadLetters, pipeline } = this.#context;
     await this.#compareInTable();
-    for (const { first, parkedAt: row } of this.#keys.values()) {
-      if (row === undefined) continue;
-      // If the ids have started over, the rows that seem to precede it are new ones.
-      const [found] = await rowsWithIds(outbox, [first.event.id]);
-      if (found && hasRow(first, found))
+    for (const { first, parkedAt: row } of this.#keys.values())
+      if (row !== undefined && (await this.#inTable([first])).length > 0)
         await deadLetters.reposition?.(pipeline, [first.id], repairPosition({ ...plan, row }));
-    }
+  }
+
+  /** The dead letters whose rows the table still has. If the ids have started over, a new row can have the id of one. */
+  async #inTable(letters: readonly WaitingLetter[]): Promise<readonly WaitingLetter[]> {
+    if (letters.length === 0) return [];
+    const rows = await rowsWithIds(
+      this.#context.outbox,
+      letters.map(({ event }) => event.id),
+    );
+    return letters.filter((letter, index) => hasRow(letter, rows[index] ?? null));
   }
 
   /**
@@ -146,7 +155,7 @@ function parkAfter(key: ParkedKey, letter: WaitingLetter, row: number | undefine
   if (counts && row !== undefined) key.parkedAt = Math.max(key.parkedAt ?? 0, row + 1);
 }
 
-function hasRow({ event: { key, type }, checksum }: WaitingLetter, row: OutboxEvent): boolean {
-  if (checksum !== null) return key === row.key && hasChecksum(row, checksum);
-  return key === row.key && (type === null || type === row.type);
+function hasRow({ event: { key, type }, checksum }: WaitingLetter, row: OutboxEvent | null): boolean {
+  if (row?.key !== key) return false;
+  return checksum === null ? type === null || type === row.type : hasChecksum(row, checksum);
 }

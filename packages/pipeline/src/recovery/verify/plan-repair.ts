@@ -119,7 +119,8 @@ export async function planRepair(
     // Even an empty plan runs: the session that it needs records the new start in the history.
     const rows = await plan.write(plannedIds(comparison, expected, parked));
     const { pending } = await expected.join(context.signal);
-    const completed = rows === 0 ? resume.completed : await recordedRanges(context, resume);
+    const ofLog = rows === 0 ? resume.completed : await recordedRanges(context, resume);
+    const completed = [...parked.settled(at), ...ofLog];
     await context.confirmLock();
     await noteRepaired(context, compared, plan.id);
     if (pending < expected.rows) await plan.noteDeletedRows(false);
@@ -162,10 +163,9 @@ async function* plannedIds(
   for await (const rows of comparison.missing()) {
     const ids = deliverableIds(rows);
     await expected.addKnown('pending', ids);
-    parked.add(rows.filter(({ undeliverable }) => undeliverable === null));
+    await parked.add(rows.filter(({ undeliverable }) => undeliverable === null));
     yield ids;
   }
-  yield parked.repeated();
 }
 
 /**

@@ -47,7 +47,7 @@ export class RowCheck {
   readonly #context: VerifyContext;
   readonly #timeline: Timeline;
   readonly #lost: LostLog | null;
-  /** The keys with a recorded event that a repair will store behind their dead letters. */
+  /** The keys with a recorded event that a repair will repeat. */
   readonly #repairedKeys = new Set<string>();
   #unsettled: ReadonlySet<string> = new Set();
 
@@ -136,7 +136,7 @@ export class RowCheck {
    *
    * - The log would have repeated it, because the offset has gone back. Where a store has lost writes, the offset is a bare
    *   checkpoint, from which nothing was repeated yet, and the history decides.
-   * - It is a dead letter, and the repair stores an earlier event of its key behind it.
+   * - It is a dead letter, and the repair repeats an earlier event of its key, which `ParkedKeys` must put before it.
    */
   #owedIn({ span, generation, isTable }: Step): (entry: HistoryEntry) => boolean {
     if (this.#lost === null) return () => false;
