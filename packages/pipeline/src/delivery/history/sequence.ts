@@ -1,7 +1,7 @@
 import type { HistorySpan, Position } from '@strandline/core';
 import { isLogPosition, repairOf } from '../../support/position.js';
 import { earlierGenerations } from './generations.js';
-import { isLogSpan, logSpans, type Compare } from './spans.js';
+import { hasExpired, isLogSpan, logSpans, type Compare } from './spans.js';
 
 /** A part of the sequence that the handler was given: a range of the log, or the rows of a snapshot or repair. */
 export interface Step {
@@ -14,7 +14,7 @@ export interface Step {
   readonly end: Position;
   /** The step before it ends earlier, or in another generation. */
   readonly followsGap: boolean;
-  /** Spans that lay in that gap have expired and were deleted, so no repair accounts for all of it. */
+  /** Entries that lay in that gap have expired, so no repair accounts for all of it. */
   readonly followsExpired: boolean;
 }
 
@@ -30,7 +30,15 @@ export function sequenceOf(spans: readonly HistorySpan[], compare: Compare): rea
       const previous = steps.at(-1);
       const touches = previous?.generation === generation && compare(previous.end, step.start) >= 0;
       const followsGap = previous !== undefined && !touches;
-      const followsExpired = followsGap && lacksBetween(spans, previous.span.id, step.span.id);
+      // After the offset has gone back, a new span can begin inside the part that an older one has lost to expiry.
+      const isEmptied = (span: HistorySpan): boolean =>
+        previous?.generation === generation &&
+        span.id < step.span.id &&
+        isLogSpan(span) &&
+        hasExpired(span) &&
+        compare(span.after, previous.end) > 0;
+      const followsExpired =
+        followsGap && (lacksBetween(spans, previous.span.id, step.span.id) || members.some(isEmptied));
       steps.push({ ...step, generation, followsGap, followsExpired });
     }
   }

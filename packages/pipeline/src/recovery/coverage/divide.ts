@@ -61,13 +61,17 @@ export function stretchesOf(timeline: Timeline, range: Range): readonly Stretch[
 
 /** The step that follows a gap may itself be outside the range, as a repair that began before its first time is. */
 function isBridged(timeline: Timeline, step: Step, among: readonly Step[]): boolean {
+  const isAt = ({ generation, start }: Step): boolean =>
+    generation === step.generation && start === step.start;
   const follower = timeline.steps
     .slice(0, timeline.steps.indexOf(step) + 1)
     .findLast(({ followsGap }) => followsGap);
   return (
-    follower?.generation === step.generation &&
-    follower.start === step.start &&
+    follower !== undefined &&
+    isAt(follower) &&
     !follower.followsExpired &&
+    // A repair that was planned at the end of the gap comes first there, but the doubt is in the note of the span after it.
+    !timeline.steps.some((other) => isAt(other) && stateOf(timeline, other) === 'doubtful') &&
     stateOf(timeline, follower, among) === 'repaired'
   );
 }
