@@ -118,6 +118,11 @@ export const EXEMPTIONS = {
     sentence:
       'If `offsets set` moves back over events that were skipped or repaired, a parked key gets them behind its dead letters, so release such keys first.',
   },
+  reusedInRepair: {
+    page: 'docs/reference/promises.md',
+    sentence:
+      'A repair finds its rows by id. If the ids start over before it has finished, it delivers the new rows that have those ids in their place, ahead of the log.',
+  },
   confirmedRepair: {
     page: 'docs/reference/verify.md',
     sentence:

@@ -674,9 +674,9 @@ const recovery: readonly Mutation[] = [
     becomes: 'true ? resume.completed',
   },
   {
-    name: 'a repair does not repeat the dead letters after its rows',
+    name: 'a repair stores a dead letter again',
     file: 'pipeline/recovery/verify/parked-keys.js',
-    line: 'parked.isAppendedTo = true;',
+    line: 'this.#stored.push(this.#rows);',
     becomes: ';',
   },
   {
@@ -718,8 +718,8 @@ const recovery: readonly Mutation[] = [
   {
     name: 'a replay overlooks a span that has expired',
     file: 'pipeline/delivery/history/sequence.js',
-    line: 'followsGap && lacksBetween',
-    becomes: 'false && lacksBetween',
+    line: 'lacksBetween(spans, previous.span.id, step.span.id)',
+    becomes: 'false',
   },
   {
     name: 'a mark takes a span out of its generation',

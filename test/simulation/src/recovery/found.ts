@@ -1282,4 +1282,129 @@ export const found: readonly { readonly name: string; readonly scenario: Recover
       },
     ),
   },
+  {
+    name: 'a repair recorded a repeated dead letter before an older event of the log',
+    scenario: scenario(
+      30000657,
+      { log: 'slot', sharedStore: true, slowest: 400 },
+      {
+        commits: [
+          { at: 1948, rows: [{ key: 'a', fate: 'poison' }] },
+          commit(2028, 'a'),
+          commit(2044, 'c'),
+          commit(2054, 'a'),
+        ],
+        faults: [{ at: 2078, kind: 'purge log', lag: 60, down: 0 }],
+      },
+    ),
+  },
+  {
+    name: 'rows were truncated while a repair was repeating them',
+    scenario: scenario(
+      30002891,
+      {
+        log: 'binlog',
+        onGap: 'repair',
+        sharedStore: true,
+        expires: true,
+        neighbour: true,
+        slowest: 400,
+        overflows: true,
+      },
+      {
+        commits: [commit(133, 'aac'), commit(269, 'caa')],
+        faults: [
+          { at: 1482, kind: 'lose log', down: 100 },
+          { at: 2658, kind: 'reuse ids', down: 600 },
+        ],
+      },
+    ),
+  },
+  {
+    name: 'new rows took the ids of an unfinished repair',
+    scenario: scenario(
+      30006497,
+      { log: 'binlog', onGap: 'repair', oldRows: 2 },
+      {
+        commits: [commit(1225, 'ca'), commit(3506, 'cbC')],
+        faults: [
+          { at: 1847, kind: 'lose log', down: 600 },
+          { at: 3190, kind: 'reuse ids', down: 0 },
+        ],
+        commands: [
+          { at: 156, kind: 'verify' },
+          { at: 1552, kind: 'hold', key: 'c', lasts: 2500 },
+          { at: 2630, kind: 'prune' },
+          { at: 2643, kind: 'offset back' },
+        ],
+      },
+    ),
+  },
+  {
+    name: 'a repair at the end of a doubtful gap hid the doubt from a replay',
+    scenario: scenario(
+      30004183,
+      { log: 'slot', payloads: true, onFailure: 'skip', slowest: 400 },
+      {
+        commits: [
+          commit(1302, 'c'),
+          commit(1413, 'baB'),
+          commit(2174, 'ba'),
+          commit(2210, 'Cc'),
+          commit(2219, 'bcB'),
+        ],
+        faults: [
+          { at: 2160, kind: 'reuse ids', down: 0 },
+          { at: 2613, kind: 'purge log', lag: 150, down: 50 },
+        ],
+        commands: [
+          { at: 2296, kind: 'offset forward' },
+          { at: 3503, kind: 'prune' },
+        ],
+      },
+    ),
+  },
+  {
+    name: 'a skipped row was pruned under the id of a lost commit',
+    scenario: scenario(
+      30006604,
+      { log: 'binlog', expires: true },
+      {
+        commits: [
+          { at: 1226, rows: [{ key: 'b', fate: 'unreadable' }] },
+          { at: 1616, rows: [{ key: 'a', fate: 'keyless' }] },
+        ],
+        faults: [{ at: 1230, kind: 'failover', down: 0, lag: 1230 }],
+        commands: [
+          { at: 1493, kind: 'offset back' },
+          { at: 3797, kind: 'prune' },
+        ],
+      },
+    ),
+  },
+  {
+    name: 'a replay lacked an event that was recorded again after it had expired',
+    scenario: scenario(
+      30009909,
+      { log: 'binlog', sharedStore: true, expires: true, failingCalls: 0.02, slowest: 400 },
+      {
+        commits: [
+          commit(120, 'b'),
+          commit(161, 'cac'),
+          commit(702, 'b'),
+          commit(2586, 'b'),
+          commit(3969, 'cb'),
+        ],
+        faults: [
+          { at: 711, kind: 'restore offsets', down: 600, lag: 20 },
+          { at: 1205, kind: 'prepared failover', down: 0, lag: 150 },
+          { at: 1950, kind: 'prepared failover', down: 0, lag: 600 },
+        ],
+        commands: [
+          { at: 2322, kind: 'hold', key: 'b', lasts: 300 },
+          { at: 3553, kind: 'offset back' },
+        ],
+      },
+    ),
+  },
 ];

@@ -21,6 +21,8 @@ export interface Facts {
   letterOf(row: Row): 'waiting' | 'repaired' | 'skipped' | null;
   isDeadLetterOfNeighbour(row: Row): boolean;
   isInTable(row: Row): boolean;
+  /** An earlier row had its id. */
+  hasOldId(row: Row): boolean;
   /** The log still has it, or an unfinished repair may deliver it. */
   isComing(row: Row): boolean;
   /** The application deletes its rows as a rule, or a row of the history is gone. */
@@ -180,7 +182,7 @@ export class Oracle {
 
   /** A repair cannot deliver a deleted row, or tell one from before the history. It must then not claim success. */
   repairing(): void {
-    for (const row of this.#unsettled()) {
+    for (const row of [...this.#unsettled(), ...this.#unrepeated()]) {
       const isOutOfReach = !this.#facts.isInTable(row) || row.n < this.unrecordedBelow;
       const excuse = isOutOfReach || this.#facts.isDisguised(row) ? 'declared' : undefined;
       if (excuse !== undefined && !this.excuses.has(row)) this.excuses.set(row, excuse);
@@ -207,7 +209,7 @@ export class Oracle {
       this.#facts.hasNeighbour && !exempt('forgottenNeighbour', this.#facts.hasForgottenNeighbour);
     if (isAwaited && !hasRead(NEIGHBOUR) && !this.#facts.isDeadLetterOfNeighbour(row))
       this.broken('prune deletes a row that another pipeline has not read', nameOf(row));
-    const hasOldId = this.owed.some((other) => other.id === row.id && other.n < row.n);
+    const hasOldId = this.#facts.hasOldId(row);
     if (exempt('prunedUnderOldId', hasOldId && this.excuses.has(row))) return;
     if (!hasRead(PIPELINE) && this.#facts.letterOf(row) === null && this.#isJudged(row))
       this.broken('prune deletes an unread row', nameOf(row));

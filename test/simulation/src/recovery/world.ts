@@ -252,6 +252,10 @@ export class World implements Facts {
     return this.database.contents.table.get(row.id) === row;
   }
 
+  hasOldId({ id, n }: Row): boolean {
+    return this.rows.slice(0, n).some((row) => row.id === id);
+  }
+
   isComing(row: Row): boolean {
     const { database } = this;
     if (this.isInRepair && this.isInTable(row)) return true;
