@@ -79,6 +79,8 @@ export class Promises {
   #named: string | undefined;
   /** The most saved rows that a resume at an older checkpoint has made unsettled again. */
   #takenBack = 0;
+  /** The epoch of the last such resume. */
+  #fellBackIn = 0;
 
   /** @param trace receives the lines of the trace */
   constructor(log: Log, now: () => number, trace: (line: () => string) => void) {
@@ -100,6 +102,12 @@ export class Promises {
     // A new owner reads the existing holds before its first handler call.
     for (const { known } of this.#holds.values()) known.add(owner);
     this.#fallBack(offset);
+    // A former owner can finish a call and store a checkpoint after it, if nobody has claimed the SQL store in between.
+    for (const row of this.#covered(offset.watermark, [])) {
+      const state = this.#keyOf(row.event.key);
+      if (this.#of(row).hasSucceeded && row.nth === this.#next(row.event.key, state.last))
+        state.last = row.nth;
+    }
     this.#require(
       compare(offset.watermark, this.#savedWatermark) >= 0,
       `4: an owner begins at ${offset.watermark}, and ${this.#savedWatermark} was saved`,
@@ -107,7 +115,7 @@ export class Promises {
   }
 
   /** An offset whose checkpoint could not be stored does not count: the owner may begin at the last one that was. */
-  #fallBack({ watermark, completed }: Offset): void {
+  #fallBack({ watermark, completed, epoch }: Offset): void {
     const stored = this.#checkpoint;
     if (stored === null || this.#named === undefined) return;
     if (!exempt('resumeAtCheckpoint', this.#named !== stored.id)) return;
@@ -116,6 +124,7 @@ export class Promises {
     const takenBack = this.#log.rows.filter((row) => !covered.has(row) && this.#of(row).isAcknowledged);
     for (const row of takenBack) this.#of(row).isAcknowledged = false;
     this.#takenBack = Math.max(this.#takenBack, takenBack.length);
+    this.#fellBackIn = epoch;
   }
 
   /** The offset store has recorded a hold. */
@@ -283,7 +292,9 @@ export class Promises {
   }
 
   /** The owner has received the reply to a save. */
-  acknowledged({ watermark, completed }: Offset): void {
+  acknowledged({ watermark, completed, epoch }: Offset): void {
+    // A frozen process can get its reply after a later owner has taken that offset back.
+    if (epoch < this.#fellBackIn) return;
     for (const row of this.#covered(watermark, completed)) this.#of(row).isAcknowledged = true;
   }
 
