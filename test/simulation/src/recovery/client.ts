@@ -93,7 +93,10 @@ export class Client {
     const world = this.#world;
     const { process } = this;
     const { restoresAtOpen } = process;
-    const ownsLog = (): boolean => world.owners.get(PIPELINE) === process;
+    const earlier = new Set(world.effects);
+    const isOvertaken = (): boolean =>
+      world.owners.get(PIPELINE) !== process &&
+      world.effects.some((effect) => !earlier.has(effect) && effect.row.key === event.key);
     const row = this.#rowOf(event);
     world.seen.calls += 1;
     // Not at the start: its scan of the existing rows may still be running then.
@@ -117,7 +120,11 @@ export class Client {
         world.oracle.applying(row);
       world.seen.corrected += Number(isDamaged(row));
       world.seen.repaired += Number(isRepaired);
-      world.effects.push({ row, isReviewed: isRepaired && row.n < world.reviewedBelow, isLate: !ownsLog() });
+      world.effects.push({
+        row,
+        isReviewed: isRepaired && row.n < world.reviewedBelow,
+        isLate: isOvertaken(),
+      });
     });
   }
 

@@ -61,6 +61,18 @@ export const found: readonly { readonly name: string; readonly scenario: Recover
     ),
   },
   {
+    name: 'the log is lost halfway through the repetition of a key',
+    scenario: scenario(
+      3,
+      { log: 'binlog', slowest: 400 },
+      {
+        commits: [commit(100, 'aaaaaaaaa')],
+        faults: [{ at: 3_500, kind: 'lose log', down: 0 }],
+        commands: [{ at: 3_000, kind: 'offset back' }],
+      },
+    ),
+  },
+  {
     name: 'a repair repeated an unrecorded event, and the purged log did not repeat the next one of its key',
     scenario: scenario(
       138,

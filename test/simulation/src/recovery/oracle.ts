@@ -9,7 +9,7 @@ export interface Effect {
   readonly row: Row;
   /** It came from a repair whose review had warned the operator of the order. */
   readonly isReviewed: boolean;
-  /** Its process had lost the log while the handler ran. */
+  /** Its process had lost the log while the handler ran, and the next owner has handled the key meanwhile. */
   readonly isLate: boolean;
 }
 
