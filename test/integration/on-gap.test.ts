@@ -109,7 +109,7 @@ describe('the rows of a waiting key that other keys have overtaken', () => {
 
   test.each(sourceKinds)('%s: are repaired before those that have overflowed', async (kind) => {
     await using app = await VerifyProject.create(kind, servers);
-    const purge = await overtake(app, () => app.markLog(), 'maxPerKey: 1,');
+    const purge = await overtake(app, () => app.markLog(), "maxPerKey: 1, overflow: 'park',");
     await purge();
 
     await (await app.start()).control.release('waits');

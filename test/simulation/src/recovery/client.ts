@@ -78,7 +78,7 @@ export class Client {
         handle: (event: OutboxEvent) => (name === PIPELINE ? this.#handle(event) : this.#note(name, event)),
         handlers: { rebuild: (event: OutboxEvent) => this.#rebuild(event) },
         onFailure: setup.onFailure,
-        ...(setup.overflows && { maxPerKey: 2 }),
+        ...(setup.overflows && { maxPerKey: 2, overflow: 'park' as const }),
         onUndeliverable: 'park',
         breaker: false,
         parking: { poll: 250 },

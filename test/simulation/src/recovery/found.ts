@@ -1419,4 +1419,29 @@ export const found: readonly { readonly name: string; readonly scenario: Recover
       },
     ),
   },
+  {
+    name: 'a crash followed the move of a corrected row to a held key',
+    scenario: scenario(
+      2122,
+      { log: 'binlog' },
+      {
+        commits: [
+          {
+            at: 1030,
+            rows: [
+              { key: 'c', fate: 'ok' },
+              { key: 'c', fate: 'keyless' },
+            ],
+          },
+          commit(2066, 'c'),
+          commit(3317, 'c'),
+        ],
+        faults: [{ at: 3452, kind: 'crash', down: 0 }],
+        commands: [
+          { at: 1452, kind: 'hold', key: 'c', lasts: 2500 },
+          { at: 2930, kind: 'retry' },
+        ],
+      },
+    ),
+  },
 ];
