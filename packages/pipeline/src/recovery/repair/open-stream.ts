@@ -4,6 +4,7 @@ import { PipelineError } from '../../support/errors.js';
 import { inLog, repairOf, repairPosition } from '../../support/position.js';
 import { planLost, RepairPlan } from './plan.js';
 import { RepairStream } from './repair-stream.js';
+import { ReusedIds } from './reused-ids.js';
 
 /**
  * Opens the source. If the offset is in a repair, the source sees only its part in the log, and the remaining rows of the
@@ -52,7 +53,10 @@ export async function openStream(
       log.info({ remaining, order: outbox.order }, 'delivering missing rows, whose commit order is unknown');
     const parks = config.onUndeliverable === 'park';
     const allowsIncomplete = config.startFrom?.allowIncomplete === true;
-    const rows = { plan, size, outbox, after, log, parks, allowsIncomplete };
+    const reused = new ReusedIds(plan, (position) =>
+      config.source.reader({ pipeline, signal, log, from: { after: position, identity: stream.identity } }),
+    );
+    const rows = { plan, size, reused, outbox, after, log, parks, allowsIncomplete };
     return new RepairStream({
       ...rows,
       stream,

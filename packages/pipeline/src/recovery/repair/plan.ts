@@ -1,13 +1,28 @@
 import { randomBytes } from 'node:crypto';
-import type { IdListStore } from '@strandline/core';
+import { crc32 } from 'node:zlib';
+import type { IdListStore, OutboxEvent } from '@strandline/core';
+import { checksumOf } from '../../delivery/history/entries.js';
 import { HistoryNotes } from '../../delivery/history/notes.js';
 import { PipelineError } from '../../support/errors.js';
 import type { RepairPosition } from '../../support/position.js';
 import { StartPlan } from './start-plan.js';
 
 const PREFIX = 'repair:';
+/** The list that has the marks of a plan's rows, page for page. Plans from before version 0.4.0 have none. */
+const marksOf = (list: string): string => `marks of ${list}`;
 /** Ids in each page but the last. Positions are mapped to pages by it, so it must not change. */
 const PAGE = 100;
+
+export interface PlannedRow {
+  readonly id: string;
+  readonly mark: string;
+}
+
+/** A row whose mark has changed was updated or is mapped differently, or it is a new row with the same id. */
+export function markOf(row: OutboxEvent): string {
+  // The key of an unordered row is made from its position.
+  return crc32(row.key.replace(row.position, ''), checksumOf(row)).toString(36);
+}
 
 /** The ids that one repair delivers, in their order. It is stored before the offset refers to it. */
 export class RepairPlan {
@@ -35,16 +50,18 @@ export class RepairPlan {
   }
 
   /** Resolves with the number of ids. The plan is usable only after `finish`. */
-  async write(pages: AsyncIterable<readonly string[]>): Promise<number> {
+  async write(pages: AsyncIterable<readonly PlannedRow[]>): Promise<number> {
     let stored = 0;
-    const buffer: string[] = [];
+    const buffer: PlannedRow[] = [];
     const flush = async (): Promise<void> => {
-      const ids = buffer.splice(0, PAGE);
+      const rows = buffer.splice(0, PAGE);
+      const [ids, marks] = [rows.map(({ id }) => id), rows.map(({ mark }) => mark)];
       await this.#lists.setPage(this.pipeline, this.#list, stored / PAGE, ids);
-      stored += ids.length;
+      await this.#lists.setPage(this.pipeline, marksOf(this.#list), stored / PAGE, marks);
+      stored += rows.length;
     };
-    for await (const ids of pages) {
-      buffer.push(...ids);
+    for await (const rows of pages) {
+      buffer.push(...rows);
       while (buffer.length >= PAGE) await flush();
     }
     if (buffer.length > 0) await flush();
@@ -85,10 +102,25 @@ export class RepairPlan {
   async after(at: RepairPosition): Promise<readonly string[]> {
     const ids =
       this.start === null
-        ? (await this.#lists.page(this.pipeline, this.#list, Math.floor(at.row / PAGE)))?.slice(at.row % PAGE)
+        ? await this.#restOfPage(this.#list, at)
         : (await this.start.after(at.row))?.map(({ id }) => id);
     if (ids === undefined) throw planLost(at);
     return ids;
+  }
+
+  /** The marks of the same rows, if the plan has any. */
+  marksAfter(at: RepairPosition): Promise<readonly string[] | undefined> {
+    return this.#restOfPage(marksOf(this.#list), at);
+  }
+
+  /** All ids that follow a row, in pages. Throws `VERIFY_PLAN_LOST`. */
+  async *remaining(after: RepairPosition): AsyncGenerator<readonly string[]> {
+    const size = await this.size(after);
+    for (let { row } = after; row < size;) {
+      const ids = await this.after({ ...after, row });
+      yield ids;
+      row += ids.length;
+    }
   }
 
   /** Leaves a doubt that `verify` reports until an operator accepts it. */
@@ -101,12 +133,22 @@ export class RepairPlan {
   }
 
   remove(): Promise<void> {
-    return this.#lists.remove(this.pipeline, this.#list);
+    return this.#remove(this.#list);
   }
 
   async removeOthers(): Promise<void> {
     for (const list of (await this.#lists.notes(this.pipeline)).keys())
-      if (list.startsWith(PREFIX) && list !== this.#list) await this.#lists.remove(this.pipeline, list);
+      if (list.startsWith(PREFIX) && list !== this.#list) await this.#remove(list);
+  }
+
+  /** The marks go first, because only the plan has a note by which it can be found. */
+  async #remove(list: string): Promise<void> {
+    await this.#lists.remove(this.pipeline, marksOf(list));
+    await this.#lists.remove(this.pipeline, list);
+  }
+
+  async #restOfPage(list: string, { row }: RepairPosition): Promise<readonly string[] | undefined> {
+    return (await this.#lists.page(this.pipeline, list, Math.floor(row / PAGE)))?.slice(row % PAGE);
   }
 }
 

@@ -4,7 +4,8 @@ import { errorFields } from '../../support/error-fields.js';
 import { isRetryable } from '../../support/errors.js';
 import { referenceOf } from '../../support/current-rows.js';
 import { repairPosition, type RepairPosition } from '../../support/position.js';
-import { planLost, type RepairPlan } from './plan.js';
+import { markOf, planLost, type RepairPlan } from './plan.js';
+import type { ReusedIds } from './reused-ids.js';
 import { readStartPage } from './start-rows.js';
 
 /** Milliseconds. */
@@ -13,6 +14,7 @@ const RETRY_DELAY = 1_000;
 export interface RepairRows {
   readonly plan: RepairPlan;
   readonly size: number;
+  readonly reused: ReusedIds;
   /** Null only for a start from a history that has the payloads. */
   readonly outbox: OutboxReader | null;
   /** The last row that is settled. */
@@ -50,7 +52,11 @@ async function readPage(at: RepairPosition, rows: RepairRows): ReturnType<typeof
     const row = at.row + index + 1;
     return referenceOf(id, repairPosition({ ...at, row }), row);
   });
-  const found = await outbox.read(references);
+  const marks = await plan.marksAfter(at);
+  const current = await outbox.read(references);
+  const hasChanged = marks?.some((mark, index) => current[index] && markOf(current[index]) !== mark) === true;
+  const reused = hasChanged ? await rows.reused.after(at, outbox, rows.signal) : null;
+  const found = current.map((row) => (row !== null && reused?.has(row.id) === true ? null : row));
   if (found.includes(null)) await plan.noteDeletedRows();
   const events = references.flatMap(({ id }, index) => deliverable(found[index] ?? null, id, rows));
   return { events, rows: references.length };

@@ -171,7 +171,13 @@ export class Comparison {
 
   /** After `run`: the missing rows as they are now, in the order of the scan. */
   async *missing(): AsyncGenerator<readonly MissingRow[]> {
-    const { outbox, history, pipeline, config } = this.#context;
+    for await (const events of this.missingEvents())
+      yield events.map((event) => missingRowOf(event, this.#context.config));
+  }
+
+  /** The same with their content. */
+  async *missingEvents(): AsyncGenerator<readonly OutboxEvent[]> {
+    const { outbox, history, pipeline } = this.#context;
     for await (const candidates of this.#join.unmatched(PAGE)) {
       // The history is not read in one snapshot: an entry can have expired or settled between two of its pages.
       const recorded = await history.lookUp(pipeline, candidates);
@@ -182,7 +188,7 @@ export class Comparison {
       // A row that was missing at the scan, and has been deleted since.
       const gone = ids.filter((id, index) => events[index] === null && recorded.get(id)?.pending !== false);
       if (this.#check !== null) this.#check.deleted += gone.length;
-      yield events.filter((event) => event !== null).map((event) => missingRowOf(event, config));
+      yield events.filter((event) => event !== null);
     }
   }
 
@@ -228,14 +234,10 @@ export class Comparison {
 
   /** After a gap, its remaining rows are missing again. */
   async #addUnfinishedRepair({ offset, gap }: RemainingLog): Promise<void> {
-    let at = repairOf(offset.watermark);
+    const at = repairOf(offset.watermark);
     if (at === null || gap !== null) return;
     const plan = new RepairPlan(this.#context.lists, this.#context.pipeline, at.plan);
-    for (const size = await plan.size(at); at.row < size;) {
-      const ids = await plan.after(at);
-      await this.#join.addKnown('pending', ids);
-      at = { ...at, row: at.row + ids.length };
-    }
+    for await (const ids of plan.remaining(at)) await this.#join.addKnown('pending', ids);
   }
 
   async #addBaseline(): Promise<readonly BaselineList[]> {
@@ -290,7 +292,7 @@ export class Comparison {
 }
 
 /** A row that the pipeline would park is missing like any other: a repair stores it as a dead letter. */
-function missingRowOf(event: OutboxEvent, { onUndeliverable }: VerifyContext['config']): MissingRow {
+export function missingRowOf(event: OutboxEvent, { onUndeliverable }: VerifyContext['config']): MissingRow {
   const { id, key, type } = event;
   if (isUndeliverable(event) && onUndeliverable === 'stop')
     return { id, key: null, type, undeliverable: event.undeliverable('').code };

@@ -4,17 +4,17 @@ import { relationTo } from '../../delivery/history/generations.js';
 import { HistoryNotes } from '../../delivery/history/notes.js';
 import { claimHistory } from '../../delivery/history/open-history.js';
 import { isSameLog } from '../../delivery/history/spans.js';
-import { RepairPlan } from '../repair/plan.js';
+import { markOf, RepairPlan, type PlannedRow } from '../repair/plan.js';
 import { PipelineError } from '../../support/errors.js';
 import { IdJoin } from '../../support/id-join.js';
 import { inLog, repairOf, repairPosition, type RepairPosition } from '../../support/position.js';
 import { replacing } from '../../support/progress.js';
-import { Comparison, type Compared, type Restarted } from './comparison.js';
+import { Comparison, missingRowOf, type Compared, type Restarted } from './comparison.js';
 import { loadBaseline, loadOffset, type CheckedOffset, type VerifyContext } from './context.js';
 import { distinct } from '../coverage/gaps.js';
 import { ParkedKeys } from './parked-keys.js';
 import { recordedRanges } from './recorded-ranges.js';
-import { readRemainingLog, type RemainingLog } from './remaining-log.js';
+import { readAfter, readRemainingLog, type RemainingLog } from './remaining-log.js';
 import type { MissingRow, VerifyOptions, VerifyReport } from './report.js';
 
 export interface PlannedRepair {
@@ -117,8 +117,14 @@ export async function planRepair(
     const at = { plan: plan.id, row: 0, log: resume.watermark };
     const parked = await ParkedKeys.read(context, at.log);
     // Even an empty plan runs: the session that it needs records the new start in the history.
-    const rows = await plan.write(plannedIds(comparison, expected, parked));
-    const { pending } = await expected.join(context.signal);
+    const rows = await plan.write(plannedRows(context, comparison, expected, parked));
+    // A row that has taken the id of a missing one since the comparison would have given the plan its own mark.
+    if (rows > 0)
+      await readAfter(context, resume, await context.outbox.logEnd(), (ids) =>
+        expected.addKnown('delivered', ids),
+      );
+    const { pending, delivered: reused } = await expected.join(context.signal);
+    if (reused > 0) throw idsReused();
     const ofLog = rows === 0 ? resume.completed : await recordedRanges(context, resume);
     const completed = [...parked.settled(at), ...ofLog];
     await context.confirmLock();
@@ -155,17 +161,29 @@ function deliverableIds(rows: readonly MissingRow[]): string[] {
   return rows.filter(({ undeliverable }) => undeliverable === null).map(({ id }) => id);
 }
 
-async function* plannedIds(
+async function* plannedRows(
+  { config }: VerifyContext,
   comparison: Comparison,
   expected: IdJoin,
   parked: ParkedKeys,
-): AsyncGenerator<readonly string[]> {
-  for await (const rows of comparison.missing()) {
-    const ids = deliverableIds(rows);
-    await expected.addKnown('pending', ids);
-    await parked.add(rows.filter(({ undeliverable }) => undeliverable === null));
-    yield ids;
+): AsyncGenerator<readonly PlannedRow[]> {
+  for await (const events of comparison.missingEvents()) {
+    const rows = events
+      .map((event) => ({ ...missingRowOf(event, config), mark: markOf(event) }))
+      .filter(({ undeliverable }) => undeliverable === null);
+    await expected.addKnown('pending', deliverableIds(rows));
+    await parked.add(rows);
+    yield rows;
   }
+}
+
+function idsReused(): Error {
+  return new PipelineError(
+    'VERIFY_UNAVAILABLE',
+    'New rows took the ids of missing ones while the repair was planned. Nothing was delivered.',
+    'Repair again.',
+    { transient: true },
+  );
 }
 
 /**
