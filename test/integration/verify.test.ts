@@ -331,3 +331,52 @@ test('after a move to another cluster, a confirmed repair continues behind the d
   await app.untilHandled(4);
   expect(app.handled()).toEqual(texts([3, 1, 2, 4]));
 });
+
+test.each(sourceKinds)(
+  '%s: new rows that take the ids of an unfinished repair wait for their turn',
+  async (kind) => {
+    await using app = await VerifyProject.create(kind, servers);
+    await app.init();
+    await app.deliver([1]);
+    await app.insert([2, 3, 4], 'a');
+    await app.loseLog();
+    expect((await app.command('pause')).code).toBe(0);
+    await app.command('verify --repair --yes');
+    await app.sql("update outbox set payload = 'corrected' where id = 2");
+    await app.sql('delete from outbox where id > 2');
+    await app.insert([5], 'b');
+    await app.insert([4, 3], 'b');
+
+    await (await app.start()).control.resume();
+    await app.insert([6], 'b');
+    await app.untilHandled(2, 6);
+    expect([app.handled('a'), app.handled('b')]).toEqual([['2'], ['5', '4', '3', '6']]);
+    expect(await app.verify()).toMatchObject({ verdict: 'unknown', doubts: [{ code: 'deleted-rows' }] });
+  },
+);
+
+test('a parked key gets the events that were skipped in their places, once the skip is undone', async () => {
+  await using app = await VerifyProject.create('mysql', servers);
+  const park = async (id: number): Promise<void> => {
+    const { deadLetters } = await app.start();
+    await app.insert([id], 'a');
+    await waitUntil('it is parked', async () =>
+      (await deadLetters?.list({}))?.some(({ event }) => event.id === String(id)),
+    );
+    await app.stop();
+  };
+  await app.init();
+  app.fail(1);
+  await park(1);
+  await app.insert([2], 'a');
+  expect((await app.command('offsets set now --yes')).code).toBe(0);
+  await park(3);
+  await park(4);
+  expect((await app.command('offsets undo --yes')).code).toBe(0);
+  await park(5);
+
+  app.fail();
+  await (await app.start()).deadLetters?.retry({ key: 'a' });
+  await app.untilHandled(5);
+  expect(app.handled('a')).toEqual(['1', '2', '3', '4', '5']);
+});

@@ -113,16 +113,6 @@ export const EXEMPTIONS = {
     page: 'docs/reference/promises.md',
     sentence: 'A parked row whose key is unknown is ordered with no key until it gets one.',
   },
-  rewoundParkedKey: {
-    page: 'docs/reference/promises.md',
-    sentence:
-      'If `offsets set` moves back over events that were skipped or repaired, a parked key gets them behind its dead letters, so release such keys first.',
-  },
-  reusedInRepair: {
-    page: 'docs/reference/promises.md',
-    sentence:
-      'A repair finds its rows by id. If the ids start over before it has finished, it delivers the new rows that have those ids in their place, ahead of the log.',
-  },
   confirmedRepair: {
     page: 'docs/reference/verify.md',
     sentence:

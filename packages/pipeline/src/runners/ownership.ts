@@ -93,12 +93,18 @@ async function claimDeadLetters(request: ClaimRequest): Promise<ClaimedTable | n
 }
 
 async function withRenumbered(
-  { stream, progress, signal }: ClaimRequest,
+  { config, stream, progress: { offset }, signal }: ClaimRequest,
   claimed: ClaimedTable | null,
 ): Promise<ClaimedTable | null> {
-  const saved = progress.offset?.identity ?? stream.identity;
-  if (claimed === null || !(recordsOf(saved).isRenumbered === true || isRenumbered(saved, stream.identity)))
-    return claimed;
+  if (claimed === null) return null;
+  const saved = offset?.identity ?? stream.identity;
+  // The offset of a partition keeps no records, and can also be moved with Kafka's own tools.
+  const mayBeMoved = config.partition !== undefined || offset === null || !decodeProgress(offset).isCommitted;
+  const isNeeded =
+    (mayBeMoved && claimed.keys.length > 0) ||
+    recordsOf(saved).isRenumbered === true ||
+    isRenumbered(saved, stream.identity);
+  if (!isNeeded) return claimed;
   const pages = deadLetterPages(claimed.store, claimed.fence.pipeline, signal);
   return { ...claimed, renumbered: await RenumberedDeadLetters.load(pages, stream, stream.offset.watermark) };
 }

@@ -19,7 +19,7 @@ export interface Records {
   readonly controls?: ControlsVersion | undefined;
   /** See `markOf`. It may be empty: any value says that the owner has recorded a history. */
   readonly historyMark?: string | undefined;
-  /** Dead letters whose positions count the rows of other tables lie ahead of the watermark. */
+  /** Dead letters from before a change of `outboxes`, or a move of the offset, lie ahead of the watermark. */
   readonly isRenumbered?: boolean | undefined;
 }
 

@@ -111,13 +111,8 @@ export class Client {
     await process.call(this.#store, () => {
       world.say(() => `${process.name} handles ${nameOf(row)} at ${event.position}`);
       const isRepaired = event.position.startsWith(SNAPSHOT_PREFIX);
-      const isEarly = exempt(
-        'reusedInRepair',
-        isRepaired && world.faults.wasTruncatedInRepair && world.hasOldId(row),
-      );
       // A session that began before a restore cannot know of it yet. Its events must come again.
-      if (!isEarly && !exempt('unnoticedRestore', restoresAtOpen !== world.storeRestores))
-        world.oracle.applying(row);
+      if (!exempt('unnoticedRestore', restoresAtOpen !== world.storeRestores)) world.oracle.applying(row);
       world.seen.corrected += Number(isDamaged(row));
       world.seen.repaired += Number(isRepaired);
       world.effects.push({

@@ -16,7 +16,6 @@ export class Faults {
   /** The saved offset covers a discarded event, and nothing has reported that yet. */
   isLossUnreported = false;
   wasOffsetSet = false;
-  wasTruncatedInRepair = false;
   readonly #world: World;
   #hasFailedOver = false;
   hasLostLog = false;
@@ -116,7 +115,6 @@ export class Faults {
           this.#damaged();
           this.#wasTruncated = true;
           database.truncate();
-          this.wasTruncatedInRepair ||= this.#world.isInRepair;
           if (this.#world.isInRepair) this.#world.oracle.repairing();
         };
       case 'end neighbour':

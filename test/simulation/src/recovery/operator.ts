@@ -156,9 +156,8 @@ export class Operator {
   #setOffset(target: LogTarget | 'earliest' | 'now'): Promise<Outcome<unknown>> {
     const world = this.#world;
     const { oracle, database } = world;
-    const review = ({ from, to }: Record<'from' | 'to', string | null>): void => {
+    const review = ({ to }: { readonly to: string | null }): void => {
       const point = pointOf(to ?? '');
-      oracle.rewound(oracle.owed.filter((row) => row.point > point && row.point <= pointOf(from ?? '0/0')));
       oracle.passed(oracle.owed.filter((row) => row.system !== database.system || row.point <= point));
       world.faults.offsetSet();
     };

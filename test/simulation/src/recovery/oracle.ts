@@ -58,8 +58,6 @@ export class Oracle {
   unrecordedBelow = 0;
   readonly #facts: Facts;
   readonly #handedOver = new Set<Row>();
-  /** Rows that the log delivers to their parked key again, out of their place among its dead letters. */
-  readonly #misplaced = new Set<Row>();
   /** Rows that a pipeline has ever handled or stored, whatever a restore has made of that. */
   readonly #read = new Set<string>();
   /** The command that has reported each row as safe. */
@@ -103,7 +101,6 @@ export class Oracle {
       (one) => isOrdered(one) && one.key === row.key && one.n < row.n,
     )) {
       const detail = `${nameOf(row)} is handled without ${nameOf(earlier)}`;
-      if (exempt('rewoundParkedKey', this.#misplaced.has(earlier))) continue;
       if (this.#facts.letterOf(earlier) === 'waiting') this.broken('a dead letter is overtaken', detail);
       else if (!this.excuses.has(earlier)) this.broken(this.#lossOf(earlier), detail);
     }
@@ -122,18 +119,6 @@ export class Oracle {
   /** An operator's command may pass over these rows, or undo part of their redelivery. */
   passed(rows: readonly Row[]): void {
     for (const row of rows) if (this.excuses.get(row) !== 'accepted') this.excuses.set(row, 'passed');
-  }
-
-  /** An operator has moved the offset back before these rows. */
-  rewound(rows: readonly Row[]): void {
-    const facts = this.#facts;
-    const isParked = (key: string): boolean =>
-      this.owed.some((row) => row.key === key && ['waiting', 'repaired'].includes(facts.letterOf(row) ?? ''));
-    for (const row of rows) {
-      const wasSkippedOrRepaired =
-        !this.#handedOver.has(row) || this.excuses.has(row) || facts.letterOf(row) === 'repaired';
-      if (wasSkippedOrRepaired && isParked(row.key)) this.#misplaced.add(row);
-    }
   }
 
   /**
@@ -225,7 +210,6 @@ export class Oracle {
       const last = effects.at(-1);
       if (last === undefined || newest === undefined || last.row === newest) continue;
       if (exempt('overlapWithFormerOwner', last.isLate)) continue;
-      if (exempt('rewoundParkedKey', this.#misplaced.has(last.row))) continue;
       if (!exempt('confirmedRepair', last.isReviewed) && !this.excuses.has(newest))
         this.broken('a key ends on an old event', `${nameOf(last.row)} is handled after ${nameOf(newest)}`);
     }

@@ -14,16 +14,22 @@ import type { Records } from '../../support/progress.js';
 type Log = Pick<SourceStream, 'compare'>;
 
 /** A dead letter whose event the log may deliver again. */
-interface Stored {
+interface Stored extends Pick<DeadLetter, 'id' | 'place' | 'state'> {
   readonly ordinal: number;
   readonly position: Position;
   readonly checksum: number;
   isRead: boolean;
+  /** The dead letter of an earlier event has a later place. */
+  isDisplaced?: boolean;
 }
 
 /**
- * Recognizes the events of dead letters after a change of `outboxes`. Positions and ordinals count a transaction's outbox rows,
- * so such an event is read again with other ones. Its table, id and transaction stay the same.
+ * Matches the log with the dead letters that lie ahead of the watermark, where the table's own check for repetitions is not enough.
+ *
+ * - After a change of `outboxes`, an event is read again with another position and ordinal, because both count a transaction's
+ *   outbox rows. Its table, id and transaction stay the same.
+ * - After the offset was moved back over skipped or repaired events, a parked key gets events that are older than some of its dead
+ *   letters. Those dead letters need new places behind them.
  */
 export class RenumberedDeadLetters {
   readonly #log: Log;
@@ -32,6 +38,11 @@ export class RenumberedDeadLetters {
   /** The transaction id of each dead letter's position. */
   readonly #transactions = new Map<Position, string>();
   readonly #ordinals = new WeakMap<OutboxEvent, number>();
+  readonly #matches = new WeakMap<OutboxEvent, Stored>();
+  /** For each key with waiting dead letters, the highest place of an event that the log has passed. */
+  readonly #places = new Map<string, number>();
+  /** Those of these keys for which this session has stored an event behind all others. */
+  readonly #extended = new Set<string>();
   /** The last dead letter's position and, once the log has passed that, a position between transactions after it. */
   #end: Position | null = null;
   /** The transaction that is being read. */
@@ -49,8 +60,12 @@ export class RenumberedDeadLetters {
   ): Promise<RenumberedDeadLetters> {
     const letters = new RenumberedDeadLetters(log);
     for await (const page of pages)
-      for (const { event } of page)
-        if (isLogPosition(event.position) && log.compare(event.position, watermark) > 0) letters.#add(event);
+      for (const letter of page) {
+        const { key, position } = letter.event;
+        const isAhead = isLogPosition(position) && log.compare(position, watermark) > 0;
+        if (isAhead) letters.#add(letter);
+        if (letter.state === 'waiting') letters.#reach(key, isAhead ? -Infinity : letter.place);
+      }
     return letters;
   }
 
@@ -78,17 +93,21 @@ export class RenumberedDeadLetters {
     const { id, ordinal } = event.transaction;
     this.#reading = id;
     const sameRow = this.#letters.get(rowOf(event));
-    if (sameRow === undefined) return null;
+    const last = sameRow?.at(-1);
+    if (sameRow === undefined || last === undefined) return null;
     const checksum = checksumOf(event);
     const letter = sameRow.find((one) => !one.isRead && (isParked || one.checksum === checksum));
     if (letter !== undefined) {
       letter.isRead = true;
       this.#ordinals.set(event, letter.ordinal);
+      this.#matches.set(event, letter);
+      if (letter.state === 'waiting')
+        letter.isDisplaced = this.#reach(event.key, letter.place) > letter.place;
       return letter.position;
     }
     // Assign an unused ordinal, or the table would mistake this event for the dead letter that has the same one.
-    const free = Math.max(ordinal, (sameRow.at(-1)?.ordinal ?? 0) + 1);
-    sameRow.push({ ordinal: free, position: event.position, checksum, isRead: true });
+    const free = Math.max(ordinal, last.ordinal + 1);
+    sameRow.push({ ...last, ordinal: free, position: event.position, checksum, isRead: true });
     this.#ordinals.set(event, free);
     return null;
   }
@@ -118,10 +137,40 @@ export class RenumberedDeadLetters {
     };
   }
 
-  #add(event: OutboxEvent): void {
+  /**
+   * Call it with the events that are about to be stored behind a key's dead letters, in order. Returns those of their own dead
+   * letters that must be removed first, because they would otherwise stay in front of an older event.
+   */
+  displacedBy(key: string, letters: readonly NewDeadLetter[]): readonly DeadLetter[] {
+    if (!this.#places.has(key)) return [];
+    return letters.flatMap((letter) => {
+      const stored = this.#matches.get(letter.event);
+      // The table stores a handled one anew, and leaves a skipped or discarded one as it is.
+      if (stored === undefined || stored.state === 'handled' || stored.isDisplaced === true)
+        this.#extended.add(key);
+      if (stored?.state !== 'waiting' || !this.#extended.has(key)) return [];
+      return {
+        ...this.asStored(letter),
+        id: stored.id,
+        place: stored.place,
+        state: stored.state,
+        parkedAt: '',
+      };
+    });
+  }
+
+  /** Returns the key's highest place so far. */
+  #reach(key: string, place: number): number {
+    const highest = Math.max(place, this.#places.get(key) ?? place);
+    this.#places.set(key, highest);
+    return highest;
+  }
+
+  #add({ event, id, place, state }: DeadLetter): void {
     const { position, transaction } = event;
     const row = rowOf(event);
-    const letter = { ordinal: transaction.ordinal, position, checksum: checksumOf(event), isRead: false };
+    const { ordinal } = transaction;
+    const letter = { id, place, state, ordinal, position, checksum: checksumOf(event), isRead: false };
     this.#letters.set(
       row,
       [...(this.#letters.get(row) ?? []), letter].sort((a, b) => a.ordinal - b.ordinal),

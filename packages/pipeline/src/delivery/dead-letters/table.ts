@@ -20,7 +20,7 @@ import { errorFields } from '../../support/error-fields.js';
 import { parkedError, UNKNOWN_KEY } from '../../support/undeliverable.js';
 import { emit } from '../../telemetry/channels.js';
 import type { StoredReason } from '../../telemetry/counters.js';
-import { precedesLog } from '../../support/position.js';
+import { EARLIER_LOG, precedesLog } from '../../support/position.js';
 import { markedIfUndeliverable } from './failure.js';
 import type { RenumberedDeadLetters } from './renumbered.js';
 
@@ -42,7 +42,7 @@ export interface ClaimedTable {
   readonly fence: DeadLetterFence;
   readonly keys: readonly ParkedKey[];
   readonly crashes: CrashRecord;
-  /** Set after a change of `outboxes`. */
+  /** Set after a change of `outboxes` or of the offset. */
   readonly renumbered?: RenumberedDeadLetters;
 }
 
@@ -137,9 +137,22 @@ export class DeadLetterTable {
     const { inAll, perKey } = this.#context.config.parking.limits;
     // The events without a key belong to any number of keys.
     const limits = { inAll, perKey: key === UNKNOWN_KEY ? inAll : perKey };
-    return this.write((store, fence) =>
-      store.park(fence, key, letters.map(this.#asStored), where, limits, retryAt).catch(asFull),
-    );
+    const park: Query<DeadLetterResult> = (store, fence) =>
+      store.park(fence, key, letters.map(this.#asStored), where, limits, retryAt).catch(asFull);
+    const displaced = (where === 'behind' ? this.#claimed.renumbered?.displacedBy(key, letters) : null) ?? [];
+    if (displaced.length === 0) return this.write(park);
+    // Their events are unsettled until they are stored again, so a crash in between loses nothing.
+    return this.write(async (store, fence) => {
+      if ((await (store.remove?.(fence, displaced) ?? store.handled(fence, displaced))) === 'fenced')
+        return 'fenced';
+      // A store may keep the rows as handled, and would take the new ones for their repetitions.
+      await store.reposition?.(
+        fence.pipeline,
+        displaced.map(({ id }) => id),
+        EARLIER_LOG,
+      );
+      return park(store, fence);
+    });
   }
 
   skip(letter: NewDeadLetter): Promise<DeadLetterResult | null> {
