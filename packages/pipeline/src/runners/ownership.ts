@@ -98,10 +98,15 @@ async function withRenumbered(
 ): Promise<ClaimedTable | null> {
   if (claimed === null) return null;
   const saved = offset?.identity ?? stream.identity;
-  // The offset of a partition keeps no records, and can also be moved with Kafka's own tools.
-  const mayBeMoved = config.partition !== undefined || offset === null || !decodeProgress(offset).isCommitted;
+  // Only an owner that continues in the log meets the dead letters in the order in which they were stored. The offset of a
+  // partition keeps no records, and can also be moved with Kafka's own tools.
+  const continues =
+    config.partition === undefined &&
+    offset !== null &&
+    decodeProgress(offset).isCommitted &&
+    isLogPosition(offset.watermark);
   const isNeeded =
-    (mayBeMoved && claimed.keys.length > 0) ||
+    (!continues && claimed.keys.length > 0) ||
     recordsOf(saved).isRenumbered === true ||
     isRenumbered(saved, stream.identity);
   if (!isNeeded) return claimed;

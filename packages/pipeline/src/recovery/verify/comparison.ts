@@ -96,7 +96,10 @@ export class Comparison {
       throw unavailable('outboxes has changed since it last ran', 'Start it with this config first.');
     const gaps = timeline === null ? [] : openGaps(timeline, earlier, log.offset.watermark, gap !== null);
     const hasGap = gap !== null || gaps.length > 0;
-    const lost = gap && { offset: log.offset, waiting: await waitingLetters(context) };
+    const lost = gap && {
+      offset: log.offset,
+      waiting: new Set((await waitingLetters(context)).map(({ event }) => event.id)),
+    };
     this.#check = timeline !== null && hasGap ? new RowCheck(context, timeline, gaps, lost) : null;
     await this.#addSettled();
     if (gap?.kind === 'lost') await this.#check?.checkUnsettled();

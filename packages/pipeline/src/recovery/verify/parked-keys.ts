@@ -13,12 +13,12 @@ export interface WaitingLetter extends Pick<DeadLetter, 'id' | 'place' | 'reason
   readonly checksum: number | null;
 }
 
-/** By the ids of their events, each key's in their order. */
+/** Each key's in their order. After a crash or restore, an event can have several. */
 export async function waitingLetters({
   deadLetters,
   pipeline,
   signal,
-}: VerifyContext): Promise<ReadonlyMap<string, WaitingLetter>> {
+}: VerifyContext): Promise<readonly WaitingLetter[]> {
   const waiting: WaitingLetter[] = [];
   for await (const letters of deadLetterPages(deadLetters, pipeline, signal)) {
     for (const { id, place, reason, event } of letters.filter(({ state }) => state === 'waiting')) {
@@ -27,11 +27,13 @@ export async function waitingLetters({
       waiting.push({ id, place, reason, checksum, event: { id: event.id, key, type, position } });
     }
   }
-  return new Map(waiting.sort((a, b) => a.place - b.place).map((letter) => [letter.event.id, letter]));
+  return waiting.sort((a, b) => a.place - b.place);
 }
 
 interface ParkedKey {
   readonly first: WaitingLetter;
+  /** The ids of its dead letters that precede the log. */
+  readonly letters: string[];
   /** Its planned rows that are no dead letters: the number of the last one in the plan, and those of the unsettled ones. */
   lastRow?: number;
   readonly unsettled: Map<string, number>;
@@ -44,7 +46,8 @@ interface ParkedKey {
  * letters, which is right for the rows of the gap itself. Two other kinds of row need more:
  *
  * - Rows that precede the dead letters must run first, as the oldest events of an overflowed key, which had stayed in memory.
- *   A key counts as parked from the position of its first dead letter, so that one is given a position after those rows.
+ *   A key counts as parked from the position of its first dead letter, so they are given a position after those rows: all
+ *   of them, because an operator may skip the first.
  * - Rows that are dead letters already, and that a crash has left without a record. Stored again, they would follow the key's
  *   later dead letters. They count as settled instead, so that the repair only records them.
  */
@@ -62,13 +65,18 @@ export class ParkedKeys {
     const { source, history, pipeline, signal, log } = context;
     const state = await source.inspect({ pipeline, signal, log });
     const waiting = await waitingLetters(context);
-    const parked = new ParkedKeys(context, waiting, new Set(await history.pendingIds(pipeline)));
-    const isInLog = (position: Position): boolean =>
-      isLogPosition(position) && state.compare(position, start) > 0;
-    for (const letter of waiting.values()) {
+    const firstOfEach = new Map(waiting.toReversed().map((letter) => [letter.event.id, letter]));
+    const parked = new ParkedKeys(context, firstOfEach, new Set(await history.pendingIds(pipeline)));
+    for (const letter of waiting) {
       const { key, position } = letter.event;
-      if (!isInLog(position) && !parked.#keys.has(key))
-        parked.#keys.set(key, { first: letter, unsettled: new Map() });
+      if (isLogPosition(position) && state.compare(position, start) > 0) continue;
+      const parkedKey: ParkedKey = parked.#keys.get(key) ?? {
+        first: letter,
+        letters: [],
+        unsettled: new Map(),
+      };
+      parkedKey.letters.push(letter.id);
+      parked.#keys.set(key, parkedKey);
     }
     return parked;
   }
@@ -108,13 +116,13 @@ export class ParkedKeys {
       .map((first) => ({ first, last: first }));
   }
 
-  /** Gives the first dead letter of each key a position after the rows that precede it. */
+  /** Gives the dead letters of each key a position after the rows that precede them. */
   async place(plan: RepairPosition): Promise<void> {
     const { deadLetters, pipeline } = this.#context;
     await this.#compareInTable();
-    for (const { first, parkedAt: row } of this.#keys.values())
+    for (const { first, letters, parkedAt: row } of this.#keys.values())
       if (row !== undefined && (await this.#inTable([first])).length > 0)
-        await deadLetters.reposition?.(pipeline, [first.id], repairPosition({ ...plan, row }));
+        await deadLetters.reposition?.(pipeline, letters, repairPosition({ ...plan, row }));
   }
 
   /** The dead letters whose rows the table still has. If the ids have started over, a new row can have the id of one. */

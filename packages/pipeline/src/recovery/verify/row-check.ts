@@ -18,13 +18,12 @@ import { inLog } from '../../support/position.js';
 import { UNKNOWN_KEY } from '../../support/undeliverable.js';
 import type { OpenGap } from '../coverage/gaps.js';
 import type { CheckedOffset, VerifyContext } from './context.js';
-import type { WaitingLetter } from './parked-keys.js';
 
 /** The facts about a log that does not continue the saved offset. */
 interface LostLog {
   readonly offset: CheckedOffset;
-  /** The waiting dead letters by their events' ids. */
-  readonly waiting: ReadonlyMap<string, WaitingLetter>;
+  /** The ids of the events whose dead letters wait. */
+  readonly waiting: ReadonlySet<string>;
 }
 
 /**
@@ -136,7 +135,8 @@ export class RowCheck {
    *
    * - The log would have repeated it, because the offset has gone back. Where a store has lost writes, the offset is a bare
    *   checkpoint, from which nothing was repeated yet, and the history decides.
-   * - It is a dead letter, and the repair repeats an earlier event of its key, which `ParkedKeys` must put before it.
+   * - It is a dead letter or a row of a later repair, and an earlier event of its key is repeated. `ParkedKeys` puts a dead letter
+   *   behind that event.
    */
   #owedIn({ span, generation, isTable }: Step): (entry: HistoryEntry) => boolean {
     if (this.#lost === null) return () => false;
@@ -153,7 +153,7 @@ export class RowCheck {
       const isRepeated = settled?.lookUp(position) === 'new';
       if (key !== UNKNOWN_KEY && (isRepeated || (this.#unsettled.has(id) && waiting.has(id))))
         this.#repairedKeys.add(key);
-      return isRepeated || (waiting.has(id) && this.#repairedKeys.has(key));
+      return isRepeated || ((isTable || waiting.has(id)) && this.#repairedKeys.has(key));
     };
   }
 
