@@ -1,6 +1,6 @@
-import type { HistorySpan, IdListStore, KeyMapping, Position } from '@strandline/core';
+import type { HistorySpan, IdListStore, KeyMapping, Position, SourceIdentity } from '@strandline/core';
 import type { PipelineConfig } from '../../config/config.js';
-import { planOf } from './spans.js';
+import { isSameLog, planOf, serverOf } from './spans.js';
 
 /** A reason why it is unknown whether every event was delivered. */
 export interface Doubt {
@@ -43,6 +43,8 @@ const CONTENTS = 'contents';
 const CONTENTS_CHANGED = 'contents changed';
 const DELETED = 'deleted';
 const MOVED = 'moved';
+const SERVERS = 'servers';
+const MAX_SERVERS = 100;
 
 /** Names the gap before a span. A repair's span does not exist yet when the repair is planned, so it goes by its plan. */
 export function gapName(span: HistorySpan): string {
@@ -81,6 +83,11 @@ export class HistoryNotes {
     return this.#notes.has(MOVED);
   }
 
+  /** The latest servers whose logs the pipeline has read. Spans name only the last one of each generation. */
+  get servers(): readonly SourceIdentity[] {
+    return JSON.parse(this.#notes.get(SERVERS) ?? '[]') as SourceIdentity[];
+  }
+
   /** Earlier entries have the keys of another mapping. ISO 8601, or empty. */
   get keysChangedAt(): string {
     return this.#notes.get(KEYS_CHANGED) ?? '';
@@ -112,6 +119,12 @@ export class HistoryNotes {
 
   async setMoved(): Promise<void> {
     if (!this.hasMoved) await this.#set(MOVED, new Date().toISOString());
+  }
+
+  async addServer(identity: SourceIdentity): Promise<void> {
+    const { servers } = this;
+    if (servers.some((known) => isSameLog(known, identity, 'same'))) return;
+    await this.#set(SERVERS, JSON.stringify([...servers, serverOf(identity)].slice(-MAX_SERVERS)));
   }
 
   setKeysChanged(): Promise<void> {

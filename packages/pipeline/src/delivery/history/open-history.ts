@@ -88,7 +88,7 @@ export async function openHistory(
   return { owned, writer, historyMark, continues: found !== undefined };
 }
 
-/** Records the mapping, and three facts that the spans no longer show once they expire: the origin, a move, and a gap. */
+/** Records the mapping, and the facts that the spans no longer show once they expire: the servers, the origin, a move, and a gap. */
 async function keepNotes(
   config: PipelineConfig,
   spans: readonly HistorySpan[],
@@ -99,13 +99,21 @@ async function keepNotes(
   await lists?.prepare();
   const notes = await HistoryNotes.read(lists, config.name);
   await notes.setContents(config.source.keyMapping);
+  await notes.addServer(stream.identity);
   const all = begun === null ? spans : [...spans, begun];
   if (all[0]?.since === null) await notes.setOrigin(all[0].after);
   if (earlierGenerations(all).length > 0) await notes.setMoved();
   if (begun === null || spans.length === 0 || notes.gap(gapName(begun), begun.after) !== undefined) return;
-  const step = sequenceOf(all, (a, b) => stream.compare(a, b)).find(({ span }) => span.id === begun.id);
-  // An owner has taken the offset beyond the history only if it ran without one.
-  const state = decodeProgress(stream.offset).isCommitted ? 'unrecorded' : 'open';
+  const compare: Compare = (a, b) => stream.compare(a, b);
+  const step = sequenceOf(all, compare).find(({ span }) => span.id === begun.id);
+  // An owner has taken the offset beyond the history only if it ran without one. The offset can also be moved back into such a gap.
+  const follower = isLogSpan(begun)
+    ? logSpans(spans, compare).find(({ after }) => compare(after, begun.after) > 0)
+    : undefined;
+  const isUnrecorded =
+    decodeProgress(stream.offset).isCommitted ||
+    (follower && notes.gaps.get(gapName(follower))?.state) === 'unrecorded';
+  const state = isUnrecorded ? 'unrecorded' : 'open';
   // A snapshot that has just begun has no step in the sequence yet.
   if (step?.followsGap ?? true) await notes.setGap(gapName(begun), { state, endsAt: begun.after });
 }

@@ -134,6 +134,13 @@ export function isSameLog(a: SourceIdentity, b: SourceIdentity, servers: 'same' 
   );
 }
 
+/** The fields that `isSameLog` compares. */
+export function serverOf(identity: SourceIdentity): SourceIdentity {
+  return Object.fromEntries(
+    Object.entries(identity).filter(([field]) => field === 'server' || LOG_FIELDS.includes(field)),
+  );
+}
+
 /*
  * The watermark also advances while there are no events. Writing that to a history in the source's database would advance
  * the log, and so the watermark, for ever. The offset carries a mark instead, which says that there is no event between

@@ -59,7 +59,7 @@ function withoutProof(pruner: Outbox, known: KnownPipeline | undefined, isNamed:
  */
 export async function leftBehind(
   pruner: Pick<OutboxPruner, 'relationOf'>,
-  registry: Pick<PipelineRegistry, 'pastIdentities'>,
+  registry: Pick<PipelineRegistry, 'pastServers'>,
   found: readonly KnownPipeline[],
   pipeline: string,
 ): Promise<readonly string[]> {
@@ -68,7 +68,7 @@ export async function leftBehind(
     ({ identity }) =>
       !isSameLog(identity, here, 'same') && pruner.relationOf(movedTo(here, identity)) !== 'other',
   );
-  const past = namesakes.length === 0 ? [] : await registry.pastIdentities(pipeline);
+  const past = namesakes.length === 0 ? [] : await registry.pastServers(pipeline);
   return namesakes
     .filter(({ identity }) => past.some((earlier) => isSameLog(earlier, identity, 'same')))
     .map((one) => one.pipeline);

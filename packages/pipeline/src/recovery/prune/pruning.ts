@@ -57,7 +57,12 @@ export class Pruning {
     this.#names = [...new Set([options.pipeline, ...options.config.pipelines])];
     const { offsets, deadLetters } = options;
     this.#history = options.history?.store ?? deadLetters?.history?.('if-present');
-    const stores = { offsets, checkpoints: deadLetters?.checkpoints, history: this.#history };
+    const stores = {
+      offsets,
+      checkpoints: deadLetters?.checkpoints,
+      history: this.#history,
+      lists: options.history && deadLetters?.idLists?.(),
+    };
     this.#registry = new PipelineRegistry(stores, this.#names);
   }
 

@@ -2,6 +2,7 @@ import {
   readPart,
   type CheckpointStore,
   type HistoryStore,
+  type IdListStore,
   type Offset,
   type OffsetStore,
   type RegisteredPipeline,
@@ -9,6 +10,7 @@ import {
   type StoredOwner,
 } from '@strandline/core';
 import { progressOf } from '../../delivery/checkpoint/progress.js';
+import { HistoryNotes } from '../../delivery/history/notes.js';
 
 export interface KnownPipeline {
   readonly pipeline: string;
@@ -27,6 +29,8 @@ export interface RegistryStores {
   readonly offsets: OffsetStore;
   readonly checkpoints?: CheckpointStore | undefined;
   readonly history?: HistoryStore | undefined;
+  /** Only if the pruning pipeline records a history. */
+  readonly lists?: IdListStore | undefined;
 }
 
 /**
@@ -59,8 +63,17 @@ export class PipelineRegistry {
     return this.#known === null ? this.all() : this.#withOwners(await this.#load([...this.#known]));
   }
 
+  /** The servers that the pruning pipeline has read from, as far as they are known. */
+  async pastServers(pipeline: string): Promise<readonly SourceIdentity[]> {
+    const { history, lists } = this.#stores;
+    // Before the first start with a history there are no tables.
+    const hasNotes = ((await history?.state(pipeline)) ?? null) !== null;
+    const { servers } = await HistoryNotes.read(hasNotes ? lists : undefined, pipeline);
+    return [...servers, ...(await this.#pastIdentities(pipeline))];
+  }
+
   /** The identities that a pipeline had, as far as its history and its replaced offset go back. */
-  async pastIdentities(pipeline: string): Promise<readonly SourceIdentity[]> {
+  async #pastIdentities(pipeline: string): Promise<readonly SourceIdentity[]> {
     const { offsets, history } = this.#stores;
     const spans = (await history?.state(pipeline))?.spans ?? [];
     const replaced = (await offsets.replaced(pipeline))?.offset ?? [];
@@ -98,7 +111,7 @@ export class PipelineRegistry {
     const { offset, behind } = progressOf(saved, owner);
     const atCheckpoint = behind !== null && (owner?.checkpoint ?? null) !== null;
     if (offset !== null) return { pipeline, offset, identity: offset.identity, atCheckpoint };
-    const identity = (await this.pastIdentities(pipeline)).at(-1) ?? {};
+    const identity = (await this.#pastIdentities(pipeline)).at(-1) ?? {};
     return { pipeline, offset, identity, atCheckpoint };
   }
 }
