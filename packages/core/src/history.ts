@@ -138,6 +138,12 @@ export interface RecordedId {
   readonly expiredChecksum?: number | null;
 }
 
+export interface ExpiredSegment extends HistorySegment {
+  readonly ids: readonly string[];
+  /** The checksums of its entries, and those that are remembered for the same ids. */
+  readonly checksums?: readonly { readonly id: string; readonly checksum: number | null }[];
+}
+
 export type RecordedEntry = Pick<HistoryEntry, 'key' | 'position' | 'filtered'> & { readonly span: number };
 
 /**
@@ -166,7 +172,7 @@ export interface HistoryStore {
   /** The ids of recorded events that were not settled when the history was last written. */
   pendingIds(pipeline: string): Promise<readonly string[]>;
   /** The oldest segment that is past the retention, with the ids of its entries. */
-  expired(pipeline: string): Promise<(HistorySegment & { readonly ids: readonly string[] }) | null>;
+  expired(pipeline: string): Promise<ExpiredSegment | null>;
   /**
    * Deletes a segment and moves the start of its span behind it.
    *

@@ -95,9 +95,10 @@ export class MemoryHistory {
           const table = tableOf(pipeline);
           const first = table?.segments[0];
           if (table === undefined || first === undefined) return null;
-          return first.writtenAt < table.cutoff(this.#now())
-            ? { ...first, ids: first.entries.map(({ id }) => id) }
-            : null;
+          if (first.writtenAt >= table.cutoff(this.#now())) return null;
+          const ids = first.entries.map(({ id }) => id);
+          const remembered = ids.map((id) => ({ id, checksum: table.remembered.get(id) ?? null }));
+          return { ...first, ids, checksums: [...first.entries, ...remembered] };
         }),
       expire: (fence, segment, remember, open) =>
         this.#change(fence, (table) => {

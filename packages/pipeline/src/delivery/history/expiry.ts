@@ -1,4 +1,4 @@
-import type { OutboxReader } from '@strandline/core';
+import { UNDELIVERABLE_CHECKSUM, type OutboxReader } from '@strandline/core';
 import { pause, within } from '@strandline/core/timing';
 import type { SessionContext } from '../engine/session-context.js';
 import { errorFields } from '../../support/error-fields.js';
@@ -71,7 +71,8 @@ export class Expiry {
       const segment = await store.expired(fence.pipeline);
       if (segment === null) break;
       const existing = await this.#existing(segment.ids);
-      if (new Set(existing).size < new Set(segment.ids).size) await this.#noteDeletion();
+      if (new Set(existing).size < new Set(segment.ids).size || hasReusedId(segment.checksums ?? []))
+        await this.#noteDeletion();
       // After a repair, or an offset that was moved back, the span that ends the log is not the newest.
       const open = logSpans(this.#owned.spans, (a, b) => this.#context.stream.compare(a, b)).at(-1);
       if ((await store.expire(fence, segment, existing, open?.id)) === 'fenced') break;
@@ -113,4 +114,11 @@ export class Expiry {
     });
     return (await this.#outbox?.existing(ids)) ?? [];
   }
+}
+
+/** An id is remembered once, so an earlier row that had it would leave no trace. */
+function hasReusedId(records: readonly { readonly id: string; readonly checksum: number | null }[]): boolean {
+  const known = records.filter(({ checksum }) => checksum !== null && checksum !== UNDELIVERABLE_CHECKSUM);
+  const latest = new Map(known.map(({ id, checksum }) => [id, checksum]));
+  return known.some(({ id, checksum }) => latest.get(id) !== checksum);
 }

@@ -7,7 +7,7 @@ import { PipelineError } from '../../support/errors.js';
 import { IdJoin } from '../../support/id-join.js';
 import { rowsWithIds } from '../../support/current-rows.js';
 import { stretchesOf, type Range } from './divide.js';
-import { findOlderRows, hasDeletedRows } from './older-rows.js';
+import { findOlderRows, stateOfOlderRows } from './older-rows.js';
 
 /** `unknown`: no event is known to be missing, but some may have been lost. */
 export type Verdict = 'complete' | 'missing' | 'unknown';
@@ -27,7 +27,7 @@ export type Omission =
   | { readonly cause: 'left out' }
   /** The table no longer has all of their rows. */
   | { readonly cause: 'rows deleted' }
-  /** The history was turned on later, so nothing shows which rows the table had before. */
+  /** Nothing shows which rows the table had: the history was turned on later, or some rows may have reused their ids. */
   | { readonly cause: 'rows unknown' };
 
 export interface CoverageRange extends Range {
@@ -105,8 +105,9 @@ async function olderOmission(
   const beganLate = timeline.notes.origin === undefined;
   // A key without older rows passes for a new one. If the history began late, any deleted row shows that it need not be.
   const checked = beganLate && isByKey ? timeline.state.head : after;
-  if (await hasDeletedRows(timeline, outbox, checked)) return 'rows deleted';
-  return beganLate ? 'rows unknown' : null;
+  const rows = await stateOfOlderRows(timeline, outbox, checked);
+  if (rows === 'deleted') return 'rows deleted';
+  return beganLate || rows === 'changed' ? 'rows unknown' : null;
 }
 
 /** Adds the keys' older rows to `found`. Returns false if a row was deleted meanwhile, whose key is then unknown. */

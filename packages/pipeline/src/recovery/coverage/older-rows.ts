@@ -1,6 +1,9 @@
 import type { OutboxReader, Position } from '@strandline/core';
+import { hasChecksum } from '../../delivery/history/entries.js';
+import { ROWS_PER_QUERY } from '../../delivery/history/restore.js';
 import { entriesOf } from '../../delivery/history/stretches.js';
 import { Timeline } from '../../delivery/history/timeline.js';
+import { rowsWithIds } from '../../support/current-rows.js';
 import type { IdJoin } from '../../support/id-join.js';
 import { readUnreadIds } from '../repair/unread-ids.js';
 import { isLogPosition } from '../../support/position.js';
@@ -34,23 +37,44 @@ export async function findOlderRows(
   await join.join(opening.signal);
 }
 
-/** Whether the row of an event that has expired from the history, or precedes a position in it, was deleted from the outbox. */
-export async function hasDeletedRows(
+/**
+ * What has become of the rows of the events that have expired from the history, or precede a position in it. A row that has `changed`
+ * was updated, or is a new one with the id of a deleted one.
+ */
+export async function stateOfOlderRows(
   timeline: Timeline,
   outbox: OutboxReader,
   position: Position,
-): Promise<boolean> {
-  const { request, notes, steps } = timeline;
-  if (notes.hasDeletedRows || [...notes.gaps.values()].some(({ doubts }) => doubts.length > 0)) return true;
-  const lacksRows = async (page: readonly { readonly id: string }[]): Promise<boolean> => {
-    const ids = [...new Set(page.map(({ id }) => id))];
-    return new Set(await outbox.existing(ids)).size < ids.length;
-  };
-  for await (const page of request.history.store.rememberedChecksums(request.name))
-    if (await lacksRows(page)) return true;
+): Promise<'kept' | 'changed' | 'deleted'> {
+  const { request, notes } = timeline;
+  if (notes.hasDeletedRows || [...notes.gaps.values()].some(({ doubts }) => doubts.length > 0))
+    return 'deleted';
+  const hasSameMapping = notes.contentsChangedAt(request.source.keyMapping) === '';
+  let hasChanged = false;
+  for await (const page of olderRecords(timeline, position)) {
+    for (let from = 0; from < page.length; from += ROWS_PER_QUERY) {
+      const records = page.slice(from, from + ROWS_PER_QUERY);
+      const rows = await rowsWithIds(
+        outbox,
+        records.map(({ id }) => id),
+      );
+      for (const [index, { checksum }] of records.entries()) {
+        const row = rows[index] ?? null;
+        if (row === null) return 'deleted';
+        hasChanged ||= hasSameMapping && checksum !== null && !hasChecksum(row, checksum);
+      }
+    }
+  }
+  return hasChanged ? 'changed' : 'kept';
+}
+
+async function* olderRecords(
+  timeline: Timeline,
+  position: Position,
+): AsyncGenerator<readonly { readonly id: string; readonly checksum: number | null }[]> {
+  const { request, steps } = timeline;
+  yield* request.history.store.rememberedChecksums(request.name);
   const after = steps[0] === undefined ? position : timeline.startOf(steps[0]);
   for (const stretch of after === position ? [] : stretchesOf(timeline, { after, until: position }))
-    for await (const page of entriesOf(timeline, stretch, { content: false }))
-      if (await lacksRows(page)) return true;
-  return false;
+    yield* entriesOf(timeline, stretch, { content: false });
 }

@@ -24,7 +24,8 @@ export class Omissions {
 const OLDER_EVENTS = {
   'left out': 'Events from before the history are left out: they have expired, or it was turned on later.',
   'rows deleted': 'Outbox rows that are older than the history have been deleted.',
-  'rows unknown': 'Outbox rows may have been deleted before the history was turned on.',
+  'rows unknown':
+    'Outbox rows may have been deleted before the history was turned on, or replaced by others with their ids.',
 } as const;
 
 /** The omissions of events that precede the history. A range without them is still whole from its start on. */

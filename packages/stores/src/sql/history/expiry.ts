@@ -1,19 +1,24 @@
-import type { HistorySegment } from '@strandline/core';
+import type { HistorySegment, HistoryStore } from '@strandline/core';
+import { chunksOf } from '../database/chunks.js';
 import { toStored } from '../database/text.js';
 import { unmarkDiscarded } from './discarded.js';
 import { justAfter } from './entry-codec.js';
 import { cutoffOf } from './holds.js';
-import { IdMarks, idsOf } from './id-marks.js';
-import { entriesIn, idsIn } from './read.js';
+import { ID_CHUNK, IdMarks, idsOf, type IdMark } from './id-marks.js';
+import { entriesIn } from './read.js';
 import type { Scope } from './scope.js';
 import { findSegments } from './segments.js';
 import { deleteExpiredSpans } from './spans.js';
 
 /** Only the first segment qualifies, so that a clock that steps back cannot open a hole inside a span. */
-export async function expiredSegment(scope: Scope): Promise<(HistorySegment & { ids: string[] }) | null> {
+export async function expiredSegment(scope: Scope): ReturnType<HistoryStore['expired']> {
   const [first] = await findSegments(scope, 'id > 0 order by id limit 1', []);
   if (first === undefined || first.writtenAt >= (await cutoffOf(scope))) return null;
-  return { ...first, ids: await idsIn(scope, first.id) };
+  const checksums: IdMark[] = [...(await entriesIn(scope, [first], undefined, false))];
+  const ids = idsOf(checksums);
+  const remembered = new IdMarks(scope, 'remembered');
+  for (const chunk of chunksOf(ids, ID_CHUNK)) checksums.push(...(await remembered.among(chunk)));
+  return { ...first, ids, checksums };
 }
 
 export async function expire(
