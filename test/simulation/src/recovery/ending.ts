@@ -70,8 +70,9 @@ async function catchUp(world: World): Promise<void> {
   for (let check = 0; clock.now < deadline; check += 1) {
     const effects = world.effects.length;
     await world.sleep(CHECK);
+    // A command can be waiting for a hold that a restore has brought back.
+    if ((check + 1) % (operator.isIdle ? 20 : 100) === 0) await operator.liftControls();
     if (!operator.isIdle) continue;
-    if (check % 20 === 19) await operator.liftControls();
     await operator.skip();
     await operator.retry();
     const isWaiting = world.store.letters.all(PIPELINE).some(({ state }) => state === 'waiting');

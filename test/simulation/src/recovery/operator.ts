@@ -18,6 +18,8 @@ export class Operator {
   readonly #world: World;
   #queue: Promise<void> = Promise.resolve();
   #pending = 0;
+  /** The releases of each key that have begun, and how many of them are still running. */
+  readonly #releases = new Map<string, { begun: number; running: number }>();
 
   constructor(world: World) {
     this.#world = world;
@@ -82,10 +84,20 @@ export class Operator {
   }
 
   async #release(key: string): Promise<void> {
+    const releases = this.#releasesOf(key);
     this.#world.holds.delete(key);
+    releases.begun += 1;
+    releases.running += 1;
     await this.#world.runIn(new Client(this.#world, 'release'), COMMAND_TIMEOUT, ({ control }) =>
       control.release(key),
     );
+    releases.running -= 1;
+  }
+
+  #releasesOf(key: string): { begun: number; running: number } {
+    const releases = this.#releases.get(key) ?? { begun: 0, running: 0 };
+    this.#releases.set(key, releases);
+    return releases;
   }
 
   #enqueue(work: () => Promise<unknown>): void {
@@ -138,10 +150,14 @@ export class Operator {
   async #hold(key: string, lasts: number): Promise<void> {
     const world = this.#world;
     const { count } = world.faults;
+    const { begun, running } = this.#releasesOf(key);
     const outcome = await world.runIn(new Client(world, 'hold'), COMMAND_TIMEOUT, ({ control }) =>
       control.hold(key),
     );
-    if (outcome.kind === 'done' && world.faults.count === count) world.holds.set(key, world.clock.now);
+    // The release of an earlier hold may have come last.
+    const isAlone = running === 0 && this.#releasesOf(key).begun === begun;
+    if (outcome.kind === 'done' && isAlone && world.faults.count === count)
+      world.holds.set(key, world.clock.now);
     // Not queued: a repair may be waiting for this key.
     world.clock.after(lasts, () => void this.#release(key));
   }

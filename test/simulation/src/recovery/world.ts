@@ -224,6 +224,7 @@ export class World implements Facts {
     const restore = this.store.backUp();
     const effects = [...this.effects];
     return () => {
+      for (const row of this.rows) if (this.letterOf(row) !== null) this.oracle.read(PIPELINE, row);
       restore();
       this.effects = effects;
       if (this.wasHistoryOff) this.oracle.unrecordedBelow = Infinity;

@@ -1,0 +1,308 @@
+import { commit, scenario, type Found } from './notation.js';
+
+/** Rows that were deleted, and ids that were reused. */
+export const deletedRows: readonly Found[] = [
+  {
+    name: 'a row of a gap was taken for an undeliverable one whose id it had reused',
+    scenario: scenario(
+      501,
+      { log: 'slot' },
+      {
+        commits: [{ at: 19, rows: [{ key: 'c', fate: 'unreadable' }] }, commit(20, 'b'), commit(1_200, 'c')],
+        faults: [
+          { at: 1_000, kind: 'reuse ids', down: 500 },
+          { at: 1_300, kind: 'lose log', down: 400 },
+        ],
+      },
+    ),
+  },
+  {
+    name: 'the table is truncated during a gap',
+    scenario: scenario(
+      1,
+      { log: 'slot' },
+      {
+        commits: [commit(100, 'aa'), commit(900, 'b')],
+        faults: [
+          { at: 1000, kind: 'reuse ids', down: 0 },
+          { at: 1100, kind: 'lose log', down: 600 },
+        ],
+      },
+    ),
+  },
+  {
+    name: 'a row of a gap has the id of a delivered one',
+    scenario: scenario(
+      1,
+      { log: 'slot' },
+      {
+        commits: [commit(100, 'a'), commit(900, 'bb')],
+        faults: [
+          { at: 800, kind: 'reuse ids', down: 0 },
+          { at: 1100, kind: 'lose log', down: 600 },
+        ],
+      },
+    ),
+  },
+  {
+    name: 'a repair passed over a missing row that was deleted while it was planned',
+    scenario: scenario(
+      9293,
+      { log: 'slot' },
+      {
+        commits: [commit(1_562, 'C'), commit(2_265, 'ba')],
+        faults: [
+          { at: 1_583, kind: 'move', down: 0 },
+          { at: 2_011, kind: 'lose log', down: 600 },
+          { at: 2_279, kind: 'reuse ids', down: 0 },
+        ],
+        commands: [
+          { at: 2_584, kind: 'hold', key: 'c', lasts: 300 },
+          { at: 2_773, kind: 'repair', killAfter: 70 },
+        ],
+      },
+    ),
+  },
+  {
+    name: 'rows were truncated in a log that a repair then gave up',
+    scenario: scenario(
+      5005549,
+      { log: 'binlog', sharedStore: true, failingCalls: 0.02 },
+      {
+        commits: [commit(1549, 'c')],
+        faults: [
+          { at: 700, kind: 'move', down: 50 },
+          { at: 2860, kind: 'reuse ids', down: 0 },
+        ],
+      },
+    ),
+  },
+  {
+    name: 'rows were truncated while the first repair was planned',
+    scenario: scenario(
+      5006832,
+      { log: 'binlog' },
+      {
+        commits: [
+          {
+            at: 2626,
+            rows: [
+              { key: 'c', fate: 'poison' },
+              { key: 'c', fate: 'ok' },
+              { key: 'c', fate: 'flaky' },
+            ],
+          },
+          commit(3269, 'B'),
+        ],
+        faults: [
+          { at: 3194, kind: 'lose log', down: 600 },
+          { at: 3304, kind: 'reuse ids', down: 50 },
+        ],
+      },
+    ),
+  },
+  {
+    name: 'a row was deleted after a repair had read it',
+    scenario: scenario(
+      5009105,
+      {
+        log: 'slot',
+        onGap: 'repair',
+        standby: true,
+        sharedStore: true,
+        expires: true,
+        oldRows: 2,
+        slowest: 400,
+      },
+      {
+        commits: [commit(295, 'aaB'), { at: 524, rows: [{ key: 'c', fate: 'poison' }] }, commit(618, 'aa')],
+        faults: [
+          { at: 330, kind: 'lose log', down: 0 },
+          { at: 616, kind: 'reuse ids', down: 0 },
+        ],
+        commands: [{ at: 766, kind: 'verify' }],
+      },
+    ),
+  },
+  {
+    name: 'a failover ended the repetition of a key whose rows were gone',
+    scenario: scenario(
+      5001609,
+      { log: 'binlog', slowest: 400 },
+      {
+        commits: [
+          commit(181, 'baa'),
+          commit(853, 'b'),
+          commit(864, 'a'),
+          commit(869, 'acc'),
+          commit(889, 'b'),
+          commit(1092, 'aac'),
+          commit(1977, 'c'),
+          commit(2249, 'baa'),
+          commit(3224, 'b'),
+        ],
+        faults: [
+          { at: 1527, kind: 'reuse ids', down: 600 },
+          { at: 3250, kind: 'lose offsets', down: 50 },
+          { at: 3693, kind: 'failover', down: 0, lag: 2000 },
+        ],
+        commands: [{ at: 2451, kind: 'verify' }],
+      },
+    ),
+  },
+  {
+    name: 'a row that was never recorded was truncated after a fork',
+    scenario: scenario(
+      7000750,
+      { log: 'binlog', sharedStore: true, failingCalls: 0.02 },
+      {
+        commits: [commit(265, 'c'), commit(426, 'bc')],
+        faults: [
+          { at: 440, kind: 'failover', down: 0, lag: 150 },
+          { at: 2418, kind: 'reuse ids', down: 50 },
+        ],
+      },
+    ),
+  },
+  {
+    name: 'only lost commits showed that rows were truncated',
+    scenario: scenario(
+      7004669,
+      { log: 'binlog' },
+      {
+        commits: [
+          commit(1346, 'ab'),
+          commit(1355, 'b'),
+          commit(1386, 'C'),
+          commit(1499, 'cc'),
+          commit(2561, 'a'),
+        ],
+        faults: [
+          { at: 1363, kind: 'failover', down: 0, lag: 600 },
+          { at: 1425, kind: 'reuse ids', down: 50 },
+        ],
+      },
+    ),
+  },
+  {
+    name: 'missing rows were deleted between the scan and their listing',
+    scenario: scenario(
+      9005415,
+      { log: 'binlog', onGap: 'repair', stateTables: true, oldRows: 2, slowest: 400, overflows: true },
+      {
+        commits: [
+          commit(1705, 'b'),
+          {
+            at: 1944,
+            rows: [
+              { key: 'b', fate: 'ok' },
+              { key: 'c', fate: 'unreadable' },
+            ],
+          },
+          commit(2013, 'b'),
+          commit(2207, 'c'),
+          {
+            at: 3062,
+            rows: [
+              { key: 'b', fate: 'ok' },
+              { key: 'b', fate: 'ok' },
+              { key: 'c', fate: 'unreadable' },
+            ],
+          },
+          {
+            at: 3221,
+            rows: [
+              { key: 'b', fate: 'keyless' },
+              { key: 'a', fate: 'ok' },
+            ],
+          },
+        ],
+        faults: [
+          { at: 1894, kind: 'lose log', down: 0 },
+          { at: 1927, kind: 'lose offsets', down: 0 },
+          { at: 2118, kind: 'lose log', down: 0 },
+          { at: 3065, kind: 'lose log', down: 0 },
+          { at: 3201, kind: 'reuse ids', down: 0 },
+        ],
+        commands: [{ at: 403, kind: 'hold', key: 'a', lasts: 2500 }],
+      },
+    ),
+  },
+  {
+    name: 'only a later truncation showed that the rows of an earlier repair were incomplete',
+    scenario: scenario(
+      9001394,
+      { log: 'slot', standby: true, payloads: true, slowest: 400 },
+      {
+        commits: [commit(963, 'baa'), commit(1664, 'aaa')],
+        faults: [
+          { at: 1509, kind: 'reuse ids', down: 600 },
+          { at: 1846, kind: 'move', down: 0 },
+          { at: 2322, kind: 'reuse ids', down: 0 },
+        ],
+        commands: [
+          { at: 202, kind: 'replay', from: 'earliest', key: null, option: 'fromTable', killAfter: null },
+          { at: 348, kind: 'verify' },
+          { at: 471, kind: 'verify' },
+          { at: 640, kind: 'replay', from: 'middle', key: null, option: 'none', killAfter: null },
+        ],
+      },
+    ),
+  },
+  {
+    name: 'rows from before the first start were delivered, and then truncated',
+    scenario: scenario(
+      9005662,
+      { log: 'binlog', oldRows: 2 },
+      {
+        faults: [
+          { at: 2783, kind: 'reuse ids', down: 0 },
+          { at: 3805, kind: 'lose log', down: 100 },
+        ],
+        commands: [{ at: 898, kind: 'offset back' }],
+      },
+    ),
+  },
+  {
+    name: 'rows were truncated while a repair was repeating them',
+    scenario: scenario(
+      30002891,
+      {
+        log: 'binlog',
+        onGap: 'repair',
+        sharedStore: true,
+        expires: true,
+        neighbour: true,
+        slowest: 400,
+        overflows: true,
+      },
+      {
+        commits: [commit(133, 'aac'), commit(269, 'caa')],
+        faults: [
+          { at: 1482, kind: 'lose log', down: 100 },
+          { at: 2658, kind: 'reuse ids', down: 600 },
+        ],
+      },
+    ),
+  },
+  {
+    name: 'new rows took the ids of an unfinished repair',
+    scenario: scenario(
+      30006497,
+      { log: 'binlog', onGap: 'repair', oldRows: 2 },
+      {
+        commits: [commit(1225, 'ca'), commit(3506, 'cbC')],
+        faults: [
+          { at: 1847, kind: 'lose log', down: 600 },
+          { at: 3190, kind: 'reuse ids', down: 0 },
+        ],
+        commands: [
+          { at: 156, kind: 'verify' },
+          { at: 1552, kind: 'hold', key: 'c', lasts: 2500 },
+          { at: 2630, kind: 'prune' },
+          { at: 2643, kind: 'offset back' },
+        ],
+      },
+    ),
+  },
+];

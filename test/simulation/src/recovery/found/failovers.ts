@@ -1,0 +1,379 @@
+import { commit, scenario, type Found } from './notation.js';
+
+/** Failovers and restores. */
+export const failovers: readonly Found[] = [
+  {
+    name: 'a repair went on naming a start of the log that a failover had discarded',
+    scenario: scenario(
+      2,
+      { log: 'binlog' },
+      {
+        commits: [
+          commit(50, 'a'),
+          commit(700, 'c'),
+          commit(1_600, ''),
+          commit(1_610, ''),
+          commit(2_600, 'b'),
+        ],
+        faults: [{ at: 2_500, kind: 'failover', down: 0, lag: 1_000 }],
+        commands: [
+          { at: 100, kind: 'hold', key: 'c', lasts: 6_000 },
+          { at: 600, kind: 'offset forward' },
+          { at: 1_900, kind: 'repair', killAfter: 1_500 },
+        ],
+      },
+    ),
+  },
+  {
+    name: 'a session recorded events on a promoted server that lacked their effects',
+    scenario: scenario(
+      1455,
+      { log: 'binlog', sharedStore: true, oldRows: 2, slowest: 40 },
+      {
+        commits: [commit(134, 'bc'), commit(152, 'ab')],
+        faults: [{ at: 165, kind: 'failover', down: 0, lag: 20 }],
+      },
+    ),
+  },
+  {
+    name: 'a span that was cut at a fork grew over its lost commits',
+    scenario: scenario(
+      573,
+      { log: 'slot', payloads: true },
+      {
+        commits: [commit(286, 'ca'), commit(2272, 'abc'), commit(2777, 'B')],
+        faults: [{ at: 2306, kind: 'failover', down: 0, lag: 2000 }],
+      },
+    ),
+  },
+  {
+    name: 'an offset that was set after a fork kept the settled ranges of the lost timeline',
+    scenario: scenario(
+      1,
+      { log: 'slot', history: false },
+      {
+        commits: [commit(1200, 'ba'), commit(2000, 'cc')],
+        faults: [{ at: 1500, kind: 'failover', down: 50, lag: 400 }],
+        commands: [{ at: 0, kind: 'hold', key: 'b', lasts: 2500 }],
+      },
+    ),
+  },
+  {
+    name: 'a prepared failover takes back a hold',
+    scenario: scenario(
+      1,
+      { log: 'slot', sharedStore: true, stateTables: true },
+      {
+        commits: [commit(2100, 'a')],
+        faults: [{ at: 2000, kind: 'prepared failover', down: 0, lag: 2000 }],
+        commands: [{ at: 100, kind: 'hold', key: 'a', lasts: 2500 }],
+      },
+    ),
+  },
+  {
+    name: 'an offset that was lost during a repair came back without the repair',
+    scenario: scenario(
+      351,
+      { log: 'binlog', onGap: 'repair', slowest: 40 },
+      {
+        commits: [commit(1623, 'cb')],
+        faults: [
+          { at: 2189, kind: 'lose log', down: 600 },
+          { at: 3008, kind: 'lose offsets', down: 600 },
+        ],
+      },
+    ),
+  },
+  {
+    name: 'a plan whose pages a failover had taken counted as empty',
+    scenario: scenario(
+      672,
+      { log: 'slot', sharedStore: true },
+      {
+        commits: [commit(131, 'ba')],
+        faults: [
+          { at: 144, kind: 'lose log', down: 50 },
+          { at: 341, kind: 'failover', down: 50, lag: 20 },
+        ],
+      },
+    ),
+  },
+  {
+    name: 'a repair relied on a history that was restored while it was planned',
+    scenario: scenario(
+      1738,
+      { log: 'slot' },
+      {
+        commits: [commit(243, 'c')],
+        faults: [
+          { at: 678, kind: 'lose log', down: 100 },
+          { at: 837, kind: 'restore store', down: 0, lag: 600 },
+        ],
+      },
+    ),
+  },
+  {
+    name: 'a restore of the store takes the effects of a settled range',
+    scenario: scenario(
+      1232,
+      { log: 'slot', slowest: 400 },
+      {
+        commits: [commit(0, 'a'), commit(14, 'c'), commit(17, 'cbc')],
+        faults: [{ at: 174, kind: 'restore store', down: 0, lag: 174 }],
+      },
+    ),
+  },
+  {
+    name: 'a store without a history is restored under a running owner',
+    scenario: scenario(
+      1,
+      { log: 'binlog', history: false },
+      {
+        commits: [commit(300, 'a'), commit(1500, 'b'), commit(2500, 'a')],
+        faults: [{ at: 1000, kind: 'restore store', down: 0, lag: 900 }],
+      },
+    ),
+  },
+  {
+    name: 'a failover kept the list of a repair and lost its doubts',
+    scenario: scenario(
+      5100,
+      {
+        log: 'binlog',
+        sharedStore: true,
+        stateTables: true,
+        deletesRows: true,
+        neighbour: true,
+        failingCalls: 0.02,
+      },
+      {
+        commits: [commit(1_709, 'abb')],
+        faults: [
+          { at: 747, kind: 'move', down: 600 },
+          { at: 2_346, kind: 'failover', down: 0, lag: 150 },
+        ],
+      },
+    ),
+  },
+  {
+    name: 'an offset that was lost during its claim came back without its repair',
+    scenario: scenario(
+      1683,
+      { log: 'slot', onGap: 'repair', standby: true, failingCalls: 0.02 },
+      {
+        commits: [commit(0, 'c'), commit(532, 'c')],
+        faults: [
+          { at: 141, kind: 'lose log', down: 141 },
+          { at: 878, kind: 'lose log', down: 100 },
+          { at: 957, kind: 'lose log', down: 0 },
+          { at: 1_168, kind: 'lose offsets', down: 0 },
+        ],
+      },
+    ),
+  },
+  {
+    name: 'a repair did not replace an unfinished one that lay after a restored offset',
+    scenario: scenario(
+      9847,
+      { log: 'slot', onGap: 'repair', slowest: 400 },
+      {
+        commits: [commit(1_483, 'a')],
+        faults: [
+          { at: 1_895, kind: 'lose log', down: 50 },
+          { at: 2_953, kind: 'restore offsets', down: 600, lag: 2_000 },
+          { at: 3_701, kind: 'lose log', down: 600 },
+        ],
+      },
+    ),
+  },
+  {
+    name: 'a restored checkpoint from before a fork was read as a position after it',
+    scenario: scenario(
+      5006781,
+      { log: 'binlog', stateTables: true },
+      {
+        commits: [commit(131, 'b')],
+        faults: [
+          { at: 1615, kind: 'failover', down: 0, lag: 1615 },
+          { at: 2973, kind: 'restore store', down: 600, lag: 2000 },
+        ],
+      },
+    ),
+  },
+  {
+    name: 'a checkpoint that was restored during a repair passed over the rows after a fork',
+    scenario: scenario(
+      5002593,
+      { log: 'slot', standby: true, oldRows: 2 },
+      {
+        commits: [
+          commit(716, 'c'),
+          {
+            at: 1659,
+            rows: [
+              { key: 'c', fate: 'poison' },
+              { key: 'c', fate: 'ok' },
+              { key: 'c', fate: 'flaky' },
+            ],
+          },
+          commit(1745, 'c'),
+        ],
+        faults: [
+          { at: 1744, kind: 'failover', down: 50, lag: 1744 },
+          { at: 1744, kind: 'lose log', down: 50 },
+          { at: 2314, kind: 'restore store', down: 0, lag: 150 },
+        ],
+        commands: [
+          { at: 31, kind: 'replay', from: 'earliest', key: null, option: 'fromTable', killAfter: null },
+        ],
+      },
+    ),
+  },
+  {
+    name: 'a repair waited for ever after the store had gone back behind its last row',
+    scenario: scenario(
+      5006990,
+      { log: 'slot', stateTables: true, slowest: 400 },
+      {
+        commits: [
+          commit(1783, 'c'),
+          commit(1797, 'ba'),
+          commit(1807, 'b'),
+          commit(1826, 'bb'),
+          commit(1864, 'cba'),
+        ],
+        faults: [
+          { at: 1878, kind: 'lose log', down: 50 },
+          { at: 3639, kind: 'restore store', down: 600, lag: 150 },
+        ],
+        commands: [{ at: 2823, kind: 'verify' }],
+      },
+    ),
+  },
+  {
+    name: 'a settled range beyond a fork enclosed a repair',
+    scenario: scenario(
+      5007223,
+      {
+        log: 'binlog',
+        onGap: 'repair',
+        standby: true,
+        sharedStore: true,
+        stateTables: true,
+        failingCalls: 0.02,
+        slowest: 400,
+      },
+      {
+        commits: [commit(683, 'CB')],
+        faults: [
+          { at: 865, kind: 'failover', down: 0, lag: 150 },
+          { at: 865, kind: 'lose log', down: 0 },
+        ],
+        commands: [{ at: 3102, kind: 'offset forward' }],
+      },
+    ),
+  },
+  {
+    name: 'a restore brought back an offset that an operator had set',
+    scenario: scenario(
+      5001562,
+      { log: 'slot' },
+      {
+        commits: [commit(2417, 'b')],
+        faults: [{ at: 3193, kind: 'restore offsets', down: 50, lag: 2000 }],
+        commands: [{ at: 886, kind: 'offset forward' }],
+      },
+    ),
+  },
+  {
+    name: 'the mark of a restored offset took a span out of its generation',
+    scenario: scenario(
+      5413,
+      { log: 'binlog', onGap: 'repair', standby: true, sharedStore: true, failingCalls: 0.02, slowest: 400 },
+      {
+        commits: [
+          {
+            at: 671,
+            rows: [
+              { key: 'a', fate: 'unreadable' },
+              { key: 'b', fate: 'ok' },
+              { key: 'b', fate: 'ok' },
+            ],
+          },
+        ],
+        faults: [
+          { at: 1140, kind: 'lose log', down: 0 },
+          { at: 3379, kind: 'move', down: 600 },
+          { at: 3614, kind: 'restore offsets', down: 600, lag: 2000 },
+        ],
+      },
+    ),
+  },
+  {
+    name: "a former owner's handler ended after the new owner's",
+    scenario: scenario(
+      9479,
+      { log: 'slot', onGap: 'repair', standby: true, expires: true, slowest: 400 },
+      {
+        commits: [
+          commit(497, 'b'),
+          commit(615, 'aba'),
+          commit(2104, 'abb'),
+          commit(2183, 'ab'),
+          commit(2767, 'c'),
+          commit(2958, 'c'),
+          commit(2958, 'b'),
+          commit(3251, 'a'),
+          commit(3329, 'c'),
+          commit(3417, 'c'),
+          commit(3668, 'b'),
+          commit(3777, 'bb'),
+        ],
+        faults: [
+          { at: 544, kind: 'restore store', down: 544, lag: 150 },
+          { at: 2082, kind: 'lose log', down: 0 },
+          { at: 2327, kind: 'lose log', down: 0 },
+          { at: 3707, kind: 'purge log', lag: 600, down: 0 },
+        ],
+        commands: [{ at: 3921, kind: 'prune' }],
+      },
+    ),
+  },
+  {
+    name: 'a fork on a new cluster made the spans of the old one void',
+    scenario: scenario(
+      7006511,
+      { log: 'binlog', sharedStore: true },
+      {
+        commits: [commit(1011, 'bC')],
+        faults: [
+          { at: 835, kind: 'move', down: 50 },
+          { at: 1136, kind: 'failover', down: 0, lag: 150 },
+        ],
+      },
+    ),
+  },
+  {
+    name: 'a second restore came while a key was repeating its events',
+    scenario: scenario(
+      8003059,
+      { log: 'binlog', stateTables: true, history: false, failingCalls: 0.02, slowest: 400 },
+      {
+        commits: [
+          commit(1904, 'c'),
+          commit(1909, 'b'),
+          commit(1983, 'a'),
+          commit(2194, 'cab'),
+          commit(2797, 'cc'),
+        ],
+        faults: [
+          { at: 1173, kind: 'crash', down: 0 },
+          { at: 2043, kind: 'purge log', lag: 150, down: 50 },
+          { at: 2211, kind: 'restore store', down: 0, lag: 600 },
+          { at: 3887, kind: 'restore store', down: 0, lag: 600 },
+        ],
+        commands: [{ at: 493, kind: 'hold', key: 'c', lasts: 2500 }],
+      },
+    ),
+  },
+];

@@ -1,0 +1,341 @@
+import { commit, scenario, type Found } from './notation.js';
+
+/** The order of parked keys. */
+export const parkedKeys: readonly Found[] = [
+  {
+    name: 'a repair stored the events that a held key had in memory behind those that had overflowed',
+    scenario: scenario(
+      1,
+      { log: 'binlog', onGap: 'repair', overflows: true },
+      {
+        commits: [commit(100, 'a'), commit(1_400, 'ccc'), commit(1_450, 'c'), commit(1_700, 'c')],
+        faults: [{ at: 2_400, kind: 'purge log', down: 0, lag: 800 }],
+        commands: [{ at: 202, kind: 'hold', key: 'c', lasts: 2_500 }],
+      },
+    ),
+  },
+  {
+    name: 'an undeliverable row of a gap was taken for the dead letter whose id it had reused',
+    scenario: scenario(
+      5537,
+      { log: 'binlog', failingCalls: 0.02 },
+      {
+        commits: [
+          {
+            at: 853,
+            rows: [
+              { key: 'a', fate: 'unreadable' },
+              { key: 'a', fate: 'ok' },
+            ],
+          },
+          { at: 2_755, rows: [{ key: 'b', fate: 'unreadable' }] },
+          {
+            at: 3_347,
+            rows: [
+              { key: 'b', fate: 'unreadable' },
+              { key: 'b', fate: 'ok' },
+              { key: 'b', fate: 'unreadable' },
+            ],
+          },
+        ],
+        faults: [{ at: 1_395, kind: 'failover', down: 0, lag: 600 }],
+      },
+    ),
+  },
+  {
+    name: 'a dead letter that was never recorded lost its row',
+    scenario: scenario(
+      5004020,
+      { log: 'slot' },
+      {
+        commits: [
+          {
+            at: 0,
+            rows: [
+              { key: 'b', fate: 'keyless' },
+              { key: 'c', fate: 'ok' },
+              { key: 'a', fate: 'flaky' },
+            ],
+          },
+        ],
+        faults: [{ at: 624, kind: 'reuse ids', down: 600 }],
+        commands: [{ at: 467, kind: 'offset forward' }],
+      },
+    ),
+  },
+  {
+    name: 'a repair stored an unrecorded dead letter again, behind a newer one that the log still had',
+    scenario: scenario(
+      2126,
+      { log: 'binlog' },
+      {
+        commits: [commit(653, 'Abc'), commit(1651, 'a'), commit(1755, 'a')],
+        faults: [{ at: 1808, kind: 'purge log', lag: 150, down: 50 }],
+      },
+    ),
+  },
+  {
+    name: 'a corrected row parked its new key from before an event that was held',
+    scenario: scenario(
+      2122,
+      { log: 'binlog' },
+      {
+        commits: [
+          {
+            at: 1030,
+            rows: [
+              { key: 'c', fate: 'ok' },
+              { key: 'c', fate: 'keyless' },
+            ],
+          },
+          commit(2066, 'c'),
+          commit(3317, 'c'),
+        ],
+        faults: [{ at: 3452, kind: 'purge log', lag: 600, down: 0 }],
+        commands: [
+          { at: 1452, kind: 'hold', key: 'c', lasts: 2500 },
+          { at: 2930, kind: 'retry' },
+        ],
+      },
+    ),
+  },
+  {
+    name: 'a repair stored a repeated event behind the recorded dead letter that had followed it',
+    scenario: scenario(
+      7000111,
+      { log: 'binlog' },
+      {
+        commits: [
+          {
+            at: 1107,
+            rows: [
+              { key: 'c', fate: 'ok' },
+              { key: 'c', fate: 'unreadable' },
+            ],
+          },
+        ],
+        faults: [
+          { at: 1758, kind: 'failover', down: 600, lag: 150 },
+          { at: 2770, kind: 'purge log', lag: 60, down: 0 },
+        ],
+        commands: [{ at: 1310, kind: 'hold', key: 'c', lasts: 2500 }],
+      },
+    ),
+  },
+  {
+    name: 'a repair repeated an event after the offset was lost, and not its dead letter',
+    scenario: scenario(
+      7001051,
+      { log: 'binlog', slowest: 400 },
+      {
+        commits: [commit(501, 'ba'), commit(636, 'A'), commit(1464, 'cC')],
+        faults: [
+          { at: 1238, kind: 'prepared failover', down: 600, lag: 600 },
+          { at: 2393, kind: 'lose offsets', down: 600 },
+          { at: 3146, kind: 'lose log', down: 50 },
+        ],
+      },
+    ),
+  },
+  {
+    name: 'an offset was moved back over a skipped event of a parked key',
+    scenario: scenario(
+      22207,
+      { log: 'binlog' },
+      {
+        commits: [
+          {
+            at: 373,
+            rows: [
+              { key: 'b', fate: 'ok' },
+              { key: 'c', fate: 'poison' },
+            ],
+          },
+          commit(470, 'c'),
+          commit(753, 'c'),
+        ],
+        commands: [
+          { at: 420, kind: 'offset forward' },
+          { at: 1387, kind: 'offset back' },
+        ],
+      },
+    ),
+  },
+  {
+    name: 'an offset was moved back over a repaired event of a parked key',
+    scenario: scenario(
+      7006456,
+      { log: 'binlog', sharedStore: true, oldRows: 2 },
+      {
+        commits: [commit(2824, 'ac'), commit(3223, 'C'), commit(3691, 'C')],
+        faults: [
+          { at: 1835, kind: 'move', down: 50 },
+          { at: 2112, kind: 'prepared failover', down: 50, lag: 20 },
+        ],
+        commands: [
+          { at: 2323, kind: 'prune' },
+          { at: 2505, kind: 'offset back' },
+        ],
+      },
+    ),
+  },
+  {
+    name: 'a repair stored an unrecorded event behind the dead letter that had followed it',
+    scenario: scenario(
+      8001804,
+      { log: 'slot', oldRows: 2 },
+      {
+        commits: [
+          commit(2203, 'b'),
+          { at: 2586, rows: [{ key: 'c', fate: 'keyless' }] },
+          {
+            at: 2857,
+            rows: [
+              { key: 'b', fate: 'unreadable' },
+              { key: 'a', fate: 'ok' },
+              { key: 'a', fate: 'ok' },
+            ],
+          },
+        ],
+        faults: [
+          { at: 2225, kind: 'restore store', down: 0, lag: 20 },
+          { at: 3008, kind: 'lose log', down: 100 },
+        ],
+      },
+    ),
+  },
+  {
+    name: 'a dead letter beyond a fork was ahead of an offset that an operator had set',
+    scenario: scenario(
+      8000280,
+      { log: 'binlog', history: false, slowest: 400 },
+      {
+        commits: [commit(2177, 'a'), commit(2354, 'C'), commit(2668, 'a')],
+        faults: [{ at: 3194, kind: 'failover', down: 50, lag: 2000 }],
+      },
+    ),
+  },
+  {
+    name: 'a row of a gap that had reused the id of a dead letter was taken for it',
+    scenario: scenario(
+      9002515,
+      { log: 'slot' },
+      {
+        commits: [
+          commit(1851, 'c'),
+          commit(1943, 'a'),
+          commit(1950, 'a'),
+          commit(1986, 'c'),
+          {
+            at: 2270,
+            rows: [
+              { key: 'b', fate: 'ok' },
+              { key: 'b', fate: 'poison' },
+              { key: 'b', fate: 'flaky' },
+            ],
+          },
+          {
+            at: 3291,
+            rows: [
+              { key: 'a', fate: 'flaky' },
+              { key: 'b', fate: 'poison' },
+              { key: 'a', fate: 'poison' },
+            ],
+          },
+          commit(3340, 'baB'),
+        ],
+        faults: [
+          { at: 2563, kind: 'reuse ids', down: 600 },
+          { at: 3330, kind: 'lose log', down: 0 },
+        ],
+      },
+    ),
+  },
+  {
+    name: 'a repair recorded a repeated dead letter before an older event of the log',
+    scenario: scenario(
+      30000657,
+      { log: 'slot', sharedStore: true, slowest: 400 },
+      {
+        commits: [
+          { at: 1948, rows: [{ key: 'a', fate: 'poison' }] },
+          commit(2028, 'a'),
+          commit(2044, 'c'),
+          commit(2054, 'a'),
+        ],
+        faults: [{ at: 2078, kind: 'purge log', lag: 60, down: 0 }],
+      },
+    ),
+  },
+  {
+    name: 'a crash followed the move of a corrected row to a held key',
+    scenario: scenario(
+      2122,
+      { log: 'binlog' },
+      {
+        commits: [
+          {
+            at: 1030,
+            rows: [
+              { key: 'c', fate: 'ok' },
+              { key: 'c', fate: 'keyless' },
+            ],
+          },
+          commit(2066, 'c'),
+          commit(3317, 'c'),
+        ],
+        faults: [{ at: 3452, kind: 'crash', down: 0 }],
+        commands: [
+          { at: 1452, kind: 'hold', key: 'c', lasts: 2500 },
+          { at: 2930, kind: 'retry' },
+        ],
+      },
+    ),
+  },
+  {
+    name: 'an operator skipped the only dead letter that a repair had placed behind its rows',
+    scenario: scenario(
+      40006036,
+      { log: 'slot', onGap: 'repair' },
+      {
+        commits: [
+          commit(0, 'b'),
+          {
+            at: 14,
+            rows: [
+              { key: 'a', fate: 'ok' },
+              { key: 'b', fate: 'poison' },
+              { key: 'a', fate: 'flaky' },
+            ],
+          },
+          commit(29, 'bA'),
+        ],
+        faults: [
+          { at: 704, kind: 'lose log', down: 600 },
+          { at: 3166, kind: 'prepared failover', down: 600, lag: 20 },
+          { at: 3802, kind: 'prepared failover', down: 600, lag: 2000 },
+        ],
+        commands: [
+          { at: 264, kind: 'hold', key: 'b', lasts: 2500 },
+          { at: 3827, kind: 'switch history' },
+        ],
+      },
+    ),
+  },
+  {
+    name: 'a repair placed the second of two dead letters of one event',
+    scenario: scenario(
+      40006613,
+      { log: 'binlog', onGap: 'repair', overflows: true },
+      {
+        commits: [commit(1141, 'ccb'), commit(1147, 'bb'), commit(1624, 'b'), commit(2025, 'b')],
+        faults: [
+          { at: 1254, kind: 'lose log', down: 100 },
+          { at: 1776, kind: 'restore store', down: 0, lag: 150 },
+          { at: 2242, kind: 'purge log', lag: 600, down: 0 },
+        ],
+        commands: [{ at: 242, kind: 'hold', key: 'b', lasts: 2500 }],
+      },
+    ),
+  },
+];

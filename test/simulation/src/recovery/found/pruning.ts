@@ -1,0 +1,81 @@
+import { commit, scenario, type Found } from './notation.js';
+
+/** Pruning. */
+export const pruning: readonly Found[] = [
+  {
+    name: 'pruning follows an offset that was moved past a row',
+    scenario: scenario(
+      1,
+      { log: 'slot' },
+      {
+        commits: [commit(200, 'a'), commit(1500, 'b')],
+        commands: [
+          { at: 100, kind: 'offset forward' },
+          { at: 800, kind: 'prune' },
+        ],
+      },
+    ),
+  },
+  {
+    name: 'a pipeline without a history forgot the cluster on which its neighbour had stayed',
+    scenario: scenario(
+      5002228,
+      { log: 'slot', history: false, neighbour: true },
+      {
+        faults: [
+          { at: 3308, kind: 'move', down: 0 },
+          { at: 3586, kind: 'lose log', down: 100 },
+        ],
+        commands: [{ at: 3640, kind: 'prune' }],
+      },
+    ),
+  },
+  {
+    name: 'a skipped row was pruned under the id of a recorded one',
+    scenario: scenario(
+      8003792,
+      { log: 'slot', expires: true },
+      {
+        commits: [commit(2374, 'b'), commit(2441, 'a')],
+        faults: [{ at: 2408, kind: 'reuse ids', down: 0 }],
+        commands: [
+          { at: 2383, kind: 'offset forward' },
+          { at: 3718, kind: 'prune' },
+        ],
+      },
+    ),
+  },
+  {
+    name: 'a skipped row was pruned under the id of a lost commit',
+    scenario: scenario(
+      30006604,
+      { log: 'binlog', expires: true },
+      {
+        commits: [
+          { at: 1226, rows: [{ key: 'b', fate: 'unreadable' }] },
+          { at: 1616, rows: [{ key: 'a', fate: 'keyless' }] },
+        ],
+        faults: [{ at: 1230, kind: 'failover', down: 0, lag: 1230 }],
+        commands: [
+          { at: 1493, kind: 'offset back' },
+          { at: 3797, kind: 'prune' },
+        ],
+      },
+    ),
+  },
+  {
+    name: 'a neighbour had missed a failover before the outbox moved',
+    scenario: scenario(
+      40008187,
+      { log: 'binlog', payloads: true, neighbour: true },
+      {
+        commits: [commit(135, 'b')],
+        faults: [
+          { at: 559, kind: 'failover', down: 50, lag: 559 },
+          { at: 2007, kind: 'move', down: 50 },
+        ],
+        commands: [{ at: 3568, kind: 'prune' }],
+      },
+    ),
+  },
+];

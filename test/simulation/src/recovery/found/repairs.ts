@@ -1,0 +1,253 @@
+import { commit, scenario, type Found } from './notation.js';
+
+/** The planning and delivery of repairs. */
+export const repairs: readonly Found[] = [
+  {
+    name: 'a settled range across the start of a purged log enclosed the rows of the repair',
+    scenario: scenario(
+      279,
+      { log: 'binlog', onGap: 'repair' },
+      {
+        commits: [commit(100, 'a'), commit(1_400, 'ccc'), commit(1_545, 'b'), commit(1_672, 'a')],
+        faults: [{ at: 2_400, kind: 'purge log', down: 0, lag: 800 }],
+        commands: [{ at: 202, kind: 'hold', key: 'c', lasts: 2_500 }],
+      },
+    ),
+  },
+  {
+    name: 'the log is lost halfway through the repetition of a key',
+    scenario: scenario(
+      3,
+      { log: 'binlog', slowest: 400 },
+      {
+        commits: [commit(100, 'aaaaaaaaa')],
+        faults: [{ at: 3_500, kind: 'lose log', down: 0 }],
+        commands: [{ at: 3_000, kind: 'offset back' }],
+      },
+    ),
+  },
+  {
+    name: 'a repair repeated an unrecorded event, and the purged log did not repeat the next one of its key',
+    scenario: scenario(
+      138,
+      { log: 'binlog' },
+      {
+        commits: [commit(1_606, 'b'), commit(1_608, 'a'), commit(1_948, 'a')],
+        faults: [{ at: 2_217, kind: 'purge log', down: 50, lag: 600 }],
+        commands: [{ at: 217, kind: 'hold', key: 'b', lasts: 2_500 }],
+      },
+    ),
+  },
+  {
+    name: 'the offset of an idle first start was taken for one that an operator had set',
+    scenario: scenario(
+      697,
+      { log: 'slot' },
+      { commits: [commit(215, 'C')], faults: [{ at: 2063, kind: 'restore offsets', down: 50, lag: 1900 }] },
+    ),
+  },
+  {
+    name: 'the history is switched on over a backlog, and the log is lost',
+    scenario: scenario(
+      1,
+      { log: 'slot', history: false, slowest: 400 },
+      {
+        commits: [commit(200, 'aaa'), commit(210, 'aaa')],
+        faults: [{ at: 700, kind: 'lose log', down: 50 }],
+        commands: [{ at: 100, kind: 'switch history' }],
+      },
+    ),
+  },
+  {
+    name: 'a second gap during a repair with a held key needed an operator',
+    scenario: scenario(
+      3258,
+      { log: 'slot', onGap: 'repair' },
+      {
+        commits: [commit(100, 'c'), commit(1547, 'ab')],
+        faults: [
+          { at: 1609, kind: 'lose log', down: 100 },
+          { at: 2100, kind: 'lose log', down: 0 },
+        ],
+        commands: [{ at: 9, kind: 'hold', key: 'a', lasts: 3500 }],
+      },
+    ),
+  },
+  {
+    name: 'the history lacked a settled event whose id an unsettled one had',
+    scenario: scenario(
+      6059,
+      { log: 'slot', stateTables: true, onFailure: 'skip', failingCalls: 0.02 },
+      {
+        commits: [
+          commit(515, 'a'),
+          commit(1_008, 'ab'),
+          commit(1_330, 'baa'),
+          commit(1_337, 'cB'),
+          commit(1_684, 'bBa'),
+          commit(1_710, 'aab'),
+          commit(2_666, 'ca'),
+        ],
+        faults: [
+          { at: 471, kind: 'prepared failover', down: 50, lag: 471 },
+          { at: 1_258, kind: 'reuse ids', down: 600 },
+          { at: 1_988, kind: 'crash', down: 600 },
+        ],
+        commands: [
+          {
+            at: 2_749,
+            kind: 'replay',
+            from: 'earliest',
+            key: null,
+            option: 'allowIncomplete',
+            killAfter: null,
+          },
+        ],
+      },
+    ),
+  },
+  {
+    name: 'a start during a move took unread rows for rows from before the history',
+    scenario: scenario(
+      7880,
+      { log: 'binlog' },
+      {
+        faults: [
+          { at: 1_829, kind: 'prepared failover', down: 50, lag: 20 },
+          { at: 1_885, kind: 'move', down: 0 },
+        ],
+      },
+    ),
+  },
+  {
+    name: 'an abandoned plan hid that an earlier repair had finished',
+    scenario: scenario(
+      5510,
+      { log: 'slot', onGap: 'repair', stateTables: true, oldRows: 2, failingCalls: 0.02 },
+      {
+        commits: [commit(2_759, 'caa'), commit(2_976, 'c')],
+        faults: [
+          { at: 2_038, kind: 'crash', down: 50 },
+          { at: 2_959, kind: 'lose log', down: 0 },
+          { at: 3_004, kind: 'crash', down: 0 },
+          { at: 3_533, kind: 'lose log', down: 50 },
+        ],
+        commands: [{ at: 3_817, kind: 'prune' }],
+      },
+    ),
+  },
+  {
+    name: 'an unfinished repair after a lost offset was taken for an offset that had been moved',
+    scenario: scenario(
+      7419,
+      { log: 'slot', onGap: 'repair', standby: true, stateTables: true, failingCalls: 0.02, slowest: 400 },
+      {
+        commits: [commit(24, 'cba'), commit(1_194, 'c')],
+        faults: [
+          { at: 543, kind: 'restore offsets', down: 543, lag: 20 },
+          { at: 1_329, kind: 'lose log', down: 100 },
+          { at: 1_615, kind: 'lose offsets', down: 0 },
+        ],
+        commands: [{ at: 995, kind: 'verify' }],
+      },
+    ),
+  },
+  {
+    name: 'the log was lost while an offset that had been moved back was repeating a key',
+    scenario: scenario(
+      5001843,
+      { log: 'binlog', sharedStore: true, slowest: 400 },
+      {
+        commits: [commit(821, 'abc'), commit(1191, 'aba'), commit(1630, 'cac'), commit(1703, 'aB')],
+        faults: [{ at: 3565, kind: 'move', down: 0 }],
+        commands: [
+          { at: 806, kind: 'verify' },
+          { at: 2863, kind: 'offset back' },
+        ],
+      },
+    ),
+  },
+  {
+    name: 'a repair bridged a span that had expired',
+    scenario: scenario(
+      5003806,
+      { log: 'slot', stateTables: true, expires: true, failingCalls: 0.02, slowest: 400 },
+      {
+        commits: [commit(309, 'ca'), commit(2652, 'c'), commit(2939, 'ccc'), commit(3000, 'b')],
+        faults: [
+          { at: 895, kind: 'crash', down: 600 },
+          { at: 1761, kind: 'restore store', down: 600, lag: 20 },
+          { at: 3585, kind: 'failover', down: 0, lag: 600 },
+        ],
+        commands: [
+          { at: 970, kind: 'offset back' },
+          { at: 3333, kind: 'offset back' },
+        ],
+      },
+    ),
+  },
+  {
+    name: 'a plan that never ran hid that another had finished at the same gap',
+    scenario: scenario(
+      21049,
+      { log: 'slot', onGap: 'repair', standby: true, slowest: 400 },
+      {
+        commits: [commit(2364, 'bAb'), commit(3789, 'a')],
+        faults: [
+          { at: 2950, kind: 'lose log', down: 0 },
+          { at: 3253, kind: 'lose log', down: 0 },
+          { at: 3507, kind: 'lose log', down: 50 },
+        ],
+      },
+    ),
+  },
+  {
+    name: 'an offset was moved back into the part of the log that was delivered without a history',
+    scenario: scenario(
+      40005236,
+      { log: 'binlog' },
+      {
+        commits: [commit(1161, 'bBa')],
+        commands: [
+          { at: 513, kind: 'switch history' },
+          { at: 2706, kind: 'switch history' },
+          { at: 3366, kind: 'offset back' },
+        ],
+      },
+    ),
+  },
+  {
+    name: 'a repair repeated the older events of a key, and not the newest, which an earlier repair had delivered',
+    scenario: scenario(
+      40016261,
+      {
+        log: 'binlog',
+        onGap: 'repair',
+        sharedStore: true,
+        stateTables: true,
+        oldRows: 2,
+        onFailure: 'skip',
+        slowest: 40,
+      },
+      {
+        commits: [
+          {
+            at: 1566,
+            rows: [
+              { key: 'c', fate: 'poison' },
+              { key: 'b', fate: 'ok' },
+              { key: 'b', fate: 'ok' },
+            ],
+          },
+          commit(2429, 'ac'),
+          commit(2433, 'a'),
+        ],
+        faults: [
+          { at: 2149, kind: 'lose log', down: 600 },
+          { at: 2481, kind: 'lose log', down: 0 },
+          { at: 3066, kind: 'restore offsets', down: 50, lag: 600 },
+        ],
+      },
+    ),
+  },
+];

@@ -1,0 +1,300 @@
+import { commit, scenario, type Found } from './notation.js';
+
+/** Replays, and what they report as complete. */
+export const replays: readonly Found[] = [
+  {
+    name: 'a replay lacked an event that was parked just before a crash and a gap',
+    scenario: scenario(
+      290,
+      { log: 'slot' },
+      { commits: [commit(103, 'C')], faults: [{ at: 159, kind: 'move', down: 50 }] },
+    ),
+  },
+  {
+    name: 'a repair that a second gap cut off left the first gap open for replays',
+    scenario: scenario(
+      873,
+      { log: 'slot', slowest: 400 },
+      {
+        commits: [commit(720, 'bb'), commit(808, 'bab')],
+        faults: [
+          { at: 693, kind: 'move', down: 600 },
+          { at: 1904, kind: 'move', down: 600 },
+        ],
+      },
+    ),
+  },
+  {
+    name: 'a replay that another process had just finished emptied the projection and resumed at its end',
+    scenario: scenario(
+      2062,
+      { log: 'slot', onReplayStart: true, slowest: 400 },
+      {
+        commits: [commit(538, 'ac'), commit(2453, 'b')],
+        commands: [
+          { at: 746, kind: 'replay', from: 'earliest', key: null, option: 'allowIncomplete', killAfter: 147 },
+        ],
+      },
+    ),
+  },
+  {
+    name: 'a replay took the rows that a restored store lacked for older than the history',
+    scenario: scenario(
+      3096,
+      { log: 'binlog' },
+      {
+        commits: [commit(138, 'cb'), commit(1791, 'ba')],
+        faults: [{ at: 2442, kind: 'restore store', down: 0, lag: 600 }],
+        commands: [
+          { at: 2794, kind: 'replay', from: 'earliest', key: null, option: 'fromTable', killAfter: null },
+        ],
+      },
+    ),
+  },
+  {
+    name: 'a replay that may be incomplete meets a deleted row',
+    scenario: scenario(
+      1,
+      { log: 'slot', deletesRows: true },
+      {
+        commits: [commit(100, 'a')],
+        commands: [
+          {
+            at: 1500,
+            kind: 'replay',
+            from: 'earliest',
+            key: null,
+            option: 'allowIncomplete',
+            killAfter: null,
+          },
+        ],
+      },
+    ),
+  },
+  {
+    name: 'a replay without a history stopped at a row that had been corrected',
+    scenario: scenario(
+      2926,
+      { log: 'binlog', history: false },
+      {
+        commits: [
+          {
+            at: 374,
+            rows: [
+              { key: 'c', fate: 'keyless' },
+              { key: 'a', fate: 'ok' },
+              { key: 'b', fate: 'unreadable' },
+            ],
+          },
+          commit(2639, 'b'),
+        ],
+        commands: [
+          { at: 1446, kind: 'retry' },
+          { at: 1787, kind: 'replay', from: 'earliest', key: null, option: 'none', killAfter: null },
+        ],
+      },
+    ),
+  },
+  {
+    name: 'a replay stopped at a corrected row that a repair had delivered',
+    scenario: scenario(
+      4687,
+      { log: 'binlog', oldRows: 2 },
+      {
+        commits: [
+          {
+            at: 3200,
+            rows: [
+              { key: 'a', fate: 'ok' },
+              { key: 'a', fate: 'keyless' },
+              { key: 'c', fate: 'unreadable' },
+            ],
+          },
+          commit(3509, 'ab'),
+        ],
+        faults: [{ at: 2058, kind: 'reuse ids', down: 600 }],
+        commands: [{ at: 3152, kind: 'offset forward' }],
+      },
+    ),
+  },
+  {
+    name: 'a replay stopped at a corrected row from before the history',
+    scenario: scenario(
+      6378,
+      { log: 'binlog' },
+      {
+        commits: [{ at: 2347, rows: [{ key: 'c', fate: 'unreadable' }] }],
+        commands: [
+          { at: 2123, kind: 'switch history' },
+          { at: 2941, kind: 'switch history' },
+        ],
+      },
+    ),
+  },
+  {
+    name: 'a replay without a history took a lost offset for a pipeline that had never run',
+    scenario: scenario(
+      1258,
+      { log: 'slot', sharedStore: true, stateTables: true, slowest: 400 },
+      {
+        commits: [commit(2240, 'b'), commit(2536, 'a'), commit(2681, 'c')],
+        faults: [
+          { at: 3014, kind: 'purge log', lag: 600, down: 50 },
+          { at: 3787, kind: 'lose offsets', down: 0 },
+        ],
+        commands: [
+          { at: 2821, kind: 'switch history' },
+          {
+            at: 3505,
+            kind: 'replay',
+            from: 'earliest',
+            key: null,
+            option: 'allowIncomplete',
+            killAfter: null,
+          },
+        ],
+      },
+    ),
+  },
+  {
+    name: 'a repair at the end of a doubtful gap hid the doubt from a replay',
+    scenario: scenario(
+      30004183,
+      { log: 'slot', payloads: true, onFailure: 'skip', slowest: 400 },
+      {
+        commits: [
+          commit(1302, 'c'),
+          commit(1413, 'baB'),
+          commit(2174, 'ba'),
+          commit(2210, 'Cc'),
+          commit(2219, 'bcB'),
+        ],
+        faults: [
+          { at: 2160, kind: 'reuse ids', down: 0 },
+          { at: 2613, kind: 'purge log', lag: 150, down: 50 },
+        ],
+        commands: [
+          { at: 2296, kind: 'offset forward' },
+          { at: 3503, kind: 'prune' },
+        ],
+      },
+    ),
+  },
+  {
+    name: 'a replay lacked an event that was recorded again after it had expired',
+    scenario: scenario(
+      30009909,
+      { log: 'binlog', sharedStore: true, expires: true, failingCalls: 0.02, slowest: 400 },
+      {
+        commits: [
+          commit(120, 'b'),
+          commit(161, 'cac'),
+          commit(702, 'b'),
+          commit(2586, 'b'),
+          commit(3969, 'cb'),
+        ],
+        faults: [
+          { at: 711, kind: 'restore offsets', down: 600, lag: 20 },
+          { at: 1205, kind: 'prepared failover', down: 0, lag: 150 },
+          { at: 1950, kind: 'prepared failover', down: 0, lag: 600 },
+        ],
+        commands: [
+          { at: 2322, kind: 'hold', key: 'b', lasts: 300 },
+          { at: 3553, kind: 'offset back' },
+        ],
+      },
+    ),
+  },
+  {
+    name: 'a failover brought back a hold, for which a replay waited',
+    scenario: scenario(
+      40010562,
+      { log: 'slot', sharedStore: true, stateTables: true },
+      {
+        commits: [commit(2182, 'a')],
+        faults: [{ at: 2148, kind: 'failover', down: 600, lag: 600 }],
+        commands: [
+          { at: 1305, kind: 'hold', key: 'a', lasts: 300 },
+          {
+            at: 2809,
+            kind: 'replay',
+            from: 'earliest',
+            key: 'a',
+            option: 'allowIncomplete',
+            killAfter: null,
+          },
+          {
+            at: 3877,
+            kind: 'replay',
+            from: 'earliest',
+            key: null,
+            option: 'allowIncomplete',
+            killAfter: null,
+          },
+        ],
+      },
+    ),
+  },
+  {
+    name: 'a new row had the id of an expired event, and a key replay from the table passed for complete',
+    scenario: scenario(
+      40013967,
+      { log: 'slot', expires: true },
+      {
+        commits: [
+          {
+            at: 865,
+            rows: [
+              { key: 'c', fate: 'ok' },
+              { key: 'a', fate: 'ok' },
+              { key: 'a', fate: 'poison' },
+            ],
+          },
+          commit(3333, 'bca'),
+        ],
+        faults: [{ at: 1449, kind: 'reuse ids', down: 600 }],
+        commands: [
+          { at: 3318, kind: 'replay', from: 'earliest', key: 'c', option: 'fromTable', killAfter: null },
+        ],
+      },
+    ),
+  },
+  {
+    name: 'new rows had the ids of expired events, and a replay from the table passed for complete',
+    scenario: scenario(
+      40004899,
+      { log: 'binlog', expires: true, slowest: 400 },
+      {
+        commits: [
+          {
+            at: 0,
+            rows: [
+              { key: 'b', fate: 'keyless' },
+              { key: 'c', fate: 'ok' },
+            ],
+          },
+          commit(2056, 'A'),
+          commit(2401, 'cBc'),
+        ],
+        faults: [{ at: 292, kind: 'reuse ids', down: 292 }],
+        commands: [
+          { at: 3151, kind: 'replay', from: 'earliest', key: null, option: 'fromTable', killAfter: null },
+        ],
+      },
+    ),
+  },
+  {
+    name: 'two events with one id had both expired, and a replay from the table passed for complete',
+    scenario: scenario(
+      4,
+      { log: 'binlog', expires: true },
+      {
+        commits: [commit(100, 'a'), commit(300, 'b'), commit(3_000, 'c')],
+        faults: [{ at: 200, kind: 'reuse ids', down: 0 }],
+        commands: [
+          { at: 6_000, kind: 'replay', from: 'earliest', key: null, option: 'fromTable', killAfter: null },
+        ],
+      },
+    ),
+  },
+];
