@@ -78,6 +78,6 @@ test('after a move, only the readers of this table on the former cluster are lef
   }));
   const relationOf = ({ system, table }: SourceIdentity): 'reads' | 'other' =>
     system === HERE.system && table === HERE.table ? 'reads' : 'other';
-  const register = { pastIdentities: () => Promise.resolve([OLD, HERE]) };
+  const register = { pastServers: () => Promise.resolve([OLD, HERE]) };
   expect(await leftBehind({ relationOf }, register, found, 'mails')).toEqual(['billing']);
 });
