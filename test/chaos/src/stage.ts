@@ -77,7 +77,9 @@ export class Stage implements World, AsyncDisposable {
     this.#opened = opened;
     this.history = new FileHistory(historyFile(parts));
     this.operator = new Operator(database, setup.letters, timeline);
-    this.watch = new OffsetsWatch(place, database.outbox, timeline);
+    this.watch = new OffsetsWatch(place, database.outbox, timeline, () =>
+      setup.letters ? this.crew.lives.flatMap(({ cuts }) => cuts) : [],
+    );
     this.crew = new Crew({
       history: this.history,
       timeline,

@@ -5,29 +5,40 @@ import type { OffsetsPlace, SavedOffset } from './offsets-place.js';
 
 const EVERY = 200;
 
-/** Looks at the saved offset all the time: it must not go back. */
+/** Milliseconds after its beginning at which an outage is surely over. */
+const LONGEST_OUTAGE = 15_000;
+
+/**
+ * Looks at the saved offset all the time: it must not go back. Only one that was saved during an outage of the SQL store may, when
+ * the next owner resumes at the checkpoint.
+ */
 export class OffsetsWatch {
   readonly #place: OffsetsPlace;
   readonly #outbox: TestOutbox;
   readonly #timeline: Timeline;
+  readonly #outages: () => readonly number[];
   readonly #over = new AbortController();
   readonly #looking: Promise<void>;
   readonly #wentBack: { readonly at: number; readonly says: string }[] = [];
   #latest: SavedOffset | null = null;
+  /** The epoch in which the watermark last moved, if an outage may have kept its checkpoint from being stored. */
+  #aheadIn: number | null = null;
   #looks = 0;
   /** Counts what may set an offset back. */
   #excuses = 0;
 
-  constructor(place: OffsetsPlace, outbox: TestOutbox, timeline: Timeline) {
+  /** @param outages the times at which a process may have lost the SQL store */
+  constructor(place: OffsetsPlace, outbox: TestOutbox, timeline: Timeline, outages: () => readonly number[]) {
+    this.#outages = outages;
     this.#place = place;
     this.#outbox = outbox;
     this.#timeline = timeline;
     this.#looking = this.#watch();
   }
 
-  /** As it was seen last; null when there was none. */
+  /** As it was seen last; null when there was none, or a start may resume before it. */
   get latest(): SavedOffset | null {
-    return this.#latest;
+    return this.#aheadIn === null ? this.#latest : null;
   }
 
   get looks(): number {
@@ -65,7 +76,10 @@ export class OffsetsWatch {
     this.#latest = seen;
     if (before === null) return;
     if (seen.epoch !== before.epoch) this.#timeline.note(`epoch ${String(seen.epoch)}`);
-    if (seen.epoch < before.epoch || this.#compare(seen, before) < 0) {
+    const mayGoBack = seen.epoch > (this.#aheadIn ?? Infinity);
+    if (seen.watermark !== before.watermark)
+      this.#aheadIn = this.#outages().some((at) => Date.now() - at < LONGEST_OUTAGE) ? seen.epoch : null;
+    if (seen.epoch < before.epoch || (this.#compare(seen, before) < 0 && !mayGoBack)) {
       const says = `the offset went back from ${text(before)} to ${text(seen)}`;
       this.#wentBack.push({ at: Date.now(), says });
       this.#timeline.note(says);
