@@ -1,3 +1,4 @@
+import { restoreEvent } from '@strandline/core';
 import { databaseKinds, MemoryDeadLetters, testDatabase, testMysqlDatabase } from '@strandline/test-kit';
 import { deadLetters } from 'strandline';
 import { deadLetterStoreSuite } from 'strandline/adapter';
@@ -63,3 +64,32 @@ describe.each(kinds)('the crash record in %s', (kind) => {
     expect(await crash(5, 'y', 'w1')).toMatchObject(record(2, 'y'));
   });
 });
+
+test.each(kinds)(
+  'in %s, a repaired row is no repetition of an older row with its key and id',
+  async (kind) => {
+    await using tables = await tablesIn(kind);
+    const store = tables.open();
+    await using _ = { [Symbol.asyncDispose]: () => store.close() };
+    const fence = { pipeline: 'shop', epoch: 1 };
+    await store.claim(fence, 'w0');
+    const park = (ordinal: number, type: string, payloadText: string | null) => {
+      const event = restoreEvent({
+        ...{ id: '1', key: 'a', type, payloadText, payloadFormat: 'json', headersText: null, columns: {} },
+        ...{ position: `snapshot:${String(ordinal)}`, table: 'outbox', bytes: 1 },
+        transaction: { id: '0', ordinal, commitTime: '2026-01-01T00:00:00.000000Z' },
+      });
+      const reason = payloadText === null ? 'undeliverable' : 'behind';
+      return store.park(fence, 'a', [{ event, reason, failure: null }], 'behind', { perKey: 9, inAll: 9 });
+    };
+    await park(1, 'paid', '1');
+    await park(2, 'paid', '1');
+    await park(3, 'paid', '2');
+    await park(4, 'paid', '2');
+    await park(5, 'sent', null);
+    // The same row, corrected.
+    await park(6, 'sent', '3');
+    const letters = await store.read(fence, 'a', 10);
+    expect(letters.map(({ event }) => event.position)).toEqual(['snapshot:1', 'snapshot:3', 'snapshot:5']);
+  },
+);

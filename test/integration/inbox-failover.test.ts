@@ -1,7 +1,7 @@
 import type { HandlerContext, OutboxEvent } from '@strandline/core';
 import { startMariadb, startMysql, startPgBouncer, startPostgres } from '@strandline/servers';
 import { databaseKinds, waitUntil } from '@strandline/test-kit';
-import { DeferError, PermanentError, route, type Handler, type Pipeline } from 'strandline';
+import { deadLetters, DeferError, PermanentError, route, type Handler, type Pipeline } from 'strandline';
 import { expect, test } from 'vitest';
 import { HistoryStage } from './history-stage.js';
 import { context, InboxDatabase, increment, outboxEvent, silent, type TestEffect } from './inbox-database.js';
@@ -76,6 +76,27 @@ test.each(databaseKinds)(
     await expect(failing(outboxEvent('9'), context())).rejects.toBe(foreign);
   },
 );
+
+test('a dead letter is not marked as handled on another server, which may lack its effect', async () => {
+  await using server = await startPostgres({ exclusive: true });
+  const store = deadLetters({ postgres: { url: server.url } });
+  await using _ = { [Symbol.asyncDispose]: () => store.close() };
+  const [first, second] = [1, 2].map((epoch) => ({ pipeline: 'shop', epoch }));
+  await store.claim(first, 'w0');
+  const letter = { event: outboxEvent('1'), reason: 'overflow', failure: null } as const;
+  await store.park(first, 'k', [letter], 'behind', { perKey: 9, inAll: 9 });
+  const letters = await store.read(first, 'k', 9);
+
+  await server.restart();
+  await waitUntil('it is reachable', () => store.read(first, 'k', 9).then(Boolean, () => false));
+
+  expect([await store.handled(first, letters), await store.remove?.(first, letters)]).toEqual([
+    'fenced',
+    'fenced',
+  ]);
+  expect(await store.claim(second, 'w0')).toMatchObject({ keys: [{ key: 'k', letters: 1 }] });
+  expect(await store.handled(second, letters)).toBe('stored');
+});
 
 test('an inbox on Postgres notices another server behind a pooler that keeps its connection open', async () => {
   await using server = await startPostgres({ exclusive: true });

@@ -37,7 +37,7 @@ export {
   StrandlineError,
   type ErrorDetails,
 } from './errors.js';
-export { identityOf, SNAPSHOT_PREFIX } from './event-identity.js';
+export { identityOf, isOtherRow, SNAPSHOT_PREFIX } from './event-identity.js';
 export { recordOf, restoreEvent, type EventRecord } from './event-record.js';
 export type { OutboxEvent, PayloadFormat, Transaction } from './event.js';
 export { Executor, type ExecutorCounts, type ExecutorOptions, type FailureDecision } from './executor.js';

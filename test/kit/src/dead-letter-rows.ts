@@ -1,4 +1,6 @@
 import {
+  identityOf as identityInPipeline,
+  isOtherRow,
   recordOf,
   restoreEvent,
   type CrashRecord,
@@ -143,6 +145,7 @@ export class DeadLetterRows {
   }
 
   handled(entry: StoredPipeline, letters: readonly DeadLetter[]): DeadLetterResult {
+    if (entry.restore !== 'none') return 'fenced';
     for (const { id } of letters) {
       const letter = byId(entry, id);
       if (letter === undefined || letter.state === 'handled') continue;
@@ -153,6 +156,7 @@ export class DeadLetterRows {
   }
 
   remove(entry: StoredPipeline, letters: readonly DeadLetter[]): DeadLetterResult {
+    if (entry.restore !== 'none') return 'fenced';
     const ids = new Set(letters.map(({ id }) => id));
     for (const [identity, { id }] of entry.letters) if (ids.has(String(id))) entry.letters.delete(identity);
     return 'stored';
@@ -229,11 +233,7 @@ export class DeadLetterRows {
     const letter = byId(entry, id);
     if (entry === undefined || letter === undefined) return;
     letter.event = restoreEvent({ ...recordOf(letter.event), position });
-    // Rebuilt, because the map is in the order of the ids.
-    const rows = [...entry.letters];
-    entry.letters.clear();
-    for (const [identity, one] of rows)
-      entry.letters.set(one === letter ? `repositioned ${id}` : identity, one);
+    dropIdentity(entry, letter);
   }
 
   backUp(): () => void {
@@ -285,9 +285,11 @@ function crashesAfter({ running, suspect, crashes }: StoredPipeline, isStalled: 
 }
 
 function unseen(entry: StoredPipeline, letters: readonly NewDeadLetter[]): NewDeadLetter[] {
-  for (const { event } of letters) {
-    const known = entry.letters.get(identityOf(event));
-    if (known?.state === 'handled' && known.handledIn < entry.epoch) entry.letters.delete(identityOf(event));
+  for (const letter of letters) {
+    const identity = identityOf(letter.event);
+    const known = entry.letters.get(identity);
+    if (known?.state === 'handled' && known.handledIn < entry.epoch) entry.letters.delete(identity);
+    else if (known !== undefined && isOtherRow(known, letter)) dropIdentity(entry, known);
   }
   const fresh = new Map(letters.toReversed().map((letter) => [identityOf(letter.event), letter]));
   return letters.filter(
@@ -296,8 +298,16 @@ function unseen(entry: StoredPipeline, letters: readonly NewDeadLetter[]): NewDe
   );
 }
 
-function identityOf({ key, id, transaction }: OutboxEvent): string {
-  return JSON.stringify([key, id, transaction.id, transaction.ordinal]);
+/** No event counts as a repetition of it afterwards. The map is rebuilt, because it is in the order of the ids. */
+function dropIdentity({ letters }: StoredPipeline, letter: StoredLetter): void {
+  const rows = [...letters];
+  letters.clear();
+  for (const [identity, one] of rows)
+    letters.set(one === letter ? `repositioned ${String(one.id)}` : identity, one);
+}
+
+function identityOf(event: OutboxEvent): string {
+  return JSON.stringify([event.key, ...identityInPipeline(event)]);
 }
 
 export function waitingOf(entry: StoredPipeline, key: string): StoredLetter[] {

@@ -35,8 +35,8 @@ export class MemoryDeadLetters {
     this.#hasCheckpoints = checkpoints;
   }
 
-  /** Returns a function that restores the present contents, once. As in SQL, an owner's checkpoints
-   * are then fenced until it claims again, and so are all its writes if it has lost one. */
+  /** Returns a function that restores the present contents, once. As in SQL, an owner's checkpoints and marks of
+   * handled dead letters are then fenced until it claims again, and so are all its writes if it has lost one. */
   backUp(): () => void {
     const restore = this.#table.backUp();
     return () => {

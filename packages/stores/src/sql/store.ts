@@ -35,6 +35,7 @@ import { SqlHistory } from './history/sql-history.js';
 import { ID_LIST_GROUP, SqlIdLists } from './state/id-lists.js';
 import { OwnerWrites } from './dead-letters/owner-writes.js';
 import { prune } from './dead-letters/prune.js';
+import { unmatchedHash } from './dead-letters/letter-rows.js';
 import { textOf } from './database/row.js';
 import { SqlState } from './state/state-store.js';
 import { STATE_GROUP } from './state/tables.js';
@@ -182,7 +183,7 @@ export class SqlDeadLetters implements DeadLetterStore {
         session,
         letters,
         ['id', 'log_position', 'identity_hash'],
-        ids.map((id) => [id, toStored(position), hashOf('repositioned', id)]),
+        ids.map((id) => [id, toStored(position), unmatchedHash(id)]),
         (count) =>
           `pipeline = (select id from ${owners} where pipeline_hash = ?) and id in (${marks(count)})`,
         [hashOf(pipeline)],

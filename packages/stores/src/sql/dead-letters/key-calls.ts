@@ -37,9 +37,13 @@ type Write<Request, Result> = (
 export function keyCalls(transactions: Transactions, tables: Tables, writes: OwnerWrites): KeyCalls {
   const coalescer = new Coalescer();
   const fenced =
-    <Request, Result>(write: Write<Request, Result>) =>
+    <Request, Result>(write: Write<Request, Result>, { settles = false } = {}) =>
     async (fence: DeadLetterFence, requests: readonly Request[]): Promise<readonly (Result | 'fenced')[]> => {
-      const results = await writes.run(fence, (session, owner) => write(session, tables, owner, requests));
+      const results = await writes.run(
+        fence,
+        (session, owner) => write(session, tables, owner, requests),
+        settles,
+      );
       return results === 'fenced' ? requests.map(() => results) : results;
     };
   return {
@@ -58,7 +62,7 @@ export function keyCalls(transactions: Transactions, tables: Tables, writes: Own
     handled: coalescer.coalesce({
       maxRows: TRANSACTION_ROWS,
       keysOf: ({ letters }) => letters.map(({ event }) => event.key),
-      serve: fenced(handled),
+      serve: fenced(handled, { settles: true }),
     }),
     failed: coalescer.coalesce({
       maxRows: TRANSACTION_ROWS,

@@ -29,6 +29,11 @@ export function identityHash(pipeline: string, event: OutboxEvent): Buffer {
   return hashOf(pipeline, event.key, ...identityOf(event));
 }
 
+/** Replaces the identity of a dead letter that no event can repeat any more. */
+export function unmatchedHash(id: string): Buffer {
+  return hashOf('repositioned', id);
+}
+
 /** The columns that hold a failure. */
 export const FAILURE = [
   'error_name',

@@ -33,25 +33,29 @@ export class OwnerWrites {
     this.#acknowledged.set(pipeline, { epoch, server, writes: progress.writes });
   }
 
-  run<T>(fence: DeadLetterFence, work: Work<T>): Promise<T | 'fenced'> {
-    return this.#run(fence, work, null);
+  /**
+   * @param settles whether the write records that events are handled. Another server may lack their inbox effects although it
+   * has every write counted here, so it gets no such write.
+   */
+  run<T>(fence: DeadLetterFence, work: Work<T>, settles = false): Promise<T | 'fenced'> {
+    return this.#run(fence, work, settles);
   }
 
-  /** Another server may lack inbox effects although it has every write counted here, so it gets no checkpoint. */
   checkpoint(fence: DeadLetterFence, checkpoint: StoredCheckpoint): Promise<'stored' | 'fenced'> {
-    return this.#run(fence, () => Promise.resolve('stored' as const), checkpoint);
+    return this.#run(fence, () => Promise.resolve('stored' as const), true, checkpoint);
   }
 
   async #run<T>(
     fence: DeadLetterFence,
     work: Work<T>,
-    checkpoint: StoredCheckpoint | null,
+    settles: boolean,
+    checkpoint?: StoredCheckpoint,
   ): Promise<T | 'fenced'> {
     const found = this.#acknowledged.get(fence.pipeline);
     const known = found?.epoch === fence.epoch ? found : undefined;
     const { result, writes } = await this.#transactions.run(async (session) => {
       const owner = await fencedOwner(session, this.#tables, fence);
-      if (owner === 'fenced' || (known !== undefined && hasLost(owner, known, checkpoint !== null)))
+      if (owner === 'fenced' || (known !== undefined && hasLost(owner, known, settles)))
         return { result: 'fenced' as const, writes: 0 };
       const done = await work(session, owner);
       const { progress } = owner;

@@ -1,9 +1,16 @@
-import type { DeadLetterLimits, DeadLetterReason, DeadLetterResult, NewDeadLetter } from '@strandline/core';
+import {
+  isOtherRow,
+  SNAPSHOT_PREFIX,
+  type DeadLetterLimits,
+  type DeadLetterReason,
+  type DeadLetterResult,
+  type NewDeadLetter,
+} from '@strandline/core';
 import type { SqlSession, Value } from '../database/dialect.js';
 import { marks } from '../database/insert.js';
 import { AT_ONCE, KeyRows, type KeyRow } from './key-row.js';
-import { identityHash, INSERTED, toRow } from './letter-rows.js';
-import { insertRows, runForList } from '../database/multi-row.js';
+import { fromRow, identityHash, INSERTED, SELECTED, toRow, unmatchedHash } from './letter-rows.js';
+import { insertRows, runForList, updateRows } from '../database/multi-row.js';
 import { saveCounts, type Owner } from './owner-row.js';
 import { integerOf } from '../database/row.js';
 import type { Tables } from './tables.js';
@@ -34,6 +41,7 @@ export async function park(
   const identified = requests.map(({ letters }) =>
     letters.map((letter) => ({ ...letter, identity: identityHash(owner.pipeline, letter.event) })),
   );
+  await dropReusedIdentities(session, tables, identified.flat());
   const stored = await storedAmong(session, tables, owner, identified.flat());
   const blocked = requests.filter(({ where }) => where !== 'skipped').map(({ key }) => key);
   const keys = await KeyRows.read(session, tables, owner, blocked);
@@ -97,6 +105,26 @@ function unseen(letters: readonly Identified[], stored: ReadonlySet<string>): Ma
     if (!stored.has(identity) && !fresh.has(identity)) fresh.set(identity, letter);
   }
   return fresh;
+}
+
+/** A dead letter gives up its identity to a new row that has taken its id. */
+async function dropReusedIdentities(
+  session: SqlSession,
+  { letters: table }: Tables,
+  letters: readonly Identified[],
+): Promise<void> {
+  const ofTable = letters.filter(({ event }) => event.position.startsWith(SNAPSHOT_PREFIX));
+  const byIdentity = new Map(ofTable.map((letter) => [letter.identity.toString('hex'), letter]));
+  const rows = await runForList(
+    session,
+    (count) => `select identity_hash, ${SELECTED} from ${table} where identity_hash in (${marks(count)})`,
+    ofTable.map(({ identity }) => identity),
+  );
+  const reused = rows.flatMap((row): Value[][] => {
+    const [stored, letter] = [fromRow(row), byIdentity.get((row['identity_hash'] as Buffer).toString('hex'))];
+    return letter !== undefined && isOtherRow(stored, letter) ? [[stored.id, unmatchedHash(stored.id)]] : [];
+  });
+  await updateRows(session, table, ['id', 'identity_hash'], reused);
 }
 
 /**
