@@ -118,6 +118,11 @@ export const EXEMPTIONS = {
     sentence:
       'The repair asks first if it gives up a log or moves to [another database](../runbooks/major-upgrade.md), may deliver a row twice or after newer events of its key',
   },
+  lateInReplay: {
+    page: 'docs/reference/replay.md',
+    sentence:
+      'A row that a repair has warned of as following newer events is replayed behind them, also if the handler had got it earlier.',
+  },
   restoredSetOffset: {
     page: 'docs/reference/promises.md',
     sentence:

@@ -64,8 +64,8 @@ export class Faults {
   }
 
   /** An error or a report has named a gap. */
-  reported(code: string): void {
-    if (code === FORKED) this.isLossUnreported = false;
+  reported(code: string, problem: string): void {
+    if (code === FORKED || problem.includes('A failover has also discarded')) this.isLossUnreported = false;
   }
 
   /** Takes the copy that the fault goes back to, and returns the fault. */
@@ -168,6 +168,8 @@ export class Faults {
       if (world.storeRestores !== storeRestores) return;
       restore();
       this.#damaged();
+      // A repair that had ended may have come back, and its rows may be gone by now.
+      if (world.isInRepair) world.oracle.repairing();
       this.mayStop ||= world.scenario.setup.log === 'slot';
       world.holds.clear();
     };

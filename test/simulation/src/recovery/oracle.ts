@@ -54,6 +54,8 @@ export class Oracle {
   readonly excuses = new Map<Row, Excuse>();
   /** The rows that were gone when a repair began, at which time nothing showed that rows get deleted. */
   readonly traceless = new Set<Row>();
+  /** The rows of repairs whose review has warned the operator that they may follow newer events. */
+  readonly late = new Set<Row>();
   /** Rows below this number were committed, or may have been read, while the history was off. */
   unrecordedBelow = 0;
   readonly #facts: Facts;

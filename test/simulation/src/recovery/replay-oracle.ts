@@ -39,6 +39,13 @@ export class ReplayOracle {
       !isInOrder(live.map(({ row }) => row))
     )
       return;
+    if (
+      exempt(
+        'lateInReplay',
+        replayed.some((row) => this.#oracle.late.has(row)),
+      )
+    )
+      return;
     if (!isInOrder(replayed))
       this.#oracle.broken(
         'a complete replay is out of order',

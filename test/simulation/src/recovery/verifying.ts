@@ -34,7 +34,7 @@ class Judgement {
 
   judge(command: string, verdict: string, { gap }: VerifyReport): void {
     const { oracle, faults, seen } = this.#world;
-    if (gap !== null) faults.reported(gap.code);
+    if (gap !== null) faults.reported(gap.code, gap.problem);
     if (verdict === 'complete' && exempt('outdatedAnswer', faults.count !== this.#faults)) return;
     seen.verdicts += 1;
     oracle.verdict(command, verdict, verdict === 'complete' ? this.#rows : oracle.owed, this.missing);
@@ -68,7 +68,11 @@ async function repairOnce(
   const judgement = new Judgement(world);
   const review = (found: VerifyReport): void => {
     world.reviewedBelow = Infinity;
-    if (found.gap !== null) world.faults.reported(found.gap.code);
+    if (found.risks.some((risk) => risk.includes('after newer events')))
+      for (const row of world.oracle.owed)
+        if (world.isInTable(row) && found.missingRows.some(({ id }) => id === row.id))
+          world.oracle.late.add(row);
+    if (found.gap !== null) world.faults.reported(found.gap.code, found.gap.problem);
   };
   world.isRepairing = true;
   world.oracle.repairing();

@@ -97,7 +97,7 @@ export class World implements Facts {
     this.service = new Service(this, PIPELINE, scenario.setup.standby ? 2 : 1, (error) => {
       const { code } = error;
       this.seen.stops += 1;
-      this.faults.reported(code);
+      this.faults.reported(code, error.message);
       if (!this.faults.needsOperator) this.oracle.broken('the pipeline stops needlessly', error.message);
       this.operator.recover(code);
     });

@@ -1,4 +1,5 @@
 import type { HistoryEntry, HistorySpan, Position } from '@strandline/core';
+import { wasUndeliverable } from './entries.js';
 import type { EntryList } from './entry-queue.js';
 import { isVoid } from './generations.js';
 import type { OwnedHistory } from './owned-history.js';
@@ -58,16 +59,21 @@ export class TableWriter {
   }
 
   /** An event that was read, and not yet handled when the log was lost, already has its entry in commit order. */
-  async #isInLog({ id, key, checksum }: HistoryEntry, among: readonly number[]): Promise<boolean> {
+  async #isInLog(entry: HistoryEntry, among: readonly number[]): Promise<boolean> {
+    const { key } = entry;
     const { store, fence, spans } = this.#history;
     for (const span of spans.filter((one) => among.includes(one.id) && !isVoid(one, spans))) {
       const range = { span: span.id, after: span.after, through: span.through, key, content: false };
       const pages = isLogSpan(span)
         ? entriesBetween(store, fence.pipeline, range, this.#compare)
         : store.read(fence.pipeline, range);
-      for await (const page of pages)
-        if (page.some((other) => other.id === id && other.checksum === checksum)) return true;
+      for await (const page of pages) if (page.some((other) => isSameRow(other, entry))) return true;
     }
     return false;
   }
+}
+
+/** An undeliverable row may have been corrected in between. */
+function isSameRow(recorded: HistoryEntry, entry: HistoryEntry): boolean {
+  return recorded.id === entry.id && (recorded.checksum === entry.checksum || wasUndeliverable(recorded));
 }

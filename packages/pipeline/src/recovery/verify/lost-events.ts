@@ -1,13 +1,13 @@
-import type { OffsetSeed, Position } from '@strandline/core';
+import type { Offset, OffsetSeed, Position } from '@strandline/core';
 import { loadProgress } from '../../delivery/checkpoint/progress.js';
 import type { PipelineConfig } from '../../config/config.js';
 import { relationTo } from '../../delivery/history/generations.js';
 import { HistoryNotes, listsOf } from '../../delivery/history/notes.js';
 import type { RecentEvent } from '../../delivery/history/recorder.js';
-import { entriesBetween, type Compare } from '../../delivery/history/spans.js';
+import { entriesBetween, isSameLog, type Compare } from '../../delivery/history/spans.js';
 import type { TimelineRequest } from '../../delivery/history/timeline.js';
 import type { ReadEvents } from '../repair/gap-policy.js';
-import { isLogPosition } from '../../support/position.js';
+import { inLog, isLogPosition } from '../../support/position.js';
 
 /** The most ids in an error message, and in a log line. */
 const IDS_IN_MESSAGE = 20;
@@ -31,7 +31,7 @@ export async function describeLostEvents(
 ): Promise<string> {
   const { saved, offset, behind } = await loadProgress(request);
   const [stored, own] = [await forkOf(request, offset), await forkOf(request, read?.offset ?? null)];
-  if (stored === null && own === null) return '';
+  if (stored === null && own === null) return describeHiddenFork(request, saved, offset);
   const found = [...(stored === null ? [] : await recordedAfter(request, stored)), ...readAfter(read, own)];
   const lost = [...new Map(found.map((event) => [event.position, event])).values()];
   const wasLast = read !== null && read.offset.epoch >= (saved?.epoch ?? 0);
@@ -40,6 +40,22 @@ export async function describeLostEvents(
   if (lost.length === 0) return isComplete ? 'None of the lost events had reached the handler.' : unlisted;
   const listed = list(request, lost, isComplete);
   return isComplete ? listed : `${listed} ${unlisted}`;
+}
+
+/**
+ * If a failover has taken the SQL store back to before a move, its checkpoint is of the former server, and the source refuses it as
+ * foreign. Only the saved offset shows that commits were lost as well.
+ */
+export async function describeHiddenFork(
+  { source, opening }: Pick<LostEventsRequest, 'source' | 'opening'>,
+  saved: Offset | null,
+  resumed: OffsetSeed | null,
+): Promise<string> {
+  if (saved === null || resumed === null || isSameLog(saved.identity, resumed.identity, 'any')) return '';
+  const fork = await forkOf({ source, opening }, saved);
+  return fork !== null && follows(inLog(saved).watermark, fork)
+    ? 'A failover has also discarded a part of the log that was read. Events of that part may have been delivered.'
+    : '';
 }
 
 /**
@@ -67,7 +83,7 @@ function list({ opening }: LostEventsRequest, lost: readonly RecentEvent[], isCo
 }
 
 async function forkOf(
-  { source, opening }: LostEventsRequest,
+  { source, opening }: Pick<LostEventsRequest, 'source' | 'opening'>,
   offset: OffsetSeed | null,
 ): Promise<Fork | null> {
   const relation = offset && (await relationTo(source, opening, offset, offset.identity));

@@ -49,7 +49,8 @@ interface ParkedKey {
  *   A key counts as parked from the position of its first dead letter, so they are given a position after those rows: all
  *   of them, because an operator may skip the first.
  * - Rows that are dead letters already, and that a crash has left without a record. Stored again, they would follow the key's
- *   later dead letters. They count as settled instead, so that the repair only records them.
+ *   later dead letters. They count as settled instead, so that the repair only records them. Behind a row that an operator had
+ *   skipped they are stored again, or the key would end on that row.
  */
 export class ParkedKeys {
   readonly #context: VerifyContext;
@@ -58,6 +59,8 @@ export class ParkedKeys {
   readonly #keys = new Map<string, ParkedKey>();
   /** The numbers of the planned rows that are dead letters. */
   readonly #stored: number[] = [];
+  /** The dead letters that are stored again, behind an older row. */
+  readonly #repeated: WaitingLetter[] = [];
   #rows = 0;
 
   /** @param start the log continues after this position */
@@ -99,13 +102,15 @@ export class ParkedKeys {
       const parked = key === null ? undefined : this.#keys.get(key);
       const letter = letters.find(({ event }) => event.id === id);
       if (parked === undefined) continue;
-      if (letter === undefined) {
-        parked.lastRow = this.#rows;
-        if (this.#pending.has(id)) parked.unsettled.set(id, this.#rows);
-      } else {
-        parkAfter(parked, letter, parked.lastRow);
+      if (letter !== undefined) parkAfter(parked, letter, parked.lastRow);
+      const followsStoredRow = (parked.lastRow ?? -1) >= (parked.parkedAt ?? 0);
+      if (letter !== undefined && !followsStoredRow) {
         this.#stored.push(this.#rows);
+        continue;
       }
+      parked.lastRow = this.#rows;
+      if (letter !== undefined) this.#repeated.push(letter);
+      else if (this.#pending.has(id)) parked.unsettled.set(id, this.#rows);
     }
   }
 
@@ -120,6 +125,9 @@ export class ParkedKeys {
   async place(plan: RepairPosition): Promise<void> {
     const { deadLetters, pipeline } = this.#context;
     await this.#compareInTable();
+    // The table would take the new dead letter for a repetition of one that an earlier repair has stored.
+    for (const { id, event } of this.#repeated)
+      await deadLetters.reposition?.(pipeline, [id], event.position);
     for (const { first, letters, parkedAt: row } of this.#keys.values())
       if (row !== undefined && (await this.#inTable([first])).length > 0)
         await deadLetters.reposition?.(pipeline, letters, repairPosition({ ...plan, row }));

@@ -11,6 +11,7 @@ import { readIds, type OnIds } from '../repair/unread-ids.js';
 import { problemOf } from '../../support/errors.js';
 import { inLog } from '../../support/position.js';
 import { loadOffset, type CheckedOffset, type VerifyContext } from './context.js';
+import { describeHiddenFork } from './lost-events.js';
 import type { LogGap } from './report.js';
 
 export interface RemainingLog {
@@ -39,8 +40,10 @@ export async function readRemainingLog(
     return { offset, gap: null, resume };
   } catch (error) {
     const gap = gapOf(context, error);
-    const read = gap.kind === 'unusable' ? readKeptLog : readBehindGap;
-    return read(context, { offset, gap, resume: null }, end, onIds);
+    if (gap.kind === 'lost') return readBehindGap(context, { offset, gap, resume: null }, end, onIds);
+    const fork = await describeHiddenFork({ source: context.source, opening: context }, offset.saved, offset);
+    const problem = `${gap.problem} ${fork}`.trim();
+    return readKeptLog(context, { offset, gap: { ...gap, problem }, resume: null }, end, onIds);
   }
 }
 

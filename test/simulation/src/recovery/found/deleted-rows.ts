@@ -305,4 +305,19 @@ export const deletedRows: readonly Found[] = [
       },
     ),
   },
+  {
+    name: 'a restore brings back a repair whose last row was deleted since',
+    scenario: scenario(
+      41005277,
+      { log: 'slot', slowest: 400 },
+      {
+        commits: [commit(2026, 'aba'), commit(2407, 'a')],
+        faults: [
+          { at: 2488, kind: 'purge log', lag: 60, down: 50 },
+          { at: 3433, kind: 'reuse ids', down: 0 },
+          { at: 3740, kind: 'restore store', down: 0, lag: 600 },
+        ],
+      },
+    ),
+  },
 ];

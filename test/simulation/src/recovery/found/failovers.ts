@@ -376,4 +376,32 @@ export const failovers: readonly Found[] = [
       },
     ),
   },
+  {
+    name: 'a failover loses commits, and the checkpoints since a move',
+    scenario: scenario(
+      41015266,
+      { log: 'slot', sharedStore: true },
+      {
+        commits: [commit(1264, 'bcB')],
+        faults: [
+          { at: 952, kind: 'move', down: 600 },
+          { at: 3096, kind: 'failover', down: 600, lag: 2000 },
+        ],
+      },
+    ),
+  },
+  {
+    name: 'a failover of a binlog loses commits, and the checkpoints since a move',
+    scenario: scenario(
+      41019077,
+      { log: 'binlog', sharedStore: true, stateTables: true, oldRows: 2 },
+      {
+        commits: [commit(1721, 'ccb')],
+        faults: [
+          { at: 318, kind: 'move', down: 0 },
+          { at: 2638, kind: 'failover', down: 50, lag: 2000 },
+        ],
+      },
+    ),
+  },
 ];

@@ -338,4 +338,58 @@ export const parkedKeys: readonly Found[] = [
       },
     ),
   },
+  {
+    name: "a dead letter's effect is lost in a restore, and its mark is written afterwards",
+    scenario: scenario(
+      41000292,
+      { log: 'binlog', stateTables: true, slowest: 400, overflows: true },
+      {
+        commits: [
+          commit(358, 'c'),
+          { at: 525, rows: [{ key: 'c', fate: 'unreadable' }] },
+          {
+            at: 676,
+            rows: [
+              { key: 'a', fate: 'keyless' },
+              { key: 'c', fate: 'ok' },
+              { key: 'a', fate: 'ok' },
+            ],
+          },
+          commit(1227, 'acc'),
+          commit(1271, 'bc'),
+          commit(1869, 'b'),
+          commit(2737, 'b'),
+          commit(2830, 'b'),
+        ],
+        faults: [
+          { at: 1252, kind: 'crash', down: 0 },
+          { at: 2571, kind: 'restore store', down: 600, lag: 2000 },
+          { at: 3475, kind: 'restore store', down: 0, lag: 150 },
+        ],
+      },
+    ),
+  },
+  {
+    name: 'a skipped row is repaired behind a dead letter that has no record',
+    scenario: scenario(
+      41003854,
+      { log: 'binlog' },
+      {
+        commits: [
+          {
+            at: 1382,
+            rows: [
+              { key: 'a', fate: 'ok' },
+              { key: 'b', fate: 'unreadable' },
+              { key: 'a', fate: 'keyless' },
+            ],
+          },
+          commit(2337, 'b'),
+          commit(3026, 'bc'),
+        ],
+        faults: [{ at: 3685, kind: 'lose log', down: 600 }],
+        commands: [{ at: 2238, kind: 'offset forward' }],
+      },
+    ),
+  },
 ];

@@ -250,4 +250,31 @@ export const repairs: readonly Found[] = [
       },
     ),
   },
+  {
+    name: 'a repaired row has the key and id of a dead letter of an earlier repair',
+    scenario: scenario(
+      41011393,
+      { log: 'slot' },
+      {
+        commits: [
+          commit(509, 'BBc'),
+          commit(1326, 'bbC'),
+          commit(2018, 'bba'),
+          {
+            at: 3992,
+            rows: [
+              { key: 'a', fate: 'poison' },
+              { key: 'b', fate: 'flaky' },
+              { key: 'a', fate: 'ok' },
+            ],
+          },
+        ],
+        faults: [
+          { at: 1901, kind: 'prepared failover', down: 50, lag: 600 },
+          { at: 3983, kind: 'failover', down: 0, lag: 2000 },
+        ],
+        commands: [{ at: 1337, kind: 'offset forward' }],
+      },
+    ),
+  },
 ];

@@ -297,4 +297,59 @@ export const replays: readonly Found[] = [
       },
     ),
   },
+  {
+    name: 'a repair records an undeliverable row that the history has from the log',
+    scenario: scenario(
+      41012412,
+      { log: 'slot', slowest: 400 },
+      {
+        commits: [
+          {
+            at: 2558,
+            rows: [
+              { key: 'c', fate: 'flaky' },
+              { key: 'b', fate: 'keyless' },
+              { key: 'c', fate: 'unreadable' },
+            ],
+          },
+          { at: 3843, rows: [{ key: 'c', fate: 'unreadable' }] },
+          {
+            at: 3844,
+            rows: [
+              { key: 'c', fate: 'ok' },
+              { key: 'a', fate: 'unreadable' },
+            ],
+          },
+        ],
+        faults: [{ at: 3903, kind: 'lose log', down: 0 }],
+        commands: [{ at: 3319, kind: 'retry' }],
+      },
+    ),
+  },
+  {
+    name: 'a confirmed repair records a dead letter that the offset was moved past',
+    scenario: scenario(
+      41008964,
+      { log: 'binlog' },
+      {
+        commits: [
+          commit(850, 'A'),
+          {
+            at: 1922,
+            rows: [
+              { key: 'a', fate: 'ok' },
+              { key: 'c', fate: 'ok' },
+              { key: 'b', fate: 'poison' },
+            ],
+          },
+          commit(3137, 'cA'),
+        ],
+        faults: [{ at: 2533, kind: 'restore offsets', down: 600, lag: 150 }],
+        commands: [
+          { at: 2193, kind: 'offset back' },
+          { at: 3276, kind: 'repair', killAfter: null },
+        ],
+      },
+    ),
+  },
 ];
