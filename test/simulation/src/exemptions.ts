@@ -97,6 +97,11 @@ export const EXEMPTIONS = {
     sentence:
       'Of a row that is older than the history only the id is kept, so a new row that takes this id can pass for the old one.',
   },
+  undeletedRow: {
+    page: 'docs/reference/promises.md',
+    sentence:
+      'A deleted row that a failover or restore brings back counts as missing, if the history is in another database and its entry has expired.',
+  },
   deletedDuringRepair: {
     page: 'docs/reference/promises.md',
     sentence: 'A row that is deleted during a repair is reported when the repair reaches it, and not before.',

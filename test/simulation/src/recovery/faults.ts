@@ -16,6 +16,8 @@ export class Faults {
   /** The saved offset covers a discarded event, and nothing has reported that yet. */
   isLossUnreported = false;
   wasOffsetSet = false;
+  /** A failover has undone the deletion of a row. */
+  hasUndeleted = false;
   readonly #world: World;
   #hasFailedOver = false;
   hasLostLog = false;
@@ -141,6 +143,7 @@ export class Faults {
       const isCurrent =
         saved?.identity['system'] === String(database.system) &&
         saved.identity['timeline'] === String(database.timeline);
+      this.hasUndeleted ||= [...standby.table.values()].some((row) => !world.isInTable(row));
       const discarded = database.promote(standby);
       const wereHandedOver = oracle.discarded(discarded);
       for (const row of discarded) world.discarded.add(row);

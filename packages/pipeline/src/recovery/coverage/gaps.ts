@@ -60,7 +60,7 @@ export function stateOf(
 /** A gap behind the saved offset, whose rows no repair has looked for. */
 export interface OpenGap {
   readonly name: string;
-  /** The first span after it. 0 if entries that followed it have expired. */
+  /** The oldest span after it, which need not be the next one if the offset has gone back. 0 if entries that followed it have expired. */
   readonly span: number;
   /** Set if it ends at the saved offset, where no span has begun yet. */
   readonly endsAt?: Position;
@@ -104,7 +104,7 @@ export function openGaps(
   const { gaps } = notes;
   const found: OpenGap[] = [];
   const recorded = new Set<string>();
-  for (const step of steps) {
+  for (const [index, step] of steps.entries()) {
     const { span, followsGap, generation, start } = step;
     const name = gapName(span);
     if (hasExpired(span) || recorded.has(name) || step === steps[0]) continue;
@@ -118,7 +118,7 @@ export function openGaps(
     const wasDelivered = note === undefined && Date.parse(span.since ?? '') <= Date.parse(scannedAt);
     const isRepairing = !hasGap && note !== undefined && note.plan === repair?.plan;
     if (followsGap && (state === 'open' || state === 'planned') && !wasDelivered && !isRepairing)
-      found.push(open(name, span.id, note, isAhead));
+      found.push({ ...open(name, span.id, note, isAhead), span: oldestSpan(steps.slice(index)) });
   }
   const endsAt = movedPastHistory(timeline);
   if (endsAt !== null) {
@@ -150,4 +150,8 @@ function movedPastHistory({ offset, steps, compare }: Timeline): Position | null
   const { at, isCommitted } = decodeProgress(offset);
   if (isCommitted || at.kind !== 'log') return null;
   return last.generation < 0 || compare(offset.watermark, last.end) > 0 ? offset.watermark : null;
+}
+
+function oldestSpan(steps: readonly Step[]): number {
+  return Math.min(...steps.map(({ span }) => span.id));
 }

@@ -78,4 +78,16 @@ export const pruning: readonly Found[] = [
       },
     ),
   },
+  {
+    name: 'a failover brings back a pruned row that the history has forgotten',
+    scenario: scenario(
+      42005015,
+      { log: 'slot', payloads: true, expires: true },
+      {
+        commits: [commit(720, 'c')],
+        faults: [{ at: 2842, kind: 'prepared failover', down: 0, lag: 2000 }],
+        commands: [{ at: 1579, kind: 'prune' }],
+      },
+    ),
+  },
 ];

@@ -277,4 +277,18 @@ export const repairs: readonly Found[] = [
       },
     ),
   },
+  {
+    name: 'the offset goes back into a skipped part, and a repair delivers the rest of it',
+    scenario: scenario(
+      42003928,
+      { log: 'binlog', sharedStore: true },
+      {
+        commits: [commit(331, 'bab'), commit(3870, 'b')],
+        commands: [
+          { at: 208, kind: 'offset forward' },
+          { at: 580, kind: 'offset back' },
+        ],
+      },
+    ),
+  },
 ];
