@@ -48,10 +48,13 @@ export class TableWriter {
     const recorded = await store.lookUp(
       fence.pipeline,
       entries.map(({ id }) => id),
+      { entries: this.#isRepair },
     );
     const fresh: HistoryEntry[] = [];
     for (const entry of entries) {
-      const { spans = [] } = recorded.get(entry.id) ?? {};
+      const { spans = [], expiredChecksum = null } = recorded.get(entry.id) ?? {};
+      // A new entry for a row whose first one has expired would follow those of the later events of its key.
+      if (expiredChecksum !== null && isSameRow({ id: entry.id, checksum: expiredChecksum }, entry)) continue;
       if (!spans.includes(this.#span.id) && !(this.#isRepair && (await this.#isInLog(entry, spans))))
         fresh.push(entry);
     }
@@ -74,6 +77,6 @@ export class TableWriter {
 }
 
 /** An undeliverable row may have been corrected in between. */
-function isSameRow(recorded: HistoryEntry, entry: HistoryEntry): boolean {
+function isSameRow(recorded: Pick<HistoryEntry, 'id' | 'checksum'>, entry: HistoryEntry): boolean {
   return recorded.id === entry.id && (recorded.checksum === entry.checksum || wasUndeliverable(recorded));
 }

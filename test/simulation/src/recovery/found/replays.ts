@@ -352,4 +352,19 @@ export const replays: readonly Found[] = [
       },
     ),
   },
+  {
+    name: 'a repair delivers a waiting event whose entry has expired, and the next one of its key has not',
+    scenario: scenario(
+      43003701,
+      { log: 'binlog', stateTables: true, expires: true, oldRows: 2 },
+      {
+        commits: [commit(1316, 'Ab'), commit(1696, 'c'), commit(2300, 'b'), commit(2433, 'c')],
+        faults: [{ at: 3404, kind: 'lose log', down: 600 }],
+        commands: [
+          { at: 474, kind: 'hold', key: 'b', lasts: 2500 },
+          { at: 3627, kind: 'replay', from: 'earliest', key: null, option: 'fromTable', killAfter: 152 },
+        ],
+      },
+    ),
+  },
 ];
