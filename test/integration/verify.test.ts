@@ -226,7 +226,7 @@ test('a repair waits for a pause and for a held key, and continues afterwards', 
   await control.resume();
   expect(await app.command('verify --repair')).toMatchObject({
     code: 3,
-    stdout: expect.stringMatching(/Repaired 1 of 3 rows.*held or halted/) as string,
+    stdout: expect.stringMatching(/Repaired 1 of 3 rows.*held or have failed/) as string,
   });
   expect(app.handled()).toEqual(texts([1, 4]));
   await control.release('a');

@@ -15,7 +15,7 @@ export type Delivery = Pick<RepairReport, 'rows' | 'settled' | 'state'>;
 
 /** Milliseconds between checks of the saved offset. */
 const POLL_INTERVAL = 100;
-/** Checks in a row that find nothing to run. Reading the next page of rows takes a moment. */
+/** Checks in a row that find nothing to run and no progress. Reading a page of rows, or parking a key, takes a moment. */
 const BLOCKED_POLLS = 20;
 
 /**
@@ -32,13 +32,17 @@ export async function deliverRepair(
   const plan = new RepairPlan(context.lists, pipeline, start.plan);
   const rows = await plan.size(start);
   let settled = start.row;
+  let stalled = 0;
   let behind: SavedProgress['behind'] = null;
   const hasLeft = async (): Promise<boolean> => {
     const progress = await loadProgress(config);
     const { offset } = progress;
     ({ behind } = progress);
     const count = offset === null ? null : settledRows(offset, start.plan, rows);
-    if (count !== null && count > settled) onProgress?.(count, rows);
+    if (count !== null && count > settled) {
+      stalled = 0;
+      onProgress?.(count, rows);
+    }
     settled = count ?? settled;
     return count === null;
   };
@@ -55,7 +59,7 @@ export async function deliverRepair(
   for (const ending of [started, lifecycle.finished]) ending.catch(() => undefined);
   let state: RepairReport['state'] = 'interrupted';
   try {
-    for (let stalled = 0; !signal.aborted && lifecycle.failure === null && !(await hasLeft());) {
+    while (!signal.aborted && lifecycle.failure === null && !(await hasLeft())) {
       const obstacle = obstacleOf(runner, behind);
       stalled = obstacle === null ? 0 : stalled + 1;
       if (obstacle !== null && stalled >= BLOCKED_POLLS) {
@@ -97,10 +101,13 @@ function obstacleOf(
   runner: LogRunner,
   behind: SavedProgress['behind'],
 ): Exclude<Delivery['state'], 'completed'> | null {
-  const { owned, paused, strands, halted, held, running, backoff } = runner.status();
+  const { owned, paused, strands, halted, held, exhausted, running, fullKeys, lettersAvailable } =
+    runner.status();
   if (!owned || running > 0) return null;
   if (paused === 'operator' || paused === 'replay') return 'paused';
   // A session notices a restored store when it writes, and this one has delivered its last row.
   if (strands === 0 && behind === 'SQL store') return 'interrupted';
-  return strands > 0 && backoff === 0 && halted + held >= strands ? 'blocked' : null;
+  // A failed row cannot be parked while the table is full, or before the log has reached its key's dead letters.
+  const waiting = halted + held + (lettersAvailable ? exhausted : 0);
+  return strands + fullKeys.length > 0 && waiting >= strands ? 'blocked' : null;
 }

@@ -80,6 +80,8 @@ async function repairOnce(
     pipeline.repair(reviews ? { review } : {}),
   );
   world.isRepairing = false;
+  if (outcome.kind === 'killed' && killAfter === null)
+    world.oracle.broken('a repair does not end', `within ${String(COMMAND_TIMEOUT)} ms`);
   world.reviewedBelow = Math.min(world.reviewedBelow, world.rows.length);
   if (outcome.kind === 'done' && outcome.value.state === 'completed')
     judgement.judge('repair', outcome.value.verdict, outcome.value.found);

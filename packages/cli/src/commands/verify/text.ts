@@ -70,7 +70,8 @@ function doubtsText(doubts: VerifyReport['doubts']): string {
 const UNFINISHED: Readonly<Record<Exclude<RepairReport['state'], 'completed'>, string>> = {
   interrupted: 'The repair was interrupted.',
   paused: 'The pipeline is paused, or an unfinished replay holds all keys; `strandline status` says which.',
-  blocked: 'The remaining rows belong to keys that are held or halted; release them, or correct the handler.',
+  blocked:
+    'The remaining rows wait for keys that are held or have failed; release them, or correct the handler.',
 };
 
 export function repairText({ found, rows, settled, state, doubts }: RepairReport): string {

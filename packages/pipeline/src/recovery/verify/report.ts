@@ -78,7 +78,7 @@ export interface RepairReport {
   readonly settled: number;
   /**
    * Unless it is `completed`, the next repair or start continues. `paused`: an operator has paused the pipeline. `blocked`:
-   * the remaining rows belong to held or halted keys.
+   * the remaining rows wait for held or halted keys, or for keys that have failed and cannot be parked yet.
    */
   readonly state: 'completed' | 'interrupted' | 'paused' | 'blocked';
 }

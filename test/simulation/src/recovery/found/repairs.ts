@@ -291,4 +291,29 @@ export const repairs: readonly Found[] = [
       },
     ),
   },
+  {
+    name: 'a repaired row fails while the log has not reached the dead letters of its key',
+    scenario: scenario(
+      44002032,
+      { log: 'binlog', history: false, overflows: true },
+      {
+        commits: [
+          commit(738, 'A'),
+          {
+            at: 1862,
+            rows: [
+              { key: 'a', fate: 'ok' },
+              { key: 'c', fate: 'poison' },
+            ],
+          },
+          commit(2079, 'a'),
+        ],
+        faults: [{ at: 2251, kind: 'purge log', lag: 600, down: 50 }],
+        commands: [
+          { at: 251, kind: 'hold', key: 'a', lasts: 2500 },
+          { at: 679, kind: 'switch history' },
+        ],
+      },
+    ),
+  },
 ];
