@@ -57,7 +57,6 @@ async function rebuild(world: World, isVerified: boolean): Promise<void> {
     option: 'none',
     killAfter: null,
   });
-  if (outcome.kind === 'killed') oracle.broken('a replay hangs', 'at the end');
   if (exempt('unreplayableRange', !isVerified || expires || world.wasHistoryOff || !(payloads || hasRows)))
     return;
   if (outcome.kind === 'failed') oracle.broken('a whole history cannot be replayed', outcome.message);

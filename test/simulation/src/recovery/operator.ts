@@ -6,7 +6,8 @@ import { PIPELINE } from './oracle.js';
 import { pointOf, positionOf } from './positions.js';
 import { middleRow, replay } from './replaying.js';
 import { KEYS, type Command } from './scenario.js';
-import { COMMAND_TIMEOUT, repair, verify } from './verifying.js';
+import { COMMAND_TIMEOUT } from './process.js';
+import { repair, verify } from './verifying.js';
 import type { Outcome, World } from './world.js';
 
 /** A restore can bring back the status report of a process, and commands are refused until it has expired. */

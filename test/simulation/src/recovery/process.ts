@@ -4,6 +4,8 @@ import type { Clock, Machine, Scheduled } from '../clock.js';
 
 /** Milliseconds after which a caller gives up. */
 const TIMEOUT = 25;
+/** Milliseconds after which an operator's command counts as hanging. */
+export const COMMAND_TIMEOUT = 20_000;
 
 /** A server as a process reaches it. */
 export interface Link {

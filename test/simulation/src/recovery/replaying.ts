@@ -5,9 +5,9 @@ import type { Row } from './database.js';
 import { isDamaged } from './events.js';
 import { PIPELINE } from './oracle.js';
 import { positionOf } from './positions.js';
+import { COMMAND_TIMEOUT } from './process.js';
 import { ReplayOracle } from './replay-oracle.js';
 import type { ReplayCommand } from './scenario.js';
-import { COMMAND_TIMEOUT } from './verifying.js';
 import type { Outcome, World } from './world.js';
 
 /** Runs a replay with the handler `rebuild`, resumes it if it is killed, and judges its result. */

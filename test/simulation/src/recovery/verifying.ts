@@ -1,10 +1,8 @@
 import type { MissingRow, RepairReport, VerifyReport } from '@strandline/pipeline';
 import { exempt } from '../exemptions.js';
 import { Client } from './client.js';
+import { COMMAND_TIMEOUT } from './process.js';
 import type { Outcome, World } from './world.js';
-
-/** Milliseconds after which a command counts as hanging. */
-export const COMMAND_TIMEOUT = 20_000;
 
 /** What a command needs to be judged: the rows before it, and whether a fault has outdated its answer. */
 class Judgement {
@@ -80,8 +78,6 @@ async function repairOnce(
     pipeline.repair(reviews ? { review } : {}),
   );
   world.isRepairing = false;
-  if (outcome.kind === 'killed' && killAfter === null)
-    world.oracle.broken('a repair does not end', `within ${String(COMMAND_TIMEOUT)} ms`);
   world.reviewedBelow = Math.min(world.reviewedBelow, world.rows.length);
   if (outcome.kind === 'done' && outcome.value.state === 'completed')
     judgement.judge('repair', outcome.value.verdict, outcome.value.found);

@@ -12,7 +12,7 @@ import { OffsetServer } from './offset-server.js';
 import { Operator } from './operator.js';
 import { NEIGHBOUR, Oracle, PIPELINE, type Effect, type Facts } from './oracle.js';
 import { pointOf } from './positions.js';
-import { Process } from './process.js';
+import { COMMAND_TIMEOUT, Process } from './process.js';
 import type { PlannedRow, RecoveryScenario } from './scenario.js';
 import { Service } from './service.js';
 
@@ -203,6 +203,8 @@ export class World implements Facts {
         });
       };
       this.clock.after(timeout, () => {
+        if (!process.isDead && timeout === COMMAND_TIMEOUT)
+          this.oracle.broken('a command hangs', process.name);
         end({ kind: 'killed' });
       });
       this.clock.answer(process, 0, () => {
