@@ -55,7 +55,9 @@ export class OffsetClaim {
     const { owner, behind } = before;
     const found = checkpointsOf(config) === undefined ? null : resumingOn(server, progressOf(saved, owner));
     const resumed = found?.offset ?? saved;
-    const offset = { ...resumed, identity: this.#identity(seed, resumed) };
+    // The load may have found that the saved ranges no longer hold.
+    const completed = before.offset?.completed.length === 0 ? [] : resumed.completed;
+    const offset = { ...resumed, completed, identity: this.#identity(seed, resumed) };
     this.progress = { saved, owner, offset, behind, server };
     return offset;
   };

@@ -12,6 +12,7 @@ import { PipelineError } from '../../support/errors.js';
 import { SILENT_LOG } from '../../telemetry/logger.js';
 import { isDiscarded } from '../history/generations.js';
 import { isSameLog } from '../history/spans.js';
+import { isLogPosition } from '../../support/position.js';
 import { asCommitted, parseCheckpointId, recordsOf, withRecords } from '../../support/progress.js';
 import { rangesOn } from './ahead.js';
 
@@ -56,7 +57,7 @@ export async function loadProgress(config: ProgressConfig): Promise<ClaimedProgr
   const wasReset = saved === null && owner !== null && (await config.offsets.replaced(name)) !== null;
   if (wasReset) return { saved, owner, offset: null, behind: null, server: null };
   const progress = await unlessForked(config, progressOf(saved, owner));
-  return resumingOn(saved && (await serverFor(config, saved)), progress);
+  return unlessUndone(config, resumingOn(saved && (await serverFor(config, saved)), progress));
 }
 
 /**
@@ -71,6 +72,22 @@ async function unlessForked(config: ProgressConfig, progress: SavedProgress): Pr
   if ((await askSource(config, (opening) => isDiscarded(config.source, opening, checkpoint))) !== true)
     return progress;
   return { ...progress, offset: { ...offset, identity: atCheckpoint(checkpoint, offset.epoch).identity } };
+}
+
+/**
+ * An offset that an operator has moved names no checkpoint, but its ranges were settled under the offset that it replaced. They are
+ * dropped if the SQL store has gone back from that one since, and so may lack their dead letters and effects.
+ */
+async function unlessUndone(config: ProgressConfig, progress: ClaimedProgress): Promise<ClaimedProgress> {
+  const { offset, owner } = progress;
+  if (offset === null || offset.completed.length === 0 || !isLogPosition(offset.watermark)) return progress;
+  if (recordsOf(offset.identity).checkpoint !== undefined) return progress;
+  const replaced = (await config.offsets.replaced(storedAs(config)))?.offset ?? null;
+  if (replaced === null) return progress;
+  const holds =
+    progressOf({ ...offset, ...replaced }, owner).behind !== 'SQL store' &&
+    (recordsOf(replaced.identity).ahead?.server ?? null) === (await serverFor(config, replaced));
+  return holds ? progress : { ...progress, offset: { ...offset, completed: [] } };
 }
 
 /** An offset that an operator restores or moves, with what has settled since its checkpoint among its ranges. */

@@ -404,4 +404,16 @@ export const failovers: readonly Found[] = [
       },
     ),
   },
+  {
+    name: 'the store is restored after the offset was moved among settled events',
+    scenario: scenario(
+      45000377,
+      { log: 'slot', stateTables: true, oldRows: 2, slowest: 400 },
+      {
+        commits: [commit(34, 'ccc'), commit(38, 'aaA')],
+        faults: [{ at: 1729, kind: 'restore store', down: 600, lag: 1729 }],
+        commands: [{ at: 1692, kind: 'offset back' }],
+      },
+    ),
+  },
 ];
