@@ -104,10 +104,12 @@ async function olderOmission(
   if (!outbox) return 'left out';
   const beganLate = timeline.notes.origin === undefined;
   // A key without older rows passes for a new one. If the history began late, any deleted row shows that it need not be.
-  const checked = beganLate && isByKey ? timeline.state.head : after;
+  // The rows of a gap that no repair has listed were never recorded either, so only other rows show whether the table keeps them.
+  const hasGap = [...timeline.notes.gaps.values()].some(({ state }) => state !== 'repaired');
+  const checked = (beganLate && isByKey) || hasGap ? timeline.state.head : after;
   const rows = await stateOfOlderRows(timeline, outbox, checked);
   if (rows === 'deleted') return 'rows deleted';
-  return beganLate || rows === 'changed' ? 'rows unknown' : null;
+  return beganLate || rows === 'changed' || (hasGap && rows === 'unseen') ? 'rows unknown' : null;
 }
 
 /** Adds the keys' older rows to `found`. Returns false if a row was deleted meanwhile, whose key is then unknown. */

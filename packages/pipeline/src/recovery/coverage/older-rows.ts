@@ -39,18 +39,18 @@ export async function findOlderRows(
 
 /**
  * What has become of the rows of the events that have expired from the history, or precede a position in it. A row that has `changed`
- * was updated, or is a new one with the id of a deleted one.
+ * was updated, or is a new one with the id of a deleted one. `unseen`: there are no such events.
  */
 export async function stateOfOlderRows(
   timeline: Timeline,
   outbox: OutboxReader,
   position: Position,
-): Promise<'kept' | 'changed' | 'deleted'> {
+): Promise<'unseen' | 'kept' | 'changed' | 'deleted'> {
   const { request, notes } = timeline;
   if (notes.hasDeletedRows || [...notes.gaps.values()].some(({ doubts }) => doubts.length > 0))
     return 'deleted';
   const hasSameMapping = notes.contentsChangedAt(request.source.keyMapping) === '';
-  let hasChanged = false;
+  let state: 'unseen' | 'kept' | 'changed' = 'unseen';
   for await (const page of olderRecords(timeline, position)) {
     for (let from = 0; from < page.length; from += ROWS_PER_QUERY) {
       const records = page.slice(from, from + ROWS_PER_QUERY);
@@ -61,11 +61,12 @@ export async function stateOfOlderRows(
       for (const [index, { checksum }] of records.entries()) {
         const row = rows[index] ?? null;
         if (row === null) return 'deleted';
-        hasChanged ||= hasSameMapping && checksum !== null && !hasChecksum(row, checksum);
+        if (hasSameMapping && checksum !== null && !hasChecksum(row, checksum)) state = 'changed';
+        else if (state === 'unseen') state = 'kept';
       }
     }
   }
-  return hasChanged ? 'changed' : 'kept';
+  return state;
 }
 
 async function* olderRecords(

@@ -320,4 +320,19 @@ export const deletedRows: readonly Found[] = [
       },
     ),
   },
+  {
+    name: 'the table stands in for a time without a history, and the outbox deletes its rows',
+    scenario: scenario(
+      45000221,
+      { log: 'binlog', deletesRows: true },
+      {
+        commits: [commit(2135, 'aBc')],
+        commands: [
+          { at: 972, kind: 'switch history' },
+          { at: 2897, kind: 'switch history' },
+          { at: 3501, kind: 'replay', from: 'earliest', key: 'c', option: 'fromTable', killAfter: null },
+        ],
+      },
+    ),
+  },
 ];
