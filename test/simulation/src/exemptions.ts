@@ -128,6 +128,11 @@ export const EXEMPTIONS = {
     sentence:
       'A row that a repair has warned of as following newer events is replayed behind them, also if the handler had got it earlier.',
   },
+  unplacedLoss: {
+    page: 'docs/reference/replay.md',
+    sentence:
+      'Commits that the database lost are left out, if their positions show it: a row of a snapshot or repair has none, and after a move the former log cannot be asked where it forked.',
+  },
   restoredSetOffset: {
     page: 'docs/reference/promises.md',
     sentence:

@@ -1,5 +1,6 @@
 import { exempt } from '../exemptions.js';
 import { FORKED, lastEventOf } from './continuity.js';
+import type { Row } from './database.js';
 import { PIPELINE } from './oracle.js';
 import type { Fault, Scheduled } from './scenario.js';
 import type { World } from './world.js';
@@ -18,6 +19,8 @@ export class Faults {
   wasOffsetSet = false;
   /** A failover has undone the deletion of a row. */
   hasUndeleted = false;
+  /** Discarded rows of a cluster that was left before the pipeline had claimed its offset on the promoted server. */
+  readonly lostBeforeMove = new Set<Row>();
   readonly #world: World;
   #hasFailedOver = false;
   hasLostLog = false;
@@ -100,7 +103,7 @@ export class Faults {
         return () => {
           this.mayStop ||= kind === 'move';
           this.#lostLog();
-          if (kind === 'move') database.move();
+          if (kind === 'move') this.#move();
           else database.loseLog();
         };
       case 'purge log': {
@@ -128,6 +131,20 @@ export class Faults {
     }
   }
 
+  #move(): void {
+    const { database, discarded } = this.#world;
+    if (!this.#isOffsetCurrent()) for (const row of discarded) this.lostBeforeMove.add(row);
+    database.move();
+  }
+
+  #isOffsetCurrent(): boolean {
+    const { database, offsets } = this.#world;
+    const identity = offsets.saved(PIPELINE)?.identity;
+    return (
+      identity?.['system'] === String(database.system) && identity['timeline'] === String(database.timeline)
+    );
+  }
+
   #failover(isPrepared: boolean): () => void {
     const world = this.#world;
     const { database, oracle, offsets } = world;
@@ -140,9 +157,7 @@ export class Faults {
       // The standby was one of a server that is gone.
       if (database.incarnation !== incarnation) return;
       const saved = offsets.saved(PIPELINE);
-      const isCurrent =
-        saved?.identity['system'] === String(database.system) &&
-        saved.identity['timeline'] === String(database.timeline);
+      const isCurrent = saved !== undefined && this.#isOffsetCurrent();
       this.hasUndeleted ||= [...standby.table.values()].some((row) => !world.isInTable(row));
       const discarded = database.promote(standby);
       const wereHandedOver = oracle.discarded(discarded);

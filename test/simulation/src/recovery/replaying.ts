@@ -1,3 +1,4 @@
+import { SNAPSHOT_PREFIX } from '@strandline/core';
 import type { ReplayOptions, ReplaySummary } from '@strandline/pipeline';
 import { exempt } from '../exemptions.js';
 import { Client } from './client.js';
@@ -73,7 +74,7 @@ export async function replay(world: World, command: ReplayCommand): Promise<Outc
   expected.completed(
     kept.flatMap(({ replayed }) => replayed),
     isComplete || start?.complete === true,
-    (row) => world.discarded.has(row),
+    (row) => world.discarded.has(row) && !isUnplaced(world, row),
   );
   return outcome;
 }
@@ -88,6 +89,16 @@ function isTraceless(world: World, row: Row): boolean {
     .all(PIPELINE)
     .some(({ position }) => position === positionOf(row.point));
   return exempt('deletedWithoutTrace', !isRecorded);
+}
+
+/** It was read from the table, or the pipeline left its cluster before it had followed the failover. */
+function isUnplaced({ store, faults }: World, row: Row): boolean {
+  const isFromTable = store.history
+    .all(PIPELINE)
+    .some(
+      ({ id, key, position }) => id === row.id && key === row.key && position.startsWith(SNAPSHOT_PREFIX),
+    );
+  return exempt('unplacedLoss', isFromTable || faults.lostBeforeMove.has(row));
 }
 
 /** A row of the present cluster. */

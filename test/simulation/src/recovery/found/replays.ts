@@ -367,4 +367,33 @@ export const replays: readonly Found[] = [
       },
     ),
   },
+  {
+    name: 'a failover loses rows that a repair has read',
+    scenario: scenario(
+      45002297,
+      { log: 'slot', standby: true, payloads: true, slowest: 400 },
+      {
+        commits: [commit(2102, 'cb'), commit(2403, 'cc'), commit(3698, 'a')],
+        faults: [
+          { at: 2169, kind: 'move', down: 600 },
+          { at: 2967, kind: 'prepared failover', down: 0, lag: 600 },
+        ],
+        commands: [{ at: 3118, kind: 'replay', from: 'middle', key: null, option: 'none', killAfter: 72 }],
+      },
+    ),
+  },
+  {
+    name: 'the pipeline moves before the commits that a failover lost are repaired',
+    scenario: scenario(
+      45004255,
+      { log: 'slot', failingCalls: 0.02 },
+      {
+        commits: [commit(0, 'B'), { at: 297, rows: [{ key: 'a', fate: 'unreadable' }] }],
+        faults: [
+          { at: 356, kind: 'failover', down: 0, lag: 356 },
+          { at: 918, kind: 'move', down: 0 },
+        ],
+      },
+    ),
+  },
 ];
