@@ -103,12 +103,16 @@ export class UndeliverableLetters {
     const { write, into, log } = this.#options;
     const results = await Promise.all(
       [...moved].map(([key, letters]) =>
-        into(key, (position) => {
+        into(key, async (position) => {
           const placed =
             position === null
               ? letters
               : letters.map((letter) => ({ ...letter, event: withFields(letter.event, { position }) }));
-          return write((store, fence) => store.park(fence, key, placed, 'behind', NO_LIMITS));
+          for (const part of withDistinctIds(placed)) {
+            const result = await write((store, fence) => store.park(fence, key, part, 'behind', NO_LIMITS));
+            if (result !== 'stored') return result;
+          }
+          return 'stored';
         }),
       ),
     );
@@ -141,6 +145,12 @@ export class UndeliverableLetters {
 
 export function needsRow({ reason }: DeadLetter): boolean {
   return reason === 'undeliverable';
+}
+
+/** Within one write, a store would take a row that has reused an id for a repetition of the older one. */
+function withDistinctIds(letters: readonly NewDeadLetter[]): readonly (readonly NewDeadLetter[])[] {
+  const ids = new Set(letters.map(({ event }) => event.id));
+  return ids.size === letters.length ? [letters] : letters.map((letter) => [letter]);
 }
 
 /** An event that is still undeliverable keeps the id and key of its dead letter. */

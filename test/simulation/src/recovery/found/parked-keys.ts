@@ -392,4 +392,25 @@ export const parkedKeys: readonly Found[] = [
       },
     ),
   },
+  {
+    name: 'two keyless rows with one id move to their key together',
+    scenario: scenario(
+      47012207,
+      { log: 'binlog' },
+      {
+        commits: [
+          {
+            at: 765,
+            rows: [
+              { key: 'a', fate: 'keyless' },
+              { key: 'c', fate: 'poison' },
+            ],
+          },
+          { at: 890, rows: [{ key: 'a', fate: 'unreadable' }] },
+          { at: 1024, rows: [{ key: 'a', fate: 'keyless' }] },
+        ],
+        faults: [{ at: 982, kind: 'failover', down: 0, lag: 982 }],
+      },
+    ),
+  },
 ];
