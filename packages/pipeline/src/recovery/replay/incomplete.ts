@@ -50,7 +50,7 @@ export function gapError({ after, through }: Stretch): PipelineError {
   return new PipelineError(
     'REPLAY_INCOMPLETE',
     `Neither the history nor the log has the events between ${recordedPosition(after)} and ${recordedPosition(through)}.`,
-    'If the log was lost or the offset was moved forward, run strandline verify --repair. A range is also missing if it is ' +
+    'If the log was lost or the offset was moved forward, and no repair has followed, run strandline verify --repair. A range is also missing if it is ' +
       `past history.retention, history was off, or its rows were deleted. Use --to '${after}' or --from '${through}'. ${ANYWAY}`,
     { position: after },
   );
