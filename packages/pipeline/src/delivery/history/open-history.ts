@@ -12,7 +12,7 @@ import type { HistoryConfig } from '../../config/history.js';
 import { decodeProgress } from '../../support/progress.js';
 import { earlierGenerations, rebased, recordedEnd } from './generations.js';
 import { LogWriter } from './log-writer.js';
-import { gapName, HistoryNotes, listsOf } from './notes.js';
+import { gapName, HistoryNotes, listsOf, type GapNote } from './notes.js';
 import { OwnedHistory } from './owned-history.js';
 import { sequenceOf } from './sequence.js';
 import { isLogSpan, logSpans, reachesLog, withMark, type Compare } from './spans.js';
@@ -105,17 +105,24 @@ async function keepNotes(
   if (earlierGenerations(all).length > 0) await notes.setMoved();
   if (begun === null || spans.length === 0 || notes.gap(gapName(begun), begun.after) !== undefined) return;
   const compare: Compare = (a, b) => stream.compare(a, b);
-  const step = sequenceOf(all, compare).find(({ span }) => span.id === begun.id);
-  // An owner has taken the offset beyond the history only if it ran without one. The offset can also be moved back into such a gap.
-  const follower = isLogSpan(begun)
-    ? logSpans(spans, compare).find(({ after }) => compare(after, begun.after) > 0)
-    : undefined;
-  const isUnrecorded =
-    decodeProgress(stream.offset).isCommitted ||
-    (follower && notes.gaps.get(gapName(follower))?.state) === 'unrecorded';
-  const state = isUnrecorded ? 'unrecorded' : 'open';
+  const steps = sequenceOf(all, compare);
+  const step = steps.find(({ span }) => span.id === begun.id);
+  // The offset can be moved back into a gap. What is known about that gap then holds for the part that is left of it.
+  const follower = steps.find(
+    ({ span, generation, start }) =>
+      generation === 0 && span.id !== begun.id && isLogSpan(begun) && compare(start, begun.after) > 0,
+  );
+  const known = follower && notes.gaps.get(gapName(follower.span));
+  // An owner has taken the offset beyond the history only if it ran without one.
+  const isUnrecorded = decodeProgress(stream.offset).isCommitted;
+  const note: Partial<GapNote> = isUnrecorded
+    ? { state: 'unrecorded' }
+    : known?.state === 'open'
+      ? {}
+      : { ...known };
   // A snapshot that has just begun has no step in the sequence yet.
-  if (step?.followsGap ?? true) await notes.setGap(gapName(begun), { state, endsAt: begun.after });
+  if (step?.followsGap ?? true)
+    await notes.setGap(gapName(begun), { state: 'open', ...note, endsAt: begun.after });
 }
 
 function around(spans: readonly HistorySpan[], at: Position, compare: Compare): HistorySpan | undefined {

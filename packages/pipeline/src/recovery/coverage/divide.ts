@@ -1,4 +1,5 @@
 import type { Position } from '@strandline/core';
+import { gapName } from '../../delivery/history/notes.js';
 import type { Step } from '../../delivery/history/sequence.js';
 import { notRecorded, type Stretch } from '../../delivery/history/stretches.js';
 import type { Timeline } from '../../delivery/history/timeline.js';
@@ -38,12 +39,14 @@ export function stretchesOf(timeline: Timeline, range: Range): readonly Stretch[
   });
   const stretches: Stretch[] = [];
   let [reached, after] = [from, table === undefined ? range.after : logPositionOf(table, table.end)];
+  let repeated: readonly Step[] = [];
   for (const step of steps) {
     const { generation } = step;
     const start = { generation, position: step.start };
     const startText = logPositionOf(step, step.start);
     if (order(reached, start) < 0) {
-      if (!isBridged(timeline, step, steps)) stretches.push({ step: null, after, through: startText });
+      if (isBridged(timeline, step, steps)) repeated = repeatsOfRepair(timeline, step, steps);
+      else stretches.push({ step: null, after, through: startText });
       [reached, after] = [start, startText];
     }
     if (step.isTable) {
@@ -53,7 +56,8 @@ export function stretchesOf(timeline: Timeline, range: Range): readonly Stretch[
     const end = { generation, position: step.end };
     const through = order(end, to) < 0 ? end : to;
     if (order(reached, through) >= 0) continue;
-    stretches.push({ step, after, through: timeline.positionIn(step, through.position) });
+    if (!repeated.includes(step))
+      stretches.push({ step, after, through: timeline.positionIn(step, through.position) });
     [reached, after] = [through, timeline.positionIn(step, through.position)];
   }
   return order(reached, to) < 0 ? [...stretches, { step: null, after, through: range.until }] : stretches;
@@ -74,6 +78,18 @@ function isBridged(timeline: Timeline, step: Step, among: readonly Step[]): bool
     !timeline.steps.some((other) => isAt(other) && stateOf(timeline, other) === 'doubtful') &&
     stateOf(timeline, follower, among) === 'repaired'
   );
+}
+
+/**
+ * The steps that were recorded inside a repaired gap, after the offset was moved back into it. The repair has their events too, behind
+ * older ones of the same keys.
+ */
+function repeatsOfRepair({ notes }: Timeline, step: Step, among: readonly Step[]): readonly Step[] {
+  const plan = notes.gaps.get(gapName(step.span))?.plan ?? null;
+  const repair = among.find(({ span }) => plan !== null && planOf(span) === plan);
+  const rest = among.slice(among.indexOf(step));
+  const end = rest.findIndex(({ span }) => repair === undefined || span.id <= repair.span.id);
+  return rest.slice(0, Math.max(0, end));
 }
 
 function logPositionOf({ generation, span }: Step, position: Position): Position {

@@ -396,4 +396,40 @@ export const replays: readonly Found[] = [
       },
     ),
   },
+  {
+    name: 'the offset is moved back among the rows that a repair delivered after a move',
+    scenario: scenario(
+      47004717,
+      { log: 'binlog', failingCalls: 0.02 },
+      {
+        commits: [
+          {
+            at: 1244,
+            rows: [
+              { key: 'b', fate: 'ok' },
+              { key: 'a', fate: 'keyless' },
+            ],
+          },
+          { at: 1249, rows: [{ key: 'a', fate: 'keyless' }] },
+        ],
+        faults: [{ at: 1026, kind: 'move', down: 50 }],
+        commands: [{ at: 2279, kind: 'offset back' }],
+      },
+    ),
+  },
+  {
+    name: 'the offset is moved back among skipped rows that a repair has delivered',
+    scenario: scenario(
+      47005852,
+      { log: 'binlog', sharedStore: true },
+      {
+        commits: [commit(1226, 'b'), commit(2505, 'abb')],
+        faults: [{ at: 2503, kind: 'failover', down: 0, lag: 2000 }],
+        commands: [
+          { at: 2538, kind: 'offset forward' },
+          { at: 2991, kind: 'offset back' },
+        ],
+      },
+    ),
+  },
 ];
