@@ -126,7 +126,7 @@ export const EXEMPTIONS = {
   lateInReplay: {
     page: 'docs/reference/replay.md',
     sentence:
-      'A row that a repair has warned of as following newer events is replayed behind them, also if the handler had got it earlier.',
+      'A row that a repair has warned of as following newer events can be replayed behind them, also if the handler had got it earlier.',
   },
   unplacedLoss: {
     page: 'docs/reference/replay.md',

@@ -104,6 +104,11 @@ const MOVES: readonly (readonly [OffsetMove, string, string])[] = [
     'orders: 0/20:0 → 0/30:0\n',
   ],
   [
+    { from: 'snapshot:7', to: '0/30:0', direction: 'forward', bytes: null },
+    'The unfinished snapshot or repair is given up.',
+    'orders: snapshot:7 → 0/30:0\n',
+  ],
+  [
     { from: '0/20:0', to: null, direction: null, bytes: null },
     'to no offset? The pipeline will start as if it had never run.',
     'orders: 0/20:0 → no offset\n',

@@ -1,4 +1,5 @@
 import type { LogState, Offset, OffsetChange, Position, PositionRange } from '@strandline/core';
+import { isLogPosition } from '../support/position.js';
 import { tryCompare } from './locate.js';
 
 /** The effect of changing an offset. */
@@ -27,14 +28,15 @@ export function moveOf(read: Offset | null, to: OffsetChange | null, state: LogS
 
 /**
  * The completed ranges that remain when the watermark is set to a position. A move forward keeps those above it, which
- * need not be handled again. A move back keeps none, because the operator wants them redelivered.
+ * need not be handled again. A move back keeps none, because the operator wants them redelivered. Nor does a move out of a
+ * snapshot or repair: a range that begins among its rows would cover the log from the new position on.
  */
 export function completedAbove(
   read: Offset | null,
   position: Position,
   state: LogState,
 ): readonly PositionRange[] {
-  if (read === null) return [];
+  if (read === null || !isLogPosition(read.watermark)) return [];
   const moved = tryCompare(state, position, read.watermark);
   if (moved === null || moved < 0) return [];
   return read.completed.filter(({ last }) => (tryCompare(state, last, position) ?? 0) > 0);

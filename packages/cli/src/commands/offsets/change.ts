@@ -1,4 +1,4 @@
-import { bytesText } from '@strandline/core';
+import { bytesText, SNAPSHOT_PREFIX } from '@strandline/core';
 import type { OffsetMove, Review, OffsetClient } from '@strandline/pipeline';
 import { confirm } from '../../command-kit/confirm.js';
 import type { PipelineOptions } from '../../command-kit/options.js';
@@ -39,6 +39,12 @@ function positionText(position: string | null): string {
 function effect({ from, to, direction, bytes }: OffsetMove): string {
   const log = bytes === null ? '' : ` (${bytesText(bytes)} of log)`;
   if (direction === 'back') return `Events between the two positions will be delivered again${log}.`;
+  if (
+    direction === 'forward' &&
+    from?.startsWith(SNAPSHOT_PREFIX) === true &&
+    to?.startsWith(SNAPSHOT_PREFIX) === false
+  )
+    return 'The unfinished snapshot or repair is given up. Unhandled events up to the new position will be skipped.';
   if (direction === 'forward') return `Unhandled events between the two positions will be skipped${log}.`;
   if (direction === 'none') return 'No events will be redelivered or skipped.';
   if (to === null) return 'The pipeline will start as if it had never run.';

@@ -316,4 +316,25 @@ export const repairs: readonly Found[] = [
       },
     ),
   },
+  {
+    name: 'the offset is moved from a blocked repair to an earlier position of the log',
+    scenario: scenario(
+      48010992,
+      { log: 'binlog', sharedStore: true, stateTables: true, failingCalls: 0.02 },
+      {
+        commits: [
+          { at: 336, rows: [{ key: 'a', fate: 'keyless' }] },
+          commit(512, 'b'),
+          commit(2180, 'b'),
+          commit(2183, 'b'),
+        ],
+        faults: [{ at: 655, kind: 'failover', down: 0, lag: 150 }],
+        commands: [
+          { at: 184, kind: 'hold', key: 'b', lasts: 2500 },
+          { at: 2160, kind: 'offset back' },
+          { at: 3826, kind: 'prune' },
+        ],
+      },
+    ),
+  },
 ];
