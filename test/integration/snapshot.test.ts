@@ -8,7 +8,7 @@ import {
   waitUntil,
   PostgresTestOutbox,
 } from '@strandline/test-kit';
-import { memoryOffsets, type OutboxEvent } from 'strandline';
+import { deadLetters, memoryOffsets, PermanentError, type OutboxEvent, type Pipeline } from 'strandline';
 import { describe, expect, test } from 'vitest';
 import { inSnapshot, SnapshotStage } from './snapshot-stage.js';
 
@@ -210,4 +210,40 @@ describe.each(databaseKinds)('a start snapshot on %s', (kind) => {
     await stage.untilHandled(await outbox.insert(rowsOf('late')));
     expect(stage.ids).toEqual(['5', '6', '7']);
   });
+
+  test.each(['log', 'snapshot'])(
+    'follows the dead letters that a key has from an earlier %s',
+    async (earlier) => {
+      await using outbox = await testOutbox(kind);
+      await using stage = new SnapshotStage(outbox);
+      const { url } = outbox;
+      const settings = () => ({
+        deadLetters: deadLetters(kind === 'postgres' ? { postgres: { url } } : { mysql: { url } }),
+        parking: { poll: 20 },
+      });
+      const failing = (event: OutboxEvent): void => {
+        if (event.id === '2') throw new PermanentError('It fails.');
+      };
+      const waiting = ({ deadLetters: client }: Pipeline, count: number) =>
+        waitUntil('they wait', async () => (await client?.list({ state: 'waiting' }))?.length === count);
+      await outbox.insert(earlier === 'log' ? rowsOf('a') : rowsOf('a', 'a'));
+      const first = await stage.start(failing, settings());
+      await outbox.insert(earlier === 'log' ? rowsOf('a', 'a') : rowsOf('a'));
+      await waiting(first, 2);
+      await stage.stop(first);
+      await outbox.insert(rowsOf('a'));
+      if (outbox instanceof PostgresTestOutbox) {
+        await outbox.db.waitForSlot(outbox.db.slot(), 'inactive');
+        await outbox.db.pool.query('SELECT pg_drop_replication_slot($1)', [outbox.db.slot()]);
+      }
+
+      const second = stage.define(stage.record, settings());
+      await second.offset.reset();
+      await second.start();
+      await waiting(second, 6);
+      await second.deadLetters?.retry({ key: 'a' });
+      await stage.untilHandled(6);
+      expect(stage.ids).toEqual(['2', '3', '1', '2', '3', '4']);
+    },
+  );
 });

@@ -118,6 +118,11 @@ async function withRenumbered(
 async function relationOfDeadLetters(request: ClaimRequest, { keys }: ClaimedTable): Promise<LogRelation> {
   const { config, stream, progress, signal, log } = request;
   const checkpoint = progress.owner?.checkpoint ?? null;
+  // A new start snapshot repeats the whole table, so it follows every dead letter, whatever log that came from.
+  const { at, isCommitted } = decodeProgress(stream.offset);
+  const beginsSnapshot =
+    at.kind === 'snapshot' && !isCommitted && checkpoint?.watermark !== stream.offset.watermark;
+  if (beginsSnapshot && keys.length > 0) return { kind: 'unrelated' };
   if (checkpoint !== null) {
     const relation = await relationOf(request, checkpoint);
     // Keys may have been parked since the checkpoint, in a part of the log that a failover has discarded.
