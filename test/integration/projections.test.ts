@@ -107,6 +107,30 @@ describe.each(sourceKinds)('on %s, with the config that init writes', (kind) => 
     ]);
   });
 
+  test('a pipeline that is reset starts from the history again, behind its dead letters', async () => {
+    await using app = await project(kind);
+    await app.start();
+    await app.insert([1, 2], 'a');
+    await app.untilHandled(1, 2);
+    await app.stop();
+    app.fail(2);
+    const waiting = ({ deadLetters }: Pipeline, count: number) =>
+      waitUntil('they wait', async () => (await deadLetters?.list({ state: 'waiting' }))?.length === count);
+    await using first = await second(app, "at: 'earliest'");
+    await first.start();
+    await waiting(first, 1);
+    await first.stop();
+
+    await using again = await second(app, "at: 'earliest'");
+    await again.offset.reset();
+    await again.start();
+    await waiting(again, 3);
+    app.fail();
+    await again.deadLetters?.retry({ key: 'a' });
+    await waiting(again, 0);
+    expect(ids(app, 'v2:a')).toEqual([1, 2, 1, 2]);
+  });
+
   test('a replay of the changed keys rebuilds the whole ones, lists the others, and resumes', async () => {
     await using app = await project(kind);
     await app.start();

@@ -19,6 +19,7 @@ import { HistoryNotes, listsOf } from '../delivery/history/notes.js';
 import { openHistory } from '../delivery/history/open-history.js';
 import { isSameLog } from '../delivery/history/spans.js';
 import type { SessionOptions } from '../delivery/session/session.js';
+import { StartPlan } from '../recovery/repair/start-plan.js';
 import { inLog, isLogPosition, repairOf } from '../support/position.js';
 import { decodeProgress, recordsOf } from '../support/progress.js';
 
@@ -118,11 +119,7 @@ async function withRenumbered(
 async function relationOfDeadLetters(request: ClaimRequest, { keys }: ClaimedTable): Promise<LogRelation> {
   const { config, stream, progress, signal, log } = request;
   const checkpoint = progress.owner?.checkpoint ?? null;
-  // A new start snapshot repeats the whole table, so it follows every dead letter, whatever log that came from.
-  const { at, isCommitted } = decodeProgress(stream.offset);
-  const beginsSnapshot =
-    at.kind === 'snapshot' && !isCommitted && checkpoint?.watermark !== stream.offset.watermark;
-  if (beginsSnapshot && keys.length > 0) return { kind: 'unrelated' };
+  if (keys.length > 0 && (await startsOver(request))) return { kind: 'unrelated' };
   if (checkpoint !== null) {
     const relation = await relationOf(request, checkpoint);
     // Keys may have been parked since the checkpoint, in a part of the log that a failover has discarded.
@@ -140,6 +137,15 @@ async function relationOfDeadLetters(request: ClaimRequest, { keys }: ClaimedTab
   const relation = replaced === null ? null : await relationOf(request, replaced);
   if (relation !== null && relation.kind !== 'same') return relation;
   return { kind: 'forked', at: (await config.source.inspect({ pipeline: config.name, signal, log })).head };
+}
+
+/** Whether a start snapshot or `startFrom` begins here. It repeats every event, so it follows the dead letters of any log. */
+async function startsOver({ config, stream, progress }: ClaimRequest): Promise<boolean> {
+  const { at, isCommitted } = decodeProgress(stream.offset);
+  if (isCommitted || progress.owner?.checkpoint?.watermark === stream.offset.watermark) return false;
+  if (at.kind !== 'repair') return at.kind === 'snapshot';
+  const lists = listsOf(config);
+  return lists !== undefined && (await StartPlan.load(lists, config.name))?.note.plan === at.plan;
 }
 
 /** Throws `OwnershipLostError` if the address has led to another server since the stream was opened. */
