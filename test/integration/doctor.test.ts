@@ -173,9 +173,10 @@ describe('Redis', () => {
 describe('Postgres', () => {
   test('a slot that is not made yet passes', async () => {
     await using outbox = await testOutbox('postgres');
+    // Other tests have open transactions and physical slots on the same server.
+    const ofServer = /^postgres-(open-transactions|standby-slots)$/;
     const problems = (await diagnosisOf(outbox)).filter(
-      // Other tests have transactions open on the same server.
-      ({ check, result }) => result !== 'pass' && check !== 'postgres-open-transactions',
+      ({ check, result }) => result !== 'pass' && !ofServer.test(check),
     );
     expect(problems).toEqual([]);
   });
