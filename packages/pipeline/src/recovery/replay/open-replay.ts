@@ -117,8 +117,10 @@ async function resume(replay: OpenReplayRequest, saved: Offset, range: ReplayRan
   const omissions = [...new Set([...(range.omissions ?? []), ...opened.omissions])];
   return closeOnError(opened.reader, async () => {
     const found = await claimOffset(replay, { ...opened, omissions }, { ...range, until, omissions }, true);
-    // The log may have begun another generation since.
-    const isSame = found.offset.watermark !== saved.watermark || opened.reader.start === saved.watermark;
+    // The log may have begun another generation since, or a former process may have committed after the load. A reader that
+    // cannot order its positions would never find that watermark, and pass over every event.
+    const { watermark } = found.offset;
+    const isSame = watermark === opened.reader.start || (watermark !== saved.watermark && opened.isOrdered);
     return isSame
       ? found
       : { ...found, offset: { ...found.offset, watermark: opened.reader.start, completed: [] } };

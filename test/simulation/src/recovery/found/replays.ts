@@ -432,4 +432,44 @@ export const replays: readonly Found[] = [
       },
     ),
   },
+  {
+    name: 'a killed replay commits after its successor has loaded the offset',
+    scenario: scenario(
+      49002190,
+      { log: 'slot', sharedStore: true, payloads: true },
+      {
+        commits: [
+          {
+            at: 828,
+            rows: [
+              { key: 'c', fate: 'ok' },
+              { key: 'b', fate: 'ok' },
+              { key: 'b', fate: 'poison' },
+            ],
+          },
+          {
+            at: 2072,
+            rows: [
+              { key: 'a', fate: 'ok' },
+              { key: 'c', fate: 'keyless' },
+              { key: 'b', fate: 'ok' },
+            ],
+          },
+          commit(2077, 'aca'),
+          {
+            at: 2425,
+            rows: [
+              { key: 'a', fate: 'poison' },
+              { key: 'b', fate: 'keyless' },
+            ],
+          },
+        ],
+        commands: [
+          { at: 1407, kind: 'offset forward' },
+          { at: 2796, kind: 'hold', key: 'b', lasts: 300 },
+          { at: 3343, kind: 'replay', from: 'earliest', key: null, option: 'fromTable', killAfter: 134 },
+        ],
+      },
+    ),
+  },
 ];
