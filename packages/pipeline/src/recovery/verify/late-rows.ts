@@ -1,3 +1,4 @@
+import { UNKNOWN_KEY } from '../../support/undeliverable.js';
 import type { OpenGap } from '../coverage/gaps.js';
 import type { VerifyContext } from './context.js';
 import type { MissingRow } from './report.js';
@@ -13,6 +14,7 @@ export class LateRows {
   /** Entries of this span and of later ones may be newer than a missing row. Infinity if none can be. */
   readonly #firstSpan: number;
   readonly #checked = new Set<string>();
+  #hasKeyless: boolean | undefined;
 
   /** @param hasGap whether the log has a gap after the saved offset. The rows of that gap follow all recorded events. */
   constructor(context: VerifyContext, gaps: readonly OpenGap[], hasGap: boolean) {
@@ -28,7 +30,9 @@ export class LateRows {
       if (key === null || this.#checked.has(key)) continue;
       if (this.#checked.size >= MAX_KEYS) this.#checked.clear();
       this.#checked.add(key);
-      if (await this.#mayHaveNewer(key)) this.example = id;
+      // An event that was recorded without a key may be of this one.
+      this.#hasKeyless ??= await this.#mayHaveNewer(UNKNOWN_KEY);
+      if (this.#hasKeyless || (await this.#mayHaveNewer(key))) this.example = id;
     }
   }
 

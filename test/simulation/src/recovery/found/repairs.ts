@@ -337,4 +337,16 @@ export const repairs: readonly Found[] = [
       },
     ),
   },
+  {
+    name: 'a skipped row is repaired behind a keyless row of its key',
+    scenario: scenario(
+      49010880,
+      { log: 'slot' },
+      {
+        commits: [commit(2453, 'B'), { at: 2874, rows: [{ key: 'b', fate: 'keyless' }] }],
+        faults: [{ at: 3809, kind: 'lose log', down: 0 }],
+        commands: [{ at: 2448, kind: 'offset forward' }],
+      },
+    ),
+  },
 ];
