@@ -100,7 +100,7 @@ export const EXEMPTIONS = {
   undeletedRow: {
     page: 'docs/reference/promises.md',
     sentence:
-      'A deleted row that a failover or restore brings back counts as missing, if the history is in another database and its entry has expired.',
+      'A deleted row that a failover or restore brings back counts as missing, and a repair repeats it, if the history is in another database and its entry has expired.',
   },
   deletedDuringRepair: {
     page: 'docs/reference/promises.md',

@@ -20,8 +20,10 @@ export async function finish(world: World): Promise<void> {
   const wasIntact =
     !faults.needsOperator && !faults.wasOffsetSet && oracle.excuses.size === 0 && !world.wasHistoryOff;
   const first = await verdict(world);
-  const { expires, sharedStore } = world.scenario.setup;
-  const mayBeForgotten = exempt('undeletedRow', faults.hasUndeleted && expires && !sharedStore);
+  const mayBeForgotten = exempt(
+    'undeletedRow',
+    world.rows.some((row) => world.mayBeForgotten(row)),
+  );
   if (wasIntact && first !== 'complete' && !mayBeForgotten)
     oracle.broken('verify raises a false alarm', first);
   // Only a repair tells a replay that the part of the log behind a moved offset had no events.

@@ -17,8 +17,8 @@ export class Faults {
   /** The saved offset covers a discarded event, and nothing has reported that yet. */
   isLossUnreported = false;
   wasOffsetSet = false;
-  /** A failover has undone the deletion of a row. */
-  hasUndeleted = false;
+  /** The rows whose deletion a failover has undone. */
+  readonly undeleted = new Set<Row>();
   /** Discarded rows of a cluster that was left before the pipeline had claimed its offset on the promoted server. */
   readonly lostBeforeMove = new Set<Row>();
   readonly #world: World;
@@ -158,7 +158,7 @@ export class Faults {
       if (database.incarnation !== incarnation) return;
       const saved = offsets.saved(PIPELINE);
       const isCurrent = saved !== undefined && this.#isOffsetCurrent();
-      this.hasUndeleted ||= [...standby.table.values()].some((row) => !world.isInTable(row));
+      for (const row of standby.table.values()) if (!world.isInTable(row)) this.undeleted.add(row);
       const discarded = database.promote(standby);
       const wereHandedOver = oracle.discarded(discarded);
       for (const row of discarded) world.discarded.add(row);

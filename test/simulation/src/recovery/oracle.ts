@@ -29,6 +29,8 @@ export interface Facts {
   showsDeletions(): boolean;
   /** It has the id of a row from before the history, of which only the id is recorded. */
   isDisguised(row: Row): boolean;
+  /** A failover has undone its deletion, and not the expiry of its entry. */
+  mayBeForgotten(row: Row): boolean;
   readonly hasNeighbour: boolean;
   /** The neighbour has stayed on a cluster that neither the pipeline's history nor its replaced offset names. */
   readonly hasForgottenNeighbour: boolean;
@@ -212,6 +214,7 @@ export class Oracle {
       const last = effects.at(-1);
       if (last === undefined || newest === undefined || last.row === newest) continue;
       if (exempt('overlapWithFormerOwner', last.isLate)) continue;
+      if (exempt('undeletedRow', this.#facts.mayBeForgotten(last.row))) continue;
       if (!exempt('confirmedRepair', last.isReviewed) && !this.excuses.has(newest))
         this.broken('a key ends on an old event', `${nameOf(last.row)} is handled after ${nameOf(newest)}`);
     }

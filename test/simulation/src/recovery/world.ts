@@ -278,6 +278,11 @@ export class World implements Facts {
     return this.scenario.setup.deletesRows || entries.some((entry) => !table.has(entry.id) && !isVoid(entry));
   }
 
+  mayBeForgotten(row: Row): boolean {
+    const { expires, sharedStore } = this.scenario.setup;
+    return expires && !sharedStore && this.faults.undeleted.has(row);
+  }
+
   isDisguised({ id, n }: Row): boolean {
     const older = this.rows.slice(
       0,

@@ -335,4 +335,19 @@ export const deletedRows: readonly Found[] = [
       },
     ),
   },
+  {
+    name: 'a failover undoes a truncation after the entries have expired',
+    scenario: scenario(
+      49014258,
+      { log: 'slot', expires: true },
+      {
+        commits: [commit(893, 'c'), commit(2116, 'c')],
+        faults: [
+          { at: 3094, kind: 'reuse ids', down: 50 },
+          { at: 3508, kind: 'prepared failover', down: 50, lag: 600 },
+          { at: 3508, kind: 'lose log', down: 50 },
+        ],
+      },
+    ),
+  },
 ];
