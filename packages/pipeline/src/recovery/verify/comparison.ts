@@ -15,7 +15,7 @@ import { loadBaseline, loadOffset, unavailable, type VerifyContext } from './con
 import { CHANGED_IDS, gapDoubts, risksOf, type Findings } from './findings.js';
 import { distinct } from '../coverage/gaps.js';
 import { IdTypes } from './id-types.js';
-import { LateRows } from './late-rows.js';
+import { LateRows, passedBy } from './late-rows.js';
 import { waitingLetters } from './parked-keys.js';
 import { readAfter, readRemainingLog, type RemainingLog } from './remaining-log.js';
 import type { MissingRow, VerifyOptions, VerifyReport } from './report.js';
@@ -41,6 +41,7 @@ interface Read extends Pick<Compared, 'log' | 'gaps'> {
   readonly hasGap: boolean;
   readonly baseline: readonly BaselineList[];
   readonly isRetyped: boolean;
+  readonly late: LateRows;
   readonly counts: Record<Reason, number>;
 }
 
@@ -105,11 +106,12 @@ export class Comparison {
     if (gap?.kind === 'lost') await this.#check?.checkUnsettled();
     const baseline = await this.#addBaseline();
     const isRetyped = rowTypes.replaces(this.#knownTypes);
-    return { log, gaps, hasGap, baseline, isRetyped, counts: await join.join(signal) };
+    const late = new LateRows(context, gaps, gap !== null, passedBy(timeline, log.offset.watermark));
+    return { log, gaps, hasGap, baseline, isRetyped, late, counts: await join.join(signal) };
   }
 
   async #judge(
-    { log, gaps, hasGap, baseline, isRetyped, counts }: Read,
+    { log, gaps, hasGap, baseline, isRetyped, late, counts }: Read,
     onMissing: VerifyOptions['onMissing'],
   ): Promise<Compared> {
     const context = this.#context;
@@ -117,7 +119,6 @@ export class Comparison {
     const { gap } = log;
     // With a gap, some of those rows are really missing.
     const isUnknown = isRetyped && !hasGap;
-    const late = new LateRows(context, gaps, gap !== null);
     const { reused, ...listed } = await this.#listMissing(isUnknown ? undefined : onMissing, late);
     const missing = isUnknown
       ? { missing: 0, undeliverable: 0, missingRows: [], unknown: listed.missing }

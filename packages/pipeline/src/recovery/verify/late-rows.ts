@@ -1,3 +1,6 @@
+import type { Position, RecordedEntry } from '@strandline/core';
+import type { Timeline } from '../../delivery/history/timeline.js';
+import { isLogPosition } from '../../support/position.js';
 import { UNKNOWN_KEY } from '../../support/undeliverable.js';
 import type { OpenGap } from '../coverage/gaps.js';
 import type { VerifyContext } from './context.js';
@@ -5,6 +8,17 @@ import type { MissingRow } from './report.js';
 
 /** The most keys that are remembered as checked. */
 const MAX_KEYS = 100_000;
+
+type IsPassed = (entry: RecordedEntry) => boolean;
+
+/** Whether an entry is of the present log, and lies at or before a watermark in it. */
+export function passedBy(timeline: Timeline | null, watermark: Position): IsPassed {
+  return ({ span, position }) =>
+    timeline !== null &&
+    isLogPosition(watermark) &&
+    timeline.steps.some((step) => step.span.id === span && step.generation === 0 && !step.isTable) &&
+    timeline.compare(position, watermark) <= 0;
+}
 
 /** Finds out whether a repair may deliver a missing row after newer events of its key. */
 export class LateRows {
@@ -15,9 +29,11 @@ export class LateRows {
   readonly #firstSpan: number;
   readonly #checked = new Set<string>();
   #hasKeyless: boolean | undefined;
+  readonly #isPassed: IsPassed;
 
   /** @param hasGap whether the log has a gap after the saved offset. The rows of that gap follow all recorded events. */
-  constructor(context: VerifyContext, gaps: readonly OpenGap[], hasGap: boolean) {
+  constructor(context: VerifyContext, gaps: readonly OpenGap[], hasGap: boolean, isPassed: IsPassed) {
+    this.#isPassed = isPassed;
     this.#context = context;
     // Without any gap, the rows have bypassed the log at an unknown time.
     const spans = gaps.flatMap(({ span, isCovered }) => (isCovered ? [] : span));
@@ -25,6 +41,7 @@ export class LateRows {
   }
 
   async check(rows: readonly MissingRow[]): Promise<void> {
+    this.example ??= await this.#skipped(rows);
     for (const { id, key } of rows) {
       if (this.example !== null || this.#firstSpan === Infinity) return;
       if (key === null || this.#checked.has(key)) continue;
@@ -34,6 +51,23 @@ export class LateRows {
       this.#hasKeyless ??= await this.#mayHaveNewer(UNKNOWN_KEY);
       if (this.#hasKeyless || (await this.#mayHaveNewer(key))) this.example = id;
     }
+  }
+
+  /** An offset that is moved within the recorded part of the log leaves no gap. The events that it skips stay pending instead. */
+  async #skipped(rows: readonly MissingRow[]): Promise<string | null> {
+    const { history, pipeline } = this.#context;
+    const recorded = await history.lookUp(
+      pipeline,
+      rows.map(({ id }) => id),
+      { entries: true },
+    );
+    for (const { id, key } of rows) {
+      const { pending = false, entries = [] } = recorded.get(id) ?? {};
+      if (key === null || !pending || !entries.some(this.#isPassed)) continue;
+      const [newest] = await history.newest(pipeline, key, 1);
+      if (newest?.id !== id) return id;
+    }
+    return null;
   }
 
   async #mayHaveNewer(key: string): Promise<boolean> {

@@ -349,4 +349,19 @@ export const repairs: readonly Found[] = [
       },
     ),
   },
+  {
+    name: 'the log is lost after the offset was moved past a waiting event',
+    scenario: scenario(
+      51002632,
+      { log: 'slot', sharedStore: true, slowest: 400 },
+      {
+        commits: [commit(447, 'bb'), commit(753, 'cbc')],
+        faults: [{ at: 3464, kind: 'lose log', down: 50 }],
+        commands: [
+          { at: 449, kind: 'hold', key: 'b', lasts: 300 },
+          { at: 1159, kind: 'offset back' },
+        ],
+      },
+    ),
+  },
 ];
