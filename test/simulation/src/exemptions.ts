@@ -95,7 +95,7 @@ export const EXEMPTIONS = {
   disguisedRow: {
     page: 'docs/reference/promises.md',
     sentence:
-      'Of a row that is older than the history only the id is kept, so a new row that takes this id can pass for the old one.',
+      'Of a row that is older than the history, or was undeliverable and has expired, only the id is kept, so a new row that takes this id can pass for the old one.',
   },
   undeletedRow: {
     page: 'docs/reference/promises.md',
@@ -108,7 +108,8 @@ export const EXEMPTIONS = {
   },
   outdatedAnswer: {
     page: 'docs/reference/promises.md',
-    sentence: 'A failover, restore or truncation while a command runs can make its answer out of date.',
+    sentence:
+      'A failover, restore or truncation while a command runs can make its answer out of date, or make it wait for commits that were lost.',
   },
   acceptedLoss: {
     page: 'docs/reference/promises.md',

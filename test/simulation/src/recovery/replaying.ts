@@ -73,7 +73,8 @@ export async function replay(world: World, command: ReplayCommand): Promise<Outc
   );
   expected.completed(
     kept.flatMap(({ replayed }) => replayed),
-    isComplete || start?.complete === true,
+    // A resumed replay reports what it has lost since the hook ran.
+    isComplete || clients.at(-1)?.replayStart?.complete === true,
     (row) => world.discarded.has(row) && !isUnplaced(world, row),
   );
   return outcome;

@@ -3,10 +3,11 @@ import type { Pipeline } from '@strandline/pipeline';
 import { MemorySqlStore } from '@strandline/test-kit/memory-sql-store';
 import { Random } from '@strandline/test-kit/random';
 import { Clock } from '../clock.js';
+import { exempt } from '../exemptions.js';
 import type { Client } from './client.js';
 import { Database, type Row } from './database.js';
 import { finish } from './ending.js';
-import { rowNumberOf } from './events.js';
+import { isDamaged, rowNumberOf } from './events.js';
 import { Faults } from './faults.js';
 import { OffsetServer } from './offset-server.js';
 import { Operator } from './operator.js';
@@ -194,6 +195,7 @@ export class World implements Facts {
     timeout: number,
     command: (pipeline: Pipeline) => Promise<T>,
   ): Promise<Outcome<T>> {
+    const lost = this.discarded.size;
     return new Promise((resolve) => {
       const end = (outcome: Outcome<T>): void => {
         if (!process.isDead) this.say(() => `${process.name} ends: ${JSON.stringify(outcome)}`);
@@ -203,7 +205,8 @@ export class World implements Facts {
         });
       };
       this.clock.after(timeout, () => {
-        if (!process.isDead && timeout === COMMAND_TIMEOUT)
+        const hangs = !process.isDead && timeout === COMMAND_TIMEOUT;
+        if (hangs && !exempt('outdatedAnswer', this.discarded.size > lost))
           this.oracle.broken('a command hangs', process.name);
         end({ kind: 'killed' });
       });
@@ -288,7 +291,11 @@ export class World implements Facts {
       0,
       Math.min(n, Math.max(this.scenario.setup.oldRows, this.oracle.unrecordedBelow)),
     );
-    return older.some((row) => row.id === id);
+    // The expired entry of an undeliverable row has no checksum.
+    const damaged = this.scenario.setup.expires
+      ? [...this.discarded].filter((row) => row.n < n && isDamaged(row))
+      : [];
+    return [...older, ...damaged].some((row) => row.id === id);
   }
 
   get hasNeighbour(): boolean {

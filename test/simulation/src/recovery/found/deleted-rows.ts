@@ -350,4 +350,15 @@ export const deletedRows: readonly Found[] = [
       },
     ),
   },
+  {
+    name: 'a new row takes the id of a lost undeliverable one whose entry has expired',
+    scenario: scenario(
+      51001009,
+      { log: 'slot', expires: true },
+      {
+        commits: [{ at: 385, rows: [{ key: 'b', fate: 'keyless' }] }],
+        faults: [{ at: 2373, kind: 'failover', down: 0, lag: 2000 }],
+      },
+    ),
+  },
 ];

@@ -472,4 +472,32 @@ export const replays: readonly Found[] = [
       },
     ),
   },
+  {
+    name: 'a failover loses the end of a replay that has just begun',
+    scenario: scenario(
+      51005635,
+      { log: 'slot' },
+      {
+        commits: [commit(3472, 'c'), commit(3912, 'c')],
+        faults: [{ at: 3980, kind: 'prepared failover', down: 600, lag: 2000 }],
+        commands: [
+          { at: 3962, kind: 'replay', from: 'earliest', key: null, option: 'none', killAfter: null },
+        ],
+      },
+    ),
+  },
+  {
+    name: 'the log is released while a replay that allows omissions is interrupted',
+    scenario: scenario(
+      52011856,
+      { log: 'slot', stateTables: true, deletesRows: true, onReplayStart: true, slowest: 400 },
+      {
+        commits: [commit(365, 'cca'), commit(488, 'c')],
+        commands: [
+          { at: 776, kind: 'hold', key: 'c', lasts: 2500 },
+          { at: 951, kind: 'replay', from: 'earliest', key: null, option: 'allowIncomplete', killAfter: 54 },
+        ],
+      },
+    ),
+  },
 ];
