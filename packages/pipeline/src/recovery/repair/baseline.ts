@@ -3,7 +3,7 @@ import type { IdListStore, Logger, Offset, OutboxReader } from '@strandline/core
 import { pause, within } from '@strandline/core/timing';
 import type { PipelineConfig } from '../../config/config.js';
 import { checksumOf } from '../../delivery/history/entries.js';
-import { listsOf } from '../../delivery/history/notes.js';
+import { HistoryNotes, listsOf } from '../../delivery/history/notes.js';
 import { errorFields } from '../../support/error-fields.js';
 import { isRetryable } from '../../support/errors.js';
 import { IdJoin } from '../../support/id-join.js';
@@ -136,7 +136,7 @@ export class Baseline {
     const { lists, pipeline } = this.#request;
     const earlier = await baselineLists(lists, pipeline);
     const progress = decodeProgress(offset);
-    const scope = scopeDue(earlier, progress, recorded);
+    const scope = scopeDue(earlier, progress, recorded && !(await this.#endsUnscannedGap(offset, earlier)));
     if (scope === null) return;
     if (progress.at.kind === 'repair') this.#start = await StartPlan.load(lists, pipeline);
     const list = newList();
@@ -149,6 +149,16 @@ export class Baseline {
   /** An unfinished scan is repeated by the next session. */
   stop(): void {
     this.#stopping.abort();
+  }
+
+  /** A start that follows a time without a history can fail after it has begun its span, and before it has noted the scan. */
+  async #endsUnscannedGap({ watermark }: Offset, earlier: readonly BaselineList[]): Promise<boolean> {
+    const { gaps } = await HistoryNotes.read(this.#request.lists, this.#request.pipeline);
+    const isScanned = (since: string): boolean =>
+      earlier.some(({ scope, takenAt }) => scope === 'all' && (takenAt ?? '') >= since);
+    return [...gaps.values()].some(
+      ({ state, endsAt, at }) => state === 'unrecorded' && endsAt === watermark && !isScanned(at),
+    );
   }
 
   async #scanWithRetries(

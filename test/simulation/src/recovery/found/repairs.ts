@@ -364,4 +364,30 @@ export const repairs: readonly Found[] = [
       },
     ),
   },
+  {
+    name: 'the first start after a time without a history fails behind its span',
+    scenario: scenario(
+      53007301,
+      { log: 'binlog', stateTables: true, failingCalls: 0.02 },
+      {
+        commits: [
+          {
+            at: 1848,
+            rows: [
+              { key: 'b', fate: 'ok' },
+              { key: 'b', fate: 'keyless' },
+              { key: 'b', fate: 'unreadable' },
+            ],
+          },
+          { at: 3883, rows: [{ key: 'c', fate: 'keyless' }] },
+        ],
+        faults: [{ at: 1845, kind: 'purge log', lag: 150, down: 50 }],
+        commands: [
+          { at: 217, kind: 'hold', key: 'a', lasts: 300 },
+          { at: 854, kind: 'switch history' },
+          { at: 2406, kind: 'switch history' },
+        ],
+      },
+    ),
+  },
 ];
