@@ -77,6 +77,8 @@ export class Promises {
   /** The stored checkpoint, and the one that the saved offset names. */
   #checkpoint: { readonly id: string; readonly watermark: Position } | null = null;
   #named: string | undefined;
+  /** The checkpoint before it, if the stored one arrived only after the offset that names it. A start may have read that. */
+  #overtaken: { readonly id: string; readonly watermark: Position } | null = null;
   /** The most saved rows that a resume at an older checkpoint has made unsettled again. */
   #takenBack = 0;
   /** The epoch of the last such resume. */
@@ -116,7 +118,7 @@ export class Promises {
 
   /** An offset whose checkpoint could not be stored does not count: the owner may begin at the last one that was. */
   #fallBack({ watermark, completed, epoch }: Offset): void {
-    const stored = this.#checkpoint;
+    const stored = this.#overtaken?.watermark === watermark ? this.#overtaken : this.#checkpoint;
     if (stored === null || this.#named === undefined) return;
     if (!exempt('resumeAtCheckpoint', this.#named !== stored.id)) return;
     if (compare(stored.watermark, this.#savedWatermark) < 0) this.#savedWatermark = stored.watermark;
@@ -276,6 +278,7 @@ export class Promises {
 
   /** The dead-letter store has a checkpoint, at which a later owner may resume. */
   checkpointed({ id, watermark }: StoredCheckpoint): void {
+    this.#overtaken = id === this.#named ? this.#checkpoint : null;
     this.#checkpoint = { id, watermark };
     this.#trace(() => `checkpoint: ${watermark}`);
     this.#requireSettled(watermark, []);
