@@ -140,9 +140,9 @@ async function relationOfDeadLetters(request: ClaimRequest, { keys }: ClaimedTab
 }
 
 /** Whether a start snapshot or `startFrom` begins here. It repeats every event, so it follows the dead letters of any log. */
-async function startsOver({ config, stream, progress }: ClaimRequest): Promise<boolean> {
+async function startsOver({ config, stream }: ClaimRequest): Promise<boolean> {
   const { at, isCommitted } = decodeProgress(stream.offset);
-  if (isCommitted || progress.owner?.checkpoint?.watermark === stream.offset.watermark) return false;
+  if (isCommitted) return false;
   if (at.kind !== 'repair') return at.kind === 'snapshot';
   const lists = listsOf(config);
   return lists !== undefined && (await StartPlan.load(lists, config.name))?.note.plan === at.plan;
