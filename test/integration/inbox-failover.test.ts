@@ -81,7 +81,8 @@ test('a dead letter is not marked as handled on another server, which may lack i
   await using server = await startPostgres({ exclusive: true });
   const store = deadLetters({ postgres: { url: server.url } });
   await using _ = { [Symbol.asyncDispose]: () => store.close() };
-  const [first, second] = [1, 2].map((epoch) => ({ pipeline: 'shop', epoch }));
+  const first = { pipeline: 'shop', epoch: 1 };
+  const second = { ...first, epoch: 2 };
   await store.claim(first, 'w0');
   const letter = { event: outboxEvent('1'), reason: 'overflow', failure: null } as const;
   await store.park(first, 'k', [letter], 'behind', { perKey: 9, inAll: 9 });

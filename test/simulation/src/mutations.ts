@@ -580,8 +580,8 @@ const recovery: readonly Mutation[] = [
   {
     name: 'every gap counts as repaired in a replay',
     file: 'pipeline/recovery/coverage/divide.js',
-    line: 'if (!isBridged(timeline, step, steps))',
-    becomes: 'if (false)',
+    line: 'if (isBridged(timeline, step, steps))',
+    becomes: 'if (true)',
   },
   {
     name: 'doubts do not change the verdict',
