@@ -355,28 +355,51 @@ test.each(sourceKinds)(
   },
 );
 
+/** Adds an event to the dead letters of the key `a`, and returns its position. */
+async function park(app: VerifyProject, id: number): Promise<string> {
+  const { deadLetters } = await app.start();
+  await app.insert([id], 'a');
+  const find = async () => (await deadLetters?.list({}))?.find(({ event }) => event.id === String(id));
+  await waitUntil('it is parked', find);
+  const letter = await find();
+  await app.stop();
+  return letter?.event.position ?? '';
+}
+
 test('a parked key gets the events that were skipped in their places, once the skip is undone', async () => {
   await using app = await VerifyProject.create('mysql', servers);
-  const park = async (id: number): Promise<void> => {
-    const { deadLetters } = await app.start();
-    await app.insert([id], 'a');
-    await waitUntil('it is parked', async () =>
-      (await deadLetters?.list({}))?.some(({ event }) => event.id === String(id)),
-    );
-    await app.stop();
-  };
   await app.init();
   app.fail(1);
-  await park(1);
+  await park(app, 1);
   await app.insert([2], 'a');
   expect((await app.command('offsets set now --yes')).code).toBe(0);
-  await park(3);
-  await park(4);
+  await park(app, 3);
+  await park(app, 4);
   expect((await app.command('offsets undo --yes')).code).toBe(0);
-  await park(5);
+  await park(app, 5);
 
   app.fail();
   await (await app.start()).deadLetters?.retry({ key: 'a' });
   await app.untilHandled(5);
   expect(app.handled('a')).toEqual(['1', '2', '3', '4', '5']);
+});
+
+test('after a move back, no repaired row passes a dead letter of its key', async () => {
+  await using app = await VerifyProject.create('mysql', servers);
+  await app.init();
+  app.fail(1);
+  const first = await park(app, 1);
+  for (const id of [2, 4]) {
+    await app.insert([id], 'a');
+    expect((await app.command('offsets set now --yes')).code).toBe(0);
+    await app.command('verify --repair --yes');
+    await park(app, id + 1);
+  }
+  expect((await app.command(`offsets set ${first} --yes`)).code).toBe(0);
+  await park(app, 6);
+
+  app.fail();
+  await (await app.start()).deadLetters?.retry({ key: 'a' });
+  await app.untilHandled(6);
+  expect(app.handled('a')).toEqual(texts([1, 2, 3, 4, 2, 3, 4, 5, 6]));
 });

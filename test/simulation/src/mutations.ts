@@ -716,6 +716,12 @@ const recovery: readonly Mutation[] = [
     becomes: 'if (true)',
   },
   {
+    name: 'a move back takes a dead letter from in front of a repaired row',
+    file: 'pipeline/delivery/dead-letters/renumbered.js',
+    line: 'place > unordered',
+    becomes: 'true',
+  },
+  {
     name: 'a replay overlooks a span that has expired',
     file: 'pipeline/delivery/history/sequence.js',
     line: 'lacksBetween(spans, previous.span.id, step.span.id)',

@@ -8,7 +8,7 @@ import {
   type SourceStream,
 } from '@strandline/core';
 import { crc32 } from 'node:zlib';
-import { isLogPosition } from '../../support/position.js';
+import { isLogPosition, precedesLog, repairOf } from '../../support/position.js';
 import type { Records } from '../../support/progress.js';
 
 type Log = Pick<SourceStream, 'compare'>;
@@ -23,13 +23,20 @@ interface Stored extends Pick<DeadLetter, 'id' | 'place' | 'state'> {
   isDisplaced?: boolean;
 }
 
+/** The dead letters of events that are stored again, and which of them give up their old places. */
+interface Displaced {
+  readonly ids: readonly string[];
+  readonly removed: readonly DeadLetter[];
+}
+
 /**
  * Matches the log with the dead letters that lie ahead of the watermark, where the table's own check for repetitions is not enough.
  *
  * - After a change of `outboxes`, an event is read again with another position and ordinal, because both count a transaction's
  *   outbox rows. Its table, id and transaction stay the same.
  * - After the offset was moved back over skipped or repaired events, a parked key gets events that are older than some of its dead
- *   letters. Those dead letters need new places behind them.
+ *   letters. Those dead letters need new places behind them. One that stands in front of a repaired row or of a lost commit also
+ *   keeps its old place, because that row may be the newer one, and would pass it.
  */
 export class RenumberedDeadLetters {
   readonly #log: Log;
@@ -41,7 +48,9 @@ export class RenumberedDeadLetters {
   readonly #matches = new WeakMap<OutboxEvent, Stored>();
   /** For each key with waiting dead letters, the highest place of an event that the log has passed. */
   readonly #places = new Map<string, number>();
-  /** Those of these keys for which this session has stored an event behind all others. */
+  /** For each key, the highest place of a waiting dead letter that may be older or newer than the events ahead. */
+  readonly #unordered = new Map<string, number>();
+  /** The keys for which this session has stored an event behind all others. */
   readonly #extended = new Set<string>();
   /** The last dead letter's position and, once the log has passed that, a position between transactions after it. */
   #end: Position | null = null;
@@ -64,7 +73,10 @@ export class RenumberedDeadLetters {
         const { key, position } = letter.event;
         const isAhead = isLogPosition(position) && log.compare(position, watermark) > 0;
         if (isAhead) letters.#add(letter);
-        if (letter.state === 'waiting') letters.#reach(key, isAhead ? -Infinity : letter.place);
+        if (letter.state !== 'waiting') continue;
+        const isUnordered = precedesLog(position) || isRepairAhead(position, watermark, log);
+        if (isUnordered) raise(letters.#unordered, key, letter.place);
+        raise(letters.#places, key, isAhead || isUnordered ? -Infinity : letter.place);
       }
     return letters;
   }
@@ -102,7 +114,7 @@ export class RenumberedDeadLetters {
       this.#ordinals.set(event, letter.ordinal);
       this.#matches.set(event, letter);
       if (letter.state === 'waiting')
-        letter.isDisplaced = this.#reach(event.key, letter.place) > letter.place;
+        letter.isDisplaced = raise(this.#places, event.key, letter.place) > letter.place;
       return letter.position;
     }
     // Assign an unused ordinal, or the table would mistake this event for the dead letter that has the same one.
@@ -139,11 +151,11 @@ export class RenumberedDeadLetters {
 
   /**
    * Call it with the events that are about to be stored behind a key's dead letters, in order. Returns those of their own dead
-   * letters that must be removed first, because they would otherwise stay in front of an older event.
+   * letters that must be stored again, because they would otherwise only stand in front of an older event.
    */
-  displacedBy(key: string, letters: readonly NewDeadLetter[]): readonly DeadLetter[] {
-    if (!this.#places.has(key)) return [];
-    return letters.flatMap((letter) => {
+  displacedBy(key: string, letters: readonly NewDeadLetter[]): Displaced | null {
+    if (!this.#places.has(key)) return null;
+    const displaced = letters.flatMap((letter) => {
       const stored = this.#matches.get(letter.event);
       // The table stores a handled one anew, and leaves a skipped or discarded one as it is.
       if (stored === undefined || stored.state === 'handled' || stored.isDisplaced === true)
@@ -157,13 +169,12 @@ export class RenumberedDeadLetters {
         parkedAt: '',
       };
     });
-  }
-
-  /** Returns the key's highest place so far. */
-  #reach(key: string, place: number): number {
-    const highest = Math.max(place, this.#places.get(key) ?? place);
-    this.#places.set(key, highest);
-    return highest;
+    if (displaced.length === 0) return null;
+    const unordered = this.#unordered.get(key) ?? -Infinity;
+    return {
+      ids: displaced.map(({ id }) => id),
+      removed: displaced.filter(({ place }) => place > unordered),
+    };
   }
 
   #add({ event, id, place, state }: DeadLetter): void {
@@ -178,6 +189,19 @@ export class RenumberedDeadLetters {
     this.#transactions.set(position, transaction.id);
     if (this.#end === null || this.#log.compare(position, this.#end) > 0) this.#end = position;
   }
+}
+
+/** Returns the key's highest place so far. */
+function raise(places: Map<string, number>, key: string, place: number): number {
+  const highest = Math.max(place, places.get(key) ?? place);
+  places.set(key, highest);
+  return highest;
+}
+
+/** Whether it is a row of a repair that took place further on in the log. */
+function isRepairAhead(position: Position, watermark: Position, log: Log): boolean {
+  const repair = repairOf(position);
+  return repair !== null && log.compare(repair.log, repairOf(watermark)?.log ?? watermark) > 0;
 }
 
 function rowOf({ transaction, table, key, id }: OutboxEvent): string {

@@ -139,18 +139,16 @@ export class DeadLetterTable {
     const limits = { inAll, perKey: key === UNKNOWN_KEY ? inAll : perKey };
     const park: Query<DeadLetterResult> = (store, fence) =>
       store.park(fence, key, letters.map(this.#asStored), where, limits, retryAt).catch(asFull);
-    const displaced = (where === 'behind' ? this.#claimed.renumbered?.displacedBy(key, letters) : null) ?? [];
-    if (displaced.length === 0) return this.write(park);
+    const displaced =
+      (where === 'behind' ? this.#claimed.renumbered?.displacedBy(key, letters) : null) ?? null;
+    if (displaced === null) return this.write(park);
+    const { ids, removed } = displaced;
     // Their events are unsettled until they are stored again, so a crash in between loses nothing.
     return this.write(async (store, fence) => {
-      if ((await (store.remove?.(fence, displaced) ?? store.handled(fence, displaced))) === 'fenced')
+      if ((await (store.remove?.(fence, removed) ?? store.handled(fence, removed))) === 'fenced')
         return 'fenced';
-      // A store may keep the rows as handled, and would take the new ones for their repetitions.
-      await store.reposition?.(
-        fence.pipeline,
-        displaced.map(({ id }) => id),
-        EARLIER_LOG,
-      );
+      // Some stay, and a store may keep the others as handled. It would take the new ones for their repetitions.
+      await store.reposition?.(fence.pipeline, ids, EARLIER_LOG);
       return park(store, fence);
     });
   }

@@ -413,4 +413,53 @@ export const parkedKeys: readonly Found[] = [
       },
     ),
   },
+  {
+    name: 'a move back put a dead letter behind a later row that a repair had stored',
+    scenario: scenario(
+      5009,
+      { log: 'binlog', failingCalls: 0.02 },
+      {
+        commits: [
+          commit(50, 'bBB'),
+          commit(403, 'acC'),
+          commit(2118, 'b'),
+          {
+            at: 3335,
+            rows: [
+              { key: 'b', fate: 'poison' },
+              { key: 'c', fate: 'ok' },
+              { key: 'b', fate: 'ok' },
+            ],
+          },
+        ],
+        faults: [{ at: 2404, kind: 'failover', down: 0, lag: 2000 }],
+        commands: [{ at: 3263, kind: 'offset back' }],
+      },
+    ),
+  },
+  {
+    name: 'a move back over two repairs took a dead letter from between their rows',
+    scenario: scenario(
+      900015,
+      { log: 'binlog', onGap: 'repair', standby: true },
+      {
+        commits: [
+          commit(70, 'aC'),
+          commit(370, 'cc'),
+          commit(770, 'c'),
+          commit(1090, 'c'),
+          commit(2470, 'ac'),
+          commit(2870, 'a'),
+          commit(3190, 'cc'),
+          commit(5470, 'a'),
+        ],
+        faults: [
+          { at: 1070, kind: 'failover', down: 0, lag: 390 },
+          { at: 3170, kind: 'failover', down: 0, lag: 390 },
+          { at: 4737, kind: 'crash', down: 0 },
+        ],
+        commands: [{ at: 4470, kind: 'offset back' }],
+      },
+    ),
+  },
 ];
