@@ -722,6 +722,12 @@ const recovery: readonly Mutation[] = [
     becomes: 'true',
   },
   {
+    name: 'a resumed repair leaves its dead letters in front of older rows',
+    file: 'pipeline/delivery/dead-letters/renumbered.js',
+    line: '|| isOfPlan(letter.event, watermark)',
+    becomes: '',
+  },
+  {
     name: 'a replay overlooks a span that has expired',
     file: 'pipeline/delivery/history/sequence.js',
     line: 'lacksBetween(spans, previous.span.id, step.span.id)',

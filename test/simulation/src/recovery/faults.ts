@@ -159,7 +159,9 @@ export class Faults {
       const saved = offsets.saved(PIPELINE);
       const isCurrent = saved !== undefined && this.#isOffsetCurrent();
       for (const row of standby.table.values()) if (!world.isInTable(row)) this.undeleted.add(row);
+      const { end } = database;
       const discarded = database.promote(standby);
+      if (discarded.length > 0 || database.end < end) world.lostEnds += 1;
       const wereHandedOver = oracle.discarded(discarded);
       for (const row of discarded) world.discarded.add(row);
       restoreStore?.();

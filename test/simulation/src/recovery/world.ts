@@ -67,6 +67,8 @@ export class World implements Facts {
   /** The live handler's table in the SQL store. */
   effects: Effect[] = [];
   storeRestores = 0;
+  /** Counts the failovers that have lost the end of the log, with or without events. */
+  lostEnds = 0;
   /** Rows below these numbers are no longer flaky, and were covered by the review of a repair. */
   healedBelow = 0;
   reviewedBelow = 0;
@@ -195,7 +197,7 @@ export class World implements Facts {
     timeout: number,
     command: (pipeline: Pipeline) => Promise<T>,
   ): Promise<Outcome<T>> {
-    const lost = this.discarded.size;
+    const { lostEnds } = this;
     return new Promise((resolve) => {
       const end = (outcome: Outcome<T>): void => {
         if (!process.isDead) this.say(() => `${process.name} ends: ${JSON.stringify(outcome)}`);
@@ -206,7 +208,7 @@ export class World implements Facts {
       };
       this.clock.after(timeout, () => {
         const hangs = !process.isDead && timeout === COMMAND_TIMEOUT;
-        if (hangs && !exempt('outdatedAnswer', this.discarded.size > lost))
+        if (hangs && !exempt('outdatedAnswer', this.lostEnds > lostEnds))
           this.oracle.broken('a command hangs', process.name);
         end({ kind: 'killed' });
       });

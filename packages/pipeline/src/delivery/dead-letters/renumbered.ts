@@ -37,6 +37,7 @@ interface Displaced {
  * - After the offset was moved back over skipped or repaired events, a parked key gets events that are older than some of its dead
  *   letters. Those dead letters need new places behind them. One that stands in front of a repaired row or of a lost commit also
  *   keeps its old place, because that row may be the newer one, and would pass it.
+ * - A repair that resumes at a checkpoint has lost its settled ranges, and so stores older rows behind its own dead letters.
  */
 export class RenumberedDeadLetters {
   readonly #log: Log;
@@ -71,7 +72,8 @@ export class RenumberedDeadLetters {
     for await (const page of pages)
       for (const letter of page) {
         const { key, position } = letter.event;
-        const isAhead = isLogPosition(position) && log.compare(position, watermark) > 0;
+        const isReadAgain = isLogPosition(position) || isOfPlan(letter.event, watermark);
+        const isAhead = isReadAgain && log.compare(position, watermark) > 0;
         if (isAhead) letters.#add(letter);
         if (letter.state !== 'waiting') continue;
         const isUnordered = precedesLog(position) || isRepairAhead(position, watermark, log);
@@ -186,7 +188,7 @@ export class RenumberedDeadLetters {
       row,
       [...(this.#letters.get(row) ?? []), letter].sort((a, b) => a.ordinal - b.ordinal),
     );
-    this.#transactions.set(position, transaction.id);
+    if (isLogPosition(position)) this.#transactions.set(position, transaction.id);
     if (this.#end === null || this.#log.compare(position, this.#end) > 0) this.#end = position;
   }
 }
@@ -196,6 +198,12 @@ function raise(places: Map<string, number>, key: string, place: number): number 
   const highest = Math.max(place, places.get(key) ?? place);
   places.set(key, highest);
   return highest;
+}
+
+/** Whether the repair that is under way has stored it. A dead letter that was only moved to its position has another ordinal. */
+function isOfPlan({ position, transaction }: OutboxEvent, watermark: Position): boolean {
+  const repair = repairOf(position);
+  return repair?.row === transaction.ordinal && repair.plan === repairOf(watermark)?.plan;
 }
 
 /** Whether it is a row of a repair that took place further on in the log. */

@@ -286,30 +286,6 @@ export const failovers: readonly Found[] = [
     ),
   },
   {
-    name: 'the mark of a restored offset took a span out of its generation',
-    scenario: scenario(
-      5413,
-      { log: 'binlog', onGap: 'repair', standby: true, sharedStore: true, failingCalls: 0.02, slowest: 400 },
-      {
-        commits: [
-          {
-            at: 671,
-            rows: [
-              { key: 'a', fate: 'unreadable' },
-              { key: 'b', fate: 'ok' },
-              { key: 'b', fate: 'ok' },
-            ],
-          },
-        ],
-        faults: [
-          { at: 1140, kind: 'lose log', down: 0 },
-          { at: 3379, kind: 'move', down: 600 },
-          { at: 3614, kind: 'restore offsets', down: 600, lag: 2000 },
-        ],
-      },
-    ),
-  },
-  {
     name: "a former owner's handler ended after the new owner's",
     scenario: scenario(
       9479,
@@ -413,6 +389,44 @@ export const failovers: readonly Found[] = [
         commits: [commit(34, 'ccc'), commit(38, 'aaA')],
         faults: [{ at: 1729, kind: 'restore store', down: 600, lag: 1729 }],
         commands: [{ at: 1692, kind: 'offset back' }],
+      },
+    ),
+  },
+  {
+    name: 'a failover took the end of the log that a repair was reading up to',
+    scenario: scenario(
+      911277,
+      { log: 'slot', sharedStore: true },
+      {
+        commits: [commit(116, 'ba')],
+        faults: [
+          { at: 132, kind: 'lose log', down: 50 },
+          { at: 356, kind: 'failover', down: 50, lag: 20 },
+        ],
+      },
+    ),
+  },
+  {
+    name: 'the mark of a restored offset took a span out of its generation',
+    scenario: scenario(
+      911805,
+      { log: 'binlog', sharedStore: true, onGap: 'repair', standby: true, failingCalls: 0.02, slowest: 400 },
+      {
+        commits: [
+          {
+            at: 669,
+            rows: [
+              { key: 'a', fate: 'unreadable' },
+              { key: 'b', fate: 'ok' },
+              { key: 'b', fate: 'ok' },
+            ],
+          },
+        ],
+        faults: [
+          { at: 1152, kind: 'lose log', down: 0 },
+          { at: 3349, kind: 'move', down: 600 },
+          { at: 3633, kind: 'restore offsets', down: 600, lag: 2000 },
+        ],
       },
     ),
   },

@@ -462,4 +462,33 @@ export const parkedKeys: readonly Found[] = [
       },
     ),
   },
+  {
+    name: 'a repair that resumed at its checkpoint stored dead letters again behind its later row',
+    scenario: scenario(
+      911628,
+      { log: 'slot', oldRows: 2, standby: true },
+      {
+        commits: [
+          commit(720, 'c'),
+          {
+            at: 1674,
+            rows: [
+              { key: 'c', fate: 'poison' },
+              { key: 'c', fate: 'ok' },
+              { key: 'c', fate: 'flaky' },
+            ],
+          },
+          commit(1762, 'c'),
+        ],
+        faults: [
+          { at: 1743, kind: 'lose log', down: 50 },
+          { at: 1754, kind: 'failover', down: 50, lag: 1744 },
+          { at: 2333, kind: 'restore store', down: 0, lag: 150 },
+        ],
+        commands: [
+          { at: 28, kind: 'replay', from: 'earliest', key: null, option: 'fromTable', killAfter: null },
+        ],
+      },
+    ),
+  },
 ];
