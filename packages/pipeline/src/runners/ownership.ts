@@ -14,7 +14,7 @@ import { storedAs, type PipelineConfig } from '../config/config.js';
 import { checkKeyMapping } from '../delivery/dead-letters/key-mapping-guard.js';
 import { RenumberedDeadLetters } from '../delivery/dead-letters/renumbered.js';
 import { claimTable, type ClaimedTable } from '../delivery/dead-letters/table.js';
-import { relationTo } from '../delivery/history/generations.js';
+import { isDiscarded, relationTo } from '../delivery/history/generations.js';
 import { HistoryNotes, listsOf } from '../delivery/history/notes.js';
 import { openHistory } from '../delivery/history/open-history.js';
 import { isSameLog } from '../delivery/history/spans.js';
@@ -155,8 +155,12 @@ async function relationOf(
 ): Promise<LogRelation> {
   const opening = { pipeline: config.name, signal, log };
   const relation = await relationTo(config.source, opening, saved, stream.identity);
-  if (relation.kind !== 'unrelated' || config.partition !== undefined) return relation;
-  if (isSameLog((await config.source.inspect(opening)).identity, stream.identity, 'any')) return relation;
+  if (relation.kind === 'same' || config.partition !== undefined) return relation;
+  const isCurrent =
+    relation.kind === 'unrelated'
+      ? isSameLog((await config.source.inspect(opening)).identity, stream.identity, 'any')
+      : !(await isDiscarded(config.source, opening, { ...stream.offset, identity: stream.identity }));
+  if (isCurrent) return relation;
   throw new OwnershipLostError('The database was replaced while this process was starting.');
 }
 
