@@ -73,15 +73,10 @@ export class RepairPlan {
    * transient error if the store has gone back in time since `begin`.
    */
   async finish(size: number): Promise<void> {
-    const isNoted = (await HistoryNotes.read(this.#lists, this.pipeline)).gaps.has(this.id);
-    if (!isNoted || !(await this.#lists.notes(this.pipeline)).has(this.#list))
-      throw new PipelineError(
-        'VERIFY_PLAN_LOST',
-        'The SQL store has lost writes while the repair was planned. Nothing was delivered.',
-        'Repair again.',
-        { transient: true },
-      );
+    if (!(await this.#lists.notes(this.pipeline)).has(this.#list)) throw writesLost();
     await this.#lists.setNote(this.pipeline, this.#list, String(size));
+    // Checked last: a failover that takes the note after this takes the size with it.
+    if (!(await HistoryNotes.read(this.#lists, this.pipeline)).gaps.has(this.id)) throw writesLost();
   }
 
   /** The number of ids. Throws `VERIFY_PLAN_LOST`. */
@@ -150,6 +145,15 @@ export class RepairPlan {
   async #restOfPage(list: string, { row }: RepairPosition): Promise<readonly string[] | undefined> {
     return (await this.#lists.page(this.pipeline, list, Math.floor(row / PAGE)))?.slice(row % PAGE);
   }
+}
+
+function writesLost(): Error {
+  return new PipelineError(
+    'VERIFY_PLAN_LOST',
+    'The SQL store has lost writes while the repair was planned. Nothing was delivered.',
+    'Repair again.',
+    { transient: true },
+  );
 }
 
 export function planLost({ log }: RepairPosition): Error {
