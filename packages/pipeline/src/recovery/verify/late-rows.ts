@@ -1,4 +1,5 @@
 import type { Position, RecordedEntry } from '@strandline/core';
+import { hasExpired } from '../../delivery/history/spans.js';
 import type { Timeline } from '../../delivery/history/timeline.js';
 import { isLogPosition } from '../../support/position.js';
 import { UNKNOWN_KEY } from '../../support/undeliverable.js';
@@ -9,15 +10,23 @@ import type { MissingRow } from './report.js';
 /** The most keys that are remembered as checked. */
 const MAX_KEYS = 100_000;
 
-type IsPassed = (entry: RecordedEntry) => boolean;
+type IsPassed = (entries: readonly RecordedEntry[]) => boolean;
 
-/** Whether an entry is of the present log, and lies at or before a watermark in it. */
+/**
+ * Whether an event with these entries is of the present log, and lies at or before a watermark in it. If they have expired, it
+ * lies before all that the history still has.
+ */
 export function passedBy(timeline: Timeline | null, watermark: Position): IsPassed {
-  return ({ span, position }) =>
-    timeline !== null &&
-    isLogPosition(watermark) &&
-    timeline.steps.some((step) => step.span.id === span && step.generation === 0 && !step.isTable) &&
-    timeline.compare(position, watermark) <= 0;
+  if (timeline === null || !isLogPosition(watermark)) return () => false;
+  const steps = timeline.steps.filter(({ generation, isTable }) => generation === 0 && !isTable);
+  const isPassed = (position: Position): boolean => timeline.compare(position, watermark) <= 0;
+  const expiredUpTo = steps.filter(({ span }, index) => index === 0 || hasExpired(span));
+  return (entries) =>
+    entries.length === 0
+      ? steps.length > 0 && expiredUpTo.every(({ span }) => isPassed(span.after))
+      : entries.some(
+          ({ span, position }) => steps.some((step) => step.span.id === span) && isPassed(position),
+        );
 }
 
 /** Finds out whether a repair may deliver a missing row after newer events of its key. */
@@ -63,7 +72,7 @@ export class LateRows {
     );
     for (const { id, key } of rows) {
       const { pending = false, entries = [] } = recorded.get(id) ?? {};
-      if (key === null || !pending || !entries.some(this.#isPassed)) continue;
+      if (key === null || !pending || !this.#isPassed(entries)) continue;
       const [newest] = await history.newest(pipeline, key, 1);
       if (newest?.id !== id) return id;
     }
