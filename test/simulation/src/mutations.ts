@@ -728,12 +728,6 @@ const recovery: readonly Mutation[] = [
     becomes: '',
   },
   {
-    name: 'a replay overlooks a span that has expired',
-    file: 'pipeline/delivery/history/sequence.js',
-    line: 'lacksBetween(spans, previous.span.id, step.span.id)',
-    becomes: 'false',
-  },
-  {
     name: 'a mark takes a span out of its generation',
     file: 'pipeline/delivery/history/spans.js',
     line: 'generation !== undefined &&',

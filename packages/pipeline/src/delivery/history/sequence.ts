@@ -12,7 +12,7 @@ export interface Step {
   /** Its range in that log. Rows of the table lie at one position: directly before the log that follows them. */
   readonly start: Position;
   readonly end: Position;
-  /** The step before it ends earlier, or in another generation. */
+  /** The steps before it end earlier, or in another generation. */
   readonly followsGap: boolean;
   /** Entries that lay in that gap have expired, so no repair accounts for all of it. */
   readonly followsExpired: boolean;
@@ -26,9 +26,12 @@ export function sequenceOf(spans: readonly HistorySpan[], compare: Compare): rea
   const steps: Step[] = [];
   for (const [index, members] of generations.entries()) {
     const generation = index - generations.length + 1;
+    // Not always the end of the previous step: expiry can leave an empty span inside a newer one.
+    let reached: Position | undefined;
     for (const step of stepsOf(members, compare, generation)) {
       const previous = steps.at(-1);
-      const touches = previous?.generation === generation && compare(previous.end, step.start) >= 0;
+      const touches = reached !== undefined && compare(reached, step.start) >= 0;
+      if (reached === undefined || compare(step.end, reached) > 0) reached = step.end;
       const followsGap = previous !== undefined && !touches;
       // After the offset has gone back, a new span can begin inside the part that an older one has lost to expiry.
       const isEmptied = (span: HistorySpan): boolean =>

@@ -430,4 +430,32 @@ export const failovers: readonly Found[] = [
       },
     ),
   },
+  {
+    name: "a failover took a plan's gap note just before the plan was finished",
+    scenario: scenario(
+      1006919,
+      { log: 'slot', sharedStore: true },
+      {
+        commits: [commit(116, 'ba')],
+        faults: [
+          { at: 132, kind: 'lose log', down: 50 },
+          { at: 356, kind: 'failover', down: 50, lag: 20 },
+        ],
+      },
+    ),
+  },
+  {
+    name: 'a failover during a start cut the history under a stream of the former timeline',
+    scenario: scenario(
+      1008388,
+      { log: 'binlog', slowest: 400 },
+      {
+        commits: [commit(2086, 'c')],
+        faults: [
+          { at: 3448, kind: 'lose offsets', down: 50 },
+          { at: 3512, kind: 'failover', down: 0, lag: 2000 },
+        ],
+      },
+    ),
+  },
 ];

@@ -390,4 +390,23 @@ export const repairs: readonly Found[] = [
       },
     ),
   },
+  {
+    name: 'a repair did not ask before a skipped event whose entry had expired',
+    scenario: scenario(
+      1001703,
+      { log: 'slot', stateTables: true, expires: true, failingCalls: 0.02, slowest: 400 },
+      {
+        commits: [commit(302, 'ca'), commit(2648, 'c'), commit(2934, 'ccc'), commit(2979, 'b')],
+        faults: [
+          { at: 876, kind: 'crash', down: 600 },
+          { at: 1760, kind: 'restore store', down: 600, lag: 20 },
+          { at: 3573, kind: 'failover', down: 0, lag: 600 },
+        ],
+        commands: [
+          { at: 975, kind: 'offset back' },
+          { at: 3324, kind: 'offset back' },
+        ],
+      },
+    ),
+  },
 ];
