@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util';
 import type { LogRelation, OffsetChange, Position } from '@strandline/core';
 import { moveEarlierDeadLetters } from '../../delivery/checkpoint/earlier-dead-letters.js';
 import { relationTo } from '../../delivery/history/generations.js';
@@ -128,6 +129,7 @@ export async function planRepair(
     const ofLog = rows === 0 ? resume.completed : await recordedRanges(context, resume);
     const completed = [...parked.settled(at), ...ofLog];
     await context.confirmLock();
+    await confirmOffset(context, log.offset);
     await noteRepaired(context, compared, plan.id);
     if (pending < expected.rows) await plan.noteDeletedRows(false);
     await parked.place(at);
@@ -232,21 +234,22 @@ async function noteRepaired(
   if (plan !== null) await notes.setGap(plan, { state: 'repaired', plan, doubts: followsGap ? doubts : [] });
 }
 
+/** A plan that can no longer be used must not replace the notes of one that another process has begun meanwhile. */
+async function confirmOffset({ offsets, pipeline }: VerifyContext, { saved }: CheckedOffset): Promise<void> {
+  if (!isDeepStrictEqual(await offsets.load(pipeline), saved)) throw offsetMoved(pipeline);
+}
+
 async function replaceOffset(
   { offsets, pipeline }: VerifyContext,
   { saved }: CheckedOffset,
-  by: OffsetChange,
+  { identity, watermark, completed }: OffsetChange,
 ): Promise<void> {
-  const { identity, watermark, completed } = by;
-  if (
-    (await offsets.replace(pipeline, saved, {
-      identity: replacing(saved, identity),
-      watermark,
-      completed,
-    })) === 'replaced'
-  )
-    return;
-  throw new PipelineError(
+  const by = { identity: replacing(saved, identity), watermark, completed };
+  if ((await offsets.replace(pipeline, saved, by)) !== 'replaced') throw offsetMoved(pipeline);
+}
+
+function offsetMoved(pipeline: string): Error {
+  return new PipelineError(
     'PIPELINE_OFFSET_MOVED',
     `The offset of the pipeline ${pipeline} changed while the repair was planned. Nothing was delivered.`,
     'Stop all of its processes, and repair again.',
