@@ -3,6 +3,7 @@ import type {
   LogReaderRequest,
   LogRecovery,
   LogState,
+  OffsetChange,
   OffsetSeed,
   OpenRequest,
   OutboxPruner,
@@ -172,23 +173,25 @@ export class RecoverySource implements Source {
     process.openedAt = world.clock.now;
     const saved = (await request.load()) ?? this.#firstOffset(pipeline);
     const after = resumePoint(database, pipeline, saved);
-    // A watermark beyond a fork keeps its timeline until the first commit replaces both.
-    const log = after === pointOf(saved.watermark) ? database.identity : saved.identity;
+    const fork = database.forkOf(Number(saved.identity['timeline']));
+    // A watermark or range beyond a fork keeps its timeline until the first commit replaces both.
+    const isForked =
+      after !== pointOf(saved.watermark) || saved.completed.some(({ last }) => pointOf(last) > fork);
+    const log = isForked ? saved.identity : database.identity;
     const identity = { ...log, lastEvent: positionOf(lastEventOf(saved)) };
     const claimed = await request.claim({ identity, watermark: saved.watermark });
     if (database.incarnation !== incarnation || claimed.watermark !== saved.watermark)
       throw sourceError(UNAVAILABLE, 'The server or the offset changed while the source was opened.');
-    const fork = database.forkOf(Number(saved.identity['timeline']));
     const completed = claimed.completed.filter(({ last }) => pointOf(last) <= fork);
     const offset = { ...claimed, watermark: positionOf(after), completed };
     return new Stream({ world, process, pipeline, offset, release });
   }
 
   /** Without an offset, a source resumes at its slot, and otherwise starts from now. */
-  #firstOffset(pipeline: string): OffsetSeed {
+  #firstOffset(pipeline: string): OffsetChange {
     const { database } = this.#world;
     const point = database.contents.slots.get(pipeline) ?? database.createSlot(pipeline);
-    return { identity: database.identity, watermark: positionOf(point) };
+    return { identity: database.identity, watermark: positionOf(point), completed: [] };
   }
 
   #startOf({ pipeline, from }: LogReaderRequest): number {

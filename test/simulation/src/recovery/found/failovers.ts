@@ -458,4 +458,23 @@ export const failovers: readonly Found[] = [
       },
     ),
   },
+  {
+    name: 'a start claimed a range beyond a fork, and failed before its first commit',
+    scenario: scenario(
+      1003301,
+      { log: 'slot', stateTables: true, expires: true, failingCalls: 0.02, slowest: 400 },
+      {
+        commits: [commit(302, 'ca'), commit(2934, 'ccc'), commit(2979, 'b')],
+        faults: [
+          { at: 876, kind: 'crash', down: 600 },
+          { at: 1760, kind: 'restore store', down: 600, lag: 20 },
+          { at: 3573, kind: 'failover', down: 0, lag: 600 },
+        ],
+        commands: [
+          { at: 975, kind: 'offset back' },
+          { at: 3324, kind: 'offset back' },
+        ],
+      },
+    ),
+  },
 ];

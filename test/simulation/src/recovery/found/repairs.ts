@@ -409,4 +409,20 @@ export const repairs: readonly Found[] = [
       },
     ),
   },
+  {
+    name: "a plan rewrote a gap's note after another process had begun the earlier plan",
+    scenario: scenario(
+      2005163,
+      { log: 'slot', onGap: 'repair', standby: true, failingCalls: 0.02 },
+      {
+        commits: [commit(1, 'c'), commit(426, 'c')],
+        faults: [
+          { at: 142, kind: 'lose log', down: 141 },
+          { at: 829, kind: 'lose log', down: 0 },
+          { at: 1112, kind: 'lose log', down: 100 },
+          { at: 1425, kind: 'lose offsets', down: 0 },
+        ],
+      },
+    ),
+  },
 ];
