@@ -294,9 +294,7 @@ export class World implements Facts {
       Math.min(n, Math.max(this.scenario.setup.oldRows, this.oracle.unrecordedBelow)),
     );
     // The expired entry of an undeliverable row has no checksum.
-    const damaged = this.scenario.setup.expires
-      ? [...this.discarded].filter((row) => row.n < n && isDamaged(row))
-      : [];
+    const damaged = this.scenario.setup.expires ? this.rows.slice(0, n).filter(isDamaged) : [];
     return [...older, ...damaged].some((row) => row.id === id);
   }
 

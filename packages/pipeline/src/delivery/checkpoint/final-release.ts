@@ -9,7 +9,7 @@ import type {
 } from '@strandline/core';
 import { withDeadline } from '@strandline/core/timing';
 import type { PipelineConfig } from '../../config/config.js';
-import { isCut, logSpans, markOf, withMark } from '../history/spans.js';
+import { isCut, furthestSpan, markOf, withMark } from '../history/spans.js';
 import { errorFields } from '../../support/error-fields.js';
 import { isLogPosition } from '../../support/position.js';
 import { checkpointId, fieldsOf, recordsOf, unbound } from '../../support/progress.js';
@@ -124,7 +124,7 @@ class FinalRelease {
     if (recordsOf(offset.identity).historyMark === undefined) return () => ({});
     const compare = (a: Position, b: Position): number => stream.compare(a, b);
     const spans = (await history?.store.state(name))?.spans ?? [];
-    const last = logSpans(withMark(spans, offset, compare), compare).at(-1);
+    const last = furthestSpan(withMark(spans, offset, compare), compare);
     const span = spans.find(({ id }) => id === last?.id);
     if (
       last === undefined ||

@@ -4,7 +4,7 @@ import type { SessionContext } from '../engine/session-context.js';
 import { errorFields } from '../../support/error-fields.js';
 import { HistoryNotes, listsOf } from './notes.js';
 import type { OwnedHistory } from './owned-history.js';
-import { logSpans } from './spans.js';
+import { furthestSpan } from './spans.js';
 
 /** Milliseconds between rounds, unless the retention is short. */
 const INTERVAL = 60_000;
@@ -74,7 +74,7 @@ export class Expiry {
       if (new Set(existing).size < new Set(segment.ids).size || hasReusedId(segment.checksums ?? []))
         await this.#noteDeletion();
       // After a repair, or an offset that was moved back, the span that ends the log is not the newest.
-      const open = logSpans(this.#owned.spans, (a, b) => this.#context.stream.compare(a, b)).at(-1);
+      const open = furthestSpan(this.#owned.spans, (a, b) => this.#context.stream.compare(a, b));
       if ((await store.expire(fence, segment, existing, open?.id)) === 'fenced') break;
       remembered += existing.length;
     }

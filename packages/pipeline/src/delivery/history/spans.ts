@@ -33,11 +33,18 @@ export function hasFinished(spans: readonly HistorySpan[], plan: string): boolea
   return spans.some((span) => planOf(span) === plan && reachesLog(span));
 }
 
-/** The usable spans of the log, in its order. They can touch, but not overlap. */
+/** The usable spans of the log, in its order. They can touch, but only an empty one can lie inside another. */
 export function logSpans(spans: readonly HistorySpan[], compare: Compare): HistorySpan[] {
   return spans
     .filter((span) => !span.obsolete && isLogSpan(span) && compare(span.after, span.through) <= 0)
     .sort((a, b) => compare(a.after, b.after) || compare(a.through, b.through));
+}
+
+/** The span that reaches furthest in the log. Of two that end together, it is the newer one. */
+export function furthestSpan(spans: readonly HistorySpan[], compare: Compare): HistorySpan | undefined {
+  return logSpans(spans, compare)
+    .sort((a, b) => compare(a.through, b.through) || a.id - b.id)
+    .at(-1);
 }
 
 /** The span that covers the events directly after a position. */

@@ -1,5 +1,5 @@
 import { isUndeliverable, type OffsetChange, type OutboxEvent, type PositionRange } from '@strandline/core';
-import { logSpans, type Compare } from '../../delivery/history/spans.js';
+import { furthestSpan, type Compare } from '../../delivery/history/spans.js';
 import { AlreadySettled } from '../../delivery/session/already-settled.js';
 import { eventsUntil } from '../repair/unread-ids.js';
 import type { VerifyContext } from './context.js';
@@ -24,7 +24,7 @@ export async function recordedRanges(
   const end = await outbox.logEnd();
   await using reader = await source.reader({ pipeline, signal, log, from: { after: watermark, identity } });
   const compare: Compare = (a, b) => reader.compare(a, b);
-  const recordedTo = logSpans(spans, compare).at(-1)?.through ?? watermark;
+  const recordedTo = furthestSpan(spans, compare)?.through ?? watermark;
   const settled = new AlreadySettled(resume, compare);
   const isUnrecorded = (event: OutboxEvent): boolean =>
     // An event that an operator has skipped is never recorded, and no repair repeats it.

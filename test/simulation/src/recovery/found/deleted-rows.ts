@@ -361,4 +361,33 @@ export const deletedRows: readonly Found[] = [
       },
     ),
   },
+  {
+    name: 'a skipped row took the id of an undeliverable one whose entry had expired',
+    scenario: scenario(
+      57006422,
+      { log: 'binlog', stateTables: true, expires: true, failingCalls: 0.02, slowest: 400 },
+      {
+        commits: [
+          commit(1778, 'a'),
+          commit(2092, 'b'),
+          {
+            at: 2136,
+            rows: [
+              { key: 'b', fate: 'keyless' },
+              { key: 'a', fate: 'ok' },
+              { key: 'b', fate: 'ok' },
+            ],
+          },
+          { at: 2156, rows: [{ key: 'b', fate: 'keyless' }] },
+          commit(2192, 'a'),
+          { at: 2195, rows: [{ key: 'a', fate: 'unreadable' }] },
+          { at: 2227, rows: [{ key: 'c', fate: 'keyless' }] },
+          commit(2387, 'bbc'),
+          { at: 2602, rows: [{ key: 'c', fate: 'keyless' }] },
+        ],
+        faults: [{ at: 2220, kind: 'reuse ids', down: 50 }],
+        commands: [{ at: 3863, kind: 'offset forward' }],
+      },
+    ),
+  },
 ];

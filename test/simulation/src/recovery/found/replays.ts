@@ -500,4 +500,28 @@ export const replays: readonly Found[] = [
       },
     ),
   },
+  {
+    name: 'expiry deleted the span that the owner extended, which came back without its entries',
+    scenario: scenario(
+      57005035,
+      { log: 'binlog', expires: true, failingCalls: 0.02 },
+      {
+        commits: [commit(1278, 'ca'), commit(1549, 'a'), commit(2747, 'bb')],
+        faults: [{ at: 1572, kind: 'purge log', lag: 150, down: 0 }],
+        commands: [
+          { at: 22, kind: 'hold', key: 'c', lasts: 2500 },
+          { at: 182, kind: 'offset back' },
+          { at: 2525, kind: 'hold', key: 'a', lasts: 2500 },
+          {
+            at: 3113,
+            kind: 'replay',
+            from: 'earliest',
+            key: null,
+            option: 'allowIncomplete',
+            killAfter: null,
+          },
+        ],
+      },
+    ),
+  },
 ];
