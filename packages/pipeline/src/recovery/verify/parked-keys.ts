@@ -68,8 +68,8 @@ export class ParkedKeys {
     const { source, history, pipeline, signal, log } = context;
     const state = await source.inspect({ pipeline, signal, log });
     const waiting = await waitingLetters(context);
-    const firstOfEach = new Map(waiting.toReversed().map((letter) => [letter.event.id, letter]));
-    const parked = new ParkedKeys(context, firstOfEach, new Set(await history.pendingIds(pipeline)));
+    const ofIds = await firstOfEachRow(context, waiting);
+    const parked = new ParkedKeys(context, ofIds, new Set(await history.pendingIds(pipeline)));
     for (const letter of waiting) {
       const { key, position } = letter.event;
       if (isLogPosition(position) && state.compare(position, start) > 0) continue;
@@ -96,7 +96,10 @@ export class ParkedKeys {
 
   /** Takes the plan's rows, in order. */
   async add(rows: readonly MissingRow[]): Promise<void> {
-    const letters = await this.#inTable(rows.flatMap(({ id }) => this.#waiting.get(id) ?? []));
+    const letters = await inTable(
+      this.#context,
+      rows.flatMap(({ id }) => this.#waiting.get(id) ?? []),
+    );
     for (const { id, key } of rows) {
       this.#rows += 1;
       const parked = key === null ? undefined : this.#keys.get(key);
@@ -129,18 +132,8 @@ export class ParkedKeys {
     for (const { id, event } of this.#repeated)
       await deadLetters.reposition?.(pipeline, [id], event.position);
     for (const { first, letters, parkedAt: row } of this.#keys.values())
-      if (row !== undefined && (await this.#inTable([first])).length > 0)
+      if (row !== undefined && (await inTable(this.#context, [first])).length > 0)
         await deadLetters.reposition?.(pipeline, letters, repairPosition({ ...plan, row }));
-  }
-
-  /** The dead letters whose rows the table still has. If the ids have started over, a new row can have the id of one. */
-  async #inTable(letters: readonly WaitingLetter[]): Promise<readonly WaitingLetter[]> {
-    if (letters.length === 0) return [];
-    const rows = await rowsWithIds(
-      this.#context.outbox,
-      letters.map(({ event }) => event.id),
-    );
-    return letters.filter((letter, index) => hasRow(letter, rows[index] ?? null));
   }
 
   /**
@@ -169,6 +162,34 @@ function parkAfter(key: ParkedKey, letter: WaitingLetter, row: number | undefine
   // A corrected row that has moved to the key is stored as an overflow, and can be older than the rows in memory.
   const counts = letter === key.first || key.first.reason === 'overflow';
   if (counts && row !== undefined) key.parkedAt = Math.max(key.parkedAt ?? 0, row + 1);
+}
+
+/** The first dead letter of each id. Where the ids have started over, it is that of the row which has the id now. */
+async function firstOfEachRow(
+  context: VerifyContext,
+  waiting: readonly WaitingLetter[],
+): Promise<ReadonlyMap<string, WaitingLetter>> {
+  const found = new Map<string, WaitingLetter>();
+  for (const letter of waiting) {
+    const { id, key } = letter.event;
+    const first = found.get(id) ?? letter;
+    const isSame = first.event.key === key && first.checksum === letter.checksum;
+    found.set(id, isSame ? first : ((await inTable(context, [first, letter]))[0] ?? first));
+  }
+  return found;
+}
+
+/** The dead letters whose rows the table still has. If the ids have started over, a new row can have the id of one. */
+async function inTable(
+  { outbox }: VerifyContext,
+  letters: readonly WaitingLetter[],
+): Promise<readonly WaitingLetter[]> {
+  if (letters.length === 0) return [];
+  const rows = await rowsWithIds(
+    outbox,
+    letters.map(({ event }) => event.id),
+  );
+  return letters.filter((letter, index) => hasRow(letter, rows[index] ?? null));
 }
 
 function hasRow({ event: { key, type }, checksum }: WaitingLetter, row: OutboxEvent | null): boolean {

@@ -491,4 +491,48 @@ export const parkedKeys: readonly Found[] = [
       },
     ),
   },
+  {
+    name: 'a planned row was matched with the dead letter of an older row that had its id',
+    scenario: scenario(
+      58001683,
+      { log: 'binlog', overflows: true },
+      {
+        commits: [
+          {
+            at: 4,
+            rows: [
+              { key: 'b', fate: 'ok' },
+              { key: 'a', fate: 'poison' },
+              { key: 'c', fate: 'ok' },
+            ],
+          },
+          {
+            at: 202,
+            rows: [
+              { key: 'a', fate: 'ok' },
+              { key: 'c', fate: 'flaky' },
+              { key: 'b', fate: 'poison' },
+            ],
+          },
+          commit(1629, 'c'),
+          {
+            at: 1633,
+            rows: [
+              { key: 'b', fate: 'ok' },
+              { key: 'a', fate: 'poison' },
+              { key: 'b', fate: 'ok' },
+            ],
+          },
+          commit(1706, 'a'),
+          commit(1735, 'c'),
+          commit(1761, 'a'),
+        ],
+        faults: [
+          { at: 325, kind: 'reuse ids', down: 325 },
+          { at: 2367, kind: 'purge log', lag: 600, down: 50 },
+        ],
+        commands: [{ at: 367, kind: 'hold', key: 'a', lasts: 2500 }],
+      },
+    ),
+  },
 ];
