@@ -1,6 +1,7 @@
 import { StrandlineError, type Offset, type OffsetSeed, type SourceIdentity } from '@strandline/core';
 import { storedAs, type PipelineConfig } from '../../config/config.js';
 import { PipelineError } from '../../support/errors.js';
+import { inLog } from '../../support/position.js';
 import { recordsOf, withoutRecords, withRecords } from '../../support/progress.js';
 import { checkpointsOf, progressOf, requireProgress, resumingOn, type ClaimedProgress } from './progress.js';
 
@@ -41,10 +42,13 @@ export class OffsetClaim {
     }
     const server = (await checkpointsOf(config)?.server?.()) ?? null;
     const before = await requireProgress(config);
+    const stored = before.saved ?? before.offset;
+    // The source has checked only the positions that it loaded. Others may lie beyond a fork, and it will start again for them.
+    const checked = stored === null || isSameInLog(before.offset, this.progress.offset) ? seed : stored;
     // A claim replaces the identity and keeps the positions, so the records that describe those must stay.
-    const identity = this.#identity(seed, before.saved ?? before.offset);
+    const identity = this.#identity(checked, stored);
     // A lost offset comes back as it was just read, or as the checkpoint. The source's seed lacks an unfinished repair.
-    const kept = { identity, watermark: (before.saved ?? before.offset ?? seed).watermark };
+    const kept = { identity, watermark: (stored ?? seed).watermark };
     const revision = before.saved?.revision ?? 0;
     let saved = await config.offsets.claim(name, kept, revision);
     // The former owner has committed since the load, and may have named a newer checkpoint. It is fenced now.
@@ -93,4 +97,11 @@ export class OffsetClaim {
       ...(this.#config.history && { historyMark }),
     });
   }
+}
+
+function isSameInLog(a: Offset | null, b: Offset | null): boolean {
+  const [first, second] = [a && inLog(a), b && inLog(b)];
+  return (
+    first?.watermark === second?.watermark && first?.completed.at(-1)?.last === second?.completed.at(-1)?.last
+  );
 }

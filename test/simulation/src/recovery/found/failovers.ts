@@ -477,4 +477,22 @@ export const failovers: readonly Found[] = [
       },
     ),
   },
+  {
+    name: 'the offset was lost during a start, and the checkpoint came back with the new timeline',
+    scenario: scenario(
+      58007566,
+      { log: 'binlog' },
+      {
+        commits: [commit(221, 'cca'), commit(231, 'bAa'), commit(2306, 'c'), commit(2433, 'aa')],
+        faults: [
+          { at: 2189, kind: 'failover', down: 50, lag: 2000 },
+          { at: 2432, kind: 'lose offsets', down: 0 },
+        ],
+        commands: [
+          { at: 2123, kind: 'switch history' },
+          { at: 3020, kind: 'prune' },
+        ],
+      },
+    ),
+  },
 ];
