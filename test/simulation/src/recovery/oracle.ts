@@ -230,9 +230,12 @@ export class Oracle {
     return this.owed.filter((row) => !applied.has(row) && this.#facts.letterOf(row) !== 'skipped');
   }
 
-  /** The rows that were handled, and are due again because an older row of their key has been repeated since. */
+  /** The rows that were handled, and are due again because an older row of their key has been repeated since, or waits for that. */
   #unrepeated(): Row[] {
     const last = new Map(this.#facts.effects.map(({ row }) => [row.key, row.n]));
+    for (const row of this.owed)
+      if (this.#facts.letterOf(row) === 'waiting')
+        last.set(row.key, Math.min(row.n, last.get(row.key) ?? row.n));
     return this.owed.filter(
       (row) =>
         row.n > (last.get(row.key) ?? Infinity) && this.#facts.effects.some((effect) => effect.row === row),

@@ -1,7 +1,7 @@
 import type { OutboxReader } from '@strandline/core';
 import { gapName } from '../../delivery/history/notes.js';
 import { ROWS_PER_QUERY } from '../../delivery/history/restore.js';
-import type { Stretch } from '../../delivery/history/stretches.js';
+import { entriesOf, type Stretch } from '../../delivery/history/stretches.js';
 import type { Timeline } from '../../delivery/history/timeline.js';
 import { PipelineError } from '../../support/errors.js';
 import { IdJoin } from '../../support/id-join.js';
@@ -73,10 +73,12 @@ export async function coverage(
     const areAllThere = await listOlderRows(timeline, { ...range, outbox }, keys, olderRows);
     if (!areAllThere) older = 'rows deleted';
   }
-  const stretches = stretchesOf(timeline, range);
+  const repeats: Stretch[] = [];
+  const stretches = stretchesOf(timeline, range, repeats);
   const omissions: readonly Omission[] = [
     ...(older === null ? [] : [{ cause: older }]),
     ...stretches.flatMap((stretch) => omissionsIn(timeline, stretch)),
+    ...(await unrepaired(timeline, repeats)),
   ];
   const isMissing = omissions.some(({ cause }) => cause !== 'rows unknown');
   return {
@@ -93,6 +95,26 @@ function omissionsIn(timeline: Timeline, stretch: Stretch): readonly Omission[] 
   if (step === null) return timeline.isInLog(after) ? [] : [{ cause: 'gap', stretch }];
   const doubt = step.isTable ? timeline.notes.gaps.get(gapName(step.span))?.doubts[0] : undefined;
   return doubt === undefined ? [] : [{ cause: 'doubtful repair', problem: doubt.problem }];
+}
+
+/** The log still has the events whose rows were deleted before a repair, and delivers them if the offset is moved back. */
+async function unrepaired(timeline: Timeline, repeats: readonly Stretch[]): Promise<readonly Omission[]> {
+  const { history, name } = timeline.request;
+  const ofTable = new Set(timeline.steps.flatMap(({ isTable, span }) => (isTable ? span.id : [])));
+  for (const stretch of repeats)
+    for await (const page of entriesOf(timeline, stretch, { content: false })) {
+      const ids = page.map(({ id }) => id);
+      const recorded = await history.store.lookUp(name, ids);
+      const absent = ids.find((id) => recorded.get(id)?.spans.some((span) => ofTable.has(span)) !== true);
+      if (absent !== undefined)
+        return [
+          {
+            cause: 'doubtful repair',
+            problem: `The repair did not find the row ${absent}, which the log had.`,
+          },
+        ];
+    }
+  return [];
 }
 
 /** For a range that should begin before the history does. Null if the table has everything that precedes it. */

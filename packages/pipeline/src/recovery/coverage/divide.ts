@@ -21,8 +21,12 @@ interface Point {
   readonly position: Position;
 }
 
-/** Divides a range into the parts that the history has and those that it lacks. A repaired gap is neither. */
-export function stretchesOf(timeline: Timeline, range: Range): readonly Stretch[] {
+/**
+ * Divides a range into the parts that the history has and those that it lacks. A repaired gap is neither.
+ *
+ * @param repeats receives the stretches that are left out because a repair in the range stands for them
+ */
+export function stretchesOf(timeline: Timeline, range: Range, repeats: Stretch[] = []): readonly Stretch[] {
   const order = (a: Point, b: Point): number =>
     a.generation - b.generation || timeline.compare(a.position, b.position);
   const { point: from, table } = locate(timeline, range.after);
@@ -56,9 +60,9 @@ export function stretchesOf(timeline: Timeline, range: Range): readonly Stretch[
     const end = { generation, position: step.end };
     const through = order(end, to) < 0 ? end : to;
     if (order(reached, through) >= 0) continue;
-    if (!repeated.includes(step))
-      stretches.push({ step, after, through: timeline.positionIn(step, through.position) });
-    [reached, after] = [through, timeline.positionIn(step, through.position)];
+    const stretch = { step, after, through: timeline.positionIn(step, through.position) };
+    (repeated.includes(step) ? repeats : stretches).push(stretch);
+    [reached, after] = [through, stretch.through];
   }
   return order(reached, to) < 0 ? [...stretches, { step: null, after, through: range.until }] : stretches;
 }
@@ -74,8 +78,10 @@ function isBridged(timeline: Timeline, step: Step, among: readonly Step[]): bool
     follower !== undefined &&
     isAt(follower) &&
     !follower.followsExpired &&
-    // A repair that was planned at the end of the gap comes first there, but the doubt is in the note of the span after it.
-    !timeline.steps.some((other) => isAt(other) && stateOf(timeline, other) === 'doubtful') &&
+    // A repair that was planned at the end of the gap comes first there, but what it lacks is in the note of the span after it.
+    !timeline.steps.some(
+      (other) => isAt(other) && ['doubtful', 'unrecorded'].includes(stateOf(timeline, other)),
+    ) &&
     stateOf(timeline, follower, among) === 'repaired'
   );
 }

@@ -390,4 +390,35 @@ export const deletedRows: readonly Found[] = [
       },
     ),
   },
+  {
+    name: "a failover brought back a dead letter whose successor's row and log were gone",
+    scenario: scenario(
+      59009233,
+      {
+        log: 'slot',
+        sharedStore: true,
+        history: false,
+        deletesRows: true,
+        failingCalls: 0.02,
+        slowest: 400,
+        overflows: true,
+      },
+      {
+        commits: [
+          commit(274, 'bcb'),
+          commit(277, 'bcc'),
+          commit(1771, 'c'),
+          commit(2212, 'aa'),
+          commit(2424, 'aa'),
+          commit(3273, 'baa'),
+        ],
+        faults: [
+          { at: 2268, kind: 'failover', down: 0, lag: 20 },
+          { at: 3426, kind: 'prepared failover', down: 0, lag: 150 },
+          { at: 3426, kind: 'lose log', down: 0 },
+        ],
+        commands: [{ at: 723, kind: 'switch history' }],
+      },
+    ),
+  },
 ];

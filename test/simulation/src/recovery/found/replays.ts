@@ -524,4 +524,35 @@ export const replays: readonly Found[] = [
       },
     ),
   },
+  {
+    name: 'a repair at the end of a time without a history hid that time from a replay',
+    scenario: scenario(
+      59007408,
+      { log: 'binlog', slowest: 400 },
+      {
+        commits: [commit(0, 'bab'), commit(2350, 'c')],
+        faults: [{ at: 3519, kind: 'lose log', down: 0 }],
+        commands: [
+          { at: 1378, kind: 'switch history' },
+          { at: 2841, kind: 'switch history' },
+          { at: 3215, kind: 'offset back' },
+        ],
+      },
+    ),
+  },
+  {
+    name: 'a replay took a repair for the events that a move back had recorded in its gap',
+    scenario: scenario(
+      59028069,
+      { log: 'binlog', failingCalls: 0.02 },
+      {
+        commits: [commit(540, 'bC'), commit(3705, 'aB'), commit(3839, 'B')],
+        faults: [
+          { at: 544, kind: 'failover', down: 0, lag: 150 },
+          { at: 3855, kind: 'reuse ids', down: 0 },
+        ],
+        commands: [{ at: 1891, kind: 'offset back' }],
+      },
+    ),
+  },
 ];
