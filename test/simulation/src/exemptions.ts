@@ -102,6 +102,11 @@ export const EXEMPTIONS = {
     sentence:
       'A deleted row that a failover or restore brings back counts as missing, and a repair repeats it, if the history is in another database and its entry has expired.',
   },
+  supersededRow: {
+    page: 'docs/reference/promises.md',
+    sentence:
+      'A skipped event counts as delivered once a new row with its id has been read, also if a failover then brings the old row back.',
+  },
   deletedDuringRepair: {
     page: 'docs/reference/promises.md',
     sentence: 'A row that is deleted during a repair is reported when the repair reaches it, and not before.',
@@ -151,7 +156,7 @@ export const EXEMPTIONS = {
   forgottenNeighbour: {
     page: 'docs/reference/pruning.md',
     sentence:
-      "They are recognized by the pruning pipeline's history and by the offset that its move replaced. List them in `pipelines` if it has neither any more.",
+      "They are recognized by the pruning pipeline's history and by the offset that its move replaced. List them in `pipelines` if neither names the server that they last read.",
   },
   prunedUnderOldId: {
     page: 'docs/reference/pruning.md',

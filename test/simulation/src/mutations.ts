@@ -728,6 +728,12 @@ const recovery: readonly Mutation[] = [
     becomes: '',
   },
   {
+    name: 'the lost commits of repaired rows count as not delivered',
+    file: 'pipeline/recovery/verify/lost-events.js',
+    line: '!span.obsolete && !isLogSpan(span)',
+    becomes: 'false',
+  },
+  {
     name: 'a mark takes a span out of its generation',
     file: 'pipeline/delivery/history/spans.js',
     line: 'generation !== undefined &&',

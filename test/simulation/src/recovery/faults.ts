@@ -1,7 +1,7 @@
 import { exempt } from '../exemptions.js';
 import { FORKED, lastEventOf } from './continuity.js';
 import type { Row } from './database.js';
-import { PIPELINE } from './oracle.js';
+import { nameOf, PIPELINE } from './oracle.js';
 import type { Fault, Scheduled } from './scenario.js';
 import type { World } from './world.js';
 
@@ -23,6 +23,8 @@ export class Faults {
   readonly lostBeforeMove = new Set<Row>();
   readonly #world: World;
   #hasFailedOver = false;
+  /** A handled row whose commit the last failover has lost. */
+  #lostHandled: Row | undefined;
   hasLostLog = false;
   #hadHistoryAtLoss = true;
   #wasTruncated = false;
@@ -71,6 +73,11 @@ export class Faults {
   /** An error or a report has named a gap. */
   reported(code: string, problem: string): void {
     if (code === FORKED || problem.includes('A failover has also discarded')) this.isLossUnreported = false;
+    if (
+      this.#lostHandled !== undefined &&
+      problem.includes('None of the lost events had reached the handler')
+    )
+      this.#world.oracle.broken('a lost commit is reported as not delivered', nameOf(this.#lostHandled));
   }
 
   /** Takes the copy that the fault goes back to, and returns the fault. */
@@ -162,6 +169,7 @@ export class Faults {
       const { end } = database;
       const discarded = database.promote(standby);
       if (discarded.length > 0 || database.end < end) world.lostEnds += 1;
+      this.#lostHandled = discarded.find((row) => world.effects.some((effect) => effect.row === row));
       const wereHandedOver = oracle.discarded(discarded);
       for (const row of discarded) world.discarded.add(row);
       restoreStore?.();

@@ -29,6 +29,8 @@ export interface Facts {
   showsDeletions(): boolean;
   /** It has the id of a row from before the history, of which only the id is recorded. */
   isDisguised(row: Row): boolean;
+  /** Whether a failover has brought it back after a newer row had taken its id. */
+  isSuperseded(row: Row): boolean;
   /** A failover has undone its deletion, and not the expiry of its entry. */
   mayBeForgotten(row: Row): boolean;
   readonly hasNeighbour: boolean;
@@ -100,6 +102,8 @@ export class Oracle {
 
   /** The live handler's effect is about to be stored. */
   applying(row: Row): void {
+    // A repair takes its rows from the table.
+    this.#handedOver.add(row);
     if (!this.owed.includes(row) || !isOrdered(row)) return;
     for (const earlier of this.#unsettled().filter(
       (one) => isOrdered(one) && one.key === row.key && one.n < row.n,
@@ -245,6 +249,7 @@ export class Oracle {
   /** A row that the operator has passed over is still missing, if the table and the history can show that. */
   #isJudged(row: Row): boolean {
     const excuse = this.excuses.get(row);
+    if (exempt('supersededRow', excuse === 'passed' && this.#facts.isSuperseded(row))) return false;
     if (excuse === 'passed')
       return this.#facts.isInTable(row) && !exempt('beforeHistory', row.n < this.unrecordedBelow);
     return !exempt('acceptedLoss', excuse === 'accepted');

@@ -298,14 +298,24 @@ export class World implements Facts {
     return [...older, ...damaged].some((row) => row.id === id);
   }
 
+  isSuperseded(row: Row): boolean {
+    return this.faults.undeleted.has(row) && this.rows.some(({ id, n }) => id === row.id && n > row.n);
+  }
+
   get hasNeighbour(): boolean {
     return this.scenario.setup.neighbour;
   }
 
   get hasForgottenNeighbour(): boolean {
-    const system = this.neighbourOffsets.saved(NEIGHBOUR)?.identity['system'];
-    const known = [this.database, this.offsets.replaced(PIPELINE), ...this.store.history.spans(PIPELINE)];
-    return system !== undefined && !known.some((one) => one?.identity['system'] === system);
+    const neighbour = this.neighbourOffsets.saved(NEIGHBOUR)?.identity;
+    const spans = this.store.history.spans(PIPELINE);
+    // A history remembers the former servers of a system.
+    const field =
+      spans.length === 0 && neighbour?.['system'] !== String(this.database.system) ? 'server' : 'system';
+    const known = [this.database, this.offsets.replaced(PIPELINE), ...spans];
+    const isKnown = (one: (typeof known)[number]): boolean =>
+      ['system', field].every((name) => one?.identity[name] === neighbour?.[name]);
+    return neighbour !== undefined && !known.some(isKnown);
   }
 
   async #run(): Promise<void> {

@@ -4,10 +4,10 @@ import type { PipelineConfig } from '../../config/config.js';
 import { relationTo } from '../../delivery/history/generations.js';
 import { HistoryNotes, listsOf } from '../../delivery/history/notes.js';
 import type { RecentEvent } from '../../delivery/history/recorder.js';
-import { entriesBetween, isSameLog, type Compare } from '../../delivery/history/spans.js';
+import { entriesBetween, isLogSpan, isSameLog, type Compare } from '../../delivery/history/spans.js';
 import type { TimelineRequest } from '../../delivery/history/timeline.js';
 import type { ReadEvents } from '../repair/gap-policy.js';
-import { inLog, isLogPosition } from '../../support/position.js';
+import { inLog, isLogPosition, repairOf } from '../../support/position.js';
 
 /** The most ids in an error message, and in a log line. */
 const IDS_IN_MESSAGE = 20;
@@ -37,9 +37,17 @@ export async function describeLostEvents(
   const wasLast = read !== null && read.offset.epoch >= (saved?.epoch ?? 0);
   const isComplete = wasLast && (behind !== 'SQL store' || own === null || !follows(read.after, own));
   const unlisted = `The records of ${lost.length === 0 ? 'the' : 'other'} lost events may be gone too: the log of the process that delivered them lists them, if it outlived the failover.`;
-  if (lost.length === 0) return isComplete ? 'None of the lost events had reached the handler.' : unlisted;
-  const listed = list(request, lost, isComplete);
-  return isComplete ? listed : `${listed} ${unlisted}`;
+  const hasTableRows = stored !== null && (await hasTableRowsAfter(request, stored));
+  const sentences = [
+    ...(lost.length > 0 ? [list(request, lost, isComplete && !hasTableRows)] : []),
+    ...(isComplete ? [] : [unlisted]),
+    ...(hasTableRows
+      ? [
+          'A repair or snapshot has read the table since the fork. Which of its rows are lost cannot be listed.',
+        ]
+      : []),
+  ];
+  return sentences.length === 0 ? 'None of the lost events had reached the handler.' : sentences.join(' ');
 }
 
 /**
@@ -98,6 +106,14 @@ function follows(position: Position, { at, compare }: Fork): boolean {
 
 function readAfter(read: ReadEvents | null, fork: Fork | null): readonly RecentEvent[] {
   return read === null || fork === null ? [] : read.events.filter(({ position }) => follows(position, fork));
+}
+
+/** Such rows have no position in the log, so some may have committed after the fork. */
+async function hasTableRowsAfter({ history, name }: LostEventsRequest, fork: Fork): Promise<boolean> {
+  const spans = (await history.store.state(name))?.spans ?? [];
+  return spans.some(
+    (span) => !span.obsolete && !isLogSpan(span) && follows(repairOf(span.after)?.log ?? span.through, fork),
+  );
 }
 
 async function recordedAfter(

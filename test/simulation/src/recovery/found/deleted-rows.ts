@@ -421,4 +421,19 @@ export const deletedRows: readonly Found[] = [
       },
     ),
   },
+  {
+    name: 'a failover brought back a skipped row whose id a delivered row had taken',
+    scenario: scenario(
+      60035218,
+      { log: 'binlog', slowest: 400 },
+      {
+        commits: [commit(321, 'b'), commit(391, 'bac'), commit(3669, 'Cba')],
+        faults: [
+          { at: 3181, kind: 'reuse ids', down: 0 },
+          { at: 3676, kind: 'failover', down: 0, lag: 2000 },
+        ],
+        commands: [{ at: 516, kind: 'offset forward' }],
+      },
+    ),
+  },
 ];

@@ -495,4 +495,28 @@ export const failovers: readonly Found[] = [
       },
     ),
   },
+  {
+    name: 'a failover lost the commit of a row that a repair had delivered',
+    scenario: scenario(
+      60016934,
+      { log: 'slot', onGap: 'repair', slowest: 400 },
+      {
+        commits: [
+          { at: 739, rows: [{ key: 'a', fate: 'keyless' }] },
+          commit(1518, 'bc'),
+          {
+            at: 1560,
+            rows: [
+              { key: 'a', fate: 'ok' },
+              { key: 'a', fate: 'unreadable' },
+            ],
+          },
+        ],
+        faults: [
+          { at: 1519, kind: 'lose log', down: 0 },
+          { at: 2133, kind: 'failover', down: 0, lag: 600 },
+        ],
+      },
+    ),
+  },
 ];

@@ -90,4 +90,19 @@ export const pruning: readonly Found[] = [
       },
     ),
   },
+  {
+    name: 'a neighbour had missed a failover before the move, and the pruning pipeline had no history',
+    scenario: scenario(
+      60010604,
+      { log: 'binlog', history: false, neighbour: true },
+      {
+        commits: [commit(1278, 'B')],
+        faults: [
+          { at: 2256, kind: 'failover', down: 50, lag: 2000 },
+          { at: 3615, kind: 'move', down: 0 },
+        ],
+        commands: [{ at: 3933, kind: 'prune' }],
+      },
+    ),
+  },
 ];
