@@ -43,6 +43,15 @@ export function stateOf(
   // Version 0.2.0 noted nothing. Without payloads, a replay finds out by itself if the outbox deletes its rows.
   const isOldRepair = planOf(span) !== null && !timeline.request.history.payloads;
   const noted = note?.state ?? (isOldRepair ? 'repaired' : 'open');
+  // A restore has taken the note of a repair that was just beginning. Another one has replaced it since.
+  const isReplacement = (other: Step): boolean =>
+    other.span.id > span.id &&
+    other.generation === generation &&
+    other.start === start &&
+    other.isTable &&
+    reachesLog(other.span) &&
+    stateOf(timeline, other, among) === 'repaired';
+  if (noted === 'open' && planOf(span) !== null && among.some(isReplacement)) return 'repaired';
   if (noted !== 'repaired') return noted;
   if (hasExpired(span)) return 'planned';
   if (note?.plan === null) return 'repaired';

@@ -555,4 +555,20 @@ export const replays: readonly Found[] = [
       },
     ),
   },
+  {
+    name: 'a restore took the note of a repair that was beginning, and the next one replaced it',
+    scenario: scenario(
+      61006437,
+      { log: 'binlog', onGap: 'repair', standby: true },
+      {
+        commits: [commit(571, 'c')],
+        faults: [
+          { at: 1180, kind: 'lose log', down: 600 },
+          { at: 1397, kind: 'restore store', down: 0, lag: 150 },
+          { at: 1415, kind: 'lose offsets', down: 0 },
+        ],
+        commands: [{ at: 927, kind: 'prune' }],
+      },
+    ),
+  },
 ];
