@@ -133,8 +133,8 @@ export class RowCheck {
    * Tells the events of a step that a repair of the lost log must deliver although the history has them as settled, because their
    * key would otherwise end on an older event. To be asked for each entry, in order.
    *
-   * - The log would have repeated it, because the offset has gone back. Where a store has lost writes, the offset is a bare
-   *   checkpoint, from which nothing was repeated yet, and the history decides.
+   * - The log would have repeated it, because the offset has gone back. That includes a checkpoint in place of a lost offset,
+   *   which does not show whether an operator had moved it back.
    * - It is a dead letter or a row of a later repair, and an earlier event of its key is repeated. `ParkedKeys` puts a dead letter
    *   behind that event.
    */
@@ -143,7 +143,6 @@ export class RowCheck {
     const { steps, compare } = this.#timeline;
     const { offset, waiting } = this.#lost;
     const isOfOffset =
-      offset.behind === null &&
       generation === steps.at(-1)?.generation &&
       isSameLog(span.identity, offset.identity, 'any') &&
       // An operator may have set it in a newer generation, which has no span yet.

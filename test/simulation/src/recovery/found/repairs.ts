@@ -425,4 +425,19 @@ export const repairs: readonly Found[] = [
       },
     ),
   },
+  {
+    name: 'the offset and the log were lost while a move back was repeating events',
+    scenario: scenario(
+      62009326,
+      { log: 'binlog', slowest: 400 },
+      {
+        commits: [commit(1045, 'cbc'), commit(3421, 'aa')],
+        faults: [
+          { at: 3953, kind: 'lose log', down: 0 },
+          { at: 4061, kind: 'lose offsets', down: 0 },
+        ],
+        commands: [{ at: 3709, kind: 'offset back' }],
+      },
+    ),
+  },
 ];
