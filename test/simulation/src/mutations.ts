@@ -724,7 +724,7 @@ const recovery: readonly Mutation[] = [
   {
     name: 'a resumed repair leaves its dead letters in front of older rows',
     file: 'pipeline/delivery/dead-letters/renumbered.js',
-    line: '|| isOfPlan(letter.event, watermark)',
+    line: '|| isOfPlan',
     becomes: '',
   },
   {

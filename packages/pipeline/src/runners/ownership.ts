@@ -112,7 +112,10 @@ async function withRenumbered(
     isRenumbered(saved, stream.identity);
   if (!isNeeded) return claimed;
   const pages = deadLetterPages(claimed.store, claimed.fence.pipeline, signal);
-  return { ...claimed, renumbered: await RenumberedDeadLetters.load(pages, stream, stream.offset.watermark) };
+  const { watermark } = stream.offset;
+  const plan = repairOf(watermark)?.plan;
+  const repair = plan === undefined || (await isStartPlan(config, plan)) ? undefined : plan;
+  return { ...claimed, renumbered: await RenumberedDeadLetters.load(pages, stream, watermark, repair) };
 }
 
 /** How the log relates to the one that the dead letters came from. */
@@ -143,9 +146,12 @@ async function relationOfDeadLetters(request: ClaimRequest, { keys }: ClaimedTab
 async function startsOver({ config, stream }: ClaimRequest): Promise<boolean> {
   const { at, isCommitted } = decodeProgress(stream.offset);
   if (isCommitted) return false;
-  if (at.kind !== 'repair') return at.kind === 'snapshot';
+  return at.kind === 'repair' ? isStartPlan(config, at.plan) : at.kind === 'snapshot';
+}
+
+async function isStartPlan(config: PipelineConfig, plan: string): Promise<boolean> {
   const lists = listsOf(config);
-  return lists !== undefined && (await StartPlan.load(lists, config.name))?.note.plan === at.plan;
+  return lists !== undefined && (await StartPlan.load(lists, config.name))?.note.plan === plan;
 }
 
 /** Throws `OwnershipLostError` if the address has led to another server since the stream was opened. */

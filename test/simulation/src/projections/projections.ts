@@ -10,6 +10,7 @@ export const projections = new Simulation<ProjectionScenario>({
     { name: 'a row that was pending for longer than the retention was left out', seed: 625 },
     { name: 'the same, with a history that has no payloads', seed: 789 },
     { name: 'the owner released the log while the changed keys were listed', seed: 502 },
+    { name: 'a resumed start from a history moved the first dead letter of a key', seed: 66000584 },
   ].map(({ name, seed }) => ({ name, scenario: projectionScenarioOf(seed) })),
   scenarioOf: projectionScenarioOf,
   worldOf: (scenario, trace) => new ProjectionWorld(scenario, trace),

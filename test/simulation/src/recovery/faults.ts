@@ -23,7 +23,7 @@ export class Faults {
   readonly lostBeforeMove = new Set<Row>();
   readonly #world: World;
   #hasFailedOver = false;
-  /** A handled row whose commit the last failover has lost. */
+  /** A handled row whose commit the last failover has lost, unless a restore may have taken its record. */
   #lostHandled: Row | undefined;
   hasLostLog = false;
   #hadHistoryAtLoss = true;
@@ -75,7 +75,7 @@ export class Faults {
     if (code === FORKED || problem.includes('A failover has also discarded')) this.isLossUnreported = false;
     if (
       this.#lostHandled !== undefined &&
-      problem.includes('None of the lost events had reached the handler')
+      problem.includes('No record shows that a lost event had reached the handler')
     )
       this.#world.oracle.broken('a lost commit is reported as not delivered', nameOf(this.#lostHandled));
   }
@@ -169,13 +169,16 @@ export class Faults {
       const { end } = database;
       const discarded = database.promote(standby);
       if (discarded.length > 0 || database.end < end) world.lostEnds += 1;
-      this.#lostHandled = discarded.find((row) => world.effects.some((effect) => effect.row === row));
+      this.#lostHandled = discarded.find(
+        (row) => world.storeRestores === 0 && world.effects.some((effect) => effect.row === row),
+      );
       const wereHandedOver = oracle.discarded(discarded);
       for (const row of discarded) world.discarded.add(row);
       restoreStore?.();
       this.#damaged();
       this.#hasFailedOver = true;
-      this.mayStop ||= wereHandedOver || this.wasOffsetSet;
+      // A repair has read its rows from the table when it was planned.
+      this.mayStop ||= wereHandedOver || this.wasOffsetSet || (world.isInRepair && discarded.length > 0);
       const lastEvent = isCurrent && 'lastEvent' in saved.identity ? lastEventOf(saved) : null;
       this.isLossUnreported = discarded.some(({ point }) => point === lastEvent);
       // A hold that the standby lacks survives only if the owner has noted it in the offset.

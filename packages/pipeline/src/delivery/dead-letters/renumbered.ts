@@ -62,19 +62,26 @@ export class RenumberedDeadLetters {
     this.#log = log;
   }
 
-  /** Keeps the dead letters that lie ahead of the watermark, in whatever state. */
+  /**
+   * Keeps the dead letters that lie ahead of the watermark, in whatever state.
+   *
+   * @param plan the repair that is under way. A start from a history has no settled ranges to lose, and is not named here.
+   */
   static async load(
     pages: AsyncIterable<readonly DeadLetter[]>,
     log: Log,
     watermark: Position,
+    plan?: string,
   ): Promise<RenumberedDeadLetters> {
     const letters = new RenumberedDeadLetters(log);
     for await (const page of pages)
       for (const letter of page) {
-        const { key, position } = letter.event;
-        const isReadAgain = isLogPosition(position) || isOfPlan(letter.event, watermark);
-        const isAhead = isReadAgain && log.compare(position, watermark) > 0;
-        if (isAhead) letters.#add(letter);
+        const { key, position, transaction } = letter.event;
+        const repair = repairOf(position);
+        const isOfPlan = repair !== null && repair.plan === plan;
+        const isAhead = (isLogPosition(position) || isOfPlan) && log.compare(position, watermark) > 0;
+        // A dead letter that a repair has only moved to one of its positions has another ordinal.
+        if (isAhead && (repair === null || repair.row === transaction.ordinal)) letters.#add(letter);
         if (letter.state !== 'waiting') continue;
         const isUnordered = precedesLog(position) || isRepairAhead(position, watermark, log);
         if (isUnordered) raise(letters.#unordered, key, letter.place);
@@ -198,12 +205,6 @@ function raise(places: Map<string, number>, key: string, place: number): number 
   const highest = Math.max(place, places.get(key) ?? place);
   places.set(key, highest);
   return highest;
-}
-
-/** Whether the repair that is under way has stored it. A dead letter that was only moved to its position has another ordinal. */
-function isOfPlan({ position, transaction }: OutboxEvent, watermark: Position): boolean {
-  const repair = repairOf(position);
-  return repair?.row === transaction.ordinal && repair.plan === repairOf(watermark)?.plan;
 }
 
 /** Whether it is a row of a repair that took place further on in the log. */

@@ -519,4 +519,50 @@ export const failovers: readonly Found[] = [
       },
     ),
   },
+  {
+    name: 'a restore had taken the record of an event whose commit a failover then lost',
+    scenario: scenario(
+      64000209,
+      { log: 'slot' },
+      {
+        commits: [commit(962, 'c')],
+        faults: [
+          { at: 1162, kind: 'restore store', down: 50, lag: 150 },
+          { at: 1246, kind: 'failover', down: 0, lag: 1246 },
+        ],
+      },
+    ),
+  },
+  {
+    name: 'a checkpoint in a lost log hid the commits that a failover had lost',
+    scenario: scenario(
+      64006845,
+      { log: 'binlog' },
+      {
+        commits: [
+          {
+            at: 487,
+            rows: [
+              { key: 'a', fate: 'ok' },
+              { key: 'b', fate: 'ok' },
+              { key: 'a', fate: 'unreadable' },
+            ],
+          },
+          commit(2034, 'c'),
+          {
+            at: 2942,
+            rows: [
+              { key: 'c', fate: 'ok' },
+              { key: 'c', fate: 'unreadable' },
+            ],
+          },
+        ],
+        faults: [
+          { at: 926, kind: 'lose log', down: 50 },
+          { at: 3170, kind: 'restore store', down: 50, lag: 2000 },
+          { at: 3386, kind: 'failover', down: 0, lag: 2000 },
+        ],
+      },
+    ),
+  },
 ];
