@@ -107,6 +107,11 @@ export const EXEMPTIONS = {
     sentence:
       'A skipped event counts as delivered once a new row with its id has been read, also if a failover then brings the old row back.',
   },
+  foundAfterRepair: {
+    page: 'docs/reference/promises.md',
+    sentence:
+      'If `offsets set` moves back to an event whose row a repair could not find, that event follows the rows of the repair.',
+  },
   deletedDuringRepair: {
     page: 'docs/reference/promises.md',
     sentence: 'A row that is deleted during a repair is reported when the repair reaches it, and not before.',

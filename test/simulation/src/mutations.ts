@@ -556,7 +556,7 @@ const recovery: readonly Mutation[] = [
   {
     name: 'a new offset keeps the settled ranges of a lost timeline',
     file: 'pipeline/operations/offsets.js',
-    line: 'return ranges.length > 0 && (await loadProgress(this.#config)).behind === null;',
+    line: 'return ranges.length > 0 && behind === null && isTraceable;',
     becomes: 'return true;',
   },
   {

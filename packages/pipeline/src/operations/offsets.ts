@@ -12,7 +12,7 @@ import { rangesInLog } from '../delivery/history/generations.js';
 import type { LogTarget } from '../recovery/replay/options.js';
 import { PipelineError } from '../support/errors.js';
 import { isLogPosition } from '../support/position.js';
-import { replacing } from '../support/progress.js';
+import { recordsOf, replacing } from '../support/progress.js';
 import type { OperationsContext } from './context.js';
 import { inspect, locate, mustBeReachable, reachOf, UNKNOWN } from './locate.js';
 import { completedAbove, moveOf, type OffsetMove } from './offset-move.js';
@@ -169,7 +169,11 @@ export class OffsetOperations implements OffsetClient {
     if (read === null || read.completed.length === 0) return false;
     const { name: pipeline, source, signal, log } = this.#context;
     const ranges = await rangesInLog(source, { pipeline, signal, log }, read);
-    return ranges.length > 0 && (await loadProgress(this.#config)).behind === null;
+    const { behind, owner } = await loadProgress(this.#config);
+    // A start checks the ranges against the checkpoint of the replaced offset. One that was moved already names none.
+    const isTraceable =
+      (owner?.checkpoint ?? null) === null || recordsOf(read.identity).checkpoint !== undefined;
+    return ranges.length > 0 && behind === null && isTraceable;
   }
 
   async #mayReplace({ force = false }: ReplaceOptions = {}): Promise<void> {

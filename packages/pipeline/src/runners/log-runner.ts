@@ -160,7 +160,7 @@ export class LogRunner implements Runner {
     }
     const claim = new OffsetClaim(config);
     const stream = await this.#openStream(claim).catch((error: unknown) =>
-      this.#gaps.repair(error, claim.progress.saved),
+      error instanceof OwnershipLostError ? undefined : this.#gaps.repair(error, claim.progress.saved),
     );
     if (stream === undefined) return null;
     try {

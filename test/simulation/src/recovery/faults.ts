@@ -23,7 +23,7 @@ export class Faults {
   readonly lostBeforeMove = new Set<Row>();
   readonly #world: World;
   #hasFailedOver = false;
-  /** A handled row whose commit the last failover has lost, unless a restore may have taken its record. */
+  /** A handled row whose commit the last failover has lost, unless the history may lack its record. */
   #lostHandled: Row | undefined;
   hasLostLog = false;
   #hadHistoryAtLoss = true;
@@ -170,7 +170,10 @@ export class Faults {
       const discarded = database.promote(standby);
       if (discarded.length > 0 || database.end < end) world.lostEnds += 1;
       this.#lostHandled = discarded.find(
-        (row) => world.storeRestores === 0 && world.effects.some((effect) => effect.row === row),
+        (row) =>
+          world.storeRestores === 0 &&
+          !world.wasHistoryOff &&
+          world.effects.some((effect) => effect.row === row),
       );
       const wereHandedOver = oracle.discarded(discarded);
       for (const row of discarded) world.discarded.add(row);
@@ -180,7 +183,9 @@ export class Faults {
       // A repair has read its rows from the table when it was planned.
       this.mayStop ||= wereHandedOver || this.wasOffsetSet || (world.isInRepair && discarded.length > 0);
       const lastEvent = isCurrent && 'lastEvent' in saved.identity ? lastEventOf(saved) : null;
-      this.isLossUnreported = discarded.some(({ point }) => point === lastEvent);
+      this.isLossUnreported =
+        discarded.some(({ point }) => point === lastEvent) &&
+        !exempt('outdatedAnswer', world.isRepairing && world.storeRestores > (restoreStore === null ? 0 : 1));
       // A hold that the standby lacks survives only if the owner has noted it in the offset.
       const isWatched = isPrepared && world.service.isRunning && world.scenario.setup.failingCalls === 0;
       const openedAt = world.owners.get(PIPELINE)?.openedAt ?? Infinity;

@@ -109,6 +109,9 @@ export class Oracle {
       (one) => isOrdered(one) && one.key === row.key && one.n < row.n,
     )) {
       const detail = `${nameOf(row)} is handled without ${nameOf(earlier)}`;
+      const wasNotFound =
+        (this.excuses.get(earlier) ?? 'passed') !== 'passed' && !this.#facts.isInTable(earlier);
+      if (exempt('foundAfterRepair', wasNotFound)) continue;
       if (this.#facts.letterOf(earlier) === 'waiting') this.broken('a dead letter is overtaken', detail);
       else if (!this.excuses.has(earlier)) this.broken(this.#lossOf(earlier), detail);
     }

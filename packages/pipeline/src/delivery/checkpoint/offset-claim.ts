@@ -1,4 +1,10 @@
-import { StrandlineError, type Offset, type OffsetSeed, type SourceIdentity } from '@strandline/core';
+import {
+  OwnershipLostError,
+  StrandlineError,
+  type Offset,
+  type OffsetSeed,
+  type SourceIdentity,
+} from '@strandline/core';
 import { storedAs, type PipelineConfig } from '../../config/config.js';
 import { PipelineError } from '../../support/errors.js';
 import { inLog } from '../../support/position.js';
@@ -42,6 +48,9 @@ export class OffsetClaim {
     }
     const server = (await checkpointsOf(config)?.server?.()) ?? null;
     const before = await requireProgress(config);
+    // The checkpoint may be of another timeline than the offset that the source has checked, even at the same position.
+    if (before.behind === 'offset store' && this.progress.saved !== null && this.progress.behind === null)
+      throw new OwnershipLostError('The offset store lost the offset while this process was starting.');
     const stored = before.saved ?? before.offset;
     // The source has checked only the positions that it loaded. Others may lie beyond a fork, and it will start again for them.
     const checked = stored === null || isSameInLog(before.offset, this.progress.offset) ? seed : stored;

@@ -62,15 +62,7 @@ export async function describeHiddenFork(
   resumed: OffsetSeed | null,
 ): Promise<string> {
   if (saved === null || resumed === null || isSameLog(saved.identity, resumed.identity, 'any')) return '';
-  return describeFork({ source, opening }, saved);
-}
-
-/** A sentence if the saved offset lies beyond a fork, and otherwise empty. */
-export async function describeFork(
-  request: Pick<LostEventsRequest, 'source' | 'opening'>,
-  saved: Offset,
-): Promise<string> {
-  const fork = await forkOf(request, saved);
+  const fork = await forkOf({ source, opening }, saved);
   return fork !== null && follows(inLog(saved).watermark, fork)
     ? 'A failover has also discarded a part of the log that was read. Events of that part may have been delivered.'
     : '';

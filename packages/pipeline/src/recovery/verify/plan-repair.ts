@@ -15,7 +15,7 @@ import { loadBaseline, loadOffset, type CheckedOffset, type VerifyContext } from
 import { distinct } from '../coverage/gaps.js';
 import { ParkedKeys } from './parked-keys.js';
 import { recordedRanges } from './recorded-ranges.js';
-import { forkBehindLostLog, readAfter, readRemainingLog, type RemainingLog } from './remaining-log.js';
+import { readAfter, readRemainingLog, type RemainingLog } from './remaining-log.js';
 import type { MissingRow, VerifyOptions, VerifyReport } from './report.js';
 
 export interface PlannedRepair {
@@ -125,13 +125,11 @@ export async function planRepair(
         expected.addKnown('delivered', ids),
       );
     const { pending, delivered: reused } = await expected.join(context.signal);
-    if (reused > 0) throw outdated('New rows took the ids of missing ones');
+    if (reused > 0) throw idsReused();
     const ofLog = rows === 0 ? resume.completed : await recordedRanges(context, resume);
     const completed = [...parked.settled(at), ...ofLog];
     await context.confirmLock();
     await confirmOffset(context, log.offset);
-    if (log.gap?.kind === 'lost' && (await forkBehindLostLog(context, log.offset)) !== '')
-      throw outdated('A failover discarded a part of the log');
     await noteRepaired(context, compared, plan.id);
     if (pending < expected.rows) await plan.noteDeletedRows(false);
     await parked.place(at);
@@ -181,10 +179,10 @@ async function* plannedRows(
   }
 }
 
-function outdated(cause: string): Error {
+function idsReused(): Error {
   return new PipelineError(
     'VERIFY_UNAVAILABLE',
-    `${cause} while the repair was planned. Nothing was delivered.`,
+    'New rows took the ids of missing ones while the repair was planned. Nothing was delivered.',
     'Repair again.',
     { transient: true },
   );

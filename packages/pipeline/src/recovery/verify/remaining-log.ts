@@ -11,7 +11,7 @@ import { readIds, type OnIds } from '../repair/unread-ids.js';
 import { problemOf } from '../../support/errors.js';
 import { inLog } from '../../support/position.js';
 import { loadOffset, type CheckedOffset, type VerifyContext } from './context.js';
-import { describeFork, describeHiddenFork } from './lost-events.js';
+import { describeHiddenFork } from './lost-events.js';
 import type { LogGap } from './report.js';
 
 export interface RemainingLog {
@@ -40,30 +40,11 @@ export async function readRemainingLog(
     return { offset, gap: null, resume };
   } catch (error) {
     const gap = gapOf(context, error);
-    const fork =
-      gap.kind === 'lost'
-        ? await forkBehindLostLog(context, offset)
-        : await describeHiddenFork({ source: context.source, opening: context }, offset.saved, offset);
-    if (gap.kind === 'lost' && fork === '')
-      return readBehindGap(context, { offset, gap, resume: null }, end, onIds);
+    if (gap.kind === 'lost') return readBehindGap(context, { offset, gap, resume: null }, end, onIds);
+    const fork = await describeHiddenFork({ source: context.source, opening: context }, offset.saved, offset);
     const problem = `${gap.problem} ${fork}`.trim();
-    return readKeptLog(
-      context,
-      { offset, gap: { ...gap, kind: 'unusable', problem }, resume: null },
-      end,
-      onIds,
-    );
+    return readKeptLog(context, { offset, gap: { ...gap, problem }, resume: null }, end, onIds);
   }
-}
-
-/** The source judges only a restored checkpoint, which may lie before a fork that the saved offset has passed. Empty if there is none. */
-export async function forkBehindLostLog(
-  context: VerifyContext,
-  { saved, behind }: CheckedOffset,
-): Promise<string> {
-  return behind === 'SQL store' && saved !== null
-    ? describeFork({ source: context.source, opening: context }, saved)
-    : '';
 }
 
 export async function readAfter(

@@ -436,4 +436,23 @@ export const deletedRows: readonly Found[] = [
       },
     ),
   },
+  {
+    name: 'a move back found an event that a repair had reported as possibly lost',
+    scenario: scenario(
+      67002077,
+      { log: 'binlog' },
+      {
+        commits: [commit(423, 'cBC'), commit(1525, 'b'), commit(1663, 'b'), commit(2114, 'bba')],
+        faults: [
+          { at: 1573, kind: 'failover', down: 0, lag: 600 },
+          { at: 1723, kind: 'reuse ids', down: 0 },
+        ],
+        commands: [
+          { at: 523, kind: 'hold', key: 'c', lasts: 2500 },
+          { at: 839, kind: 'replay', from: 'earliest', key: null, option: 'none', killAfter: null },
+          { at: 2049, kind: 'offset back' },
+        ],
+      },
+    ),
+  },
 ];

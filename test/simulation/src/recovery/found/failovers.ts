@@ -534,7 +534,7 @@ export const failovers: readonly Found[] = [
     ),
   },
   {
-    name: 'a checkpoint in a lost log hid the commits that a failover had lost',
+    name: 'a failover lost commits while a restored checkpoint was repaired',
     scenario: scenario(
       64006845,
       { log: 'binlog' },
@@ -561,6 +561,39 @@ export const failovers: readonly Found[] = [
           { at: 926, kind: 'lose log', down: 50 },
           { at: 3170, kind: 'restore store', down: 50, lag: 2000 },
           { at: 3386, kind: 'failover', down: 0, lag: 2000 },
+        ],
+      },
+    ),
+  },
+  {
+    name: 'the offset of a repair was lost during its start, and the checkpoint had the same position',
+    scenario: scenario(
+      6002463,
+      { log: 'binlog' },
+      {
+        commits: [commit(1, 'cca'), commit(431, 'bAa'), commit(2090, 'c')],
+        faults: [
+          { at: 2033, kind: 'failover', down: 50, lag: 2000 },
+          { at: 2414, kind: 'lose offsets', down: 0 },
+        ],
+        commands: [
+          { at: 2341, kind: 'switch history' },
+          { at: 3073, kind: 'prune' },
+        ],
+      },
+    ),
+  },
+  {
+    name: 'an offset was moved twice, and a restore took the dead letter of its range',
+    scenario: scenario(
+      67009341,
+      { log: 'binlog' },
+      {
+        commits: [commit(172, 'bbA')],
+        faults: [{ at: 1084, kind: 'restore store', down: 600, lag: 1084 }],
+        commands: [
+          { at: 757, kind: 'offset back' },
+          { at: 835, kind: 'offset back' },
         ],
       },
     ),
