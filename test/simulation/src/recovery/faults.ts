@@ -23,7 +23,7 @@ export class Faults {
   readonly lostBeforeMove = new Set<Row>();
   readonly #world: World;
   #hasFailedOver = false;
-  /** A handled row whose commit the last failover has lost, unless the history may lack its record. */
+  /** A row that the history has from a repair, and whose commit the last failover has lost. */
   #lostHandled: Row | undefined;
   hasLostLog = false;
   #hadHistoryAtLoss = true;
@@ -169,11 +169,13 @@ export class Faults {
       const { end } = database;
       const discarded = database.promote(standby);
       if (discarded.length > 0 || database.end < end) world.lostEnds += 1;
+      const ofTable = world.store.history
+        .all(PIPELINE)
+        .filter(({ position }) => position.startsWith('snapshot:'));
+      const isRecorded = (row: Row): boolean =>
+        restoreStore === null && !world.scenario.setup.expires && ofTable.some(({ id }) => id === row.id);
       this.#lostHandled = discarded.find(
-        (row) =>
-          world.storeRestores === 0 &&
-          !world.wasHistoryOff &&
-          world.effects.some((effect) => effect.row === row),
+        (row) => isRecorded(row) && world.effects.some((effect) => effect.row === row),
       );
       const wereHandedOver = oracle.discarded(discarded);
       for (const row of discarded) world.discarded.add(row);

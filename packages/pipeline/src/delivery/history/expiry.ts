@@ -26,7 +26,6 @@ export class Expiry {
   #outbox: OutboxReader | null | undefined;
   /** Where the sweep of remembered ids continues. */
   #sweptTo: string | null = null;
-  #hasNotedDeletion = false;
 
   constructor(context: SessionContext, owned: OwnedHistory) {
     this.#context = context;
@@ -99,9 +98,8 @@ export class Expiry {
   /** Call it before the ids are dropped. From then on, the table and the history together no longer have every event. */
   async #noteDeletion(): Promise<void> {
     const { config } = this.#context;
-    if (this.#hasNotedDeletion) return;
+    // Not remembered in memory: a restore of the store may have taken the note.
     await (await HistoryNotes.read(listsOf(config), config.name)).setDeletedRows();
-    this.#hasNotedDeletion = true;
   }
 
   async #existing(ids: readonly string[]): Promise<readonly string[]> {

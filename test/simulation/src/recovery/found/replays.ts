@@ -571,4 +571,28 @@ export const replays: readonly Found[] = [
       },
     ),
   },
+  {
+    name: 'a restore took the note of deleted rows, and the owner did not write it again',
+    scenario: scenario(
+      69000887,
+      { log: 'binlog', payloads: true, expires: true, oldRows: 2, onFailure: 'skip' },
+      {
+        commits: [
+          {
+            at: 355,
+            rows: [
+              { key: 'b', fate: 'poison' },
+              { key: 'b', fate: 'ok' },
+              { key: 'a', fate: 'ok' },
+            ],
+          },
+        ],
+        faults: [{ at: 2514, kind: 'restore store', down: 0, lag: 150 }],
+        commands: [
+          { at: 1101, kind: 'prune' },
+          { at: 3113, kind: 'replay', from: 'earliest', key: 'b', option: 'fromTable', killAfter: null },
+        ],
+      },
+    ),
+  },
 ];
