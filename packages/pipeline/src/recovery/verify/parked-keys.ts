@@ -32,6 +32,8 @@ export async function waitingLetters({
 
 interface ParkedKey {
   readonly first: WaitingLetter;
+  /** A corrected row that has moved to the key is stored as an overflow, and can be older than the rows in memory. */
+  readonly mayBeMoved: boolean;
   /** The ids of its dead letters that precede the log. */
   readonly letters: string[];
   /** Its planned rows that are no dead letters: the number of the last one in the plan, and those of the unsettled ones. */
@@ -75,6 +77,7 @@ export class ParkedKeys {
       if (isLogPosition(position) && state.compare(position, start) > 0) continue;
       const parkedKey: ParkedKey = parked.#keys.get(key) ?? {
         first: letter,
+        mayBeMoved: letter.reason === 'overflow' && !(await isRecordedWithKey(context, letter)),
         letters: [],
         unsettled: new Map(),
       };
@@ -159,9 +162,16 @@ export class ParkedKeys {
 
 /** Notes that a row of the plan precedes a dead letter of its key. */
 function parkAfter(key: ParkedKey, letter: WaitingLetter, row: number | undefined): void {
-  // A corrected row that has moved to the key is stored as an overflow, and can be older than the rows in memory.
-  const counts = letter === key.first || key.first.reason === 'overflow';
+  const counts = letter === key.first || key.mayBeMoved;
   if (counts && row !== undefined) key.parkedAt = Math.max(key.parkedAt ?? 0, row + 1);
+}
+
+async function isRecordedWithKey(
+  { history, pipeline }: VerifyContext,
+  { event }: WaitingLetter,
+): Promise<boolean> {
+  const recorded = await history.lookUp(pipeline, [event.id], { entries: true });
+  return recorded.get(event.id)?.entries?.some(({ key }) => key === event.key) === true;
 }
 
 /** The first dead letter of each id. Where the ids have started over, it is that of the row which has the id now. */

@@ -535,4 +535,16 @@ export const parkedKeys: readonly Found[] = [
       },
     ),
   },
+  {
+    name: 'skipped rows between two overflowed events were repaired ahead of the first',
+    scenario: scenario(
+      70005904,
+      { log: 'slot', slowest: 400, overflows: true },
+      {
+        commits: [commit(330, 'bcb'), commit(2202, 'aaa'), commit(2381, 'aa'), commit(2783, 'a')],
+        faults: [{ at: 2972, kind: 'purge log', lag: 150, down: 50 }],
+        commands: [{ at: 2274, kind: 'offset forward' }],
+      },
+    ),
+  },
 ];
