@@ -64,6 +64,8 @@ export class Oracle {
   unrecordedBelow = 0;
   readonly #facts: Facts;
   readonly #handedOver = new Set<Row>();
+  /** Rows that were neither in the table nor dead letters when a repair began. */
+  readonly #notFound = new Set<Row>();
   /** Rows that a pipeline has ever handled or stored, whatever a restore has made of that. */
   readonly #read = new Set<string>();
   /** The command that has reported each row as safe. */
@@ -109,9 +111,7 @@ export class Oracle {
       (one) => isOrdered(one) && one.key === row.key && one.n < row.n,
     )) {
       const detail = `${nameOf(row)} is handled without ${nameOf(earlier)}`;
-      const wasNotFound =
-        (this.excuses.get(earlier) ?? 'passed') !== 'passed' && !this.#facts.isInTable(earlier);
-      if (exempt('foundAfterRepair', wasNotFound)) continue;
+      if (exempt('foundAfterRepair', this.#notFound.has(earlier) && this.excuses.has(earlier))) continue;
       if (this.#facts.letterOf(earlier) === 'waiting') this.broken('a dead letter is overtaken', detail);
       else if (!this.excuses.has(earlier)) this.broken(this.#lossOf(earlier), detail);
     }
@@ -179,6 +179,7 @@ export class Oracle {
   /** A repair cannot deliver a deleted row, or tell one from before the history. It must then not claim success. */
   repairing(): void {
     for (const row of [...this.#unsettled(), ...this.#unrepeated()]) {
+      if (!this.#facts.isInTable(row) && this.#facts.letterOf(row) === null) this.#notFound.add(row);
       const isOutOfReach = !this.#facts.isInTable(row) || row.n < this.unrecordedBelow;
       const excuse = isOutOfReach || this.#facts.isDisguised(row) ? 'declared' : undefined;
       if (excuse !== undefined && !this.excuses.has(row)) this.excuses.set(row, excuse);
