@@ -39,6 +39,11 @@ export interface LogRecovery {
   gapOf(error: unknown): GapKind | null;
   /** Changes nothing, and needs neither the slot nor a free one. Absent if the source's log is never replaced. */
   relate?(saved: OffsetSeed): Promise<LogRelation>;
+  /**
+   * Whether the offset was saved on another server or timeline, and the server does not guarantee that its log continues there.
+   * A pipeline with a history then compares the table with the log before it delivers. Changes nothing.
+   */
+  isUnproven?(saved: OffsetSeed): Promise<boolean>;
   /** Null if there is none, or the offset belongs to this server. Changes nothing, and throws as `reader` does. */
   findKeptLog?(saved: OffsetChange): Promise<KeptLog | null>;
   /** Waits for the pipeline's repair lock. Without it, concurrent repairs can make each other start over. */
