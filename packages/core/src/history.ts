@@ -144,7 +144,11 @@ export interface ExpiredSegment extends HistorySegment {
   readonly checksums?: readonly { readonly id: string; readonly checksum: number | null }[];
 }
 
-export type RecordedEntry = Pick<HistoryEntry, 'key' | 'position' | 'filtered'> & { readonly span: number };
+export type RecordedEntry = Pick<HistoryEntry, 'key' | 'position' | 'filtered'> & {
+  readonly span: number;
+  /** The entry's checksum. A store written for an earlier release omits it, and the entry must then be read. */
+  readonly checksum?: number;
+};
 
 /**
  * The events that pipelines have read, in commit order. Positions are opaque here: only the caller can compare them.

@@ -86,10 +86,11 @@ export class HistoryTable {
     );
     const recorded = { pending, needsRow, spans: found.map(({ segment }) => segment.span) };
     if (!withEntries) return recorded;
-    const entries = found.map(({ segment: { span }, entry: { key, position, filtered } }) => ({
+    const entries = found.map(({ segment: { span }, entry: { key, position, checksum, filtered } }) => ({
       span,
       key,
       position,
+      checksum,
       ...(filtered && { filtered }),
     }));
     return { ...recorded, entries, expiredChecksum: this.remembered.get(id) ?? null };

@@ -1,9 +1,9 @@
-import type { HistoryEntry, HistorySpan, Position } from '@strandline/core';
+import type { HistoryEntry, HistorySpan, Position, RecordedEntry } from '@strandline/core';
 import { wasUndeliverable } from './entries.js';
 import type { EntryList } from './entry-queue.js';
 import { isVoid } from './generations.js';
 import type { OwnedHistory } from './owned-history.js';
-import { entriesBetween, isLogSpan, planOf, reachesLog, type Compare } from './spans.js';
+import { isLogSpan, planOf, reachesLog, type Compare } from './spans.js';
 
 /** Records the rows of a start snapshot or a repair. Their positions have no order of their own, so ids reveal repeats. */
 export class TableWriter {
@@ -52,25 +52,28 @@ export class TableWriter {
     );
     const fresh: HistoryEntry[] = [];
     for (const entry of entries) {
-      const { spans = [], expiredChecksum = null } = recorded.get(entry.id) ?? {};
+      const { spans = [], entries: known = [], expiredChecksum = null } = recorded.get(entry.id) ?? {};
       // A new entry for a row whose first one has expired would follow those of the later events of its key.
       if (expiredChecksum !== null && isSameRow({ id: entry.id, checksum: expiredChecksum }, entry)) continue;
-      if (!spans.includes(this.#span.id) && !(this.#isRepair && (await this.#isInLog(entry, spans))))
+      if (!spans.includes(this.#span.id) && !(this.#isRepair && (await this.#isInLog(entry, known))))
         fresh.push(entry);
     }
     return fresh;
   }
 
   /** An event that was read, and not yet handled when the log was lost, already has its entry in commit order. */
-  async #isInLog(entry: HistoryEntry, among: readonly number[]): Promise<boolean> {
-    const { key } = entry;
+  async #isInLog(entry: HistoryEntry, recorded: readonly RecordedEntry[]): Promise<boolean> {
+    const { id, key } = entry;
     const { store, fence, spans } = this.#history;
-    for (const span of spans.filter((one) => among.includes(one.id) && !isVoid(one, spans))) {
-      const range = { span: span.id, after: span.after, through: span.through, key, content: false };
-      const pages = isLogSpan(span)
-        ? entriesBetween(store, fence.pipeline, range, this.#compare)
-        : store.read(fence.pipeline, range);
-      for await (const page of pages) if (page.some((other) => isSameRow(other, entry))) return true;
+    for (const { checksum, position, ...other } of recorded) {
+      const span = spans.find((one) => one.id === other.span);
+      if (span === undefined || other.key !== key || isVoid(span, spans)) continue;
+      // A span that was cut keeps the entries after its end.
+      if (isLogSpan(span) && this.#compare(position, span.through) > 0) continue;
+      if (checksum === undefined) {
+        for await (const page of store.read(fence.pipeline, { span: span.id, key, content: false }))
+          if (page.some((one) => one.position === position && isSameRow(one, entry))) return true;
+      } else if (isSameRow({ id, checksum }, entry)) return true;
     }
     return false;
   }

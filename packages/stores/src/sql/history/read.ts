@@ -162,8 +162,8 @@ export async function entriesIn(
 }
 
 function recordedEntryOf(row: Row, { span, base }: Segment): RecordedEntry {
-  const { key, position, filtered } = readEntry(row['data'] as Buffer, null, base);
-  return { span, key, position, ...(filtered && { filtered }) };
+  const { key, position, checksum, filtered } = readEntry(row['data'] as Buffer, null, base);
+  return { span, key, position, checksum, ...(filtered && { filtered }) };
 }
 
 function idOf(row: Row): string {
