@@ -115,7 +115,17 @@ export type {
   PrunerRequest,
   ServerLoad,
 } from './outbox-pruner.js';
-export type { OutboxReader, RowReference, RowSuccession, ScannedRows } from './outbox-reader.js';
+export type {
+  ColumnValue,
+  Frontier,
+  OrderedRows,
+  OutboxReader,
+  RowReference,
+  RowSuccession,
+  ScannedRows,
+  ScanReason,
+  TableFrontier,
+} from './outbox-reader.js';
 export { PROBE_RULES, probeGroupOf, type Probe } from './probe-choice.js';
 export { Ramp } from './ramp.js';
 export { RateLimiter } from './rate-limiter.js';

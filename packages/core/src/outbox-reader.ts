@@ -22,6 +22,54 @@ export interface RowSuccession {
  */
 export type ScannedRows = 'insertion' | 'all' | 'filtered-out';
 
+/** A column that the server fills from a counter or its clock, and a value of it. A time is in microseconds since 1970. */
+export interface ColumnValue {
+  readonly column: string;
+  readonly kind: 'counter' | 'time';
+  readonly value: bigint;
+}
+
+/** The values by which some rows of one table could be ordered. */
+export interface OrderedRows {
+  readonly table: string;
+  /**
+   * The columns that may give the order, beginning with the one that a scan uses. `isPresumed` is false for an integer that
+   * the server does not assign one at a time, because the application may take such values in blocks.
+   */
+  readonly columns: readonly { readonly name: string; readonly isPresumed: boolean }[];
+  /** By id, the values of those columns and of the one in `Frontier`. NULL is left out, and so is a deleted row. */
+  readonly rows: ReadonlyMap<string, Readonly<Record<string, bigint>>>;
+}
+
+/** Why a comparison must read a whole table. */
+export interface ScanReason {
+  readonly problem: string;
+  readonly remedy: string;
+}
+
+/** How far the tables have been written, and who may still write below that. */
+export interface Frontier {
+  readonly tables: readonly TableFrontier[];
+  /** The open transactions, each by a text that lasts as long as it does. Null if the server could not list them just now. */
+  readonly running: readonly string[] | null;
+  /** Changes when those texts lose their meaning, as in a restart. */
+  readonly server: string;
+  /** The server's time after the tables were read, in microseconds since 1970. */
+  readonly clock: bigint;
+}
+
+export type TableFrontier = { readonly table: string } & (
+  | {
+      /** The row with the highest value of an indexed column; null if the table is empty. */
+      readonly top: (ColumnValue & { readonly id: string }) | null;
+    }
+  | {
+      readonly reason: ScanReason;
+      /** The server's estimate. */
+      readonly rows: number;
+    }
+);
+
 /**
  * Queries the outbox table. It needs only the right to select from it, and works when the log has a gap or the slot is
  * gone. Make one call at a time. A lost connection is reopened once per call; after that the error is transient.
@@ -50,8 +98,18 @@ export interface OutboxReader {
    * has ids, but no other values. A reader without this method vouches for the order of all rows.
    */
   readonly orderProblem?: ((rows: readonly RowSuccession[]) => Promise<string | null>) | undefined;
-  /** The ids of rows in one consistent snapshot, in pages. A scan is not retried. */
-  scan(rows: ScannedRows): AsyncIterable<readonly string[]>;
+  /** One result for each table that the ids belong to. */
+  orderValues?(ids: readonly string[]): Promise<readonly OrderedRows[]>;
+  /** From now on, `order` does without this column. */
+  avoid?(table: string, column: string): Promise<void>;
+  /** Without it, every comparison reads all rows. */
+  frontier?(): Promise<Frontier>;
+  /**
+   * The ids of rows in one consistent snapshot, in pages. A scan is not retried.
+   *
+   * @param above by table, a value from `frontier`. Rows at or below it are left out.
+   */
+  scan(rows: ScannedRows, above?: ReadonlyMap<string, ColumnValue>): AsyncIterable<readonly string[]>;
   /**
    * Why a scan may miss whole tables, and what to do about it; null if it cannot. A reader without this method sees
    * every table, or fails.

@@ -127,7 +127,7 @@ export class MysqlSource implements Source {
     const refusal = (refused: Error): Error => queryError(refused, names.join(', '));
     const open = (connector: Connector): Promise<OutboxReader> =>
       SqlOutboxReader.open({
-        connect: () => connectOutbox(connector, this.#config),
+        connect: (avoided) => connectOutbox(connector, this.#config, avoided),
         explain: (error) => explain(error, connector, refusal),
         signal: request.signal,
       });

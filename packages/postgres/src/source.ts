@@ -134,7 +134,7 @@ export class PostgresSource implements Source {
     if (names.length === 0) return null;
     return this.#asObserver(open, (request) =>
       SqlOutboxReader.open({
-        connect: () => connectOutbox(request),
+        connect: (avoided) => connectOutbox(request, avoided),
         explain: (error) =>
           explain(error, request, (refused) =>
             queryError(refused, names.join(', '), this.#config.outboxes.length > 0),

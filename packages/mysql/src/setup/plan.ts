@@ -155,6 +155,12 @@ function wantedGrants(server: SetupServer, needs: Needs, choice: Choice): Wanted
       target,
       why: 'The start snapshot locks the table briefly.',
     })),
+    ...want(deadLetters, {
+      privileges: ['process'],
+      target: GLOBAL,
+      why: 'Optional: lets the user see which transactions are open, so that a repair reads only the newest rows.',
+      isOptional: true,
+    }),
     ...want(server.keptHours !== 'unknown', {
       privileges: ['select'],
       target: tableTarget({ schema: 'mysql', name: 'rds_configuration' }),

@@ -1,4 +1,11 @@
-import { CombinedSession, listTables, mappingsOf, type OutboxSession } from '@strandline/source-kit';
+import {
+  CombinedSession,
+  listTables,
+  mappingsOf,
+  type Avoided,
+  type OutboxSession,
+} from '@strandline/source-kit';
+import { readActivity } from '../catalog/activity.js';
 import { findHiddenTables } from '../catalog/hidden-tables.js';
 import { inspectServer } from '../catalog/server.js';
 import { findSourceTables, tablesOf } from '../catalog/source-tables.js';
@@ -11,7 +18,11 @@ import { logEnd } from '../prune/log-end.js';
 import { MysqlOutboxSession } from './outbox-session.js';
 
 /** Opens a connection for queries of the outbox tables. */
-export async function connectOutbox(connector: Connector, config: MysqlConfig): Promise<OutboxSession> {
+export async function connectOutbox(
+  connector: Connector,
+  config: MysqlConfig,
+  avoided: Avoided,
+): Promise<OutboxSession> {
   const sql = await connector.connect();
   try {
     const facts = await inspectServer(connector, sql, config.metadata);
@@ -22,7 +33,7 @@ export async function connectOutbox(connector: Connector, config: MysqlConfig): 
     await sql.run('set session sql_select_limit = 18446744073709551615, session autocommit = 1');
     const queries = new LongQueries(connector, sql, config.silenceTimeout);
     const sessionOf = (mapped: MappedTable): OutboxSession =>
-      new MysqlOutboxSession({ sql, queries, facts, ...mapped }, config);
+      new MysqlOutboxSession({ sql, queries, facts, ...mapped }, config, avoided);
     const [first] = tablesOf(tables, config);
     if (first !== undefined && tables.outboxes === null) return sessionOf(first);
     return new CombinedSession({
@@ -37,6 +48,7 @@ export async function connectOutbox(connector: Connector, config: MysqlConfig): 
         const hidden = tables.outboxes && (await findHiddenTables(sql, facts, tables.outboxes));
         return hidden && `${hidden.problem} Run: ${hidden.remedy}`;
       },
+      activity: () => readActivity(sql, facts),
       logEnd: async () => formatPoint(facts.server, await logEnd(sql, facts)),
       close: () => {
         sql.destroy();

@@ -1,14 +1,39 @@
-import type { OutboxEvent, Position, RowReference, ScannedRows } from '@strandline/core';
+import type {
+  ColumnValue,
+  OrderedRows,
+  OutboxEvent,
+  Position,
+  RowReference,
+  ScannedRows,
+  ScanReason,
+  TableFrontier,
+} from '@strandline/core';
 import {
   filteredOut,
   hasIdPath,
   insertionOrder,
+  isAbove,
+  orderedRows,
   orderProblem,
+  tableFrontier,
+  type Avoided,
+  type OrderedTable,
+  type ServerActivity,
   type OrderCandidate,
   type OutboxSession,
   type SortedRow,
 } from '@strandline/source-kit';
-import { mysqlErrorKind, mysqlLiteral, quoteName, quoteTable, type MysqlClient } from '@strandline/sql';
+import {
+  backquoteName,
+  backquoteTable,
+  mysqlErrorKind,
+  mysqlLiteral,
+  quoteName,
+  quoteTable,
+  type MysqlClient,
+} from '@strandline/sql';
+import { readActivity } from '../catalog/activity.js';
+import { readEntries } from '../catalog/definitions.js';
 import type { ServerFacts } from '../catalog/server.js';
 import { checkUnchanged, type ColumnType, type MappedTable } from '../catalog/table.js';
 import type { MysqlConfig } from '../config/config.js';
@@ -42,19 +67,21 @@ export class MysqlOutboxSession implements OutboxSession {
   readonly #mapper: RowMapper;
   readonly #id: MappedColumn;
   readonly #orderBy: string;
+  readonly #ordered: OrderedTable;
 
-  constructor(connected: ConnectedTable, config: MysqlConfig) {
+  constructor(connected: ConnectedTable, config: MysqlConfig, avoided?: Avoided) {
     const { table, outbox } = connected;
     this.table = table.label;
     this.#connected = connected;
     this.#mapper = new RowMapper(outbox, table.label, table.columns, config.nullKey, table.charsets);
     this.#id = this.#mapper.id;
     const counter = table.autoIncrementColumn;
-    const candidates = table.columns.map((column) => candidateOf(column, counter));
+    this.#ordered = this.#describe(avoided?.get(table.label) ?? []);
+    const candidates = this.#ordered.columns.filter(({ name }) => !this.#ordered.avoided.includes(name));
     const { columns, canTie } = insertionOrder(outbox, candidates);
     const id = hasIdPath(outbox) ? (table.indexedId?.name ?? outbox.id) : outbox.id;
     const order = [...new Set(canTie ? [...columns, id] : columns)];
-    if (canTie && id !== counter) {
+    if (canTie && (id !== counter || this.#ordered.avoided.includes(id))) {
       const read = (ids: readonly string[]): Promise<Map<string, SortedRow>> => this.#sorted(columns, ids);
       this.orderProblem = (rows) => orderProblem({ table: this.table, columns, read }, rows);
     }
@@ -91,8 +118,24 @@ export class MysqlOutboxSession implements OutboxSession {
     return found;
   }
 
-  async *scan(rows: ScannedRows): AsyncGenerator<string[]> {
-    const filter = rows === 'filtered-out' ? ` and ${filteredOut(this.#connected.outbox)}` : '';
+  async orderValues(ids: readonly string[]): Promise<OrderedRows[]> {
+    return [await orderedRows(this.#ordered, ids)];
+  }
+
+  async tops(ofServer: ScanReason | null): Promise<TableFrontier[]> {
+    await checkUnchanged(this.#connected.sql, this.#connected.table);
+    return [await tableFrontier(this.#ordered, ofServer)];
+  }
+
+  activity(): Promise<ServerActivity> {
+    return readActivity(this.#connected.sql, this.#connected.facts);
+  }
+
+  async *scan(rows: ScannedRows, above?: ReadonlyMap<string, ColumnValue>): AsyncGenerator<string[]> {
+    const bound = above?.get(this.table);
+    const filter =
+      (rows === 'filtered-out' ? ` and ${filteredOut(this.#connected.outbox)}` : '') +
+      (bound === undefined ? '' : ` and ${isAbove(quoteName(bound.column), bound)}`);
     const order = rows === 'insertion' ? ` order by ${this.#orderBy}` : '';
     const select = `${this.#select([this.#id])} where ${quoteName(this.#id.name)} is not null${filter}${order}`;
     for await (const page of this.#connected.queries.pages(select))
@@ -113,6 +156,39 @@ export class MysqlOutboxSession implements OutboxSession {
   close(): Promise<void> {
     this.#connected.sql.destroy();
     return Promise.resolve();
+  }
+
+  #describe(avoided: readonly string[]): OrderedTable {
+    const { sql, queries, table, outbox } = this.#connected;
+    const { autoIncrementColumn: counter, indexed = [], insertTimes = [] } = table;
+    const codec = { select: (column: string): string => `cast(${column} as binary)` };
+    const withId = (names: readonly string[]): Selected[] => [
+      this.#id,
+      ...names.map((name) => ({ name, codec })),
+    ];
+    const textsOf = (rows: Cells[]): [string | null, ...(string | null)[]][] =>
+      rows.map((cells) => [this.#idOf(cells), ...cells.slice(1).map((cell) => cell?.toString() ?? null)]);
+    return {
+      table: this.table,
+      outbox,
+      avoided,
+      columns: table.columns.map((column) => ({
+        ...candidateOf(column, counter),
+        isAssigned: column.name === counter || insertTimes.includes(column.name),
+        isIndexed: indexed.includes(column.name) && isSearchable(column.type),
+      })),
+      read: async (names, ids) => textsOf(await this.#byId(withId(names), ids)),
+      highest: async (name) => {
+        const [select, column] = [this.#select(withId([name])), quoteName(name)];
+        const nulls = table.nullable.includes(name)
+          ? await queries.bytes(`${select} where ${column} is null limit 1`)
+          : [];
+        return textsOf([...nulls, ...(await queries.bytes(`${select} order by ${column} desc limit 1`))])[0];
+      },
+      estimateRows: async () => (await readEntries(sql, [table], { rows: true }))[0]?.rows ?? 0,
+      indexStatement: (name) => `alter table ${backquoteTable(table)} add index (${backquoteName(name)});`,
+      counterStatement: `alter table ${backquoteTable(table)} add column insert_order bigint not null auto_increment, add index (insert_order);`,
+    };
   }
 
   async #sorted(columns: readonly string[], ids: readonly string[]): Promise<Map<string, SortedRow>> {

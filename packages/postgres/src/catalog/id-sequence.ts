@@ -5,6 +5,15 @@ import type { MappedTable } from './table.js';
 /** The oids of int8, int2, int4 and numeric. */
 const INTEGER_TYPES: ReadonlySet<number> = new Set([20, 21, 23, 1_700]);
 
+/** A subquery: the sequences of pg_attribute `a`, which is an identity or has them in its default. */
+export const SEQUENCES = `(
+  select objid from pg_depend
+  where classid = 'pg_class'::regclass and refclassid = 'pg_class'::regclass
+    and refobjid = a.attrelid and refobjsubid = a.attnum
+  union all
+  select d.refobjid from pg_attrdef f join pg_depend d on d.classid = 'pg_attrdef'::regclass and d.objid = f.oid
+  where f.adrelid = a.attrelid and f.adnum = a.attnum and d.refclassid = 'pg_class'::regclass)`;
+
 export function hasIntegerId({ table, outbox }: MappedTable): boolean {
   return table.columns.some(({ name, typeOid }) => name === outbox.id && INTEGER_TYPES.has(typeOid));
 }
@@ -23,13 +32,7 @@ export async function advanceSequenceStatement(
     `select format('%I.%I', n.nspname, c.relname) as name
      from pg_attribute a, pg_sequence s join pg_class c on c.oid = s.seqrelid join pg_namespace n on n.oid = c.relnamespace
      where a.attrelid = $1::oid and a.attname = $2 and s.seqincrement > 0 and $3::numeric between s.seqmin and s.seqmax
-       and s.seqrelid in (
-         select objid from pg_depend
-         where classid = 'pg_class'::regclass and refclassid = 'pg_class'::regclass
-           and refobjid = a.attrelid and refobjsubid = a.attnum
-         union all
-         select d.refobjid from pg_attrdef f join pg_depend d on d.classid = 'pg_attrdef'::regclass and d.objid = f.oid
-         where f.adrelid = a.attrelid and f.adnum = a.attnum and d.refclassid = 'pg_class'::regclass)
+       and s.seqrelid in ${SEQUENCES}
      group by 1`,
     [table.oid, outbox.id, String(id)],
   );

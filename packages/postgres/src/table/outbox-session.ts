@@ -1,9 +1,25 @@
-import type { OutboxEvent, Position, RowReference, RowSuccession, ScannedRows } from '@strandline/core';
+import type {
+  ColumnValue,
+  OrderedRows,
+  OutboxEvent,
+  Position,
+  RowReference,
+  RowSuccession,
+  ScannedRows,
+  ScanReason,
+  TableFrontier,
+} from '@strandline/core';
 import {
   filteredOut,
   hasIdPath,
   insertionOrder,
+  isAbove,
+  orderedRows,
   orderProblem,
+  tableFrontier,
+  type Avoided,
+  type OrderedTable,
+  type ServerActivity,
   uuidDigits,
   type OrderCandidate,
   type OutboxSession,
@@ -12,6 +28,8 @@ import {
 import { codeOf, endClient, postgresErrorKind, postgresLiteral, quoteName } from '@strandline/sql';
 import type pg from 'pg';
 import { checkUnchanged, type MappedTable, type TableFacts } from '../catalog/table.js';
+import { readActivity, readColumnSupport } from '../catalog/insert-order.js';
+import { readStatistics } from '../catalog/statistics.js';
 import { publicationMissing, readPublishedTables } from '../catalog/publication.js';
 import { checkRowsVisible } from '../catalog/row-security.js';
 import { textRows, withoutTimeout } from '../connection/connection.js';
@@ -31,6 +49,9 @@ const DOCUMENT_PAGE = 500;
  */
 const NOT_COMPARABLE = /^(42883|42704|0A000|22...)$/;
 
+/** Without statistics, the planner expects a third of the table above a bound, and would walk all of it in the order of the scan. */
+const BY_BOUND = 'set local enable_seqscan = off; set local enable_indexscan = off; set local jit = off';
+
 /** Queries of the outbox table. They work without the slot. */
 export class PostgresOutboxSession implements OutboxSession {
   readonly table: string;
@@ -41,6 +62,7 @@ export class PostgresOutboxSession implements OutboxSession {
   readonly #facts: TableFacts;
   readonly #mapper: LargeObjectMapper;
   readonly #orderBy: string;
+  readonly #avoided: readonly string[];
   /** The publication, if its row filter leaves rows to other pipelines. */
   readonly #filteredBy: string | null;
 
@@ -48,6 +70,7 @@ export class PostgresOutboxSession implements OutboxSession {
     sql: pg.Client,
     { table: facts, outbox }: MappedTable,
     { config, publication }: SessionRequest,
+    avoided?: Avoided,
   ) {
     this.#filteredBy = config.filtered ? publication : null;
     this.table = facts.name;
@@ -55,7 +78,9 @@ export class PostgresOutboxSession implements OutboxSession {
     this.#outbox = outbox;
     this.#facts = facts;
     this.#mapper = new LargeObjectMapper(outbox, facts.name, facts.columns, config.nullKey);
-    const { columns, canTie } = insertionOrder(outbox, facts.columns.map(candidateOf));
+    this.#avoided = avoided?.get(facts.name) ?? [];
+    const candidates = facts.columns.map(candidateOf).filter(({ name }) => !this.#avoided.includes(name));
+    const { columns, canTie } = insertionOrder(outbox, candidates);
     const tieBreakers = canTie ? tieBreakersOf(outbox) : [];
     this.order = [...columns, ...tieBreakers.map(({ name }) => name)].join(', ');
     this.#orderBy = [...columns.map(quoteName), ...tieBreakers.map(({ sql: term }) => term)].join(', ');
@@ -101,18 +126,34 @@ export class PostgresOutboxSession implements OutboxSession {
     return found;
   }
 
-  async *scan(rows: ScannedRows): AsyncGenerator<string[]> {
+  async orderValues(ids: readonly string[]): Promise<OrderedRows[]> {
+    return [await orderedRows(await this.#ordered(), ids)];
+  }
+
+  async tops(ofServer: ScanReason | null): Promise<TableFrontier[]> {
+    return [await tableFrontier(await this.#ordered(), ofServer)];
+  }
+
+  activity(): Promise<ServerActivity> {
+    return readActivity(this.#sql);
+  }
+
+  async *scan(rows: ScannedRows, above?: ReadonlyMap<string, ColumnValue>): AsyncGenerator<string[]> {
     const id = quoteName(this.#outbox.id);
-    const filter = rows === 'filtered-out' ? ` and ${filteredOut(this.#outbox)}` : '';
+    const bound = above?.get(this.table);
+    const filter =
+      (rows === 'filtered-out' ? ` and ${filteredOut(this.#outbox)}` : '') +
+      (bound === undefined ? '' : ` and ${isAbove(quoteName(bound.column), bound)}`);
     const order = rows === 'insertion' ? ` order by ${this.#orderBy}` : '';
     const select = `select ${id} from ${this.#facts.sqlName} where ${id} is distinct from null and ${await this.#published()}${filter}${order}`;
-    for await (const page of this.#pages(select, hasIdPath(this.#outbox) ? DOCUMENT_PAGE : ID_PAGE))
+    const size = hasIdPath(this.#outbox) ? DOCUMENT_PAGE : ID_PAGE;
+    for await (const page of this.#pages(select, size, bound === undefined ? '' : BY_BOUND))
       yield page.flatMap(([cell]) => this.#idOf(cell) ?? []);
   }
 
-  async *#pages(select: string, size: number): AsyncGenerator<(string | null)[][]> {
+  async *#pages(select: string, size: number, settings = ''): AsyncGenerator<(string | null)[][]> {
     // Read committed takes the cursor's snapshot after the table's lock, so a rewritten table does not look empty.
-    await this.#sql.query('begin isolation level read committed read only');
+    await this.#sql.query(`begin isolation level read committed read only; ${settings}`);
     await this.#sql.query(withoutTimeout(`declare strandline_scan no scroll cursor for ${select}`));
     await checkRowsVisible(this.#sql, this.#facts);
     for (;;) {
@@ -152,6 +193,32 @@ export class PostgresOutboxSession implements OutboxSession {
     };
     const storage = updatedTables === 0 ? { breaksTie: wasStoredFirst } : {};
     return orderProblem({ table: this.table, columns, read, ...storage }, rows);
+  }
+
+  async #ordered(): Promise<OrderedTable> {
+    const sql = this.#sql;
+    const { oid, sqlName, columns, partitioned } = this.#facts;
+    const { id } = this.#outbox;
+    const support = new Map((await readColumnSupport(sql, oid)).map((column) => [column.name, column]));
+    const textsOf = (rows: (string | null)[][]): [string | null, ...(string | null)[]][] =>
+      rows.map(([cell, ...values]) => [this.#idOf(cell), ...values]);
+    return {
+      table: this.table,
+      outbox: this.#outbox,
+      avoided: this.#avoided,
+      columns: columns
+        .map(candidateOf)
+        .map((column) => ({ isAssigned: false, isIndexed: false, ...support.get(column.name), ...column })),
+      read: async (names, ids) => textsOf(await this.#byId([id, ...names], ids)),
+      highest: async (name) => {
+        const text = `select ${quoteName(id)}, ${quoteName(name)} from ${sqlName} order by 2 desc nulls first limit 1`;
+        return textsOf(await textRows(sql, { text }))[0];
+      },
+      estimateRows: async () => (await readStatistics(sql, [oid])).get(oid)?.rows ?? 0,
+      indexStatement: (name) =>
+        `create index ${partitioned ? '' : 'concurrently '}on ${sqlName} (${quoteName(name)});`,
+      counterStatement: `alter table ${sqlName} add column insert_order bigint generated always as identity; create index on ${sqlName} (insert_order);`,
+    };
   }
 
   async #published(): Promise<string> {

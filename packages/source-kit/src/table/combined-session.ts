@@ -1,10 +1,20 @@
-import type { OutboxEvent, Position, RowReference, RowSuccession, ScannedRows } from '@strandline/core';
-import type { OutboxSession } from './sql-outbox-reader.js';
+import type {
+  ColumnValue,
+  OrderedRows,
+  OutboxEvent,
+  Position,
+  RowReference,
+  RowSuccession,
+  ScannedRows,
+  ScanReason,
+  TableFrontier,
+} from '@strandline/core';
+import type { OutboxSession, ServerActivity } from './sql-outbox-reader.js';
 
 /** The queries of one table. They take and return ids as the table stores them. */
 export type TableQueries = Pick<
   OutboxSession,
-  'rows' | 'remap' | 'hasRowsWithoutId' | 'ids' | 'scan' | 'orderProblem'
+  'rows' | 'remap' | 'hasRowsWithoutId' | 'ids' | 'scan' | 'orderProblem' | 'orderValues' | 'tops'
 >;
 
 /**
@@ -12,7 +22,10 @@ export type TableQueries = Pick<
  */
 type TablesByPrefix = ReadonlyMap<string, () => TableQueries>;
 
-interface CombinedOptions extends Pick<OutboxSession, 'table' | 'hiddenTables' | 'logEnd' | 'close'> {
+interface CombinedOptions extends Pick<
+  OutboxSession,
+  'table' | 'hiddenTables' | 'activity' | 'logEnd' | 'close'
+> {
   tables(): Promise<TablesByPrefix>;
 }
 
@@ -60,9 +73,29 @@ export class CombinedSession implements OutboxSession {
     return found;
   }
 
-  async *scan(rows: ScannedRows): AsyncGenerator<string[]> {
+  async orderValues(ids: readonly string[]): Promise<OrderedRows[]> {
+    const found: OrderedRows[] = [];
+    for await (const { prefix, queries, stored } of this.#byTable(ids))
+      for (const { rows, ...table } of await queries.orderValues(stored))
+        found.push({ ...table, rows: new Map([...rows].map(([id, values]) => [prefix + id, values])) });
+    return found;
+  }
+
+  async tops(ofServer: ScanReason | null): Promise<TableFrontier[]> {
+    const found: TableFrontier[] = [];
     for (const [prefix, open] of await this.#options.tables())
-      for await (const ids of open().scan(rows)) yield ids.map((id) => prefix + id);
+      for (const one of await open().tops(ofServer))
+        found.push('top' in one && one.top ? { ...one, top: { ...one.top, id: prefix + one.top.id } } : one);
+    return found;
+  }
+
+  activity(): Promise<ServerActivity> {
+    return this.#options.activity();
+  }
+
+  async *scan(rows: ScannedRows, above?: ReadonlyMap<string, ColumnValue>): AsyncGenerator<string[]> {
+    for (const [prefix, open] of await this.#options.tables())
+      for await (const ids of open().scan(rows, above)) yield ids.map((id) => prefix + id);
   }
 
   /** A scan reads one table after another, so the order of a key whose rows are in several tables is unknown. */

@@ -18,13 +18,16 @@ const CREATION_TIME = /^(date_?)?(creat|insert|occurr|added)|^(time_?stamp|ts)$/
 /** Names that merely begin like a creation time, such as `created_by` and `creator_id`. */
 export const NOT_A_TIME = /creator|occurrences|by(_?user)?$|id$|count$/i;
 
+export function isCreationTime({ name, kind }: OrderCandidate): boolean {
+  return kind !== 'other' && CREATION_TIME.test(name) && !NOT_A_TIME.test(name);
+}
+
 /** The columns that come closest to the order of insertion: `snapshotOrder`, an integer id, a serial, or a creation time. */
 export function insertionOrder(
   outbox: Pick<OutboxTable, 'id' | 'snapshotOrder' | 'selectors'>,
   candidates: readonly OrderCandidate[],
 ): InsertionOrder {
-  const kindOf = (column: string): string | undefined =>
-    candidates.find(({ name }) => name.toLowerCase() === column.toLowerCase())?.kind;
+  const kindOf = (column: string): string | undefined => named(candidates, column)?.kind;
   const isIdInteger = kindOf(outbox.id) === 'integer' || kindOf(outbox.id) === 'serial';
   if (outbox.snapshotOrder !== undefined) {
     const columns = [...new Set([...outbox.snapshotOrder, ...(isIdInteger ? [outbox.id] : [])])];
@@ -34,8 +37,13 @@ export function insertionOrder(
   }
   const counter = isIdInteger ? outbox.id : candidates.find(({ kind }) => kind === 'serial')?.name;
   if (counter !== undefined) return { columns: [counter], canTie: false };
-  const time = candidates.find(
-    ({ name, kind }) => kind !== 'other' && CREATION_TIME.test(name) && !NOT_A_TIME.test(name),
-  );
+  const time = candidates.find(isCreationTime);
   return { columns: time === undefined ? [] : [time.name], canTie: true };
+}
+
+export function named<Column extends OrderCandidate>(
+  columns: readonly Column[],
+  name: string,
+): Column | undefined {
+  return columns.find((column) => column.name.toLowerCase() === name.toLowerCase());
 }

@@ -1,5 +1,10 @@
 import {
   StrandlineError,
+  type ColumnValue,
+  type Frontier,
+  type OrderedRows,
+  type ScanReason,
+  type TableFrontier,
   type OutboxEvent,
   type OutboxReader,
   type Position,
@@ -7,6 +12,14 @@ import {
   type RowSuccession,
   type ScannedRows,
 } from '@strandline/core';
+
+/** By table, the columns that must not give the order. */
+export type Avoided = ReadonlyMap<string, readonly string[]>;
+
+export interface ServerActivity extends Omit<Frontier, 'tables'> {
+  /** Why the open transactions are never known. */
+  readonly reason: ScanReason | null;
+}
 
 /** The queries of one database on one connection. */
 export interface OutboxSession {
@@ -19,7 +32,10 @@ export interface OutboxSession {
   hasRowsWithoutId(): Promise<boolean>;
   /** May include ids that the server considers equal to a requested one. */
   ids(ids: readonly string[]): Promise<readonly string[]>;
-  scan(rows: ScannedRows): AsyncIterable<readonly string[]>;
+  orderValues(ids: readonly string[]): Promise<readonly OrderedRows[]>;
+  tops(ofServer: ScanReason | null): Promise<readonly TableFrontier[]>;
+  activity(): Promise<ServerActivity>;
+  readonly scan: OutboxReader['scan'];
   readonly hiddenTables?: OutboxReader['hiddenTables'];
   logEnd(): Promise<Position>;
   /** Makes a running query fail. Never rejects. */
@@ -27,7 +43,7 @@ export interface OutboxSession {
 }
 
 interface OutboxDriver {
-  connect(): Promise<OutboxSession>;
+  connect(avoided: Avoided): Promise<OutboxSession>;
   /** Turns a client library's error into the source's. */
   explain(error: unknown): unknown;
   readonly signal: AbortSignal;
@@ -36,8 +52,8 @@ interface OutboxDriver {
 /** An `OutboxReader` that replaces its connection after any failure. */
 export class SqlOutboxReader implements OutboxReader {
   readonly table: string;
-  readonly order: string;
-  readonly orderProblem: OutboxReader['orderProblem'];
+  order: string;
+  readonly #avoided = new Map<string, readonly string[]>();
   readonly #driver: OutboxDriver;
   readonly #closing = new AbortController();
   /** Aborts with the caller's signal, and on `close`. */
@@ -45,13 +61,12 @@ export class SqlOutboxReader implements OutboxReader {
   #session: OutboxSession | null;
 
   static async open(driver: OutboxDriver): Promise<OutboxReader> {
-    return new SqlOutboxReader(driver, await driver.connect());
+    return new SqlOutboxReader(driver, await driver.connect(new Map()));
   }
 
   private constructor(driver: OutboxDriver, session: OutboxSession) {
     this.table = session.table;
     this.order = session.order;
-    this.orderProblem = session.orderProblem && ((rows) => this.#orderProblem(rows));
     this.#driver = driver;
     this.#session = session;
     this.#signal = AbortSignal.any([driver.signal, this.#closing.signal]);
@@ -78,9 +93,34 @@ export class SqlOutboxReader implements OutboxReader {
     return ids.filter((id) => found.has(id));
   }
 
-  async *scan(rows: ScannedRows): AsyncGenerator<readonly string[]> {
+  orderProblem(rows: readonly RowSuccession[]): Promise<string | null> {
+    return this.#query(async (session) => (await session.orderProblem?.(rows)) ?? null);
+  }
+
+  orderValues(ids: readonly string[]): Promise<readonly OrderedRows[]> {
+    return ids.length === 0 ? Promise.resolve([]) : this.#query((session) => session.orderValues(ids));
+  }
+
+  async avoid(table: string, column: string): Promise<void> {
+    this.#avoided.set(table, [...(this.#avoided.get(table) ?? []), column]);
+    await this.#disconnect();
+    this.order = await this.#query((session) => Promise.resolve(session.order));
+  }
+
+  frontier(): Promise<Frontier> {
+    return this.#query(async (session) => {
+      const tables = await session.tops(null);
+      const { reason, ...activity } = await session.activity();
+      return { ...activity, tables: reason === null ? tables : await session.tops(reason) };
+    });
+  }
+
+  async *scan(
+    rows: ScannedRows,
+    above?: ReadonlyMap<string, ColumnValue>,
+  ): AsyncGenerator<readonly string[]> {
     try {
-      yield* (await this.#connected()).scan(rows);
+      yield* (await this.#connected()).scan(rows, above);
     } catch (error) {
       throw this.#explain(error);
     } finally {
@@ -103,10 +143,6 @@ export class SqlOutboxReader implements OutboxReader {
     return this.#disconnect();
   }
 
-  #orderProblem(rows: readonly RowSuccession[]): Promise<string | null> {
-    return this.#query(async (session) => (await session.orderProblem?.(rows)) ?? null);
-  }
-
   /** The server or a proxy may have closed an idle connection, so a transient failure is tried once more. */
   async #query<T>(query: (session: OutboxSession) => Promise<T>, retry = true): Promise<T> {
     try {
@@ -121,7 +157,7 @@ export class SqlOutboxReader implements OutboxReader {
 
   async #connected(): Promise<OutboxSession> {
     this.#signal.throwIfAborted();
-    this.#session ??= await this.#driver.connect();
+    this.#session ??= await this.#driver.connect(this.#avoided);
     this.#signal.throwIfAborted();
     return this.#session;
   }

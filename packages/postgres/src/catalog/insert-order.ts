@@ -1,0 +1,43 @@
+import { orderValue, type ServerActivity } from '@strandline/source-kit';
+import type pg from 'pg';
+import { SEQUENCES } from './id-sequence.js';
+import { selectRow, selectRows } from './query.js';
+import { SERVER_START } from './server.js';
+
+export interface ColumnSupport {
+  readonly name: string;
+  /** See `OrderColumn`. */
+  readonly isAssigned: boolean;
+  readonly isIndexed: boolean;
+}
+
+// A session that caches a sequence uses its values long after they were taken. An increment above 1 is the sign of an
+// application that does the same, as Hibernate does.
+const COLUMNS = `
+  select a.attname as name,
+    exists (select from pg_sequence where seqrelid in ${SEQUENCES} and seqincrement = 1 and seqcache = 1 and not seqcycle)
+      or exists (select from pg_attrdef where adrelid = a.attrelid and adnum = a.attnum
+        and pg_get_expr(adbin, adrelid) ~* 'now\\(\\)|timestamp\\(\\)|current_timestamp|localtimestamp'
+        and pg_get_expr(adbin, adrelid) !~* 'interval|date') as "isAssigned",
+    exists (select from pg_index i join pg_class c on c.oid = i.indexrelid join pg_am m on m.oid = c.relam
+      where i.indrelid = a.attrelid and i.indkey[0] = a.attnum and i.indisvalid and i.indpred is null
+        and m.amname = 'btree') as "isIndexed"
+  from pg_attribute a where a.attrelid = $1::oid and a.attnum > 0 and not a.attisdropped`;
+
+export function readColumnSupport(sql: pg.Client, oid: number): Promise<ColumnSupport[]> {
+  return selectRows(sql, COLUMNS, [oid]);
+}
+
+// A snapshot would not do: a transaction gets its id at its first write, but may have read the clock or a sequence earlier.
+// Its virtual id exists from the beginning, stays when it is prepared, and is visible to every role. Autovacuum has no user.
+const ACTIVITY = `
+  select ${SERVER_START} as server, clock_timestamp()::text as clock,
+    array(select distinct l.virtualtransaction from pg_locks l left join pg_stat_activity a using (pid)
+      where l.pid is null
+        or l.pid <> pg_backend_pid() and a.datname = current_database() and a.usesysid is not null
+          and l.locktype = 'virtualxid') as running`;
+
+export async function readActivity(sql: pg.Client): Promise<ServerActivity> {
+  const row = await selectRow<{ server: string; clock: string; running: string[] }>(sql, ACTIVITY);
+  return { ...row, clock: orderValue(row.clock) ?? 0n, reason: null };
+}
