@@ -101,9 +101,11 @@ class PipelineFacade implements Pipeline {
     const happenings = new Happenings();
     const handled = new HandledEvents();
     const options = { config, log, lifecycle, happenings, handled: config.history && handled };
+    const onGap = (): OnGap => new OnGap(config, lifecycle.signal, log);
+    const replayGaps = onGap();
     const runner = partitioned
       ? new PartitionedRunner(options, partitioned)
-      : new LogRunner({ ...options, gaps: new OnGap(config, lifecycle.signal, log) });
+      : new LogRunner({ ...options, gaps: onGap() });
     const { offsets } = runner;
     const parts = { name, source, offsets, log, happenings, runner, lifecycle, signal: lifecycle.signal };
     const identity = new IdentityGuard(parts, config);
@@ -140,7 +142,9 @@ class PipelineFacade implements Pipeline {
     this.#replays = new Replays(
       config,
       log,
-      partitioned ? partitionedOpener(partitioned, offsets) : openWork,
+      partitioned
+        ? partitionedOpener(partitioned, offsets)
+        : (replay) => replayGaps.beforeReplay().then(() => openWork(replay)),
       {
         name,
         offsets: state.offsets,

@@ -8,6 +8,7 @@ import { Lifecycle } from '../runners/lifecycle.js';
 import { LogRunner } from '../runners/log-runner.js';
 import { Happenings } from '../telemetry/happenings.js';
 import type { VerifyContext } from '../recovery/verify/context.js';
+import { OnGap } from '../recovery/verify/on-gap.js';
 import type { RepairOptions, RepairReport } from '../recovery/verify/report.js';
 import { repairOf, type RepairPosition } from '../support/position.js';
 
@@ -53,6 +54,8 @@ export async function deliverRepair(
     lifecycle,
     happenings: new Happenings(),
     repairOnly: true,
+    // Its claim after a failover must be checked like any other.
+    gaps: new OnGap({ ...config, onGap: 'stop' }, lifecycle.signal, log),
   });
   const started = lifecycle.start(() => runner.run());
   // The loop below finds the error in `lifecycle.failure`.

@@ -19,6 +19,7 @@ import { isNew } from '../recovery/start-from/first-start.js';
 import { Origin } from '../recovery/start-from/origin.js';
 import { OnGap } from '../recovery/verify/on-gap.js';
 import { inLog, repairOf } from '../support/position.js';
+import { checkRepairCost } from './diagnose-repair.js';
 
 // Doctor has no rules of its own about a start. It calls the functions that a start calls, and reports their errors.
 
@@ -43,7 +44,7 @@ export async function diagnoseSource(
     hasRun: claim.hasRun,
     judge: async (error) => {
       const refusal = claim.explain(error) as StrandlineError;
-      if (claim.progress.offset === null || !(await onGap.mayRepair(refusal))) {
+      if (claim.progress.offset === null || !repairsGaps || !(await onGap.mayRepair(refusal))) {
         await onGap.explain(refusal, null);
         return failWith(refusal);
       }
@@ -77,6 +78,8 @@ export async function diagnoseStores(
   const checkpoint = await verdictOf(checkProgress(config));
   const mapping = await verdictOf(checkKeys(config, request));
   const origin = await verdictOf(checkOrigin(config, request));
+  // The source's checks report why the table cannot be read.
+  const cost = await checkRepairCost(config, request).catch(() => null);
   return findingsOf(
     [
       {
@@ -93,6 +96,11 @@ export async function diagnoseStores(
         check: 'pipeline-start-from',
         why: 'A new pipeline with startFrom needs the history of the other pipeline, and the same outbox mapping.',
         judge: () => origin,
+      },
+      {
+        check: 'pipeline-repair-cost',
+        why: 'After a lost log or a change of server, delivery waits while the outbox is compared with the history.',
+        judge: () => cost,
       },
     ],
     null,

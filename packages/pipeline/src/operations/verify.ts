@@ -1,5 +1,6 @@
 import type { PipelineConfig } from '../config/config.js';
 import { HistoryNotes, type Doubt } from '../delivery/history/notes.js';
+import { asGap, refuteLog } from '../recovery/verify/change-of-server.js';
 import { Comparison } from '../recovery/verify/comparison.js';
 import { openContext, type VerifyContext } from '../recovery/verify/context.js';
 import { CHANGED_IDS, standingDoubts } from '../recovery/verify/findings.js';
@@ -11,7 +12,6 @@ import {
   type PlanRequest,
 } from '../recovery/verify/plan-repair.js';
 import type { RepairOptions, RepairReport, VerifyOptions, VerifyReport } from '../recovery/verify/report.js';
-import { orderProblem } from '../recovery/verify/safety.js';
 import { PipelineError } from '../support/errors.js';
 import { Tasks } from '../support/promises.js';
 import { notedDoubts, type OpenGap } from '../recovery/coverage/gaps.js';
@@ -80,9 +80,8 @@ export class VerifyOperations {
     context: VerifyContext,
     { review = refuseRisks, ...options }: RepairOptions,
   ): Promise<Delivery & Omit<PlannedRepair, 'at'>> {
-    const approve: PlanRequest['approve'] = async ({ report }, comparison, isAgain) => {
+    const approve: PlanRequest['approve'] = async ({ report, orderProblem: problem }, isAgain) => {
       if (isAgain) return;
-      const problem = await orderProblem(context, comparison);
       if (problem !== null)
         context.log.warn({ problem }, 'the repair may deliver rows of one key out of order');
       // A supervisor may keep starting processes that stop at the gap.
@@ -92,9 +91,11 @@ export class VerifyOperations {
       // The review may have taken long.
       await mustNotRun(this.#context, harmless);
     };
-    const { at, ...planned } = await withRepairLock(context, (locked) =>
-      planRepair(locked, { ...options, approve }),
-    );
+    const { at, ...planned } = await withRepairLock(context, async (locked) => {
+      const error = await refuteLog(locked);
+      const refuted = error && asGap(error, 'unusable');
+      return planRepair({ ...locked, refuted }, { ...options, approve });
+    });
     if (at === null) return { ...planned, rows: 0, settled: 0, state: 'completed' };
     return { ...planned, ...(await deliverRepair(this.#config, context, at, options.onProgress)) };
   }

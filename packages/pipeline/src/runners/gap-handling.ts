@@ -1,5 +1,6 @@
 import { StrandlineError, type Offset, type Position } from '@strandline/core';
 import type { PipelineConfig } from '../config/config.js';
+import type { SavedProgress } from '../delivery/checkpoint/progress.js';
 import { listsOf } from '../delivery/history/notes.js';
 import { readRepairRecord, type RepairRecord } from '../recovery/repair/record.js';
 import type { Session } from '../delivery/session/session.js';
@@ -8,8 +9,17 @@ import { Tasks } from '../support/promises.js';
 import type { Counters } from '../telemetry/counters.js';
 import type { GapPolicy, ReadEvents } from '../recovery/repair/gap-policy.js';
 
+/** Sources pass it on like the errors of the offset store. */
+class UncheckedServer extends StrandlineError {
+  constructor() {
+    super('PIPELINE_STATE', 'The server has changed.', 'Its log is checked before it is read.');
+  }
+}
+
 /** Passes a runner's errors to its gap policy, if it has one, and keeps the status of repairs. */
 export class GapHandling {
+  /** A new server has passed its check, and no session has run on it yet. */
+  isNewServer = false;
   readonly #policy: GapPolicy | undefined;
   readonly #counters: Counters;
   readonly #tasks = new Tasks();
@@ -24,8 +34,29 @@ export class GapHandling {
     this.#counters = counters;
   }
 
-  /** Rethrows the error of an open unless it is about a gap that is repaired now. */
-  async repair(error: unknown, failedAt: Offset | null): Promise<void> {
+  /**
+   * To be called when the source has accepted the offset. The claim would name the new server in it, after which no start would
+   * check that server. This ends the open instead, and `recover` makes the check.
+   */
+  async beforeClaim(progress: SavedProgress): Promise<void> {
+    if ((await this.#policy?.mustCheck(progress)) === true) throw new UncheckedServer();
+  }
+
+  /** Rethrows the error of an open, unless the next one may succeed: a new server has been checked, or a gap repaired. */
+  async recover(error: unknown, failedAt: Offset | null): Promise<void> {
+    if (!(error instanceof UncheckedServer)) return this.#repair(error, failedAt);
+    this.#isRepairing = true;
+    try {
+      await this.#policy?.check();
+      this.isNewServer = true;
+    } catch (refutation) {
+      await this.#repair(refutation, failedAt);
+    } finally {
+      this.#isRepairing = false;
+    }
+  }
+
+  async #repair(error: unknown, failedAt: Offset | null): Promise<void> {
     const policy = this.#policy;
     if (policy === undefined || !isOwn(error) || !(await policy.mayRepair(error))) throw error;
     this.#isRepairing = true;
@@ -71,10 +102,11 @@ export class GapHandling {
     if (lists !== undefined) this.#last = await readRepairRecord(lists, config.name);
   }
 
-  status(): Pick<RunnerStatus, 'repairing' | 'repairs' | 'lastRepair'> {
+  status(): Pick<RunnerStatus, 'repairing' | 'compared' | 'repairs' | 'lastRepair'> {
     const last = this.#last;
     const lastRepair = last && { at: last.at, code: last.code, rows: last.rows };
-    return { repairing: this.#isRepairing, repairs: last?.number ?? 0, lastRepair };
+    const compared = this.#isRepairing && { compared: this.#policy?.compared ?? 0 };
+    return { repairing: this.#isRepairing, ...compared, repairs: last?.number ?? 0, lastRepair };
   }
 }
 

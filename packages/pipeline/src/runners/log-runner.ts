@@ -8,6 +8,7 @@ import { openHandlers } from '../delivery/engine/handlers.js';
 import type { SharedLimits } from '../delivery/engine/session-context.js';
 import { Pruning } from '../recovery/prune/pruning.js';
 import { startBaseline, type Baseline } from '../recovery/repair/baseline.js';
+import { Marker } from '../recovery/repair/marker.js';
 import { openStream } from '../recovery/repair/open-stream.js';
 import { planFirstStart } from '../recovery/start-from/first-start.js';
 import { StartProgress } from '../recovery/start-from/start-progress.js';
@@ -158,9 +159,9 @@ export class LogRunner implements Runner {
       });
       await this.#start?.load();
     }
-    const claim = new OffsetClaim(config);
+    const claim = new OffsetClaim(config, this.#gaps.isNewServer);
     const stream = await this.#openStream(claim).catch((error: unknown) =>
-      error instanceof OwnershipLostError ? undefined : this.#gaps.repair(error, claim.progress.saved),
+      error instanceof OwnershipLostError ? undefined : this.#gaps.recover(error, claim.progress.saved),
     );
     if (stream === undefined) return null;
     try {
@@ -174,6 +175,7 @@ export class LogRunner implements Runner {
         log,
       });
       const { recording } = ownership;
+      this.#gaps.isNewServer = false;
       await this.#gaps.loadRecord(config);
       if (this.#start !== undefined) await this.#start.load();
       this.#baseline = recording && (await startBaseline(config, stream.offset, recording.continues, log));
@@ -195,7 +197,10 @@ export class LogRunner implements Runner {
         pipeline: config.name,
         load: claim.load,
         hasRun: claim.hasRun,
-        claim: claim.claim,
+        claim: async (seed) => {
+          await this.#gaps.beforeClaim(claim.progress);
+          return claim.claim(seed);
+        },
         standby: (owner) => {
           this.#gaps.continued(this.#session);
           this.#working('standby');
@@ -230,7 +235,10 @@ export class LogRunner implements Runner {
     this.#pruning = prune ? new Pruning({ ...stores, pipeline, source, config: prune, log }) : null;
     this.#pruning?.start();
     const ended = new AbortController();
-    void this.#start?.follow(session, AbortSignal.any([ended.signal, lifecycle.signal]));
+    const signal = AbortSignal.any([ended.signal, lifecycle.signal]);
+    void this.#start?.follow(session, signal);
+    const [lists, { recorder }] = [listsOf(config), session];
+    if (lists && recorder) void new Marker({ config, lists, session, recorder, signal, log }).run();
     lifecycle.signal.addEventListener('abort', this.#stopSession);
     if (lifecycle.signal.aborted) this.#stopSession();
     let how: 'taken' | 'given-up' = 'given-up';

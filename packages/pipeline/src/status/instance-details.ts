@@ -162,6 +162,7 @@ const detailsSchema = z.object({
   partitions: z.array(number).nullable().default(null),
   /** See `PipelineStatus`. */
   repairing: z.boolean().default(false),
+  compared: number.optional(),
   repairs: number.default(0),
   lastRepair: z.object({ at: text, code: text, rows: number }).nullable().default(null),
   /** See `StartFromStatus`. */

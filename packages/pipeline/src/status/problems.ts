@@ -37,7 +37,7 @@ const ORDER: readonly Severity[] = ['critical', 'warning', 'info'];
 /** Milliseconds. */
 const REPAIR_SHOWN_FOR = 86_400_000;
 
-const REPAIRING = 'the log has a gap; comparing the outbox with the history';
+const REPAIRING = 'the log has a gap, or the server has changed; comparing the outbox with the history';
 
 const NO_OWNER = {
   'never ran': 'no process is running the pipeline, and none ever has',
@@ -103,7 +103,11 @@ function* readinessProblems(details: InstanceDetails, facts: ProblemFacts): Gene
   const { state, owned, notOpened, offsetsReached } = facts;
   const { source, error } = details;
   if (details.repairing) {
-    yield problem('REPAIRING', REPAIRING);
+    const { compared = 0 } = details;
+    yield problem(
+      'REPAIRING',
+      compared === 0 ? REPAIRING : `${REPAIRING} (${String(compared)} rows and entries read)`,
+    );
     return;
   }
   if (state !== 'running' && state !== 'standby') {

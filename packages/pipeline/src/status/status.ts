@@ -34,8 +34,10 @@ export interface PipelineStatus extends ExecutorCounts, Outcomes, DeadLetterStat
   readonly offsetsReached: boolean;
   /** The error code of the last failed attempt to open the pipeline, while it is retrying; otherwise null. */
   readonly notOpened: string | null;
-  /** This process is planning an automatic repair, or waits for another that does. */
+  /** This process is checking a new server or planning an automatic repair, or waits for another that does. */
   readonly repairing: boolean;
+  /** Meanwhile: the rows and history entries that it has read. */
+  readonly compared?: number | undefined;
   /** The automatic repairs of all processes, and the latest one with its error code, as of the last ownership. */
   readonly repairs: number;
   readonly lastRepair: { readonly at: string; readonly code: string; readonly rows: number } | null;

@@ -39,6 +39,8 @@ export type PipelineErrorCode =
   | 'PIPELINE_IDENTITY'
   /** The SQL store lacks the checkpoint that the offset depends on, and the pipeline cannot resume at an earlier one. */
   | 'PIPELINE_STORE_BEHIND'
+  /** After a change of server, the table has rows that the log omits, or the log has other events at the same positions. */
+  | 'PIPELINE_LOG_INCOMPLETE'
   /** Too many calls of `waitFor` are waiting. Transient. */
   | 'PIPELINE_WAITERS'
   /** The pipeline cannot start from the history that `startFrom` names. */

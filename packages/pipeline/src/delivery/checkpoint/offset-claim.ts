@@ -19,9 +19,12 @@ export class OffsetClaim {
   /** The progress from the latest load or claim. */
   progress: ClaimedProgress = { saved: null, owner: null, offset: null, behind: null, server: null };
   readonly #config: PipelineConfig;
+  readonly #isNewServer: boolean;
   #isOpen = false;
 
-  constructor(config: PipelineConfig) {
+  /** @param isNewServer the history has vouched for the log's positions, but does not have the events since the checkpoint */
+  constructor(config: PipelineConfig, isNewServer = false) {
+    this.#isNewServer = isNewServer;
     this.#config = config;
   }
 
@@ -32,7 +35,7 @@ export class OffsetClaim {
     const config = this.#config;
     // An open stream asks only whether another process has claimed, and must not depend on the SQL store for that.
     if (this.#isOpen) return config.offsets.load(storedAs(config));
-    this.progress = await requireProgress(config);
+    this.progress = await this.#require();
     return this.progress.offset;
   };
 
@@ -47,7 +50,7 @@ export class OffsetClaim {
       return saved;
     }
     const server = (await checkpointsOf(config)?.server?.()) ?? null;
-    const before = await requireProgress(config);
+    const before = await this.#require();
     // The checkpoint may be of another timeline than the offset that the source has checked, even at the same position.
     if (before.behind === 'offset store' && this.progress.saved !== null && this.progress.behind === null)
       throw new OwnershipLostError('The offset store lost the offset while this process was starting.');
@@ -66,7 +69,10 @@ export class OffsetClaim {
     while (saved.epoch <= (before.owner?.epoch ?? 0))
       saved = await config.offsets.claim(name, kept, revision);
     const { owner, behind } = before;
-    const found = checkpointsOf(config) === undefined ? null : resumingOn(server, progressOf(saved, owner));
+    const found =
+      checkpointsOf(config) === undefined
+        ? null
+        : resumingOn(this.#isNewServer ? null : server, progressOf(saved, owner));
     const resumed = found?.offset ?? saved;
     // The load may have found that the saved ranges no longer hold.
     const completed = before.offset?.completed.length === 0 ? [] : resumed.completed;
@@ -99,11 +105,18 @@ export class OffsetClaim {
     this.#isOpen = true;
   }
 
+  async #require(): Promise<ClaimedProgress> {
+    const progress = await requireProgress(this.#config);
+    const isAhead = this.#isNewServer && recordsOf(progress.saved?.identity ?? {}).ahead !== undefined;
+    return isAhead ? resumingOn(null, progress) : progress;
+  }
+
   #identity(seed: OffsetSeed, offset: Offset | null): SourceIdentity {
     const { historyMark = '', ...others } = recordsOf(offset?.identity ?? {});
     return withRecords(withoutRecords(seed.identity), {
       ...(checkpointsOf(this.#config) && others),
       ...(this.#config.history && { historyMark }),
+      ...(this.#isNewServer && { ahead: undefined }),
     });
   }
 }

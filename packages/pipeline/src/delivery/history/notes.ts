@@ -1,4 +1,4 @@
-import type { HistorySpan, IdListStore, KeyMapping, Position, SourceIdentity } from '@strandline/core';
+import type { HistorySpan, IdListStore, KeyMapping, OffsetSeed, Position, SourceIdentity } from '@strandline/core';
 import type { PipelineConfig } from '../../config/config.js';
 import { isSameLog, planOf, serverOf } from './spans.js';
 
@@ -43,6 +43,7 @@ const CONTENTS = 'contents';
 const CONTENTS_CHANGED = 'contents changed';
 const DELETED = 'deleted';
 const MOVED = 'moved';
+const REFUTED = 'refuted';
 const SERVERS = 'servers';
 const MAX_SERVERS = 100;
 
@@ -88,6 +89,11 @@ export class HistoryNotes {
     return JSON.parse(this.#notes.get(SERVERS) ?? '[]') as SourceIdentity[];
   }
 
+  /** Up to this position, the table has shown that the log is wrong. */
+  get refutedThrough(): OffsetSeed | null {
+    return JSON.parse(this.#notes.get(REFUTED) ?? 'null') as OffsetSeed | null;
+  }
+
   /** Earlier entries have the keys of another mapping. ISO 8601, or empty. */
   get keysChangedAt(): string {
     return this.#notes.get(KEYS_CHANGED) ?? '';
@@ -125,6 +131,10 @@ export class HistoryNotes {
     const { servers } = this;
     if (servers.some((known) => isSameLog(known, identity, 'same'))) return;
     await this.#set(SERVERS, JSON.stringify([...servers, serverOf(identity)].slice(-MAX_SERVERS)));
+  }
+
+  setRefuted({ identity, watermark }: OffsetSeed): Promise<void> {
+    return this.#set(REFUTED, JSON.stringify({ identity, watermark }));
   }
 
   setKeysChanged(): Promise<void> {

@@ -11,7 +11,7 @@ import type {
 import { storedAs, type PipelineConfig } from '../../config/config.js';
 import type { HistoryConfig } from '../../config/history.js';
 import { earlierPosition, inLog, isLogPosition } from '../../support/position.js';
-import { rebased, recordedEnd, relationTo } from './generations.js';
+import { isDiscarded, rebased, recordedEnd, relationTo } from './generations.js';
 import { HistoryNotes, listsOf } from './notes.js';
 import { sequenceOf, type Step } from './sequence.js';
 import { hasExpired, planOf, withMark, type Compare } from './spans.js';
@@ -60,7 +60,7 @@ export class Timeline {
     const nextSpan = (stored.at(-1)?.id ?? 0) + 1;
     return new Timeline({
       request,
-      state,
+      state: await withoutRefuted(request, state, notes),
       offset,
       notes,
       nextSpan,
@@ -160,6 +160,11 @@ export class Timeline {
     return { after, beforeEntry: null };
   }
 
+  /** The last segment of a log span that ends at or before a position. */
+  async segmentBefore(span: HistorySpan, position: Position): Promise<HistorySegment | undefined> {
+    return (await this.#seek(span, ({ last }) => this.compare(last, position) <= 0)).skipped;
+  }
+
   /** The last segment that is skipped, and the entries of the next one. */
   async #seek(
     span: HistorySpan,
@@ -179,6 +184,14 @@ export class Timeline {
     for await (const page of pages) return { skipped, page };
     return { skipped, page: [] };
   }
+}
+
+/** A binlog that a repair has given up can still be read, but lacks events. */
+async function withoutRefuted(request: TimelineRequest, state: LogState, notes: HistoryNotes): Promise<LogState> {
+  const [refuted, { earliest }] = [notes.refutedThrough, state];
+  if (refuted === null || earliest === null || (await isDiscarded(request.source, request.opening, refuted))) return state;
+  if (state.compare(refuted.watermark, earliest) <= 0) return state;
+  return Object.assign(Object.create(state) as LogState, { earliest: refuted.watermark, isWhole: false });
 }
 
 /** The offset of the last stop, which the offset store may have lost, if the log still begins there. */

@@ -63,6 +63,8 @@ export class Session implements SessionView {
   readonly interventions: Interventions;
   readonly shutdown: Shutdown;
   readonly recorder: Recorder | null;
+  /** Where both stores would resume. */
+  confirmed: Position;
   readonly #checkpointer: Checkpointer | null;
 
   constructor({ claimed, recording, checkpoint, controls, failWith, ...options }: SessionOptions) {
@@ -77,6 +79,7 @@ export class Session implements SessionView {
       },
     });
     this.stream = context.stream;
+    this.confirmed = context.stream.offset.watermark;
     this.executor = context.executor;
     this.counters = context.counters;
     const recorder = recording ? new Recorder(context, recording) : null;
@@ -143,6 +146,7 @@ export class Session implements SessionView {
   /** Confirm: the server may release the log only up to where both stores would resume. */
   readonly #confirm = (saved: Position): void => {
     const watermark = this.#checkpointer?.watermark ?? saved;
+    this.confirmed = watermark;
     this.stream.confirm(watermark);
     this.deadLetters?.saved(watermark);
     this.backpressure.recheck();

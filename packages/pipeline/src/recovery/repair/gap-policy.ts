@@ -1,4 +1,5 @@
 import type { Offset, Position, StrandlineError } from '@strandline/core';
+import type { SavedProgress } from '../../delivery/checkpoint/progress.js';
 import type { RecentEvent } from '../../delivery/history/recorder.js';
 
 export interface ReadEvents {
@@ -12,6 +13,12 @@ export interface ReadEvents {
 
 /** A runner's response to a gap in its log. It is implemented above the runners, because a repair needs `verify`. */
 export interface GapPolicy {
+  /** The rows and history entries that the latest comparison has read. */
+  readonly compared: number;
+  /** Whether the server has changed, and `check` has not passed for it yet. */
+  mustCheck(progress: SavedProgress): Promise<boolean>;
+  /** Throws `PIPELINE_LOG_INCOMPLETE`, which is a gap, if the table shows that the log does not continue the offset. */
+  check(): Promise<void>;
   /** Whether the error is about a gap that `repair` should try. */
   mayRepair(error: StrandlineError): Promise<boolean>;
   /**

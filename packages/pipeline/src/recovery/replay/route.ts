@@ -44,27 +44,47 @@ export async function planRoute(
   return legs;
 }
 
-/** Whether the log can be read over a stretch. It cannot after a mapped column was renamed, for example. */
+/**
+ * Whether the log can be read over a stretch. It cannot after a mapped column was renamed, for example.
+ *
+ * @param recorded ids that it must have, in this order
+ */
 export async function isReadable(
   { after, through }: Stretch,
   { openLog }: Pick<RouteRequest, 'openLog'>,
+  recorded?: AsyncIterator<string, void>,
 ): Promise<boolean> {
   try {
     await using reader = await openLog(after);
     const slice = new LogSlice(reader, { undeliverable: 'include' }, { until: through, before: null });
-    for await (const { events } of slice.read()) if (events.some(isUndeliverable)) return false;
-    return slice.isOver;
+    let awaited = (await recorded?.next())?.value;
+    for await (const { events } of slice.read()) {
+      if (events.some(isUndeliverable)) return false;
+      for (const { id } of events) if (id === awaited) awaited = (await recorded?.next())?.value;
+    }
+    return slice.isOver && awaited === undefined;
   } catch (error) {
     if (error instanceof StrandlineError) return false;
     throw error;
   }
 }
 
+/** Another server's log may omit events that the history has from the former one, or have them elsewhere. */
+async function* recordedIds(stretch: Stretch, { timeline }: RouteRequest): AsyncGenerator<string, void> {
+  // The log leaves out a table that was removed from `outboxes`.
+  if (timeline.notes.servers.length < 2 || 'outboxes' in timeline.state.identity) return;
+  for await (const page of entriesOf(timeline, stretch, { content: false }))
+    for (const { id } of page) yield id;
+}
+
 async function legsOf(stretch: Stretch, request: RouteRequest): Promise<readonly Leg[]> {
   const { timeline, omissions, prefersLog, onUnrestorable } = request;
   const { step, after } = stretch;
   const isInLog = step?.isTable !== true && timeline.isInLog(after);
-  if (isInLog && (step === null || (prefersLog && (await isReadable(stretch, request)))))
+  if (
+    isInLog &&
+    (step === null || (prefersLog && (await isReadable(stretch, request, recordedIds(stretch, request)))))
+  )
     return [{ ...stretch, source: 'log' }];
   if (step === null) return [];
   const { first, count, ofKeys } = await unrestorableIn(stretch, request);
@@ -77,7 +97,7 @@ async function legsOf(stretch: Stretch, request: RouteRequest): Promise<readonly
     timeline.compare(earliest, first.entry.position) < 0
   ) {
     const rest: Leg = { ...stretch, after: isInLog ? after : earliest, source: 'log' };
-    if (await isReadable(rest, request))
+    if (await isReadable(rest, request, recordedIds(rest, request)))
       return isInLog ? [rest] : [{ ...stretch, through: earliest, source: 'history' }, rest];
   }
   if (onUnrestorable === undefined) omissions.add(unrestorableError(first, count - 1));

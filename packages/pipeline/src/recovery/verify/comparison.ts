@@ -1,4 +1,4 @@
-import { isUndeliverable, type OffsetChange, type OutboxEvent } from '@strandline/core';
+import { isUndeliverable, type HistoryEntry, type OffsetChange, type OutboxEvent } from '@strandline/core';
 import { deadLetterPages } from '../../delivery/checkpoint/earlier-dead-letters.js';
 import { HistoryNotes, type Doubt } from '../../delivery/history/notes.js';
 import { Timeline } from '../../delivery/history/timeline.js';
@@ -11,6 +11,8 @@ import { rowsWithIds } from '../../support/current-rows.js';
 import { repairOf } from '../../support/position.js';
 import { notedDoubts, openGaps, type OpenGap } from '../coverage/gaps.js';
 import { verdictOf } from '../coverage/coverage.js';
+import { Bound, Unbounded } from './bound.js';
+import type { CheckProgress } from './check-progress.js';
 import { loadBaseline, loadOffset, unavailable, type VerifyContext } from './context.js';
 import { CHANGED_IDS, gapDoubts, risksOf, type Findings } from './findings.js';
 import { distinct } from '../coverage/gaps.js';
@@ -20,10 +22,19 @@ import { waitingLetters } from './parked-keys.js';
 import { readAfter, readRemainingLog, type RemainingLog } from './remaining-log.js';
 import type { MissingRow, VerifyOptions, VerifyReport } from './report.js';
 import { RowCheck } from './row-check.js';
+import { RowOrder } from './row-order.js';
 
 /** Pages are small, because rows are read with their payloads. */
 const PAGE = 100;
 const REPORTED_ROWS = 100;
+/** Milliseconds between the log lines of a long comparison. */
+const PROGRESS_INTERVAL = 5_000;
+
+interface ComparisonOptions {
+  /** Compares only the rows above the table mark, unless that would be unsound. */
+  readonly isBounded?: boolean;
+  readonly progress?: CheckProgress;
+}
 
 export interface Compared {
   readonly report: VerifyReport;
@@ -31,6 +42,8 @@ export interface Compared {
   readonly gaps: readonly OpenGap[];
   /** The losses that a repair of the gaps cannot rule out. */
   readonly gapDoubts: readonly Doubt[];
+  /** Why the missing rows of a key may be delivered out of order; null if their order is known. */
+  readonly orderProblem: string | null;
 }
 
 export type Restarted = RemainingLog & { readonly resume: OffsetChange };
@@ -55,18 +68,61 @@ type Listed = Pick<VerifyReport, 'missing' | 'undeliverable' | 'missingRows'> & 
  * lies before that end. If it lies before the offset too, the history had settled it before the offset was saved.
  */
 export class Comparison {
+  /** After `run`: null if it has read everything. */
+  bound: Bound | null = null;
   readonly #context: VerifyContext;
-  readonly #join = new IdJoin();
-  readonly #knownTypes = new IdTypes();
+  readonly #options: ComparisonOptions;
+  #join = new IdJoin();
+  #knownTypes = new IdTypes();
   #check: RowCheck | null = null;
+  #records = 0;
+  #loggedAt = performance.now();
 
-  constructor(context: VerifyContext) {
+  constructor(context: VerifyContext, options: ComparisonOptions = {}) {
     this.#context = context;
+    this.#options = options;
   }
 
-  /** @param restarted the checked offset, and the start of a new log that replaces what follows it */
+  /**
+   * Begins again if the table mark turns out not to hold, or the rows turn out to be sorted by the wrong column.
+   *
+   * @param restarted the checked offset, and the start of a new log that replaces what follows it
+   */
   async run(onMissing: VerifyOptions['onMissing'], restarted?: Restarted): Promise<Compared> {
-    return this.#judge(await this.#read(restarted), onMissing);
+    const { outbox, log } = this.#context;
+    for (let { isBounded = false } = this.#options; ;) {
+      try {
+        this.bound = isBounded ? await Bound.read(this.#context) : null;
+        const read = await this.#read(restarted);
+        const { replaceable, problem } = await this.#checkOrder(read);
+        if (replaceable.length === 0 || outbox.avoid === undefined)
+          return { ...(await this.#judge(read, onMissing)), orderProblem: problem };
+        log.info(
+          { columns: replaceable },
+          'these columns do not follow commit order; comparing again without them',
+        );
+        for (const { table, column } of replaceable) await outbox.avoid(table, column);
+        isBounded &&= replaceable.every(
+          ({ table, column }) => this.bound?.above.get(table)?.column !== column,
+        );
+      } catch (error) {
+        if (!(error instanceof Unbounded)) throw error;
+        log.info({ reason: error.message }, 'comparing the whole outbox');
+        isBounded = false;
+      }
+      await this.#join.close();
+      [this.#join, this.#knownTypes] = [new IdJoin(), new IdTypes()];
+    }
+  }
+
+  /** After `run`: see `RowCheck`. Empty unless there is a gap or a bound. */
+  get recent(): readonly HistoryEntry[] {
+    return this.#check?.recent ?? [];
+  }
+
+  /** The ids of the rows that are compared, in the order of a repair. */
+  scan(): AsyncIterable<readonly string[]> {
+    return this.#context.outbox.scan('insertion', this.bound?.above);
   }
 
   async #read(restarted: Restarted | undefined): Promise<Read> {
@@ -77,7 +133,8 @@ export class Comparison {
     // Both are checked again below; this only saves a scan that would be useless.
     await loadOffset(context);
     const earlier = await loadBaseline(context);
-    for await (const ids of outbox.scan('insertion')) {
+    for await (const ids of this.scan()) {
+      this.#count(ids.length, 'table');
       rowTypes.add(ids);
       await join.addRows(ids);
     }
@@ -101,19 +158,45 @@ export class Comparison {
       offset: log.offset,
       waiting: new Set((await waitingLetters(context)).map(({ event }) => event.id)),
     };
-    this.#check = timeline !== null && hasGap ? new RowCheck(context, timeline, gaps, lost) : null;
+    await this.bound?.locate(timeline, log, gaps);
+    this.#check =
+      timeline !== null && (hasGap || this.bound !== null)
+        ? new RowCheck(context, timeline, gaps, lost)
+        : null;
     await this.#addSettled();
     if (gap?.kind === 'lost') await this.#check?.checkUnsettled();
-    const baseline = await this.#addBaseline();
+    // The rows that predate the history lie below the mark.
+    const baseline = this.bound === null ? await this.#addBaseline() : earlier;
     const isRetyped = rowTypes.replaces(this.#knownTypes);
+    if (this.bound !== null && (isRetyped || this.#check?.reused.size !== 0))
+      throw new Unbounded('ids were reused');
     const late = new LateRows(context, gaps, gap !== null, passedBy(timeline, log.offset.watermark));
     return { log, gaps, hasGap, baseline, isRetyped, late, counts: await join.join(signal) };
+  }
+
+  async #checkOrder({ log, gaps }: Read): Promise<RowOrder> {
+    const order = new RowOrder(this.#context, log.gap !== null && gaps.every(({ isCovered }) => isCovered));
+    const { recent } = this;
+    const tables = (await this.#context.outbox.orderValues?.(recent.map(({ id }) => id))) ?? [];
+    this.bound?.checkValues(recent, tables);
+    order.learn(recent, tables);
+    for await (const rows of this.missing(this.bound)) await order.check(rows);
+    return order;
+  }
+
+  #count(records: number, reading: 'table' | 'history'): void {
+    this.#records += records;
+    this.#context.onRead?.(this.#records);
+    if (performance.now() - this.#loggedAt < PROGRESS_INTERVAL) return;
+    this.#loggedAt = performance.now();
+    const fields = { reading, rows: this.#join.rows, read: this.#records };
+    this.#context.log.info(fields, 'still comparing the outbox with the history');
   }
 
   async #judge(
     { log, gaps, hasGap, baseline, isRetyped, late, counts }: Read,
     onMissing: VerifyOptions['onMissing'],
-  ): Promise<Compared> {
+  ): Promise<Omit<Compared, 'orderProblem'>> {
     const context = this.#context;
     const { outbox, lists, pipeline } = context;
     const { gap } = log;
@@ -173,25 +256,30 @@ export class Comparison {
     return { report, log, gaps, gapDoubts: ofGaps };
   }
 
-  /** After `run`: the missing rows as they are now, in the order of the scan. */
-  async *missing(): AsyncGenerator<readonly MissingRow[]> {
-    for await (const events of this.missingEvents())
+  /**
+   * After `run`: the missing rows as they are now, in the order of the scan.
+   *
+   * @param bound is asked about each of them
+   */
+  async *missing(bound: Bound | null = null): AsyncGenerator<readonly MissingRow[]> {
+    for await (const events of this.missingEvents(bound))
       yield events.map((event) => missingRowOf(event, this.#context.config));
   }
 
   /** The same with their content. */
-  async *missingEvents(): AsyncGenerator<readonly OutboxEvent[]> {
+  async *missingEvents(bound: Bound | null = null): AsyncGenerator<readonly OutboxEvent[]> {
     const { outbox, history, pipeline } = this.#context;
     for await (const candidates of this.#join.unmatched(PAGE)) {
       // The history is not read in one snapshot: an entry can have expired or settled between two of its pages.
-      const recorded = await history.lookUp(pipeline, candidates);
+      const recorded = await history.lookUp(pipeline, candidates, { entries: bound !== null });
+      for (const id of candidates) bound?.checkUnmatched(id, recorded.get(id));
       const isMissing = (id: string): boolean =>
         recorded.get(id)?.pending !== false || this.#check?.isRefuted(id, recorded.get(id)) === true;
       const ids = [...new Set(candidates)].filter(isMissing);
       const events = await rowsWithIds(outbox, ids);
       // A row that was missing at the scan, and has been deleted since.
       const gone = ids.filter((id, index) => events[index] === null && recorded.get(id)?.pending !== false);
-      if (this.#check !== null) this.#check.deleted += gone.length;
+      if (this.#check !== null) this.#check.counts.deleted += gone.length;
       yield events.filter((event) => event !== null);
     }
   }
@@ -223,9 +311,11 @@ export class Comparison {
     const onRecorded = (ids: readonly string[]): void => {
       signal.throwIfAborted();
       this.#knownTypes.add(ids);
+      this.#count(ids.length, 'history');
     };
-    for await (const ids of check?.settledIds(onRecorded) ?? history.settledIds(pipeline)) {
-      onRecorded(ids);
+    const checked = check?.settledIds(onRecorded, this.bound, this.#options.progress);
+    for await (const ids of checked ?? history.settledIds(pipeline)) {
+      if (checked === undefined) onRecorded(ids);
       await this.#join.addKnown('delivered', ids);
     }
     for await (const letters of deadLetterPages(deadLetters, pipeline, signal)) {

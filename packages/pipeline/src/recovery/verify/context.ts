@@ -15,6 +15,7 @@ import type { HistoryConfig } from '../../config/history.js';
 import { baselineLists, type BaselineList } from '../repair/baseline.js';
 import { PipelineError } from '../../support/errors.js';
 import { decodeProgress, type Progress } from '../../support/progress.js';
+import type { LogGap } from './report.js';
 
 /** Everything that a comparison reads. It is also the request for the source's readers. */
 export interface VerifyContext {
@@ -30,6 +31,10 @@ export interface VerifyContext {
   readonly recovery: LogRecovery;
   /** The caller closes it. */
   readonly outbox: OutboxReader;
+  /** Called with the number of rows and history entries that a comparison has read so far. */
+  readonly onRead?: (count: number) => void;
+  /** Set if the table has shown that the log does not continue the offset, although the source accepts it. */
+  readonly refuted?: LogGap | null;
 }
 
 const RESNAPSHOT =

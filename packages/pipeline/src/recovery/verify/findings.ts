@@ -48,8 +48,8 @@ export function gapDoubts({
   hasRowsWithoutId,
 }: Findings): readonly Doubt[] {
   const doubts: Doubt[] = [];
-  const deletes = check !== null && (check.deleted > 0 || check.mayHaveAgedOut);
-  const keepsNone = check?.kept === 0 && (looksEmptied || check.reused.size > 0);
+  const deletes = check !== null && (check.counts.deleted > 0 || check.mayHaveAgedOut);
+  const keepsNone = check?.counts.kept === 0 && (looksEmptied || check.reused.size > 0);
   if (!isRetyped && (deletes || keepsNone)) {
     const evidence = deletes
       ? 'rows get deleted from the outbox'
@@ -59,7 +59,7 @@ export function gapDoubts({
       problem: `Part of the log was never read, and ${evidence}. Events whose rows were deleted are lost, and cannot be listed.`,
     });
   }
-  if (check !== null && check.hasUnchecked && check.reused.size > 0) {
+  if (check !== null && check.counts.hasUnchecked && check.reused.size > 0) {
     doubts.push({
       code: 'unrecorded',
       problem:

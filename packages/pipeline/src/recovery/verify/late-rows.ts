@@ -10,7 +10,7 @@ import type { MissingRow } from './report.js';
 /** The most keys that are remembered as checked. */
 const MAX_KEYS = 100_000;
 
-type IsPassed = (entries: readonly RecordedEntry[]) => boolean;
+export type IsPassed = (entries: readonly RecordedEntry[]) => boolean;
 
 /**
  * Whether an event with these entries is of the present log, and lies at or before a watermark in it. If they have expired, it

@@ -1,11 +1,13 @@
-import { StrandlineError, type GapKind, type Logger, type Offset } from '@strandline/core';
-import { loadProgress } from '../../delivery/checkpoint/progress.js';
+import { StrandlineError, type GapKind, type Logger, type LogRecovery, type Offset } from '@strandline/core';
+import { loadProgress, type SavedProgress } from '../../delivery/checkpoint/progress.js';
 import type { PipelineConfig } from '../../config/config.js';
+import { listsOf } from '../../delivery/history/notes.js';
 import { writeRepairRecord } from '../repair/record.js';
 import type { GapPolicy, ReadEvents } from '../repair/gap-policy.js';
 import { errorFields } from '../../support/error-fields.js';
 import { addToProblem, problemOf } from '../../support/errors.js';
 import { decodeProgress } from '../../support/progress.js';
+import { asGap, isUnproven, refuteLog } from './change-of-server.js';
 import { openContext, type VerifyContext } from './context.js';
 import { describeLostEvents, reportUnnoticedLoss, type LostEventsRequest } from './lost-events.js';
 import { planRepair, withRepairLock, type LockedContext } from './plan-repair.js';
@@ -24,6 +26,9 @@ export class OnGap implements GapPolicy {
   readonly #signal: AbortSignal;
   readonly #log: Logger;
   #attempts = 0;
+  /** The offset and the server of the last check that passed. */
+  #checked: string | null = null;
+  compared = 0;
 
   constructor(config: PipelineConfig, signal: AbortSignal, log: Logger) {
     this.#config = config;
@@ -31,20 +36,46 @@ export class OnGap implements GapPolicy {
     this.#log = log;
   }
 
+  async mustCheck(progress: SavedProgress): Promise<boolean> {
+    if (!(await this.#isUnproven(progress))) return false;
+    return (await this.#subjectOf(progress)) !== this.#checked;
+  }
+
+  /** Under the lock, so that a standby does not hold the slot while another process replaces it. */
+  async check(): Promise<void> {
+    await this.#withContext((context) =>
+      withRepairLock(context, async () => {
+        const subject = await this.#subjectOf(await loadProgress(this.#config));
+        const error = await refuteLog(context);
+        if (error !== null) throw error;
+        this.#checked = subject;
+      }),
+    );
+  }
+
+  /** A replay may be the first to read a new server's log. */
+  async beforeReplay(): Promise<void> {
+    if (listsOf(this.#config) !== undefined && (await this.mustCheck(await loadProgress(this.#config))))
+      await this.check();
+  }
+
+  /** A new server's log may begin after the offset without lacking a row. The table decides that, whatever `onGap` says. */
   async mayRepair(error: StrandlineError): Promise<boolean> {
-    return this.#config.onGap === 'repair' && (await this.#kindOf(error)) === 'lost';
+    if ((await this.#kindOf(error)) !== 'lost') return false;
+    const { onGap, source, name: pipeline } = this.#config;
+    if (onGap === 'repair' || error.code === 'PIPELINE_LOG_INCOMPLETE') return onGap === 'repair';
+    if (!(await this.#isUnproven(await loadProgress(this.#config)))) return false;
+    return (await source.inspect({ pipeline, signal: this.#signal, log: this.#log })).earliest !== null;
   }
 
   async repair(error: StrandlineError, failedAt: Offset | null): Promise<number | null> {
-    let context: VerifyContext | undefined;
     try {
-      context = await openContext(this.#config, this.#signal, this.#log);
-      return await withRepairLock(context, (locked) => this.#plan(locked, error, failedAt));
+      return await this.#withContext((context) =>
+        withRepairLock(context, (locked) => this.#plan(locked, error, failedAt)),
+      );
     } catch (cause) {
       if (!(cause instanceof StrandlineError) || cause.transient || cause === error) throw cause;
-      throw notRepaired(error, cause.message);
-    } finally {
-      await context?.outbox.close();
+      throw this.#config.onGap === 'repair' ? notRepaired(error, cause.message) : error;
     }
   }
 
@@ -62,6 +93,31 @@ export class OnGap implements GapPolicy {
 
   continued(read: ReadEvents): Promise<void> {
     return this.#withHistory((request) => reportUnnoticedLoss(request, read));
+  }
+
+  async #isUnproven(progress: SavedProgress): Promise<boolean> {
+    return listsOf(this.#config) !== undefined && isUnproven(await this.#recovery(), progress);
+  }
+
+  async #subjectOf({ offset }: SavedProgress): Promise<string> {
+    const { source, name: pipeline } = this.#config;
+    const { identity } = await source.inspect({ pipeline, signal: this.#signal, log: this.#log });
+    return JSON.stringify([
+      offset?.watermark,
+      identity['timeline'],
+      identity['server'],
+      identity['serverId'],
+    ]);
+  }
+
+  async #withContext<T>(work: (context: VerifyContext) => Promise<T>): Promise<T> {
+    this.compared = 0;
+    const context = await openContext(this.#config, this.#signal, this.#log);
+    try {
+      return await work({ ...context, onRead: (count) => (this.compared = count) });
+    } finally {
+      await context.outbox.close();
+    }
   }
 
   /** Never rejects. */
@@ -84,23 +140,34 @@ export class OnGap implements GapPolicy {
     const { offsets, lists, pipeline, log } = context;
     const saved = await offsets.load(pipeline);
     if (saved?.epoch !== failedAt?.epoch || saved?.watermark !== failedAt?.watermark) return null;
-    const { code } = error;
+    const [{ code }, repairs] = [error, this.#config.onGap === 'repair'];
     log.warn({ code, problem: problemOf(error) }, 'the log has a gap; comparing the outbox with the history');
     try {
-      const { found, at, rows } = await planRepair(context, {
-        approve: async (compared, comparison) => {
-          if (compared.report.gap === null) throw new NoGap();
-          const reason = await whyUnsafe(context, compared, comparison);
-          if (reason !== null) throw notRepaired(error, reason);
+      const refutation = code === 'PIPELINE_LOG_INCOMPLETE' ? error : await refuteLog(context);
+      const refuted = refutation && asGap(refutation, 'lost');
+      const { found, at, rows, isBounded } = await planRepair(
+        { ...context, refuted },
+        {
+          isBounded: true,
+          approve: async (compared) => {
+            if (compared.report.gap === null) throw new NoGap();
+            const reason = await whyUnsafe(context, compared);
+            if (!repairs && (reason !== null || compared.report.missing > 0)) throw error;
+            if (reason !== null) throw notRepaired(error, reason);
+          },
+          // A refuted log still has events, and is given up only after the approval.
+          mayRestartFirst: async (lost) =>
+            repairs && refuted === null && !(await mayBeRestored(context, lost)),
+          planned: (count, after) => writeRepairRecord(lists, pipeline, { code, rows: count, after }),
         },
-        mayRestartFirst: async (lost) => !(await mayBeRestored(context, lost)),
-        planned: (count, after) => writeRepairRecord(lists, pipeline, { code, rows: count, after }),
-      });
+      );
       if (at === null || found.gap === null) throw new NoGap();
       log.warn(
-        { code, rows, order: found.order, position: at.log },
+        { code, rows, order: found.order, isBounded, position: at.log },
         'repairing the gap: the missing rows are delivered from the table, and then the log continues',
       );
+      if (isBounded === true)
+        log.info({}, 'the comparison was bounded by the table mark; `strandline verify` compares all rows');
       this.#attempts = 0;
       return rows;
     } catch (cause) {
@@ -119,9 +186,15 @@ export class OnGap implements GapPolicy {
   }
 
   async #kindOf(error: StrandlineError): Promise<GapKind | null> {
+    if (error.code === 'PIPELINE_LOG_INCOMPLETE') return 'lost';
+    return (
+      (await this.#recovery())?.gapOf(error.code === 'PIPELINE_STORE_BEHIND' ? error.cause : error) ?? null
+    );
+  }
+
+  async #recovery(): Promise<LogRecovery | undefined> {
     const { source, name: pipeline } = this.#config;
-    const recovery = await source.recovery?.({ pipeline, signal: this.#signal, log: this.#log });
-    return recovery?.gapOf(error.code === 'PIPELINE_STORE_BEHIND' ? error.cause : error) ?? null;
+    return source.recovery?.({ pipeline, signal: this.#signal, log: this.#log });
   }
 }
 

@@ -30,6 +30,9 @@ export async function waitingLetters({
   return waiting.sort((a, b) => a.place - b.place);
 }
 
+/** The ids that the comparison has scanned, in the same order. */
+type Scan = () => AsyncIterable<readonly string[]>;
+
 interface ParkedKey {
   readonly first: WaitingLetter;
   /** A corrected row that has moved to the key is stored as an overflow, and can be older than the rows in memory. */
@@ -128,9 +131,9 @@ export class ParkedKeys {
   }
 
   /** Gives the dead letters of each key a position after the rows that precede them. */
-  async place(plan: RepairPosition): Promise<void> {
+  async place(plan: RepairPosition, scan: Scan): Promise<void> {
     const { deadLetters, pipeline } = this.#context;
-    await this.#compareInTable();
+    await this.#compareInTable(scan);
     // The table would take the new dead letter for a repetition of one that an earlier repair has stored.
     for (const { id, event } of this.#repeated)
       await deadLetters.reposition?.(pipeline, [id], event.position);
@@ -143,12 +146,12 @@ export class ParkedKeys {
    * Finds the unsettled rows that precede dead letters which are not in the plan. It asks the table, because the history of a
    * key that has waited until its log expired may have expired too.
    */
-  async #compareInTable(): Promise<void> {
+  async #compareInTable(scan: Scan): Promise<void> {
     const keyOf = new Map<string, ParkedKey>();
     for (const key of this.#keys.values()) for (const id of key.unsettled.keys()) keyOf.set(id, key);
     if (keyOf.size === 0) return;
     const lastRows = new Map<ParkedKey, number | undefined>();
-    for await (const ids of this.#context.outbox.scan('insertion')) {
+    for await (const ids of scan()) {
       for (const id of ids) {
         const letter = this.#waiting.get(id);
         const key = letter === undefined ? keyOf.get(id) : this.#keys.get(letter.event.key);

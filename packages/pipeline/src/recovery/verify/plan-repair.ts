@@ -6,10 +6,12 @@ import { HistoryNotes } from '../../delivery/history/notes.js';
 import { claimHistory } from '../../delivery/history/open-history.js';
 import { isSameLog } from '../../delivery/history/spans.js';
 import { markOf, RepairPlan, type PlannedRow } from '../repair/plan.js';
-import { PipelineError } from '../../support/errors.js';
+import { removeMark } from '../repair/table-mark.js';
+import { isRetryable, PipelineError } from '../../support/errors.js';
 import { IdJoin } from '../../support/id-join.js';
 import { inLog, repairOf, repairPosition, type RepairPosition } from '../../support/position.js';
 import { replacing } from '../../support/progress.js';
+import { CheckProgress } from './check-progress.js';
 import { Comparison, missingRowOf, type Compared, type Restarted } from './comparison.js';
 import { loadBaseline, loadOffset, type CheckedOffset, type VerifyContext } from './context.js';
 import { distinct } from '../coverage/gaps.js';
@@ -26,11 +28,15 @@ export interface PlannedRepair {
   readonly rows: number;
   /** An unfinished repair was found, and nothing was planned. */
   readonly continued: boolean;
+  /** Only the rows above the table mark were compared. */
+  readonly isBounded?: boolean;
 }
 
 export interface PlanRequest extends Pick<VerifyOptions, 'onMissing' | 'accept'> {
   /** Throws to refuse the repair. Called before anything is changed, and again if the log had to be restarted. */
-  readonly approve: (compared: Compared, comparison: Comparison, isAgain: boolean) => Promise<void>;
+  readonly approve: (compared: Compared, isAgain: boolean) => Promise<void>;
+  /** Whether to compare only the rows above the table mark, where that is sound. */
+  readonly isBounded?: boolean;
   /**
    * If it returns true, a lost log is restarted before the approval, and again given up after a refusal. That saves one of two
    * comparisons.
@@ -73,13 +79,14 @@ export async function withRepairLock<T>(
  */
 export async function planRepair(
   context: LockedContext,
-  { onMissing, accept, approve, planned, mayRestartFirst }: PlanRequest,
+  { onMissing, accept, approve, planned, mayRestartFirst, isBounded = false }: PlanRequest,
 ): Promise<PlannedRepair> {
   const plan = new RepairPlan(context.lists, context.pipeline);
-  let comparison = new Comparison(context);
+  const progress = new CheckProgress(context);
+  let comparison = new Comparison(context, { isBounded, progress });
   // Each row that a comparison has found missing must be in the plan, unless it was deleted meanwhile.
   const expected = new IdJoin();
-  let mayBeUsed = false;
+  let [mayBeUsed, isInterrupted] = [false, false];
   try {
     await plan.begin();
     const restarted = mayRestartFirst && (await restartIfLost(context, mayRestartFirst));
@@ -95,7 +102,7 @@ export async function planRepair(
       await noteRepaired(context, compared, null);
       return { found, at: null, rows: 0, continued: false };
     }
-    await approve(compared, comparison, false).catch(async (error: unknown) => {
+    await approve(compared, false).catch(async (error: unknown) => {
       if (restarted !== undefined) await context.confirmLock().then(() => context.recovery.undoRestart?.());
       throw error;
     });
@@ -107,13 +114,13 @@ export async function planRepair(
       resume = await changeLog(context, log.offset, null);
       // Rows that committed since the first comparison are not in the new log either.
       await comparison.close();
-      comparison = new Comparison(context);
+      comparison = new Comparison(context, { isBounded: comparison.bound !== null, progress });
       const again = await comparison.run((rows) => expected.addRows(deliverableIds(rows)), {
         ...log,
         resume,
       });
       compared = { ...again, gapDoubts: distinct([...compared.gapDoubts, ...again.gapDoubts]) };
-      await approve(compared, comparison, true);
+      await approve(compared, true);
     }
     const at = { plan: plan.id, row: 0, log: resume.watermark };
     const parked = await ParkedKeys.read(context, at.log);
@@ -132,14 +139,19 @@ export async function planRepair(
     await confirmOffset(context, log.offset);
     await noteRepaired(context, compared, plan.id);
     if (pending < expected.rows) await plan.noteDeletedRows(false);
-    await parked.place(at);
+    await parked.place(at, () => comparison.scan());
+    if (comparison.bound === null) await removeMark(context.lists, context.pipeline);
     await plan.finish(rows);
     mayBeUsed = true;
     await planned?.(rows, log.offset.watermark);
     await replaceOffset(context, log.offset, { ...resume, watermark: repairPosition(at), completed });
     await plan.removeOthers();
-    return { found, at, rows, continued: false };
+    return { found, at, rows, continued: false, isBounded: comparison.bound !== null };
+  } catch (error) {
+    isInterrupted = context.signal.aborted || isRetryable(error);
+    throw error;
   } finally {
+    if (!isInterrupted) await progress.remove();
     await comparison.close();
     await expected.close();
     // The next repair removes it otherwise.
@@ -201,6 +213,7 @@ async function changeLog(
   const opening = { pipeline, signal, log };
   const relation = await relationTo(source, opening, offset, offset.identity);
   const resume = kept ?? { ...(await recovery.restart()), completed: [] };
+  if (context.refuted) await (await HistoryNotes.read(context.lists, pipeline)).setRefuted(resume);
   if (relation.kind === 'same') return resume;
   const state = await source.inspect(opening);
   const compare = state.compare.bind(state);

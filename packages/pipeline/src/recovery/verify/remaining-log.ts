@@ -34,6 +34,7 @@ export async function readRemainingLog(
   onIds: OnIds,
 ): Promise<RemainingLog> {
   const offset = await loadOffset(context);
+  if (context.refuted) return { offset, gap: context.refuted, resume: null };
   const resume = inLog(offset);
   try {
     await readAfter(context, resume, end, onIds);

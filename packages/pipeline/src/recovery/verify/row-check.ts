@@ -17,7 +17,12 @@ import { rowsWithIds } from '../../support/current-rows.js';
 import { inLog } from '../../support/position.js';
 import { UNKNOWN_KEY } from '../../support/undeliverable.js';
 import type { OpenGap } from '../coverage/gaps.js';
+import type { Bound } from './bound.js';
+import type { CheckProgress, RowCounts } from './check-progress.js';
 import type { CheckedOffset, VerifyContext } from './context.js';
+
+/** The entries that are kept as evidence of the order of rows. */
+const RECENT = 5_000;
 
 /** The facts about a log that does not continue the saved offset. */
 interface LostLog {
@@ -33,14 +38,10 @@ interface LostLog {
 export class RowCheck {
   /** Ids that were recorded for another row than the one that has them now. */
   readonly reused = new Set<string>();
-  /** Recorded rows that are still there, and those that something other than pruning has deleted. */
-  kept = 0;
-  deleted = 0;
-  /** Whether a row was matched with the record of an undeliverable one, which has no checksum. */
-  hasUnchecked = false;
-  /** Recorded rows that are gone at any age, and those that are kept although they precede every gap. */
-  #gone = 0;
-  #keptBeforeGaps = 0;
+  counts: RowCounts = { entries: 0, kept: 0, keptBeforeGaps: 0, gone: 0, deleted: 0, hasUnchecked: false };
+  /** The entries that were passed, whether this process or an earlier one has read their rows. */
+  #passed = 0;
+  #recent: HistoryEntry[] = [];
   readonly #firstGap: number;
   readonly #contentsChangedAt: string;
   readonly #context: VerifyContext;
@@ -60,50 +61,97 @@ export class RowCheck {
 
   /** Whether a job that deletes rows by age may have reached those of a gap. Pruning spares them. */
   get mayHaveAgedOut(): boolean {
-    const deletes = this.#gone > 0 || this.#timeline.notes.hasDeletedRows;
-    return deletes && this.#keptBeforeGaps === 0 && this.#context.config.prune === undefined;
+    const deletes = this.counts.gone > 0 || this.#timeline.notes.hasDeletedRows;
+    return deletes && this.counts.keptBeforeGaps === 0 && this.#context.config.prune === undefined;
+  }
+
+  /** After `settledIds`: the newest entries of the log whose rows are still there, in commit order. */
+  get recent(): readonly HistoryEntry[] {
+    // A new generation of the log can have recorded a row again.
+    const ids = new Set<string>();
+    return this.#recent.slice(-RECENT).filter(({ id }) => !ids.has(id) && ids.add(id));
   }
 
   /** For a log that is lost: the rows of events that were read and never settled, such as a held key's, are needed too. */
   async checkUnsettled(): Promise<void> {
     for (const ids of chunksOf([...this.#unsettled]))
-      this.deleted += ids.length - new Set(await this.#context.outbox.existing(ids)).size;
+      this.counts.deleted += ids.length - new Set(await this.#context.outbox.existing(ids)).size;
   }
 
   /** The ids of the settled events that are still the rows of the table, in pages. */
-  async *settledIds(onRecorded: (ids: readonly string[]) => void): AsyncGenerator<readonly string[]> {
+  async *settledIds(
+    onRecorded: (ids: readonly string[]) => void,
+    bound: Bound | null,
+    progress: CheckProgress | undefined,
+  ): AsyncGenerator<readonly string[]> {
     const { history, pipeline, outbox } = this.#context;
     const timeline = this.#timeline;
     this.#unsettled = new Set(await history.pendingIds(pipeline));
-    const isSettled = (id: string): boolean => !this.#unsettled.has(id);
-    for (const step of timeline.steps) {
-      const keptBefore = this.kept;
+    const stretches =
+      bound?.stretches ??
+      timeline.steps.map((step) => ({
+        step,
+        after: step.isTable ? step.span.after : step.start,
+        through: step.end,
+      }));
+    // The rows at the mark are still there, and precede the gap.
+    this.counts.kept = this.counts.keptBeforeGaps = bound?.mark.tables.length ?? 0;
+    const parts = stretches.map(({ step, after, through }) => [step?.span.id, after, through]);
+    const subject = JSON.stringify([
+      this.#lost?.offset.watermark,
+      this.#lost?.offset.completed.length,
+      this.#firstGap,
+      parts,
+    ]);
+    this.counts = (await progress?.load(subject)) ?? this.counts;
+    /** @param read gives those of the records whose rows are still there */
+    const kept = async <T>(
+      records: readonly T[],
+      span: number,
+      read: () => Promise<readonly T[]>,
+    ): Promise<readonly T[]> => {
+      this.#passed += records.length;
+      if (this.#passed <= this.counts.entries) return records;
+      const found = await read();
+      this.counts.entries = this.#passed;
+      if (span < this.#firstGap) this.counts.keptBeforeGaps += found.length;
+      if (this.reused.size === 0) await progress?.saveIfDue(this.counts);
+      return found;
+    };
+    const settled = (records: readonly { readonly id: string }[]): string[] =>
+      records.map(({ id }) => id).filter((id) => !this.#unsettled.has(id));
+    for (const stretch of stretches) {
+      const { step } = stretch;
+      if (step === null) continue;
       const isOwed = this.#owedIn(step);
-      const stretch = { step, after: step.isTable ? step.span.after : step.start, through: step.end };
       for await (const page of entriesOf(timeline, stretch, { content: true })) {
         onRecorded(page.map(({ id }) => id));
-        for (const entries of chunksOf(page.filter(hasId)))
-          yield (await this.#matching(entries, isOwed)).filter(isSettled);
+        for (const entries of chunksOf(page.filter(hasId))) {
+          const owed = new Set(entries.filter(isOwed));
+          const found = await kept(entries, step.span.id, () => this.#matching(entries, owed));
+          if (!step.isTable) this.#remember(found);
+          yield settled(found.filter((entry) => !owed.has(entry)));
+        }
       }
-      if (step.span.id < this.#firstGap) this.#keptBeforeGaps += this.kept - keptBefore;
     }
     // Last, because expiry moves ids from the entries to here.
-    for await (const page of history.rememberedChecksums(pipeline)) {
+    for await (const page of bound === null ? history.rememberedChecksums(pipeline) : []) {
       onRecorded(page.map(({ id }) => id));
       for (const marks of chunksOf(page)) {
-        const rows = await rowsWithIds(
-          outbox,
-          marks.map(({ id }) => id),
-        );
-        const same = marks.filter(({ id, checksum }, index) =>
-          this.#judge(
-            { id, checksum },
-            rows[index] ?? null,
-            (row) => checksum === null || this.#contentsChangedAt !== '' || hasChecksum(row, checksum),
-          ),
-        );
-        if (this.#firstGap > 0) this.#keptBeforeGaps += same.length;
-        yield same.map(({ id }) => id).filter(isSettled);
+        const read = async (): Promise<typeof marks> => {
+          const rows = await rowsWithIds(
+            outbox,
+            marks.map(({ id }) => id),
+          );
+          return marks.filter(({ id, checksum }, index) =>
+            this.#judge(
+              { id, checksum },
+              rows[index] ?? null,
+              (row) => checksum === null || this.#contentsChangedAt !== '' || hasChecksum(row, checksum),
+            ),
+          );
+        };
+        yield settled(await kept(marks, 0, read));
       }
     }
   }
@@ -156,29 +204,31 @@ export class RowCheck {
     };
   }
 
+  #remember(entries: readonly HistoryEntry[]): void {
+    for (const entry of entries)
+      this.#recent.push(entry.content === null ? entry : { ...entry, content: null });
+    if (this.#recent.length > 2 * RECENT) this.#recent = this.#recent.slice(-RECENT);
+  }
+
   async #matching(
     entries: readonly HistoryEntry[],
-    isOwed: (entry: HistoryEntry) => boolean,
-  ): Promise<readonly string[]> {
+    owed: ReadonlySet<HistoryEntry>,
+  ): Promise<readonly HistoryEntry[]> {
     const { outbox, config } = this.#context;
     const { retention, payloads } = config.history;
     const rows = await outbox.read(entries);
     // Pruning deletes a row once no replay needs it.
     const prunedBefore = Date.now() - (payloads ? (config.prune?.keep ?? retention) : retention);
-    const owed = entries.map(isOwed);
-    this.deleted += entries.filter(
-      ({ transaction }, index) =>
-        rows[index] === null && (owed[index] === true || Date.parse(transaction.commitTime) > prunedBefore),
+    this.counts.deleted += entries.filter(
+      (entry, index) =>
+        rows[index] === null && (owed.has(entry) || Date.parse(entry.transaction.commitTime) > prunedBefore),
     ).length;
     const { keysChangedAt } = this.#timeline.notes;
-    return entries
-      .filter(
-        (entry, index) =>
-          this.#judge(entry, rows[index] ?? null, (row) =>
-            isRowOf(entry, row, keysChangedAt, this.#contentsChangedAt),
-          ) && owed[index] === false,
-      )
-      .map(({ id }) => id);
+    return entries.filter((entry, index) =>
+      this.#judge(entry, rows[index] ?? null, (row) =>
+        isRowOf(entry, row, keysChangedAt, this.#contentsChangedAt),
+      ),
+    );
   }
 
   #judge(
@@ -187,13 +237,13 @@ export class RowCheck {
     matches: (row: OutboxEvent) => boolean,
   ): boolean {
     if (row === null) {
-      this.#gone += 1;
+      this.counts.gone += 1;
       return false;
     }
     const isSame = matches(row);
-    if (isSame) this.kept += 1;
+    if (isSame) this.counts.kept += 1;
     else this.reused.add(id);
-    this.hasUnchecked ||= isSame && checksum === UNDELIVERABLE_CHECKSUM;
+    this.counts.hasUnchecked ||= isSame && checksum === UNDELIVERABLE_CHECKSUM;
     return isSame;
   }
 }
