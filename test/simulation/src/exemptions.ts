@@ -97,6 +97,11 @@ export const EXEMPTIONS = {
     sentence:
       'Of a row that is older than the history, or was undeliverable and has expired, only the id is kept, so a new row that takes this id can pass for the old one.',
   },
+  takenForSkipped: {
+    page: 'docs/reference/verify.md',
+    sentence:
+      'An omitted row can pass for one of them if `offsets set` has left a gap that no table mark follows, and the pipeline then only warns.',
+  },
   undeletedRow: {
     page: 'docs/reference/promises.md',
     sentence:

@@ -488,6 +488,24 @@ const overflow: readonly Mutation[] = [
 
 const recovery: readonly Mutation[] = [
   {
+    name: 'a table mark does not wait for open transactions',
+    file: 'pipeline/recovery/repair/marker.js',
+    line: 'if (candidate.running.length === 0)',
+    becomes: 'if (true)',
+  },
+  {
+    name: 'the log of a new server is read unchecked',
+    file: 'pipeline/runners/gap-handling.js',
+    line: 'throw new UncheckedServer();',
+    becomes: 'return;',
+  },
+  {
+    name: 'positions that have shifted pass the check',
+    file: 'pipeline/recovery/verify/change-of-server.js',
+    line: 'if (shifted !== null)',
+    becomes: 'if (false)',
+  },
+  {
     name: 'an offset that is ahead of the SQL store applies',
     file: 'pipeline/delivery/checkpoint/progress.js',
     line: 'if (named === checkpoint?.id)',
@@ -682,7 +700,7 @@ const recovery: readonly Mutation[] = [
   {
     name: 'a repair stores the head of an overflowed key behind its dead letters',
     file: 'pipeline/recovery/verify/plan-repair.js',
-    line: 'await parked.place(at);',
+    line: 'await parked.place(at, () => comparison.scan());',
     becomes: '',
   },
   {

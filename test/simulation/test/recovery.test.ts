@@ -10,7 +10,15 @@ describe(`whichever of the log and the stores goes back in time (${String(RUNS)}
     expect(violations('recovery', figures)).toEqual([]);
     expect(figures.runs).toBe(RUNS);
     // A pipeline that refused every command would break no rule.
-    for (const count of ['corrected', 'repaired', 'stops', 'verdicts', 'completeReplays', 'pruned'])
+    for (const count of [
+      'corrected',
+      'repaired',
+      'stops',
+      'verdicts',
+      'completeReplays',
+      'pruned',
+      'bounded',
+    ])
       expect(figures.seen[count], count).toBeGreaterThan(RUNS / 20);
   });
 

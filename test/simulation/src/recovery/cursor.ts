@@ -48,7 +48,9 @@ export class Cursor {
         await new Promise<void>((resolve) => (this.#wake = resolve));
         continue;
       }
-      const unread = this.#database.contents.log.filter(({ point }) => point > this.#point && point <= end);
+      const unread = this.#database.contents.log.filter(
+        (row) => row.point > this.#point && row.point <= end && !this.#database.omitted.has(row),
+      );
       const rows = unread.slice(0, Math.floor(this.#process.between(1, 6)));
       const isAll = rows.length === unread.length;
       this.#point = isAll ? end : (rows.at(-1)?.point ?? end);

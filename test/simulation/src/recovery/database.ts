@@ -8,7 +8,8 @@ export interface Row extends PlannedRow {
   readonly n: number;
   readonly id: string;
   readonly system: number;
-  readonly point: number;
+  /** On the present server. */
+  point: number;
   readonly transaction: string;
   /** Unix milliseconds. */
   readonly time: number;
@@ -25,6 +26,12 @@ interface Contents {
   purged: number;
   lastCommit: number;
   nextId: number;
+}
+
+/** A transaction that has taken an id, and not committed yet. */
+export interface OpenTransaction {
+  readonly name: string;
+  readonly id: number;
 }
 
 /** The first commit of the first cluster. Each later cluster begins earlier. */
@@ -46,11 +53,15 @@ export class Database {
   incarnation = 0;
   /** While a synchronous standby lags, streams read no further than this point. */
   horizon = Infinity;
+  readonly open = new Set<OpenTransaction>();
+  /** The rows that the log has lost without a sign. */
+  readonly omitted = new Set<Row>();
   readonly #setup: Setup;
   /** The last point of each former timeline that its successor has. */
   readonly #forks = new Map<number, number>();
   readonly #listeners = new Set<() => void>();
   #rows = 0;
+  #transactions = 0;
 
   constructor(setup: Setup) {
     this.#setup = setup;
@@ -87,14 +98,33 @@ export class Database {
     return Math.min(...[...this.#forks].filter(([former]) => former >= timeline).map(([, point]) => point));
   }
 
-  /** Without rows it is a transaction on other tables. */
-  commit(planned: readonly PlannedRow[], time: number): readonly Row[] {
+  begin(): OpenTransaction {
+    const transaction = { name: String(this.#transactions++), id: this.contents.nextId++ };
+    this.open.add(transaction);
+    return transaction;
+  }
+
+  /**
+   * Without rows it is a transaction on other tables.
+   *
+   * @param begun has the id of the only row. If a failover has ended it, the application has begun again.
+   */
+  commit(planned: readonly PlannedRow[], time: number, begun?: OpenTransaction): readonly Row[] {
     const { contents, system } = this;
+    const taken = begun !== undefined && this.open.delete(begun) ? begun.id : null;
     contents.lastCommit += 1;
     const transaction = String(1_000 + this.#rows);
     const rows = planned.map((row, index): Row => {
       const point = contents.lastCommit * COMMIT + index + 1;
-      return { ...row, n: this.#rows++, id: String(contents.nextId++), system, point, transaction, time };
+      return {
+        ...row,
+        n: this.#rows++,
+        id: String(taken ?? contents.nextId++),
+        system,
+        point,
+        transaction,
+        time,
+      };
     });
     contents.log.push(...rows);
     if (!this.#setup.deletesRows) for (const row of rows) contents.table.set(row.id, row);
@@ -119,8 +149,15 @@ export class Database {
     this.contents = standby;
     this.#forks.set(this.timeline, this.end);
     this.timeline += 1;
+    this.open.clear();
     this.#disconnect();
     return lost;
+  }
+
+  /** Renumbers the commits of the log, which ends no earlier than before. */
+  shift(commits: number): void {
+    for (const row of this.contents.log) row.point += commits * COMMIT;
+    this.contents.lastCommit += Math.max(0, commits);
   }
 
   /** Drops the slots and purges the binlog. */
@@ -143,6 +180,7 @@ export class Database {
     this.system += 1;
     this.timeline = 1;
     this.#forks.clear();
+    this.open.clear();
     const lastCommit = Math.floor(FIRST_COMMIT / this.system ** 2);
     this.contents = { ...this.contents, log: [], slots: new Map(), purged: endOf(lastCommit), lastCommit };
     this.#disconnect();
@@ -152,6 +190,7 @@ export class Database {
   truncate(): void {
     this.contents.table.clear();
     this.contents.nextId = 1;
+    this.open.clear();
   }
 
   #disconnect(): void {

@@ -2,6 +2,7 @@ import { exempt } from '../exemptions.js';
 import { FORKED, lastEventOf } from './continuity.js';
 import type { Row } from './database.js';
 import { nameOf, PIPELINE } from './oracle.js';
+import { pointOf } from './positions.js';
 import type { Fault, Scheduled } from './scenario.js';
 import type { World } from './world.js';
 
@@ -54,7 +55,7 @@ export class Faults {
         service.kill();
       });
     clock.after(fault.at - ('lag' in fault ? fault.lag : 0), () => {
-      strike = this.#prepare(fault.kind);
+      strike = this.#prepare(fault);
     });
     clock.after(fault.at, () => {
       this.#world.say(() => `FAULT ${JSON.stringify(fault)}`);
@@ -80,10 +81,27 @@ export class Faults {
       this.#world.oracle.broken('a lost commit is reported as not delivered', nameOf(this.#lostHandled));
   }
 
+  warnedOfEarlierGap(): void {
+    const { oracle, database } = this.#world;
+    if (exempt('takenForSkipped', this.wasOffsetSet)) oracle.passed([...database.omitted]);
+  }
+
   /** Takes the copy that the fault goes back to, and returns the fault. */
-  #prepare(kind: Fault['kind']): () => void {
-    const { database, offsets } = this.#world;
+  #prepare(fault: Fault): () => void {
+    const { database, offsets, rows } = this.#world;
+    const { kind } = fault;
     switch (kind) {
+      case 'omit commits': {
+        const { length } = rows;
+        return this.#silently(() => {
+          const read = pointOf(offsets.saved(PIPELINE)?.watermark ?? '0/0');
+          for (const row of rows.slice(length)) if (row.point > read) database.omitted.add(row);
+        });
+      }
+      case 'shift positions':
+        return this.#silently(() => {
+          database.shift(fault.commits);
+        });
       case 'prepared failover':
       case 'failover':
         return this.#failover(kind === 'prepared failover');
@@ -136,6 +154,16 @@ export class Faults {
       case 'crash':
         return () => undefined;
     }
+  }
+
+  /** A failover to a standby that has every commit, and whose log is damaged. */
+  #silently(damage: () => void): () => void {
+    return () => {
+      this.#lostLog();
+      this.#failover(true)();
+      // Without checks, the source vouches for each failover.
+      if (this.#world.scenario.setup.checks) damage();
+    };
   }
 
   #move(): void {

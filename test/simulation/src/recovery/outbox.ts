@@ -32,12 +32,42 @@ export function outboxReader(world: World): OutboxReader {
         }),
       ),
     existing: (ids) => Promise.resolve(ids.filter((id) => database.contents.table.has(id))),
-    async *scan(rows) {
-      const ids = await Promise.resolve(rows === 'filtered-out' ? [] : [...database.contents.table.keys()]);
+    ...(scenario.setup.checks && marking(world)),
+    async *scan(rows, above) {
+      const least = Number(above?.get(TABLE)?.value ?? 0);
+      world.seen.bounded += Number(least > 0);
+      const ids = await Promise.resolve(
+        rows === 'filtered-out' ? [] : idsOf(database).filter((id) => Number(id) > least),
+      );
       for (let from = 0; from < ids.length; from += PAGE) yield ids.slice(from, from + PAGE);
     },
     logEnd: () => Promise.resolve(positionOf(database.end)),
     close: () => Promise.resolve(),
+  };
+}
+
+function idsOf({ contents }: Database): string[] {
+  return [...contents.table.keys()].sort((a, b) => Number(a) - Number(b));
+}
+
+function marking({ database, clock }: World): Pick<OutboxReader, 'frontier' | 'orderValues'> {
+  return {
+    frontier: () => {
+      const id = idsOf(database).at(-1);
+      const top =
+        id === undefined ? null : ({ id, column: 'id', kind: 'counter', value: BigInt(id) } as const);
+      return Promise.resolve({
+        tables: [{ table: TABLE, top }],
+        running: [...database.open].map(({ name }) => name),
+        server: `${String(database.system)}.${String(database.timeline)}`,
+        clock: BigInt(Math.round(clock.wall)) * 1_000n,
+      });
+    },
+    orderValues: (ids) => {
+      const found = ids.filter((id) => database.contents.table.has(id));
+      const rows = new Map(found.map((id) => [id, { id: BigInt(id) }]));
+      return Promise.resolve([{ table: TABLE, columns: [{ name: 'id', isPresumed: true }], rows }]);
+    },
   };
 }
 

@@ -22,6 +22,12 @@ export type Fault = { readonly down: number } & (
       readonly kind: 'prepared failover' | 'failover' | 'restore store' | 'restore offsets' | 'purge log';
       readonly lag: number;
     }
+  /**
+   * Failovers that lose no commit, and in which the source notices nothing. After the first, the log omits the unread commits of
+   * the last `lag`. After the second, every commit has a position that is later by `commits`, or earlier.
+   */
+  | { readonly kind: 'omit commits'; readonly lag: number }
+  | { readonly kind: 'shift positions'; readonly commits: number }
 );
 
 /** A command of the operator. With `killAfter`, its process is killed after so many milliseconds. */
@@ -55,7 +61,8 @@ export type Scheduled<Step> = Step & { readonly at: number };
 export interface RecoveryScenario {
   readonly seed: number;
   readonly setup: Setup;
-  readonly commits: readonly Scheduled<{ readonly rows: readonly PlannedRow[] }>[];
+  /** With `open`, the transaction takes its ids so many milliseconds before it commits. */
+  readonly commits: readonly Scheduled<{ readonly rows: readonly PlannedRow[]; readonly open?: number }>[];
   readonly faults: readonly Scheduled<Fault>[];
   readonly commands: readonly Scheduled<Command>[];
 }
@@ -90,6 +97,11 @@ export interface Setup {
   readonly failingCalls: number;
   /** Milliseconds that a handler call takes at most. */
   readonly slowest: number;
+  /**
+   * The table can have a mark, and the server guarantees nothing about a failover. The schedule begins after rows have been
+   * delivered for long enough to give a mark.
+   */
+  readonly checks: boolean;
 }
 
 /** The values that a minimized scenario has unless its failure needs another. */
@@ -110,6 +122,7 @@ export const PLAIN_SETUP: Omit<Setup, 'log'> = {
   neighbour: false,
   failingCalls: 0,
   slowest: 2,
+  checks: false,
 };
 
 export const KEYS: readonly string[] = ['a', 'b', 'c'];
@@ -120,7 +133,12 @@ const SPAN = 4_000;
 export function recoveryScenarioOf(seed: number): RecoveryScenario {
   const random = new Random(seed ^ 0x7ec0);
   const gaps = new Random(seed ^ 0x6a95);
-  const setup = { ...drawSetup(random, gaps), overflows: new Random(seed ^ 0x0f10).chance(0.15) };
+  const checks = new Random(seed ^ 0xc4ec);
+  const setup = {
+    ...drawSetup(random, gaps),
+    overflows: new Random(seed ^ 0x0f10).chance(0.15),
+    checks: checks.chance(0.3),
+  };
   const faults = times(random.pick([0, 1, 1, 1, 2, 2, 3, 4]), () => drawFault(random, setup));
   if (setup.onGap === 'repair') faults.push(...drawLostLogs(gaps, faults));
   const commands = times(random.between(0, 4), () => ({
@@ -142,13 +160,45 @@ export function recoveryScenarioOf(seed: number): RecoveryScenario {
     }),
   }));
   const purge = drawPurge(new Random(seed ^ 0x9e26));
-  return {
+  const scenario = {
     seed,
     setup,
     commits: inOrder([...commits, ...purge.commits]),
     faults: inOrder([...faults, ...purge.faults]),
     commands: inOrder([...commands, ...purge.commands]),
   };
+  return setup.checks ? withChecks(checks, scenario) : scenario;
+}
+
+/** Adds a transaction that is open until the log is lost, and a failover that only the table can reveal. */
+function withChecks(random: Random, scenario: RecoveryScenario): RecoveryScenario {
+  const { setup, commands } = scenario;
+  const [commits, faults] = [[...scenario.commits], [...scenario.faults]];
+  // Such a failover leaves no trace without the history and the rows.
+  const isVisible =
+    setup.history &&
+    !setup.deletesRows &&
+    !commands.some(({ kind }) => kind === 'switch history') &&
+    !faults.some(({ kind }) => kind === 'reuse ids');
+  if (isVisible && random.chance(0.6)) {
+    const [at, down] = [random.between(700, SPAN), random.pick([0, 200, 600])];
+    faults.push(
+      random.chance(0.5)
+        ? { at, down, kind: 'omit commits', lag: random.pick([150, 600]) }
+        : { at, down, kind: 'shift positions', commits: random.pick([-20, -3, -1, 1, 3, 20]) },
+    );
+    const rows = (): PlannedRow[] => [{ key: random.pick(KEYS), fate: 'ok' }];
+    commits.push(...times(random.between(1, 4), () => ({ at: at - random.between(0, 600), rows: rows() })));
+  }
+  const fault = faults.findLast(({ down }) => down > 0);
+  // A key of its own, because the ids of one key must be in commit order.
+  if (fault !== undefined)
+    commits.push({
+      at: fault.at - fault.down / 2,
+      rows: [{ key: 'y', fate: 'ok' }],
+      open: random.between(500, 7_000),
+    });
+  return { ...scenario, commits: inOrder(commits), faults: inOrder(faults) };
 }
 
 /**
@@ -171,7 +221,7 @@ function drawPurge(random: Random): Pick<RecoveryScenario, 'commits' | 'faults' 
   };
 }
 
-function drawSetup(random: Random, gaps: Random): Omit<Setup, 'overflows'> {
+function drawSetup(random: Random, gaps: Random): Omit<Setup, 'overflows' | 'checks'> {
   const onGap = gaps.chance(0.35) ? 'repair' : 'stop';
   return {
     onGap,
@@ -194,7 +244,7 @@ function drawSetup(random: Random, gaps: Random): Omit<Setup, 'overflows'> {
 }
 
 function drawFault(random: Random, { sharedStore, neighbour }: Setup): Scheduled<Fault> {
-  const kind = random.weighted<Exclude<Fault['kind'], 'purge log'>>({
+  const kind = random.weighted<Exclude<Fault['kind'], 'purge log' | 'omit commits' | 'shift positions'>>({
     crash: 2,
     'prepared failover': 4,
     failover: 3,

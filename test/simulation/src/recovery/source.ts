@@ -123,8 +123,14 @@ export class RecoverySource implements Source {
       relate: relateTo,
       restart,
       undoRestart,
+      isUnproven,
     } = await this.#connect({
       undoRestart: () => Promise.resolve(void database.contents.slots.delete(pipeline)),
+      isUnproven: ({ identity }: OffsetSeed) =>
+        Promise.resolve(
+          identity['system'] === String(database.system) &&
+            identity['timeline'] !== String(database.timeline),
+        ),
       relate: (saved: OffsetSeed) => Promise.resolve(relate(database, saved)),
       restart: () =>
         Promise.resolve({
@@ -132,7 +138,8 @@ export class RecoverySource implements Source {
           watermark: positionOf(database.createSlot(pipeline)),
         }),
     });
-    return { gapOf, relate: relateTo, restart, undoRestart, lock: () => this.#lock(signal) };
+    const checks = this.#world.scenario.setup.checks && { isUnproven };
+    return { ...checks, gapOf, relate: relateTo, restart, undoRestart, lock: () => this.#lock(signal) };
   }
 
   async #lock(signal: AbortSignal): Promise<RepairLock> {

@@ -5,7 +5,7 @@ import { Random } from '@strandline/test-kit/random';
 import { Clock } from '../clock.js';
 import { exempt } from '../exemptions.js';
 import type { Client } from './client.js';
-import { Database, type Row } from './database.js';
+import { Database, type OpenTransaction, type Row } from './database.js';
 import { finish } from './ending.js';
 import { isDamaged, rowNumberOf } from './events.js';
 import { Faults } from './faults.js';
@@ -31,6 +31,8 @@ export type Outcome<T> =
 /** Milliseconds for the first start, and for a whole schedule. */
 const FIRST_START = 400;
 const LONGEST = 600_000;
+/** Milliseconds in which a table gets its first mark. */
+const MARKING = 4_500;
 
 /** All that there is in one recovery schedule. */
 export class World implements Facts {
@@ -54,6 +56,7 @@ export class World implements Facts {
     replays: 0,
     completeReplays: 0,
     pruned: 0,
+    bounded: 0,
   };
   /** Every row that has committed, by its number, and those that a failover has discarded. */
   readonly rows: Row[] = [];
@@ -168,7 +171,9 @@ export class World implements Facts {
   }
 
   say(line: () => string): void {
-    this.trace?.(`${(this.clock.now - FIRST_START).toFixed(1).padStart(8)}  ${line()}`);
+    this.trace?.(
+      `${(this.clock.now - FIRST_START - (this.scenario.setup.checks ? MARKING : 0)).toFixed(1).padStart(8)}  ${line()}`,
+    );
   }
 
   sleep(delay: number): Promise<void> {
@@ -185,6 +190,7 @@ export class World implements Facts {
 
   loggerOf({ name }: Process): Logger {
     const write = (fields: object, message: string): void => {
+      if (message.includes('those of an earlier gap')) this.faults.warnedOfEarlierGap();
       this.say(() => `${name} logs: ${message} ${JSON.stringify(fields)}`);
     };
     const log: Logger = { debug: () => undefined, info: write, warn: write, error: write, child: () => log };
@@ -267,6 +273,7 @@ export class World implements Facts {
   isComing(row: Row): boolean {
     const { database } = this;
     if (this.isInRepair && this.isInTable(row)) return true;
+    if (database.omitted.has(row)) return false;
     if (row.system !== database.system || row.point <= (database.earliest(PIPELINE) ?? Infinity))
       return false;
     const saved = this.offsets.saved(PIPELINE);
@@ -325,11 +332,22 @@ export class World implements Facts {
     this.service.resume();
     if (setup.neighbour) this.neighbour.resume();
     await this.sleep(FIRST_START);
-    this.isQuiet = false;
-    for (const { at, rows } of commits)
-      this.clock.after(at, () => {
-        this.#commit(rows);
+    const lead = setup.checks ? MARKING : 0;
+    if (setup.checks)
+      for (const at of [0, 600])
+        this.clock.after(at, () => {
+          this.#commit([{ key: 'x', fate: 'ok' }]);
+        });
+    for (const { at, rows, open } of commits) {
+      let begun: OpenTransaction | undefined;
+      if (open !== undefined)
+        this.clock.after(Math.max(0, lead + at - open), () => (begun = this.database.begin()));
+      this.clock.after(lead + at, () => {
+        this.#commit(rows, begun);
       });
+    }
+    if (lead > 0) await this.sleep(lead);
+    this.isQuiet = false;
     for (const fault of faults) this.faults.schedule(fault);
     for (const command of commands)
       this.clock.after(command.at, () => {
@@ -343,8 +361,8 @@ export class World implements Facts {
     await finish(this);
   }
 
-  #commit(planned: readonly PlannedRow[]): void {
-    const rows = this.database.commit(planned, this.clock.wall);
+  #commit(planned: readonly PlannedRow[], begun?: OpenTransaction): void {
+    const rows = this.database.commit(planned, this.clock.wall, begun);
     this.say(
       () =>
         `commits ${rows.map(({ n, id, key, fate, point }) => `row ${String(n)} (id ${id}, key ${key}, ${fate}, at ${String(point)})`).join(', ')}`,
