@@ -14,6 +14,7 @@ import { latency } from './latency.js';
 import { recovery } from './recovery.js';
 import { relayPart } from './relay-brokers.js';
 import { relayKafka } from './relay-kafka.js';
+import { repair } from './repair.js';
 import { startup } from './startup.js';
 import { takeover } from './takeover.js';
 
@@ -116,6 +117,12 @@ const PARTS = {
     commits: 'fast',
     rounds: 1,
     run: recovery,
+  },
+  repair: {
+    about: 'the time until delivery resumes after a lost log, at a hundred times the rows',
+    commits: 'fast',
+    rounds: 3,
+    run: repair,
   },
   takeover: {
     about: 'the time until a standby delivers',
