@@ -9,7 +9,7 @@ import type { DatabaseKind } from '@strandline/test-kit';
 import { mysql, postgres } from 'strandline';
 import { v7 } from 'uuid';
 import { describe, expect, it } from 'vitest';
-import { RowOrder } from '../../packages/pipeline/src/recovery/verify/safety.js';
+import { RowOrder } from '../../packages/pipeline/src/recovery/verify/row-order.js';
 
 interface Case {
   readonly columns: string;
@@ -138,7 +138,7 @@ async function check(
     const rows = events.flatMap((event) =>
       event === null ? [] : [{ id: event.id, key: event.key, type: event.type, undeliverable: null }],
     );
-    const rowOrder = new RowOrder({ outbox });
+    const rowOrder = new RowOrder({ outbox }, false);
     await rowOrder.check(rows.slice(0, 1));
     await rowOrder.check(rows.slice(1));
     return {

@@ -2,6 +2,7 @@ import type { Offset } from '@strandline/core';
 import { withConnection, type MysqlServer } from '@strandline/servers';
 import {
   readerOf,
+  TestLog,
   testDatabase,
   uniqueName,
   waitUntil,
@@ -40,6 +41,8 @@ const HANDLER = `
 export class VerifyProject implements AsyncDisposable {
   readonly folder = new CommandFolder();
   readonly name: string;
+  /** Receives the lines of the pipelines in this process, once `captureLog` was called. */
+  readonly log = new TestLog();
   #postgres: TestDatabase | null = null;
   #admin = '';
   #url = '';
@@ -149,6 +152,11 @@ export class VerifyProject implements AsyncDisposable {
     const text = readFileSync(this.folder.file(CONFIG), 'utf8');
     expect(text).toMatch(pattern);
     writeFileSync(this.folder.file(CONFIG), text.replace(pattern, replacement));
+  }
+
+  captureLog(): void {
+    Object.assign(globalThis, { [this.name]: this.log });
+    this.edit('  history:', `  log: globalThis['${this.name}'],\n  history:`);
   }
 
   fail(...ids: number[]): void {

@@ -16,6 +16,11 @@ export class TestLog {
     return this.count(words) > 0;
   }
 
+  /** The fields of the last such line. */
+  fieldsOf(words: string): object | undefined {
+    return this.lines.findLast(({ message }) => message.includes(words))?.fields;
+  }
+
   /** How often one was. */
   count(words: string): number {
     return this.lines.filter(({ message }) => message.includes(words)).length;
