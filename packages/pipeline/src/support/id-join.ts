@@ -1,5 +1,5 @@
 import { invariant } from '@strandline/core';
-import { Spool, SpoolDirectory } from './spool.js';
+import { Spool, SpoolFile } from './spool.js';
 
 /** Why a row is not missing. If several apply, the first counts. */
 export const REASONS = ['delivered', 'deadLetters', 'pending', 'preexisting'] as const;
@@ -18,14 +18,14 @@ const PARTITIONS = 256;
 const MAX_DEPTH = 3;
 
 /**
- * Finds the rows whose ids appear in no other input, by a hash join over temporary files. It needs no common sort order,
+ * Finds the rows whose ids appear in no other input, by a hash join over a temporary file. It needs no common sort order,
  * so it works for any id type and collation. Time is linear; memory is constant, except for one bit for each row.
  *
  * A line is `<tag> <id as JSON>`. The tag is a row's index, or the complement of a reason's index.
  */
 export class IdJoin {
   readonly #limits: JoinLimits;
-  readonly #directory = new SpoolDirectory();
+  readonly #file = new SpoolFile();
   readonly #partitions: readonly Spool[];
   readonly #rows: Spool;
   readonly #counts = REASONS.map(() => 0);
@@ -34,7 +34,7 @@ export class IdJoin {
   constructor(limits: JoinLimits = LIMITS) {
     this.#limits = limits;
     this.#partitions = this.#newPartitions();
-    this.#rows = new Spool(this.#directory, limits.buffer * 64);
+    this.#rows = new Spool(this.#file, limits.buffer * 64);
   }
 
   get rows(): number {
@@ -84,22 +84,22 @@ export class IdJoin {
   }
 
   close(): Promise<void> {
-    return this.#directory.remove();
+    return this.#file.close();
   }
 
   async #join(partition: Spool, depth: number, signal: AbortSignal): Promise<void> {
     signal.throwIfAborted();
     if (partition.count <= this.#limits.lines || depth === MAX_DEPTH) return this.#joinInMemory(partition);
+    const { length } = this.#file;
     const subpartitions = this.#newPartitions();
     for await (const lines of partition.read()) {
       for (const line of lines)
         partitionOf(subpartitions, line.slice(line.indexOf(' ') + 1), depth).push(line);
       await spill(subpartitions);
     }
-    for (const subpartition of subpartitions) {
-      await this.#join(subpartition, depth + 1, signal);
-      await subpartition.discard();
-    }
+    for (const subpartition of subpartitions) await this.#join(subpartition, depth + 1, signal);
+    // Nothing else was written meanwhile, so the next partition can use the same space.
+    this.#file.length = length;
   }
 
   async #joinInMemory(partition: Spool): Promise<void> {
@@ -117,7 +117,7 @@ export class IdJoin {
   }
 
   #newPartitions(): Spool[] {
-    return Array.from({ length: PARTITIONS }, () => new Spool(this.#directory, this.#limits.buffer));
+    return Array.from({ length: PARTITIONS }, () => new Spool(this.#file, this.#limits.buffer));
   }
 }
 

@@ -12,7 +12,8 @@ afterEach(() => {
 
 test.each([
   ['in memory', undefined],
-  ['over files and several levels of partitions', { lines: 70, buffer: 400 }],
+  ['over a file and several levels of partitions', { lines: 70, buffer: 400 }],
+  ['with subpartitions that reuse their space in the file', { lines: 90, buffer: 0 }],
 ])('unmatched rows are found in their order, %s', async (_, limits) => {
   const directory = mkdtempSync(path.join(tmpdir(), 'id-join-'));
   onTestFinished(() => {
@@ -39,9 +40,9 @@ test.each([
   const unmatched: string[] = [];
   for await (const page of join.unmatched(128)) unmatched.push(...page);
   expect(unmatched).toEqual(having(4, 5, 6));
-  expect(readdirSync(directory)).toHaveLength(limits === undefined ? 0 : 1);
-  await join.close();
+  // Before the join is closed, so a process that is killed leaves nothing either.
   expect(readdirSync(directory)).toEqual([]);
+  await join.close();
 });
 
 test('a temporary directory that cannot be written is a clear error', async () => {
