@@ -1,4 +1,4 @@
-import { databaseKinds } from '@strandline/test-kit';
+import { databaseKinds, waitUntil } from '@strandline/test-kit';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
@@ -49,7 +49,10 @@ describe.each(releases('yaml'))('release %s', (release) => {
     test('pruning deletes the rows that its history remembers, and no others', async () => {
       const golden = await restored(kind, replaying);
       await using pipeline = golden.define();
+      const loose = 'select 1 from strandline_history_ids where pending = 0';
+      expect(await golden.db.run(loose)).not.toEqual([]);
       await pipeline.start();
+      await waitUntil('its remembered ids are packed', async () => (await golden.db.run(loose)).length === 0);
       await pipeline.prune({ keep: 0, patience: 60_000 });
       const rows = await golden.db.run('select id from outbox order by id');
       expect(rows.map(({ id }) => Number(id))).toEqual([1, 4, 5, 6, 7, 8, 9, 10]);

@@ -206,4 +206,6 @@ export interface HistoryStore {
   ): Promise<readonly Event[]>;
   /** Deletes remembered ids, once their rows are gone. */
   forget(fence: HistoryFence, ids: readonly string[]): Promise<'stored' | 'fenced'>;
+  /** Converts a small part of what an earlier release stored, which changes no answer. False if nothing was left, or if fenced. */
+  compact?(fence: HistoryFence): Promise<boolean>;
 }

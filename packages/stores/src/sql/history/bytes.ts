@@ -4,6 +4,11 @@ const UUID = /^[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}$/;
 /** A `binary(16)` value as MySQL prints it. */
 const BINARY = /^0x[0-9a-f]{32}$/;
 
+/** Whether `identifier` stores the text in 16 bytes. */
+export function isCompact(text: string): boolean {
+  return UUID.test(text) || BINARY.test(text);
+}
+
 /** Appends numbers and texts to a buffer that grows. */
 export class ByteWriter {
   length = 0;

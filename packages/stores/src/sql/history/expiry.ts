@@ -1,11 +1,11 @@
 import type { HistorySegment, HistoryStore } from '@strandline/core';
-import { chunksOf } from '../database/chunks.js';
 import { toStored } from '../database/text.js';
 import { unmarkDiscarded } from './discarded.js';
 import { justAfter } from './entry-codec.js';
 import { cutoffOf } from './holds.js';
-import { ID_CHUNK, IdMarks, idsOf, type IdMark } from './id-marks.js';
+import { idsOf } from './id-marks.js';
 import { entriesIn } from './read.js';
+import { RememberedIds } from './remembered-ids.js';
 import type { Scope } from './scope.js';
 import { findSegments } from './segments.js';
 import { deleteExpiredSpans } from './spans.js';
@@ -14,11 +14,9 @@ import { deleteExpiredSpans } from './spans.js';
 export async function expiredSegment(scope: Scope): ReturnType<HistoryStore['expired']> {
   const [first] = await findSegments(scope, 'id > 0 order by id limit 1', []);
   if (first === undefined || first.writtenAt >= (await cutoffOf(scope))) return null;
-  const checksums: IdMark[] = [...(await entriesIn(scope, [first], undefined, false))];
-  const ids = idsOf(checksums);
-  const remembered = new IdMarks(scope, 'remembered');
-  for (const chunk of chunksOf(ids, ID_CHUNK)) checksums.push(...(await remembered.among(chunk)));
-  return { ...first, ids, checksums };
+  const entries = await entriesIn(scope, [first], undefined, false);
+  const ids = idsOf(entries);
+  return { ...first, ids, checksums: [...entries, ...(await new RememberedIds(scope).among(ids))] };
 }
 
 export async function expire(
@@ -31,10 +29,9 @@ export async function expire(
   const [current] = await findSegments(scope, 'id = ?', [segment.id]);
   if (current?.last !== segment.last) return;
   const entries = await entriesIn(scope, [current], undefined, false);
-  const remembered = new IdMarks(scope, 'remembered');
   // Segments expire in order, so of the entries with one id the latest supplies the checksum.
-  await remembered.remove(remember);
-  await remembered.add(remember, new Map(entries.map(({ id, checksum }) => [id, checksum])));
+  const checksums = new Map(entries.map(({ id, checksum }) => [id, checksum]));
+  await new RememberedIds(scope).add(remember.map((id) => ({ id, checksum: checksums.get(id) ?? null })));
   // A row that still exists can be replayed from the table, so it keeps its mark until its id is forgotten.
   const kept = new Set(remember);
   await unmarkDiscarded(

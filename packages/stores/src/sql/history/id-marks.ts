@@ -13,16 +13,18 @@ export interface IdMark {
   readonly checksum: number | null;
 }
 
-/** The values of the column `pending`. Earlier releases read only the first two. */
-const KINDS = { remembered: 0, pending: 1, discarded: 2 } as const;
+export const ID_COLUMNS = ['pipeline', 'pending', 'id_hash', 'event_id'];
 
-/** A set of one pipeline's event ids: pending, remembered after their entries expired, or discarded by an operator. */
+/** The values of the column `pending`. Version 0.2.0 reads only the first two. A page has many ids: see `RememberedIds`. */
+export const KINDS = { remembered: 0, pending: 1, discarded: 2, page: 3 } as const;
+
+/** A set of one pipeline's event ids, with a row for each: pending, discarded by an operator, or remembered by an earlier release. */
 export class IdMarks {
   readonly #scope: Scope;
   /** The values of `pipeline` and `pending`. */
   readonly #set: readonly [number, number];
 
-  constructor(scope: Scope, kind: keyof typeof KINDS) {
+  constructor(scope: Scope, kind: Exclude<keyof typeof KINDS, 'page'>) {
     this.#scope = scope;
     this.#set = [scope.pipeline, KINDS[kind]];
   }
@@ -39,8 +41,7 @@ export class IdMarks {
         if (checksum !== undefined) out.uint32(checksum);
         return [...this.#set, wideHash(id), out.bytes.subarray(from)];
       });
-      const columns = ['pipeline', 'pending', 'id_hash', 'event_id'];
-      await session.run(namespace.dialect.insertNew(table, columns, chunk.length), values);
+      await session.run(namespace.dialect.insertNew(table, ID_COLUMNS, chunk.length), values);
     }
   }
 
@@ -52,9 +53,17 @@ export class IdMarks {
       ]);
   }
 
-  /** Returns the marks of the ids that are in the set. Takes at most `ID_CHUNK` ids. */
-  among(ids: readonly string[]): Promise<IdMark[]> {
-    return this.#select(`id_hash in (${marks(ids.length)})`, ids.map(wideHash));
+  /** Returns the marks of the ids that are in the set. */
+  async among(ids: readonly string[]): Promise<IdMark[]> {
+    const found: IdMark[] = [];
+    for (const chunk of chunksOf(ids, ID_CHUNK))
+      found.push(...(await this.#select(`id_hash in (${marks(chunk.length)})`, chunk.map(wideHash))));
+    return found;
+  }
+
+  /** Most sets are empty, and one read is cheaper than seeking thousands of ids that are not there. */
+  async isEmpty(): Promise<boolean> {
+    return (await this.page(null, 1)).length === 0;
   }
 
   page(after: string | null, limit: number): Promise<IdMark[]> {

@@ -12,6 +12,7 @@ import { integerOf } from '../database/row.js';
 import { readChecksum, readEntry, readId } from './entry-codec.js';
 import { cutoffOf } from './holds.js';
 import { ID_CHUNK, IdMarks } from './id-marks.js';
+import { RememberedIds } from './remembered-ids.js';
 import type { Scope } from './scope.js';
 import { lastSkipped, nextSegment, segmentsById, type Segment } from './segments.js';
 
@@ -112,7 +113,7 @@ export async function lookUp(
       }));
     }
     // Read after the entries, because expiry moves ids from the entries to the marks.
-    for (const { id, checksum } of await new IdMarks(scope, 'remembered').among(chunk))
+    for (const { id, checksum } of await new RememberedIds(scope).among(chunk))
       note(id, (known) => (withEntries ? { ...known, expiredChecksum: checksum } : known));
     for (const { id } of await new IdMarks(scope, 'pending').among(chunk))
       note(id, (known) => ({ ...known, pending: true }));

@@ -8,6 +8,12 @@ export const IDS = 'history_ids';
 export const HOLDS = 'history_holds';
 export const OWNERS = 'history_owners';
 
+/**
+ * The version of a pipeline's history from its first page of remembered ids. The tables stay as they are, because the MySQL user of
+ * an earlier `init` can neither alter them nor create others. Until then the version is 1, and earlier releases can still use them.
+ */
+export const PACKED_VERSION = 2;
+
 const ofOwner = (namespace: Namespace): string =>
   `pipeline = (select id from ${tableName(namespace, OWNERS)} where pipeline_hash = ?)`;
 
@@ -28,7 +34,10 @@ export const HISTORY_GROUP: FeatureGroup = {
     { name: HOLDS, ofPipeline: ofOwner },
     { name: OWNERS },
   ],
-  migrations: (namespace) => [createTables(HISTORY_GROUP, namespace, ddlOf(namespace))],
+  migrations: (namespace) => [
+    createTables(HISTORY_GROUP, namespace, ddlOf(namespace)),
+    { version: PACKED_VERSION, description: 'pack the remembered ids', pending: () => [] },
+  ],
 };
 
 /** Columns, and secondary indexes by name. */

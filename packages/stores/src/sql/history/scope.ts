@@ -5,7 +5,7 @@ import { LettersError } from '../database/errors.js';
 import { integerOf } from '../database/row.js';
 import { tableName, type Namespace } from '../database/table-group.js';
 import { hashOf } from '../database/text.js';
-import { ENTRIES, HOLDS, IDS, OWNERS, SEGMENTS, SPANS } from './schema.js';
+import { ENTRIES, HOLDS, IDS, OWNERS, PACKED_VERSION, SEGMENTS, SPANS } from './schema.js';
 
 /** One pipeline's history, and the session through which to reach it. */
 export class Scope implements HistorySettings {
@@ -13,6 +13,7 @@ export class Scope implements HistorySettings {
   readonly namespace: Namespace;
   /** The id of its row in the owners table. */
   readonly pipeline: number;
+  readonly version: number;
   readonly epoch: number;
   readonly revision: number;
   /** Differs after a failover of the database. */
@@ -44,14 +45,19 @@ export class Scope implements HistorySettings {
 
   private constructor(session: SqlSession, namespace: Namespace, row: Row) {
     const version = integerOf(row, 'version');
-    if (version !== 1) {
+    if (version > PACKED_VERSION) {
       const what = `the history at ${namespace.name}`;
-      const problem = newerFormatProblem(what, `version ${String(version)}`, 'version 1');
+      const problem = newerFormatProblem(
+        what,
+        `version ${String(version)}`,
+        `version ${String(PACKED_VERSION)}`,
+      );
       throw new LettersError('LETTERS_SCHEMA', problem, NEWER_FORMAT_REMEDY);
     }
     this.session = session;
     this.namespace = namespace;
     this.pipeline = integerOf(row, 'id');
+    this.version = version;
     this.epoch = integerOf(row, 'epoch');
     this.revision = integerOf(row, 'revision');
     this.server = String(row['server']);

@@ -21,6 +21,7 @@ import { expire, expiredSegment } from './expiry.js';
 import { saveHold } from './holds.js';
 import { IdMarks, idsOf, type IdMark } from './id-marks.js';
 import { idsIn, lookUp, newestOfKey, readSpan } from './read.js';
+import { RememberedIds } from './remembered-ids.js';
 import { OWNERS } from './schema.js';
 import { Scope } from './scope.js';
 import { nextSegment } from './segments.js';
@@ -124,7 +125,7 @@ export class SqlHistory implements HistoryStore {
         yield (await idsIn(scope, segment.id)).filter(isSettled);
     }
     // Read last, because expiry moves ids from the entries to the marks.
-    for await (const page of new IdMarks(scope, 'remembered').pages()) yield idsOf(page).filter(isSettled);
+    for await (const page of new RememberedIds(scope).all()) yield idsOf(page).filter(isSettled);
   }
 
   async pendingIds(pipeline: string): Promise<readonly string[]> {
@@ -159,18 +160,25 @@ export class SqlHistory implements HistoryStore {
 
   async remembered(pipeline: string, after: string | null, limit: number): Promise<readonly string[]> {
     const scope = await this.#scope(pipeline);
-    return scope === null ? [] : idsOf(await new IdMarks(scope, 'remembered').page(after, limit));
+    return scope === null ? [] : new RememberedIds(scope).after(after, limit);
   }
 
   async *rememberedChecksums(pipeline: string): AsyncGenerator<readonly IdMark[]> {
     const scope = await this.#scope(pipeline);
-    if (scope !== null) yield* new IdMarks(scope, 'remembered').pages();
+    if (scope !== null) yield* new RememberedIds(scope).all();
   }
 
   forget(fence: HistoryFence, ids: readonly string[]): Promise<'stored' | 'fenced'> {
     return this.#change(fence, async (scope) => {
-      await new IdMarks(scope, 'remembered').remove(ids);
+      await new RememberedIds(scope).remove(ids);
       await unmarkDiscarded(scope, ids);
+    });
+  }
+
+  compact(fence: HistoryFence): Promise<boolean> {
+    return this.#writer.run(async (session) => {
+      const scope = await this.#lock(session, fence);
+      return scope !== 'fenced' && new RememberedIds(scope).pack();
     });
   }
 
