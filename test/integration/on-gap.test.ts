@@ -69,6 +69,38 @@ describe.each(sourceKinds)('on %s', (kind) => {
       expect(app.handled(`k${String(key)}`).map(Number)).toEqual(range(1, 18).filter((id) => id % 3 === key));
     expect(await app.verify()).toMatchObject({ verdict: 'complete' });
   });
+
+  test.each(['held', 'parked'])(
+    'a %s key with more waiting rows than the window stops neither other keys nor the offset',
+    async (state) => {
+      await using app = await VerifyProject.create(kind, servers);
+      await init(app);
+      app.edit('  history:', '  window: { events: 200 },\n  history:');
+      await app.deliver([1]);
+      const first = await app.start();
+      if (state === 'held') await first.control.hold('waits');
+      else app.fail(2);
+      await app.insert(range(2, 1_000), 'waits');
+      await app.insert([1_001]);
+      await app.untilHandled(1_001);
+      await app.stop();
+      await app.insert(range(1_002, 2_000), 'waits');
+      await app.insert([2_001]);
+      await app.loseLog();
+
+      const pipeline = await app.start();
+      // More than the history queues, so they arrive only if the offset is saved.
+      await app.insert(range(2_002, 3_000));
+      await app.untilHandled(...range(2_001, 3_000));
+      expect(app.handled('waits')).toEqual([]);
+
+      app.fail();
+      await (state === 'held' ? pipeline.control.release('waits') : pipeline.retryAll());
+      await app.untilHandled(2_000);
+      expect(app.handled('waits').map(Number)).toEqual([...range(2, 1_000), ...range(1_002, 2_000)]);
+      expect(await app.verify()).toMatchObject({ verdict: 'complete' });
+    },
+  );
 });
 
 describe('the rows of a waiting key that other keys have overtaken', () => {

@@ -16,6 +16,8 @@ import type { Transactions } from '../database/transactions.js';
 /** Ids are bigints. */
 const ID = /^\d{1,18}$/;
 
+const STATES = ['waiting', 'handled', 'skipped', 'discarded'] as const;
+
 /** The operators' client. It takes the same locks in the same order as the owner, and is not fenced. */
 export class SqlDeadLetterAdmin implements DeadLetterStoreClient {
   readonly overview: SqlLetterOverview;
@@ -37,12 +39,23 @@ export class SqlDeadLetterAdmin implements DeadLetterStoreClient {
   ): Promise<readonly DeadLetter[]> {
     const { letters, owners, dialect } = this.#tables;
     const conditions = conditionsOf(pipeline, filter, dialect);
+    // The index is in the order of ids only within a state. Across states, a server whose statistics predate a burst of dead
+    // letters sorts all of them for each page.
+    const branches =
+      conditions.sql === ''
+        ? STATES.map((state) => conditionsOf(pipeline, { state }, dialect))
+        : [conditions];
+    const selects = branches.map(
+      ({ sql }) => `(select l.id, l.bytes from ${letters} l
+        where l.pipeline = (select id from ${owners} where pipeline_hash = ?) and l.id > ?${sql} order by l.id limit ?)`,
+    );
     await checkVersion(this.#transactions, this.#tables);
     return readPage(this.#transactions, this.#tables, {
-      sql: `select l.id, l.bytes from ${letters} l
-        where l.pipeline = (select id from ${owners} where pipeline_hash = ?) and l.id > ?${conditions.sql}
-        order by l.id limit ?`,
-      values: [hashOf(pipeline), after ?? '0', ...conditions.values, limit],
+      sql: `select id, bytes from (${selects.join(' union all ')}) found order by id limit ?`,
+      values: [
+        ...branches.flatMap(({ values }) => [hashOf(pipeline), after ?? '0', ...values, limit]),
+        limit,
+      ],
     });
   }
 

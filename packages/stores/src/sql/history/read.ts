@@ -93,9 +93,11 @@ export async function lookUp(
   const cutoff = await cutoffOf(scope);
   for (const chunk of chunksOf(ids, ID_CHUNK)) {
     const wanted = new Set(chunk);
+    // Until it has statistics, Postgres scans the whole table for a long list. It cannot see the length of a subquery's.
+    const list = marks(chunk.length);
     const { rows } = await scope.session.run(
       `select segment, data, case when content is null then 1 else 0 end as bare from ${scope.entries}
-        where id_hash in (${marks(chunk.length)})`,
+        where id_hash ${scope.isMysql ? `in (${list})` : `= any (array(select unnest(array[${list}]::int[])))`}`,
       chunk.map((id) => scope.hash(id)),
     );
     const segments = await segmentsById(scope, [...new Set(rows.map((row) => integerOf(row, 'segment')))]);
