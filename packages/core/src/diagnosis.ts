@@ -18,6 +18,8 @@ export interface DiagnosisRequest extends Pick<LogReaderRequest, 'pipeline' | 's
   readonly repairsGaps?: boolean | undefined;
   /** Whether the pipeline queries the outbox beside the stream: it has a history, for replay and verify, or it prunes. */
   readonly readsTable?: boolean | undefined;
+  /** Whether the pipeline has the option `prune`. */
+  readonly prunes?: boolean | undefined;
 }
 
 /** The pipeline's part in a dry run of a start. `load` and `hasRun` are those of `OpenRequest`. */

@@ -163,6 +163,8 @@ function facts({ facts = {}, server, settings, table, slot, options }: Changes):
         exists: true,
         mayUseSchema: true,
         maySelect: true,
+        mayDelete: false,
+        skipsDeletes: false,
         isRestricted: false,
         isOwnedByGrantee: true,
         mayGrantUsage: true,

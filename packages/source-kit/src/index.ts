@@ -8,6 +8,7 @@ export {
   type StartOutcome,
   type StartRequest,
 } from './diagnose/dry-start.js';
+export { GROWTH_WHY, growthVerdict } from './diagnose/growth.js';
 export { isDocument, scalarText, Unreadable } from './mapping/document-value.js';
 export { DocumentCursor, isJsonDocument, NoDocument, openDocument, utf8Text } from './mapping/document.js';
 export { ColumnReader, uuidDigits, type FieldValue } from './mapping/field-reader.js';

@@ -190,10 +190,25 @@ export async function listNames(sql: MysqlClient, schema: string, limit: number)
   return (await queryRows(sql, query, [schema, limit])).map(({ name }) => ({ schema, name: name ?? '' }));
 }
 
+/** MySQL otherwise answers from statistics that may be a day old. MariaDB skips this comment. */
+const FRESH_STATISTICS = '/*!80003 set session information_schema_stats_expiry = 0 */';
+
+/** The server's estimates. The bytes include indexes. */
+export async function readSizes(
+  sql: MysqlClient,
+  tables: readonly QualifiedName[],
+): Promise<{ readonly rows: number; readonly bytes: number }[]> {
+  await sql.run(FRESH_STATISTICS);
+  const select = 'table_rows as estimate, data_length + index_length as bytes from information_schema.tables';
+  return (await queryEach(sql, select, tables)).map(([row]) => ({
+    rows: Number(row?.['estimate'] ?? 0),
+    bytes: Number(row?.['bytes'] ?? 0),
+  }));
+}
+
 /** The next value of the table's auto-increment column. */
 export async function readAutoIncrement(sql: MysqlClient, table: QualifiedName): Promise<bigint> {
-  // MySQL otherwise answers from statistics that may be a day old. MariaDB skips this comment.
-  await sql.run('/*!80003 set session information_schema_stats_expiry = 0 */');
+  await sql.run(FRESH_STATISTICS);
   const [rows] = await queryEach(sql, 'auto_increment as next from information_schema.tables', [table]);
   return BigInt(rows?.[0]?.['next'] ?? 1);
 }

@@ -9,7 +9,13 @@ import {
   type Finding,
   type Verdict,
 } from '@strandline/core';
-import { DIAGNOSTIC_TIMEOUT, listTables, type DiagnosticQueries } from '@strandline/source-kit';
+import {
+  DIAGNOSTIC_TIMEOUT,
+  GROWTH_WHY,
+  growthVerdict,
+  listTables,
+  type DiagnosticQueries,
+} from '@strandline/source-kit';
 import {
   backquoteTable,
   errnoOf,
@@ -18,6 +24,8 @@ import {
   quoteTable,
   type MysqlClient,
 } from '@strandline/sql';
+import { readSizes } from '../catalog/definitions.js';
+import { hasDeletes } from '../catalog/deletions.js';
 import { findHiddenTables } from '../catalog/hidden-tables.js';
 import { isDropped } from '../catalog/outboxes.js';
 import { anchorOf, tablesOf, type SourceTables } from '../catalog/source-tables.js';
@@ -34,7 +42,7 @@ import { columnsProblem, type MysqlFacts } from './facts.js';
 
 const ER_DBACCESS_DENIED_ERROR = 1044;
 
-interface Attempts extends Pick<DiagnosisRequest, 'pipeline' | 'readsTable'> {
+interface Attempts extends Pick<DiagnosisRequest, 'pipeline' | 'readsTable' | 'prunes'> {
   readonly sql: MysqlClient;
   readonly connector: Connector;
   readonly config: MysqlConfig;
@@ -84,6 +92,7 @@ export async function attempt(request: Attempts, queries: DiagnosticQueries): Pr
       isDue: hasTables && takesSnapshot && facts.server.flavour !== 'mariadb',
       run: () => lockVerdict(request, mapped),
     },
+    { check: 'mysql-outbox-growth', why: GROWTH_WHY, isDue: hasTables, run: () => growthOf(request, mapped) },
   ]);
 }
 
@@ -162,6 +171,28 @@ async function lockVerdict(
     `${server.user} may not lock the tables of ${listTables(denied)}`,
     asGrantor(targets.map((target) => `grant lock tables on ${target} to ${server.user};`).join(' ')),
   );
+}
+
+async function growthOf(
+  { sql, facts, prunes = false }: Attempts,
+  mapped: readonly MappedTable[],
+): Promise<Verdict> {
+  const tables = mapped.map(({ table }) => table);
+  const sizes = await readSizes(sql, tables);
+  const grants = tables
+    .filter((table) => !answerOf(facts.grants).has('DELETE', table))
+    .map((table) => `grant delete on ${backquoteTable(table)} to ${facts.server.user};`);
+  // The search for deletions is too slow to make for each of many tables.
+  const most = sizes.reduce((rows, size) => Math.max(rows, size.rows), 0);
+  const largest = tables[sizes.findIndex(({ rows }) => rows === most)];
+  return growthVerdict({
+    names: labelsOf(mapped),
+    rows: sizes.reduce((sum, { rows }) => sum + rows, 0),
+    bytes: sizes.reduce((sum, { bytes }) => sum + bytes, 0),
+    prunes,
+    grants: grants.length === 0 ? '' : asGrantor(grants.join(' ')),
+    hasDeletes: async () => largest !== undefined && hasDeletes(sql, largest),
+  });
 }
 
 /** Null for an error that the dry run of a start has already reported. */

@@ -35,7 +35,10 @@ import {
   type ServerState,
 } from './facts.js';
 
-export interface Diagnosis extends Pick<DiagnosisRequest, 'pipeline' | 'offset' | 'lag' | 'readsTable'> {
+export interface Diagnosis extends Pick<
+  DiagnosisRequest,
+  'pipeline' | 'offset' | 'lag' | 'readsTable' | 'prunes'
+> {
   readonly config: MysqlConfig;
   readonly connector: Connector;
 }

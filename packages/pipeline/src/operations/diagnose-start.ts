@@ -65,8 +65,9 @@ export async function diagnoseSource(
           (offset) => (offset === null && config.startFrom !== undefined ? unknown : { offset, start }),
           () => unknown,
         );
-  const readsTable = config.history !== undefined || config.prune !== undefined;
-  return (await source.diagnose?.({ ...request, ...resumption, repairsGaps, readsTable })) ?? [];
+  const prunes = config.prune !== undefined;
+  const readsTable = config.history !== undefined || prunes;
+  return (await source.diagnose?.({ ...request, ...resumption, repairsGaps, readsTable, prunes })) ?? [];
 }
 
 /** The checks that a start makes of the offset store and the SQL store. */

@@ -91,8 +91,11 @@ export interface TablePrivileges {
   readonly exists: boolean;
   readonly mayUseSchema: boolean;
   readonly maySelect: boolean;
+  readonly mayDelete: boolean;
   /** Row-level security can hide rows from the grantee. */
   readonly hidesRows: boolean;
+  /** It can also keep the grantee from deleting rows. */
+  readonly skipsDeletes: boolean;
   /** A restrictive policy applies to the grantee. */
   readonly isRestricted: boolean;
   /** The grantee has the privileges of the table's owner. */
@@ -118,6 +121,8 @@ export function readTablePrivileges(
     `select t.schema, t.name, c.oid is not null as exists,
        has_schema_privilege(grantee, n.oid, 'usage') is true as "mayUseSchema",
        has_table_privilege(grantee, c.oid, 'select') is true as "maySelect",
+       has_table_privilege(grantee, c.oid, 'delete') is true as "mayDelete",
+       (${hidesRows()} or ${hidesRows('d')}) is true as "skipsDeletes",
        ${hidesRows()} is true as "hidesRows", ${isRestricted()} as "isRestricted",
        pg_has_role(g.oid, c.relowner, 'usage') is true as "isOwnedByGrantee",
        has_schema_privilege(n.oid, 'usage with grant option') is true as "mayGrantUsage",

@@ -89,6 +89,11 @@ export function readPolicyStatement(table: QualifiedTable, role: string): string
   return `create policy ${quoteName(`${role.slice(0, 53)}_reads_all`)} on ${quoteTable(table)} for select to ${quoteName(role)} using (true);`;
 }
 
+/** Lets one role, which can read every row of a table, delete them too. */
+export function deletePolicyStatement(table: QualifiedTable, role: string): string {
+  return `create policy ${quoteName(`${role.slice(0, 53)}_prunes`)} on ${quoteTable(table)} for delete to ${quoteName(role)} using (true);`;
+}
+
 export function bypassStatement(role: string): string {
   return `alter role ${quoteName(role)} bypassrls;`;
 }

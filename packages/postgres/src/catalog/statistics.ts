@@ -1,3 +1,4 @@
+import type { QualifiedTable } from '@strandline/source-kit';
 import type pg from 'pg';
 import { selectRows } from './query.js';
 import { LEAVES } from './table.js';
@@ -24,6 +25,40 @@ export async function readStatistics(
 ): Promise<ReadonlyMap<number, TableStatistics>> {
   const rows = await selectRows<TableStatistics & { oid: number }>(sql, STATISTICS, [oids]);
   return new Map(rows.map(({ oid, ...statistics }) => [oid, statistics]));
+}
+
+/** A table that stores rows of an outbox: the outbox itself, or one of its partitions. */
+export interface Leaf extends QualifiedTable {
+  /** An estimate. */
+  readonly rows: number;
+  /** With its indexes. */
+  readonly bytes: number;
+  /** Rows written since the statistics were reset. */
+  readonly inserted: number;
+  readonly deleted: number;
+  /** The first column of each B-tree index that has all rows. */
+  readonly indexed: readonly string[];
+}
+
+const LEAF_STATISTICS = `
+  select s.schemaname as schema, s.relname as name,
+    greatest(s.n_live_tup, case when s.n_tup_del = 0 then leaf.reltuples::int8 end) as rows,
+    coalesce(pg_total_relation_size(leaf.oid), 0) as bytes, s.n_tup_ins as inserted, s.n_tup_del as deleted,
+    array(select a.attname from pg_index i join pg_attribute a on a.attrelid = i.indrelid and a.attnum = i.indkey[0]
+      join pg_class x on x.oid = i.indexrelid join pg_am m on m.oid = x.relam
+      where i.indrelid = leaf.oid and m.amname = 'btree' and i.indisvalid and i.indpred is null) as indexed
+  from unnest($1::text[], $2::text[]) t (schema, name) join pg_namespace n on n.nspname = t.schema::name
+    join pg_class c on c.relnamespace = n.oid and c.relname = t.name::name
+    cross join unnest(array${LEAVES}) stored (oid) join pg_class leaf on leaf.oid = stored.oid
+    join pg_stat_user_tables s on s.relid = leaf.oid
+  order by 1, 2`;
+
+/** A table that does not exist has none. */
+export function readLeaves(sql: pg.Client, tables: readonly QualifiedTable[]): Promise<Leaf[]> {
+  return selectRows(sql, LEAF_STATISTICS, [
+    tables.map(({ schema }) => schema),
+    tables.map(({ name }) => name),
+  ]);
 }
 
 /** The vacuum statistics of a table, summed over its partitions. */

@@ -10,6 +10,7 @@ import { withSession } from '../connection/connection.js';
 import { collectFacts, explainFailure } from './collect-facts.js';
 import type { PostgresFacts } from './facts.js';
 import { FAILOVER_CHECKS } from './failover.js';
+import { diagnoseGrowth } from './growth.js';
 import { attemptLog } from './log-attempts.js';
 import { diagnoseOutboxes } from './outboxes.js';
 import { PUBLICATION_CHECKS } from './publication.js';
@@ -50,6 +51,7 @@ export async function diagnose(
         ...outboxes,
         ...(await attemptLog(sql, request, { ...asked, facts }, queries)),
         ...(await attemptReads(sql, request, { ...asked, facts }, queries)),
+        ...(await diagnoseGrowth(sql, { ...asked, facts }, queries)),
       ];
     });
   } catch (error) {
