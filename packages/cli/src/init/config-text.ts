@@ -7,6 +7,7 @@ import {
 } from '@strandline/source-kit/setup';
 import type { KeyChoice } from './guess/key.js';
 import type { GapChoice } from './guess/on-gap.js';
+import { DEFAULT_KEEP } from './options.js';
 import { BROKERS, type RelayChoice } from './relay.js';
 
 export type OffsetsChoice = { readonly redis: string } | { readonly directory: string };
@@ -23,6 +24,8 @@ export interface ConfigRequest {
   /** The application deletes outbox rows, so the history has to keep their payloads. */
   readonly deletesRows?: boolean;
   readonly onGap?: GapChoice;
+  /** The column by which `prune` could tell the age of a row, for the comment that offers it. */
+  readonly createdAt?: string | null;
 }
 
 /** The text of `strandline.config.ts`. It holds no secret: those are read from the environment. */
@@ -57,7 +60,7 @@ ${startLines(request)}
   }),
 
 ${offsetsLines(request.offsets)}
-${[letterLines(request, source), ...gapLines(request)].join('\n')}
+${[letterLines(request, source), pruneLines(request), ...gapLines(request)].join('\n')}
   // After this many milliseconds ctx.signal aborts, and the call no longer counts against the concurrency limit.
   handlerTimeout: 60_000,
 ${relay === null ? handleLines(request.webhook) : relayLines(relay)}
@@ -142,6 +145,16 @@ function letterLines({ choice, deletesRows = false }: ConfigRequest, source: 'po
   // Records each event in that database for 7 days, for replay and verify: at most 200 bytes an event, plus any payloads.
   // Without payloads a replay reads the outbox rows, so set payloads: true if rows are deleted or updated sooner.
   history: { retention: 7 * 24 * 3_600_000, payloads: ${String(deletesRows)} },`;
+}
+
+function pruneLines({ choice: { prune }, createdAt }: ConfigRequest): string {
+  const option = (keep: string, column: string): string =>
+    `prune: { keep: ${text(keep)}, createdAt: ${text(column)} },`;
+  if (prune !== undefined)
+    return `  // Deletes an outbox row once it is this old, every pipeline has settled it, and no replay needs it.
+  ${option(prune.keep, prune.createdAt)}`;
+  return `  // The pipeline deletes no outbox rows. This deletes old ones that are settled; init --prune sets up its grant and index.
+  // ${option(DEFAULT_KEEP, createdAt ?? '<column with the creation time>')}`;
 }
 
 function gapLines({ onGap }: ConfigRequest): string[] {

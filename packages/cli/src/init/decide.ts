@@ -8,6 +8,7 @@ import {
 } from '@strandline/source-kit/setup';
 import type { OffsetsChoice } from './config-text.js';
 import { checkSameColumns, decideMapping, mappedColumns, type DecidedMapping } from './decide-mapping.js';
+import { decidePrune } from './decide-prune.js';
 import { decideStart } from './decide-start.js';
 import { OUTBOX_MAPPING, decideTable } from './decide-table.js';
 import { readAsOutbox, type Candidate } from './guess/guess.js';
@@ -71,6 +72,7 @@ export async function decide(
   const webhook = handler === 'webhook' ? await decideWebhook(options, asker) : null;
   const pipeline =
     options.name ?? (await asker?.text('Pipeline name', { initial: proposed, check: checkName })) ?? proposed;
+  const prune = await decidePrune(options, tables, asker);
   return {
     offsets,
     webhook,
@@ -86,6 +88,7 @@ export async function decide(
       ...start,
       role: options.role,
       deadLetters: options.deadLetters,
+      prune,
     },
     key,
     candidate: candidate && { ...candidate, unneeded: unusedColumns(candidate, mapping, start) },

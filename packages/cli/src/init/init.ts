@@ -16,6 +16,7 @@ import { json } from '../output/text.js';
 import { askTarget } from './ask-target.js';
 import { configText } from './config-text.js';
 import { parseTarget } from './connection-url.js';
+import { creationColumn } from './decide-prune.js';
 import { decide, type Decision } from './decide.js';
 import { valueIn } from './env-text.js';
 import { outboxesAmong, withSamples } from './guess/guess.js';
@@ -217,6 +218,7 @@ function reportOf({ options, connection, survey, decision, steps }: Planned): In
     key,
     deletesRows,
     onGap,
+    createdAt: creationColumn(tables),
   });
   return {
     server: { flavour, version, target: connection.target, user, tables: tableCount },
@@ -228,6 +230,7 @@ function reportOf({ options, connection, survey, decision, steps }: Planned): In
       .filter(({ table }) => !tables.includes(table))
       .map(({ table, score }) => ({ table: tableText(table), score })),
     history: choice.deadLetters ? { payloads: deletesRows } : null,
+    prune: choice.prune ?? null,
     onGap: { action: onGap.action, explanation: onGap.explanation },
     config: { file: options.out, result: 'dry run', text },
     steps,

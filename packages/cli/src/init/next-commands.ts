@@ -47,6 +47,7 @@ export function applyCommand(options: InitOptions, shown: readonly Variable[]): 
     queue: options.queue,
     subject: options.subject,
     'no-dead-letters': !options.deadLetters,
+    prune: options.prune,
     start: unless(options.start, 'now'),
     'snapshot-where': options.snapshotWhere,
     'snapshot-order': options.snapshotOrder,

@@ -22,6 +22,7 @@ export interface InitOptions {
   readonly nats?: string;
   readonly subject?: string;
   readonly deadLetters: boolean;
+  readonly prune?: string | true;
   readonly start: Start;
   readonly snapshotWhere?: string;
   readonly snapshotOrder?: readonly string[];
@@ -39,6 +40,8 @@ export interface InitOptions {
 export const DEFAULT_ENV_FILE = '.env.strandline';
 export const DEFAULT_CONFIG_FILE = 'strandline.config.ts';
 export const DEFAULT_ROLE = 'strandline';
+/** As long as the generated config keeps its history, whose replays need the rows. */
+export const DEFAULT_KEEP = '7d';
 export const DEFAULT_OFFSETS = './offsets';
 
 const HANDLER_FLAGS = ['webhook', 'sqs', 'sns', 'rabbitmq', 'nats'];
@@ -86,6 +89,10 @@ export function withInitOptions(command: Command): Command {
     .addOption(handler('--nats <url>', 'relay to NATS JetStream at this nats:// URL'))
     .option('--subject <template>', "NATS subject (default: '<pipeline>.${key}')")
     .option('--no-dead-letters', 'configure no dead-letter or history tables')
+    .option(
+      '--prune [age]',
+      `delete delivered outbox rows of this age, or ${DEFAULT_KEEP} (default: keep all rows)`,
+    )
     .addOption(
       new Option('--start <where>', 'where the first start begins')
         .choices(['now', 'snapshot', 'earliest'])

@@ -1,4 +1,4 @@
-import type { Step, Survey, TableFacts } from '@strandline/source-kit/setup';
+import type { Choice, Step, Survey, TableFacts } from '@strandline/source-kit/setup';
 import type { ComponentFinding } from '../inspect/examine.js';
 import type { Decision } from './decide.js';
 import type { Variable } from './env-text.js';
@@ -46,6 +46,8 @@ export interface InitReport {
   readonly others: readonly { readonly table: string; readonly score: number }[];
   /** Null when the config has no SQL store to record in. */
   readonly history: { readonly payloads: boolean } | null;
+  /** Null unless the config deletes outbox rows. */
+  readonly prune: NonNullable<Choice['prune']> | null;
   readonly onGap: Pick<GapChoice, 'action' | 'explanation'>;
   readonly config: { readonly file: string; readonly result: Written | 'dry run'; readonly text: string };
   readonly steps: readonly ReportedStep[];

@@ -10,7 +10,7 @@ const WIDTH = 100;
 
 /** Describes the server, the outbox and the role of each column. */
 export function foundText(
-  { server, outbox, preview, others, notes, history, onGap }: InitReport,
+  { server, outbox, preview, others, notes, history, prune, onGap }: InitReport,
   colors: Ansis,
 ): string {
   const score = outbox.score === null ? 'to be created' : `score ${String(outbox.score)} of 100`;
@@ -52,6 +52,7 @@ export function foundText(
         ]),
     ...(preview === null ? [] : [previewText(preview, colors)]),
     ...(history === null ? [] : [historyText(history, colors)]),
+    `\n${colors.bold('Pruning')}  ${pruneText(prune)}\n`,
     `\n${colors.bold('After a gap')}  ${onGap.action}\n`,
     ...onGap.explanation.map((line) => `  ${printable(line)}\n`),
   ].join('');
@@ -85,6 +86,12 @@ ${colors.bold('History')}  on, for replay and verify. It keeps each event for 7 
   It costs at most 200 bytes an event (1.4 GB at a million events a day) and one bulk insert before each offset commit.
   ${payloads ? 'Payloads are kept too, and add their size, because rows of this table get deleted.' : 'Replays read the outbox rows: if those are deleted sooner, set history.payloads in the config.'}
 `;
+}
+
+function pruneText(prune: InitReport['prune']): string {
+  return prune === null
+    ? 'off: the pipeline deletes no outbox rows. --prune turns it on.'
+    : `on: rows are deleted once they are delivered and ${printable(prune.createdAt)} is older than ${prune.keep}.`;
 }
 
 /** Lists the setup steps, each with its reason and the role that must run it. */

@@ -94,6 +94,37 @@ class ScriptedAsker implements Asker {
   }
 }
 
+describe('pruning', () => {
+  const columns = { id: 'bigint', aggregate_id: 'bigint', event_type: 'text', payload: 'jsonb' };
+  const pruneOf = async (
+    facts: TableFacts,
+    options: Partial<InitOptions>,
+    asker: Asker | null = null,
+  ): Promise<unknown> =>
+    (await decide({ ...SURVEY, tables: [facts] }, { ...OPTIONS, ...options }, asker)).choice.prune;
+  const timed = table('outbox_events', { ...columns, sent_at: 'timestamp', inserted_at: 'timestamp' });
+
+  test('is on only after a yes or the flag', async () => {
+    const answering = (answer: string): Asker => new ScriptedAsker('', '', '', '', '', answer);
+    expect(await pruneOf(timed, {})).toBeUndefined();
+    expect(await pruneOf(timed, {}, answering(''))).toBeUndefined();
+    expect(await pruneOf(timed, {}, answering('yes'))).toEqual({ keep: '7d', createdAt: 'inserted_at' });
+    expect(await pruneOf(timed, { prune: '12h' })).toEqual({ keep: '12h', createdAt: 'inserted_at' });
+  });
+
+  test.each([
+    ['a number without a unit', timed, '7'],
+    ['text that is no duration', timed, 'false'],
+    ['a table without a primary key', { ...timed, primaryKey: [] }, '7d'],
+    ['a time that may count seconds', table('outbox_events', { ...columns, created_at: 'bigint' }), '7d'],
+  ])('is refused for %s', async (_, facts, prune) => {
+    await expect(pruneOf(facts, { prune })).rejects.toMatchObject({
+      code: 'SETUP_CHOICE',
+      message: expect.stringContaining('--prune') as string,
+    });
+  });
+});
+
 describe('interactive prompts', () => {
   test('accept the defaults with five presses of Enter', async () => {
     const asker = new ScriptedAsker('', '', '', '', '');

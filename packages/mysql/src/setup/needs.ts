@@ -1,7 +1,7 @@
-import { SetupError, type Choice } from '@strandline/source-kit/setup';
+import { SetupError, tablesOf, type Choice, type TableName } from '@strandline/source-kit/setup';
 import { mysqlLiteral, type MysqlClient } from '@strandline/sql';
 import { PURGE_VARIABLES } from '../catalog/binlog.js';
-import { tableType } from '../catalog/definitions.js';
+import { readIndexes, readSizes, tableType } from '../catalog/definitions.js';
 import { type Grants, readAccountGrants, readAccountHosts, readOwnGrants } from '../catalog/privileges.js';
 import {
   factsOf,
@@ -36,6 +36,8 @@ export interface Needs {
   /** Null if the account does not exist, or the administrator may not see its grants. */
   readonly grants: Grants | null;
   readonly hasTable: boolean;
+  /** With pruning: the tables that lack its index. */
+  readonly unindexed: readonly (TableName & { readonly bytes: number })[];
 }
 
 /** Throws `SETUP_SERVER` for an unsupported version. */
@@ -57,17 +59,26 @@ export async function readServer(sql: MysqlClient, target: string): Promise<Setu
   return { ...facts, database, user, variables, service, keptHours, grants: await readOwnGrants(sql, facts) };
 }
 
-export async function readNeeds(
-  sql: MysqlClient,
-  server: SetupServer,
-  { role, table }: Choice,
-): Promise<Needs> {
+export async function readNeeds(sql: MysqlClient, server: SetupServer, choice: Choice): Promise<Needs> {
+  const { role, table } = choice;
   const hasTable = (await tableType(sql, table)) !== null;
+  const unindexed = hasTable ? await readUnindexed(sql, choice) : [];
   const hosts = await readAccountHosts(sql, role);
   const host = hosts === null || hosts.includes('%') ? '%' : (hosts[0] ?? '%');
   const account = `${mysqlLiteral(role)}@${mysqlLiteral(host)}`;
-  if (role === server.user) return { account, hasAccount: true, grants: server.grants, hasTable };
+  if (role === server.user) return { account, hasAccount: true, grants: server.grants, hasTable, unindexed };
   const hasAccount = hosts && hosts.length > 0;
   const grants = hasAccount === true ? await readAccountGrants(sql, account) : null;
-  return { account, hasAccount, grants, hasTable };
+  return { account, hasAccount, grants, hasTable, unindexed };
+}
+
+async function readUnindexed(sql: MysqlClient, choice: Choice): Promise<Needs['unindexed']> {
+  const column = choice.prune?.createdAt;
+  if (column === undefined) return [];
+  const indexes = await readIndexes(sql, tablesOf(choice));
+  const tables = tablesOf(choice).filter(
+    (_, at) => indexes[at]?.some(({ isBtree, columns }) => isBtree && columns[0] === column) !== true,
+  );
+  const sizes = await readSizes(sql, tables);
+  return tables.map((table, at) => ({ ...table, bytes: sizes[at]?.bytes ?? 0 }));
 }

@@ -3,6 +3,8 @@ import {
   optional,
   outboxTableSteps,
   PASSWORD,
+  PRUNE_WHY,
+  slowIndex,
   statement,
   tablesOf,
   wildcardsOf,
@@ -21,7 +23,23 @@ export function plan(server: SetupServer, needs: Needs, choice: Choice): Step[] 
     ...settingSteps(server),
     ...userSteps(server, needs),
     ...wantedGrants(server, needs, choice).flatMap((wanted) => grantSteps(server, needs, wanted)),
+    ...indexSteps(server, needs, choice),
   ];
+}
+
+/** An online ALTER needs a brief lock. Writers queue behind it while it waits for an open transaction, so it soon gives up. */
+function indexSteps({ grants, user }: SetupServer, { unindexed }: Needs, { prune }: Choice): Step[] {
+  if (prune === undefined) return [];
+  return unindexed.flatMap((table) => {
+    const slow = slowIndex(table.bytes);
+    const mayAlter = ['ALTER', 'CREATE', 'INSERT'].every((name) => grants.has(name, table));
+    const who = mayAlter ? `the user '${user}'` : 'a user that may alter the table';
+    const by = slow === null ? (mayAlter ? null : who) : `${who}, ${slow}`;
+    return [
+      'set session lock_wait_timeout = 1;',
+      `alter table ${backquoteTable(table)} add index (${backquoteName(prune.createdAt)}), algorithm = inplace, lock = none;`,
+    ].map((text) => optional(statement(text, PRUNE_WHY.index, by)));
+  });
 }
 
 function tableSteps(
@@ -124,6 +142,12 @@ function wantedGrants(server: SetupServer, needs: Needs, choice: Choice): Wanted
       why: 'Lets the user check the columns and read rows for snapshots, replay and verify.',
     })),
     ...matched.map((target) => ({ privileges: ['select'], target, why: matchedWhy })),
+    // Not on the databases of a pattern, which would cover the application's tables too.
+    ...(choice.prune === undefined ? [] : tablesOf(choice)).map((one) => ({
+      privileges: ['delete'],
+      target: tableTarget(one),
+      why: PRUNE_WHY.grant,
+    })),
     ...want(missesNewTenants, {
       privileges: ['show databases'],
       target: GLOBAL,

@@ -28,7 +28,13 @@ function server(facts: Partial<SetupServer> = {}, variables: Record<string, stri
   };
 }
 
-const NOTHING: Needs = { account: "'strandline'@'%'", hasAccount: false, grants: null, hasTable: true };
+const NOTHING: Needs = {
+  account: "'strandline'@'%'",
+  hasAccount: false,
+  grants: null,
+  hasTable: true,
+  unindexed: [],
+};
 
 const CHOICE: Choice = {
   name: 'shop-outbox',

@@ -13,19 +13,25 @@ import {
 } from '../catalog/privileges.js';
 import { readPublication, readPublishedTables, type Publication } from '../catalog/publication.js';
 import { readSlot } from '../catalog/slot.js';
+import { readLeaves, type Leaf } from '../catalog/statistics.js';
 import { logName } from '../catalog/table.js';
 import { serverNameOf } from '../config/config.js';
 
 /** Which of the objects and privileges that a choice needs already exist. Null stands for a missing object. */
 export interface Needs extends Pick<DatabasePrivileges, 'mayConnect' | 'mayReadLargeObjects'> {
   /** The pipeline's role. */
-  readonly role: Pick<RoleFacts, 'mayLogIn' | 'mayReplicate' | 'hasRdsReplication' | 'isAdministered'> | null;
+  readonly role: Pick<
+    RoleFacts,
+    'mayLogIn' | 'mayReplicate' | 'hasRdsReplication' | 'isAdministered' | 'seesActivity'
+  > | null;
   /** `Choice.table`, followed by the other outbox tables. */
   readonly tables: readonly TableNeeds[];
   readonly publication: Pick<Publication, 'inserts' | 'viaRoot' | 'hasGeneratedColumns' | 'owner'> | null;
   readonly hasSlot: boolean;
   /** The schema of the SQL store. */
   readonly store: StorePrivileges | null;
+  /** With pruning: the tables and partitions that lack its index. */
+  readonly unindexed: readonly (Leaf & Pick<TablePrivileges, 'owner'>)[];
 }
 
 /** The role's access to one table, and whether the table is published. */
@@ -49,5 +55,19 @@ export async function readNeeds(sql: pg.Client, choice: Choice): Promise<Needs> 
     publication: await readPublication(sql, name),
     hasSlot: (await readSlot(sql, name)) !== null,
     store: await readStorePrivileges(sql, DEAD_LETTER_SCHEMA, grantee),
+    unindexed: choice.prune === undefined ? [] : await readUnindexed(sql, tables, choice.prune.createdAt),
   };
+}
+
+async function readUnindexed(
+  sql: pg.Client,
+  tables: readonly TableName[],
+  column: string,
+): Promise<Needs['unindexed']> {
+  const leaves = (await readLeaves(sql, tables)).filter(({ indexed }) => !indexed.includes(column));
+  const privileges = await readTablePrivileges(sql, leaves);
+  return leaves.flatMap((leaf, index) => {
+    const owner = privileges[index]?.owner;
+    return owner === undefined ? [] : { ...leaf, owner };
+  });
 }

@@ -4,6 +4,7 @@ import { distinctOwners } from '../catalog/owners.js';
 import type { StoreRole } from '../catalog/privileges.js';
 import { deferred, ownerOf, roleAdministrator, SESSION, step, superuser } from './executors.js';
 import type { Needs } from './needs.js';
+import { pruneGrantSteps, pruneIndexSteps } from './prune-steps.js';
 import { publicationSteps } from './publication-steps.js';
 import { roleSteps, rowSecuritySteps } from './role-steps.js';
 import type { SetupServer } from './server.js';
@@ -27,10 +28,13 @@ export function plan(server: SetupServer, needs: Needs, choice: Choice): Step[] 
       ...grantSteps(server, needs, choice),
       ...largeObjectSteps(server, needs, choice),
       ...rowSecuritySteps(server, needs, choice),
+      ...pruneGrantSteps(server, needs, choice),
     ].map(afterRole),
     ...schemaSteps(server, needs, choice),
     ...storeSteps(server, needs, choice).map(afterRole),
     ...publicationSteps(server, needs, choice),
+    // Last, because an index can take long, or wait for an open transaction.
+    ...pruneIndexSteps(server, needs, choice),
   ];
 }
 

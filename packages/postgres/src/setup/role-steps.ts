@@ -60,19 +60,31 @@ function mayGive(server: SetupServer, needs: Needs, hasAttribute: boolean): bool
   return server.isSuperuser || (server.version >= 160_000 && hasAttribute && mayManage(server, needs));
 }
 
-/**
- * Lets the role see the rows that row-level security hides. `--apply` does that only for a role that it has just
- * created, because the policies may exist to confine an existing one.
- */
+/** `--apply` lifts row-level security only for a role that it has just created. The policies may exist to confine another. */
+export function ifOnlyPipeline(
+  server: SetupServer,
+  needs: Needs,
+  role: string,
+  executor: Executor,
+): Executor {
+  if (needs.role === null) return executor;
+  return deferred(server, executor, `if only the pipeline logs in as ${quoteName(role)}`);
+}
+
+/** Whether the plan exempts the role from all policies, instead of adding some. */
+export function bypassesPolicies(server: SetupServer, needs: Needs): boolean {
+  const isGiven = needs.role === null && mayGive(server, needs, server.bypassesRowSecurity);
+  return needs.tables.some(({ hidesRows, isRestricted }) => hidesRows && (isGiven || isRestricted));
+}
+
+/** Lets the role see the rows that row-level security hides. */
 export function rowSecuritySteps(server: SetupServer, needs: Needs, { role }: Choice): Step[] {
   const hidden = needs.tables.filter(({ hidesRows }) => hidesRows);
   if (hidden.length === 0) return [];
-  const isNew = needs.role === null;
-  const checked = (executor: Executor): Executor =>
-    isNew ? executor : deferred(server, executor, `if only the pipeline logs in as ${quoteName(role)}`);
+  const checked = (executor: Executor): Executor => ifOnlyPipeline(server, needs, role, executor);
   const problem = 'Row-level security hides outbox rows from snapshots, replay, verify and repair.';
   const mayBypass = mayGive(server, needs, server.bypassesRowSecurity);
-  if ((isNew && mayBypass) || hidden.some(({ isRestricted }) => isRestricted))
+  if (bypassesPolicies(server, needs))
     return [
       step(
         bypassStatement(role),

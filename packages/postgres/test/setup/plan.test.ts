@@ -6,7 +6,13 @@ import type { SetupServer } from '../../src/setup/server.js';
 
 const SELF = { name: 'postgres', login: 'postgres', isSession: true, isGrantable: true, mayCreate: true };
 const APP = { name: 'app', login: 'app', isSession: false, isGrantable: false, mayCreate: false };
-const ROLE = { mayLogIn: true, mayReplicate: true, hasRdsReplication: false, isAdministered: true };
+const ROLE = {
+  mayLogIn: true,
+  mayReplicate: true,
+  hasRdsReplication: false,
+  isAdministered: true,
+  seesActivity: false,
+};
 
 const SERVER: SetupServer = {
   databaseOwner: SELF,
@@ -32,6 +38,8 @@ const TABLE: TableNeeds = {
   exists: true,
   mayUseSchema: true,
   maySelect: true,
+  mayDelete: false,
+  skipsDeletes: false,
   isOwner: true,
   hidesRows: false,
   isRestricted: false,
@@ -52,6 +60,7 @@ const NOTHING: Needs = {
   publication: null,
   hasSlot: false,
   store: null,
+  unindexed: [],
   tables: [UNPREPARED_TABLE],
 };
 

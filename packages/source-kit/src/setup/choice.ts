@@ -41,6 +41,8 @@ export interface Choice {
   /** The user that the pipeline logs in as. */
   readonly role: string;
   readonly deadLetters: boolean;
+  /** Set only if the user has asked for it: the pipeline's option `prune`. */
+  readonly prune?: { readonly keep: string; readonly createdAt: string } | undefined;
 }
 
 /** Every table that the pipeline reads at its first start. */

@@ -39,6 +39,8 @@ export {
   hasPassword,
   obstacleStep,
   outboxTableSteps,
+  PRUNE_WHY,
   runSteps,
+  slowIndex,
 } from './steps.js';
 export { OUTBOX_NAME_SCORE, nameScore, likeliest, plain } from './table-names.js';

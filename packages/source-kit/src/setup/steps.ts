@@ -1,4 +1,4 @@
-import { withoutCredentials } from '@strandline/core';
+import { bytesText, withoutCredentials } from '@strandline/core';
 import { outboxDdl } from '@strandline/outbox';
 import { SetupError } from './errors.js';
 import type { ServerKind, TableFacts, TableName } from './facts.js';
@@ -58,6 +58,21 @@ export function outboxTableSteps(flavour: ServerKind, { schema, name }: TableNam
     ...rest.map((sql) => statement(`${sql};`, 'Lets pruning find old rows.')),
   ];
 }
+
+/** Bytes of a table up to which an index on it can be built within `STATEMENT_TIMEOUT`. */
+const QUICKLY_INDEXED = 2 ** 30;
+
+/** Why `--apply` leaves the index of a table to the user; null if it builds it. */
+export function slowIndex(bytes: number): string | null {
+  return bytes > QUICKLY_INDEXED
+    ? `in a session without a timeout, because the table has ${bytesText(bytes)}`
+    : null;
+}
+
+export const PRUNE_WHY = {
+  grant: 'Lets pruning delete old rows.',
+  index: 'Lets pruning find old rows. Writers continue while the index is built.',
+} as const;
 
 interface StatementRunner {
   readonly run: (sql: string) => Promise<unknown>;
