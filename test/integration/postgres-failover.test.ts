@@ -64,6 +64,9 @@ test('after a failover, pipelines continue on the standby unless it lacks an eve
   }
 
   await running.delivers(1, 3);
+  // Postgres has synchronized the slot itself.
+  const recovery = await postgres(restarted.options).recovery?.({ ...request, pipeline: restarted.name });
+  expect(await recovery?.isUnproven?.(restarted.offset)).toBe(false);
   await restarted.start();
   await restarted.delivers(1, 3);
   await restarted.stop();

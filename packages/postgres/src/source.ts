@@ -58,7 +58,7 @@ import { refuseSynchronous } from './catalog/settings.js';
 import { compareIdentity } from './continuity/compare-identity.js';
 import { checkContinuity } from './continuity/continuity.js';
 import { findKeptSlot, UPGRADE_KEEPS_SLOTS_SINCE } from './continuity/kept-slot.js';
-import { relateLog } from './continuity/relate.js';
+import { isFailoverUnproven, relateLog } from './continuity/relate.js';
 import { connectOutbox } from './table/connect-outbox.js';
 import { queryError } from './table/outbox-session.js';
 import { dropSlot, gapOf, restartLog } from './table/recovery.js';
@@ -162,9 +162,11 @@ export class PostgresSource implements Source {
       this.#asObserver(open, (request) => findKeptSlot(request, saved));
     const relate: LogRecovery['relate'] = (saved) =>
       this.#asObserver(open, (request) => relateLog(request, saved, open.signal));
+    const isUnproven: LogRecovery['isUnproven'] = (saved) =>
+      this.#asObserver(open, (request) => isFailoverUnproven(request, saved));
     const lock: LogRecovery['lock'] = () =>
       this.#asObserver(open, (request) => takeRepairLock(request, open.signal));
-    return Promise.resolve({ gapOf, findKeptLog, relate, lock, restart, undoRestart });
+    return Promise.resolve({ gapOf, findKeptLog, relate, isUnproven, lock, restart, undoRestart });
   }
 
   /** Runs an operation beside the owner, with `create: false` so that it creates no publication or slot. */

@@ -2,7 +2,7 @@ import type { LogRelation, OffsetSeed, SourceIdentity } from '@strandline/core';
 import { codeOf } from '@strandline/sql';
 import { readPublication } from '../catalog/publication.js';
 import { inspectServer } from '../catalog/server.js';
-import { findUsableSlot } from '../catalog/slot.js';
+import { findUsableSlot, readSlot } from '../catalog/slot.js';
 import { withSession } from '../connection/connection.js';
 import type { Lsn } from '../position/lsn.js';
 import { logPosition } from '../position/position.js';
@@ -33,6 +33,19 @@ export async function relateLog(
       return traceLineage(connected, request, from, null);
     });
     return relationOf(lineage, probe);
+  });
+}
+
+/** `LogRecovery.isUnproven`. Only a slot that Postgres has synchronized itself is guaranteed to continue across a promotion. */
+export async function isFailoverUnproven(
+  request: SessionRequest,
+  { identity }: OffsetSeed,
+): Promise<boolean> {
+  return withSession(request.connector, async (sql) => {
+    const { systemIdentifier, timeline } = await inspectServer(request.connector, sql);
+    if (identity['system'] !== systemIdentifier || Number(identity['timeline'] ?? timeline) === timeline)
+      return false;
+    return (await readSlot(sql, request.slot))?.synced !== true;
   });
 }
 
