@@ -157,7 +157,7 @@ export class PostgresSource implements Source {
     const restart: LogRecovery['restart'] = () =>
       this.#asObserver(open, (request) => restartLog({ ...request, config: this.#config }, open.signal));
     const undoRestart: LogRecovery['undoRestart'] = () =>
-      this.#asObserver(open, (request) => dropSlot({ ...request, config: this.#config }));
+      this.#asObserver(open, (request) => dropSlot({ ...request, config: this.#config }, open.signal));
     const findKeptLog: LogRecovery['findKeptLog'] = (saved) =>
       this.#asObserver(open, (request) => findKeptSlot(request, saved));
     const relate: LogRecovery['relate'] = (saved) =>
@@ -208,7 +208,8 @@ export class PostgresSource implements Source {
       const access = { slot: request.slot, role: 'owner', signal: open.signal } as const;
       const continuity = await checkContinuity(session, request, from, access);
       const { lsn } = continuity;
-      if (confirmed > lsn) throw slotAdvanced(request.slot, confirmed, logPosition(lsn, 0));
+      if (confirmed > lsn)
+        throw slotAdvanced({ ...session.slot, name: request.slot, confirmed }, logPosition(lsn, 0));
       await refuseSynchronous(session.sql);
       endDryRun(request);
       const unfinished = start.offset !== null && inSnapshot(start.offset.watermark) ? start.offset : null;

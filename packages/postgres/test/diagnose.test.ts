@@ -23,6 +23,7 @@ const SLOT: SlotFacts = {
   isInThisDatabase: true,
   synced: false,
   confirmed: 0x20n,
+  restart: 0x10n,
   retainedText: '1024 kB',
   type: 'logical',
   plugin: 'pgoutput',
@@ -289,12 +290,17 @@ it.each<readonly [string, Finding['result'], string, Changes]>([
     'another database',
     { slot: { database: 'other', isInThisDatabase: false } },
   ],
-  ['postgres-slot-reader', 'fail', 'another program', { slot: { reader: { pid: 5, name: 'debezium' } } }],
+  [
+    'postgres-slot-reader',
+    'fail',
+    'another program',
+    { slot: { reader: { pid: 5, isFunction: false, name: 'debezium' } } },
+  ],
   [
     'postgres-slot-reader',
     'pass',
     'this pipeline',
-    { slot: { reader: { pid: 5, name: 'strandline/orders/ab' } } },
+    { slot: { reader: { pid: 5, isFunction: false, name: 'strandline/orders/ab' } } },
   ],
   ['postgres-slots-free', 'fail', 'none', { facts: { slots: noSlot, offset: null } }],
   ['postgres-senders-free', 'fail', 'none', { server: { maxWalSenders: 1 } }],
@@ -447,7 +453,7 @@ it.each<Partial<SlotFacts>>([
   { database: 'other', isInThisDatabase: false },
   { database: 'other', isInThisDatabase: false, status: 'lost' },
   { type: 'physical', database: null, isInThisDatabase: false },
-  { plugin: 'wal2json', reader: { pid: 5, name: 'debezium' } },
+  { plugin: 'wal2json', reader: { pid: 5, isFunction: false, name: 'debezium' } },
 ])('no remedy drops or repairs a slot that has another owner: %j', (slot) => {
   const remedies = findingsOf(POSTGRES_CHECKS, facts({ slot })).flatMap(({ remedy }) => remedy ?? []);
   expect(remedies).toContain("Name another slot in postgres({ slot: '…' }).");

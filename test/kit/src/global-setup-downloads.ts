@@ -29,6 +29,7 @@ const downloads: readonly (readonly [files: RegExp, start: (keeps: Keeps) => Pro
   [/postgres-versions/, () => ['13', '14', '17'].map(preparePostgres)],
   [/postgres-lost-commits|managed-services/, () => [preparePostgres('14')]],
   [/after-failover/, () => [preparePostgres('16')]],
+  [/copied-slot/, () => ['14', '16', '17', '18'].map(preparePostgres)],
   [/postgres-standbys/, () => [preparePostgres('17')]],
   [/major-upgrade|final-release/, () => ['16', '17', '18'].map(preparePostgres)],
   [

@@ -1,6 +1,6 @@
 import type pg from 'pg';
 import { codeOf, endClient, quoteName } from '@strandline/sql';
-import { connectError } from '../connection/connect-errors.js';
+import { connectError, isTransient } from '../connection/connect-errors.js';
 import { type Connector } from '../connection/connection.js';
 import { PostgresSourceError } from '../config/errors.js';
 import { enableLogicalWal, grantReplication } from '../config/advice.js';
@@ -46,7 +46,16 @@ export interface ReplicationFacts {
 }
 
 /** A server that `inspectServer` has accepted. */
-export type ServerFacts = ServerState & ReplicationFacts;
+export interface ServerFacts extends ServerState, ReplicationFacts {
+  /** The LSN at which its timeline began. 0 if it was never promoted, or does not tell. */
+  readonly promotedAt: Lsn;
+}
+
+/** A server whose slot, publication and tables may not have been checked yet. */
+export interface ConnectedServer {
+  readonly sql: pg.Client;
+  readonly server: ServerFacts;
+}
 
 /** pg_current_snapshot, logical messages and publish_via_partition_root are all available from version 14. */
 export const OLDEST_VERSION = 140_000;
@@ -106,7 +115,11 @@ export async function inspectServer(connector: Connector, sql: pg.Client): Promi
     throw connectError(error.cause, target, await replicationRemedy(sql));
   });
   try {
-    return { ...server, ...(await identifySystem(client)) };
+    const facts = await identifySystem(client);
+    const ends = await readTimelineEnds(client, facts.timeline).catch((error: unknown) => {
+      if (isTransient(error)) throw error;
+    });
+    return { ...server, ...facts, promotedAt: [...(ends?.values() ?? [])].at(-1) ?? 0n };
   } catch (cause) {
     throw connectError(cause, target);
   } finally {
@@ -155,18 +168,25 @@ export async function timelineEnd(
 ): Promise<Lsn | null> {
   const client = await connector.replication();
   try {
-    const { rows } = await client.query<{ content: string | Buffer }>(`TIMELINE_HISTORY ${String(current)}`);
-    const content = String(rows[0]?.content ?? '');
-    // One line per ancestor: its number, where it ended, and a reason.
-    for (const line of content.split('\n')) {
-      const [number, lsn] = line.trim().split(/\s+/);
-      if (Number(number) === timeline) return parseLsn(lsn ?? '');
-    }
-    return null;
+    return (await readTimelineEnds(client, current)).get(timeline) ?? null;
   } catch (cause) {
     if (codeOf(cause) === '58P01') return null;
     throw connectError(cause, connector.target);
   } finally {
     await endClient(client);
   }
+}
+
+/** Where each ancestor of a timeline ended, the oldest first. */
+async function readTimelineEnds(client: pg.Client, timeline: number): Promise<Map<number, Lsn>> {
+  const ends = new Map<number, Lsn>();
+  if (timeline === 1) return ends;
+  const { rows } = await client.query<{ content: string | Buffer }>(`TIMELINE_HISTORY ${String(timeline)}`);
+  // One line per ancestor: its number, where it ended, and a reason.
+  for (const line of String(rows[0]?.content ?? '').split('\n')) {
+    const [number, text = ''] = line.trim().split(/\s+/);
+    const end = parseLsn(text);
+    if (end !== null) ends.set(Number(number), end);
+  }
+  return ends;
 }

@@ -45,7 +45,7 @@ export async function waitForSlot(wait: SlotWait): Promise<boolean> {
 
 /**
  * Describes the other process that holds the slot; null if the slot is free. Terminates a dead session of this process
- * that still holds it. Throws `PG_SLOT_IN_USE` for another program.
+ * that still holds it. Throws `PG_SLOT_IN_USE` for another program that streams it.
  */
 export async function findForeignHolder(
   sql: pg.Client,
@@ -59,7 +59,8 @@ export async function findForeignHolder(
     await sql.query('select pg_terminate_backend($1, 1000)', [reader.pid]);
     return null;
   }
-  if (isOtherProgram(reader, applicationNamePrefix(pipeline))) throw slotInUse(slot, describeReader(reader));
+  if (!reader.isFunction && isOtherProgram(reader, applicationNamePrefix(pipeline)))
+    throw slotInUse(slot, describeReader(reader));
   return describeReader(reader);
 }
 

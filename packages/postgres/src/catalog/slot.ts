@@ -23,7 +23,11 @@ export interface SlotFacts {
   readonly invalidation: string | null;
   /** The slot sends the transactions whose commit record starts at or after this LSN. 0 if it has none. */
   readonly confirmed: Lsn;
-  /** The WAL kept for it. That begins at restart_lsn, which precedes `confirmed`. */
+  /** Set by `findReadableSlot` if it has raised `confirmed`, because the slot cannot decode the commits before. */
+  readonly omitsCommits?: true;
+  /** restart_lsn, at which decoding starts. It precedes `confirmed`. 0 if it has none. */
+  readonly restart: Lsn;
+  /** The WAL kept for it, from `restart` on. */
   readonly retainedBytes: number | null;
   /** The same, as pg_size_pretty prints it. */
   readonly retainedText: string | null;
@@ -37,6 +41,8 @@ export interface SlotReader {
   readonly pid: number;
   /** Its application_name; null if pg_stat_activity does not show it. */
   readonly name: string | null;
+  /** An SQL function holds the slot until it returns, as when Patroni creates or advances it. Otherwise it is streamed. */
+  readonly isFunction: boolean;
 }
 
 // to_jsonb reads the columns that came with version 17.
@@ -44,19 +50,20 @@ const SLOTS = `
   select slot_name as name, slot_type as type, plugin, database, database = current_database() is true as "isInThisDatabase",
     temporary, two_phase as "twoPhase", to_jsonb(s) -> 'failover' as failover, to_jsonb(s) ->> 'synced' = 'true' is true as synced,
     wal_status as status, to_jsonb(s) -> 'invalidation_reason' as invalidation, confirmed_flush_lsn as confirmed,
-    retained as "retainedBytes", pg_size_pretty(retained) as "retainedText", safe_wal_size as "safeBytes",
+    restart_lsn as restart, retained as "retainedBytes", pg_size_pretty(retained) as "retainedText", safe_wal_size as "safeBytes",
     case when active_pid is not null then json_build_object(
-      'pid', active_pid, 'name', (select application_name from pg_stat_activity where pid = active_pid)) end as reader
+      'pid', active_pid, 'name', (select application_name from pg_stat_activity where pid = active_pid),
+      'isFunction', not exists (select from pg_stat_replication where pid = active_pid)) end as reader
   from pg_replication_slots s,
     pg_wal_lsn_diff(case when pg_is_in_recovery() then pg_last_wal_replay_lsn() else pg_current_wal_lsn() end, restart_lsn) retained
   where $1::text is null or slot_name = $1 order by slot_name`;
 
 /** The slots of every database of the server, or only the one with this name. */
 export async function readSlots(sql: pg.Client, name: string | null = null): Promise<SlotFacts[]> {
-  const rows = await selectRows<Omit<SlotFacts, 'confirmed'> & { confirmed: string | null }>(sql, SLOTS, [
-    name,
-  ]);
-  return rows.map((row) => ({ ...row, confirmed: parseLsn(row.confirmed ?? '') ?? 0n }));
+  type Lsns = 'confirmed' | 'restart';
+  const rows = await selectRows<Omit<SlotFacts, Lsns> & Record<Lsns, string | null>>(sql, SLOTS, [name]);
+  const lsn = (text: string | null): Lsn => parseLsn(text ?? '') ?? 0n;
+  return rows.map((row) => ({ ...row, confirmed: lsn(row.confirmed), restart: lsn(row.restart) }));
 }
 
 /** The slot with this name, usable or not. */
@@ -64,13 +71,13 @@ export async function readSlot(sql: pg.Client, name: string): Promise<SlotFacts 
   return (await readSlots(sql, name))[0] ?? null;
 }
 
-/** The slot, or null if there is none. Throws if a pipeline can never read it. */
+/** The slot, or null if there is none or it is still being created. Throws if a pipeline can never read it. */
 export async function findSlot(sql: pg.Client, name: string): Promise<SlotFacts | null> {
   const slot = await readSlot(sql, name);
   if (slot === null) return null;
   const mismatch = slotMismatch(slot);
   if (mismatch === null && isLost(slot)) throw slotLost(name, slot.invalidation);
-  if (mismatch === null) return slot;
+  if (mismatch === null) return slot.confirmed === 0n ? null : slot;
   throw new PostgresSourceError(
     'PG_SLOT_MISMATCH',
     `The replication slot ${name} ${mismatch}.`,
@@ -81,12 +88,6 @@ export async function findSlot(sql: pg.Client, name: string): Promise<SlotFacts 
 /** Whether a remedy may suggest dropping the slot. One that is in use, or is not this database's, has another owner. */
 export function mayBeAbandoned({ isInThisDatabase, reader }: SlotFacts): boolean {
   return isInThisDatabase && reader === null;
-}
-
-/** The slot, or null if there is none that a pipeline can read. */
-export async function findUsableSlot(sql: pg.Client, name: string): Promise<SlotFacts | null> {
-  const slot = await readSlot(sql, name);
-  return slot === null || isLost(slot) || slotMismatch(slot) !== null ? null : slot;
 }
 
 /** Whether this database has a slot of that name, usable or not. */
@@ -155,7 +156,38 @@ export function slotMissing(name: string, detail: string, cause?: unknown): Erro
   );
 }
 
-export function slotAdvanced(name: string, confirmed: Lsn, saved: string): Error {
+const COPIED = 'was copied from another server without its saved snapshots, as Patroni does';
+
+export function slotCannotDecode(name: string): Error {
+  return new PostgresSourceError(
+    'PG_SLOT_LOST',
+    `The replication slot ${name} ${COPIED}, and cannot decode the log after the saved offset.`,
+    `${REPAIR} ${snapshotRemedy(name)}`,
+  );
+}
+
+export function slotOmitsWithoutOffset({ name, confirmed }: SlotFacts): Error {
+  return new PostgresSourceError(
+    'PG_OFFSET_MISSING',
+    `The pipeline has no saved offset, and its replication slot ${name} ${COPIED}. ` +
+      `It omits what was committed before ${formatLsn(confirmed)}, which may not have been delivered.`,
+    `To deliver every row that is still in the table, drop the slot (select pg_drop_replication_slot('${name}');) and start with start: 'snapshot'. ` +
+      'To continue without the missing rows, run `strandline offsets set earliest`.',
+  );
+}
+
+export function slotAdvanced(
+  { name, confirmed, omitsCommits }: Pick<SlotFacts, 'name' | 'confirmed' | 'omitsCommits'>,
+  saved: string,
+): Error {
+  if (omitsCommits === true) {
+    return new PostgresSourceError(
+      'PG_SLOT_ADVANCED',
+      `The replication slot ${name} ${COPIED}. It omits what was committed between the saved offset ${saved} and ${formatLsn(confirmed)}.`,
+      `${REPAIR} ${snapshotRemedy(name)} To continue without the missing rows, ${RESUME_AT_SLOT}.`,
+      { position: saved },
+    );
+  }
   return new PostgresSourceError(
     'PG_SLOT_ADVANCED',
     `The replication slot ${name} is confirmed up to ${formatLsn(confirmed)}, ` +

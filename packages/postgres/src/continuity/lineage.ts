@@ -1,6 +1,5 @@
 import type { Position } from '@strandline/core';
-import type pg from 'pg';
-import { timelineEnd, type ServerFacts } from '../catalog/server.js';
+import { timelineEnd, type ConnectedServer } from '../catalog/server.js';
 import { readWalEnds } from '../catalog/wal.js';
 import { maxLsn, minLsn, type Lsn } from '../position/lsn.js';
 import { logPosition, readBound } from '../position/position.js';
@@ -12,12 +11,6 @@ import type { SessionRequest } from './session-request.js';
 
 /** Microseconds by which commit times may be out of order, or the server's clock may have been set back. */
 const CLOCK_TOLERANCE = 5_000_000n;
-
-/** A server whose slot, publication and tables may not have been checked yet. */
-export interface ConnectedServer {
-  readonly sql: pg.Client;
-  readonly server: ServerFacts;
-}
 
 /** How the server's log descends from the one that was read up to a checkpoint. */
 export interface Lineage {

@@ -6,12 +6,14 @@ import {
   SNAPSHOT_WITHOUT_SLOT,
   snapshotRemedy,
 } from '../config/remedies.js';
-import { findUsableSlot, hasSlot } from '../catalog/slot.js';
+import type { ConnectedServer } from '../catalog/server.js';
+import { hasSlot } from '../catalog/slot.js';
 import { PostgresSourceError } from '../config/errors.js';
 import { formatLsn } from '../position/lsn.js';
 import { logPosition, parsePosition, readBound } from '../position/position.js';
 import { checkpointOf, type SlotAccess, type Checkpoint, type SavedPosition } from './checkpoint.js';
-import { traceLineage, type ConnectedServer, type Lineage } from './lineage.js';
+import { findUsableSlot } from './copied-slot.js';
+import { traceLineage, type Lineage } from './lineage.js';
 import { describeReusableIds } from './reusable-ids.js';
 import type { SessionRequest } from './session-request.js';
 
@@ -70,11 +72,11 @@ export async function lostCommits(
 
 /** Null if the slot is missing, or begins after what was read and so lacks rows. */
 async function completeSlotPosition(
-  { sql }: ConnectedServer,
+  connected: ConnectedServer,
   request: SessionRequest,
   { read }: Lineage,
 ): Promise<Position | null> {
-  const slot = await findUsableSlot(sql, request.slot);
+  const slot = await findUsableSlot(connected, request);
   return slot === null || slot.confirmed > read ? null : logPosition(slot.confirmed, 0);
 }
 

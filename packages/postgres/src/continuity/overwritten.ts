@@ -3,7 +3,7 @@ import { postgresLiteral, quoteName } from '@strandline/sql';
 import { readSlot } from '../catalog/slot.js';
 import { readListedSlots, withheldBy } from '../catalog/standbys.js';
 import { withoutTimeout } from '../connection/connection.js';
-import { formatLsn, type Lsn } from '../position/lsn.js';
+import { formatLsn, maxLsn, type Lsn } from '../position/lsn.js';
 import { parsePosition } from '../position/position.js';
 import type { SlotAccess } from './checkpoint.js';
 import type { SessionRequest } from './session-request.js';
@@ -45,6 +45,6 @@ export async function wasOverwritten(
     if (rows[0]?.newer === true) return true;
     if (rows[0]?.found === true) return false;
     const slot = await readSlot(sql, name);
-    return slot !== null && slot.confirmed <= expected;
+    return slot !== null && maxLsn(slot.confirmed, confirmed) <= expected;
   });
 }

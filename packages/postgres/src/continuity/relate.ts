@@ -1,13 +1,14 @@
 import type { LogRelation, OffsetSeed, SourceIdentity } from '@strandline/core';
 import { codeOf } from '@strandline/sql';
 import { readPublication } from '../catalog/publication.js';
-import { inspectServer } from '../catalog/server.js';
-import { findUsableSlot, readSlot } from '../catalog/slot.js';
+import { inspectServer, type ConnectedServer } from '../catalog/server.js';
+import { readSlot } from '../catalog/slot.js';
 import { withSession } from '../connection/connection.js';
 import type { Lsn } from '../position/lsn.js';
 import { logPosition } from '../position/position.js';
 import { checkpointOf } from './checkpoint.js';
-import { traceLineage, type ConnectedServer, type Lineage } from './lineage.js';
+import { findUsableSlot } from './copied-slot.js';
+import { traceLineage, type Lineage } from './lineage.js';
 import type { SlotProbe } from './overwritten.js';
 import type { SessionRequest } from './session-request.js';
 
@@ -51,14 +52,16 @@ export async function isFailoverUnproven(
 
 /** Null unless slot and publication are the ones that were read. Others would not show the last event. */
 async function probeOf(
-  { sql }: ConnectedServer,
-  { slot: name, publication }: SessionRequest,
+  connected: ConnectedServer,
+  request: SessionRequest,
   saved: SourceIdentity,
   signal: AbortSignal,
 ): Promise<SlotProbe | null> {
+  const { slot: name, publication } = request;
   if (saved['slot'] !== name) return null;
-  const found = await readPublication(sql, publication);
-  const slot = found !== null && found.oid === saved['publication'] ? await findUsableSlot(sql, name) : null;
+  const found = await readPublication(connected.sql, publication);
+  if (found === null || found.oid !== saved['publication']) return null;
+  const slot = await findUsableSlot(connected, request);
   return slot && { slot: name, role: 'reader', signal, confirmed: slot.confirmed };
 }
 

@@ -15,11 +15,12 @@ import {
   publicationMissing,
 } from '../catalog/publication.js';
 import { inspectServer, type ServerFacts } from '../catalog/server.js';
-import { findSlot, hasSlot, slotMissing, type SlotFacts } from '../catalog/slot.js';
+import { hasSlot, slotMissing, type SlotFacts } from '../catalog/slot.js';
 import { checkColumns } from '../protocol/row-mapper.js';
 import { coverageStatement, readCoverage } from '../catalog/coverage.js';
 import { parseLsn } from '../position/lsn.js';
 import { walFacts } from '../catalog/wal.js';
+import { findReadableSlot } from './copied-slot.js';
 import { refuseLostCommits, type Resumption } from './lost-commits.js';
 import { checkNewEntries, readOutboxes, type OutboxesState } from './outboxes-state.js';
 import type { SessionRequest } from './session-request.js';
@@ -31,6 +32,7 @@ export interface CheckedSession {
   /** The table of the `outbox` option. */
   readonly table: TableFacts | null;
   readonly outboxes: OutboxesState | null;
+  /** As `findReadableSlot` has found it. */
   readonly slot: SlotFacts | null;
   readonly identity: PostgresIdentity;
   /** The server's clock when the catalog was read, in microseconds since 2000-01-01 UTC. */
@@ -64,7 +66,7 @@ export async function openSession(
     // A reader cannot know which entries are new.
     if (set !== null && (saved !== null || request.config.create))
       checkNewEntries({ set, tables }, saved?.identity ?? {}, request);
-    const found = { sql, server, table, set, slot: await findSlot(sql, request.slot) };
+    const found = { sql, server, table, set, slot: await findReadableSlot({ sql, server }, request) };
     await ensurePublication(request, found, tables, saved);
     return await identify(request, found);
   } catch (error) {

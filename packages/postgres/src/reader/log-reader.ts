@@ -139,6 +139,7 @@ export class PostgresLogReader implements LogReader {
       const slot = new SlotCopy({
         slot: request.slot,
         from: { lsn: resume.lsn, text: position },
+        notBefore: session.slot?.confirmed,
         deadline: request.config.silenceTimeout,
       });
       return await LiveLog.start(continuity, {

@@ -52,7 +52,7 @@ export async function openLogReader(
     });
     // A failover has discarded idle progress, and the new timeline may have events there.
     const fork = continuity.lsn < requested.resume.lsn ? logPosition(continuity.lsn, 0) : null;
-    const { slot, resume, time } = fork === null ? requested : afterPosition(request, fork);
+    const { slot, resume, time } = fork === null ? requested : afterPosition(session, request, fork);
     const sink = time ?? fromSlot(slot, pending);
     // The server ignores a confirmed LSN of 0, so nothing is confirmed before it is delivered.
     live = await LiveLog.start(continuity, { request, resume, slot, confirmed: 0n, pending, sink });
@@ -116,22 +116,31 @@ async function chooseStart(
     checkOwner({ identity: from.identity, watermark: after }, identity, session.slot !== null);
     if (parsePosition(after).kind === 'snapshot') throw onlyInSnapshot(after);
     if (session.slot === null) throw noHistory(name, after);
-    return afterPosition(request, after);
+    return afterPosition(session, request, after);
   }
   const text = from === 'earliest' ? 'its beginning' : from.time;
   const micros = from === 'earliest' ? null : parseTime(from.time);
   if (session.slot === null) throw noHistory(name, text);
   const { confirmed: begins } = session.slot;
   const resume = { lsn: begins, ordinal: 0 };
-  const slot = new SlotCopy({ slot: name, from: null, deadline: config.silenceTimeout });
+  const slot = new SlotCopy({ slot: name, from: null, notBefore: begins, deadline: config.silenceTimeout });
   if (micros === null) return { slot, resume, time: null };
   const time = new StartTimeFilter({ pending, time: micros, text, head: await flushedEnd(sql), begins });
   return { slot, resume, time };
 }
 
-function afterPosition({ slot: name, config }: SessionRequest, after: Position): ReaderStart {
+function afterPosition(
+  session: CheckedSession,
+  { slot: name, config }: SessionRequest,
+  after: Position,
+): ReaderStart {
   const { lsn, ordinal } = logPoint(after);
-  const slot = new SlotCopy({ slot: name, from: { lsn, text: after }, deadline: config.silenceTimeout });
+  const slot = new SlotCopy({
+    slot: name,
+    from: { lsn, text: after },
+    notBefore: session.slot?.confirmed,
+    deadline: config.silenceTimeout,
+  });
   return { slot, resume: { lsn, ordinal }, time: null };
 }
 

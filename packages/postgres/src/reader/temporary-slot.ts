@@ -2,7 +2,7 @@ import { invariant, type Logger } from '@strandline/core';
 import { codeOf, postgresLiteral } from '@strandline/sql';
 import type pg from 'pg';
 import { PostgresSourceError } from '../config/errors.js';
-import { parseLsn, type Lsn } from '../position/lsn.js';
+import { maxLsn, parseLsn, type Lsn } from '../position/lsn.js';
 import type { SessionSlot } from '../protocol/replication-connection.js';
 import { createSlotOn, temporarySlotName } from '../catalog/create-slot.js';
 import { historyGone, noHistory } from './history-gone.js';
@@ -17,6 +17,8 @@ interface CopyOptions {
   readonly slot: string;
   /** The position that the copy must reach back to; null for any. */
   readonly from: { readonly lsn: Lsn; readonly text: string } | null;
+  /** Where the pipeline's slot was found to begin. That can be later than the server says: see `findReadableSlot`. */
+  readonly notBefore?: Lsn | undefined;
   /** Milliseconds that the server may take. */
   readonly deadline: number;
 }
@@ -37,14 +39,14 @@ export class SlotCopy implements TemporarySlot {
   }
 
   async create(client: pg.Client): Promise<void> {
-    const { slot, from, deadline } = this.#options;
+    const { slot, from, notBefore = 0n, deadline } = this.#options;
     const text = `select lsn::text as lsn from pg_copy_logical_replication_slot(${postgresLiteral(slot)}, ${postgresLiteral(this.name)}, true)`;
     try {
       const query = { text, query_timeout: deadline } as pg.QueryConfig;
       const { rows } = await client.query<{ lsn: string }>(query);
       const begins = parseLsn(rows[0]?.lsn ?? '');
       invariant(begins !== null, 'the server returned no start position for the slot copy');
-      this.#begins = begins;
+      this.#begins = maxLsn(begins, notBefore);
     } catch (error) {
       throw copyError(slot, from?.text ?? 'its beginning', error);
     }

@@ -11,11 +11,19 @@ import { findTableWithData, type TableFacts } from '../catalog/table.js';
 import { logPosition } from '../position/position.js';
 import { tablesOf, type CheckedSession } from '../continuity/session.js';
 import { createSlot, createSlotStatement } from '../catalog/create-slot.js';
-import { findSlot, slotAdvanced, slotIsTwoPhase, slotMissing, type SlotFacts } from '../catalog/slot.js';
+import {
+  findSlot,
+  slotAdvanced,
+  slotIsTwoPhase,
+  slotMissing,
+  slotOmitsWithoutOffset,
+  type SlotFacts,
+} from '../catalog/slot.js';
 import { checkSnapshotFilter } from '../snapshot/check-filter.js';
 import { snapshotIdentityOf } from '../snapshot/snapshot-phase.js';
 import { snapshotOrderColumns } from '../snapshot/snapshot-reader.js';
 import { checkpointOf, type Checkpoint } from '../continuity/checkpoint.js';
+import { findReadableSlot } from '../continuity/copied-slot.js';
 import type { SessionRequest } from '../continuity/session-request.js';
 
 /** The position from which a new owner of the slot reads. */
@@ -41,10 +49,11 @@ export async function startingPoint(
   request: SessionRequest,
   open: OpenRequest,
 ): Promise<StartingPoint> {
-  const find = (): Promise<SlotFacts | null> => findSlot(session.sql, request.slot);
+  const find = (): Promise<SlotFacts | null> => findReadableSlot(session, request);
   // The slot is read first. It is confirmed only up to a saved offset, so an offset that is loaded later is never
   // behind it.
   const slot = await find();
+  if ((slot?.reader ?? null) !== null) throw new StartOverError('the slot was taken meanwhile');
   const saved = await open.load();
   if (slot === null && (await find()) !== null) throw new StartOverError('the slot was created meanwhile');
   if (saved === null && slot === null && request.config.start !== 'snapshot' && open.hasRun?.() === true)
@@ -61,7 +70,7 @@ export async function startingPoint(
   if (slot === null)
     throw slotMissing(request.slot, `, although the pipeline has an offset (${saved.watermark})`);
   const from = checkpointOf(saved);
-  if (slot.confirmed > from.lsn) throw slotAdvanced(request.slot, slot.confirmed, saved.watermark);
+  if (slot.confirmed > from.lsn) throw slotAdvanced(slot, saved.watermark);
   return resuming(saved, slot.confirmed, from);
 }
 
@@ -73,6 +82,7 @@ function resuming(offset: Offset | null, confirmed: Lsn, from: Checkpoint): Star
 function withoutOffset({ config, slot: name, log }: SessionRequest, slot: SlotFacts): StartingPoint {
   // A pipeline that already runs on such a slot continues until an event is in a prepared transaction.
   if (slot.twoPhase) throw slotIsTwoPhase(name);
+  if (slot.omitsCommits === true) throw slotOmitsWithoutOffset(slot);
   if (config.start === 'snapshot') {
     throw new PostgresSourceError(
       'PG_OFFSET_MISSING',

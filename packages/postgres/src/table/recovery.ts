@@ -1,7 +1,10 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { GapKind, OffsetSeed } from '@strandline/core';
-import { endClient, postgresLiteral } from '@strandline/sql';
+import { START_OVER_DELAY } from '@strandline/source-kit';
+import { codeOf, endClient, postgresLiteral } from '@strandline/sql';
+import type pg from 'pg';
 import { createSlot, createSlotStatement } from '../catalog/create-slot.js';
-import { hasSlot } from '../catalog/slot.js';
+import { hasSlot, readSlot } from '../catalog/slot.js';
 import { isSlotInUse } from '../catalog/slot-owner.js';
 import { inspectServer } from '../catalog/server.js';
 import { PostgresSourceError, type PostgresErrorCode } from '../config/errors.js';
@@ -26,21 +29,34 @@ export function gapOf(error: unknown): GapKind | null {
   return error instanceof PostgresSourceError ? (GAPS[error.code] ?? null) : null;
 }
 
-/** Replaces the slot, and creates a missing publication as a first start does. */
+/**
+ * Replaces the slot, and creates a missing publication as a first start does. Patroni creates a permanent slot again when
+ * it finds it missing. If it is faster, its slot serves as well.
+ */
 export async function restartLog(request: SessionRequest, signal: AbortSignal): Promise<OffsetSeed> {
-  await dropSlot(request);
-  const { sql, server, identity } = await openSession(request, null);
-  try {
-    const slot = await createSlot(request, sql, { snapshot: false, version: server.version }, signal);
-    const watermark = logPosition(slot.consistentPoint, 0);
-    request.log.info({ slot: request.slot, position: watermark }, 'created the replication slot');
-    return { identity, watermark };
-  } finally {
-    await endClient(sql);
+  await dropSlot(request, signal);
+  for (;;) {
+    const { sql, server, identity, slot } = await openSession(request, null);
+    try {
+      if (slot !== null) return { identity, watermark: logPosition(slot.confirmed, 0) };
+      const created = await createSlot(request, sql, { snapshot: false, version: server.version }, signal);
+      const watermark = logPosition(created.consistentPoint, 0);
+      request.log.info({ slot: request.slot, position: watermark }, 'created the replication slot');
+      return { identity, watermark };
+    } catch (error) {
+      // duplicate_object
+      if (codeOf(error) !== '42710') throw error;
+      await sleep(START_OVER_DELAY, undefined, { signal });
+    } finally {
+      await endClient(sql);
+    }
   }
 }
 
-export async function dropSlot({ connector, config, slot }: SessionRequest): Promise<void> {
+export async function dropSlot(
+  { connector, config, slot }: SessionRequest,
+  signal: AbortSignal,
+): Promise<void> {
   const sql = await connector.sql();
   try {
     const { version } = await inspectServer(connector, sql);
@@ -53,7 +69,7 @@ export async function dropSlot({ connector, config, slot }: SessionRequest): Pro
         `Set create: true for this run. On the same server you can instead run: ${drop}${createSlotStatement(slot, version)} Then repair again.`,
       );
     }
-    if (exists) await sql.query('select pg_drop_replication_slot($1)', [slot]);
+    if (exists) await dropWhenFree(sql, slot, signal);
   } catch (cause) {
     if (!isSlotInUse(cause)) throw cause;
     throw new PostgresSourceError(
@@ -64,5 +80,20 @@ export async function dropSlot({ connector, config, slot }: SessionRequest): Pro
     );
   } finally {
     await endClient(sql);
+  }
+}
+
+/** Patroni may be creating the slot, or may have dropped it because it was invalidated. */
+async function dropWhenFree(sql: pg.Client, slot: string, signal: AbortSignal): Promise<void> {
+  for (;;) {
+    try {
+      await sql.query('select pg_drop_replication_slot($1)', [slot]);
+      return;
+    } catch (error) {
+      // undefined_object
+      if (codeOf(error) === '42704') return;
+      if (!isSlotInUse(error) || (await readSlot(sql, slot))?.reader?.isFunction === false) throw error;
+      await sleep(START_OVER_DELAY, undefined, { signal });
+    }
   }
 }
