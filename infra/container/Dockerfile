@@ -22,7 +22,8 @@ USER node
 WORKDIR /config
 EXPOSE 9464
 # Whether it answers at all. Swarm and ECS restart what fails this, and that helps only a process that does not answer any
-# more: what stands still although there is work (/healthz) needs somebody to look.
+# more: what stands still although there is work (/healthz) needs somebody to look, and a long comparison of the outbox
+# with the history (/readyz) needs time.
 HEALTHCHECK --interval=30s --timeout=10s --start-period=30s --retries=3 \
   CMD ["node", "/opt/strandline/packages/strandline/bin/strandline.js", "health", "--probe", "livez"]
 # Ends in order: what is in flight may end. Give it longer than drainTimeout: docker stop --timeout 45.

@@ -12,6 +12,8 @@ spec:
   replicas: 2
   selector:
     matchLabels: { app.kubernetes.io/name: strandline }
+  # A new pod is not ready while it compares the outbox. After the default of 600 s, deployment tools would roll it back.
+  progressDeadlineSeconds: 7200
   strategy:
     # Replace one pod at a time, so that the standby takes over from the owner.
     rollingUpdate: { maxUnavailable: 1, maxSurge: 0 }
@@ -47,10 +49,11 @@ spec:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
             capabilities: { drop: [ALL] }
-          # Passes once the process is running or on standby. The initial snapshot counts as running.
+          # Not /readyz, which fails for as long as a start compares the outbox with the history. A start that fails exits.
           startupProbe:
-            httpGet: { path: /readyz, port: admin }
+            httpGet: { path: /livez, port: admin }
             periodSeconds: 5
+            timeoutSeconds: 5
             failureThreshold: 60
           # A restart helps only when the process stops responding. A stalled pipeline (/healthz) needs an operator,
           # so alert on it instead.
@@ -59,12 +62,14 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 3
+          # Passes once the process is running or on standby. The initial snapshot counts as running.
           readinessProbe:
             httpGet: { path: /readyz, port: admin }
             periodSeconds: 5
             timeoutSeconds: 5
           resources:
-            requests: { cpu: 250m, memory: 256Mi }
+            # A node that is short of disk first evicts the pods that use more than they have requested: see /tmp.
+            requests: { cpu: 250m, memory: 256Mi, ephemeral-storage: 2Gi }
             # Memory use depends on window.bytes and the handlers. A CPU limit would only add latency.
             limits: { memory: 1Gi }
       volumes:

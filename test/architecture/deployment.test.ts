@@ -20,6 +20,12 @@ describe('the systemd unit', () => {
     expect(Number(setting('TimeoutStopSec')[0])).toBeGreaterThan(DRAIN);
   });
 
+  test('sets a long comparison no deadline, and keeps its files out of memory', () => {
+    expect(setting('Type')).toEqual(['exec']);
+    expect([...setting('WatchdogSec'), ...setting('RuntimeMaxSec')]).toEqual([]);
+    expect(setting('Environment')).toContain('TMPDIR=/var/tmp');
+  });
+
   test('takes secrets from a file of its own, and runs as nobody in particular', () => {
     expect(setting('EnvironmentFile')).toEqual(['-/etc/strandline/strandline.env']);
     expect(setting('PrivateTmp')).toEqual(['yes']);
@@ -71,6 +77,11 @@ describe('the Kubernetes manifest', () => {
     expect(container?.ports).toEqual([{ name: 'admin', containerPort: 9464 }]);
   });
 
+  test('lets a start compare the outbox for an hour', () => {
+    expect(container?.startupProbe).toMatchObject({ httpGet: { path: '/livez', port: 'admin' } });
+    expect(deployment?.spec.progressDeadlineSeconds).toBeGreaterThan(3_600);
+  });
+
   test('gives it the time to drain, and no rights', () => {
     expect(pod?.terminationGracePeriodSeconds).toBeGreaterThan(DRAIN);
     expect(pod?.securityContext).toMatchObject({ runAsNonRoot: true });
@@ -91,6 +102,7 @@ interface Manifest {
   readonly kind: string;
   readonly spec: {
     readonly replicas?: number;
+    readonly progressDeadlineSeconds?: number;
     readonly selector?: { readonly matchLabels: object };
     readonly template?: {
       readonly metadata: { readonly labels: object };
@@ -102,6 +114,7 @@ interface Manifest {
           readonly ports: unknown;
           readonly volumeMounts: unknown;
           readonly securityContext: unknown;
+          readonly startupProbe: unknown;
           readonly livenessProbe: unknown;
           readonly readinessProbe: unknown;
         }[];

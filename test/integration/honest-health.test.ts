@@ -4,7 +4,9 @@ import { startAdmin } from 'strandline/admin';
 import { expect, test } from 'vitest';
 import { loadConfig } from '../../packages/cli/src/config/load-config.js';
 import { shop } from './foreign-outbox.js';
+import { OwnMysqlServers } from './own-mysql-servers.js';
 import { CommandFolder, CONFIG } from './strandline-command.js';
+import { VerifyProject } from './verify-project.js';
 
 const HUGE = `${'k'.repeat(3_000)}ü`;
 
@@ -88,3 +90,35 @@ test.each<DatabaseKind>(['postgres', 'mysql', 'mariadb'])(
     await waitUntil('status passes', async () => (await folder.ask(['status'])).code === 0);
   },
 );
+
+test('during a repair at a start, only /livez passes', async () => {
+  await using servers = new OwnMysqlServers();
+  await using app = await VerifyProject.create('postgres', servers);
+  await app.init();
+  app.edit('  history:', "  onGap: 'repair',\n  history:");
+  await app.deliver([1]);
+  await app.insert([2]);
+  await app.loseLog();
+  // The repair's new slot waits for this transaction.
+  await using open = await app.session();
+  await open.query('begin');
+  await open.query('select pg_current_xact_id()');
+  await using pipeline = await app.define();
+  const admin = await startAdmin({ pipelines: [pipeline], address: '0' });
+  await using _ = { [Symbol.asyncDispose]: () => admin.stop() };
+  const probe = async (name: string): Promise<[number, boolean]> => {
+    const response = await fetch(`${admin.url}/${name}`);
+    return [response.status, (await response.text()).includes('REPAIRING')];
+  };
+  const started = pipeline.start();
+  await waitUntil('it repairs', () => pipeline.status().repairing);
+  expect(await Promise.all(['livez', 'readyz', 'healthz'].map(probe))).toEqual([
+    [200, false],
+    [503, true],
+    [503, true],
+  ]);
+  await open.query('commit');
+  await started;
+  await app.untilHandled(2);
+  expect(await probe('readyz')).toEqual([200, false]);
+});
