@@ -44,8 +44,12 @@ export class LocalProcess implements ServerProcess {
     return this.#server.close();
   }
 
+  logTail(): Promise<string> {
+    return this.#server.logTail();
+  }
+
   async diagnosis(): Promise<string> {
     const state = this.running ? 'It runs, but does not answer.' : `It ended: ${this.#server.lastExit}.`;
-    return `${state} The end of its log:\n${await this.#server.logTail()}`;
+    return `${state} The end of its log:\n${await this.logTail()}`;
   }
 }

@@ -24,7 +24,7 @@ function send(pid: number, signal: NodeJS.Signals): boolean {
   }
 }
 
-function descendantsOf(root: number): number[] {
+export function descendantsOf(root: number): number[] {
   const all = parentage();
   const found: number[] = [];
   for (let generation = [root]; generation.length > 0; found.push(...generation)) {
