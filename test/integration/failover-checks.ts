@@ -1,4 +1,4 @@
-import type { CommandProcess, FailoverStage, MysqlChain, PostgresChain } from '@strandline/test-kit';
+import type { CommandProcess, FailoverStage, PostgresChain } from '@strandline/test-kit';
 import { expect } from 'vitest';
 import { runbookCommands } from './runbook.js';
 
@@ -7,11 +7,12 @@ const UNFINISHED = 3;
 
 interface LogLine {
   readonly msg: string;
+  readonly problem?: string;
   readonly ids?: readonly string[];
   readonly keys?: readonly string[];
 }
 
-function logged(processes: readonly CommandProcess[], message: string): LogLine[] {
+export function logged(processes: readonly CommandProcess[], message: string): LogLine[] {
   return processes
     .flatMap(({ stderr }) => stderr.split('\n').slice(0, -1))
     .filter((line) => line.startsWith('{'))
@@ -31,7 +32,7 @@ export async function recover(stage: FailoverStage, event: () => Promise<void>):
 /** Fails over to a server that lacks handled commits, checks the stop, and recovers as the runbook says. */
 export async function recoverFromLostCommits(
   stage: FailoverStage,
-  servers: MysqlChain | PostgresChain,
+  servers: Pick<PostgresChain, 'failOverLosing'>,
   code: string,
 ): Promise<void> {
   const idsOf = async (where: string): Promise<string[]> =>

@@ -10,6 +10,7 @@ import {
   prepareMoto,
   prepareMysqlServer,
   prepareNats,
+  preparePatroni,
   preparePostgres,
   prepareRabbitmq,
   promtool,
@@ -30,6 +31,7 @@ const downloads: readonly (readonly [files: RegExp, start: (keeps: Keeps) => Pro
   [/postgres-lost-commits|managed-services/, () => [preparePostgres('14')]],
   [/after-failover/, () => [preparePostgres('16')]],
   [/copied-slot/, () => ['14', '16', '17', '18'].map(preparePostgres)],
+  [/patroni/, () => ['16', '18'].map(preparePatroni)],
   [/postgres-standbys/, () => [preparePostgres('17')]],
   [/major-upgrade|final-release/, () => ['16', '17', '18'].map(preparePostgres)],
   [

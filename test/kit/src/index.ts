@@ -17,6 +17,7 @@ export { CommitWitness, type CommittedEvent, type CommittedTransaction } from '.
 export { EffectCounters } from './effect-counters.js';
 export { FailoverStage, type StageOptions } from './failover/failover-stage.js';
 export { MysqlChain } from './failover/mysql-chain.js';
+export { PatroniPair } from './failover/patroni-pair.js';
 export { PostgresChain } from './failover/postgres-chain.js';
 export { Cluster, STOCK } from './failover/postgres-cluster.js';
 export type { CommandProcess } from './failover/shop-project.js';

@@ -122,6 +122,11 @@ export const PARTS: Readonly<Record<string, Part>> = {
     files: ['*failover*', 'follow-primary', '*standbys', '*lost-commits', '*continuity'],
     concerns: ['docs/runbooks/', 'packages/cli/', ...SOURCES, ...RECOVERY],
   },
+  patroni: {
+    about: 'switchovers and failovers under Patroni with etcd',
+    files: ['patroni'],
+    concerns: ['docs/runbooks/', 'packages/cli/', 'packages/handlers/', ...POSTGRES, ...RECOVERY],
+  },
   recovery: {
     about: 'verify, repair, replay, history and pruning',
     files: [
