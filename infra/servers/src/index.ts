@@ -33,6 +33,7 @@ export {
 } from './mysql/servers-of-run.js';
 export { startReplica, type MysqlReplica } from './mysql/replica.js';
 export { prepareMariadb, startMariadb, mariadbUrlVariable } from './mariadb/mariadb.js';
+export { startGalera, type GaleraCluster } from './mariadb/galera.js';
 export { freePort } from './process/free-port.js';
 export { buildGoProgram } from './tools/go.js';
 export { nodeProgram, nodeVersions } from './tools/node.js';

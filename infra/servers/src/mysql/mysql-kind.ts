@@ -47,6 +47,8 @@ interface PackagedProgram {
 export interface LocalKind {
   /** Settings of local servers besides. In a container these are the image's business. */
   readonly settings: Readonly<Record<string, string>>;
+  /** Variables for the server and the programs that it starts. */
+  readonly env?: Readonly<Record<string, string>>;
   /** How the system tables are made: arguments of the server, and what it then reads from its standard input. */
   readonly initialisation: readonly string[];
   /** @param share where that folder was unpacked to */

@@ -42,7 +42,10 @@ export async function launchLocalMysql(
       {
         directory,
         logFile: path.join(directory, 'server.log'),
-        command: commandAs(identity, binaries.server({ data, temporary }, settings), data),
+        command: {
+          ...commandAs(identity, binaries.server({ data, temporary }, settings), data),
+          env: kind.local.env ?? {},
+        },
         stopSignal: 'SIGKILL', // its data goes with it
         stopDeadlineMs: 5_000,
       },
