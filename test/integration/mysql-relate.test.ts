@@ -12,6 +12,10 @@ async function relate(app: InitProject, saved: OffsetSeed): Promise<LogRelation 
   return (await app.source.recovery?.(app.request))?.relate?.(saved);
 }
 
+async function isUnproven(app: InitProject, saved: OffsetSeed): Promise<boolean | undefined> {
+  return (await app.source.recovery?.(app.request))?.isUnproven?.(saved);
+}
+
 async function head(app: InitProject): Promise<OffsetSeed> {
   const { identity, head: watermark } = await app.source.inspect(app.request);
   return { identity, watermark };
@@ -30,6 +34,7 @@ describe.each(bothKinds)('the relation of a %s log to a saved position', (kind) 
     await topology.cut();
     await app.deliver(3, 4);
     const lost = await head(app);
+    expect(await isUnproven(app, lost)).toBe(false);
 
     app.server = replica;
     expect(await isWhole(app)).toBe(true);
@@ -39,6 +44,8 @@ describe.each(bothKinds)('the relation of a %s log to a saved position', (kind) 
     // MariaDB uses the lost sequence numbers again, and passes them.
     await topology.note(5);
     expect(await relate(app, common)).toEqual(SAME);
+    // Only a MySQL GTID set that contains the offset's is a guarantee.
+    expect([await isUnproven(app, common), await isUnproven(app, lost)]).toEqual([kind === 'mariadb', true]);
     const relation = await relate(app, lost);
     if (relation?.kind !== 'forked') throw new Error(`The log is ${String(relation?.kind)}.`);
     const state = await app.source.inspect(app.request);

@@ -58,7 +58,7 @@ import { MysqlStream } from './stream/stream.js';
 import { connectOutbox } from './table/connect-outbox.js';
 import { queryError } from './table/outbox-session.js';
 import { gapOf, restartLog, takeRepairLock } from './table/recovery.js';
-import { relate } from './continuity/lineage.js';
+import { isUnproven, relate, type CurrentServer } from './continuity/lineage.js';
 
 /** Warnings name other tables, whose number has no limit. */
 const REMEMBERED_WARNINGS = 1_000;
@@ -138,16 +138,22 @@ export class MysqlSource implements Source {
     const config = this.#config;
     const restart: LogRecovery['restart'] = () =>
       this.#asObserver(request, async (connector) => restartLog(await this.#prepare(connector, request)));
-    const relateTo: LogRecovery['relate'] = (saved) =>
+    const ask = <T>(question: (server: CurrentServer) => Promise<T>): Promise<T> =>
       this.#inSession(request, async (sql, connector) => {
         // A dump under the owner's server id would evict the owner's.
         const live = { connector, config, serverId: randomServerId(config.serverId ?? 0) };
         const facts = await readFacts(sql);
-        return relate({ sql, facts, creationTimeOf: (file) => creationTimeOf(live, file) }, saved);
+        return question({ sql, facts, creationTimeOf: (file) => creationTimeOf(live, file) });
       });
     const lock: LogRecovery['lock'] = () =>
       this.#asObserver(request, (connector) => takeRepairLock(connector, config, request));
-    return Promise.resolve({ gapOf, relate: relateTo, lock, restart });
+    return Promise.resolve({
+      gapOf,
+      relate: (saved) => ask((server) => relate(server, saved)),
+      isUnproven: (saved) => ask((server) => isUnproven(server, saved)),
+      lock,
+      restart,
+    });
   }
 
   /** Runs an operation beside the owner, and gives its failure a code and a remedy unless the caller has aborted. */

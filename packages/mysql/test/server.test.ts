@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import { statusStatement } from '../src/catalog/binlog.js';
+import { factsOf } from '../src/catalog/server.js';
 
 test.each([
   ['mysql', '8.0.15', 'show master status'],
@@ -13,4 +14,13 @@ test.each([
   ['mariadb', '11.8.9-MariaDB', 'show master status'],
 ] as const)('the end of the log of %s %s: %s', (flavour, version, statement) => {
   expect(statusStatement({ flavour, version })).toBe(statement);
+});
+
+test('Galera nodes without a server_uid have names of their own, and other servers keep theirs', () => {
+  const nameOf = (hostname: string, wsrep: string): string => {
+    const variables = { version: '10.6.4-MariaDB', server_id: '1', hostname, port: '3306', wsrep_on: wsrep };
+    return factsOf(new Map(Object.entries(variables))).server;
+  };
+  expect(nameOf('db1', 'ON')).not.toBe(nameOf('db2', 'ON'));
+  expect(nameOf('db1', 'OFF')).toBe('server_id 1');
 });

@@ -4,6 +4,7 @@ import { adviceFor, changeSetting, type Platform } from '../config/advice.js';
 import { MysqlSourceError } from '../config/errors.js';
 import { queryRows, type Connector } from '../connection/connection.js';
 import type { Flavour } from '../position/gtids.js';
+import { GALERA_VARIABLES, galeraNodeOf, readCluster, type GaleraNode } from './galera.js';
 import { readService } from './service.js';
 import { readVariables, type Settings } from './variables.js';
 
@@ -12,12 +13,13 @@ export { readVariables, type Settings };
 export interface ServerFacts {
   readonly flavour: Flavour;
   readonly version: string;
-  /** server_uuid on MySQL; server_uid or server id on MariaDB. */
+  /** server_uuid on MySQL; server_uid or server id on MariaDB, the latter with its address on a Galera node. */
   readonly server: string;
   /** server_id, which is the origin in MariaDB's GTIDs. */
   readonly serverId: string;
   /** Transactions have GTIDs, and the dump can start from a set of them. */
   readonly gtids: boolean;
+  readonly galera: GaleraNode | null;
 }
 
 /** The settings without which the binlog lacks rows, columns or column names. */
@@ -38,24 +40,35 @@ export const SERVER_VARIABLES = [
   'server_id',
   'gtid_mode',
   'log_bin',
+  'hostname',
+  'port',
+  ...GALERA_VARIABLES,
   ...Object.keys(REQUIRED),
 ];
 
 /** A failover or a change of gtid_mode alters the result. */
 export async function readFacts(sql: MysqlClient): Promise<ServerFacts> {
-  return factsOf(await readVariables(sql, SERVER_VARIABLES));
+  return withCluster(sql, await readVariables(sql, SERVER_VARIABLES));
 }
 
-export function factsOf(variables: Settings): ServerFacts {
+async function withCluster(sql: MysqlClient, variables: Settings): Promise<ServerFacts> {
+  return factsOf(variables, variables.get('wsrep_on') === 'ON' ? await readCluster(sql) : '');
+}
+
+export function factsOf(variables: Settings, cluster = ''): ServerFacts {
   const version = variables.get('version') ?? '';
   const flavour: Flavour = /mariadb/i.test(version) ? 'mariadb' : 'mysql';
   const serverId = variables.get('server_id') ?? '0';
+  const galera = flavour === 'mariadb' ? galeraNodeOf(variables, cluster) : null;
+  // The nodes of a cluster often share their server id, and older versions have no server_uid.
+  const node = galera === null ? '' : ` at ${variables.get('hostname') ?? ''}:${variables.get('port') ?? ''}`;
   return {
     flavour,
     version,
-    server: variables.get('server_uuid') ?? variables.get('server_uid') ?? `server_id ${serverId}`,
+    server: variables.get('server_uuid') ?? variables.get('server_uid') ?? `server_id ${serverId}${node}`,
     serverId,
     gtids: flavour === 'mariadb' || variables.get('gtid_mode') === 'ON',
+    galera,
   };
 }
 
@@ -106,7 +119,7 @@ export async function inspectServer(
   metadata: 'full' | 'minimal',
 ): Promise<ServerFacts> {
   const variables = await readVariables(sql, SERVER_VARIABLES);
-  const facts = factsOf(variables);
+  const facts = await withCluster(sql, variables);
   if (!isSupported(facts)) {
     throw new MysqlSourceError(
       'MYSQL_VERSION',

@@ -32,6 +32,8 @@ export type MysqlErrorCode =
   | 'MYSQL_HISTORY_GONE'
   /** The saved offset is ahead of the server's binlog. */
   | 'MYSQL_POSITION_AHEAD'
+  /** The position is not in this Galera node's binlog, and its GTIDs do not identify a place there. */
+  | 'MYSQL_NODE_CHANGED'
   /** Unread transactions were logged in another gtid_mode, and the server does not send them in this one. */
   | 'MYSQL_GTID_MODE'
   | 'MYSQL_POSITION'

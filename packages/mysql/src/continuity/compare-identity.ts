@@ -8,6 +8,7 @@ import { findTable } from '../catalog/table.js';
 import type { MysqlConfig } from '../config/config.js';
 import { parseDomains } from '../position/gtids.js';
 import { parseLogPosition } from '../position/position.js';
+import { isOtherCluster } from './galera.js';
 import { uuidsIn } from './shared-gtids.js';
 
 /** @param sql null to compare the configured names only */
@@ -44,7 +45,7 @@ async function observed(
   return { flavour: facts.flavour, table, ...server };
 }
 
-/** Whether this is the offset's server, or one that has replicated from it, as a promoted replica has. */
+/** Whether this is the offset's server, a node of its cluster, or one that has replicated from it, as a promoted replica has. */
 export async function sharesHistory(
   sql: MysqlClient,
   facts: ServerFacts,
@@ -55,6 +56,7 @@ export async function sharesHistory(
   if (facts.server === identity['server'] || facts.server === position?.server) return true;
   const gtids = [position?.gtid ?? '', position?.executed ?? ''].filter((text) => text !== '').join(',');
   if (facts.flavour !== identity['flavour']) return false;
+  if (facts.galera !== null && 'galera' in identity) return !isOtherCluster(facts.galera, identity);
   if (facts.flavour === 'mysql') {
     const origins = new Set(uuidsIn(await readGtidVariable(sql, 'gtid_executed')));
     return uuidsIn(`${identity['server'] ?? ''},${gtids}`).some((uuid) => origins.has(uuid));

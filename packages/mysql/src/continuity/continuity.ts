@@ -86,10 +86,9 @@ export async function checkFile(check: Check): Promise<boolean> {
   if (at.offset + Math.sign(position.ordinal) > size)
     throw positionAhead(`its file ${at.file} ends at byte ${String(size)}`, watermark);
   if (creationTimeOf === undefined) return true;
-  if (at.begun === undefined) {
-    await checkExecutedAt(check);
-    return true;
-  }
+  // The file that a Galera node creates at its start can have the time 0.
+  if (at.begun === undefined || at.begun === 0) await checkExecutedAt(check);
+  if (at.begun === undefined) return true;
   const begun = (await creationTimeOf(at.file)) ?? at.begun;
   if (begun === at.begun) return true;
   throw positionAhead(
@@ -103,8 +102,14 @@ async function checkWasPurged({ sql, facts, files, position, watermark }: Check)
   const last = files.names.at(-1) ?? '';
   if (compareFiles({ file: last, offset: Infinity }, at) < 0)
     throw positionAhead(`its newest binlog is ${last}, but the offset is in ${at.file}`, watermark);
-  if (facts.gtids && executed !== '' && (await readLogStart(sql, facts)).executed === '')
-    throw positionAhead(`its binlog was reset after ${at.file}`, watermark);
+  if (!facts.gtids) return;
+  // The files that a purge leaves begin at the position or after it.
+  const oldest = parseExecuted(facts.flavour, (await readLogStart(sql, facts)).executed);
+  if (!oldest.covers(executed) && parseExecuted(facts.flavour, executed).covers(oldest.text))
+    throw positionAhead(
+      `it no longer has ${at.file}, but its later files begin before the position`,
+      watermark,
+    );
 }
 
 /**

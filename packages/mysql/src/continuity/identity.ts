@@ -13,10 +13,15 @@ export interface MysqlIdentity extends SourceIdentity {
   readonly table: string;
 }
 
-export function identityOf({ flavour, server, serverId }: ServerFacts, tables: SourceTables): MysqlIdentity {
+export function identityOf(facts: ServerFacts, tables: SourceTables): MysqlIdentity {
+  const { flavour, server, serverId, galera } = facts;
   const outboxes = tables.outboxes && { outboxes: tables.outboxes.set.description };
   const origin = flavour === 'mariadb' && { serverId };
-  return { source: 'mysql', flavour, server, ...origin, table: anchorOf(tables).label, ...outboxes };
+  const node = galera && {
+    ...(galera.cluster !== '' && { galera: galera.cluster }),
+    galeraGtids: galera.sharedDomain === null ? 'own' : 'shared',
+  };
+  return { source: 'mysql', flavour, server, ...origin, ...node, table: anchorOf(tables).label, ...outboxes };
 }
 
 const OWNER_FIELDS = ['source', 'flavour', 'table'] as const;

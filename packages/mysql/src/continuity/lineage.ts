@@ -1,10 +1,11 @@
 import type { LogRelation, OffsetSeed, SourceIdentity } from '@strandline/core';
 import type { MysqlClient } from '@strandline/sql';
+import { mariadbPosition } from '../catalog/binlog.js';
 import { LogFiles } from '../catalog/log-files.js';
 import { channelSource, hasRunningChannel, isRunning, readChannels } from '../catalog/replication.js';
 import { readWritable, type ServerFacts } from '../catalog/server.js';
 import { MysqlSourceError } from '../config/errors.js';
-import { parseDomains } from '../position/gtids.js';
+import { parseDomains, parseExecuted } from '../position/gtids.js';
 import {
   executedThrough,
   formatPosition,
@@ -13,6 +14,7 @@ import {
   type LogPosition,
 } from '../position/position.js';
 import { checkFile } from './continuity.js';
+import { refusalOnNode } from './galera.js';
 import { savedMark, type ReadMark } from './read-mark.js';
 import { sharedGtids, type SharedGtids } from './shared-gtids.js';
 import { PositionOrder } from '../position/position-order.js';
@@ -21,7 +23,9 @@ import { sharesHistory } from './compare-identity.js';
 
 /** `LogRelation` with a parsed position, and the transactions that the fork discarded. */
 export type Lineage =
-  | { readonly kind: 'same' | 'unrelated' }
+  | { readonly kind: 'same' }
+  /** `refusal` is set where the continuity check could mistake the position for one of this log. */
+  | { readonly kind: 'unrelated'; readonly refusal?: Error }
   | { readonly kind: 'forked'; readonly at: LogPosition; readonly missing: string };
 
 /** The server that saved positions are compared with. */
@@ -54,8 +58,13 @@ export async function lineageOf(
   { identity, mark }: Provenance,
 ): Promise<Lineage> {
   const { sql, facts } = server;
-  if (isOwnLog(facts, position, identity))
-    return { kind: (await isIntact(server, { ...position, server: facts.server })) ? 'same' : 'unrelated' };
+  if (facts.galera !== null) {
+    if (await isOnNode(server, position)) return { kind: 'same' };
+    const refusal = await refusalOnNode(server, facts.galera, position, identity);
+    if (refusal !== null) return { kind: 'unrelated', refusal };
+  } else if (isOwnLog(facts, position, identity)) {
+    return { kind: (await isIntact(server, position)) ? 'same' : 'unrelated' };
+  }
   if (!facts.gtids) return { kind: 'unrelated' };
   const earlier = mark?.readTo.server === position.server ? [executedThrough(mark.lastEvent)] : [];
   const shared = await sharedGtids(sql, facts, executedThrough(position), [position.executed, ...earlier]);
@@ -81,6 +90,20 @@ function isOwnLog(facts: ServerFacts, position: LogPosition, identity: SourceIde
   return [identity['serverId'] ?? facts.serverId, ...origins].every((id) => id === facts.serverId);
 }
 
+/**
+ * Whether a position is in the binlog of this Galera node. The nodes have the same origins in their GTIDs, and a node's name changes
+ * with its host, so under another name only the position's file can show that.
+ */
+async function isOnNode(server: CurrentServer, position: LogPosition): Promise<boolean> {
+  const { sql, facts } = server;
+  if (position.server === facts.server) return isIntact(server, position);
+  const { at, executed } = position;
+  if ((await LogFiles.read(sql, facts.server)).sizeOf(at.file) === null) return false;
+  // Nodes that start together create their files in the same second.
+  const found = parseExecuted('mariadb', await mariadbPosition(sql, at));
+  return found.text === parseExecuted('mariadb', executed).text && isIntact(server, position);
+}
+
 /** False after a reset or a restore, which reuse file names and GTIDs, so that no common point is known. */
 async function isIntact(
   { sql, facts, creationTimeOf }: CurrentServer,
@@ -88,7 +111,8 @@ async function isIntact(
 ): Promise<boolean> {
   const files = await LogFiles.read(sql, facts.server);
   try {
-    const check = { sql, facts, files, position, watermark: formatPosition(position) };
+    const own = { ...position, server: facts.server };
+    const check = { sql, facts, files, position: own, watermark: formatPosition(position) };
     const hasFile = await checkFile({ ...check, ...(creationTimeOf && { creationTimeOf }) });
     // The domains of an intact MariaDB log may have been deleted since.
     if (hasFile && facts.flavour === 'mariadb') return true;
@@ -137,5 +161,21 @@ export async function relate(server: CurrentServer, saved: OffsetSeed): Promise<
   if (settled === undefined) return { kind: (await sharesHistory(sql, facts, saved)) ? 'same' : 'unrelated' };
   const read = order.later(settled, mark?.lastEvent ?? settled);
   const lineage = await lineageOf(server, read, { identity, mark });
-  return lineage.kind === 'forked' ? { kind: 'forked', at: formatPosition(lineage.at) } : lineage;
+  return lineage.kind === 'forked'
+    ? { kind: 'forked', at: formatPosition(lineage.at) }
+    : { kind: lineage.kind };
+}
+
+/**
+ * A MySQL GTID names one transaction on every server, so a set that contains the offset's is a guarantee. A MariaDB position only
+ * counts: another server can have the same number in another place, or lack transactions before it.
+ */
+export async function isUnproven(server: CurrentServer, saved: OffsetSeed): Promise<boolean> {
+  const { sql, facts } = server;
+  const { server: savedOn, serverId = facts.serverId, readTo = saved.watermark } = saved.identity;
+  if (savedOn !== facts.server || serverId !== facts.serverId)
+    return facts.flavour === 'mariadb' || (await relate(server, saved)).kind !== 'same';
+  if (facts.galera === null) return false;
+  // A node that has restarted, and so begun a new file, may have rejoined by a state transfer, which is not logged.
+  return parseLogPosition(readTo)?.at.file !== (await LogFiles.read(sql, facts.server)).names.at(-1);
 }

@@ -6,7 +6,7 @@ import type { ServerFacts } from '../catalog/server.js';
 import type { SourceTables } from '../catalog/source-tables.js';
 import type { TableFacts } from '../catalog/table.js';
 import { MysqlSourceError } from '../config/errors.js';
-import { completeUpTo, RECOVER } from '../config/remedies.js';
+import { completeUpTo, LOG_OTHER_NODES, RECOVER } from '../config/remedies.js';
 import type { FilePosition } from '../position/position.js';
 
 export interface Coverage {
@@ -72,11 +72,14 @@ export async function checkCoverage(
   return {
     end: status?.at ?? { file: '', offset: NaN },
     isReplica: channels.length > 0 || mayHaveMore,
-    warning: warningOf([...new Set(excluding)], mayHaveMore),
+    warning: warningOf(facts, [...new Set(excluding)], mayHaveMore),
   };
 }
 
-function warningOf(filters: readonly string[], mayHaveMore: boolean): string | null {
+function warningOf({ galera }: ServerFacts, filters: readonly string[], mayHaveMore: boolean): string | null {
+  // No error, because it works as long as the application writes on this node only.
+  if (galera?.logsOthers === false)
+    return `Rows inserted on other Galera nodes are not in this node's binlog, and are not delivered. ${LOG_OTHER_NODES}`;
   if (filters.length > 0)
     return (
       `The replication filter ${filters.join(' and ')} excludes the outbox: ` +

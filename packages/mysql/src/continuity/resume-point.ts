@@ -11,7 +11,7 @@ import {
 import { snapshotOrigin } from '../position/snapshot-origin.js';
 import { lineageOf, type CurrentServer, type Lineage } from './lineage.js';
 import { savedMark, type ReadMark } from './read-mark.js';
-import { lostCommits } from './stream-errors.js';
+import { lacksTransactions, otherLog } from './stream-errors.js';
 
 /** A saved offset as it applies to the current server. */
 export interface ResumePoint extends Pick<OffsetChange, 'watermark' | 'completed'> {
@@ -34,15 +34,17 @@ export async function resumePoint(server: CurrentServer, saved: OffsetChange): P
   const lastEvent = mark?.lastEvent ?? furthest;
   const lineage = (position: LogPosition): Promise<Lineage> =>
     lineageOf(server, position, { identity, mark });
-  const lost = (found: Lineage): Error =>
-    lostCommits(found.kind === 'forked' ? found.missing : null, isRow(lastEvent), watermark);
+  const lost = (found: Exclude<Lineage, { kind: 'same' }>): Error =>
+    found.kind === 'forked'
+      ? lacksTransactions(found.missing, isRow(lastEvent), watermark)
+      : (found.refusal ?? otherLog(watermark));
   const unchanged = { watermark, completed, mark: { readTo: order.later(furthest, lastEvent), lastEvent } };
 
   const ofSettled = await lineage(settled);
   if (ofSettled.kind === 'unrelated') {
     // A MariaDB server that replaces one with the same server id has the same GTIDs, so the continuity check would pass.
-    if (identity['serverId'] === serverId && identity['server'] !== server.facts.server)
-      throw lostCommits(null, false, watermark);
+    const isReplaced = identity['serverId'] === serverId && identity['server'] !== server.facts.server;
+    if (isReplaced || ofSettled.refusal !== undefined) throw lost(ofSettled);
     return unchanged;
   }
   if (ofSettled.kind === 'forked') {

@@ -51,7 +51,7 @@ async function describeReuse(sql: MysqlClient, mapped: MappedTable, highest: big
   const next = await nextId(sql, mapped);
   // The statement would lower a counter that is higher, if the newest rows have been deleted.
   if (next === null || next > highest)
-    return `Ids of ${table.label} were handed over up to ${String(highest)}; check whether new rows have reused those of lost events.`;
+    return `Ids of ${table.label} were handed over up to ${String(highest)}; check whether new rows have reused any of them.`;
   const ids = next === highest ? `id ${String(next)}` : `ids ${String(next)} to ${String(highest)}`;
   return (
     `New rows will reuse the ${ids} of ${table.label}, and any that were inserted since the loss have taken lower ones. ` +

@@ -71,27 +71,33 @@ export function wrongGtidMode(mode: 'ON' | 'OFF', position: string, cause?: unkn
   );
 }
 
+/*
+ * Positions show that a binlog lacks something, but not why: the server may lag, may have the same rows under other GTIDs, or may
+ * have lost them. Only the table can tell, so these errors state what was seen, and call no row lost.
+ */
+
 export function positionAhead(detail: string, position: string, cause?: unknown): Error {
   return new MysqlSourceError(
     'MYSQL_POSITION_AHEAD',
     `The position is ahead of the server's binlog (${detail}), so handled commits may have been lost.`,
-    `If this is a replica, let it catch up. Otherwise the server was reset or restored, or a failover lost transactions that were already handled. ${RECOVER}`,
+    `If this is a replica, let it catch up. If it is the wrong server, correct the connection. A reset, a restore or a failover can also cause this. ${RECOVER}`,
     { cause, position },
   );
 }
 
+/** For a binlog in which no common point is known. */
+export function otherLog(position: string): Error {
+  return positionAhead("it is another server's, or was reset or restored", position);
+}
+
 /**
- * @param missing the GTIDs that the server lacks; null if no common point is known
- * @param isCertain an event was handed over from the lost part, or after it
+ * @param missing the GTIDs that the server lacks
+ * @param hasEvents an event was handed over from that part, or after it
  */
-export function lostCommits(missing: string | null, isCertain: boolean, position: string): Error {
-  const evidence =
-    missing === null ? 'its binlog was reset, restored or replaced' : `it has not executed ${missing}`;
+export function lacksTransactions(missing: string, hasEvents: boolean, position: string): Error {
   return new MysqlSourceError(
     'MYSQL_POSITION_AHEAD',
-    isCertain
-      ? `The server has lost commits that were already handled (${evidence}).`
-      : `The server lacks transactions that were already read (${evidence}), so handled commits may have been lost.`,
+    `The server lacks ${hasEvents ? 'commits that were already handled' : 'transactions that were already read'} (it has not executed ${missing}), so handled commits may have been lost.`,
     `Connect to a server that has them, or review the effects of the events that this one lacks. ${RECOVER}`,
     { position },
   );

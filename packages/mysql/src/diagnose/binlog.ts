@@ -2,6 +2,7 @@ import { answerOf, fail, pass, warn, type Check, type Verdict } from '@strandlin
 import { logsDatabase } from '../catalog/binlog.js';
 import { binlogSettings, hasBinlog, isMandatory, type BinlogSetting } from '../catalog/server.js';
 import { adviceFor, asGrantor, changeSetting } from '../config/advice.js';
+import { LOG_OTHER_NODES, SHARE_GTIDS } from '../config/remedies.js';
 import type { MysqlFacts } from './facts.js';
 
 /**
@@ -36,7 +37,7 @@ export const BINLOG_CHECKS: readonly Check<MysqlFacts>[] = [
   },
   {
     check: 'mysql-gtid',
-    why: 'Without GTIDs a position is valid on this server only, so the pipeline cannot resume after a failover.',
+    why: 'Without GTIDs that all servers share, a position is valid on this server only, so the pipeline cannot resume from it after a failover.',
     judge: gtidVerdict,
   },
   {
@@ -63,7 +64,12 @@ function setting({ server, service, config }: MysqlFacts, name: BinlogSetting): 
   );
 }
 
-function gtidVerdict({ server: { flavour, gtids, variables }, service }: MysqlFacts): Verdict {
+function gtidVerdict({ server: { flavour, gtids, galera, variables }, service }: MysqlFacts): Verdict {
+  if (galera?.sharedDomain === null)
+    return warn(
+      "wsrep_gtid_mode OFF: a move to another Galera node needs a repair from the table, and so a history and onGap: 'repair'",
+      SHARE_GTIDS,
+    );
   if (flavour === 'mariadb') return pass('MariaDB always has GTIDs');
   if (gtids) return pass('gtid_mode ON');
   return warn(`gtid_mode ${variables.get('gtid_mode') ?? 'OFF'}`, adviceFor({ service, flavour }).gtids);
@@ -86,6 +92,11 @@ function filtersVerdict({ log, table }: MysqlFacts): Verdict | null {
 function replicaVerdict({ replication, server }: MysqlFacts): Verdict {
   const { logsReplicated, channels, mayHaveMore } = answerOf(replication);
   if (logsReplicated) return pass('log_replica_updates ON');
+  if (channels.length === 0 && server.galera !== null)
+    return warn(
+      'log_slave_updates OFF: rows inserted on other Galera nodes are not delivered',
+      LOG_OTHER_NODES,
+    );
   if (channels.length === 0 && mayHaveMore) {
     const privilege = server.flavour === 'mariadb' ? 'replica monitor' : 'replication client';
     return warn(

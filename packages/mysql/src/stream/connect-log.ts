@@ -1,6 +1,9 @@
+import { readFacts } from '../catalog/server.js';
 import { tablesOf } from '../catalog/source-tables.js';
 import { withSession } from '../connection/connection.js';
 import { checkContinuity, type Continuity } from '../continuity/continuity.js';
+import { identityOf } from '../continuity/identity.js';
+import { lineageOf } from '../continuity/lineage.js';
 import type { LogPoint, LogPosition } from '../position/position.js';
 import { readCreationTime } from '../protocol/file-creation.js';
 import { scanLayouts } from '../protocol/layout-scan.js';
@@ -55,16 +58,16 @@ export async function connectLog({ live, from, former, signal }: LogRequest): Pr
 
 export async function checkBeforeDump(live: LogOptions, position: LogPosition): Promise<Continuity> {
   const { connector, table, outboxes, log, warnOnce } = live;
-  const continuity = await withSession(connector, (sql) =>
-    checkContinuity({
-      sql,
-      table,
-      outboxes,
-      log,
-      position,
-      creationTimeOf: (file) => creationTimeOf(live, file),
-    }),
-  );
+  const continuity = await withSession(connector, async (sql) => {
+    const server = { sql, creationTimeOf: (file: string) => creationTimeOf(live, file) };
+    // A reconnect can reach another node, whose GTIDs would pass the continuity check whatever they mean.
+    if (live.facts.galera !== null) {
+      const provenance = { identity: identityOf(live.facts, live), mark: null };
+      const lineage = await lineageOf({ ...server, facts: await readFacts(sql) }, position, provenance);
+      if (lineage.kind === 'unrelated' && lineage.refusal !== undefined) throw lineage.refusal;
+    }
+    return checkContinuity({ ...server, table, outboxes, log, position });
+  });
   if (continuity.warning !== null) warnOnce(continuity.warning);
   return continuity;
 }

@@ -1,4 +1,5 @@
 import type { GapKind, OffsetSeed, OpenRequest, RepairLock } from '@strandline/core';
+import { catchUp } from '../catalog/galera.js';
 import { anchorOf, findSourceTables } from '../catalog/source-tables.js';
 import type { MysqlConfig } from '../config/config.js';
 import { MysqlSourceError, type MysqlErrorCode } from '../config/errors.js';
@@ -12,6 +13,7 @@ import { logBoundary } from '../stream/starting-point.js';
 const GAPS: Partial<Record<MysqlErrorCode, GapKind>> = {
   MYSQL_HISTORY_GONE: 'lost',
   MYSQL_PURGED: 'lost',
+  MYSQL_NODE_CHANGED: 'lost',
   MYSQL_OFFSET_FOREIGN: 'unusable',
   MYSQL_POSITION_AHEAD: 'unusable',
   MYSQL_GTID_MODE: 'unusable',
@@ -59,6 +61,8 @@ export async function takeRepairLock(
 
 /** Starts at the end of the binlog. Unlike Postgres, the server has no slot to replace. */
 export async function restartLog(live: Omit<LiveLogOptions, 'start'>): Promise<OffsetSeed> {
+  // Rows that were delivered from another node would otherwise follow the new start, and be delivered again.
+  if (live.facts.galera !== null) await withSession(live.connector, catchUp);
   return {
     identity: identityOf(live.facts, live),
     watermark: formatPosition(await logBoundary(live, 'now')),

@@ -6,7 +6,7 @@ import {
   type OffsetChange,
   type Position,
 } from '@strandline/core';
-import { rangesInLog } from '../../delivery/history/generations.js';
+import { rangesInLog, relationTo } from '../../delivery/history/generations.js';
 import { readIds, type OnIds } from '../repair/unread-ids.js';
 import { problemOf } from '../../support/errors.js';
 import { inLog } from '../../support/position.js';
@@ -92,6 +92,10 @@ async function readBehindGap(
   end: Position,
   onIds: OnIds,
 ): Promise<RemainingLog> {
+  const { source, pipeline, signal, log } = context;
+  // What another log has before its end may have been delivered or not. Only the table and the history can tell.
+  const relation = await relationTo(source, { pipeline, signal, log }, lost.offset, lost.offset.identity);
+  if (relation.kind === 'unrelated') return lost;
   let reader: LogReader | null = null;
   try {
     reader = await openReader(context, 'earliest');
