@@ -29,12 +29,17 @@ export class InitProject extends InitFolder {
   }
 
   static create(server: MysqlServer, columns = COLUMNS, ...flags: string[]): Promise<InitProject> {
-    return InitProject.#init(server, columns, flags, 0);
+    return InitProject.#init(server, columns, ['--no-dead-letters', ...flags], 0);
+  }
+
+  /** With the SQL store and the history that `init` configures by default. */
+  static createWithHistory(server: MysqlServer): Promise<InitProject> {
+    return InitProject.#init(server, COLUMNS, [], 0);
   }
 
   /** On a server that fails the checks of `init`. */
   static createUnfinished(server: MysqlServer): Promise<InitProject> {
-    return InitProject.#init(server, COLUMNS, [], 1);
+    return InitProject.#init(server, COLUMNS, ['--no-dead-letters'], 1);
   }
 
   static async #init(
@@ -47,7 +52,7 @@ export class InitProject extends InitFolder {
     const { name } = project;
     const url = await server.createDatabase(name);
     await project.sql(`create table outbox (${columns})`);
-    const mapping = '--table outbox --key k --no-dead-letters --apply'.split(' ');
+    const mapping = '--table outbox --key k --apply'.split(' ');
     const { code, stdout, stderr } = await project.runInit(
       '--url',
       url,

@@ -6,7 +6,7 @@ import type { ReadOptions } from './undeliverable.js';
 
 /** Where a log reader starts. */
 export type LogStart =
-  /** After this position (exclusive) of the same log. */
+  /** After this position (exclusive) of the same log. For a binlog, the identity's `takenAt` is when it was saved; ISO 8601. */
   | { readonly after: Position; readonly identity: SourceIdentity }
   /** From the first transaction that committed at this time or later; ISO 8601 UTC, by the server's clock. */
   | { readonly time: string }
@@ -71,6 +71,11 @@ export interface LogState {
   bytesBehind(position: Position): number | null;
   /** The records from a position to the head, for a log that counts records; null if unknown. */
   eventsBehind?(position: Position): number | null;
+  /**
+   * The same position in the form to save, for a log that can begin again under the same identity. It adds the evidence that tells
+   * this log from a later one, which `head` and `earliest` may lack because it costs a request.
+   */
+  stamp?(position: Position): Promise<Position>;
   /** Orders two positions of this log: negative, zero or positive. */
   compare(a: Position, b: Position): number;
 }

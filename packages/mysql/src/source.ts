@@ -31,7 +31,7 @@ import {
 } from '@strandline/source-kit';
 import type { MysqlClient } from '@strandline/sql';
 import { collationWarning } from './catalog/key-collation.js';
-import { inspectServer, readFacts } from './catalog/server.js';
+import { inspectServer, readFacts, type ServerFacts } from './catalog/server.js';
 import { anchorOf, findSourceTables, ownerServerId, tablesOf } from './catalog/source-tables.js';
 import type { MysqlConfig } from './config/config.js';
 import { connectError, isTransient } from './connection/connect-errors.js';
@@ -97,7 +97,8 @@ export class MysqlSource implements Source {
       const facts = await inspectServer(connector, sql, this.#config.metadata);
       const identity = identityOf(facts, await findSourceTables(sql, this.#config));
       const isOwned = (await lockHolder(sql, lockName(identity.table, request.pipeline))) !== null;
-      return { ...(await readLogState(sql, facts, identity)), isOwned };
+      const server = this.#current(sql, facts, connector);
+      return { ...(await readLogState(server, identity)), isOwned };
     });
   }
 
@@ -139,12 +140,9 @@ export class MysqlSource implements Source {
     const restart: LogRecovery['restart'] = () =>
       this.#asObserver(request, async (connector) => restartLog(await this.#prepare(connector, request)));
     const ask = <T>(question: (server: CurrentServer) => Promise<T>): Promise<T> =>
-      this.#inSession(request, async (sql, connector) => {
-        // A dump under the owner's server id would evict the owner's.
-        const live = { connector, config, serverId: randomServerId(config.serverId ?? 0) };
-        const facts = await readFacts(sql);
-        return question({ sql, facts, creationTimeOf: (file) => creationTimeOf(live, file) });
-      });
+      this.#inSession(request, async (sql, connector) =>
+        question(this.#current(sql, await readFacts(sql), connector)),
+      );
     const lock: LogRecovery['lock'] = () =>
       this.#asObserver(request, (connector) => takeRepairLock(connector, config, request));
     return Promise.resolve({
@@ -154,6 +152,12 @@ export class MysqlSource implements Source {
       lock,
       restart,
     });
+  }
+
+  #current(sql: MysqlClient, facts: ServerFacts, connector: Connector): Required<CurrentServer> {
+    // A dump under the owner's server id would evict the owner's.
+    const live = { connector, config: this.#config, serverId: randomServerId(this.#config.serverId ?? 0) };
+    return { sql, facts, creationTimeOf: (file) => creationTimeOf(live, file) };
   }
 
   /** Runs an operation beside the owner, and gives its failure a code and a remedy unless the caller has aborted. */

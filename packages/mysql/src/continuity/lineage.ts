@@ -17,6 +17,7 @@ import { checkFile } from './continuity.js';
 import { refusalOnNode } from './galera.js';
 import { savedMark, type ReadMark } from './read-mark.js';
 import { sharedGtids, type SharedGtids } from './shared-gtids.js';
+import { otherLog } from './stream-errors.js';
 import { PositionOrder } from '../position/position-order.js';
 import { snapshotOrigin } from '../position/snapshot-origin.js';
 import { sharesHistory } from './compare-identity.js';
@@ -58,6 +59,8 @@ export async function lineageOf(
   { identity, mark }: Provenance,
 ): Promise<Lineage> {
   const { sql, facts } = server;
+  if (await predatesFile(server, position, identity))
+    return { kind: 'unrelated', refusal: otherLog(formatPosition(position)) };
   if (facts.galera !== null) {
     if (await isOnNode(server, position)) return { kind: 'same' };
     const refusal = await refusalOnNode(server, facts.galera, position, identity);
@@ -77,6 +80,17 @@ export async function lineageOf(
     at: positionAt(FORK, { at: { file: FORK, offset: 0 }, executed: common }),
     missing,
   };
+}
+
+/** The bookmarks of earlier releases lack the creation time of their file, but cannot be in one that was created after them. */
+async function predatesFile(
+  { sql, facts, creationTimeOf }: CurrentServer,
+  { server, at }: LogPosition,
+  { takenAt }: SourceIdentity,
+): Promise<boolean> {
+  if (takenAt === undefined || at.begun !== undefined || server !== facts.server) return false;
+  if ((await LogFiles.read(sql, server)).sizeOf(at.file) === null) return false;
+  return ((await creationTimeOf?.(at.file)) ?? 0) * 1_000 > Date.parse(takenAt);
 }
 
 /**

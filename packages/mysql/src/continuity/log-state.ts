@@ -6,16 +6,16 @@ import { readVariables, type ServerFacts } from '../catalog/server.js';
 import { transactionStarts } from '../catalog/transaction-starts.js';
 import { parseDomains } from '../position/gtids.js';
 import { PositionOrder } from '../position/position-order.js';
-import { formatPoint, parseLogPosition, type LogPoint } from '../position/position.js';
+import { formatPoint, formatPosition, parseLogPosition, type LogPoint } from '../position/position.js';
 import type { MysqlIdentity } from './identity.js';
+import type { CurrentServer } from './lineage.js';
 
 /**
  * The extent of the binlog. The server retains nothing for a particular reader, so `retainedBytes` is its total size.
  * `bytesBehind` is known only for positions in this server's files.
  */
 export async function readLogState(
-  sql: MysqlClient,
-  facts: ServerFacts,
+  { sql, facts, creationTimeOf }: Required<CurrentServer>,
   identity: MysqlIdentity,
 ): Promise<LogState> {
   const start = await readLogStart(sql, facts);
@@ -34,6 +34,13 @@ export async function readLogState(
     earliest,
     retainedBytes: files.bytes,
     compare,
+    async stamp(position) {
+      const point = parseLogPosition(position);
+      if (point?.server !== facts.server || point.at.begun !== undefined) return position;
+      // The file may have been purged, and a user who only manages offsets may not be allowed to open a dump.
+      const begun = await creationTimeOf(point.at.file).catch(() => null);
+      return begun === null ? position : formatPosition({ ...point, at: { ...point.at, begun } });
+    },
     bytesBehind(position) {
       const point = parseLogPosition(position);
       if (point === null || end === null) return null;

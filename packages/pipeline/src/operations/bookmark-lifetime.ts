@@ -27,7 +27,7 @@ export const NOT_RETAINED: Lifetime = { keptBy: null, usableUntil: null };
 
 /** Null if the history does not reach from the bookmark to the log. */
 export async function lifetimeInHistory(
-  { position, identity }: Bookmark,
+  { position, identity }: Pick<Bookmark, 'position' | 'identity'>,
   recorded: RecordedLog,
 ): Promise<Lifetime | null> {
   const { timeline } = recorded;

@@ -1,8 +1,9 @@
 import type { Bookmark, Finding, LogState } from '@strandline/core';
 import type { PipelineConfig } from '../config/config.js';
+import { isDiscarded } from '../delivery/history/generations.js';
 import type { LogTarget } from '../recovery/replay/options.js';
 import { RecordedLog } from '../recovery/replay/recorded-log.js';
-import { resolveTarget, startOf } from '../recovery/replay/targets.js';
+import { resolveTarget, startOf, targetOf } from '../recovery/replay/targets.js';
 import { requireTime } from '../recovery/replay/time.js';
 import { PipelineError, unlessStopped } from '../support/errors.js';
 import {
@@ -13,7 +14,16 @@ import {
   type Lifetime,
 } from './bookmark-lifetime.js';
 import type { OperationsContext } from './context.js';
-import { inspect, locate, tryCompare, reachOf, UNKNOWN, type LocatedPosition, type Reach } from './locate.js';
+import {
+  inspect,
+  locate,
+  tryCompare,
+  reachOf,
+  stamped,
+  UNKNOWN,
+  type LocatedPosition,
+  type Reach,
+} from './locate.js';
 
 const NAME = /^[A-Za-z0-9._-]{1,100}$/;
 /** These names would be read as a keyword or a time in a command that takes a log position. */
@@ -57,9 +67,10 @@ export class BookmarkOperations implements BookmarkClient {
     if (!NAME.test(name) || RESERVED.test(name)) throw badName(name);
     const { name: pipeline, offsets } = this.#context;
     await this.#context.identity.check();
-    const { position, identity } = await unlessStopped(this.#context, async () =>
-      this.#locate(at, await inspect(this.#context)),
-    );
+    const { position, identity } = await unlessStopped(this.#context, async () => {
+      const state = await inspect(this.#context);
+      return stamped(await this.#locate(at, state), state);
+    });
     const createdAt = new Date().toISOString();
     const bookmark = { name, position, identity, committedAt: null, createdAt };
     if ((await offsets.bookmarks.create(pipeline, bookmark)) === 'created') return bookmark;
@@ -92,14 +103,26 @@ export class BookmarkOperations implements BookmarkClient {
   }
 
   async #viewOf(bookmark: Bookmark, state: LogState, recorded: RecordedLog | null): Promise<BookmarkView> {
-    const { position } = bookmark;
-    const reach = reachOf(position, state);
-    const lifetime = recorded && (await lifetimeInHistory(bookmark, recorded));
+    const target = targetOf(bookmark);
+    const { position } = target;
+    const reach = await this.#reachOf(target, state);
+    const lifetime = recorded && (await lifetimeInHistory(target, recorded));
     if (lifetime !== null) return { ...bookmark, ...reach, ...lifetime, reachable: true };
     if (reach.reachable === null) return { ...bookmark, ...reach };
     if (!reach.reachable) return { ...bookmark, ...reach, ...NOT_RETAINED };
     const isAtHead = tryCompare(state, position, state.head) === 0;
     return { ...bookmark, ...reach, ...lifetimeInLog(isAtHead, state) };
+  }
+
+  /** The numbers of a position from another log can lie inside this one. */
+  async #reachOf({ position, identity }: LocatedPosition, state: LogState): Promise<Reach> {
+    const reach = reachOf(position, state);
+    if (reach.reachable !== true) return reach;
+    const { name: pipeline, source, signal, log } = this.#context;
+    return isDiscarded(source, { pipeline, signal, log }, { identity, watermark: position }).then(
+      (isGone) => (isGone ? { bytes: null, reachable: false } : reach),
+      () => UNKNOWN,
+    );
   }
 
   /** The history reaches further back than the log. Anything that it cannot judge is left to the log. */

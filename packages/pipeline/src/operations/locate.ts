@@ -33,6 +33,15 @@ export async function locate(
   return { position, identity };
 }
 
+/** A position of the present log in the form to save. */
+export async function stamped(
+  { position, identity }: LocatedPosition,
+  state: LogState,
+): Promise<LocatedPosition> {
+  const { takenAt: _takenAt, ...ofLog } = identity;
+  return { position: (await state.stamp?.(position)) ?? position, identity: ofLog };
+}
+
 /** Throws `PIPELINE_POSITION`, and the source's error for a position of another log. */
 export async function mustBeReachable(
   target: LocatedPosition,

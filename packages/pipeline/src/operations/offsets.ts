@@ -14,7 +14,7 @@ import { PipelineError } from '../support/errors.js';
 import { isLogPosition } from '../support/position.js';
 import { recordsOf, replacing } from '../support/progress.js';
 import type { OperationsContext } from './context.js';
-import { inspect, locate, mustBeReachable, reachOf, UNKNOWN } from './locate.js';
+import { inspect, locate, mustBeReachable, reachOf, stamped, UNKNOWN } from './locate.js';
 import { completedAbove, moveOf, type OffsetMove } from './offset-move.js';
 import { exportText, importText } from './offset-text.js';
 import { planSkip, type SkipConfig, type SkipOptions, type SkippedEvent } from './skip-event.js';
@@ -118,7 +118,7 @@ export class OffsetOperations implements OffsetClient {
     await this.#mayReplace(options);
     const read = await this.#load();
     const state = await inspect(this.#context);
-    const { position, identity } = await locate(target, state, this.#context);
+    const { position, identity } = await stamped(await locate(target, state, this.#context), state);
     const settled = read && (await withSettledAhead(this.#config, read));
     const completed = (await this.#stillHolds(settled)) ? completedAbove(settled, position, state) : [];
     return this.#replace(read, { identity, watermark: position, completed }, state, review);

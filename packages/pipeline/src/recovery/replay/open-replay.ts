@@ -24,7 +24,7 @@ import type { ReplayRequest } from './options.js';
 import { rangeOf, savedRange, withoutRange, withRange, type ReplayRange } from './range.js';
 import { noTable, RecordedLog, type OpenedRange, type RangeRequest } from './recorded-log.js';
 import { timelinePosition } from './replay-start.js';
-import { checkTarget, startOf } from './targets.js';
+import { checkTarget, startOf, withTakenAt } from './targets.js';
 
 export interface OpenReplayRequest {
   readonly config: PipelineConfig;
@@ -86,6 +86,7 @@ export async function openReplay(replay: OpenReplayRequest): Promise<OpenedRepla
       throw invalidRange(`The replay would begin at ${reader.start}, after its end at ${end.until}.`);
     const range = {
       ...end,
+      until: (await state.stamp?.(end.until)) ?? end.until,
       asked: storedRequest(asked.text, config),
       after: reader.start,
       run: randomUUID(),
@@ -104,7 +105,7 @@ export async function openReplay(replay: OpenReplayRequest): Promise<OpenedRepla
 async function resume(replay: OpenReplayRequest, saved: Offset, range: ReplayRange): Promise<OpenedReplay> {
   const { config, request, signal, log } = replay;
   const opening = { pipeline: config.name, signal, log };
-  const identity = withoutRange(saved.identity);
+  const identity = withTakenAt(withoutRange(saved.identity), saved.savedAt);
   const from = { after: saved.watermark, identity };
   const recorded =
     config.history && (await RecordedLog.of(config, opening, await config.source.inspect(opening)));

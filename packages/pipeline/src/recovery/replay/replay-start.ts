@@ -1,11 +1,13 @@
 import {
   StrandlineError,
   type LogReader,
+  type LogRelation,
   type LogStart,
   type OffsetSeed,
   type Position,
 } from '@strandline/core';
 import { relationTo } from '../../delivery/history/generations.js';
+import type { Step } from '../../delivery/history/sequence.js';
 import { isSameLog } from '../../delivery/history/spans.js';
 import type { Timeline } from '../../delivery/history/timeline.js';
 import { earlierPosition, isLogPosition, precedesLog } from '../../support/position.js';
@@ -41,22 +43,52 @@ export async function earliestOf(timeline: Timeline): Promise<Earliest> {
 
 /** Translates a saved position into the timeline. Throws the source's error for a position of an unknown log. */
 export async function timelinePosition(timeline: Timeline, saved: OffsetSeed): Promise<Position> {
-  const { request, state, steps, compare } = timeline;
+  const { request, state, compare } = timeline;
   const { watermark: position, identity } = saved;
-  if (!isLogPosition(position) || identity === state.identity) return position;
+  if (!isLogPosition(position)) return position;
   const relation = await relationTo(request.source, request.opening, saved, state.identity);
-  if (relation.kind === 'forked' && compare(position, relation.at) > 0) return relation.at;
-  if (relation.kind !== 'unrelated') return position;
-  const step = steps.findLast(
-    ({ generation, isTable, span, start }) =>
-      generation < 0 &&
-      !isTable &&
-      isSameLog(span.identity, identity, 'any') &&
-      compare(start, position) <= 0,
-  );
-  if (step !== undefined) return earlierPosition(step.span.id, position);
-  await (await request.source.reader({ ...request.opening, from: { after: position, identity } })).close();
+  // A position that came without an identity is of the present log, or is refused.
+  if (identity !== state.identity) {
+    const step = await earlierStepOf(timeline, saved, relation);
+    if (step !== undefined) return earlierPosition(step.span.id, position);
+    if (relation.kind === 'forked' && compare(position, relation.at) > 0) return relation.at;
+  }
+  if (relation.kind === 'unrelated')
+    await (await request.source.reader({ ...request.opening, from: { after: position, identity } })).close();
   return position;
+}
+
+/**
+ * The step of an earlier generation that a position belongs to; undefined if there is none.
+ *
+ * The numbers of a position can fit every generation of a binlog, so the time at which it was taken selects one. The source's answer
+ * is not enough either. It cannot refute a position whose file is purged, and after a move to another Galera node and back, it rightly
+ * confirms one that the history has two generations ago.
+ */
+async function earlierStepOf(
+  { request, state, steps, compare }: Timeline,
+  { watermark: position, identity }: OffsetSeed,
+  relation: LogRelation,
+): Promise<Step | undefined> {
+  const takenAt = Date.parse(identity['takenAt'] ?? '') || Infinity;
+  const begun = steps.filter(({ span }) => span.since === null || Date.parse(span.since) <= takenAt);
+  const isUnrelated = relation.kind === 'unrelated';
+  const generation = begun.findLast((step) => !isUnrelated || step.generation < 0)?.generation ?? 0;
+  if (generation === 0) return undefined;
+  const step = steps.findLast(
+    (one) =>
+      one.generation === generation &&
+      !one.isTable &&
+      isSameLog(one.span.identity, identity, 'any') &&
+      compare(one.start, position) <= 0,
+  );
+  if (step === undefined || isUnrelated) return step;
+  // It may have been taken after the log had changed, and before the pipeline noticed. The source then refutes only the step.
+  // An owner's identity also records how far it has read, which the source would judge instead of the step's start.
+  const ofLog = Object.entries(step.span.identity).filter(([field]) => field in state.identity);
+  const start = { identity: Object.fromEntries(ofLog), watermark: step.start };
+  const { kind } = await relationTo(request.source, request.opening, start, state.identity);
+  return kind === 'unrelated' ? undefined : step;
 }
 
 /** The position before the first event that committed at a time or later. Throws `REPLAY_INCOMPLETE`. */

@@ -60,7 +60,7 @@ export async function endOf(
   if (recorded !== null && !isLogPosition(recordedPosition(position)))
     throw invalidRange(`A replay cannot end at ${position}, inside a snapshot.`);
   const until =
-    recorded === null
+    recorded === null || (to.identity === undefined && state.compare(position, state.head) > 0)
       ? position
       : await timelinePosition(recorded.timeline, { identity, watermark: position });
   if (state.compare(until, state.head) > 0)

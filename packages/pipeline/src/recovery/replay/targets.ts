@@ -7,7 +7,9 @@ import type {
   SourceIdentity,
 } from '@strandline/core';
 import type { PipelineConfig } from '../../config/config.js';
+import { relationTo } from '../../delivery/history/generations.js';
 import { PipelineError } from '../../support/errors.js';
+import { isLogPosition } from '../../support/position.js';
 import type { LogTarget } from './options.js';
 
 /** The most bookmarks that an error lists. */
@@ -25,8 +27,24 @@ export async function resolveTarget(
   if ('time' in target) return target;
   if ('position' in target) return { position: target.position, identity: target.identity };
   const bookmark = await offsets.bookmarks.get(name, target.bookmark);
-  if (bookmark !== null) return bookmark;
+  if (bookmark !== null) return targetOf(bookmark);
   throw noBookmark(name, target.bookmark, await offsets.bookmarks.list(name));
+}
+
+export function targetOf({
+  position,
+  identity,
+  createdAt,
+}: Bookmark): Pick<Bookmark, 'position' | 'identity'> {
+  return { position, identity: withTakenAt(identity, createdAt) };
+}
+
+/**
+ * A binlog can begin again under the same identity, and the time at which a position was taken then shows which one it belongs to.
+ * Other sources get their identity back as they gave it.
+ */
+export function withTakenAt(identity: SourceIdentity, takenAt: string): SourceIdentity {
+  return identity['source'] === 'mysql' ? { ...identity, takenAt } : identity;
 }
 
 /** Where a reader starts for a target. A position without an identity is taken to be in the current log. */
@@ -50,8 +68,13 @@ export async function checkTarget(
   request: Omit<LogReaderRequest, 'from'>,
 ): Promise<void> {
   if (target === 'now' || 'time' in target) return;
-  const { position, identity } = target;
-  if (identity === undefined || agrees(identity, state.identity)) return;
+  const { position, identity = state.identity } = target;
+  if (agrees(identity, state.identity)) {
+    // The caller has a clearer error for a position past the end.
+    if (!isLogPosition(position) || state.compare(position, state.head) > 0) return;
+    const relation = await relationTo(source, request, { identity, watermark: position }, state.identity);
+    if (relation.kind !== 'unrelated') return;
+  }
   const reader = await source.reader({ ...request, from: { after: position, identity } });
   await reader.close();
 }
