@@ -121,6 +121,49 @@ test('an inbox on Postgres notices another server behind a pooler that keeps its
   expect([await database.records(), connections.size]).toEqual([220, 1]);
 });
 
+test('the crash of one Postgres backend counts as another server, and ordinary maintenance does not', async () => {
+  await using server = await startPostgres({ exclusive: true });
+  await using database = await InboxDatabase.create('postgres', server.url);
+  await using bouncer = await startPgBouncer({ upstream: server });
+  const pooled = new URL(database.url);
+  pooled.port = new URL(bouncer.url).port;
+  await database.handler(() => undefined)(outboxEvent('first'), context());
+  const url = await database.poorUser();
+  await database.run('GRANT ALL ON strandline_inbox TO PUBLIC');
+  const store = deadLetters({ postgres: { url } });
+  await using _ = { [Symbol.asyncDispose]: () => store.close() };
+  const storeServer = (): Promise<string | undefined> => Promise.resolve(store.checkpoints?.server?.());
+  const handlers = [url, pooled.href].map((address, index) =>
+    database.handler(() => undefined, { name: `n${String(index)}` }, { max: 1, url: address }),
+  );
+  // Earlier releases stored this text, and it still names a server that has not recovered.
+  const [released] = await database.run('SELECT extract(epoch FROM pg_postmaster_start_time())::text AS at');
+  expect(await storeServer()).toBe(released?.['at']);
+
+  for (const sessionId of ['first crash', 'second crash']) {
+    const session = context({ sessionId });
+    const before = await storeServer();
+    // Enough new records for the inbox to stop asking for the server in each transaction.
+    for (let id = 0; id < 110; id += 1)
+      await Promise.all(handlers.map((each) => each(outboxEvent(sessionId + String(id)), session)));
+    await database.run("SELECT pg_stat_reset(), pg_stat_reset_shared('bgwriter'), pg_reload_conf()");
+    await database.run('CHECKPOINT');
+    for (const each of handlers) await each(outboxEvent(`${sessionId} maintained`), session);
+    expect(await storeServer()).toBe(before);
+
+    const writer = "SELECT pid FROM pg_stat_activity WHERE backend_type = 'walwriter'";
+    const pid = Number((await database.run(writer))[0]?.['pid']);
+    process.kill(pid, 'SIGKILL');
+    const hasRecovered = async (): Promise<boolean> =>
+      (await database.run(`${writer} AND pid <> ?`, [pid])).length > 0 && (await storeServer()) !== undefined;
+    await waitUntil('the server has recovered', () => hasRecovered().catch(() => false));
+
+    expect(await storeServer()).not.toBe(before);
+    for (const each of handlers)
+      await expect(each(outboxEvent('late'), session)).rejects.toMatchObject(CHANGED);
+  }
+});
+
 /** Fails as an inbox does whose server has changed: in every call of the first session that calls it. */
 function changedOnce(
   handled: string[],

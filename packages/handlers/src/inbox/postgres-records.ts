@@ -1,4 +1,4 @@
-import { codeOf, postgresLiteral } from '@strandline/sql';
+import { codeOf, POSTGRES_RECOVERY, POSTGRES_RECOVERY_IF_KNOWN, postgresLiteral } from '@strandline/sql';
 import type { PoolClient, QueryResult } from 'pg';
 import { without, type Records } from './database.js';
 
@@ -8,10 +8,10 @@ const SKIP_EXISTING = 'ON CONFLICT (inbox, event) DO NOTHING';
 /** Transactions expect duplicates until this many records in a row have been new. */
 const EXPECT_DUPLICATES_FOR = 100;
 
-/** Identifies the server. A promoted standby has its own. */
+/** With the end of its last recovery, this identifies the server. A promoted standby has its own. */
 const START_TIME = 'pg_catalog.pg_postmaster_start_time()';
 /** No session setting affects how this format is written or read. */
-const SELECT_SERVER = `SELECT to_char(${START_TIME} AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.US"Z"') AS server, pg_catalog.pg_backend_pid()::text AS pid;`;
+const SELECT_SERVER = `SELECT concat_ws(' ', to_char(${START_TIME} AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.US"Z"'), ${POSTGRES_RECOVERY_IF_KNOWN}) AS server, pg_catalog.pg_backend_pid()::text AS pid;`;
 
 type Result = QueryResult<{ digest: string; server?: string; pid?: string }>;
 
@@ -90,9 +90,18 @@ export class PostgresRecords {
     const each = digests.length === 1 ? bytes : `substr(${bytes}, ${offsets}, ${String(DIGEST_BYTES)})`;
     const insert = `INSERT INTO ${this.#table} (inbox, event, recorded_at)`;
     const row = `${postgresLiteral(inbox)}, ${each}, statement_timestamp()`;
-    if (server !== null) return `${insert} SELECT ${row} WHERE ${START_TIME} = ${postgresLiteral(server)}`;
+    if (server !== null) return `${insert} SELECT ${row} WHERE ${isOn(server)}`;
     return digests.length === 1 ? `${insert} VALUES (${row})` : `${insert} SELECT ${row}`;
   }
+}
+
+/** Compares the parts of the server's name, because formatting it would add a quarter to the cost of a transaction. */
+function isOn(server: string): string {
+  const [start = '', recovery] = server.split(' ');
+  const hasStart = `${START_TIME} = ${postgresLiteral(start)}`;
+  return recovery === undefined
+    ? hasStart
+    : `${hasStart} AND ${POSTGRES_RECOVERY} = ${postgresLiteral(recovery)}`;
 }
 
 /**

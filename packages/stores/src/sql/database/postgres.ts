@@ -1,4 +1,10 @@
-import { postgresErrorKind, quoteName, type PostgresEndpoint, type SessionSettings } from '@strandline/sql';
+import {
+  POSTGRES_RECOVERY_IF_KNOWN,
+  postgresErrorKind,
+  quoteName,
+  type PostgresEndpoint,
+  type SessionSettings,
+} from '@strandline/sql';
 import type pg from 'pg';
 import type { Dialect, Link, Row, SqlSession } from './dialect.js';
 import { insertInto, marks } from './insert.js';
@@ -7,8 +13,11 @@ import type { Timeouts } from './options.js';
 export class Postgres implements Dialect {
   readonly name: string;
   readonly begin: string;
-  /** Unlike the timeline, the start time can be read on every managed service. */
-  readonly server = 'extract(epoch from pg_postmaster_start_time())::text';
+  /**
+   * Unlike the timeline, the start time can be read on every managed service. After a clean start it is the whole text, which is
+   * what earlier releases have stored.
+   */
+  readonly server = `concat_ws(' ', extract(epoch from pg_postmaster_start_time()), nullif(${POSTGRES_RECOVERY_IF_KNOWN}, '0/0'))`;
   readonly isPrimary = 'not pg_is_in_recovery()';
   readonly kind = 'postgres';
   readonly textType = 'text';
