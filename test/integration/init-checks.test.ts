@@ -104,6 +104,27 @@ function names(findings: readonly Finding[]): string[] {
 }
 
 describe.each(databaseKinds)('init --apply on %s', (kind) => {
+  test('refuses the name of a pipeline that reads other tables, before it changes anything', async () => {
+    await using project = await Project.create(kind);
+    const { name, url, role } = project.db;
+    await project.addTenant('a');
+    await project.init('--table', project.pattern, '--name', name, '--apply');
+    const pipeline = project.tenantPipeline('now');
+    await pipeline.start();
+    await pipeline.stop();
+    const expectRefusal = async (reason: string): Promise<void> => {
+      const flags = ['--url', url, '--table', 'outbox', '--name', name, '--role', role, '--key', 'k'];
+      const { code, stdout, stderr } = await project.folder.ask(['init', ...flags, '--apply']);
+      expect({ code, stdout }).toEqual({ code: 2, stdout: '' });
+      expect(stderr).toContain(reason);
+    };
+    await expectRefusal(`its pipeline reads ${name}_a.outbox`);
+    expect((await project.init('--table', project.pattern, '--name', name, '--apply')).code).toBe(0);
+    if (kind !== 'postgres') return;
+    await project.db.run('drop schema strandline cascade');
+    await expectRefusal('was not set up for');
+  });
+
   test('tries every capability as the role, beside an open transaction, and leaves nothing behind', async () => {
     await using project = await Project.create(kind);
     const { url } = project.db;

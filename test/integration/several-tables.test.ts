@@ -1,5 +1,6 @@
 import type { HandlerContext, OutboxEvent } from '@strandline/core';
 import { asReader, databaseKinds, readerOf } from '@strandline/test-kit';
+import { memoryOffsets } from 'strandline';
 import { describe, expect, test } from 'vitest';
 import { MAPPING, TenantStage } from './tenant-stage.js';
 
@@ -88,6 +89,61 @@ describe.each(databaseKinds)('several tables on %s', (kind) => {
     await stage.untilHandled('b:1');
     expect(keys.get('1')).toBe(`${name}/${stage.table('a')}/1`);
     expect(keys.get(`${stage.table('b')}:1`)).not.toBe(keys.get('1'));
+  });
+
+  test('a pipeline of the same name on other tables is refused, unless an operator moves the offset', async () => {
+    await using stage = await TenantStage.create(kind);
+    const { name, url } = stage.database;
+    const only = (tenant: string) => ({ outboxes: { table: stage.table(tenant), ...MAPPING } });
+    await stage.addTenants('a1', 'b');
+    if (kind === 'postgres')
+      await stage.sql(`create publication strandline_${name} for all tables with (publish = 'insert')`);
+    const first = await stage.start(only('a*'), stage.withHistory());
+    await stage.insert('a1:1');
+    await stage.untilHandled('a1:1');
+    const refusal = {
+      code: `${prefix}_CONFIG`,
+      message: expect.stringContaining('of the same name') as string,
+    };
+    await expect(stage.start(only('b'))).rejects.toMatchObject(refusal);
+    await first.stop();
+
+    const others = [
+      stage.define(only('b'), { ...stage.withHistory(), offsets: memoryOffsets() }),
+      kind === 'postgres'
+        ? stage.define({ outboxes: null, outbox: only('b').outboxes })
+        : // The first pipeline's table is hidden from this user.
+          stage.define({ ...only('b*'), url: asReader(url) }),
+    ];
+    for (const other of others) await expect(other.start()).rejects.toMatchObject(refusal);
+    await expect(stage.define(only('b')).control.pause()).rejects.toMatchObject({
+      code: 'PIPELINE_IDENTITY',
+    });
+
+    await stage.define(only('b')).offset.set({ position: stage.storage.get(name)?.watermark ?? '' });
+    await stage.start(only('b'), stage.withHistory());
+    await stage.insert('a1:2', 'b:1');
+    await stage.untilHandled('b:1');
+    expect(stage.ids).toEqual(['a1:1', 'b:1']);
+  });
+
+  test('a pipeline keeps its offset while all of its entries are replaced in steps, and its table is renamed', async () => {
+    await using stage = await TenantStage.create(kind);
+    await stage.addTenants('a', 'b');
+    const renamed = stage.table('b').replace('.outbox', '.events');
+    const run = async (tables: string[], row: string, id: string): Promise<void> => {
+      const pipeline = await stage.start({ outboxes: { table: tables, ...MAPPING } });
+      await stage.sql(`insert into ${tables.at(-1) ?? ''} values (${row}, 'key', null)`);
+      await stage.untilHandled(id);
+      await pipeline.stop();
+    };
+    await run([stage.table('a')], '1', 'a:1');
+    await run([stage.table('a'), stage.table('b')], '1', 'b:1');
+    await (await stage.start()).stop();
+    await run([stage.table('b')], '2', 'b:2');
+    await stage.sql(`alter table ${stage.table('b')} rename to ${kind === 'postgres' ? 'events' : renamed}`);
+    await run([renamed], '3', 'b.events:3');
+    expect(new Set(stage.ids)).toEqual(new Set(['a:1', 'b:1', 'b:2', 'b.events:3']));
   });
 
   test('an interrupted snapshot resumes although its table was dropped', async () => {

@@ -39,6 +39,7 @@ import { createConnector, randomServerId, withSession, type Connector } from './
 import { lockHolder, lockName, Ownership } from './connection/lock.js';
 import { compareIdentity } from './continuity/compare-identity.js';
 import { identityOf } from './continuity/identity.js';
+import { refuseOtherPipeline } from './continuity/other-pipeline.js';
 import { readLogState } from './continuity/log-state.js';
 import { markAt } from './continuity/read-mark.js';
 import { streamError } from './continuity/stream-errors.js';
@@ -205,6 +206,9 @@ export class MysqlSource implements Source {
     try {
       const first = await this.#prepare(anyServer, open);
       const connector = pinConnector(anyServer, first.facts.server, (error) => ownership?.forfeit(error));
+      // Such configs share one lock for each database and name, so another pipeline would stand by instead of failing.
+      if (config.outbox === null)
+        await refuseOtherPipeline(connector, await open.load(), identityOf(first.facts, first));
       const standby = { waited: false };
       ownership = await Ownership.take(
         connector,

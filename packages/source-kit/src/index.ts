@@ -36,6 +36,7 @@ export {
   type OutboxTable,
   type OutboxTableOptions,
 } from './options/outbox-options.js';
+export { nameTaken, otherPipelineTables, readsTable, tableMismatch } from './options/other-pipeline.js';
 export { listTables, logTableChanges, movedTable, OutboxSet, savedPatterns } from './options/outbox-set.js';
 export {
   anyKeyMapping,

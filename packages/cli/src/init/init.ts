@@ -34,6 +34,7 @@ import {
   type InitReport,
   type ReportedStep,
 } from './report.js';
+import { savedIdentity } from './saved-identity.js';
 import { tableText } from './table-text.js';
 import { terminalAsker, type Asker } from './asker.js';
 import { checksText, filesText, foundText, nextText, passwordText, stepsText } from './text.js';
@@ -59,7 +60,7 @@ export async function init(
   const isChosen = options.table !== undefined || options.createTable === true;
   const survey = isChosen ? found : await withSamples(found, sample);
   const decision = await decide(survey, options, asker, sample);
-  const steps = await stepsFor(database, decision);
+  const steps = await stepsFor(database, decision, connection);
   const colors = colorsFor(streams.stdout);
   const print = (text: string): Promise<void> =>
     options.json === true ? Promise.resolve() : writeUnlessClosed(streams.stdout, text);
@@ -160,9 +161,13 @@ function defaultEnvFile(role: string, makesPassword: boolean): string | null {
 }
 
 /** Changes to the table come first, because without them its rows do not reach the log. */
-async function stepsFor(database: Database, { choice, tables }: Decision): Promise<readonly Step[]> {
+async function stepsFor(
+  database: Database,
+  { choice, tables }: Decision,
+  connection: ConnectionTarget,
+): Promise<readonly Step[]> {
   const first = tables.flatMap(({ obstacle }): Step[] => (obstacle === null ? [] : [obstacleStep(obstacle)]));
-  return [...first, ...(await database.missing(choice))];
+  return [...first, ...(await database.missing(choice, await savedIdentity(connection, choice.name)))];
 }
 
 async function asksToRun(

@@ -1,5 +1,5 @@
 import { differingFields, type IdentityMismatch, type OffsetSeed } from '@strandline/core';
-import { tableLabel, tableNameOf } from '@strandline/source-kit';
+import { tableLabel, tableMismatch, tableNameOf, TablePattern } from '@strandline/source-kit';
 import type { MysqlClient } from '@strandline/sql';
 import { readGtidVariable } from '../catalog/binlog.js';
 import { readFacts, type ServerFacts } from '../catalog/server.js';
@@ -9,6 +9,7 @@ import type { MysqlConfig } from '../config/config.js';
 import { parseDomains } from '../position/gtids.js';
 import { parseLogPosition } from '../position/position.js';
 import { isOtherCluster } from './galera.js';
+import { findOtherPipeline } from './other-pipeline.js';
 import { uuidsIn } from './shared-gtids.js';
 
 /** @param sql null to compare the configured names only */
@@ -19,9 +20,20 @@ export async function compareIdentity(
 ): Promise<IdentityMismatch | null> {
   const here = sql === null ? configured(config, saved) : await observed(sql, config, saved);
   const fields = differingFields(saved.identity, { source: 'mysql', ...here });
-  if (fields.size === 0) return null;
+  if (fields.size === 0) return sql === null ? null : compareOutboxes(sql, config, saved);
   const [before, now] = [saved.identity['table'], here['table']].map((label) => label?.split('.')[0]);
   return { differences: [...fields.values()], mayHaveMoved: before === now || !fields.has('table') };
+}
+
+async function compareOutboxes(
+  sql: MysqlClient,
+  config: MysqlConfig,
+  saved: OffsetSeed,
+): Promise<IdentityMismatch | null> {
+  if (config.outbox !== null) return null;
+  const { database = '' } = config.connection.settings.options;
+  const outboxes = JSON.stringify(config.outboxes.map(({ table }) => new TablePattern(table, database).text));
+  return tableMismatch(await findOtherPipeline(sql, saved.identity, { source: 'mysql', outboxes }));
 }
 
 function configured({ outbox, connection }: MysqlConfig, saved: OffsetSeed): Record<string, string> {

@@ -1,3 +1,4 @@
+import type { SourceIdentity } from '@strandline/core';
 import {
   backquoteName,
   errnoOf,
@@ -9,9 +10,11 @@ import {
 import {
   checkSnapshotFilter,
   isBinary,
+  nameInUse,
   runSteps,
   SAMPLE_CELL_BYTES,
   sampleRows,
+  tableFieldsOf,
   type Choice,
   type ColumnFacts,
   type ConnectionTarget,
@@ -24,6 +27,7 @@ import {
 import { hasDeletes } from '../catalog/deletions.js';
 import { readAccountHosts } from '../catalog/privileges.js';
 import { queryRows } from '../connection/connection.js';
+import { findOtherPipeline } from '../continuity/other-pipeline.js';
 import { readNeeds, readServer } from './needs.js';
 import { plan } from './plan.js';
 import { withReadSession, withWriteSession } from './session.js';
@@ -57,7 +61,7 @@ export class MysqlDatabase implements Database {
     };
   }
 
-  async missing(choice: Choice): Promise<readonly Step[]> {
+  async missing(choice: Choice, saved: SourceIdentity | null = null): Promise<readonly Step[]> {
     await checkSnapshotFilter(
       choice,
       (condition) =>
@@ -70,6 +74,9 @@ export class MysqlDatabase implements Database {
     );
     return withReadSession(this.#connection, async (session) => {
       const server = await readServer(session, this.#connection.target);
+      const others =
+        saved && (await findOtherPipeline(session, saved, { source: 'mysql', ...tableFieldsOf(choice) }));
+      if (others !== null) throw nameInUse(choice, `its pipeline reads ${others}`);
       return plan(server, await readNeeds(session, server, choice), choice);
     });
   }

@@ -17,6 +17,7 @@ import { RESNAPSHOT } from '../config/remedies.js';
 import { isTransient } from '../connection/connect-errors.js';
 import { withSession } from '../connection/connection.js';
 import { checkIdentity, type MysqlIdentity } from '../continuity/identity.js';
+import { refuseOtherPipeline } from '../continuity/other-pipeline.js';
 import { checkCoverage } from '../continuity/log-coverage.js';
 import { markAt, markFields, readFields, type ReadMark } from '../continuity/read-mark.js';
 import { resumePoint, type ResumePoint } from '../continuity/resume-point.js';
@@ -84,6 +85,7 @@ async function resume(
   open: StartRequest,
 ): Promise<StartingPoint> {
   checkIdentity(saved, identity);
+  await refuseOtherPipeline(live.connector, saved, identity);
   try {
     const point = await withSession(live.connector, (sql) =>
       resumePoint({ sql, facts: live.facts, creationTimeOf: (file) => creationTimeOf(live, file) }, saved),

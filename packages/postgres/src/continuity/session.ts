@@ -22,6 +22,7 @@ import { parseLsn } from '../position/lsn.js';
 import { walFacts } from '../catalog/wal.js';
 import { findReadableSlot } from './copied-slot.js';
 import { refuseLostCommits, type Resumption } from './lost-commits.js';
+import { refuseOtherPipeline, tableFields } from './other-pipeline.js';
 import { checkNewEntries, readOutboxes, type OutboxesState } from './outboxes-state.js';
 import type { SessionRequest } from './session-request.js';
 
@@ -62,6 +63,9 @@ export async function openSession(
     if (table !== null) checkMapping(request, table, saved);
     const set = await resolveOutboxes(sql, request.config.outboxes, table);
     if (saved !== null) refuseMovedTable(saved, table, set);
+    // A reader may start at a bookmark from before the tables changed.
+    if (resumption?.role === 'owner' && saved !== null)
+      await refuseOtherPipeline(sql, saved, tableFields(table, set));
     const tables = set === null ? [] : await findMatches(sql, set);
     // A reader cannot know which entries are new.
     if (set !== null && (saved !== null || request.config.create))
@@ -124,7 +128,7 @@ async function identify(request: SessionRequest, { set, ...found }: CatalogFacts
 }
 
 function refuseMovedTable({ identity }: OffsetSeed, table: TableFacts | null, set: OutboxSet | null): void {
-  const moved = movedTable(identity, { table: table?.name ?? '', outboxes: set?.description ?? '[]' });
+  const moved = movedTable(identity, tableFields(table, set));
   if (moved === null) return;
   throw new PostgresSourceError(
     'PG_CONFIG',

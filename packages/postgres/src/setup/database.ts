@@ -1,3 +1,4 @@
+import type { SourceIdentity } from '@strandline/core';
 import { codeOf, postgresErrorKind, postgresLiteral, quoteName, quoteTable } from '@strandline/sql';
 import type pg from 'pg';
 import {
@@ -69,7 +70,7 @@ export class PostgresDatabase implements Database {
     };
   }
 
-  async missing(choice: Choice): Promise<readonly Step[]> {
+  async missing(choice: Choice, saved: SourceIdentity | null = null): Promise<readonly Step[]> {
     await checkSnapshotFilter(
       choice,
       (condition) =>
@@ -83,7 +84,7 @@ export class PostgresDatabase implements Database {
     return withReadSession(this.#connection, async (client) => {
       const server = await readSetupServer(client, this.#connection.target, choice.role);
       const needs = await readNeeds(client, choice);
-      await refuseTakenName(client, needs, choice);
+      await refuseTakenName(client, needs, choice, saved);
       return plan(server, needs, choice);
     });
   }

@@ -26,7 +26,10 @@ export interface Needs extends Pick<DatabasePrivileges, 'mayConnect' | 'mayReadL
   > | null;
   /** `Choice.table`, followed by the other outbox tables. */
   readonly tables: readonly TableNeeds[];
-  readonly publication: Pick<Publication, 'inserts' | 'viaRoot' | 'hasGeneratedColumns' | 'owner'> | null;
+  readonly publication: Pick<
+    Publication,
+    'inserts' | 'viaRoot' | 'allTables' | 'hasGeneratedColumns' | 'owner'
+  > | null;
   readonly hasSlot: boolean;
   /** The schema of the SQL store. */
   readonly store: StorePrivileges | null;

@@ -6,6 +6,7 @@ import type pg from 'pg';
 import { refuseHiddenRows } from '../catalog/row-security.js';
 import { PostgresSourceError } from '../config/errors.js';
 import { checkOwner } from '../continuity/identity.js';
+import { refuseOtherPipeline } from '../continuity/other-pipeline.js';
 import { formatLsn, type Lsn } from '../position/lsn.js';
 import { findTableWithData, type TableFacts } from '../catalog/table.js';
 import { logPosition } from '../position/position.js';
@@ -64,6 +65,7 @@ export async function startingPoint(
   if (saved === null)
     return slot === null ? firstRun(session, request, open, saved) : withoutOffset(request, slot);
   checkOwner(saved, session.identity, slot !== null);
+  await refuseOtherPipeline(session.sql, saved, session.identity);
   const snapshot = snapshotIdentityOf(saved);
   // The first start ended before it took the snapshot, so nothing was delivered.
   if (saved.watermark === SNAPSHOT_START && snapshot === null) return firstRun(session, request, open, saved);

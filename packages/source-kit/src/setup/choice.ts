@@ -1,6 +1,8 @@
+import type { SourceIdentity } from '@strandline/core';
 import { messageOf } from '@strandline/sql';
 import { SetupError } from './errors.js';
 import type { Field } from '../options/outbox-field.js';
+import { tableLabel } from '../options/table-name.js';
 import { TablePattern } from '../options/table-pattern.js';
 import type { TableName } from './facts.js';
 
@@ -55,6 +57,20 @@ export function wildcardsOf({ table, several }: Choice): readonly TablePattern[]
   return (several?.patterns ?? [])
     .map((text) => new TablePattern(text, table.schema))
     .filter((pattern) => pattern.table === null);
+}
+
+/** The fields with which the pipeline's offsets will name its tables. */
+export function tableFieldsOf({ table, several }: Choice): SourceIdentity {
+  if (several === undefined) return { table: tableLabel(table) };
+  return {
+    outboxes: JSON.stringify(several.patterns.map((text) => new TablePattern(text, table.schema).text)),
+  };
+}
+
+/** @param advice what to do if it is the same pipeline after all */
+export function nameInUse({ name }: Choice, problem: string, advice = ''): SetupError {
+  const remedy = `Choose another pipeline name with --name. ${advice}`.trim();
+  return new SetupError('SETUP_CHOICE', `The pipeline name ${name} is in use: ${problem}.`, remedy);
 }
 
 /** The Postgres schema of the dead-letter tables. The pipeline's role may create tables there and nowhere else. */

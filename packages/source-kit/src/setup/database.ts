@@ -1,3 +1,4 @@
+import type { SourceIdentity } from '@strandline/core';
 import { TablePattern } from '../options/table-pattern.js';
 import type { Choice } from './choice.js';
 import type { Survey, TableFacts, TableName } from './facts.js';
@@ -28,8 +29,12 @@ export interface Database {
   survey(tables: readonly string[]): Promise<Survey>;
   /** The table with some of its rows. A user who may not read them gets a null sample and no error. */
   sample(table: TableFacts): Promise<TableFacts>;
-  /** The steps that the server still needs for a choice, in execution order. Read-only. */
-  missing(choice: Choice): Promise<readonly Step[]>;
+  /**
+   * The steps that the server still needs for a choice, in execution order. Read-only. Throws `SETUP_CHOICE` if the name is in use.
+   *
+   * @param saved the identity that a pipeline of this name has saved
+   */
+  missing(choice: Choice, saved?: SourceIdentity | null): Promise<readonly Step[]>;
   hasRole(role: string): Promise<boolean>;
   /**
    * Runs the steps that the connected user may run, in order. Throws `SETUP_STATEMENT` if the server refuses any.

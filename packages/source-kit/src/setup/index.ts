@@ -4,6 +4,8 @@ export {
   type Mapping,
   type Choice,
   checkSnapshotFilter,
+  nameInUse,
+  tableFieldsOf,
   tablesOf,
   wildcardsOf,
   DEAD_LETTER_SCHEMA,
