@@ -131,7 +131,7 @@ describe('destroy', () => {
       expect.stringMatching(/^removed inbox /),
       expect.stringMatching(/^removed pipeline /),
     ]);
-    expect((await db.pool.query('select inbox from strandline_inbox')).rows).toEqual([{ inbox: b }]);
+    expect((await db.pool.query('select distinct inbox from strandline_inbox')).rows).toEqual([{ inbox: b }]);
     await db.pool.query('drop table outbox');
     expect(await destroyed(() => define(b))).toContain('removed publication both');
     expect(

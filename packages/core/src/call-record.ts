@@ -15,6 +15,11 @@ export interface CallRecord {
   retryEventAfter(event: OutboxEvent, delay: Duration, options?: RetryAfterOptions): void;
   /** Calls the listener when the call is aborted, or at once if it has been. Unlike `ctx.signal`, it creates no signal. */
   addAbortListener?(listener: (reason: unknown) => void): void;
+  /**
+   * Names the server whose log has the outbox table, on which a transaction's id is unique. Empty if it cannot be told from other
+   * servers. Null for a source without a table, such as Kafka, whose log can have one event twice.
+   */
+  readonly outboxServer?: string | null;
   /** A route has handled an event of this batch, which has several. */
   readonly hasProgress?: boolean;
   /** An event of this batch has failed at a rate limit that applies to the whole pipeline. */

@@ -37,7 +37,7 @@ export interface HandlerContext {
   readonly log: Logger;
   /**
    * Identifies the event to a service that deduplicates requests, such as `mails/public.outbox/42`. It is the same for
-   * every attempt, redelivery and replay, and differs between events and between pipelines. It has at most 200 characters
+   * every attempt, redelivery and replay, and differs between ids and between pipelines. It has at most 200 characters
    * and is safe in an HTTP header. Reading it in a batch throws `PIPELINE_BATCH`, because a batch may be composed
    * differently the next time: use `idempotencyKeyOf`.
    */

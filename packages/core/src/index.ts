@@ -37,7 +37,16 @@ export {
   StrandlineError,
   type ErrorDetails,
 } from './errors.js';
-export { identityOf, isOtherRow, SNAPSHOT_PREFIX } from './event-identity.js';
+export {
+  CLOCK_TOLERANCE,
+  comparableKey,
+  identityOf,
+  isOtherRow,
+  isRedelivery,
+  isReusableId,
+  SNAPSHOT_PREFIX,
+  type EventOrigin,
+} from './event-identity.js';
 export { recordOf, restoreEvent, type EventRecord } from './event-record.js';
 export type { OutboxEvent, PayloadFormat, Transaction } from './event.js';
 export { Executor, type ExecutorCounts, type ExecutorOptions, type FailureDecision } from './executor.js';

@@ -1,5 +1,6 @@
 import { errnoOf, mysqlErrorKind, postgresErrorKind, type SqlErrorKind } from '@strandline/sql';
 import type { InboxFacts } from './diagnose.js';
+import type { StoredRecord } from './origins.js';
 
 /** Selects the records to delete, and limits their number. */
 export interface Pruning {
@@ -16,7 +17,19 @@ export interface Records {
   readonly inbox: string;
   /** Lower-case hex, distinct and sorted. Transactions that lock records in the same order cannot deadlock on them. */
   readonly digests: readonly string[];
+  /** Whether some are origin records, so that an existing digest does not settle whether its event is new. */
+  readonly hasOrigins?: boolean;
 }
+
+/** What the table held before a transaction's inserts. */
+export interface Found {
+  /** The digests that already existed. */
+  readonly existing: readonly string[];
+  /** With `hasOrigins`: all records of the same ids as those. */
+  readonly related: readonly StoredRecord[];
+}
+
+export const NONE_FOUND: Found = { existing: [], related: [] };
 
 /**
  * One pooled connection, for one transaction at a time:
@@ -37,9 +50,9 @@ export interface InboxConnection<Tx> {
    * Begins the transaction and inserts the missing rows of `records` and `also`. Waits for open transactions that have
    * inserted one of them.
    *
-   * @returns the digests of `records` that already existed
+   * @returns what existed of `records`
    */
-  record(records: Records, also?: Records): Promise<readonly string[]>;
+  record(records: Records, also?: Records): Promise<Found>;
   /**
    * @throws `INBOX_ENDED` or `INBOX_ROLLED_BACK` if the transaction that `record` began has ended; `INBOX_COMMIT` if
    * the outcome of the commit is unknown.

@@ -22,21 +22,3 @@ export function digestsOf(events: readonly OutboxEvent[], run?: string): string[
 export function sortedDistinct(digests: readonly string[]): string[] {
   return digests.toSorted().filter((digest, index, sorted) => index === 0 || digest !== sorted[index - 1]);
 }
-
-/**
- * Keeps the order of `events`. Of two events with the same digest, only the first is kept.
- *
- * @param digests the digest of each event
- */
-export function unrecorded(
-  events: readonly OutboxEvent[],
-  digests: readonly string[],
-  recorded: readonly string[],
-): OutboxEvent[] {
-  const seen = new Set<string | undefined>(recorded);
-  return events.filter((_, index) => {
-    const isNew = !seen.has(digests[index]);
-    seen.add(digests[index]);
-    return isNew;
-  });
-}

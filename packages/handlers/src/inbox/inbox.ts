@@ -1,9 +1,10 @@
-import type { Finding, HandlerContext, OutboxEvent } from '@strandline/core';
+import { callRecordOf, type Finding, type HandlerContext, type OutboxEvent } from '@strandline/core';
 import { AbortWatch } from './abort-watch.js';
-import { errorKind, type Database, type InboxConnection } from './database.js';
+import { errorKind, type Database, type InboxConnection, type Records } from './database.js';
 import { diagnoseInbox } from './diagnose.js';
-import { digestsOf, sortedDistinct, unrecorded } from './digests.js';
+import { digestsOf, sortedDistinct } from './digests.js';
 import type { ValidOptions } from './options.js';
+import { unrecorded, withOrigins, type EventDigests } from './origins.js';
 import { Pruner } from './pruner.js';
 import { ReadOnlyBackoff } from './read-only-backoff.js';
 import type { ServerWatch } from './server-watch.js';
@@ -117,15 +118,17 @@ export class Inbox<Tx> {
     ctx: HandlerContext,
   ): Promise<readonly OutboxEvent[]> {
     const run = this.#name === null ? ctx.replayRun : null;
-    const digests = digestsOf(events, run?.id);
+    const server = callRecordOf(ctx)?.outboxServer ?? null;
+    const digests = withOrigins(events, digestsOf(events, run?.id), server);
     // Live events that were waiting during a rebuild must not be applied on top of it.
     const rebuilds = run?.rebuilds ?? null;
     const live =
-      rebuilds === null ? undefined : { inbox: rebuilds, digests: sortedDistinct(digestsOf(events)) };
-    const records = { inbox: this.#name ?? ctx.pipeline, digests: sortedDistinct(digests) };
-    const existing = await connection.record(records, live);
-    const inserted = records.digests.length - existing.length;
-    return inserted === events.length ? events : unrecorded(events, digests, existing);
+      rebuilds === null ? undefined : recordsOf(rebuilds, withOrigins(events, digestsOf(events), server));
+    const records = recordsOf(this.#name ?? ctx.pipeline, digests);
+    const { existing, related } = await connection.record(records, live);
+    return existing.length === 0 && !records.hasRepeats
+      ? events
+      : unrecorded(events, digests, existing, related);
   }
 
   #logSkipped(events: readonly OutboxEvent[], fresh: ReadonlySet<OutboxEvent>, ctx: HandlerContext): void {
@@ -152,4 +155,18 @@ export class Inbox<Tx> {
       throw error;
     }
   }
+}
+
+/** `hasRepeats`: two of the events have the same id. */
+function recordsOf(
+  inbox: string,
+  events: readonly EventDigests[],
+): Records & { readonly hasRepeats: boolean } {
+  const all: string[] = [];
+  for (const { id, origin } of events) {
+    all.push(id);
+    if (origin !== null) all.push(origin);
+  }
+  const digests = sortedDistinct(all);
+  return { inbox, digests, hasOrigins: all.length > events.length, hasRepeats: digests.length < all.length };
 }

@@ -1,11 +1,14 @@
 import type { PoolConnection, RowDataPacket } from 'mysql2/promise';
 import { errnoOf } from '@strandline/sql';
-import { without, type Records } from './database.js';
+import { NONE_FOUND, without, type Found, type Records } from './database.js';
 import { driverOf, send } from './mysql-send.js';
+import { rangesOf, type StoredRecord } from './origins.js';
 
 const DUPLICATE = 1062;
 /** Rows in one statement: at most 750 kB, well below any default `max_allowed_packet`. */
 const ROWS = 5_000;
+/** Ranges in one query. With too many for its memory limit, the optimizer reads the whole table. */
+const RANGES = 1_000;
 
 /**
  * Inserts the records, which begins the transaction. Usually all are new, and that takes one statement. `INSERT IGNORE`
@@ -14,25 +17,33 @@ const ROWS = 5_000;
  * After a duplicate the whole transaction is rolled back and begun again without the existing records. Rolling back the
  * statement alone leaves gap locks where its rows were, and concurrent batches would deadlock on those.
  *
- * @returns the digests of `records` that already existed
+ * @returns what existed of `records`
  */
 export async function insertRecords(
   tx: PoolConnection,
   table: string,
   records: Records,
   also?: Records,
-): Promise<readonly string[]> {
+): Promise<Found> {
   let missing = also === undefined ? [records] : [also, records];
+  let found = NONE_FOUND;
   for (;;) {
     try {
       for (const each of missing) await insert(tx, table, each);
-      const inserted = missing.at(-1)?.digests ?? [];
-      return inserted.length === records.digests.length ? [] : without(records.digests, inserted);
+      return found;
     } catch (error) {
       if (errnoOf(error) !== DUPLICATE) throw error;
-      if (also === undefined && records.digests.length === 1) return records.digests;
+      if (also === undefined && records.digests.length === 1)
+        return { existing: records.digests, related: [] };
       const before = countOf(missing);
+      await tx.query('ROLLBACK');
       missing = await withoutExisting(tx, table, missing);
+      const existing = without(records.digests, missing.at(-1)?.digests ?? []);
+      const related =
+        records.hasOrigins === true ? await selectRelated(tx, table, records.inbox, existing) : [];
+      found = { existing, related };
+      // The effect must not inherit the snapshot of these reads, nor their locks under SERIALIZABLE.
+      await tx.query('ROLLBACK');
       if (countOf(missing) === before) throw error;
     }
   }
@@ -50,6 +61,27 @@ export async function selectExisting(tx: PoolConnection, table: string, records:
     existing.push(...rows.map(String));
   }
   return existing;
+}
+
+/** The records that share an id with these. */
+async function selectRelated(
+  tx: PoolConnection,
+  table: string,
+  inbox: string,
+  digests: readonly string[],
+): Promise<StoredRecord[]> {
+  const related: StoredRecord[] = [];
+  const ranges = rangesOf(digests).map(([low, high]) => `event BETWEEN x'${low}' AND x'${high}'`);
+  for (const chunk of chunksOf(ranges, RANGES)) {
+    const [rows] = await tx.query<RowDataPacket[][]>({
+      sql: `SELECT LOWER(HEX(event)), TIMESTAMPDIFF(MICROSECOND, '1970-01-01', recorded_at) DIV 1000
+        FROM ${table} FORCE INDEX (PRIMARY) WHERE inbox = ${tx.escape(inbox)} AND (${chunk.join(' OR ')})`,
+      rowsAsArray: true,
+    });
+    for (const [digest = '', at] of rows.map((row) => row.map(String)))
+      related.push({ digest, recordedAt: Number(at) });
+  }
+  return related;
 }
 
 async function insert(tx: PoolConnection, table: string, { inbox, digests }: Records): Promise<void> {
@@ -70,19 +102,16 @@ async function withoutExisting(
   table: string,
   all: readonly Records[],
 ): Promise<Records[]> {
-  await tx.query('ROLLBACK');
   const missing: Records[] = [];
   for (const records of all) {
     const existing = await selectExisting(tx, table, records);
     missing.push({ inbox: records.inbox, digests: without(records.digests, existing) });
   }
-  // The effect must not inherit the snapshot of this read, nor its locks under SERIALIZABLE.
-  await tx.query('ROLLBACK');
   return missing;
 }
 
-function* chunksOf(digests: readonly string[]): Generator<readonly string[]> {
-  for (let from = 0; from < digests.length; from += ROWS) yield digests.slice(from, from + ROWS);
+function* chunksOf(items: readonly string[], size = ROWS): Generator<readonly string[]> {
+  for (let from = 0; from < items.length; from += size) yield items.slice(from, from + size);
 }
 
 function countOf(all: readonly Records[]): number {

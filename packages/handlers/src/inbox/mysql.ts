@@ -1,7 +1,14 @@
 import { backquoteTable, isContention, mysqlErrorKind } from '@strandline/sql';
 import type { Connection } from 'mysql2';
 import type { Pool, PoolConnection, ResultSetHeader, RowDataPacket } from 'mysql2/promise';
-import { without, type Database, type Pruning, type Records, type InboxConnection } from './database.js';
+import {
+  without,
+  type Database,
+  type Found,
+  type Pruning,
+  type Records,
+  type InboxConnection,
+} from './database.js';
 import type { InboxFacts } from './diagnose.js';
 import { commitError, InboxEndedError, rolledBackError } from './errors.js';
 import { insertRecords, selectExisting } from './mysql-records.js';
@@ -73,17 +80,17 @@ class MysqlInboxConnection implements InboxConnection<PoolConnection> {
     this.#savepoint = new MysqlSavepoint(tx, access);
   }
 
-  async record(records: Records, also?: Records): Promise<readonly string[]> {
+  async record(records: Records, also?: Records): Promise<Found> {
     this.server ??= (await this.#servers?.of(this.tx)) ?? null;
     // Not START TRANSACTION: a deadlock ends that transaction, and if the effect catches the error and continues, each
     // further statement would commit by itself, without the record.
     if (!this.needsRestore)
       await send(this.driverConnection, 'SET @strandline_autocommit = @@autocommit, autocommit = 0');
     this.needsRestore = true;
-    const existing = await insertRecords(this.tx, this.#table, records, also);
+    const found = await insertRecords(this.tx, this.#table, records, also);
     this.#savepoint.begin();
-    this.#inserted = { inbox: records.inbox, digests: without(records.digests, existing) };
-    return existing;
+    this.#inserted = { inbox: records.inbox, digests: without(records.digests, found.existing) };
+    return found;
   }
 
   async commit(): Promise<void> {

@@ -1,8 +1,11 @@
 import { codeOf, POSTGRES_RECOVERY, POSTGRES_RECOVERY_IF_KNOWN, postgresLiteral } from '@strandline/sql';
 import type { PoolClient, QueryResult } from 'pg';
 import { without, type Records } from './database.js';
+import { rangesOf, type StoredRecord } from './origins.js';
 
 const DIGEST_BYTES = 32;
+/** The most records of one event. */
+const ONE_EVENT = 2;
 const UNIQUE_VIOLATION = '23505';
 const SKIP_EXISTING = 'ON CONFLICT (inbox, event) DO NOTHING';
 /** Transactions expect duplicates until this many records in a row have been new. */
@@ -50,10 +53,31 @@ export class PostgresRecords {
   insert(tx: PoolClient, records: Records, also?: Records): Promise<Inserted> {
     const first = also === undefined ? '' : `${this.#statement(also)} ${SKIP_EXISTING};`;
     // A batch shares the test among its events, and gains less from knowing the connection than it would pay to ask.
-    const mustAsk = this.#selectServer !== '' && records.digests.length === 1 && !this.#directServers.has(tx);
+    const mustAsk =
+      this.#selectServer !== '' && records.digests.length <= ONE_EVENT && !this.#directServers.has(tx);
     return mustAsk || this.#newInARow < EXPECT_DUPLICATES_FOR
       ? this.#insertMissing(tx, first, records)
       : this.#insertAll(tx, first, records);
+  }
+
+  /** The records that share an id with the existing ones, without those that this transaction has inserted. */
+  async related(
+    tx: PoolClient,
+    { inbox, digests }: Records,
+    existing: readonly string[],
+  ): Promise<StoredRecord[]> {
+    const ranges = rangesOf(existing);
+    // OFFSET keeps the subquery apart, so that each range is read by the primary key whatever the statistics say.
+    const { rows } = await tx.query<{ digest: string; at: string }>(
+      `SELECT encode(event, 'hex') AS digest, extract(epoch FROM recorded_at)::text AS at
+        FROM unnest($2::text[], $3::text[]) AS bounds (low, high), LATERAL (SELECT event, recorded_at FROM ${this.#table}
+          WHERE inbox = $1 AND event BETWEEN decode(low, 'hex') AND decode(high, 'hex') OFFSET 0) AS found`,
+      [inbox, ranges.map(([low]) => low), ranges.map(([, high]) => high)],
+    );
+    const inserted = new Set(without(digests, existing));
+    return rows.flatMap(({ digest, at }) =>
+      inserted.has(digest) ? [] : { digest, recordedAt: Number(at) * 1_000 },
+    );
   }
 
   async #insertAll(tx: PoolClient, first: string, records: Records): Promise<Inserted> {
@@ -85,14 +109,19 @@ export class PostgresRecords {
 
   /** @param server if given, any other server inserts nothing */
   #statement({ inbox, digests }: Records, server: string | null = null): string {
-    const bytes = `E'\\\\x${digests.join('')}'::bytea`;
+    const insert = `INSERT INTO ${this.#table} (inbox, event, recorded_at)`;
+    const rowOf = (event: string): string => `${postgresLiteral(inbox)}, ${event}, statement_timestamp()`;
+    if (server === null && digests.length <= ONE_EVENT)
+      return `${insert} VALUES (${digests.map((digest) => rowOf(bytesOf(digest))).join('), (')})`;
+    const bytes = bytesOf(digests.join(''));
     const offsets = `generate_series(1, ${String(digests.length * DIGEST_BYTES)}, ${String(DIGEST_BYTES)})`;
     const each = digests.length === 1 ? bytes : `substr(${bytes}, ${offsets}, ${String(DIGEST_BYTES)})`;
-    const insert = `INSERT INTO ${this.#table} (inbox, event, recorded_at)`;
-    const row = `${postgresLiteral(inbox)}, ${each}, statement_timestamp()`;
-    if (server !== null) return `${insert} SELECT ${row} WHERE ${isOn(server)}`;
-    return digests.length === 1 ? `${insert} VALUES (${row})` : `${insert} SELECT ${row}`;
+    return `${insert} SELECT ${rowOf(each)}${server === null ? '' : ` WHERE ${isOn(server)}`}`;
   }
+}
+
+function bytesOf(hex: string): string {
+  return `E'\\\\x${hex}'::bytea`;
 }
 
 /** Compares the parts of the server's name, because formatting it would add a quarter to the cost of a transaction. */

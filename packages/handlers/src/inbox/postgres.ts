@@ -1,6 +1,13 @@
 import { codeOf, postgresErrorKind, quoteTable } from '@strandline/sql';
 import type { Pool, PoolClient } from 'pg';
-import { errorField, type Database, type Pruning, type Records, type InboxConnection } from './database.js';
+import {
+  errorField,
+  type Database,
+  type Found,
+  type Pruning,
+  type Records,
+  type InboxConnection,
+} from './database.js';
 import type { InboxFacts } from './diagnose.js';
 import { commitError, InboxEndedError, rolledBackError } from './errors.js';
 import type { ValidOptions } from './options.js';
@@ -64,10 +71,11 @@ class PostgresInboxConnection implements InboxConnection<PoolClient> {
     return this.tx;
   }
 
-  async record(records: Records, also?: Records): Promise<readonly string[]> {
+  async record(records: Records, also?: Records): Promise<Found> {
     const { existing, server } = await this.#records.insert(this.tx, records, also);
     this.server = server;
-    return existing;
+    const isOpen = records.hasOrigins === true && existing.length > 0;
+    return { existing, related: isOpen ? await this.#records.related(this.tx, records, existing) : [] };
   }
 
   async commit(): Promise<void> {

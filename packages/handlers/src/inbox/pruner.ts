@@ -3,7 +3,7 @@ import type { InboxConnection } from './database.js';
 
 /** Milliseconds between checks for expired records. */
 const INTERVAL = 60_000;
-/** Records deleted at a time, plus two for each event of the handler call, so that deletion keeps up. */
+/** Records deleted at a time, plus twice the records that the handler call can have written, so that deletion keeps up. */
 const CHUNK = 1_000;
 
 /** Deletes expired records, one chunk after a handler call. */
@@ -33,7 +33,7 @@ export class Pruner {
     const { settledBefore } = ctx;
     if (settledBefore === null || !this.isDue(ctx)) return;
     this.#dueAt = Infinity;
-    const limit = CHUNK + 2 * events;
+    const limit = CHUNK + 4 * events;
     let deleted = 0;
     try {
       deleted = await connection.prune({ inbox, settledBefore, keep: this.#keep, limit });

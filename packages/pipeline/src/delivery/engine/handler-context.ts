@@ -47,6 +47,7 @@ export interface HandlerScope {
   readonly eventsOf: string;
   readonly sessionId?: string | undefined;
   readonly replayRun?: ReplayRun | null | undefined;
+  readonly outboxServer?: string | null | undefined;
   readonly isBatched: boolean;
   readonly acrossKeys: boolean;
   readonly log: Logger;
@@ -58,12 +59,14 @@ export function handlerScope(
   { name, batch, replayRun }: Pick<PipelineConfig, 'name' | 'batch' | 'replayRun'>,
   log: Logger,
   eventsOf: string = name,
+  outboxServer: string | null = null,
 ): HandlerScope {
   return {
     pipeline: name,
     eventsOf,
     sessionId: randomUUID(),
     replayRun,
+    outboxServer,
     isBatched: batch !== undefined,
     acrossKeys: batch?.across !== undefined,
     log,
@@ -132,6 +135,10 @@ export class CallContext implements HandlerContext, CallRecord {
 
   get sessionId(): string | undefined {
     return this.#scope.sessionId;
+  }
+
+  get outboxServer(): string | null {
+    return this.#scope.outboxServer ?? null;
   }
 
   get replay(): boolean {

@@ -4,6 +4,7 @@ import { canonicalKey } from '../../support/short-key.js';
 import type { PipelineLabels } from '../../telemetry/channels.js';
 import { Counters } from '../../telemetry/counters.js';
 import { Happenings } from '../../telemetry/happenings.js';
+import { hasOutboxTable, outboxServerOf } from '../../support/outbox-server.js';
 import { CallGate } from './call-gate.js';
 import { CallQueue } from './call-queue.js';
 import { Destination } from './destination.js';
@@ -113,7 +114,8 @@ export class SessionContext {
     this.guard = new OwnershipGuard({ log, prove, confirmed: signals.dispatch });
     const trial = config.onFailure === 'skip' && replayOf === undefined ? new SkipTrial() : null;
     this.gate = new CallGate(config, shared?.calls ?? callQueue(config, log), signals.dispatch, trial);
-    this.scope = handlerScope(config, log, replayOf);
+    const server = hasOutboxTable(stream.identity) ? outboxServerOf(stream.identity) : null;
+    this.scope = handlerScope(config, log, replayOf, server);
     this.labels = { pipeline: this.scope.eventsOf, replay: replayOf === undefined ? null : config.name };
   }
 

@@ -77,7 +77,12 @@ describe('a call', () => {
         id: fc.nat(),
         handler: fc.nat(9),
         attempt: fc.nat(),
-        scope: fc.record({ pipeline: someName, eventsOf: someName, settledBefore: orNull }),
+        scope: fc.record({
+          pipeline: someName,
+          eventsOf: someName,
+          outboxServer: someName,
+          settledBefore: orNull,
+        }),
         trace: fc.option(fc.record({ traceparent: anyText, tracestate: orNull })),
         events: fc.array(anyEvent, { minLength: 1, maxLength: 3 }),
         skipped: fc.boolean(),

@@ -9,6 +9,7 @@ export interface CallScope {
   readonly eventsOf: string;
   readonly sessionId?: string | undefined;
   readonly replayRun?: ReplayRun | null;
+  readonly outboxServer?: string | null | undefined;
   readonly settledBefore: string | null;
 }
 
@@ -38,6 +39,7 @@ export class CallWriter {
   #pipeline = '';
   #eventsOf = '';
   #sessionId: string | undefined;
+  #outboxServer: CallScope['outboxServer'];
   #replayRun: ReplayRun | null = null;
   #settledBefore: string | null = null;
 
@@ -72,28 +74,45 @@ export class CallWriter {
     return this.#to.take();
   }
 
-  #scopeDiffers({ pipeline, eventsOf, sessionId, replayRun = null, settledBefore }: CallScope): boolean {
+  #scopeDiffers({
+    pipeline,
+    eventsOf,
+    sessionId,
+    outboxServer,
+    replayRun = null,
+    settledBefore,
+  }: CallScope): boolean {
     return (
       pipeline !== this.#pipeline ||
       eventsOf !== this.#eventsOf ||
       sessionId !== this.#sessionId ||
+      outboxServer !== this.#outboxServer ||
       replayRun !== this.#replayRun ||
       settledBefore !== this.#settledBefore
     );
   }
 
-  #writeScope({ pipeline, eventsOf, sessionId, replayRun = null, settledBefore }: CallScope): void {
+  #writeScope({
+    pipeline,
+    eventsOf,
+    sessionId,
+    outboxServer,
+    replayRun = null,
+    settledBefore,
+  }: CallScope): void {
     this.#to.byte(SCOPE);
     this.#to.nullableString(pipeline);
     this.#to.nullableString(eventsOf);
     this.#to.nullableString(settledBefore);
     this.#to.nullableString(sessionId ?? null);
+    this.#to.nullableString(outboxServer ?? null);
     this.#to.nullableString(replayRun?.id ?? null);
     if (replayRun !== null) this.#to.nullableString(replayRun.rebuilds);
     this.#replayRun = replayRun;
     this.#pipeline = pipeline;
     this.#eventsOf = eventsOf;
     this.#sessionId = sessionId;
+    this.#outboxServer = outboxServer;
     this.#settledBefore = settledBefore;
   }
 }
@@ -122,6 +141,7 @@ export class CallReader {
         eventsOf: from.string(),
         settledBefore: from.nullableString(),
         sessionId: from.nullableString() ?? undefined,
+        outboxServer: from.nullableString() ?? undefined,
       };
       const id = from.nullableString();
       if (id !== null) this.#scope = { ...this.#scope, replayRun: { id, rebuilds: from.nullableString() } };

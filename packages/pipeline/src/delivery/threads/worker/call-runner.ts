@@ -162,19 +162,21 @@ class WorkerScope implements HandlerScope {
   readonly eventsOf: string;
   readonly sessionId: string | undefined;
   readonly replayRun: CallScope['replayRun'];
+  readonly outboxServer: CallScope['outboxServer'];
   readonly settledBefore: string | null;
   readonly isBatched: boolean;
   readonly acrossKeys: boolean;
   readonly #logs: LogSender;
 
   constructor(
-    { pipeline, eventsOf, sessionId, replayRun, settledBefore }: CallScope,
+    { pipeline, eventsOf, sessionId, replayRun, outboxServer, settledBefore }: CallScope,
     { isBatched, acrossKeys, logs }: CallRunnerOptions,
   ) {
     this.pipeline = pipeline;
     this.eventsOf = eventsOf;
     this.sessionId = sessionId;
     this.replayRun = replayRun;
+    this.outboxServer = outboxServer;
     this.settledBefore = settledBefore;
     this.isBatched = isBatched;
     this.acrossKeys = acrossKeys;
