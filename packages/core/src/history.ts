@@ -144,11 +144,9 @@ export interface ExpiredSegment extends HistorySegment {
   readonly checksums?: readonly { readonly id: string; readonly checksum: number | null }[];
 }
 
-export type RecordedEntry = Pick<HistoryEntry, 'key' | 'position' | 'filtered'> & {
-  readonly span: number;
-  /** The entry's checksum. A store written for an earlier release omits it, and the entry must then be read. */
-  readonly checksum?: number;
-};
+/** A store written for an earlier release omits `transaction` and `checksum`. Repairs are then slower, and reused ids go unnoticed. */
+export type RecordedEntry = Pick<HistoryEntry, 'key' | 'position' | 'filtered'> &
+  Partial<Pick<HistoryEntry, 'transaction' | 'checksum'>> & { readonly span: number };
 
 /**
  * The events that pipelines have read, in commit order. Positions are opaque here: only the caller can compare them.

@@ -86,13 +86,16 @@ export class HistoryTable {
     );
     const recorded = { pending, needsRow, spans: found.map(({ segment }) => segment.span) };
     if (!withEntries) return recorded;
-    const entries = found.map(({ segment: { span }, entry: { key, position, checksum, filtered } }) => ({
-      span,
-      key,
-      position,
-      checksum,
-      ...(filtered && { filtered }),
-    }));
+    const entries = found.map(
+      ({ segment: { span }, entry: { key, position, transaction, checksum, filtered } }) => ({
+        span,
+        key,
+        position,
+        transaction,
+        checksum,
+        ...(filtered && { filtered }),
+      }),
+    );
     return { ...recorded, entries, expiredChecksum: this.remembered.get(id) ?? null };
   }
 

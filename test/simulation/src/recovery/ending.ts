@@ -24,7 +24,9 @@ export async function finish(world: World): Promise<void> {
     'undeletedRow',
     world.rows.some((row) => world.mayBeForgotten(row)),
   );
-  if (wasIntact && first !== 'complete' && !mayBeForgotten)
+  // A receiver may have dropped a row that took an earlier one's id, so that doubt is due.
+  const isDoubtDue = first === 'unknown' && new Set(world.rows.map(({ id }) => id)).size < world.rows.length;
+  if (wasIntact && first !== 'complete' && !mayBeForgotten && !isDoubtDue)
     oracle.broken('verify raises a false alarm', first);
   // Only a repair tells a replay that the part of the log behind a moved offset had no events.
   if (first === 'missing' || faults.wasOffsetSet) {

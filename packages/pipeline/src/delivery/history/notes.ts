@@ -7,6 +7,7 @@ export interface Doubt {
   readonly code:
     | 'deleted-rows'
     | 'changed-ids'
+    | 'reused-ids'
     | 'unrecorded'
     | 'lost-commits'
     | 'hidden-tables'

@@ -6,6 +6,7 @@ import type { Records } from '../../support/progress.js';
 import { entryOf } from './entries.js';
 import { EntryQueue } from './entry-queue.js';
 import { Expiry } from './expiry.js';
+import { IdReuse } from './id-reuse.js';
 import { LogWriter } from './log-writer.js';
 import type { OpenedHistory } from './open-history.js';
 import type { OwnedHistory } from './owned-history.js';
@@ -30,6 +31,7 @@ export class Recorder {
   readonly #context: SessionContext;
   readonly #owned: OwnedHistory;
   readonly #expiry: Expiry;
+  readonly #reuse: IdReuse | null;
   readonly #payloads: boolean;
   readonly #queue = new EntryQueue();
   #writer: LogWriter | TableWriter;
@@ -52,6 +54,7 @@ export class Recorder {
     this.#recentAfter = context.stream.offset.watermark;
     this.#payloads = context.config.history?.payloads ?? false;
     this.#expiry = new Expiry(context, owned);
+    this.#reuse = IdReuse.of(context, owned);
   }
 
   start(): void {
@@ -59,7 +62,9 @@ export class Recorder {
   }
 
   add(event: OutboxEvent, filtered: boolean): void {
-    this.#queue.push(entryOf(event, this.#payloads, filtered));
+    const entry = entryOf(event, this.#payloads, filtered);
+    this.#reuse?.add(entry, this.#queue.end);
+    this.#queue.push(entry);
     if (!isLogPosition(event.position)) this.#tableEnd = this.#queue.end;
     if (this.#payloads) this.#bytes += event.bytes;
   }
@@ -163,6 +168,7 @@ export class Recorder {
     this.#owned.unsettled = unsettled;
     await this.#record(end, watermark);
     await this.#owned.saveSettled();
+    await this.#reuse?.check(end);
     this.#written = end;
     const bytes = queue.dropContentBefore(end);
     if (this.#payloads) this.#bytes -= bytes;

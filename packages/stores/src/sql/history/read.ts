@@ -165,8 +165,8 @@ export async function entriesIn(
 }
 
 function recordedEntryOf(row: Row, { span, base }: Segment): RecordedEntry {
-  const { key, position, checksum, filtered } = readEntry(row['data'] as Buffer, null, base);
-  return { span, key, position, checksum, ...(filtered && { filtered }) };
+  const { key, position, transaction, checksum, filtered } = readEntry(row['data'] as Buffer, null, base);
+  return { span, key, position, transaction, checksum, ...(filtered && { filtered }) };
 }
 
 function idOf(row: Row): string {
