@@ -1,9 +1,9 @@
 import { readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import type { PostgresServer } from '@strandline/servers';
-import { waitUntil } from '@strandline/test-kit';
+import { testDatabase, waitUntil } from '@strandline/test-kit';
 import { definePipeline, memoryOffsets, postgres, deadLetters, type Pipeline } from 'strandline';
 import { describe, expect, test } from 'vitest';
-import { Cluster } from './postgres-cluster.js';
+import { Cluster, filler } from './postgres-cluster.js';
 import { connect, Deployment, row, run } from './postgres-deployment.js';
 
 const TABLE =
@@ -13,12 +13,15 @@ const OPTIONS = "'proto_version', '1', 'publication_names', '$name'";
 const CREATE_SLOT = "select pg_create_logical_replication_slot('$name', 'pgoutput')";
 
 class RepairingDeployment extends Deployment {
+  /** By default the SQL store is in the outbox's database. */
+  storeUrl: string | undefined;
+
   override define(): Pipeline {
     return definePipeline({
       name: this.name,
       source: postgres(this.options),
       offsets: memoryOffsets({ storage: this.storage }),
-      deadLetters: deadLetters({ postgres: { url: this.admin } }),
+      deadLetters: deadLetters({ postgres: { url: this.storeUrl ?? this.admin } }),
       history: {},
       onGap: 'repair',
       // This also shortens the 20 s after which idle progress is confirmed.
@@ -89,6 +92,16 @@ class Site implements AsyncDisposable {
     await run(this.server.url, 'select pg_promote()', 'checkpoint');
   }
 
+  /** Discards the log that is written during `meanwhile`, as a failover to a lagging standby does. */
+  async losing(meanwhile: () => Promise<void>): Promise<void> {
+    await this.server.stop();
+    this.#cluster.copy('db', 'standby');
+    await this.server.start();
+    await meanwhile();
+    await this.server.stop();
+    this.#cluster.replaceData('db', 'standby');
+  }
+
   get snapshots(): string[] {
     return readdirSync(this.#data('pg_logical', 'snapshots'));
   }
@@ -142,6 +155,23 @@ test('verify finds the omitted rows before any owner has started, and the next s
   });
   await app.start();
   await app.delivers(1, 2, 3, 4);
+});
+
+test('a copied slot is repaired although the offset lies beyond it, in idle log that the failover discarded', async () => {
+  await using store = await testDatabase();
+  const app = Object.assign(new RepairingDeployment(), { storeUrl: store.url });
+  await using site = await Site.start('16', app);
+  const state = await site.whileBusy(() => app.release());
+  await site.losing(async () => {
+    await app.start();
+    await app.sql(filler(500));
+    await app.caughtUp();
+    await app.stop();
+  });
+  await site.promote(state);
+  await app.sql(row(2));
+  await app.start();
+  await app.delivers(1, 2);
 });
 
 test('a copied slot that is consistent before the offset continues, although it omits the last event', async () => {

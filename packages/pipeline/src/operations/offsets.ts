@@ -13,6 +13,8 @@ import type { LogTarget } from '../recovery/replay/options.js';
 import { PipelineError } from '../support/errors.js';
 import { isLogPosition } from '../support/position.js';
 import { recordsOf, replacing } from '../support/progress.js';
+import { HistoryNotes, listsOf } from '../delivery/history/notes.js';
+import { withoutRefuted } from '../delivery/history/timeline.js';
 import type { OperationsContext } from './context.js';
 import { inspect, locate, mustBeReachable, reachOf, stamped, UNKNOWN } from './locate.js';
 import { completedAbove, moveOf, type OffsetMove } from './offset-move.js';
@@ -93,6 +95,16 @@ export class OffsetOperations implements OffsetClient {
     this.#config = { ...config, name: context.name, source: context.source, offsets: context.offsets };
   }
 
+  /** The commands also work while the SQL store is unreachable, or has no tables yet. */
+  async #trustedLog(): Promise<LogState> {
+    const { name: pipeline, source, signal, log } = this.#context;
+    const state = await inspect(this.#context);
+    const notes = await HistoryNotes.read(listsOf(this.#config), pipeline).catch(() => null);
+    return notes === null
+      ? state
+      : withoutRefuted({ source, opening: { pipeline, signal, log } }, state, notes);
+  }
+
   async show(): Promise<OffsetView> {
     const { name, offsets } = this.#context;
     const replaced = await offsets.replaced(name);
@@ -117,7 +129,7 @@ export class OffsetOperations implements OffsetClient {
   ): Promise<OffsetMove> {
     await this.#mayReplace(options);
     const read = await this.#load();
-    const state = await inspect(this.#context);
+    const state = await this.#trustedLog();
     const { position, identity } = await stamped(await locate(target, state, this.#context), state);
     const settled = read && (await withSettledAhead(this.#config, read));
     const completed = (await this.#stillHolds(settled)) ? completedAbove(settled, position, state) : [];

@@ -187,9 +187,14 @@ export class Timeline {
 }
 
 /** A binlog that a repair has given up can still be read, but lacks events. */
-async function withoutRefuted(request: TimelineRequest, state: LogState, notes: HistoryNotes): Promise<LogState> {
+export async function withoutRefuted(
+  request: Pick<TimelineRequest, 'source' | 'opening'>,
+  state: LogState,
+  notes: HistoryNotes,
+): Promise<LogState> {
   const [refuted, { earliest }] = [notes.refutedThrough, state];
-  if (refuted === null || earliest === null || (await isDiscarded(request.source, request.opening, refuted))) return state;
+  if (refuted === null || earliest === null || (await isDiscarded(request.source, request.opening, refuted)))
+    return state;
   if (state.compare(refuted.watermark, earliest) <= 0) return state;
   return Object.assign(Object.create(state) as LogState, { earliest: refuted.watermark, isWhole: false });
 }

@@ -96,7 +96,7 @@ async function checkLog(context: VerifyContext): Promise<string | null> {
   const timeline = await Timeline.read({ ...config, opening }, await source.inspect(opening));
   const shifted = await findShifted(context, timeline, first);
   if (shifted !== null) return `row ${shifted} is not where it was on the former server`;
-  const comparison = new Comparison(context, { isBounded: true });
+  const comparison = new Comparison(context, { isBounded: true, isStrict: true });
   try {
     const { report, gaps } = await comparison.run(undefined);
     const { bound, recent } = comparison;

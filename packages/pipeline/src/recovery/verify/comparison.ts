@@ -1,6 +1,8 @@
 import { isUndeliverable, type HistoryEntry, type OffsetChange, type OutboxEvent } from '@strandline/core';
 import { deadLetterPages } from '../../delivery/checkpoint/earlier-dead-letters.js';
 import { HistoryNotes, type Doubt } from '../../delivery/history/notes.js';
+import { ROWS_PER_QUERY } from '../../delivery/history/restore.js';
+import { isCut } from '../../delivery/history/spans.js';
 import { Timeline } from '../../delivery/history/timeline.js';
 import { acceptRows, hasReusedIds, type BaselineList } from '../repair/baseline.js';
 import { RepairPlan } from '../repair/plan.js';
@@ -24,8 +26,6 @@ import type { MissingRow, VerifyOptions, VerifyReport } from './report.js';
 import { RowCheck } from './row-check.js';
 import { RowOrder } from './row-order.js';
 
-/** Pages are small, because rows are read with their payloads. */
-const PAGE = 100;
 const REPORTED_ROWS = 100;
 /** Milliseconds between the log lines of a long comparison. */
 const PROGRESS_INTERVAL = 5_000;
@@ -34,6 +34,11 @@ interface ComparisonOptions {
   /** Compares only the rows above the table mark, unless that would be unsound. */
   readonly isBounded?: boolean;
   readonly progress?: CheckProgress;
+  /**
+   * For the check of a new server's log. A dead letter then accounts for no row, since the log must have its event unless the
+   * history does. Nor does an id alone, once commits have been lost whose ids new rows can take.
+   */
+  readonly isStrict?: boolean;
 }
 
 export interface Compared {
@@ -159,8 +164,10 @@ export class Comparison {
       waiting: new Set((await waitingLetters(context)).map(({ event }) => event.id)),
     };
     await this.bound?.locate(timeline, log, gaps);
+    const hasLostIds =
+      this.#options.isStrict === true && timeline?.steps.some(({ span }) => isCut(span)) === true;
     this.#check =
-      timeline !== null && (hasGap || this.bound !== null)
+      timeline !== null && (hasGap || hasLostIds || this.bound !== null)
         ? new RowCheck(context, timeline, gaps, lost)
         : null;
     await this.#addSettled();
@@ -269,7 +276,7 @@ export class Comparison {
   /** The same with their content. */
   async *missingEvents(bound: Bound | null = null): AsyncGenerator<readonly OutboxEvent[]> {
     const { outbox, history, pipeline } = this.#context;
-    for await (const candidates of this.#join.unmatched(PAGE)) {
+    for await (const candidates of this.#join.unmatched(ROWS_PER_QUERY)) {
       // The history is not read in one snapshot: an entry can have expired or settled between two of its pages.
       const recorded = await history.lookUp(pipeline, candidates, { entries: bound !== null });
       for (const id of candidates) bound?.checkUnmatched(id, recorded.get(id));
@@ -286,7 +293,7 @@ export class Comparison {
 
   /** After `run`: the rows that it counted as unknown are no longer judged. */
   acceptUnknown(): Promise<void> {
-    return acceptRows(this.#context.lists, this.#context.pipeline, this.#join.unmatched(100 * PAGE));
+    return acceptRows(this.#context.lists, this.#context.pipeline, this.#join.unmatched(20 * ROWS_PER_QUERY));
   }
 
   close(): Promise<void> {
@@ -318,6 +325,7 @@ export class Comparison {
       if (checked === undefined) onRecorded(ids);
       await this.#join.addKnown('delivered', ids);
     }
+    if (this.#options.isStrict === true) return;
     for await (const letters of deadLetterPages(deadLetters, pipeline, signal)) {
       await this.#join.addKnown(
         'deadLetters',

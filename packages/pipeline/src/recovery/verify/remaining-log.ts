@@ -2,6 +2,7 @@ import {
   StrandlineError,
   type KeptLog,
   type LogReader,
+  type LogRelation,
   type LogStart,
   type OffsetChange,
   type Position,
@@ -99,7 +100,7 @@ async function readBehindGap(
   let reader: LogReader | null = null;
   try {
     reader = await openReader(context, 'earliest');
-    const found = await locateGap(context, lost, reader);
+    const found = await locateGap(context, lost, reader, relation);
     if (found.resume !== null) await readIds(reader, end, onIds, context.signal);
     return found;
   } catch (error) {
@@ -114,11 +115,14 @@ async function locateGap(
   context: VerifyContext,
   lost: RemainingLog,
   reader: LogReader,
+  relation: LogRelation,
 ): Promise<RemainingLog> {
   const offset = await loadOffset(context);
   const saved = inLog(offset);
   const { identity, start } = reader;
-  if (reader.compare(start, saved.watermark) > 0) {
+  // A failover may have discarded the idle log that the offset lies in. The new server's events then begin at the fork.
+  const isDiscarded = relation.kind === 'forked' && reader.compare(relation.at, saved.watermark) < 0;
+  if (reader.compare(start, isDiscarded ? relation.at : saved.watermark) > 0) {
     const { source, pipeline, signal, log } = context;
     const ranges = await rangesInLog(source, { pipeline, signal, log }, saved);
     const completed = ranges.filter(({ last }) => reader.compare(last, start) > 0);
