@@ -84,7 +84,7 @@ export class Marker {
       const isUsable =
         idle > 0 ||
         (await this.#round().catch((error: unknown) => {
-          log.debug({ err: errorFields(error) }, 'cannot advance the table mark');
+          if (!signal.aborted) log.debug({ err: errorFields(error) }, 'cannot advance the table mark');
           return false;
         }));
       const earned = isUsable ? PAUSE_PER_WORK * (performance.now() - began) : Infinity;

@@ -163,9 +163,9 @@ async function restartIfLost(
   context: LockedContext,
   mayRestart: (lost: RemainingLog) => Promise<boolean>,
 ): Promise<Restarted | undefined> {
-  const { watermark } = inLog(await loadOffset(context));
+  await loadOffset(context);
   await loadBaseline(context);
-  const log = await readRemainingLog(context, watermark, () => Promise.resolve());
+  const log = await readRemainingLog(context, null, () => Promise.resolve());
   if (log.gap?.kind !== 'lost' || log.resume !== null || !(await mayRestart(log))) return undefined;
   await context.confirmLock();
   return { ...log, resume: await changeLog(context, log.offset, null) };

@@ -28,10 +28,12 @@ export interface RemainingLog {
 /**
  * Passes on the ids of the events between the saved offset and `end`. Reading the log, instead of waiting for the owner,
  * gives the same answer whether the pipeline runs, lags or is stopped.
+ *
+ * @param end null to find out only where the log continues
  */
 export async function readRemainingLog(
   context: VerifyContext,
-  end: Position,
+  end: Position | null,
   onIds: OnIds,
 ): Promise<RemainingLog> {
   const offset = await loadOffset(context);
@@ -52,17 +54,18 @@ export async function readRemainingLog(
 export async function readAfter(
   context: VerifyContext,
   { watermark: after, identity, completed }: OffsetChange,
-  end: Position,
+  end: Position | null,
   onIds: OnIds,
 ): Promise<void> {
-  await readIds(await openReader(context, { after, identity }), end, onIds, context.signal, { completed });
+  const reader = await openReader(context, { after, identity });
+  await readIds(reader, end ?? reader.start, onIds, context.signal, { completed });
 }
 
 /** A slot that `pg_upgrade` has kept has the rows of the new server in commit order, also those that were deleted. */
 async function readKeptLog(
   context: VerifyContext,
   unusable: RemainingLog,
-  end: Position,
+  end: Position | null,
   onIds: OnIds,
 ): Promise<RemainingLog> {
   const { recovery, history, pipeline } = context;
@@ -90,7 +93,7 @@ async function readKeptLog(
 async function readBehindGap(
   context: VerifyContext,
   lost: RemainingLog,
-  end: Position,
+  end: Position | null,
   onIds: OnIds,
 ): Promise<RemainingLog> {
   const { source, pipeline, signal, log } = context;
@@ -101,7 +104,7 @@ async function readBehindGap(
   try {
     reader = await openReader(context, 'earliest');
     const found = await locateGap(context, lost, reader, relation);
-    if (found.resume !== null) await readIds(reader, end, onIds, context.signal);
+    if (found.resume !== null) await readIds(reader, end ?? reader.start, onIds, context.signal);
     return found;
   } catch (error) {
     const gap = gapOf(context, error);
