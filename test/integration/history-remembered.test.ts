@@ -201,7 +201,7 @@ describe.each(databaseKinds)('remembered ids on %s', (kind) => {
     while ((await one.history.compact?.(fence)) === true) await one.expectAnswers(ids);
     expect((await one.size()).rows).toBeLessThan(25);
     expect(await one.version()).toBe(2);
-    expect((await one.store.migrate({ apply: false })).groups).toContainEqual(
+    expect((await one.store.migrate?.({ apply: false }))?.groups).toContainEqual(
       expect.objectContaining({ name: 'history', sql: '' }),
     );
 

@@ -135,8 +135,11 @@ describe.each(databaseKinds)('a repair on %s', (kind) => {
   test('doctor names the index or the column that would avoid a scan, and its remedies work', async () => {
     await using app = await project(kind, 'assigned');
     const remedy = async (): Promise<string> => {
-      const [{ findings }] = JSON.parse((await app.command('doctor --json')).stdout).pipelines;
-      const { found, remedy: statement } = findings.find(({ check }) => check === 'pipeline-repair-cost');
+      const { pipelines } = JSON.parse((await app.command('doctor --json')).stdout) as {
+        pipelines: { findings: { check: string; found: string; remedy: string | null }[] }[];
+      };
+      const { found, remedy: statement } =
+        pipelines[0]?.findings.find(({ check }) => check === 'pipeline-repair-cost') ?? {};
       expect(found).toMatch(
         statement === null ? /only the newest rows/ : /reads all of .* about \d+ s at \d+ rows/,
       );

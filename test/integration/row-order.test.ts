@@ -9,6 +9,7 @@ import type { DatabaseKind } from '@strandline/test-kit';
 import { mysql, postgres } from 'strandline';
 import { v7 } from 'uuid';
 import { describe, expect, it } from 'vitest';
+import type { VerifyContext } from '../../packages/pipeline/src/recovery/verify/context.js';
 import { RowOrder } from '../../packages/pipeline/src/recovery/verify/row-order.js';
 
 interface Case {
@@ -138,7 +139,7 @@ async function check(
     const rows = events.flatMap((event) =>
       event === null ? [] : [{ id: event.id, key: event.key, type: event.type, undeliverable: null }],
     );
-    const rowOrder = new RowOrder({ outbox }, false);
+    const rowOrder = new RowOrder({ outbox } as VerifyContext, false);
     await rowOrder.check(rows.slice(0, 1));
     await rowOrder.check(rows.slice(1));
     return {

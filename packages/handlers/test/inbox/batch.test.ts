@@ -12,7 +12,7 @@ function memoryInbox(committed: string[]): Inbox<string[]> {
     const tx: string[] = [];
     return Promise.resolve({
       tx,
-      record: () => Promise.resolve([]),
+      record: () => Promise.resolve({ existing: [], related: [] }),
       commit: () => done().then(() => void committed.push(...tx)),
       rollback: done,
       restore: done,

@@ -79,7 +79,8 @@ describe('the plan for MySQL and MariaDB', () => {
   test('adds the grants for a start snapshot and dead letters, and escapes wildcards in the database name', () => {
     const made = texts(server(), NOTHING, { start: 'snapshot', deadLetters: true });
     expect(made[5]).toBe("grant lock tables on `my\\_shop`.* to 'strandline'@'%';");
-    expect(made.slice(6)).toEqual(
+    expect(made[6]).toBe("grant process on *.* to 'strandline'@'%';");
+    expect(made.slice(7)).toEqual(
       DEAD_LETTER_TABLES.map(
         (name) =>
           `grant create, select, insert, update, delete on \`my_shop\`.\`${name}\` to 'strandline'@'%';`,

@@ -1,4 +1,4 @@
-import { pass, warn, type LogReaderRequest, type Verdict } from '@strandline/core';
+import { pass, warn, type Frontier, type LogReaderRequest, type Verdict } from '@strandline/core';
 import type { PipelineConfig } from '../config/config.js';
 import { listsOf } from '../delivery/history/notes.js';
 import { violationAmong } from '../recovery/repair/table-mark.js';
@@ -15,7 +15,12 @@ export async function checkRepairCost(
   const lists = listsOf(config);
   if (lists === undefined) return null;
   const outbox = await source.outbox?.({ ...request, pipeline });
-  const frontier = await outbox?.frontier?.().finally(() => outbox.close());
+  let frontier: Frontier | undefined;
+  try {
+    frontier = await outbox?.frontier?.();
+  } finally {
+    await outbox?.close();
+  }
   if (frontier === undefined) return null;
   const { tables, clock } = frontier;
   const scanned = tables.flatMap((table) => ('reason' in table ? table : []));

@@ -68,7 +68,7 @@ const ALL: Needs = {
   ...NOTHING,
   role: ROLE,
   tables: [TABLE],
-  publication: { inserts: true, viaRoot: true, hasGeneratedColumns: false, owner: SELF },
+  publication: { inserts: true, viaRoot: true, allTables: false, hasGeneratedColumns: false, owner: SELF },
   store: { owner: SELF, mayCreate: true, usesTables: true, roles: [] },
 };
 
@@ -224,7 +224,13 @@ describe('the plan for Postgres', () => {
   });
 
   test('corrects an existing publication', () => {
-    const publication = { inserts: false, viaRoot: false, hasGeneratedColumns: false, owner: SELF };
+    const publication = {
+      inserts: false,
+      viaRoot: false,
+      allTables: false,
+      hasGeneratedColumns: false,
+      owner: SELF,
+    };
     expect(texts({}, { ...ALL, publication, tables: [{ ...TABLE, isPublished: false }] })).toEqual([
       `alter publication "strandline_shop_outbox" set (publish = 'insert', publish_via_partition_root = true);`,
       'alter publication "strandline_shop_outbox" add table "public"."Outbox";',

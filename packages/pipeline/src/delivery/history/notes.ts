@@ -1,4 +1,11 @@
-import type { HistorySpan, IdListStore, KeyMapping, OffsetSeed, Position, SourceIdentity } from '@strandline/core';
+import type {
+  HistorySpan,
+  IdListStore,
+  KeyMapping,
+  OffsetSeed,
+  Position,
+  SourceIdentity,
+} from '@strandline/core';
 import type { PipelineConfig } from '../../config/config.js';
 import { isSameLog, planOf, serverOf } from './spans.js';
 

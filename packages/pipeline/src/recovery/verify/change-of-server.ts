@@ -75,7 +75,7 @@ export async function refuteLog(context: VerifyContext): Promise<PipelineError |
 }
 
 export function asGap(refutation: StrandlineError, kind: LogGap['kind']): LogGap {
-  return { kind, code: String(refutation.code), problem: problemOf(refutation) };
+  return { kind, code: refutation.code, problem: problemOf(refutation) };
 }
 
 /** The first events that the log has after the offset, by id. */
