@@ -57,7 +57,9 @@ export async function refuteLog(context: VerifyContext): Promise<PipelineError |
   try {
     problem = await checkLog(context);
   } catch (error) {
-    if (!(error instanceof StrandlineError) || error.transient) throw error;
+    // A server that has no replication slot to spare may never get one.
+    if (!(error instanceof StrandlineError) || (error.transient && error.code !== 'PG_SLOT_LIMIT'))
+      throw error;
     if (context.recovery.gapOf(error) === null)
       context.log.warn(
         { err: errorFields(error) },
