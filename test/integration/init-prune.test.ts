@@ -7,7 +7,7 @@ import { range, SERIAL_IDS, VerifyProject } from './verify-project.js';
 const servers = new OwnMysqlServers();
 afterAll(() => servers[Symbol.asyncDispose]());
 
-const COLUMNS = `${SERIAL_IDS}, inserted_at timestamp not null default '2020-01-01 00:00:00'`;
+const COLUMNS = `id bigint primary key, k varchar(20), payload text, inserted_at timestamp not null default '2020-01-01 00:00:00'`;
 
 async function growth(app: VerifyProject): Promise<Finding | undefined> {
   const { code, stdout } = await app.command('doctor --json');

@@ -202,6 +202,76 @@ test.each(['cache 20', 'increment 50'])('a sequence with %s gives no mark', asyn
   expect((await app.command('doctor')).stdout).toMatch(/a repair reads all of public\.outbox/);
 });
 
+test('an explicit id ahead of its sequence gives no mark, and the remedies of doctor work', async () => {
+  await using app = await project('postgres', 'serial');
+  await using other = await project('postgres', 'serial');
+  await app.start();
+  await markAt(app, 'serial', 'first');
+  await app.insert([900], 'imported');
+  await untilHandled(app, 'imported');
+  await app.stop();
+  // A session marks its first events at once, and the other pipeline shows when that has had its time.
+  await Promise.all([app.start(), other.start()]);
+  await app.insert([901], 'imported');
+  await markAt(other, 'serial', 'first');
+  await app.stop();
+  await app.sql(row('serial', 'missed'));
+  await app.loseLog();
+  await app.start();
+  await untilHandled(app, 'missed');
+
+  await app.sql(`revoke all on sequence outbox_id_seq from ${new URL(app.url).username}`);
+  for (const remedy of [/grant select on sequence .*?;/, /select setval.*?;/])
+    await app.sql(remedy.exec((await app.command('doctor')).stdout)?.[0] ?? expect.fail(remedy.source));
+  expect((await app.command('doctor')).stdout).toContain('a repair reads only the newest rows');
+});
+
+test.each(['mysql', 'mariadb'] as const)(
+  'on %s, the mark stays behind an insert that waits for a table',
+  async (kind) => {
+    await using app = await project(kind, 'uuid');
+    await using other = await project('postgres', 'uuid');
+    await app.sql("create table orders select 'slow' as k");
+    await Promise.all([app.start(), other.start()]);
+    await markAt(app, 'uuid', 'first');
+    await using locker = await app.session();
+    await locker.query('lock tables orders write');
+    const slow = app.sql("insert into outbox (id, k, payload) select k, k, 'p' from orders");
+    const waiting = "select 1 from information_schema.processlist where info like 'insert%from orders'";
+    await waitUntil('it waits', async () => (await app.sql(waiting)).length > 0);
+    for (const key of ['a', 'b']) await app.sql(row('uuid', key));
+    await untilHandled(app, 'a', 'b');
+    for (const key of ['first', 'second']) await markAt(other, 'uuid', key);
+    await app.stop();
+    await locker.query('unlock tables');
+    await slow;
+    await app.loseLog();
+
+    await app.start();
+    await untilHandled(app, 'slow');
+    expect(app.log.fieldsOf('repairing the gap')).toMatchObject({ rows: 1, isBounded: true });
+  },
+);
+
+test('a counter that disagrees with the creation time is followed, with a warning', async () => {
+  await using app = await project('postgres', 'serial');
+  await app.sql('alter table outbox add created_at timestamptz default now()');
+  await app.start();
+  await app.sql(row('serial', 'kept'));
+  await untilHandled(app, 'kept');
+  await app.stop();
+  await using early = await app.session();
+  await early.query('begin');
+  await app.sql(row('serial', 'k'));
+  await early.query(`${row('serial', 'k')}; commit`);
+  await app.loseLog();
+
+  await app.start();
+  await app.untilHandled(2, 3);
+  expect(app.handled('k')).toEqual(['2', '3']);
+  expect(app.log.has('a repair follows the counter')).toBe(true);
+});
+
 test('a MySQL user that cannot see open transactions is told the grant', async () => {
   await using app = await project('mysql', 'serial');
   await app.sql(`revoke process on *.* from '${new URL(app.url).username}'@'%'`);

@@ -165,6 +165,7 @@ function facts({ facts = {}, server, settings, table, slot, options }: Changes):
         mayUseSchema: true,
         maySelect: true,
         mayDelete: false,
+        hiddenSequences: [],
         skipsDeletes: false,
         isRestricted: false,
         isOwnedByGrantee: true,

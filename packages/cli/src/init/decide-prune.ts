@@ -1,7 +1,8 @@
 import { millisecondsOf } from '@strandline/core';
 import { SetupError, type Choice, type TableFacts } from '@strandline/source-kit/setup';
 import type { Asker } from './asker.js';
-import { guessSnapshotOrder } from './guess/snapshot-order.js';
+import { columnsOf } from './guess/guessed.js';
+import { isNamedAsCreation } from './guess/snapshot-order.js';
 import { DEFAULT_KEEP, type InitOptions } from './options.js';
 import { tableText } from './table-text.js';
 
@@ -50,11 +51,11 @@ export async function decidePrune(
 
 /** The column that gives the age of a row in all of the tables, if there is one. */
 export function creationColumn(tables: readonly TableFacts[]): string | null {
-  const timed = tables.map((table) => ({
-    ...table,
-    columns: table.columns.filter(({ type }) => TIME.test(type)),
-  }));
-  const [first] = timed;
-  const [name] = first === undefined ? ['created_at'] : (guessSnapshotOrder(first, '') ?? []);
-  return timed.every(({ columns }) => columns.some((column) => column.name === name)) ? (name ?? null) : null;
+  const [first] = tables;
+  if (first === undefined) return 'created_at';
+  const isTimeInAll = (name: string): boolean =>
+    tables.every(({ columns }) => columns.some((column) => column.name === name && TIME.test(column.type)));
+  return (
+    columnsOf(first).find((column) => isNamedAsCreation(column) && isTimeInAll(column.name))?.name ?? null
+  );
 }

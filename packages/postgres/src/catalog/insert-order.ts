@@ -1,4 +1,6 @@
+import type { ScanReason } from '@strandline/core';
 import { orderValue, type ServerActivity } from '@strandline/source-kit';
+import { postgresLiteral } from '@strandline/sql';
 import type pg from 'pg';
 import { SEQUENCES } from './id-sequence.js';
 import { selectRow, selectRows } from './query.js';
@@ -26,6 +28,40 @@ const COLUMNS = `
 
 export function readColumnSupport(sql: pg.Client, oid: number): Promise<ColumnSupport[]> {
   return selectRows(sql, COLUMNS, [oid]);
+}
+
+const SEQUENCE = `
+  select format('%I.%I', n.nspname, c.relname) as name, quote_ident(current_user) as role, may as "mayRead",
+    case when may then pg_sequence_last_value(c.oid)::text end as last
+  from pg_attribute a, pg_sequence s join pg_class c on c.oid = s.seqrelid join pg_namespace n on n.oid = c.relnamespace,
+    has_sequence_privilege(c.oid, 'select, usage') may
+  where a.attrelid = $1::oid and a.attname = $2 and s.seqrelid in ${SEQUENCES}`;
+
+interface Sequence {
+  readonly name: string;
+  readonly role: string;
+  readonly mayRead: boolean;
+  readonly last: string | null;
+}
+
+/** `OrderedTable.counterProblem`. An explicit value does not advance a sequence, so later rows would lie below it. */
+export async function sequenceProblem(
+  sql: pg.Client,
+  oid: number,
+  column: string,
+  value: bigint,
+): Promise<ScanReason | null> {
+  const { name, role, mayRead, last } = await selectRow<Sequence>(sql, SEQUENCE, [oid, column]);
+  if (!mayRead)
+    return {
+      problem: `this role cannot read the sequence of ${column}`,
+      remedy: `grant select on sequence ${name} to ${role};`,
+    };
+  if (last !== null && BigInt(last) >= value) return null;
+  return {
+    problem: `a row has a value in ${column} that its sequence has not reached`,
+    remedy: `select setval(${postgresLiteral(name)}, ${String(value)}) from ${name} where last_value <= ${String(value)};`,
+  };
 }
 
 // A snapshot would not do: a transaction gets its id at its first write, but may have read the clock or a sequence earlier.

@@ -28,7 +28,7 @@ import {
 import { codeOf, endClient, postgresErrorKind, postgresLiteral, quoteName } from '@strandline/sql';
 import type pg from 'pg';
 import { checkUnchanged, type MappedTable, type TableFacts } from '../catalog/table.js';
-import { readActivity, readColumnSupport } from '../catalog/insert-order.js';
+import { readActivity, readColumnSupport, sequenceProblem } from '../catalog/insert-order.js';
 import { readStatistics } from '../catalog/statistics.js';
 import { publicationMissing, readPublishedTables } from '../catalog/publication.js';
 import { checkRowsVisible } from '../catalog/row-security.js';
@@ -214,6 +214,7 @@ export class PostgresOutboxSession implements OutboxSession {
         const text = `select ${quoteName(id)}, ${quoteName(name)} from ${sqlName} order by 2 desc nulls first limit 1`;
         return textsOf(await textRows(sql, { text }))[0];
       },
+      counterProblem: (name, value) => sequenceProblem(sql, oid, name, value),
       estimateRows: async () => (await readStatistics(sql, [oid])).get(oid)?.rows ?? 0,
       indexStatement: (name) =>
         `create index ${partitioned ? '' : 'concurrently '}on ${sqlName} (${quoteName(name)});`,

@@ -39,6 +39,7 @@ const TABLE: TableNeeds = {
   mayUseSchema: true,
   maySelect: true,
   mayDelete: false,
+  hiddenSequences: [],
   skipsDeletes: false,
   isOwner: true,
   hidesRows: false,

@@ -21,6 +21,8 @@ export interface OrderedTable {
   read(columns: readonly string[], ids: readonly string[]): Promise<readonly Texts[]>;
   /** A row with NULL in the column, or else the one with the highest value. */
   highest(column: string): Promise<Texts | undefined>;
+  /** Why the column's counter may still hand out this value or a lower one. A counter that follows explicit values needs no check. */
+  counterProblem?(column: string, value: bigint): Promise<ScanReason | null>;
   estimateRows(): Promise<number>;
   indexStatement(column: string): string;
   /** Adds an indexed counter. */
@@ -80,35 +82,40 @@ export async function tableFrontier(
   return 'top' in found ? { table, ...found } : { table, reason: found, rows: await ordered.estimateRows() };
 }
 
-async function topOf(
-  ordered: OrderedTable,
-): Promise<ScanReason | { readonly top: (ColumnValue & { readonly id: string }) | null }> {
+type Top = ScanReason | { readonly top: (ColumnValue & { readonly id: string }) | null };
+
+/** Of the first column that can have a mark. */
+async function topOf(ordered: OrderedTable): Promise<Top> {
   const { outbox, columns } = ordered;
   if (hasIdPath(outbox))
     return { problem: 'its id is a path in a document', remedy: 'Map the id to an indexed column.' };
-  const unindexed = (name: string): ScanReason => ({
-    problem: `no index begins with ${name}`,
-    remedy: ordered.indexStatement(name),
-  });
-  if (named(columns, outbox.id)?.isIndexed !== true) return unindexed(outbox.id);
-  const assigned = assignedColumns(ordered);
-  const column = assigned.find(({ isIndexed }) => isIndexed);
-  if (column === undefined) {
-    if (assigned[0] !== undefined) return unindexed(assigned[0].name);
-    return {
+  if (named(columns, outbox.id)?.isIndexed !== true) return unindexed(ordered, outbox.id);
+  let reason: ScanReason | undefined;
+  for (const column of assignedColumns(ordered)) {
+    const found = column.isIndexed ? await topIn(ordered, column) : unindexed(ordered, column.name);
+    if ('top' in found) return found;
+    reason ??= found;
+  }
+  return (
+    reason ?? {
       problem: "no column takes its values from the server's clock, or one at a time from a counter",
       remedy: `At a quiet time, since it rewrites the table: ${ordered.counterStatement}`,
-    };
-  }
-  const row = await ordered.highest(column.name);
+    }
+  );
+}
+
+function unindexed(ordered: OrderedTable, column: string): ScanReason {
+  return { problem: `no index begins with ${column}`, remedy: ordered.indexStatement(column) };
+}
+
+async function topIn(ordered: OrderedTable, { name: column, kind }: OrderColumn): Promise<Top> {
+  const row = await ordered.highest(column);
   if (row === undefined) return { top: null };
   const [id, value] = [row[0], orderValue(row[1] ?? null)];
   if (id === null || value === null)
-    return {
-      problem: `a row has no id, or no value in ${column.name}`,
-      remedy: 'Correct or delete such rows.',
-    };
-  return { top: { id, value, column: column.name, kind: column.kind === 'time' ? 'time' : 'counter' } };
+    return { problem: `a row has no id, or no value in ${column}`, remedy: 'Correct or delete such rows.' };
+  if (kind === 'time') return { top: { id, value, column, kind } };
+  return (await ordered.counterProblem?.(column, value)) ?? { top: { id, value, column, kind: 'counter' } };
 }
 
 const TIME = /^(\d{4}-\d\d-\d\d) (\d\d:\d\d:\d\d)(?:\.(\d{1,6}))?(?:\+00)?$/;

@@ -1,6 +1,6 @@
 import { NOT_A_TIME } from '@strandline/source-kit';
 import type { MappedField, TableFacts } from '@strandline/source-kit/setup';
-import { columnsOf } from './guessed.js';
+import { columnsOf, type SampledColumn } from './guessed.js';
 import { knownLayout } from './known-layouts.js';
 
 const CREATION_TIME = /^(date)?(creat|insert|occurr|added|recorded)|^(timestamp|ts)$/;
@@ -11,9 +11,12 @@ export function guessSnapshotOrder(table: TableFacts, id: MappedField): readonly
   if (columns.some(({ name, kind }) => name === id && kind === 'integer')) return [];
   const serial = columns.find(({ column }) => column.isSerial === true);
   const time = columns.find(
-    ({ plain, kind }) =>
-      (kind === 'time' || kind === 'integer') && CREATION_TIME.test(plain) && !NOT_A_TIME.test(plain),
+    (column) => ['time', 'integer'].includes(column.kind) && isNamedAsCreation(column),
   );
   const name = serial?.name ?? knownLayout(table)?.snapshotOrder[0] ?? time?.name;
   return name === undefined ? null : [name];
+}
+
+export function isNamedAsCreation({ plain }: SampledColumn): boolean {
+  return CREATION_TIME.test(plain) && !NOT_A_TIME.test(plain);
 }

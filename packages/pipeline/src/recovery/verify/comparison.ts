@@ -99,9 +99,15 @@ export class Comparison {
       try {
         this.bound = isBounded ? await Bound.read(this.#context) : null;
         const read = await this.#read(restarted);
-        const { replaceable, problem } = await this.#checkOrder(read);
-        if (replaceable.length === 0 || outbox.avoid === undefined)
+        const { replaceable, problem, dispute } = await this.#checkOrder(read);
+        if (replaceable.length === 0 || outbox.avoid === undefined) {
+          if (problem === null && dispute !== null)
+            log.warn(
+              { dispute },
+              'a repair follows the counter; check that the application takes no ids in blocks',
+            );
           return { ...(await this.#judge(read, onMissing)), orderProblem: problem };
+        }
         log.info(
           { columns: replaceable },
           'these columns do not follow commit order; comparing again without them',

@@ -104,6 +104,14 @@ export class RowOrder {
     return this.#problem ?? problems.find((problem) => problem !== null) ?? null;
   }
 
+  /**
+   * Two rows that a presumed column and the creation time sort differently. That is no problem, because the time is usually that of
+   * the transaction's start, which precedes the key's lock.
+   */
+  get dispute(): string | null {
+    return [...this.#tables].map(([table, evidence]) => disputeOf(table, evidence)).find(Boolean) ?? null;
+  }
+
   #evidenceOf({ table, columns }: OrderedRows): Evidence {
     const evidence = this.#tables.get(table) ?? {
       columns,
@@ -133,18 +141,23 @@ function noteInversions(found: Map<string, string>, first: Row, second: Row): vo
 }
 
 function problemOf(table: string, evidence: Evidence): string | null {
-  const { columns, contradicted, disagrees, hasKnownPair, hasMissingPair } = evidence;
+  const { columns, contradicted, hasKnownPair, hasMissingPair } = evidence;
   const [column, ...others] = columns;
   if (column === undefined || !hasMissingPair) return null;
   const rows = contradicted.get(column.name);
   if (rows !== undefined)
     return `Rows ${rows} of ${table} have the same key and committed in this order, but ${column.name} sorts them the other way. ${REMEDY}`;
   if (column.isPresumed) return null;
-  const other = others.find(({ name }) => !contradicted.has(name))?.name;
-  const disputed = disagrees.get(other ?? '');
-  if (disputed !== undefined)
-    return `Rows ${disputed} of ${table} have the same key, and ${column.name} and ${other ?? ''} disagree about their order. ${REMEDY}`;
-  return other !== undefined || hasKnownPair
+  const dispute = disputeOf(table, evidence);
+  if (dispute !== null || hasKnownPair || others.some(({ name }) => !contradicted.has(name))) return dispute;
+  return `The application assigns ${column.name} in ${table}, and no delivered rows show that it follows commit order. ${REMEDY}`;
+}
+
+function disputeOf(table: string, { columns, contradicted, disagrees }: Evidence): string | null {
+  const [column, ...others] = columns;
+  const other = others.find(({ name }) => !contradicted.has(name))?.name ?? '';
+  const rows = disagrees.get(other);
+  return rows === undefined
     ? null
-    : `The application assigns ${column.name} in ${table}, and no delivered rows show that it follows commit order. ${REMEDY}`;
+    : `Rows ${rows} of ${table} have the same key, and ${column?.name ?? ''} and ${other} disagree about their order. ${REMEDY}`;
 }
