@@ -184,7 +184,12 @@ function ddlOf(isPostgres: boolean, ids: Ids): readonly string[] {
         UUID: 'id char(36) primary key default (uuid()), created_at datetime(6) not null default (utc_timestamp(6))',
       };
   const index = ids === 'UUID' ? ['create index outbox_created_at on outbox (created_at)'] : [];
-  return [`create table outbox (${columns[ids]}, k varchar(20) not null, payload text not null)`, ...index];
+  const schema = isPostgres ? ['create schema strandline'] : [];
+  return [
+    `create table outbox (${columns[ids]}, k varchar(20) not null, payload text not null)`,
+    ...index,
+    ...schema,
+  ];
 }
 
 /** The source as it answers after a failover that the server does not vouch for. */
