@@ -10,5 +10,7 @@ export interface Benchmark {
   readonly rounds?: number;
   /** It only counts, and mostly waits, so it runs on all databases at the same time. */
   readonly isUntimed?: boolean;
+  /** The time after which the part counts as stalled, if it needs longer than the others. */
+  readonly seconds?: number;
   run(stage: Stage): Promise<Figure[]>;
 }

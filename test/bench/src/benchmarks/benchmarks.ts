@@ -122,6 +122,7 @@ const PARTS = {
     about: 'the time until delivery resumes after a lost log, at a hundred times the rows',
     commits: 'fast',
     rounds: 3,
+    seconds: 3_600,
     run: repair,
   },
   takeover: {

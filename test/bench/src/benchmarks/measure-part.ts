@@ -21,7 +21,7 @@ export interface PartSettings {
 /** Runs one part on new servers. It has a process of its own, whose exit also ends the servers of a part that has stalled. */
 export function measurePart(settings: PartSettings): Promise<Measurement> {
   const scale = Math.max(1, settings.rows / LIMIT.rows) * Math.max(1, (settings.rounds ?? 1) / LIMIT.rounds);
-  const seconds = Math.round(LIMIT.seconds * scale);
+  const seconds = Math.round((BENCHMARKS[settings.benchmark].seconds ?? LIMIT.seconds) * scale);
   const stalled = sleep(seconds * 1_000).then(() => {
     throw new Error(`The part did not finish within ${String(seconds)} s.`);
   });
