@@ -102,6 +102,11 @@ export const EXEMPTIONS = {
     sentence:
       'An omitted row can pass for one of them if `offsets set` has left a gap that no table mark follows, and the pipeline then only warns.',
   },
+  uncheckedLog: {
+    page: 'docs/reference/verify.md',
+    sentence:
+      'The check covers the log after the offset, so a replay is safer than moving the offset back over a change of server.',
+  },
   undeletedRow: {
     page: 'docs/reference/promises.md',
     sentence:

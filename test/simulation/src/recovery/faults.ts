@@ -22,6 +22,10 @@ export class Faults {
   readonly undeleted = new Set<Row>();
   /** Discarded rows of a cluster that was left before the pipeline had claimed its offset on the promoted server. */
   readonly lostBeforeMove = new Set<Row>();
+  /** For rows whose positions have shifted: the one that a user can have saved, if the row was settled by then. */
+  readonly savedPoints = new Map<Row, number | null>();
+  /** Rows that the log has omitted since after they were handled. */
+  readonly #omittedLate = new Set<Row>();
   readonly #world: World;
   #hasFailedOver = false;
   /** A row that the history has from a repair, and whose commit the last failover has lost. */
@@ -86,6 +90,12 @@ export class Faults {
     if (exempt('takenForSkipped', this.wasOffsetSet)) oracle.passed([...database.omitted]);
   }
 
+  /** The offset may have passed these rows before the log was checked. */
+  movingBack(): void {
+    if (exempt('uncheckedLog', this.#omittedLate.size > 0))
+      for (const row of this.#omittedLate) this.#world.database.omitted.delete(row);
+  }
+
   /** Takes the copy that the fault goes back to, and returns the fault. */
   #prepare(fault: Fault): () => void {
     const { database, offsets, rows } = this.#world;
@@ -96,10 +106,15 @@ export class Faults {
         return this.#silently(() => {
           const read = pointOf(offsets.saved(PIPELINE)?.watermark ?? '0/0');
           for (const row of rows.slice(length)) if (row.point > read) database.omitted.add(row);
+          for (const { row } of this.#world.effects)
+            if (database.omitted.has(row)) this.#omittedLate.add(row);
         });
       }
       case 'shift positions':
         return this.#silently(() => {
+          const read = pointOf(offsets.saved(PIPELINE)?.watermark ?? '0/0');
+          for (const row of rows)
+            if (!this.savedPoints.has(row)) this.savedPoints.set(row, row.point <= read ? row.point : null);
           database.shift(fault.commits);
         });
       case 'prepared failover':

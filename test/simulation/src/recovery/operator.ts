@@ -141,6 +141,7 @@ export class Operator {
         });
       case 'offset back': {
         const row = middleRow(world);
+        world.faults.movingBack();
         return this.#whileStopped(() =>
           this.#setOffset(row === undefined ? 'earliest' : { position: positionOf(row.point) }),
         );

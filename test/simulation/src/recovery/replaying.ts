@@ -15,9 +15,11 @@ import type { Outcome, World } from './world.js';
 export async function replay(world: World, command: ReplayCommand): Promise<Outcome<ReplaySummary>> {
   const { oracle, faults } = world;
   const { key, option, killAfter } = command;
-  const after = command.from === 'middle' ? middleRow(world) : undefined;
+  const middle = command.from === 'middle' ? middleRow(world) : undefined;
+  const saved = middle && faults.savedPoints.get(middle);
+  const after = saved === null ? undefined : middle;
   const options: ReplayOptions = {
-    from: after === undefined ? 'earliest' : { position: positionOf(after.point) },
+    from: after === undefined ? 'earliest' : { position: positionOf(saved ?? after.point) },
     handler: 'rebuild',
     ...(key !== null && { key }),
     ...(option === 'allowIncomplete' && { allowIncomplete: true }),
