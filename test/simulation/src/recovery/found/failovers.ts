@@ -423,9 +423,9 @@ export const failovers: readonly Found[] = [
           },
         ],
         faults: [
-          { at: 1152, kind: 'lose log', down: 0 },
-          { at: 3349, kind: 'move', down: 600 },
-          { at: 3633, kind: 'restore offsets', down: 600, lag: 2000 },
+          { at: 852, kind: 'lose log', down: 0 },
+          { at: 3049, kind: 'move', down: 600 },
+          { at: 3333, kind: 'restore offsets', down: 600, lag: 2000 },
         ],
       },
     ),
