@@ -3,7 +3,7 @@ import type { PipelineConfig } from '../config/config.js';
 import { listsOf } from '../delivery/history/notes.js';
 import { violationAmong } from '../recovery/repair/table-mark.js';
 
-/** Of a repair that reads everything, on one core: see the part `repair` of the benchmark. */
+/** A round figure for a repair that reads everything, on one core. */
 const ROWS_PER_SECOND = 25_000;
 
 /** Whether a repair can leave out the rows below a table mark, and otherwise how long it would keep delivery waiting. */
