@@ -62,7 +62,7 @@ class Site extends Deployment {
     return {
       ...source,
       outbox: async (request) => {
-        const outbox = await open(request);
+        const outbox = (await open(request)) ?? expect.fail('no outbox');
         const read: OutboxReader['read'] = outbox.read.bind(outbox);
         return Object.assign(outbox, {
           read: (...args: Parameters<typeof read>) => {

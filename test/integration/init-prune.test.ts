@@ -2,7 +2,7 @@ import type { Finding } from '@strandline/core';
 import { databaseKinds, waitUntil } from '@strandline/test-kit';
 import { afterAll, describe, expect, test } from 'vitest';
 import { OwnMysqlServers } from './own-mysql-servers.js';
-import { range, SERIAL_IDS, VerifyProject } from './verify-project.js';
+import { range, VerifyProject } from './verify-project.js';
 
 const servers = new OwnMysqlServers();
 afterAll(() => servers[Symbol.asyncDispose]());

@@ -45,7 +45,7 @@ export async function restore(db: GoldenDatabase, golden: StoredPipeline): Promi
   const stored = await withStoreServer(db, golden);
   const { offsets } = await (db.kind === 'postgres'
     ? intoPostgres(db, stored, identity, log)
-    : intoMysql(db, stored, log));
+    : intoMysql(db, stored, identity, log));
   // Otherwise the history would expire as the fixture ages.
   for (const table of ['strandline_history_segments', 'strandline_history_spans'])
     await db.run(`update ${table} set written_at = ${String(Date.now())}`);
@@ -69,12 +69,27 @@ async function withStoreServer(db: GoldenDatabase, stored: StoredPipeline): Prom
 
 async function intoMysql(
   db: GoldenDatabase,
-  stored: StoredPipeline,
+  golden: StoredPipeline,
+  from: SourceIdentity,
   log: UnreadLog,
 ): Promise<StoredPipeline> {
+  const stored = db.kind === 'mariadb' ? await withMariadbServer(db, golden, from) : golden;
   for (const statement of stored.dump) await db.run(statement);
   await continueBinlog(db, log);
   return stored;
+}
+
+/** Under another name the pipeline sees a change of server, across which only MySQL's GTIDs guarantee continuity. */
+async function withMariadbServer(
+  db: GoldenDatabase,
+  golden: StoredPipeline,
+  from: SourceIdentity,
+): Promise<StoredPipeline> {
+  const [to] = await db.run('select @@server_uid as server, @@server_id as serverId');
+  return ['server', 'serverId'].reduce(
+    (done, field) => withField(done, field, from[field] ?? '', String(to?.[field])),
+    golden,
+  );
 }
 
 async function intoPostgres(
