@@ -195,7 +195,7 @@ describe.each(databaseKinds)('%s: the table of an inbox', (kind) => {
         await handle(outboxEvent(id), context({ settledBefore: hoursAgo(0) }));
         left.push(await db.records());
       }
-      expect(left).toEqual([1_099, 98, 3, 4]);
+      expect(left).toEqual([1_097, 94, 3, 4]);
     });
   });
 });

@@ -153,7 +153,14 @@ describe('strandline init', () => {
     expect(readdirSync('.')).toEqual([]);
     expect(dry.config.result).toBe('dry run');
     expect(dry.steps.map(({ text }) => text.split(' ').slice(0, 2).join(' '))).toEqual([
-      ...['create role', 'grant select', 'create schema', 'grant usage,', 'create publication'],
+      ...[
+        'create role',
+        'grant select',
+        'grant select',
+        'create schema',
+        'grant usage,',
+        'create publication',
+      ],
     ]);
     const plain = JSON.parse((await strandline(...args)).stdout) as Report;
     expect(plain.steps).toEqual(dry.steps);
@@ -192,7 +199,7 @@ describe('strandline init', () => {
     expect(refused.code).toBe(1);
     expect(refused.stderr).toMatch(/SETUP_STATEMENT[\s\S]*create publication[\s\S]*not here/);
     const { steps } = JSON.parse(refused.stdout) as Report;
-    expect(steps.map(({ done }) => done)).toEqual([true, true, true, true, false]);
+    expect(steps.map(({ done }) => done)).toEqual([true, true, true, true, true, false]);
     const env = folder.read('.env.strandline');
     await db.run('drop event trigger no_publications');
     const again = await strandline(...args);
