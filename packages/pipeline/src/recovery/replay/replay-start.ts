@@ -75,9 +75,10 @@ async function earlierStepOf(
   const isUnrelated = relation.kind === 'unrelated';
   const generation = begun.findLast((step) => !isUnrelated || step.generation < 0)?.generation ?? 0;
   if (generation === 0) return undefined;
+  // Without that time, as on Postgres, the identity selects the generation.
   const step = steps.findLast(
     (one) =>
-      one.generation === generation &&
+      (takenAt === Infinity ? one.generation <= generation : one.generation === generation) &&
       !one.isTable &&
       isSameLog(one.span.identity, identity, 'any') &&
       compare(one.start, position) <= 0,
