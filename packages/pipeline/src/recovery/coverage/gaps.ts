@@ -108,7 +108,7 @@ export function openGaps(
     isAccepted: note?.isAccepted === true,
     isCovered:
       (note?.state === 'repaired' && (repair !== null || isAhead)) || (span > 0 && span <= lastSnapshot),
-    isHidden: note?.state === 'open' && note.at <= scannedAt,
+    isHidden: note !== undefined && note.at <= scannedAt,
   });
   const { gaps } = notes;
   const found: OpenGap[] = [];

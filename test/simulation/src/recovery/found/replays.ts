@@ -595,4 +595,40 @@ export const replays: readonly Found[] = [
       },
     ),
   },
+  {
+    name: 'a repair was finished without a history, and its rows were then taken for older ones',
+    scenario: scenario(
+      75009744,
+      {
+        log: 'binlog',
+
+        sharedStore: true,
+        stateTables: true,
+
+        slowest: 400,
+        checks: true,
+      },
+      {
+        commits: [
+          {
+            at: 372,
+            rows: [
+              { key: 'b', fate: 'ok' },
+              { key: 'b', fate: 'unreadable' },
+              { key: 'c', fate: 'ok' },
+            ],
+          },
+        ],
+        faults: [
+          { at: 387, kind: 'lose log', down: 50 },
+          { at: 2945, kind: 'prepared failover', down: 50, lag: 2000 },
+        ],
+        commands: [
+          { at: 1510, kind: 'switch history' },
+          { at: 3447, kind: 'offset forward' },
+          { at: 3872, kind: 'switch history' },
+        ],
+      },
+    ),
+  },
 ];
