@@ -14,7 +14,7 @@ import type { PipelineConfig } from '../../config/config.js';
 import type { HistoryConfig } from '../../config/history.js';
 import { baselineLists, type BaselineList } from '../repair/baseline.js';
 import { PipelineError } from '../../support/errors.js';
-import { decodeProgress, type Progress } from '../../support/progress.js';
+import { decodeProgress, recordsOf, type Progress } from '../../support/progress.js';
 import type { LogGap } from './report.js';
 
 /** Everything that a comparison reads. It is also the request for the source's readers. */
@@ -88,7 +88,7 @@ export type CheckedOffset = Offset &
 
 /** Throws `VERIFY_UNAVAILABLE` unless the history accounts for all that it covers. */
 export async function loadOffset({ config }: VerifyContext): Promise<CheckedOffset> {
-  const { saved, offset, behind } = await requireProgress(config);
+  const { saved, owner, offset, behind } = await requireProgress(config);
   if (offset === null)
     throw unavailable(
       'it has no offset',
@@ -97,7 +97,9 @@ export async function loadOffset({ config }: VerifyContext): Promise<CheckedOffs
   const progress = decodeProgress(offset);
   if (progress.at.kind === 'snapshot')
     throw unavailable('its start snapshot is not finished', `Let it finish. ${RESNAPSHOT}`);
-  if (progress.isCommitted && progress.historyMark === undefined)
+  // A claim marks the offset before the history is opened. The owner's first checkpoint follows that.
+  const records = behind === null ? [offset, owner?.checkpoint ?? offset] : [offset];
+  if (progress.isCommitted && records.some(({ identity }) => recordsOf(identity).historyMark === undefined))
     throw unavailable(
       'its last owner did not record history',
       `Run every process with history: {}; rows committed after that can be verified. ${RESNAPSHOT}`,

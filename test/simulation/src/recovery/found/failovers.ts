@@ -598,4 +598,25 @@ export const failovers: readonly Found[] = [
       },
     ),
   },
+  {
+    name: 'a start with a history again was killed after its claim, and the server changed',
+    scenario: scenario(
+      75003575,
+      {
+        log: 'slot',
+
+        sharedStore: true,
+
+        checks: true,
+      },
+      {
+        commits: [commit(2684, 'c')],
+        faults: [{ at: 3416, kind: 'prepared failover', down: 50, lag: 150 }],
+        commands: [
+          { at: 2481, kind: 'switch history' },
+          { at: 3003, kind: 'switch history' },
+        ],
+      },
+    ),
+  },
 ];
