@@ -153,14 +153,12 @@ describe('strandline init', () => {
     expect(readdirSync('.')).toEqual([]);
     expect(dry.config.result).toBe('dry run');
     expect(dry.steps.map(({ text }) => text.split(' ').slice(0, 2).join(' '))).toEqual([
-      ...[
-        'create role',
-        'grant select',
-        'grant select',
-        'create schema',
-        'grant usage,',
-        'create publication',
-      ],
+      'create role',
+      'grant select',
+      'grant select',
+      'create schema',
+      'grant usage,',
+      'create publication',
     ]);
     const plain = JSON.parse((await strandline(...args)).stdout) as Report;
     expect(plain.steps).toEqual(dry.steps);

@@ -602,13 +602,7 @@ export const failovers: readonly Found[] = [
     name: 'a start with a history again was killed after its claim, and the server changed',
     scenario: scenario(
       75003575,
-      {
-        log: 'slot',
-
-        sharedStore: true,
-
-        checks: true,
-      },
+      { log: 'slot', sharedStore: true, checks: true },
       {
         commits: [commit(2684, 'c')],
         faults: [{ at: 3416, kind: 'prepared failover', down: 50, lag: 150 }],

@@ -599,15 +599,7 @@ export const replays: readonly Found[] = [
     name: 'a repair was finished without a history, and its rows were then taken for older ones',
     scenario: scenario(
       75009744,
-      {
-        log: 'binlog',
-
-        sharedStore: true,
-        stateTables: true,
-
-        slowest: 400,
-        checks: true,
-      },
+      { log: 'binlog', sharedStore: true, stateTables: true, slowest: 400, checks: true },
       {
         commits: [
           {
