@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import {
   startMariadb,
+  startMysql,
   startPostgres,
   withConnection,
   type MysqlServer,
@@ -10,6 +11,7 @@ import {
 } from '@strandline/servers';
 import { openDatabase } from '../../packages/cli/src/init/open-database.js';
 import { parseTarget } from '../../packages/cli/src/init/connection-url.js';
+import { examine } from '../../packages/cli/src/inspect/examine.js';
 import { endClient, PostgresEndpoint } from '@strandline/sql';
 import {
   testDatabase,
@@ -131,6 +133,34 @@ async function expectRefused(url: string, message: RegExp): Promise<void> {
   await expect(start(url)).rejects.toThrow(message);
 }
 
+/** init, the source, doctor and the dead-letter table all report a refused login with this remedy. */
+async function expectLoginRefused(url: string, remedy: RegExp): Promise<void> {
+  const isMysql = url.startsWith('mysql');
+  const refusal = (code: string): object => ({ code, remedy: expect.stringMatching(remedy) as string });
+  const pipeline = (letters = {}): ReturnType<typeof definePipeline> =>
+    definePipeline({
+      name: uniqueName(),
+      source: sourceAt(url),
+      offsets: memoryOffsets(),
+      log: new TestLog(),
+      handle: () => undefined,
+      ...letters,
+    });
+  await expect(survey(url)).rejects.toMatchObject(refusal('SETUP_LOGIN'));
+  await using plain = pipeline();
+  await expect(plain.start()).rejects.toMatchObject(
+    refusal(isMysql ? 'MYSQL_AUTHENTICATION' : 'PG_AUTHENTICATION'),
+  );
+  const store = deadLetters(isMysql ? { mysql: { url } } : { postgres: { url } });
+  await using withStore = pipeline({ deadLetters: store });
+  const { findings } = await examine(withStore);
+  for (const place of ['source', 'deadLetters']) {
+    const failed = findings.find((finding) => finding.place === place && finding.result === 'fail');
+    expect(failed?.remedy).toMatch(remedy);
+  }
+  await expect(withStore.deadLetters?.counts()).rejects.toMatchObject(refusal('LETTERS_CONFIG'));
+}
+
 /** The server changes the password first, and the file follows only after a login has been refused. */
 async function expectRotation(url: string, adminUrl: string, ...rotate: string[]): Promise<void> {
   await using running = await start(fromSecretFile(url));
@@ -184,6 +214,12 @@ describe('Postgres with TLS', () => {
     ['sslmode=verify-ca&sslrootcert=CA', 'localhost', /altnames.*uselibpqcompat/],
     ['sslmode=no-verify&require_auth=md5', '127.0.0.1', /scram-sha-256.*require_auth/],
   ])('refuses %s', (query, host, message) => expectRefused(url(query, host), message));
+
+  test('a login without TLS is told of sslmode, and of pg_hba.conf', () =>
+    expectLoginRefused(url(''), /Add sslmode=verify-full.*pg_hba\.conf/));
+
+  test('a wrong password over TLS is not blamed on TLS', () =>
+    expectLoginRefused(url('sslmode=no-verify').replace(':one@', ':two@'), /^(?!.*sslmode).*password/));
 
   test('channel_binding=require refuses a server that skips authentication', () =>
     expectRefused(`${server.url}?sslmode=no-verify&channel_binding=require`, /"none".*channel_binding/));
@@ -267,6 +303,12 @@ describe('MariaDB with TLS', () => {
     ['ssl-mode=VERIFY_IDENTITY&ssl-ca=CA', 'localhost', /altnames.*VERIFY_CA/],
   ])('refuses %s', (query, host, message) => expectRefused(url(query, host), message));
 
+  test('a login without TLS to an account with REQUIRE SSL is told of ssl-mode', () =>
+    expectLoginRefused(url(''), /password.*ssl-mode=REQUIRED/));
+
+  test('a wrong password over TLS is not blamed on TLS', () =>
+    expectLoginRefused(url('ssl-mode=REQUIRED').replace(':one@', ':two@'), /^(?!.*ssl-mode).*password/));
+
   test('follows a rotated URL file', async () => {
     try {
       await expectRotation(
@@ -279,6 +321,13 @@ describe('MariaDB with TLS', () => {
       await run(admin, "alter user app identified by 'one'");
     }
   });
+});
+
+test('a login without TLS under require_secure_transport is told of ssl-mode', async () => {
+  await using server = await startMysql({ exclusive: true, origin: 'local' });
+  const url = await server.createDatabase('shop');
+  await run(url, 'set global require_secure_transport = ON');
+  await expectLoginRefused(url, /Add ssl-mode=REQUIRED/);
 });
 
 test.each(['postgres', 'mariadb'] as const)(

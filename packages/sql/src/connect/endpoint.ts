@@ -52,11 +52,24 @@ export abstract class Endpoint<Settings extends { readonly options: Login }> {
   /**
    * Explains TLS failures and refusals of rotating credentials; returns any other error unchanged. After one successful login
    * both are transient, because the server and the client never switch to a new secret at the same instant.
+   *
+   * A server that demands TLS has answered, so that is a refused login and not a failed handshake.
+   *
+   * @param mayLackTls whether a refused login may be a demand for TLS that does not say so
    */
-  protected explain(cause: unknown, address: string): unknown {
+  protected explain(cause: unknown, address: string, mayLackTls = false): unknown {
     if (cause instanceof ConnectionError) return cause;
-    const details = { cause, transient: this.hasConnected };
+    const isLogin = this.errorKind(cause) === 'login';
+    const details = { cause, transient: this.hasConnected && (!isLogin || this.#canRotate) };
+    const refused = (remedy: string): ConnectionError =>
+      new ConnectionError(
+        'SQL_LOGIN',
+        `The server at ${address} refused the login (${messageOf(cause)}).`,
+        remedy,
+        details,
+      );
     const failure = tlsFailureOf(cause);
+    if (failure === 'demanded') return refused(this.tlsRemedies.demanded);
     if (failure !== null)
       return new ConnectionError(
         'SQL_TLS',
@@ -64,12 +77,15 @@ export abstract class Endpoint<Settings extends { readonly options: Login }> {
         this.tlsRemedies[failure],
         details,
       );
-    if (!this.hasConnected || !this.#canRotate || this.errorKind(cause) !== 'login') return cause;
-    return new ConnectionError(
-      'SQL_LOGIN',
-      `The server at ${address} refused the login (${messageOf(cause)}).`,
-      'Update the secret file or the password function; the next attempt reads it again.',
-      details,
+    if (!isLogin) return cause;
+    const orTls = mayLackTls ? ` The account may also require TLS. ${this.tlsRemedies.demanded}` : '';
+    if (details.transient)
+      return refused(
+        `Update the secret file or the password function; the next attempt reads it again.${orTls}`,
+      );
+    if (!mayLackTls) return cause;
+    return refused(
+      `Check the user name and password, and that the account may connect from this host.${orTls}`,
     );
   }
 }

@@ -47,7 +47,8 @@ export class MysqlEndpoint extends Endpoint<MysqlSettings> {
       this.hasConnected = true;
       return opened;
     } catch (error) {
-      throw this.explain(error, this.address);
+      // An account with REQUIRE SSL refuses a plain connection with the error of a wrong password.
+      throw this.explain(error, this.address, !options.ssl);
     }
   }
 }

@@ -37,7 +37,9 @@ export class PostgresEndpoint extends Endpoint<PostgresSettings> {
   protected readonly errorKind = postgresErrorKind;
   protected readonly tlsRemedies = {
     'not-offered': 'Set ssl = on in the server, or use sslmode=disable.',
-    demanded: 'Use sslmode=verify-full.',
+    demanded:
+      'Add sslmode=verify-full to the URL, and sslrootcert=<file> if the server has its own CA, as on RDS. ' +
+      'If the server does not demand TLS, allow this user, database and host in pg_hba.conf.',
     'host-name':
       'Connect by a name in the certificate, or use sslmode=verify-ca&uselibpqcompat=true with sslrootcert=<file> to check only its issuer.',
     certificate:
@@ -74,7 +76,11 @@ export class PostgresEndpoint extends Endpoint<PostgresSettings> {
       address: this.#addressOf(host),
       connect: async (session) => {
         const options = withPasswordRetry(this.currentOptions());
-        return (await this.#negotiate({ ...options, ...host, ...session }, 'any')).client;
+        try {
+          return (await this.#negotiate({ ...options, ...host, ...session }, 'any')).client;
+        } catch (error) {
+          throw this.explain(error, this.#addressOf(host));
+        }
       },
     }));
   }

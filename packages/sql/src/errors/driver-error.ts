@@ -21,13 +21,25 @@ export const TLS_REFUSAL = /^(ERR_TLS|CERT_|SELF_SIGNED|DEPTH_ZERO|UNABLE_TO_VER
 
 export type TlsFailure = 'not-offered' | 'demanded' | 'host-name' | 'certificate' | 'handshake';
 
+/**
+ * How servers refuse a login that has no TLS. Their codes do not tell: they also stand for other refusals, or for a broken
+ * connection. Postgres uses the same words for a host that no rule allows, so its remedy must cover that too.
+ */
+const TLS_DEMANDS = [
+  /pg_hba\.conf.*, (no encryption|SSL off)$/,
+  /SSL (connection is )?required/, // PgBouncer, Azure
+  /connection is insecure/, // Neon
+  /requires TLS connections/, // RDS Proxy
+];
+
 /** Classifies by message as well, because mysql2 overwrites Node's code. A connection lost during the handshake is null. */
 export function tlsFailureOf(error: unknown): TlsFailure | null {
   const code = codeOf(error);
   const message = messageOf(error);
   if (code === 'HANDSHAKE_NO_SSL_SUPPORT' || message === 'The server does not support SSL connections')
     return 'not-offered';
-  if (code === 'ER_SECURE_TRANSPORT_REQUIRED') return 'demanded';
+  if (code === 'ER_SECURE_TRANSPORT_REQUIRED' || TLS_DEMANDS.some((demand) => demand.test(message)))
+    return 'demanded';
   if (!/SSL|TLS|CERT|CRL|UNABLE_TO_VERIFY/.test(code)) return null;
   if (message.includes('altnames')) return 'host-name';
   if (message.includes(' routines:')) return 'handshake';
