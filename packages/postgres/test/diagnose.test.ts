@@ -418,13 +418,51 @@ describe('poolers', () => {
 describe('managed services by host name', () => {
   it.each([
     ['shop.abc123.eu-west-1.rds.amazonaws.com', 'rds'],
-    ['shop.cluster-abc123.eu-west-1.rds.amazonaws.com', 'aurora'],
+    ['shop.cluster-abc123.eu-west-1.rds.amazonaws.com', 'rds'],
     ['shop.postgres.database.azure.com', 'azure'],
     ['db.abcdefghijkl.supabase.co', 'supabase'],
     ['ep-cool-sun-123.eu-west-2.aws.neon.tech', 'neon'],
     ['db.example.com', null],
   ])('%s', (host, service) => {
     expect(serviceOfHost(host)).toBe(service);
+  });
+});
+
+describe('advice for managed services', () => {
+  const on = (service: PostgresFacts['service'], changes: Changes): Changes => ({
+    ...changes,
+    facts: { ...changes.facts, service },
+  });
+
+  it.each([
+    [false, 'stops with PG_SLOT_MISSING'],
+    [true, 'repairs the gap'],
+  ])('Azure drops a slot when its storage fills (repairs: %s)', (repairsGaps, outcome) => {
+    const found = finding('postgres-slot-idle', on('azure', { facts: { repairsGaps } }));
+    expect(found?.result).toBe('warn');
+    expect(found?.found).toMatch(new RegExp(`storage is nearly full.*${outcome}`));
+  });
+
+  it('the rule of a service does not hide a timeout', () => {
+    const changes = on('azure', { settings: { idle_replication_slot_timeout: '3600' } });
+    expect(finding('postgres-slot-idle', changes)?.remedy).toContain('--name idle_replication_slot_timeout');
+  });
+
+  it('Cloud SQL synchronizes slots with its own flags', () => {
+    expect(finding('postgres-slot-failover', on('cloudsql', standbyWith(null)))?.remedy).toMatch(
+      /hot_standby_feedback.*cloudsql\.logical_slot_sync_dbname.*cloudsql\.synchronized_standby_replicas/,
+    );
+    const down = { name: 'down', state: 'inactive' } as const;
+    const remedy = (...listed: ListedSlot[]): unknown =>
+      finding('postgres-standby-slots', on('cloudsql', standbySlots(...listed)))?.remedy;
+    expect(remedy(UP, down)).toContain('--database-flags=cloudsql.synchronized_standby_replicas=');
+    expect(remedy(down)).toContain('Remove the flag cloudsql.synchronized_standby_replicas');
+  });
+
+  it('RDS names the parameter groups of an instance and of a cluster', () => {
+    expect(
+      finding('postgres-slot-limit', on('rds', { server: { slotWalLimit: 1_048_576 } }))?.remedy,
+    ).toMatch(/DB parameter group.*DB cluster parameter group/);
   });
 });
 

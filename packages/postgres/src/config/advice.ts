@@ -26,6 +26,8 @@ interface Advice {
   readonly directAddress?: string;
   /** How to make a standby synchronize slots, if that takes more than sync_replication_slots. */
   readonly slotSync?: string;
+  /** When the service drops an inactive slot whatever the settings are, and how to prevent that. */
+  readonly dropsSlots?: { readonly when: string; readonly remedy: string };
 }
 
 const SELF_MANAGED: Advice = {
@@ -43,20 +45,25 @@ const AWS = {
   replication: 'membership',
 } as const;
 
+/** The catalog does not tell an instance from a Multi-AZ DB cluster, so the advice covers both. */
+const RDS_GROUP =
+  'the DB parameter group of the instance, or the DB cluster parameter group of a cluster (not the default one)';
+
 const SUPABASE_CONFIG = 'npx supabase --experimental --project-ref <project-ref> postgres-config';
 
 const SERVICES: Readonly<Record<Service, Advice>> = {
   // docs.aws.amazon.com/AmazonRDS/latest/UserGuide/PostgreSQL.Concepts.General.FeatureSupport.LogicalReplication.html
   // docs.aws.amazon.com/AmazonRDS/latest/UserGuide/Appendix.PostgreSQL.CommonDBATasks.pglogical.slot.synchronization.html
+  // docs.aws.amazon.com/AmazonRDS/latest/UserGuide/USER_MultiAZDBCluster_LogicalRepl.html
   rds: {
     ...AWS,
     setting: (name, value, restart) =>
-      `Set ${name} = ${value} in the DB parameter group of the instance (not the default one)${restart ? ', and reboot the instance' : ''}.`,
-    logicalWal:
-      'Set rds.logical_replication = 1 in the DB parameter group of the instance (not the default one), and reboot the instance.',
+      `Set ${name} = ${value} in ${RDS_GROUP}${restart ? ', and reboot' : ''}.`,
+    logicalWal: `Set rds.logical_replication = 1 in ${RDS_GROUP}, and reboot.`,
     slotSync:
       'Set sync_replication_slots = 1 and hot_standby_feedback = 1 in the DB parameter group of the replica, ' +
-      'and check that rds.logical_slot_sync_dbname names an existing database.',
+      'and check that rds.logical_slot_sync_dbname names an existing database. ' +
+      'A Multi-AZ DB cluster copies slots to its readers itself.',
   },
   // docs.aws.amazon.com/AmazonRDS/latest/AuroraUserGuide/AuroraPostgreSQL.Replication.Logical.Configure.html
   aurora: {
@@ -67,12 +74,18 @@ const SERVICES: Readonly<Record<Service, Advice>> = {
       'Set rds.logical_replication = 1 in the DB cluster parameter group (not the default one), and reboot the writer.',
   },
   // cloud.google.com/sql/docs/postgres/replication/configure-logical-replication
+  // cloud.google.com/sql/docs/postgres/advanced-dr-logical-failover-slot
   cloudsql: {
     operator: 'an administrator of the Cloud SQL instance',
     administrator: 'a member of cloudsqlsuperuser',
     replication: 'delegated',
-    setting: cloudSqlFlag,
+    setting: (name, value, restart) =>
+      name === 'synchronized_standby_slots' ? cloudSqlStandbys(value) : cloudSqlFlag(name, value, restart),
     logicalWal: cloudSqlFlag('cloudsql.logical_decoding', 'on', true),
+    slotSync:
+      'Set the flags sync_replication_slots=on, hot_standby_feedback=on, cloudsql.logical_decoding=on and ' +
+      'cloudsql.logical_slot_sync_dbname=postgres on the DR replica (Enterprise Plus edition), ' +
+      'and cloudsql.synchronized_standby_replicas=<replica> on the primary.',
   },
   // learn.microsoft.com/azure/postgresql/flexible-server/concepts-logical
   azure: {
@@ -83,6 +96,10 @@ const SERVICES: Readonly<Record<Service, Advice>> = {
       `az postgres flexible-server parameter set --resource-group <group> --server-name <server> --name ${name} --value ${/^\w+$/.test(value) ? value : `'${value}'`}` +
       (restart ? ' # then restart the server' : ''),
     directAddress: 'Use port 5432 of the server; 6432 is the built-in PgBouncer.',
+    dropsSlots: {
+      when: 'Azure drops an inactive slot when the storage is nearly full',
+      remedy: 'Enable storage autogrow, set an alert on Storage Used, and do not leave a pipeline stopped.',
+    },
   },
   // supabase.com/docs/guides/database/custom-postgres-config
   supabase: {
@@ -106,6 +123,12 @@ const SERVICES: Readonly<Record<Service, Advice>> = {
     logicalWal:
       'Enable logical replication in the settings of the Neon project. This restarts the computes and cannot be undone.',
     directAddress: 'Use the direct connection: the same host without `-pooler`.',
+    dropsSlots: {
+      when: 'Neon drops a slot that is inactive for about 40 hours while another slot is active',
+      remedy:
+        'Do not leave a pipeline stopped for longer, and drop the slots ' +
+        'of retired pipelines: select pg_drop_replication_slot(…);',
+    },
   },
 };
 
@@ -117,6 +140,14 @@ function cloudSqlFlag(name: string, value: string, restart: boolean): string {
     `gcloud sql instances patch <instance> --database-flags=${name}=${value} ` +
     `# add the existing flags, or they are cleared${restart ? '; this restarts the instance' : ''}`
   );
+}
+
+/** Cloud SQL has its own flag for synchronized_standby_slots, which names instances instead of slots. */
+function cloudSqlStandbys(slots: string): string {
+  const flag = 'cloudsql.synchronized_standby_replicas';
+  return slots === ''
+    ? `Remove the flag ${flag} from the primary.`
+    : cloudSqlFlag(flag, '<running-replica>', false);
 }
 
 function askSupport(vendor: string, name: string, value: string): string {
@@ -167,7 +198,7 @@ export function asAdministrator(service: Service | null, statement: string): str
 }
 
 const HOSTS: readonly (readonly [RegExp, Service])[] = [
-  [/\.cluster-(ro-)?[^.]+\.[^.]+\.rds\.amazonaws\.com(\.cn)?$/, 'aurora'],
+  // Aurora's `.cluster-` names are also those of a Multi-AZ DB cluster. The advice for RDS fits both.
   [/\.rds\.amazonaws\.com(\.cn)?$/, 'rds'],
   [/\.postgres\.database\.azure\.com$/, 'azure'],
   [/\.supabase\.(co|com)$/, 'supabase'],

@@ -1,6 +1,6 @@
 import { answerOf, bytesText, durationText, pass, warn, type Check, type Verdict } from '@strandline/core';
 import type { PostgresFacts } from './facts.js';
-import { asAdministrator, changeSetting } from '../config/advice.js';
+import { adviceFor, asAdministrator, changeSetting } from '../config/advice.js';
 import { LOST_SLOT_WHY } from './slot.js';
 
 /** Seconds. A transaction that is open for longer is either abandoned or a long batch job, and deserves a warning. */
@@ -15,7 +15,7 @@ export const RETENTION_CHECKS: readonly Check<PostgresFacts>[] = [
       const limit = server.slotWalLimit;
       if (limit === null)
         return pass(
-          'max_slot_wal_keep_size -1: the slot retains WAL without limit, so monitor disk space while the pipeline is down',
+          'max_slot_wal_keep_size -1: Postgres does not limit the WAL that the slot retains, so monitor disk space while the pipeline is down',
         );
       return warn(
         `max_slot_wal_keep_size ${bytesText(limit)}: a pipeline that falls further behind loses its slot`,
@@ -40,21 +40,19 @@ export const RETENTION_CHECKS: readonly Check<PostgresFacts>[] = [
   },
 ];
 
-function idleVerdict({ server, service }: PostgresFacts): Verdict {
-  // neon.com/docs/guides/logical-replication-neon: unused replication slots.
-  if (service === 'neon') {
-    return warn(
-      'Neon drops a slot that is inactive for about 40 hours while another slot is active',
-      'Do not leave a pipeline stopped for longer, and drop the slots ' +
-        'of retired pipelines: select pg_drop_replication_slot(…);',
-    );
-  }
+function idleVerdict({ server, service, repairsGaps }: PostgresFacts): Verdict {
   const seconds = Number(server.settings.get('idle_replication_slot_timeout') ?? 0);
-  if (seconds === 0) return pass('inactive slots do not time out');
-  return warn(
-    `idle_replication_slot_timeout ${String(seconds)} s: a pipeline that is down for this long loses its slot`,
-    changeSetting(service, 'idle_replication_slot_timeout', '0'),
-  );
+  if (seconds !== 0)
+    return warn(
+      `idle_replication_slot_timeout ${String(seconds)} s: a pipeline that is down for this long loses its slot`,
+      changeSetting(service, 'idle_replication_slot_timeout', '0'),
+    );
+  const { dropsSlots } = adviceFor(service);
+  if (dropsSlots === undefined) return pass('inactive slots do not time out');
+  const outcome = repairsGaps
+    ? "repairs the gap from the table if that is safe (onGap: 'repair')"
+    : "stops with PG_SLOT_MISSING (onGap: 'stop')";
+  return warn(`${dropsSlots.when}; the pipeline then ${outcome}`, dropsSlots.remedy);
 }
 
 function openVerdict({ transactions, slots, server, service }: PostgresFacts): Verdict {
