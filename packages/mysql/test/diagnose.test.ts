@@ -210,6 +210,7 @@ describe('how long the binlog is kept', () => {
   it.each([
     ['rds', null, 'fail', 168],
     ['rds', 24, 'warn', 168],
+    ['aurora', null, 'fail', 168],
     ['aurora', 24, 'warn', 168],
     ['aurora', 168, 'pass', null],
   ] as const)('%s: %s hours', (service, hours, result, advised) => {
@@ -248,7 +249,7 @@ describe('managed services', () => {
     ['RDS by its procedures', of({}, 'db', true), 'rds'],
     ['RDS by its name', of({}, 'shop.abc123.eu-west-1.rds.amazonaws.com'), 'rds'],
     ['Aurora', of({ aurora_version: '3.08.0', basedir: '/rdsdbbin/oscar' }), 'aurora'],
-    ['Aurora by its name', of({}, 'shop.cluster-abc123.eu-west-1.rds.amazonaws.com'), 'aurora'],
+    ['a Multi-AZ DB cluster by its name', of({}, 'shop.cluster-abc123.eu-west-1.rds.amazonaws.com'), 'rds'],
     ['Cloud SQL', of({ version: '8.0.40-google', version_comment: '(Google)' }), 'cloudsql'],
     ['Azure', of({}, 'shop.mysql.database.azure.com'), 'azure'],
   ])('%s', (_, found, service) => {
@@ -258,9 +259,11 @@ describe('managed services', () => {
   it.each([
     [null, 'set persist binlog_row_metadata = FULL;', 'log_bin and a unique server_id'],
     ['rds', 'in the DB parameter group', 'automated backups'],
+    ['rds', 'or the DB cluster parameter group', 'automated backups'],
     ['aurora', 'DB cluster parameter group', 'binlog_format = ROW in the DB cluster parameter group'],
     ['cloudsql', '--database-flags=binlog_row_metadata=FULL', '--enable-bin-log'],
     ['azure', 'az mysql flexible-server parameter set', 'always on for the primary'],
+    ['azure', "if Azure refuses, set metadata: 'minimal'", 'always on for the primary'],
   ] as const)('remedies use the instructions for the service %s', (service, setting, log) => {
     const changes = {
       variables: { binlog_row_metadata: 'MINIMAL', log_bin: 'OFF' },

@@ -21,7 +21,7 @@ export function serviceOf({ host, variables, hasRdsConfiguration }: ServiceMarks
   if (isRds) return 'rds';
   const version = `${variables.get('version') ?? ''} ${variables.get('version_comment') ?? ''}`;
   if (/google/i.test(version)) return 'cloudsql';
-  if (/\.cluster-(ro-)?[^.]+\.[^.]+\.rds\.amazonaws\.com(\.cn)?$/.test(host)) return 'aurora';
+  // Aurora's `.cluster-` names are also those of a Multi-AZ DB cluster. The advice for RDS fits both.
   if (/\.rds\.amazonaws\.com(\.cn)?$/.test(host)) return 'rds';
   return /azure/i.test(version) || /\.(mysql|mariadb)\.database\.azure\.com$/.test(host) ? 'azure' : null;
 }

@@ -52,16 +52,25 @@ const MARIADB: Advice = {
 
 const AWS_OPERATOR = 'an administrator of the AWS account';
 
+/** The server does not tell an instance from a Multi-AZ DB cluster, so the advice covers both. */
+const RDS_GROUP =
+  'the DB parameter group of the instance, or the DB cluster parameter group of a cluster (not the default one)';
+
+/**
+ * Azure is reported to keep binlog_row_metadata read-only, although its own documentation does not say so.
+ * clickhouse.com/docs/integrations/clickpipes/mysql/source/azure-flexible-server-mysql
+ */
+const IF_AZURE_REFUSES =
+  " # if Azure refuses, set metadata: 'minimal' in mysql({ … }), which reads a single outbox table";
+
 const SERVICES: Readonly<Record<Service, Advice>> = {
   // docs.aws.amazon.com/AmazonRDS/latest/UserGuide/: USER_LogAccess.MySQL.BinaryFormat.html,
-  // mysql-replication-gtid.html and mysql-stored-proc-configuring.html
+  // USER_Binlog.MultiAZ.html, mysql-replication-gtid.html and mysql-stored-proc-configuring.html
   rds: {
     operator: AWS_OPERATOR,
-    setting: (name, value) =>
-      `Set ${name} = ${value} in the DB parameter group of the instance (not the default one).`,
+    setting: (name, value) => `Set ${name} = ${value} in ${RDS_GROUP}.`,
     binlog: 'Enable automated backups: a backup retention period of at least one day turns the binlog on.',
-    gtids:
-      'Set enforce_gtid_consistency and gtid_mode to ON in the DB parameter group of the instance (not the default one), and reboot the instance.',
+    gtids: `Set enforce_gtid_consistency and gtid_mode to ON in ${RDS_GROUP}, and reboot.`,
     longestHours: 168,
   },
   // docs.aws.amazon.com/AmazonRDS/latest/AuroraUserGuide/USER_LogAccess.MySQL.BinaryFormat.html
@@ -84,7 +93,8 @@ const SERVICES: Readonly<Record<Service, Advice>> = {
   // learn.microsoft.com/azure/mysql/flexible-server/: concepts-server-parameters and concepts-read-replicas
   azure: {
     operator: 'an administrator of the Azure server',
-    setting: azureParameter,
+    setting: (name, value) =>
+      azureParameter(name, value) + (name === 'binlog_row_metadata' ? IF_AZURE_REFUSES : ''),
     binlog: 'The binlog is always on for the primary. Connect to it instead of a read replica.',
     gtids: GTID_SETTINGS.map(([name, value]) => azureParameter(name, value)).join('\n'),
     purgesByDefault: true,

@@ -51,9 +51,11 @@ function ageVerdict({ server, service, keptHours, lag }: MysqlFacts): Verdict {
   const kept = isSetByService ? (hours ?? 0) * 3_600 : (purgeAge(server.variables) ?? unset);
   const behind = lag === null ? '' : `; the pipeline is ${durationText(lag)} behind`;
   if (kept === null) return pass(`the binlog never expires, so monitor disk space${behind}`);
+  // Aurora deletes lazily, but promises no minimum.
+  const when = service === 'aurora' ? 'at any time, usually within a day' : 'as soon as it can';
   const found =
     kept === 0
-      ? `${isSetByService ? "'binlog retention hours'" : 'binlog_expire_logs_seconds'} is not set: the service deletes its binlog as soon as it can${behind}`
+      ? `${isSetByService ? "'binlog retention hours'" : 'binlog_expire_logs_seconds'} is not set: the service deletes its binlog ${when}${behind}`
       : `the binlog is kept for ${durationText(kept)}${behind}`;
   const advised = Math.max(ADVISED_RETENTION, Math.ceil((lag ?? 0) * 3));
   const remedy = keepBinlog(platform, advised);
