@@ -129,7 +129,10 @@ describe('Redis', () => {
     expect(found(await diagnosis({ appendonly: 'no' }, as('no-config')), 'redis-persistence')).toMatchObject({
       result: 'warn',
       found: expect.stringContaining('CONFIG is not allowed') as string,
+      remedy: expect.stringMatching(/ElastiCache.*replica/) as string,
     });
+    const evicting = await diagnosis({ 'maxmemory-policy': 'allkeys-lru' }, as('no-config'));
+    expect(found(evicting, 'redis-eviction').remedy).not.toContain('CONFIG');
     expect(results(await diagnosis({}, as('no-info')))).toEqual({
       ...{ 'redis-info': 'warn', 'redis-commands': 'pass', 'redis-latency': 'pass', 'redis-clock': 'pass' },
     });

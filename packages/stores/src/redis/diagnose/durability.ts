@@ -53,7 +53,7 @@ export const DURABILITY_CHECKS: readonly Check<RedisFacts>[] = [
 /** The share of maxmemory at which doctor warns. The rest is headroom for bursts. */
 const NEARLY_FULL = 0.9;
 
-function eviction(info: Info): Verdict {
+function eviction(info: Info, { settings }: RedisFacts): Verdict {
   const policy = info.get('maxmemory_policy') ?? '?';
   const limited = info.get('maxmemory') !== '0';
   // An offset has no expiry, so the volatile policies never evict it.
@@ -61,7 +61,10 @@ function eviction(info: Info): Verdict {
   const limit = limited ? `maxmemory ${info.get('maxmemory_human') ?? '?'}` : 'no maxmemory';
   const found = `maxmemory-policy ${policy}, ${limit}`;
   if (safe) return pass(found);
-  const remedy = 'redis-cli CONFIG SET maxmemory-policy noeviction && redis-cli CONFIG REWRITE';
+  const remedy =
+    settings === null
+      ? 'Set maxmemory-policy to noeviction in the server settings, such as the parameter group on ElastiCache.'
+      : 'redis-cli CONFIG SET maxmemory-policy noeviction && redis-cli CONFIG REWRITE';
   return limited ? fail(found, remedy) : warn(found, remedy);
 }
 
@@ -83,9 +86,12 @@ function persistence(info: Info, { settings }: RedisFacts): Verdict {
     return fsync === 'no' ? warn(found, remedy) : pass(found);
   }
   if (settings === null) {
+    // ElastiCache allows neither CONFIG nor appendonly. A replica is not enough there: a rebooted primary returns empty,
+    // and its replicas copy that. docs.aws.amazon.com/AmazonElastiCache/latest/dg/AutoFailover.html
     return warn(
       'appendonly no; cannot check snapshots because CONFIG is not allowed',
-      'Enable the append-only file in the server settings.',
+      'Enable the append-only file in the server settings. If the service has none, as on ElastiCache, use a replica with ' +
+        'automatic failover, and configure deadLetters: its checkpoint replaces a lost offset.',
     );
   }
   const save = settings.get('save') ?? '';
