@@ -613,7 +613,7 @@ describe('servers that are set up wrongly', () => {
   });
 
   test.each([`*`, `FIRST 1 (s1, "*")`, `ANY 1 (*)`])(
-    'its reader would count as a synchronous standby (%s)',
+    'commits wait for any standby, and there is none (%s)',
     async (names) => {
       await using app = await App.create(server.url);
       await runBefore(app);
@@ -637,43 +637,6 @@ describe('servers that are set up wrongly', () => {
       await app.stop(pipeline);
     },
   );
-
-  test('its reader becomes a synchronous standby while it runs: it stops, and commits do not wait for themselves for good', async () => {
-    await using app = await App.create(server.url);
-    const pipeline = await app.start();
-    await insert(app, 'a');
-    await app.untilHandled(1);
-    await alterSystem(app, `SET synchronous_standby_names = '*'`);
-    try {
-      // The server takes the setting over in its own time: until then a commit does not wait.
-      const commits: Promise<string[]>[] = [];
-      const waits = (): Promise<unknown> =>
-        app.db.waitFor(
-          'a commit waits',
-          `SELECT EXISTS (SELECT FROM pg_stat_activity WHERE wait_event = 'SyncRep')`,
-        );
-      for (let waiting = false; !waiting;) {
-        const commit = insert(app, 'b');
-        commits.push(commit);
-        waiting = await Promise.race([
-          commit.then(() => false),
-          waits().then(
-            () => true,
-            () => false,
-          ),
-        ]);
-      }
-      expect(await app.failure(pipeline)).toMatchObject({ code: 'PG_SYNC_STANDBY' });
-      await alterSystem(app, 'RESET synchronous_standby_names');
-      await Promise.all(commits);
-      const again = await app.start();
-      await app.untilHandled(1 + commits.length);
-      expect(app.handled.filter(({ key }) => key === 'b')).toHaveLength(commits.length);
-      await app.stop(again);
-    } finally {
-      await alterSystem(app, 'RESET synchronous_standby_names');
-    }
-  });
 
   test('its slot is invalidated while it is read: the gap is told, and the remedy’s way works', async () => {
     await using app = await App.create(server.url);

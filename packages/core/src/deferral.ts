@@ -37,3 +37,15 @@ export function deferralOf(thrown: unknown): number | null {
     return null;
   }
 }
+
+const INBOX_WAIT = 'INBOX_UNAVAILABLE';
+
+/** The deferral of an event whose inbox cannot use its database. Unlike a handler's own, it is reported as a problem. */
+export function inboxWait(delay: number, cause?: unknown): DeferError {
+  return Object.assign(new DeferError(delay), { code: INBOX_WAIT, cause });
+}
+
+/** @param deferral a value for which `deferralOf` is not null */
+export function isInboxWait(deferral: unknown): boolean {
+  return (deferral as { readonly code?: unknown }).code === INBOX_WAIT;
+}

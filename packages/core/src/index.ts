@@ -6,7 +6,7 @@ export { NO_CONTROLS, type Controls, type ControlStore, type HeldKey, type Order
 export { recognizeAcrossCopies } from './across-copies.js';
 export { CALL_RECORD, callRecordOf, type CallRecord } from './call-record.js';
 export type { CrossKeyBatches } from './cross-key-batches.js';
-export { DeferError, deferralOf } from './deferral.js';
+export { DeferError, deferralOf, inboxWait, isInboxWait } from './deferral.js';
 export type { DiagnosisRequest, StartDiagnosis } from './diagnosis.js';
 export type {
   CrashRecord,
@@ -148,7 +148,7 @@ export {
 export { cut, isSameError, shortError, type ShortError } from './short-error.js';
 export type { SourceBatch } from './source-batch.js';
 export { isRenumbered, RENUMBERED_FIELD, type SourceIdentity } from './source-identity.js';
-export type { OpenRequest, RetentionStatus, Source, SourceStatus, SourceStream } from './source.js';
+export type { OpenRequest, RetentionStatus, Source, SourceStatus, Hazard, SourceStream } from './source.js';
 export { Strand, type HeadAttempts, type StrandState } from './strand.js';
 export { decodeTextFile } from './text-file.js';
 export { readThrown, type Thrown } from './thrown.js';

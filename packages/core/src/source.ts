@@ -40,6 +40,12 @@ export interface RetentionStatus {
   readonly yielded: boolean;
 }
 
+/** `problem` is a clause, and `remedy` a sentence or a statement to run. */
+export interface Hazard {
+  readonly problem: string;
+  readonly remedy: string;
+}
+
 /** A source's state, for status and logs. */
 export interface SourceStatus {
   /**
@@ -53,6 +59,10 @@ export interface SourceStatus {
   readonly lagEvents?: number | null;
   /** How often the stream has reconnected since `open`. */
   readonly reconnects: number;
+  /** While it is reconnecting: the error code of the last attempt. */
+  readonly failure?: string | undefined;
+  /** A set-up under which events arrive, but that puts a promise at risk. Its texts have no key or secret. */
+  readonly hazard?: Hazard | undefined;
   /** Present while the server accepts no writes and replicates none, so that no event can arrive. */
   readonly readOnly?: true;
   /** Why the server sends no events although it is connected. Absent while it does send them. */

@@ -29,11 +29,12 @@ import {
   StartOverError,
   type StartRequest,
 } from '@strandline/source-kit';
-import type { MysqlClient } from '@strandline/sql';
+import { balancedAddress, type MysqlClient } from '@strandline/sql';
 import { collationWarning } from './catalog/key-collation.js';
 import { inspectServer, readFacts, type ServerFacts } from './catalog/server.js';
 import { anchorOf, findSourceTables, ownerServerId, tablesOf } from './catalog/source-tables.js';
 import type { MysqlConfig } from './config/config.js';
+import { MysqlSourceError } from './config/errors.js';
 import { connectError, isTransient } from './connection/connect-errors.js';
 import { createConnector, randomServerId, withSession, type Connector } from './connection/connection.js';
 import { lockHolder, lockName, Ownership } from './connection/lock.js';
@@ -64,6 +65,11 @@ import { isUnproven, relate, type CurrentServer } from './continuity/lineage.js'
 /** Warnings name other tables, whose number has no limit. */
 const REMEMBERED_WARNINGS = 1_000;
 
+/** How often in a row an open may reach two servers. A failover explains that once or twice. */
+const MAX_SERVER_CHANGES = 8;
+
+class ServerChangedError extends StartOverError {}
+
 /** Opening takes the lock, loads the offset, checks continuity, starts the dump and claims the offset, in that order. */
 export class MysqlSource implements Source {
   readonly name = 'mysql';
@@ -75,11 +81,18 @@ export class MysqlSource implements Source {
 
   async open(open: OpenRequest): Promise<SourceStream> {
     const connector = createConnector(this.#config.connection, this.#config, open.signal);
+    let changes = 0;
+    const standby: OpenRequest['standby'] = (owner) => {
+      changes = 0;
+      open.standby(owner);
+    };
     for (;;) {
       try {
-        return await this.#open(connector, open);
+        return await this.#open(connector, { ...open, standby });
       } catch (error) {
         if (open.signal.aborted || !(error instanceof StartOverError)) throw explain(error, connector);
+        if (error instanceof ServerChangedError) changes += 1;
+        if (changes === MAX_SERVER_CHANGES) throw balanced(connector.target);
         await sleep(START_OVER_DELAY, undefined, { signal: open.signal });
       }
     }
@@ -265,7 +278,7 @@ export class MysqlSource implements Source {
       ownership?.release();
       if (!(error instanceof OwnershipLostError)) throw error;
       open.log.warn({ reason: error.message }, 'the server changed while opening; starting over');
-      throw new StartOverError('the server changed meanwhile', { cause: error });
+      throw new ServerChangedError('the server changed meanwhile', { cause: error });
     }
   }
 
@@ -304,6 +317,14 @@ export class MysqlSource implements Source {
       },
     };
   }
+}
+
+/** Each server has a lock of its own, so choosing one of them would let two processes own the pipeline. */
+function balanced(target: string): Error {
+  const { problem, remedy } = balancedAddress(target);
+  return new MysqlSourceError('MYSQL_BALANCED', `Cannot open the binlog: ${problem}.`, remedy, {
+    transient: true,
+  });
 }
 
 function explain(

@@ -52,9 +52,9 @@ import { isSlotInUse, waitForSlot } from './catalog/slot-owner.js';
 import { inSnapshot, snapshotIdentityOf, SnapshotPhase } from './snapshot/snapshot-phase.js';
 import { startingPoint, type StartingPoint } from './stream/starting-point.js';
 import { PostgresStream } from './stream/stream.js';
-import { streamError } from './stream/stream-errors.js';
+import { explainStreamFailure } from './stream/stream-errors.js';
 import { slotAdvanced } from './catalog/slot.js';
-import { refuseSynchronous } from './catalog/settings.js';
+import { refuseMissingStandby } from './catalog/settings.js';
 import { compareIdentity } from './continuity/compare-identity.js';
 import { checkContinuity } from './continuity/continuity.js';
 import { findKeptSlot, UPGRADE_KEEPS_SLOTS_SINCE } from './continuity/kept-slot.js';
@@ -96,7 +96,7 @@ export class PostgresSource implements Source {
         // 53400: a dry run decodes a copy of the slot, which a start does not need.
         if (request.dryRun && (error instanceof DryRunEnd || codeOf(error) === '53400')) throw error;
         const again = error instanceof StartOverError || isSlotInUse(error);
-        if (open.signal.aborted || !again) throw explain(error, request);
+        if (open.signal.aborted || !again) throw await explainStreamFailure(error, request);
         await sleep(START_OVER_DELAY, undefined, { signal: open.signal });
       }
     }
@@ -135,10 +135,11 @@ export class PostgresSource implements Source {
     return this.#asObserver(open, (request) =>
       SqlOutboxReader.open({
         connect: (avoided) => connectOutbox(request, avoided),
-        explain: (error) =>
-          explain(error, request, (refused) =>
-            queryError(refused, names.join(', '), this.#config.outboxes.length > 0),
-          ),
+        explain: (error) => {
+          if (error instanceof StrandlineError || !(error instanceof Error)) return error;
+          if (isTransient(error)) return connectError(error, request.connector.target);
+          return queryError(error, names.join(', '), this.#config.outboxes.length > 0);
+        },
         signal: open.signal,
       }),
     );
@@ -179,7 +180,7 @@ export class PostgresSource implements Source {
     try {
       return await operation({ ...request, config: { ...this.#config, create: false } });
     } catch (error) {
-      throw open.signal.aborted ? open.signal.reason : explain(error, request);
+      throw open.signal.aborted ? open.signal.reason : await explainStreamFailure(error, request);
     }
   }
 
@@ -210,7 +211,7 @@ export class PostgresSource implements Source {
       const { lsn } = continuity;
       if (confirmed > lsn)
         throw slotAdvanced({ ...session.slot, name: request.slot, confirmed }, logPosition(lsn, 0));
-      await refuseSynchronous(session.sql);
+      await refuseMissingStandby(session.sql);
       endDryRun(request);
       const unfinished = start.offset !== null && inSnapshot(start.offset.watermark) ? start.offset : null;
       const renumbered = start.offset !== null && isRenumbered(from.identity, session.identity);
@@ -284,14 +285,4 @@ export class PostgresSource implements Source {
 function snapshotPhase(request: SessionRequest, offset: Offset): SnapshotPhase | null {
   const identity = snapshotIdentityOf(offset);
   return identity && new SnapshotPhase(request, offset, identity);
-}
-
-function explain(
-  error: unknown,
-  { connector, slot, publication }: SessionRequest,
-  refusal = (refused: Error): Error => streamError(refused, slot, publication),
-): unknown {
-  // Errors that already have a code, such as those of the offset store, pass through.
-  if (error instanceof StrandlineError || !(error instanceof Error)) return error;
-  return isTransient(error) ? connectError(error, connector.target) : refusal(error);
 }

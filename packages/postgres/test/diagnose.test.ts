@@ -182,7 +182,11 @@ function facts({ facts = {}, server, settings, table, slot, options }: Changes):
     publications: { answer: [] },
     slots: { answer: { used: 1, senders: 1, ours: { ...SLOT, ...slot } } },
     transactions: { answer: { open: [], prepared: [] } },
-    standbys: { answer: { count: 0, activeSlots: [], listed: [] } },
+    address: 'db:5432/shop',
+    isPooled: false,
+    isBalanced: false,
+    missingStandby: { answer: undefined },
+    standbys: { answer: { count: 0, listed: [] } },
     vacuum: { answer: VACUUM },
     ...facts,
   };
@@ -200,7 +204,12 @@ const open = (age: number | null): Pick<PostgresFacts, 'transactions'> => ({
 const standbySlots = (...listed: ListedSlot[]): Changes => ({
   settings: { synchronized_standby_slots: listed.map(({ name }) => name).join() },
   slot: { failover: true },
-  facts: { standbys: { answer: { count: 2, activeSlots: ['up'], listed } } },
+  facts: { standbys: { answer: { count: 2, listed } } },
+});
+const withStandby = (changes: Changes, ...listed: ListedSlot[]): Changes => ({
+  ...changes,
+  server: { synchronousStandbyNames: 'up' },
+  facts: { ...changes.facts, otherHosts: [{ address: 'db2:5432', slot: { answer: null }, listed }] },
 });
 const UP: ListedSlot = { name: 'up', state: 'active' };
 
@@ -220,8 +229,10 @@ it.each<readonly [string, Finding['result'], string, Changes]>([
   ['postgres-wal-level', 'fail', 'replica', { server: { walLevel: 'replica' } }],
   ['postgres-encoding', 'warn', 'LATIN1', { server: { encoding: 'LATIN1' } }],
   ['postgres-session-limits', 'warn', 'a timeout is still set', { settings: { statement_timeout: '5000' } }],
-  ['postgres-synchronous', 'fail', 'a wildcard', { server: { synchronousStandbyNames: 'ANY 1 (*)' } }],
-  ['postgres-synchronous', 'pass', 'a name with a star', { server: { synchronousStandbyNames: '"a*"' } }],
+  ['postgres-synchronous', 'fail', 'no standby', { facts: { missingStandby: { answer: 'commits wait' } } }],
+  ['postgres-synchronous', 'pass', 'a wildcard', { server: { synchronousStandbyNames: 'ANY 1 (*)' } }],
+  ['postgres-pooler', 'warn', 'it passes replication on', { facts: { isPooled: true } }],
+  ['postgres-address', 'fail', 'balanced', { facts: { isBalanced: true } }],
   [
     'postgres-clock',
     'warn',
@@ -310,19 +321,19 @@ it.each<readonly [string, Finding['result'], string, Changes]>([
     'postgres-slot-failover',
     'warn',
     'not a failover slot',
-    { facts: { standbys: { answer: { count: 1, activeSlots: [], listed: [] } } } },
+    { facts: { standbys: { answer: { count: 1, listed: [] } } } },
   ],
   [
     'postgres-slot-failover',
     'pass',
     'a failover slot',
-    { facts: { standbys: { answer: { count: 1, activeSlots: [], listed: [] } } }, slot: { failover: true } },
+    { facts: { standbys: { answer: { count: 1, listed: [] } } }, slot: { failover: true } },
   ],
   [
     'postgres-slot-failover',
     'warn',
     'before version 17',
-    { facts: { standbys: { answer: { count: 2, activeSlots: [], listed: [] } } }, slot: { failover: null } },
+    { facts: { standbys: { answer: { count: 2, listed: [] } } }, slot: { failover: null } },
   ],
   ['postgres-slot-failover', 'pass', 'a listed standby has a copy', standbyWith(COPY)],
   ['postgres-slot-failover', 'warn', 'a listed standby has no copy', standbyWith(null)],
@@ -337,7 +348,20 @@ it.each<readonly [string, Finding['result'], string, Changes]>([
     { facts: { otherHosts: [{ address: 'db2:5432', slot: { unasked: 'refused', remedy: 'Start it.' } }] } },
   ],
   ['postgres-standby-slots', 'warn', 'none is listed', standbySlots()],
-  ['postgres-standby-slots', 'pass', 'the standby is listed', standbySlots(UP)],
+  [
+    'postgres-standby-slots',
+    'pass',
+    'commits wait',
+    { ...standbySlots(), server: { synchronousStandbyNames: 'up' } },
+  ],
+  ['postgres-standby-slots', 'warn', 'an unseen standby may inherit the list', standbySlots(UP)],
+  ['postgres-standby-slots', 'pass', 'the standby has no list', withStandby(standbySlots(UP))],
+  [
+    'postgres-standby-slots',
+    'warn',
+    'only the standby has a list',
+    withStandby(standbySlots(), { name: 'up', state: 'missing' }),
+  ],
   [
     'postgres-standby-slots',
     'fail',

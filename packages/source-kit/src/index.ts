@@ -75,7 +75,7 @@ export { HighestIds } from './stream/highest-ids.js';
 export { sourceOnDemand } from './stream/on-demand.js';
 export { Pending, PENDING_LIMITS, visibilityDelay } from './stream/pending.js';
 export { withReadOptions } from './stream/read-options.js';
-export { reconnect, START_OVER_DELAY, StartOverError } from './stream/retries.js';
+export { Reconnector, START_OVER_DELAY, StartOverError } from './stream/retries.js';
 export { CombinedSession } from './table/combined-session.js';
 export { insertionOrder, NOT_A_TIME, type OrderCandidate } from './table/insertion-order.js';
 export {

@@ -21,13 +21,16 @@ export type {
 export { migrationScript } from './migrations/script.js';
 export {
   ADDRESS_CHECK_INTERVAL,
+  balancedAddress,
+  balanceCheck,
   findNewPrimary,
+  isBalanced,
   watchAddress,
   type ReachedServer,
 } from './connect/address-watch.js';
 export { MysqlClient, type MysqlClientSettings } from './connect/mysql-client.js';
 export { MysqlEndpoint } from './connect/mysql-endpoint.js';
-export { endClient, PostgresEndpoint, type SessionSettings } from './connect/postgres-endpoint.js';
+export { endClient, isRelayed, PostgresEndpoint, type SessionSettings } from './connect/postgres-endpoint.js';
 export { ConnectionError } from './errors/connection-error.js';
 export { ADVISED_CONNECTIONS, connectionLimitRemedy } from './errors/connection-limit.js';
 export { codeOf, messageOf } from './errors/driver-error.js';
@@ -36,7 +39,7 @@ export {
   isRefusedLogin,
   isTransientError,
   isTransientKind,
-  needsOperator,
+  mayPass,
   type SqlErrorKind,
 } from './errors/kinds.js';
 export { errnoOf, mysqlErrorKind } from './errors/mysql.js';

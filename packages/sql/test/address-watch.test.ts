@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { findNewPrimary } from '../src/index.js';
+import { findNewPrimary, isBalanced } from '../src/index.js';
 
 /** Each letter is what one new connection reaches, in a cycle: a primary in upper case, a replica in lower case, `-` nothing. */
 test.each([
@@ -22,4 +22,20 @@ test.each([
     (server) => server === 'A',
   );
   expect([found, count]).toEqual([expected, connections]);
+});
+
+test.each([
+  ['leads to one server', 'AAAAAAAAAAAAAAAA', false],
+  ['moves meanwhile', 'AAABBBBBBBBBBBBB', false],
+  ['moves and returns', 'AAABBBBBAAAAAAAA', false],
+  ['stops accepting connections', 'AB-ABABABABABABA', false],
+  ['takes two servers in turn', 'ABABABABABABABAB', true],
+  ['prefers one server', 'AAAABAAAAAAABAAA', true],
+])('whether an address that %s is balanced', async (_, servers, expected) => {
+  let count = 0;
+  const probe = (): Promise<{ server: string }> => {
+    const server = servers.charAt(count++);
+    return server === '-' ? Promise.reject(new Error('refused')) : Promise.resolve({ server });
+  };
+  expect(await isBalanced(probe)).toBe(expected);
 });

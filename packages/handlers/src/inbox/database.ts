@@ -83,14 +83,16 @@ export interface Database<Tx> {
   inspect(): Promise<InboxFacts>;
 }
 
-/** Only errors that come from the server have these fields: `severity` in pg, and `sqlState` in mysql2. */
-export function errorField(error: unknown, field: 'severity' | 'sqlState'): unknown {
+/** Only errors that come from the server have `severity` in pg, and `sqlState` in mysql2. */
+export function errorField(error: unknown, field: 'severity' | 'sqlState' | 'fatal'): unknown {
   return typeof error === 'object' && error !== null ? (error as Record<string, unknown>)[field] : undefined;
 }
 
-/** Classifies an error of either driver. Only mysql2 gives the server's errors a number. */
+/** Classifies an error of either driver. Only mysql2 gives the server's errors a number, and marks a lost connection as fatal. */
 export function errorKind(error: unknown): SqlErrorKind {
-  return errnoOf(error) === 0 ? postgresErrorKind(error) : mysqlErrorKind(error);
+  return errnoOf(error) !== 0 || errorField(error, 'fatal') === true
+    ? mysqlErrorKind(error)
+    : postgresErrorKind(error);
 }
 
 /**

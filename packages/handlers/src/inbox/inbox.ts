@@ -1,12 +1,12 @@
 import { callRecordOf, type Finding, type HandlerContext, type OutboxEvent } from '@strandline/core';
 import { AbortWatch } from './abort-watch.js';
 import { errorKind, type Database, type InboxConnection, type Records } from './database.js';
+import { DatabaseBackoff } from './database-backoff.js';
 import { diagnoseInbox } from './diagnose.js';
 import { digestsOf, sortedDistinct } from './digests.js';
 import type { ValidOptions } from './options.js';
 import { unrecorded, withOrigins, type EventDigests } from './origins.js';
 import { Pruner } from './pruner.js';
-import { ReadOnlyBackoff } from './read-only-backoff.js';
 import type { ServerWatch } from './server-watch.js';
 import { Leases, type Lease } from './leases.js';
 
@@ -17,7 +17,7 @@ export class Inbox<Tx> {
   readonly #leases: Leases<Tx>;
   readonly #pruner: Pruner;
   readonly #watch: ServerWatch | null;
-  readonly #readOnly = new ReadOnlyBackoff();
+  readonly #backoff = new DatabaseBackoff();
   /** The check of the table while it runs, true once it has passed, and null when it is due. */
   #prepared: Promise<void> | true | null = null;
   /** The last replay run that skipped a recorded event. */
@@ -33,8 +33,8 @@ export class Inbox<Tx> {
 
   /**
    * Runs the effect for the events that are not recorded yet. Errors of the effect and of the server, deadlocks included,
-   * are passed on unchanged: the pipeline's retry policy decides, because the effect may have done more than SQL. Only a
-   * read-only database defers the events instead.
+   * are passed on unchanged: the pipeline's retry policy decides, because the effect may have done more than SQL. The
+   * events are deferred instead if the database is read-only, or fails before the effect has begun.
    */
   async run(
     events: readonly OutboxEvent[],
@@ -50,7 +50,7 @@ export class Inbox<Tx> {
     } catch (error) {
       throw await this.#rollBack(connection, error, ctx);
     }
-    this.#readOnly.committed();
+    this.#backoff.committed();
     if (!this.#pruner.isDue(ctx)) leases.done(lease);
     else {
       const inbox = this.#name ?? ctx.pipeline;
@@ -69,7 +69,7 @@ export class Inbox<Tx> {
     ctx: HandlerContext,
   ): Promise<{ lease: Lease<Tx>; fresh: readonly OutboxEvent[] }> {
     this.#watch?.check(ctx, null);
-    this.#readOnly.check();
+    this.#backoff.check();
     const abort = new AbortWatch(ctx);
     try {
       if (this.#prepared !== true) await abort.wait(() => this.#prepare());
@@ -78,6 +78,10 @@ export class Inbox<Tx> {
         (late) => void this.#leases.release(late.connection),
       );
       return { lease, fresh: await this.#record(lease.connection, events, ctx, abort) };
+    } catch (error) {
+      throw !abort.isAborted && this.#backoff.waitsOut(error, ctx)
+        ? this.#backoff.refused(error, ctx)
+        : error;
     } finally {
       abort.close();
     }
@@ -108,7 +112,7 @@ export class Inbox<Tx> {
   /** @returns the error to throw */
   async #rollBack(connection: InboxConnection<Tx>, error: unknown, ctx: HandlerContext): Promise<unknown> {
     const outcome = await this.#leases.rollBackAndRelease(connection, error);
-    return outcome === 'read-only' ? this.#readOnly.refused(error, ctx) : error;
+    return outcome === 'read-only' ? this.#backoff.refused(error, ctx) : error;
   }
 
   /** An inbox with a `name` shares its records between live events and replays. One without keeps them for each run. */

@@ -38,6 +38,12 @@ export async function readCluster(sql: MysqlClient): Promise<string> {
   return (row?.['Value'] ?? '').replace(/^[0-]+$/, '');
 }
 
+/** False for a node that has lost its cluster. It still answers SHOW, and keeps its dumps open. */
+export async function isGaleraReady(sql: MysqlClient): Promise<boolean> {
+  const [row] = await queryRows(sql, "show global status like 'wsrep_ready'");
+  return row?.['Value'] !== 'OFF';
+}
+
 /**
  * Resolves when the node has applied and logged everything that the cluster had committed. A node that lags is writable and
  * has no replication channel, so nothing else tells it from one that has lost commits. A timeout is a transient error.

@@ -1,11 +1,26 @@
-import { errnoOf, mysqlErrorKind, type MysqlClient } from '@strandline/sql';
+import { errnoOf, messageOf, mysqlErrorKind, type MysqlClient } from '@strandline/sql';
 import { queryRows, type Row } from '../connection/connection.js';
+import { galeraNodeOf, isGaleraReady } from './galera.js';
 import { FILTERS } from './replication-filters.js';
-import { isWritable, readVariables, readWritable, type ServerVersion, type Settings } from './server.js';
+import {
+  isWritable,
+  READ_ONLY_VARIABLES,
+  readVariables,
+  readWritable,
+  type ServerVersion,
+  type Settings,
+} from './server.js';
 
 const ER_PARSE_ERROR = 1064;
+const ER_CANT_INITIALIZE_UDF = 1123;
 
-const VARIABLES = ['log_replica_updates', 'log_slave_updates', 'read_only', 'gtid_slave_pos', ...FILTERS];
+const VARIABLES = [
+  'log_replica_updates',
+  'log_slave_updates',
+  ...READ_ONLY_VARIABLES,
+  'gtid_slave_pos',
+  ...FILTERS,
+];
 
 export interface Replication {
   /** The status and filters of each channel from which the server replicates. */
@@ -62,11 +77,44 @@ async function show(sql: MysqlClient, statement: string, older?: string): Promis
 
 /** Whether transactions can reach the server's binlog: from clients, from a source, or from the members of a cluster. */
 export async function receivesWrites(sql: MysqlClient, server: ServerVersion): Promise<boolean> {
+  const cluster = await readVariables(sql, ['wsrep_on', 'wsrep_provider', 'group_replication_group_name']);
+  if (galeraNodeOf(cluster, '') !== null) return isGaleraReady(sql);
   if (await readWritable(sql)) return true;
-  const cluster = await readVariables(sql, ['wsrep_on', 'group_replication_group_name']);
-  if (cluster.get('wsrep_on') === 'ON' || (cluster.get('group_replication_group_name') ?? '') !== '')
-    return true;
+  if ((cluster.get('group_replication_group_name') ?? '') !== '' && (await isGroupMember(sql))) return true;
   return (await readChannels(sql, server))?.some(isReplicating) ?? hasRunningChannel(sql);
+}
+
+/**
+ * Whether the server is online in the majority of its replication group. The members' table needs a grant, but this function does
+ * not, and fails in every other state. If it is denied after all, nothing is known against the member.
+ */
+async function isGroupMember(sql: MysqlClient): Promise<boolean> {
+  try {
+    await queryRows(sql, 'select group_replication_get_write_concurrency()');
+    return true;
+  } catch (error) {
+    if (errnoOf(error) === 0) throw error;
+    return errnoOf(error) !== ER_CANT_INITIALIZE_UDF || /privilege/i.test(messageOf(error));
+  }
+}
+
+/**
+ * The name of the setting to turn on, if this MySQL server's appliers would log transactions in another order than their source has committed them. Those that
+ * divide the work by database keep the order within each. MariaDB and a replication group always keep it.
+ *
+ * @param isOneDatabase all outbox tables are in the same database
+ */
+export async function findReordering(sql: MysqlClient, isOneDatabase: boolean): Promise<string | null> {
+  const suffixes = ['preserve_commit_order', 'parallel_workers', 'parallel_type'];
+  const variables = await readVariables(
+    sql,
+    suffixes.flatMap((suffix) => [`replica_${suffix}`, `slave_${suffix}`]),
+  );
+  // MySQL 8.0.26 renamed them.
+  const prefix = variables.has('replica_parallel_workers') ? 'replica' : 'slave';
+  const [preserves, workers, type] = suffixes.map((suffix) => variables.get(`${prefix}_${suffix}`));
+  if (preserves !== 'OFF' || Number(workers) <= 1 || (type === 'DATABASE' && isOneDatabase)) return null;
+  return `${prefix}_preserve_commit_order`;
 }
 
 export function isRunning(channel: Settings): boolean {

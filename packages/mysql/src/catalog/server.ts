@@ -32,7 +32,10 @@ const REQUIRED = {
 
 export type BinlogSetting = keyof typeof REQUIRED;
 
-/** The variables that `factsOf`, `hasBinlog` and `binlogSettings` need. */
+/** super_read_only implies read_only. An Aurora reader has only innodb_read_only set. */
+export const READ_ONLY_VARIABLES = ['read_only', 'innodb_read_only'];
+
+/** The variables that `factsOf`, `hasBinlog`, `isWritable` and `binlogSettings` need. */
 export const SERVER_VARIABLES = [
   'version',
   'server_uuid',
@@ -40,6 +43,7 @@ export const SERVER_VARIABLES = [
   'server_id',
   'gtid_mode',
   'log_bin',
+  ...READ_ONLY_VARIABLES,
   'hostname',
   'port',
   ...GALERA_VARIABLES,
@@ -70,6 +74,11 @@ export function factsOf(variables: Settings, cluster = ''): ServerFacts {
     gtids: flavour === 'mariadb' || variables.get('gtid_mode') === 'ON',
     galera,
   };
+}
+
+/** MariaDB derives its server_uid from the port and the network card, so two containers can share one. */
+export function serverName({ server, serverId }: ServerFacts): string {
+  return `${server} (server_id ${serverId})`;
 }
 
 export type ServerVersion = Pick<ServerFacts, 'flavour' | 'version'>;
@@ -128,29 +137,34 @@ export async function inspectServer(
     );
   }
   const platform = async (): Promise<Platform> => ({ ...facts, service: await readService(sql, target) });
+  // In a failover the address can lead to a reader for a while. Its settings say nothing about those of the next primary.
+  const details = { transient: !isWritable(variables) };
+  const server = `The ${details.transient ? 'read-only ' : ''}server at ${target}`;
+  const orPrimary = details.transient ? 'Connect to the primary. To read from this server instead: ' : '';
   if (!hasBinlog(variables)) {
     throw new MysqlSourceError(
       'MYSQL_BINLOG_OFF',
-      `The server at ${target} has binary logging disabled.`,
-      adviceFor(await platform()).binlog,
+      `${server} has binary logging disabled.`,
+      orPrimary + adviceFor(await platform()).binlog,
+      details,
     );
   }
   const wrong = binlogSettings(variables).find(({ name, isWrong }) => isWrong && isMandatory(name, metadata));
   if (wrong === undefined) return facts;
   throw new MysqlSourceError(
     REQUIRED[wrong.name].code,
-    `The server at ${target} has ${wrong.name} = ${String(wrong.current)}. Open sessions keep that value after a change.`,
-    changeSetting(await platform(), wrong.name, wrong.required),
+    `${server} has ${wrong.name} = ${String(wrong.current)}. Open sessions keep that value after a change.`,
+    orPrimary + changeSetting(await platform(), wrong.name, wrong.required),
+    details,
   );
 }
 
-/** super_read_only implies read_only. */
 export function isWritable(variables: Settings): boolean {
-  return variables.get('read_only') === 'OFF';
+  return READ_ONLY_VARIABLES.every((name) => (variables.get(name) ?? 'OFF') === 'OFF');
 }
 
 export async function readWritable(sql: MysqlClient): Promise<boolean> {
-  return isWritable(await readVariables(sql, ['read_only']));
+  return isWritable(await readVariables(sql, READ_ONLY_VARIABLES));
 }
 
 export interface Login {

@@ -4,6 +4,8 @@ import { StrandlineError } from '@strandline/core';
 export type MysqlErrorCode =
   | 'MYSQL_CONFIG'
   | 'MYSQL_UNREACHABLE'
+  /** New connections keep reaching different servers. */
+  | 'MYSQL_BALANCED'
   | 'MYSQL_AUTHENTICATION'
   | 'MYSQL_DATABASE_MISSING'
   | 'MYSQL_VERSION'

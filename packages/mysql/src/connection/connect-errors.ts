@@ -4,6 +4,7 @@ import {
   connectionLimitRemedy,
   errnoOf,
   isTransientError,
+  mayPass,
   messageOf,
   mysqlErrorKind,
 } from '@strandline/sql';
@@ -25,11 +26,12 @@ export function connectError(cause: unknown, target: string): MysqlSourceError {
   const kind = errnoOf(cause) === ER_DBACCESS_DENIED_ERROR ? 'login' : mysqlErrorKind(cause);
   switch (kind) {
     case 'login':
+    case 'locked-out':
       return new MysqlSourceError(
         'MYSQL_AUTHENTICATION',
         `The server at ${target} refused the login (${message}).`,
-        'Check the user name and password, and that the account may connect from this host.',
-        { cause },
+        'Check the user name and password, and that the account is unlocked and may connect from this host.',
+        { cause, transient: mayPass(kind) },
       );
     case 'database-missing':
       return new MysqlSourceError(

@@ -1,5 +1,5 @@
 import type { MysqlClient } from '@strandline/sql';
-import { logsDatabase, readBinlogStatus } from '../catalog/binlog.js';
+import { binlogOff, logsDatabase, readBinlogStatus } from '../catalog/binlog.js';
 import { excludingFilter } from '../catalog/replication-filters.js';
 import { readReplication } from '../catalog/replication.js';
 import type { ServerFacts } from '../catalog/server.js';
@@ -33,16 +33,17 @@ export async function checkCoverage(
     ...(single === null ? [] : [single]),
     ...(outboxes?.present.map(({ table }) => table) ?? []),
   ];
-  const refuse = (table: TableFacts | undefined, problem: string, remedy: string): Error =>
+  const refuse = (table: TableFacts | undefined, problem: string, remedy: string, transient = false): Error =>
     new MysqlSourceError(
       'MYSQL_NOT_LOGGED',
       `The server does not log inserts into ${table?.label ?? 'the outbox tables'}: ${problem}.${completeUpTo(position)}`,
       `${remedy} Rows inserted meanwhile stay missing from this server's binlog. ${RECOVER}`,
-      { position },
+      { position, transient },
     );
   const status = await readBinlogStatus(sql, facts);
+  if (status === null) throw await binlogOff(sql);
   for (const table of tables) {
-    if (status === null || logsDatabase(status, table.schema)) continue;
+    if (logsDatabase(status, table.schema)) continue;
     const filter =
       status.only.length > 0
         ? `binlog-do-db names ${status.only.join(', ')} only`
@@ -56,6 +57,8 @@ export async function checkCoverage(
       tables[0],
       'it is a replica with log_replica_updates = OFF',
       'Connect to the primary, or start this server with log_replica_updates (log_slave_updates) = ON.',
+      // A demoted primary is in this state until the address has moved. Should it be promoted again, its GTIDs show the gap.
+      !isWritable,
     );
   }
   const excluding = tables.flatMap((table) => {
@@ -70,7 +73,7 @@ export async function checkCoverage(
     );
   });
   return {
-    end: status?.at ?? { file: '', offset: NaN },
+    end: status.at,
     isReplica: channels.length > 0 || mayHaveMore,
     warning: warningOf(facts, [...new Set(excluding)], mayHaveMore),
   };

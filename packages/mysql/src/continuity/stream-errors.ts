@@ -1,5 +1,5 @@
 import { StrandlineError } from '@strandline/core';
-import { errnoOf, mysqlErrorKind } from '@strandline/sql';
+import { errnoOf, mayPass, mysqlErrorKind } from '@strandline/sql';
 import { GRANT_REPLICATION } from '../config/advice.js';
 import { MysqlSourceError } from '../config/errors.js';
 import { RECOVER } from '../config/remedies.js';
@@ -10,7 +10,11 @@ const FATAL_READING_BINLOG = 1236;
 
 const SAME_ID = /same server_uuid|same server.id|server_uuid\/server_id/i;
 
-/** Converts a permanent refusal of the dump into an error with a code and a remedy. */
+/** A damaged binlog file, which reads the same at every attempt. */
+const DAMAGED =
+  /truncated|bogus|corrupt|crc|checksum|max_allowed_packet|too big|magic|sanity|invalid event|decrypt/i;
+
+/** Converts a refusal of the dump into an error with a code and a remedy. */
 export function streamError(error: unknown, position: string): Error {
   if (error instanceof StrandlineError) return error;
   const message = error instanceof Error ? error.message : String(error);
@@ -26,7 +30,7 @@ export function streamError(error: unknown, position: string): Error {
       { cause: error, position },
     );
   }
-  return refused(message, position, error);
+  return refused(message, position, error, mayPass(kind));
 }
 
 function fatalReading(message: string, position: string, cause: unknown): Error {
@@ -41,15 +45,15 @@ function fatalReading(message: string, position: string, cause: unknown): Error 
     return positionAhead(message, position, cause);
   }
   if (/purged|could not find first log file|too old/i.test(message)) return purged(message, position, cause);
-  return refused(message, position, cause);
+  return refused(message, position, cause, !DAMAGED.test(message));
 }
 
-function refused(message: string, position: string, cause: unknown): Error {
+function refused(message: string, position: string, cause: unknown, transient: boolean): Error {
   return new MysqlSourceError(
     'MYSQL_STREAM',
     `The server refused to stream its binlog (${message}).`,
     "Check the server's log at this time for the cause.",
-    { cause, position },
+    { cause, position, transient },
   );
 }
 

@@ -1,7 +1,7 @@
 import { answerOf, fail, pass, warn, type Check, type Verdict } from '@strandline/core';
 import { logsDatabase } from '../catalog/binlog.js';
 import { binlogSettings, hasBinlog, isMandatory, type BinlogSetting } from '../catalog/server.js';
-import { adviceFor, asGrantor, changeSetting } from '../config/advice.js';
+import { adviceFor, asGrantor, changeSetting, reorderingHazard } from '../config/advice.js';
 import { LOG_OTHER_NODES, SHARE_GTIDS } from '../config/remedies.js';
 import type { MysqlFacts } from './facts.js';
 
@@ -49,6 +49,11 @@ export const BINLOG_CHECKS: readonly Check<MysqlFacts>[] = [
     check: 'mysql-replica-updates',
     why: 'A replica with log_replica_updates = OFF does not log what it replicates.',
     judge: replicaVerdict,
+  },
+  {
+    check: 'mysql-commit-order',
+    why: "The pipeline delivers a key's events in the order of the binlog that it reads, on a replica and after its promotion.",
+    judge: commitOrderVerdict,
   },
 ];
 
@@ -110,4 +115,17 @@ function replicaVerdict({ replication, server }: MysqlFacts): Verdict {
         'log_replica_updates OFF, and the server is a replica',
         'Connect to the primary, or start this server with log_replica_updates (log_slave_updates) = ON.',
       );
+}
+
+function commitOrderVerdict({ reordering, replication, server, service }: MysqlFacts): Verdict | null {
+  if (server.flavour === 'mariadb') return null;
+  const setting = answerOf(reordering);
+  if (setting === null) return pass('as a replica, the server keeps the order of commits');
+  const platform = { service, flavour: server.flavour };
+  const { problem, remedy } = reorderingHazard(platform, setting);
+  if (answerOf(replication).channels.length > 0) return fail(problem, remedy);
+  return warn(
+    `${setting} OFF with parallel appliers: a replica with these settings can log a key's events out of order`,
+    `On every server that may be promoted: ${changeSetting(platform, setting, 'ON')}`,
+  );
 }

@@ -1,16 +1,18 @@
 import type { Asked, DiagnosisRequest } from '@strandline/core';
 import { DiagnosticQueries, DIAGNOSTIC_TIMEOUT, type StartOutcome } from '@strandline/source-kit';
-import { errnoOf, type MysqlClient } from '@strandline/sql';
+import { errnoOf, isBalanced, type MysqlClient } from '@strandline/sql';
 import { PURGE_VARIABLES, readBinlogStatus } from '../catalog/binlog.js';
 import { isPartitioned } from '../catalog/definitions.js';
 import { readOwnGrants } from '../catalog/privileges.js';
-import { readReplicaIds, readReplication } from '../catalog/replication.js';
+import { findReordering, readReplicaIds, readReplication, receivesWrites } from '../catalog/replication.js';
 import {
   factsOf,
   readClock,
   readConnectionUser,
+  readFacts,
   readLogin,
   readVariables,
+  serverName,
   SERVER_VARIABLES,
 } from '../catalog/server.js';
 import { readRdsRetention, readService } from '../catalog/service.js';
@@ -24,7 +26,7 @@ import {
 import { countPrepared, ER_XAER_RMERR } from '../catalog/undecided-xa.js';
 import { asGrantor, keepHours } from '../config/advice.js';
 import type { MysqlConfig } from '../config/config.js';
-import type { Connector } from '../connection/connection.js';
+import { withSession, type Connector } from '../connection/connection.js';
 import { lockHolder, lockName } from '../connection/lock.js';
 import {
   columnsProblem,
@@ -43,7 +45,7 @@ export interface Diagnosis extends Pick<
   readonly connector: Connector;
 }
 
-const GLOBAL = [...SERVER_VARIABLES, 'read_only', ...PURGE_VARIABLES, 'max_binlog_total_size'];
+const GLOBAL = [...SERVER_VARIABLES, ...PURGE_VARIABLES, 'max_binlog_total_size'];
 
 const SESSION = [
   'wait_timeout',
@@ -62,7 +64,7 @@ const NO_TABLE: Refusal = {
 /** Reads the facts from the catalog. A query that fails or times out affects only the checks that need its result. */
 export async function collectFacts(
   sql: MysqlClient,
-  { config, pipeline, offset, lag }: Diagnosis,
+  { config, connector, pipeline, offset, lag }: Diagnosis,
   dryStart: () => Promise<StartOutcome>,
 ): Promise<{ facts: MysqlFacts; tables: SourceTables | null }> {
   const server = await serverState(sql, config.connection.settings.options.host ?? 'localhost');
@@ -108,6 +110,12 @@ export async function collectFacts(
     grants: await queries.ask(() => readOwnGrants(sql, server)),
     log: await queries.ask(() => readBinlogStatus(sql, server)),
     replication: await queries.ask(() => readReplication(sql, server)),
+    receivesWrites: await queries.ask(() => receivesWrites(sql, server)),
+    reordering: await queries.ask(() => findReordering(sql, config.outboxes.length === 0)),
+    address: connector.target,
+    isBalanced: await isBalanced(async () => ({
+      server: serverName(await withSession(connector, readFacts)),
+    })),
     replicas: await queries.ask(() => readReplicaIds(sql).catch(() => null)),
     prepared: await queries.ask(() => countPrepared(sql)),
     keptHours:

@@ -22,6 +22,12 @@ export interface MysqlFacts {
   /** Null if the binlog is off. */
   readonly log: Asked<BinlogFilters | null>;
   readonly replication: Asked<Omit<Replication, 'isWritable'>>;
+  readonly receivesWrites: Asked<boolean>;
+  /** See `findReordering`. */
+  readonly reordering: Asked<string | null>;
+  /** `host:port`, and whether new connections to it keep reaching different servers. */
+  readonly address: string;
+  readonly isBalanced: boolean;
   /** The server ids of registered replicas; null if this user cannot list them. */
   readonly replicas: Asked<readonly number[] | null>;
   /** The number of prepared XA transactions. */

@@ -9,7 +9,7 @@ import {
   type Verdict,
 } from '@strandline/core';
 import { CONNECTIONS_WHY, connectionsVerdict } from '@strandline/source-kit';
-import { ADVISED_CONNECTIONS } from '@strandline/sql';
+import { ADVISED_CONNECTIONS, balanceCheck } from '@strandline/sql';
 import { isSupported, isWritable, productName } from '../catalog/server.js';
 import { changeSetting } from '../config/advice.js';
 import type { MysqlFacts } from './facts.js';
@@ -28,14 +28,21 @@ export const SERVER_CHECKS: readonly Check<MysqlFacts>[] = [
   {
     check: 'mysql-primary',
     why: "On a replica, events arrive later, and the reported lag and positions are the replica's.",
-    judge: ({ server: { variables, host } }: MysqlFacts): Verdict | null =>
-      isWritable(variables)
+    judge: ({ server: { variables, host }, receivesWrites }: MysqlFacts): Verdict | null => {
+      if (!answerOf(receivesWrites))
+        return fail(
+          `${host} is read_only or has left its cluster, and does not replicate, so no event can arrive`,
+          'Connect to the primary (the writer endpoint), start replication, or let this server rejoin its group or cluster.',
+        );
+      return isWritable(variables)
         ? pass('the server accepts writes')
         : warn(
             `${host} is read_only, so it is probably a replica`,
             'Connect to the primary (the writer endpoint), unless you intend to read from a replica.',
-          ),
+          );
+    },
   },
+  balanceCheck('mysql-address'),
   {
     check: 'mysql-clock',
     why: CLOCK_WHY,

@@ -4,7 +4,7 @@ import {
   STATEMENT_TIMEOUT,
   type ConnectionTarget,
 } from '@strandline/source-kit/setup';
-import { errnoOf, isRefusedLogin, MysqlClient, MysqlEndpoint, mysqlErrorKind } from '@strandline/sql';
+import { isRefusedLogin, MysqlClient, MysqlEndpoint, mysqlErrorKind } from '@strandline/sql';
 
 type Work<T> = (sql: MysqlClient) => Promise<T>;
 
@@ -43,13 +43,10 @@ async function withClient<T>(
   }
 }
 
-/** A pipeline retries this error. At set-up, its usual cause is an account for another host. */
-const ER_HOST_NOT_PRIVILEGED = 1130;
-
 export function connectError(cause: unknown, target: string): Error {
   return connectionFailure(cause, {
     server: `The server at ${target}`,
-    isRefusedLogin: isRefusedLogin(mysqlErrorKind(cause)) || errnoOf(cause) === ER_HOST_NOT_PRIVILEGED,
+    isRefusedLogin: isRefusedLogin(mysqlErrorKind(cause)),
     loginRemedy:
       'Check the user, password and database, and that the account accepts connections from this host.',
   });

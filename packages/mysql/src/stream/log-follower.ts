@@ -1,8 +1,8 @@
-import type { Position, SourceBatch } from '@strandline/core';
-import { reconnect } from '@strandline/source-kit';
+import { StrandlineError, type Position, type SourceBatch } from '@strandline/core';
+import { Reconnector } from '@strandline/source-kit';
 import type { MysqlClient } from '@strandline/sql';
 import type { ServerFacts } from '../catalog/server.js';
-import { isTransient } from '../connection/connect-errors.js';
+import { connectError, isTransient } from '../connection/connect-errors.js';
 import { connectLog, type ConnectedLog } from './connect-log.js';
 import { ContinuityWatch } from '../continuity/continuity-watch.js';
 import { streamError } from '../continuity/stream-errors.js';
@@ -33,6 +33,7 @@ interface FollowRequest {
 
 /** Reads the events of the log from a position on, and reconnects after transient failures. */
 export class LogFollower {
+  readonly reconnector: Reconnector;
   readonly #request: FollowRequest;
   readonly #pending: MysqlPending;
   readonly #closing = new AbortController();
@@ -48,8 +49,6 @@ export class LogFollower {
   #resume: LogPosition | null;
   /** Why the current connection is to be replaced. */
   #interruption: Error | null = null;
-  #reconnecting = false;
-  #reconnects = 0;
 
   constructor(request: FollowRequest) {
     this.#request = request;
@@ -58,6 +57,13 @@ export class LogFollower {
     this.#resume = request.after;
     this.#live = request.connected?.log ?? null;
     this.#connected = request.connected;
+    this.reconnector = new Reconnector({
+      delays: request.live.config.reconnect,
+      closing: this.#closing.signal,
+      log: request.live.log,
+      warning: 'lost the binlog connection; reconnecting',
+      explain: (error) => this.#afterFailure(error),
+    });
   }
 
   /** Yields batches until `close` is called. */
@@ -68,7 +74,10 @@ export class LogFollower {
           yield* this.#readLog();
         } catch (error) {
           if (this.#isClosed()) return;
-          await this.#recover(error);
+          await this.reconnector.run(error, async () => {
+            await this.#request.confirm?.();
+            return this.#connect();
+          });
         }
       }
     } finally {
@@ -79,14 +88,6 @@ export class LogFollower {
 
   get paused(): boolean {
     return this.#live?.paused === true;
-  }
-
-  get reconnecting(): boolean {
-    return this.#reconnecting;
-  }
-
-  get reconnects(): number {
-    return this.#reconnects;
   }
 
   /** The server of the latest connection, and a session with it while one is open. */
@@ -147,6 +148,7 @@ export class LogFollower {
           check();
         }
         this.#resume = end ?? this.#resume;
+        if (batch.events.length > 0) this.reconnector.delivered();
         yield batch;
         continue;
       }
@@ -192,43 +194,31 @@ export class LogFollower {
     return this.#connected;
   }
 
+  /** Drops the connection, and explains its failure. */
+  async #afterFailure(error: unknown): Promise<unknown> {
+    const { live, check, explain } = this.#request;
+    this.#disconnect();
+    // The buffered events were not handed over, so the next dump reads them again.
+    this.#pending.clear();
+    this.#catchingUp = true;
+    check();
+    const position = formatPosition(this.#position);
+    if (!(error instanceof StrandlineError) && (isTransient(error) || this.#mayAdapt(error, position)))
+      return connectError(error, live.connector.target);
+    const refusal = streamError(error, position);
+    return isTransient(refusal) ? refusal : explain(refusal);
+  }
+
   /**
    * The server ends a dump when gtid_mode changes or its log is reset. One more attempt per position lets the continuity
    * check adapt to the change or name it.
    */
-  #mayRetry(error: unknown): boolean {
-    if (isTransient(error)) return true;
-    const position = formatPosition(this.#position);
-    if (error instanceof MysqlSourceError || position === this.#refusedAt) return false;
-    this.#refusedAt = position;
+  #mayAdapt(error: unknown, position: Position): boolean {
     const refusal = streamError(error, position);
-    return refusal instanceof MysqlSourceError && ['MYSQL_GTID_MODE', 'MYSQL_STREAM'].includes(refusal.code);
-  }
-
-  async #recover(failure: unknown): Promise<void> {
-    const { live, check, confirm, explain } = this.#request;
-    this.#reconnecting = true;
-    const connected = await reconnect(failure, {
-      delays: live.config.reconnect,
-      closing: this.#closing.signal,
-      log: live.log,
-      warning: 'lost the binlog connection; reconnecting',
-      onFailure: async (error) => {
-        this.#disconnect();
-        // The buffered events were not handed over, so the next dump reads them again.
-        this.#pending.clear();
-        this.#catchingUp = true;
-        check();
-        if (!this.#mayRetry(error)) throw await explain(streamError(error, formatPosition(this.#position)));
-      },
-      connect: async () => {
-        await confirm?.();
-        return this.#connect();
-      },
-    });
-    if (connected === null) return;
-    this.#reconnecting = false;
-    this.#reconnects += 1;
+    if (!(refusal instanceof MysqlSourceError) || refusal.transient || position === this.#refusedAt)
+      return false;
+    this.#refusedAt = position;
+    return ['MYSQL_GTID_MODE', 'MYSQL_STREAM'].includes(refusal.code);
   }
 
   #isClosed(): boolean {

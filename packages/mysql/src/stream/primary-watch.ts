@@ -1,7 +1,10 @@
+import type { Hazard, SourceStatus } from '@strandline/core';
 import { unlessAborted } from '@strandline/core/timing';
-import { watchAddress, type MysqlClient, type ReachedServer } from '@strandline/sql';
-import { receivesWrites } from '../catalog/replication.js';
-import { readFacts, readWritable, type ServerFacts } from '../catalog/server.js';
+import { balancedAddress, watchAddress, type MysqlClient, type ReachedServer } from '@strandline/sql';
+import { findReordering, readChannels, receivesWrites } from '../catalog/replication.js';
+import { readFacts, readWritable, serverName, type ServerFacts } from '../catalog/server.js';
+import { readService } from '../catalog/service.js';
+import { reorderingHazard } from '../config/advice.js';
 import type { MysqlConfig } from '../config/config.js';
 import { createConnector } from '../connection/connection.js';
 
@@ -16,34 +19,61 @@ interface PrimaryWatchOptions {
 export class PrimaryWatch {
   readonly #options: PrimaryWatchOptions;
   readonly #closing = new AbortController();
+  /** The server that is being read accepts no writes and replicates none. */
   #isReadOnly = false;
+  #isBalanced = false;
+  #reordering: Hazard | undefined;
 
   constructor(options: PrimaryWatchOptions) {
     this.#options = options;
     void watchAddress({
       probe: () => this.#probe(),
-      isInUse: (server) => server === nameOf(options.current().facts),
+      isInUse: (server) => server === serverName(options.current().facts),
       onMoved: (server) => {
         options.onMoved(`${options.config.connection.address} now leads to the server ${server}.`);
       },
+      onChecked: (isBalanced) => {
+        this.#isBalanced = isBalanced;
+      },
       signal: this.#closing.signal,
     });
+    void this.#inspect();
   }
 
-  /** The server that is being read accepts no writes and replicates none. */
-  get isReadOnly(): boolean {
-    return this.#isReadOnly;
+  get conditions(): Pick<SourceStatus, 'readOnly' | 'hazard'> {
+    const hazard = this.#isBalanced
+      ? balancedAddress(this.#options.config.connection.address)
+      : this.#reordering;
+    return { ...(this.#isReadOnly && { readOnly: true }), ...(hazard && { hazard }) };
   }
 
   close(): void {
     this.#closing.abort();
   }
 
-  async #probe(): Promise<ReachedServer> {
+  /** Looks at the server that is being read. After a failure, the last findings stand. */
+  async #inspect(): Promise<void> {
     const { config, current } = this.#options;
+    const { facts, sql } = current();
+    if (sql === null) return;
+    try {
+      this.#isReadOnly = !(await receivesWrites(sql, facts));
+      const setting = await findReordering(sql, config.outboxes.length === 0);
+      if (setting === null || (await readChannels(sql, facts))?.length === 0) this.#reordering = undefined;
+      else
+        this.#reordering ??= reorderingHazard(
+          { ...facts, service: await readService(sql, config.connection.address) },
+          setting,
+        );
+    } catch {
+      // The session's owner notices a lost connection.
+    }
+  }
+
+  async #probe(): Promise<ReachedServer> {
+    const { config } = this.#options;
     const { signal } = this.#closing;
-    const { facts, sql: open } = current();
-    if (open !== null) this.#isReadOnly = !(await receivesWrites(open, facts).catch(() => !this.#isReadOnly));
+    await this.#inspect();
     const sql = await createConnector(config.connection, config, signal).connect();
     try {
       return await unlessAborted(this.#describe(sql), signal);
@@ -56,11 +86,6 @@ export class PrimaryWatch {
   async #describe(sql: MysqlClient): Promise<ReachedServer> {
     const facts = await readFacts(sql);
     const isPrimary = await (this.#isReadOnly ? receivesWrites(sql, facts) : readWritable(sql));
-    return { server: nameOf(facts), isPrimary };
+    return { server: serverName(facts), isPrimary };
   }
-}
-
-/** MariaDB derives its server_uid from the port and the network card, so two containers can share one. */
-function nameOf({ server, serverId }: ServerFacts): string {
-  return `${server} (server_id ${serverId})`;
 }

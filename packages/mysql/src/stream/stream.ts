@@ -124,8 +124,8 @@ export class MysqlStream implements SourceStream {
     return {
       state: this.#state(),
       lagBytes: null,
-      reconnects: this.#log.reconnects,
-      ...(this.#primary.isReadOnly && { readOnly: true }),
+      ...this.#log.reconnector.status,
+      ...this.#primary.conditions,
     };
   }
 
@@ -149,6 +149,7 @@ export class MysqlStream implements SourceStream {
     } catch (error) {
       if (this.#closed) return;
       this.lost.throwIfAborted();
+      // The pipeline opens the source again if the error is transient.
       if (!isTransient(error)) throw streamError(error, this.offset.watermark);
       // A lost connection or DDL has ended this snapshot. The next session continues from the offset in a new one.
       throw new OwnershipLostError(
@@ -161,7 +162,7 @@ export class MysqlStream implements SourceStream {
 
   #state(): SourceStatus['state'] {
     if (this.#closed) return 'closed';
-    if (this.#log.reconnecting) return 'reconnecting';
+    if (this.#log.reconnector.isActive) return 'reconnecting';
     if (this.#inSnapshot) return 'snapshot';
     return this.#log.paused ? 'paused' : 'streaming';
   }

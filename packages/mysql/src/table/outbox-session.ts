@@ -26,6 +26,7 @@ import {
 import {
   backquoteName,
   backquoteTable,
+  mayPass,
   mysqlErrorKind,
   mysqlLiteral,
   quoteName,
@@ -270,7 +271,7 @@ function candidateOf({ name, type }: ColumnType, counter: string | undefined): O
   return { name, kind: /^(timestamp|datetime)/.test(type) ? 'time' : 'other' };
 }
 
-/** Explains why the server refused a query of the table, for a reason that no retry changes. */
+/** Explains why the server refused a query of the table. */
 export function queryError(cause: Error, table: string): MysqlSourceError {
   if (mysqlErrorKind(cause) === 'privilege') {
     return new MysqlSourceError(
@@ -284,6 +285,6 @@ export function queryError(cause: Error, table: string): MysqlSourceError {
     'MYSQL_QUERY',
     `The server refused a query of the table ${table} (${cause.message}).`,
     'Check the column names and conditions in outbox: { … }.',
-    { cause },
+    { cause, transient: mayPass(mysqlErrorKind(cause)) },
   );
 }

@@ -24,6 +24,7 @@ import { GapHandling } from './gap-handling.js';
 import type { GapPolicy } from '../recovery/repair/gap-policy.js';
 import type { Lifecycle } from './lifecycle.js';
 import { claimStore, type Ownership } from './ownership.js';
+import { Restarts } from './restarts.js';
 import type { Runner, RunnerOptions } from './runner.js';
 
 /** Milliseconds. */
@@ -44,6 +45,7 @@ export class LogRunner implements Runner {
   readonly #options: LogRunnerOptions;
   readonly #counters = new Counters();
   readonly #observer = new Observer();
+  readonly #restarts = new Restarts();
   readonly #controls: ControlMemory;
   readonly #gaps: GapHandling;
   /** Only with `startFrom`. */
@@ -71,7 +73,10 @@ export class LogRunner implements Runner {
     try {
       while (!lifecycle.signal.aborted) {
         const ownership = await this.#acquireWithRetries();
+        this.#restarts.began();
         if (ownership !== null) await this.#runSession(ownership);
+        const delay = this.#restarts.ended();
+        if (delay > 0) await pause(delay, lifecycle.signal);
       }
     } catch (error) {
       await this.#gaps.explain(error, this.#session);
@@ -115,7 +120,13 @@ export class LogRunner implements Runner {
   details(): InstanceDetails {
     const [session = null] = this.sessions();
     const details = this.#observer.snapshot(session, this.#options.lifecycle.failure, this.#pruning?.status);
-    return { ...details, ...this.#gaps.status(), ...this.#startStatus() };
+    const restarts = this.#restarts.count;
+    return {
+      ...details,
+      ...(restarts !== undefined && { restarts }),
+      ...this.#gaps.status(),
+      ...this.#startStatus(),
+    };
   }
 
   totals(): Totals {
@@ -136,7 +147,7 @@ export class LogRunner implements Runner {
       } catch (error) {
         if (lifecycle.signal.aborted) return null;
         const hasWorked = lifecycle.hasWorked || parent?.hasWorked === true;
-        if (!(hasWorked && error instanceof StrandlineError && error.transient)) throw error;
+        if (!(hasWorked && isTransient(error))) throw error;
         this.#notOpened = String(error.code);
         const delay = Math.min(MAX_REOPEN_DELAY, 100 * 2 ** attempt);
         log.warn({ err: errorFields(error), delay }, 'cannot open the pipeline; retrying');
@@ -246,7 +257,7 @@ export class LogRunner implements Runner {
       await session.run();
     } catch (error) {
       if (error instanceof OwnershipLostError) how = 'taken';
-      else if (!(await this.#gaps.reopensAfter(error, session))) throw error;
+      else if (!isTransient(error) && !(await this.#gaps.reopensAfter(error, session))) throw error;
       log.warn({ err: errorFields(error) }, 'lost ownership of the pipeline');
     } finally {
       lifecycle.signal.removeEventListener('abort', this.#stopSession);
@@ -275,4 +286,8 @@ export class LogRunner implements Runner {
     this.#notOpened = null;
     this.#options.lifecycle.working(state);
   }
+}
+
+function isTransient(error: unknown): error is StrandlineError {
+  return error instanceof StrandlineError && error.transient;
 }

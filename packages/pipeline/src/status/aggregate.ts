@@ -87,6 +87,7 @@ export function mergeDetails(all: readonly InstanceDetails[]): InstanceDetails {
     parkedKeys: all.flatMap(({ parkedKeys }) => parkedKeys).slice(0, LISTED_KEYS),
     fullKeys: all.flatMap(({ fullKeys }) => fullKeys).slice(0, LISTED_KEYS),
     ...(all.some(({ sqlStoreUnwritable }) => sqlStoreUnwritable) && { sqlStoreUnwritable: true }),
+    ...(all.some(({ inboxUnavailable }) => inboxUnavailable) && { inboxUnavailable: true }),
     partial: all.some(({ partial }) => partial),
     ...NO_REPAIRS,
     prune: null,

@@ -75,14 +75,20 @@ const detailsSchema = z.object({
       lagEvents: number.nullable().default(null),
       reconnects: number,
       readOnly: z.literal(true).optional(),
-      /** See `SourceStatus.withheld`. */
+      /** See `SourceStatus`. */
       withheld: text.optional(),
+      failure: text.optional(),
+      hazard: z.object({ problem: text, remedy: text }).optional(),
     })
     .nullable(),
   offsetsAvailable: z.boolean(),
   lettersAvailable: z.boolean(),
   /** The process cannot write its reports to the SQL store. */
   sqlStoreUnwritable: z.literal(true).optional(),
+  /** An inbox defers its events, because it cannot use its database. */
+  inboxUnavailable: z.literal(true).optional(),
+  /** See `Restarts.count`. */
+  restarts: number.optional(),
   /** Events run one at a time, to find the one whose handler ends the process. */
   suspecting: z.boolean(),
   /** Events that are settled but not saved yet. */

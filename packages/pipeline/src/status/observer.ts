@@ -77,7 +77,16 @@ export class Observer {
     const { executor, committer, deadLetters } = session;
     const { settledBefore } = session.admission;
     const now = performance.now();
-    const { state, lagBytes, lagEvents = null, reconnects, readOnly, withheld } = session.stream.status();
+    const {
+      state,
+      lagBytes,
+      lagEvents = null,
+      reconnects,
+      readOnly,
+      withheld,
+      failure,
+      hazard,
+    } = session.stream.status();
     const { fullKeys, releasing, overflowing, heldReleased, lettersAvailable, suspecting } =
       deadLetters?.status() ?? NO_DEAD_LETTERS;
     const hung = session.counters.hung.list();
@@ -100,7 +109,10 @@ export class Observer {
         reconnects,
         ...(readOnly && { readOnly }),
         ...(withheld !== undefined && { withheld }),
+        ...(failure !== undefined && { failure }),
+        ...(hazard && { hazard }),
       },
+      ...(session.dispatcher.gate.awaitsInbox && { inboxUnavailable: true }),
       offsetsAvailable: committer.available,
       lettersAvailable,
       suspecting,

@@ -40,6 +40,11 @@ export const PROBLEMS = {
   PARTITIONS_UNOWNED: ['critical', 'If this outlasts a rebalance, check the logs of the processes'],
   QUERY_FAILED: ['warning', 'Run strandline doctor'],
   REPORT_UNREADABLE: ['warning', 'Run the command from the same release as the owner'],
+  SOURCE_UNSAFE: ['warning', 'Run strandline doctor'],
+  INBOX_UNAVAILABLE: [
+    'warning',
+    'See the reason in the log; delivery resumes when its pool reaches a writable primary',
+  ],
   PAUSED: ['warning', 'To resume it, run strandline resume'],
   REPLAY_HOLD: ['warning', 'If it has stopped, resume it, or find its hold with strandline keys list'],
   CATCHING_UP: ['warning', 'Do not read its projection yet. Parked keys must be retried or skipped first'],

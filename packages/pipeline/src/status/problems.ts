@@ -117,14 +117,27 @@ function* readinessProblems(details: InstanceDetails, facts: ProblemFacts): Gene
     return;
   }
   if (notOpened !== null) yield problem('REOPENING', `the pipeline failed to open (${notOpened}); retrying`);
+  else if (details.restarts !== undefined)
+    yield problem(
+      'REOPENING',
+      `the pipeline has started over ${String(details.restarts)} times in quick succession`,
+      {
+        action:
+          'Read its log, and check that no address of the source, the SQL store or an inbox is balanced over several servers',
+      },
+    );
   else if (state === 'running' && !owned)
     yield problem('REOPENING', 'the process lost ownership of the pipeline; reopening');
   if (source?.state === 'reconnecting')
-    yield problem('SOURCE_UNREACHABLE', 'the source is unreachable; reconnecting');
+    yield problem('SOURCE_UNREACHABLE', `${whyReconnecting(source.failure)}; reconnecting`);
   else if (source?.readOnly === true)
     yield problem('SOURCE_READ_ONLY', 'the source is read-only and does not replicate: no event can arrive');
   else if (source?.withheld !== undefined)
     yield problem('SOURCE_WITHHOLDING', `the database withholds all events: ${source.withheld}`);
+  if (source?.hazard !== undefined)
+    yield problem('SOURCE_UNSAFE', source.hazard.problem, { action: source.hazard.remedy });
+  if (details.inboxUnavailable === true && details.unsettled + details.releasing + details.overflowing > 0)
+    yield problem('INBOX_UNAVAILABLE', 'an inbox cannot write to its database: its events wait');
   const action = 'Make the SQL store writable: the offset is saved only after its checkpoint';
   if (!details.offsetsAvailable)
     yield problem(
@@ -133,6 +146,14 @@ function* readinessProblems(details: InstanceDetails, facts: ProblemFacts): Gene
       details.sqlStoreUnwritable ? { action } : {},
     );
   else if (!offsetsReached) yield problem('OFFSETS_UNREACHABLE', 'the offset store is unreachable');
+}
+
+/** A server that answers is not called unreachable. */
+function whyReconnecting(code: string | undefined): string {
+  if (code === undefined || code.endsWith('_UNREACHABLE')) return 'the source is unreachable';
+  return code.endsWith('_AUTHENTICATION')
+    ? `the source refuses the login (${code})`
+    : `the source cannot be read (${code})`;
 }
 
 /** @param areKeysBlocked some keys cannot be delivered, which explains a backlog behind them */

@@ -2,6 +2,7 @@ import type { QualifiedTable } from '@strandline/source-kit';
 import { quoteName, quoteTable } from '@strandline/sql';
 import type pg from 'pg';
 import { PostgresSourceError } from '../config/errors.js';
+import { setForSession } from '../connection/session-settings.js';
 import { asOwner, type Owner } from './owners.js';
 import { selectRow } from './query.js';
 
@@ -47,13 +48,14 @@ export async function refuseHiddenRows(
   tables: readonly { readonly oid: number; readonly sqlName: string }[],
   scope: 'session' | 'transaction',
 ): Promise<void> {
-  const isLocal = scope === 'transaction';
   const { rows } = await sql.query<{ setting: string }>(
-    `select set_config('row_security', (count(*) > 0 and not bool_or(${hidesRows()}))::text, $2) as setting
+    `select set_config('row_security', (count(*) > 0 and not bool_or(${hidesRows()}))::text, true) as setting
      from pg_class c, pg_roles g where c.oid = any ($1::oid[]) and g.rolname = current_user and ${APPLIES}`,
-    [tables.map(({ oid }) => oid), isLocal],
+    [tables.map(({ oid }) => oid)],
   );
-  if (!isLocal || rows[0]?.setting !== 'on') return;
+  const isOn = rows[0]?.setting === 'on';
+  if (scope === 'session') return setForSession(sql, { row_security: String(isOn) });
+  if (!isOn) return;
   // That query saw the catalog as of the transaction's snapshot. The planner sees a later change of policy too, as a filter.
   for (const { sqlName } of tables) {
     const plan = await sql.query<{ 'QUERY PLAN': string }>(`explain (costs off) select from ${sqlName}`);

@@ -1,7 +1,6 @@
 import type pg from 'pg';
 import { PostgresSourceError } from '../config/errors.js';
 import { selectRow, selectRows } from './query.js';
-import { readServer } from './server.js';
 
 /** The session's settings by name, each in its base unit. A setting that this version lacks is left out. */
 export async function readSettings(
@@ -26,23 +25,35 @@ export async function isWalLevelPending(sql: pg.Client): Promise<boolean> {
 }
 
 /** Whether one of the entries of synchronous_standby_names (`a, b`, `FIRST 1 (a, b)`, `ANY 1 (a, b)`) is `*`. */
-export function hasWildcard(names: string): boolean {
+function hasWildcard(names: string): boolean {
   const list = /\((.*)\)/.exec(names)?.[1] ?? names;
   return list.split(',').some((name) => /^\s*"?\*"?\s*$/.test(name));
 }
 
 /**
- * With synchronous_standby_names = '*' the server would count this reader as a synchronous standby. Every commit would
- * then wait until its own events are handled, while visibility: 'committed' holds those events until the commit.
+ * Why commits wait, if synchronous_standby_names has '*' and only Strandline reads the WAL. Patroni's strict mode leaves
+ * the server so while it has no replica. Strandline never acknowledges a commit: see `SlotConfirmation`.
  */
-export async function refuseSynchronous(sql: pg.Client): Promise<void> {
-  // pg_stat_replication is no help here: its sync_state is not final for a new reader, and needs pg_read_all_stats.
-  const { synchronousStandbyNames: names } = await readServer(sql);
-  if (!hasWildcard(names)) return;
+export async function findMissingStandby(sql: pg.Client): Promise<string | undefined> {
+  // sync_state would need pg_read_all_stats, but every role sees the names.
+  const { names, hasOthers } = await selectRow<{ names: string; hasOthers: boolean }>(
+    sql,
+    `select current_setting('synchronous_standby_names') as names,
+       exists (select from pg_stat_replication where application_name not like 'strandline/%') as "hasOthers"`,
+  );
+  if (!hasWildcard(names) || hasOthers) return undefined;
+  return `commits wait for a synchronous standby, and none is connected (synchronous_standby_names = ${names})`;
+}
+
+/** A start writes to the database, and would hang. */
+export async function refuseMissingStandby(sql: pg.Client): Promise<void> {
+  const problem = await findMissingStandby(sql);
+  if (problem === undefined) return;
   throw new PostgresSourceError(
     'PG_SYNC_STANDBY',
-    `The server counts this reader as a synchronous standby (synchronous_standby_names = ${names}): commits would wait for their own events to be handled.`,
-    "List the real standbys in synchronous_standby_names, instead of '*'.",
+    `The server accepts no writes: ${problem}. Strandline does not count as one.`,
+    'Start a standby, or clear synchronous_standby_names.',
+    { transient: true },
   );
 }
 

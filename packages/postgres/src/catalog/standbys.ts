@@ -35,6 +35,18 @@ export async function readStandbyFlush(sql: pg.Client, slot: string): Promise<St
   return committed === null || flushed === null ? null : { committed, flushed };
 }
 
+/** The next transaction id, and the oldest that is still running. Both are 0 unless commits wait for a synchronous standby. */
+export async function readWriters(
+  sql: pg.Client,
+): Promise<{ readonly next: bigint; readonly oldest: bigint }> {
+  // A snapshot's xmax follows the last id that has ended, so later ones may be running. age() counts them, and assigns no id.
+  const { rows } = await sql.query<{ next: string; oldest: string }>(
+    `select pg_snapshot_xmax(s)::text::bigint + age(pg_snapshot_xmax(s)::xid) as next, pg_snapshot_xmin(s)::text as oldest
+     from pg_current_snapshot() s where current_setting('synchronous_standby_names') <> ''`,
+  );
+  return { next: BigInt(rows[0]?.next ?? 0), oldest: BigInt(rows[0]?.oldest ?? 0) };
+}
+
 /** An entry of synchronized_standby_slots. */
 export interface ListedSlot {
   readonly name: string;
@@ -67,8 +79,6 @@ export function withheldBy(listed: readonly ListedSlot[]): string | undefined {
 export interface StandbysState {
   /** Physical slots, and physical WAL senders without a slot. */
   readonly count: number;
-  /** The permanent physical slots that a standby is reading. */
-  readonly activeSlots: readonly string[];
   readonly listed: readonly ListedSlot[];
 }
 
@@ -83,9 +93,6 @@ export async function readStandbys(sql: pg.Client): Promise<StandbysState> {
   );
   return {
     count: physical.length + slotless.count,
-    activeSlots: physical
-      .filter(({ reader, temporary }) => reader !== null && !temporary)
-      .map(({ name }) => name),
     listed: await readListedSlots(sql),
   };
 }

@@ -24,6 +24,8 @@ export interface WalFacts {
   readonly serverLimit: number | null;
   /** Bytes that can be written before the server may invalidate the slot; null without a limit. */
   readonly safe: number | null;
+  /** The slot's WAL sender is at work, instead of waiting for WAL or for its reader. A role sees that of its own sessions. */
+  readonly isSenderBusy: boolean;
 }
 
 /** One round trip, because the stream polls it. */
@@ -31,7 +33,10 @@ export async function walFacts(sql: pg.Client, slot: string): Promise<WalFacts> 
   const row = await selectRow<Omit<WalFacts, 'walEnd'> & { walEnd: string }>(
     sql,
     `select pg_current_wal_lsn() as "walEnd", ${SLOT_WAL_LIMIT} as "serverLimit",
-       (select safe_wal_size from pg_replication_slots where slot_name = $1) as safe`,
+       (select safe_wal_size from pg_replication_slots where slot_name = $1) as safe,
+       exists (select from pg_replication_slots, pg_stat_get_activity(active_pid) a
+         where slot_name = $1 and a.pid = active_pid and a.state is not null
+           and coalesce(a.wait_event_type, '') not in ('Client', 'Activity')) as "isSenderBusy"`,
     [slot],
   );
   return { ...row, walEnd: parseLsn(row.walEnd) ?? 0n };

@@ -1,8 +1,10 @@
+import { StrandlineError } from '@strandline/core';
 import {
   codeOf,
   ConnectionError,
   connectionLimitRemedy,
   isTransientError,
+  mayPass,
   messageOf,
   postgresErrorKind,
 } from '@strandline/sql';
@@ -29,16 +31,18 @@ export function connectError(cause: unknown, target: string, grant?: string): Po
       'PG_POOLER',
       `A connection pooler answers at ${target} (${message}).`,
       `Logical replication needs a direct connection. ${directAddress(serviceOfHost(target))}`,
-      details,
+      // A pooler that passes replication on says this while its server is away.
+      { cause, transient: message.includes('cannot connect') },
     );
   }
   switch (kind) {
     case 'login':
+    case 'locked-out':
       return new PostgresSourceError(
         'PG_AUTHENTICATION',
         `Postgres at ${target} refused the login (${message}).`,
         'Check the user name and password, and that pg_hba.conf allows this user to connect to the database from this host.',
-        details,
+        { cause, transient: mayPass(kind) },
       );
     case 'database-missing':
       return new PostgresSourceError(
@@ -80,4 +84,9 @@ function isPoolerRefusal(code: string, message: string): boolean {
 
 export function isTransient(error: unknown): boolean {
   return isTransientError(error, postgresErrorKind);
+}
+
+/** Whether a stream that has failed in this way connects again. */
+export function isWaitedOut(error: unknown): boolean {
+  return error instanceof StrandlineError ? error.transient : mayPass(postgresErrorKind(error));
 }

@@ -3,35 +3,32 @@ import { invariant } from '@strandline/core';
 import { endClient, type PostgresEndpoint, type SessionSettings } from '@strandline/sql';
 import pg from 'pg';
 import { connectError } from './connect-errors.js';
+import { connectToApplication } from './session-settings.js';
 
 /**
  * The SQL and replication connections must print values identically, whatever the server, database or role has set, so
  * that a row has the same key in the snapshot and in the stream.
  */
-const LOSSLESS_SETTINGS = [
-  '-c datestyle=ISO,YMD',
-  '-c intervalstyle=postgres',
-  '-c timezone=UTC',
-  '-c extra_float_digits=1',
-  '-c bytea_output=hex',
-  '-c lc_monetary=C',
-  '-c xmlbinary=base64',
-].join(' ');
+const LOSSLESS_SETTINGS = {
+  datestyle: 'ISO,YMD',
+  intervalstyle: 'postgres',
+  timezone: 'UTC',
+  extra_float_digits: '1',
+  bytea_output: 'hex',
+  lc_monetary: 'C',
+  xmlbinary: 'base64',
+};
 
 /** Limits that a role or database may have set would end the snapshot, or the session that exports it. */
-const NO_LIMITS = [
-  '-c statement_timeout=0',
+const NO_LIMITS = {
+  statement_timeout: '0',
   // Slot creation waits for the transactions that are open, in whatever database.
-  '-c lock_timeout=0',
-  '-c idle_in_transaction_session_timeout=0',
-].join(' ');
+  lock_timeout: '0',
+  idle_in_transaction_session_timeout: '0',
+};
 
-/**
- * Turns off the timeouts added in versions 14 and 17, which older servers refuse as startup options. They would end the
- * start snapshot, the session that exports it, and the sending of a large transaction to a slow handler.
- */
-export const NO_TRANSACTION_LIMIT =
-  "select set_config(name, '0', false) from pg_settings where name in ('transaction_timeout', 'idle_session_timeout')";
+const STARTUP = { ...LOSSLESS_SETTINGS, ...NO_LIMITS };
+const STARTUP_OPTIONS = Object.entries(STARTUP).map(([name, value]) => `-c ${name}=${value}`);
 
 /** The longest application_name that the server keeps (NAMEDATALEN - 1). */
 const NAME_LIMIT = 63;
@@ -76,7 +73,7 @@ export function createConnector(
   const applicationName = (applicationNamePrefix(options.pipeline) + options.instance).slice(0, NAME_LIMIT);
   const clientConfig: SessionSettings = {
     application_name: applicationName,
-    options: [endpoint.options.options, LOSSLESS_SETTINGS, NO_LIMITS].filter(Boolean).join(' '),
+    options: [endpoint.options.options, ...STARTUP_OPTIONS].filter(Boolean).join(' '),
     connectionTimeoutMillis: options.connectTimeout,
     keepAlive: true,
     keepAliveInitialDelayMillis: 10_000,
@@ -87,7 +84,7 @@ export function createConnector(
 
   const open = async (session: SessionSettings): Promise<pg.Client> => {
     try {
-      const { client, config } = await endpoint.connectToApplication(session, NO_TRANSACTION_LIMIT);
+      const { client, config } = await connectToApplication(endpoint, session, STARTUP);
       resolved = config;
       return client;
     } catch (cause) {

@@ -10,7 +10,8 @@ import { codeOf, postgresLiteral, quoteName } from '@strandline/sql';
 import type pg from 'pg';
 import { temporarySlotName } from '../catalog/create-slot.js';
 import type { ConnectedServer } from '../catalog/server.js';
-import { findSlot, slotCannotDecode, type SlotFacts } from '../catalog/slot.js';
+import { findSlot, isLost, readSlot, slotCannotDecode, type SlotFacts } from '../catalog/slot.js';
+import { walFacts } from '../catalog/wal.js';
 import { PostgresSourceError } from '../config/errors.js';
 import { formatLsn, parseLsn, type Lsn } from '../position/lsn.js';
 import type { SessionRequest } from './session-request.js';
@@ -22,6 +23,7 @@ const PEEK_GROWTH = 16n;
 const NO_FREE_SLOT = '53400';
 const LOCK_TIMEOUT = '55P03';
 const UNDEFINED_OBJECT = '42704';
+const UNDEFINED_FILE = '58P01';
 
 interface Notice {
   readonly routine: string | undefined;
@@ -40,7 +42,7 @@ export async function findReadableSlot(
   const slot = await findSlot(sql, request.slot);
   // Postgres completes its own synchronization of a slot only once the standby can decode it.
   if (slot === null || slot.synced || slot.restart >= server.promotedAt) return slot;
-  const begins = await findBeginning({ sql, server }, slot, request.publication);
+  const begins = await findBeginning({ sql, server }, slot, request);
   if (begins === null) throw slotCannotDecode(slot.name);
   return begins > slot.confirmed ? { ...slot, confirmed: begins, omitsCommits: true } : slot;
 }
@@ -57,11 +59,25 @@ export function findUsableSlot(
   });
 }
 
+/**
+ * Whether the slot can never be read again. The catalog shows an invalidated slot. It does not show one whose WAL is missing,
+ * as that of a copy can be, so the slot is also decoded up to its first change.
+ */
+export async function hasLostItsLog(sql: pg.Client, request: SessionRequest): Promise<boolean> {
+  const slot = await readSlot(sql, request.slot);
+  if (slot === null || isLost(slot)) return slot !== null;
+  const { walEnd } = await walFacts(sql, slot.name);
+  return peek(sql, slot, request.publication, walEnd).then(
+    () => false,
+    (error: unknown) => codeOf(error) === UNDEFINED_FILE,
+  );
+}
+
 /** The slot's consistent point. Null if it lies in the future, or if transactions after it would be incomplete. */
 async function findBeginning(
   { sql, server }: ConnectedServer,
   slot: SlotFacts,
-  publication: string,
+  request: SessionRequest,
 ): Promise<Lsn | null> {
   const notices: Notice[] = [];
   const collect = (notice: Notice): void => {
@@ -70,12 +86,13 @@ async function findBeginning(
   sql.on('notice', collect);
   try {
     for (let bytes = FIRST_PEEK; !notices.some(isConsistent); bytes *= PEEK_GROWTH) {
-      const hasPeeked = await peek(sql, slot, publication, slot.restart + bytes);
+      const hasPeeked = await peek(sql, slot, request.publication, slot.restart + bytes);
       // Every peek reports its start, so a server or proxy without any message withholds them. That is no sign of a copy.
       if (!hasPeeked || notices.length === 0) return slot.confirmed;
       if (slot.restart + bytes > server.walEnd) break;
     }
   } catch (error) {
+    if (codeOf(error) === UNDEFINED_FILE && (await hasLostItsLog(sql, request))) return null;
     // The server waits for a transaction that is still open. It looks for the publication only once it is consistent.
     if (!notices.some(isStep) || ![LOCK_TIMEOUT, UNDEFINED_OBJECT].includes(codeOf(error))) throw error;
   } finally {

@@ -33,9 +33,12 @@ export async function withSlotCopies<T>(
   };
   try {
     return await abortable(sql, signal, async () => {
+      // A temporary slot belongs to a server connection, which a pooler could otherwise change between two statements.
+      await sql.query('begin isolation level read committed');
       const result = await work(sql, copy);
       // The server drops them only some time after the session ends, and the caller may need a free slot at once.
       for (const name of copies) await sql.query('select pg_drop_replication_slot($1)', [name]);
+      await sql.query('commit');
       return result;
     });
   } finally {

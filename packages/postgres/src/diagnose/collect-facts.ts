@@ -7,7 +7,7 @@ import {
   type OutboxTable,
   type StartOutcome,
 } from '@strandline/source-kit';
-import { endClient, postgresErrorKind, quoteName } from '@strandline/sql';
+import { endClient, isBalanced, postgresErrorKind, quoteName } from '@strandline/sql';
 import pg from 'pg';
 import { countWalSenders, readTransactions } from '../catalog/activity.js';
 import { readConnectionLimit } from '../catalog/connection-limit.js';
@@ -16,13 +16,14 @@ import { readCurrentRole, readDatabasePrivileges, readTablePrivileges } from '..
 import { readPublication, readPublicationsOf, readPublishedTables } from '../catalog/publication.js';
 import { identifySystem, readServer, timelineEnd } from '../catalog/server.js';
 import { readService } from '../catalog/service.js';
-import { readSettings } from '../catalog/settings.js';
+import { findMissingStandby, readSettings } from '../catalog/settings.js';
 import { isLost, readSlot, readSlots } from '../catalog/slot.js';
-import { readStandbys } from '../catalog/standbys.js';
+import { readListedSlots, readStandbys } from '../catalog/standbys.js';
 import { readVacuum } from '../catalog/statistics.js';
 import { describeOutbox } from '../catalog/table.js';
 import { connectError } from '../connection/connect-errors.js';
-import { applicationNamePrefix, NO_TRANSACTION_LIMIT, type Connector } from '../connection/connection.js';
+import { applicationNamePrefix, withSession, type Connector } from '../connection/connection.js';
+import { isPooled, NO_TRANSACTION_LIMIT, setForSession } from '../connection/session-settings.js';
 import type { Lsn } from '../position/lsn.js';
 import type {
   DiagnosedServer,
@@ -54,7 +55,7 @@ export async function collectFacts(
   const { connector, config, slot, publication: publicationName } = request;
   const server = await serverState(sql);
   // Set after the settings were read. The server's timeout leaves the session usable, and pg's would leave it busy.
-  await sql.query(`set statement_timeout = ${String(DIAGNOSTIC_TIMEOUT)}`);
+  await setForSession(sql, { statement_timeout: String(DIAGNOSTIC_TIMEOUT) });
   const queries = new DiagnosticQueries((error) => explainFailure(error, server.role, connector.target));
   const { outbox } = config;
   const table = outbox === null ? null : await askTable(sql, outbox, queries, server.role);
@@ -71,12 +72,18 @@ export async function collectFacts(
     publicationName,
     slotName: slot,
     namePrefix: applicationNamePrefix(pipeline),
+    address: connector.target,
+    isPooled: isPooled(sql),
     replication: await tryReplication(connector),
+    isBalanced: await isBalanced(async () => ({
+      server: (await withSession(connector, readServer)).startedAt,
+    })),
     publication: await ofTable((found) => publicationState(sql, publicationName, found)),
     publications: await ofTable(async (found) => (found === null ? [] : readPublicationsOf(sql, found.oid))),
     connectionLimit: await queries.ask(() => readConnectionLimit(sql)),
     slots: await queries.ask(() => slotsState(sql, slot)),
     transactions: await queries.ask(() => readTransactions(sql)),
+    missingStandby: await queries.ask(() => findMissingStandby(sql)),
     standbys: await queries.ask(() => readStandbys(sql)),
     vacuum: await ofTable(async (found) => found && readVacuum(sql, found.oid)),
   };
@@ -191,9 +198,11 @@ async function visitOtherHosts(
     try {
       sql = await host.connect(settings);
       if (!(await readServer(sql)).inRecovery) return [];
-      return [{ address, slot: { answer: await standbySlot(sql, slot, fork) } }];
+      return [
+        { address, slot: { answer: await standbySlot(sql, slot, fork) }, listed: await readListedSlots(sql) },
+      ];
     } catch (error) {
-      const remedy = `Run strandline doctor again when ${address} is back, or remove it from the URL.`;
+      const remedy = `Run strandline doctor again when ${address} accepts this connection, or remove it from the URL.`;
       return [{ address, slot: { unasked: `${address}: ${(error as Error).message}`, remedy } }];
     } finally {
       if (sql !== undefined) await endClient(sql);

@@ -9,7 +9,7 @@ import type { ReplicationFacts, ServerState } from '../catalog/server.js';
 import type { Service } from '../config/advice.js';
 import type { Owner } from '../catalog/owners.js';
 import type { SlotFacts } from '../catalog/slot.js';
-import type { StandbysState } from '../catalog/standbys.js';
+import type { ListedSlot, StandbysState } from '../catalog/standbys.js';
 import type { VacuumState } from '../catalog/statistics.js';
 import type { TableDescription } from '../catalog/table.js';
 import type { PostgresConfig } from '../config/config.js';
@@ -28,6 +28,12 @@ export interface PostgresFacts {
   readonly repairsGaps: boolean;
   readonly service: Service | null;
   readonly server: DiagnosedServer;
+  /** `host:port/database`, and what new connections to it have shown. */
+  readonly address: string;
+  readonly isPooled: boolean;
+  readonly isBalanced: boolean;
+  /** See `findMissingStandby`. */
+  readonly missingStandby: Asked<string | undefined>;
   /** The result of opening a replication session as the pipeline does. */
   readonly replication: ReplicationFacts | RefusedReplication;
   /** Null if the config has no outbox table. */
@@ -87,6 +93,8 @@ export interface OtherHost {
   readonly address: string;
   /** The slot with the pipeline's name on that standby; null if it has none. */
   readonly slot: Asked<StandbySlot | null>;
+  /** Its own synchronized_standby_slots, which takes effect when it is promoted. */
+  readonly listed?: readonly ListedSlot[];
 }
 
 export interface StandbySlot {

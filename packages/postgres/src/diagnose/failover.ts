@@ -14,7 +14,9 @@ export const FAILOVER_CHECKS: readonly Check<PostgresFacts>[] = [
   },
   {
     check: 'postgres-standby-slots',
-    why: 'A failover slot waits for the standbys in synchronized_standby_slots. Without that, a failover can discard events that were already handled.',
+    why:
+      'Unless commits wait for a standby, a failover can discard events that were already handled. ' +
+      'synchronized_standby_slots also prevents that, but withholds all events while a listed slot has no reader.',
     judge: standbySlotsVerdict,
   },
   {
@@ -64,28 +66,53 @@ function failoverVerdict(facts: PostgresFacts): Verdict | null {
       );
 }
 
-function standbySlotsVerdict({ slots, standbys, server, service }: PostgresFacts): Verdict | null {
-  const name = 'synchronized_standby_slots';
-  const setting = server.settings.get(name);
+const LISTED = 'synchronized_standby_slots';
+
+function standbySlotsVerdict(facts: PostgresFacts): Verdict | null {
+  const { slots, standbys, server, service } = facts;
+  const setting = server.settings.get(LISTED);
   if (setting === undefined) return null;
-  const { count, activeSlots, listed } = answerOf(standbys);
-  if (listed.length === 0) {
-    if (count === 0) return null;
-    return warn(
-      `there are standbys, and ${name} is empty`,
-      activeSlots.length === 0
-        ? `Connect each standby that may be promoted through a physical slot (primary_slot_name), and list the slots in ${name}.`
-        : changeSetting(service, name, activeSlots.join(', ')),
+  const { count, listed } = answerOf(standbys);
+  // The setting has no effect on other slots.
+  const applies = answerOf(slots).ours?.failover !== false;
+  const cause = applies ? withheldBy(listed) : undefined;
+  if (cause !== undefined) {
+    const kept = listed.filter(({ state }) => state === 'active').map((slot) => slot.name);
+    return fail(
+      `${cause}, so the server withholds all events`,
+      `Start the standby, or on ${server.host}:${String(server.port)}: ${changeSetting(service, LISTED, kept.join(', '))}`,
     );
   }
-  // The setting has no effect on other slots.
-  if (answerOf(slots).ours?.failover === false) return null;
-  const cause = withheldBy(listed);
-  if (cause === undefined) return pass(`${name} = ${setting}`);
-  const kept = listed.filter(({ state }) => state === 'active').map((slot) => slot.name);
-  return fail(
-    `${cause}, so the server withholds all events`,
-    `Start the standby, or on ${server.host}:${String(server.port)}: ${changeSetting(service, name, kept.join(', '))}`,
+  const inherited = applies ? inheritedVerdict(facts, listed.length > 0) : null;
+  if (inherited !== null) return inherited;
+  if (listed.length > 0) return applies ? pass(`${LISTED} = ${setting}`) : null;
+  if (count === 0) return null;
+  if (server.synchronousStandbyNames !== '') return pass('commits wait for a synchronous standby');
+  return warn(
+    'the standbys are asynchronous, so a failover can discard events that were already handled',
+    service === null
+      ? `Use synchronous replication. Set synchronous_mode: true in Patroni, or else: ${changeSetting(null, 'synchronous_standby_names', '<names of the standbys>')}`
+      : `Use the service's high availability. If a read replica may be promoted: ${changeSetting(service, LISTED, '<its slot>')}`,
+  );
+}
+
+/**
+ * A standby that is cloned or rewound gets the primary's setting, and a demoted primary keeps its own. Neither has a reader for
+ * the listed slots once it is promoted. A managed service maintains the setting itself.
+ */
+function inheritedVerdict({ otherHosts, service }: PostgresFacts, isSetHere: boolean): Verdict | null {
+  const clear = changeSetting(service, LISTED, '');
+  const affected = otherHosts.filter(({ listed = [] }) => withheldBy(listed) !== undefined);
+  const addresses = affected.map(({ address }) => address).join(' and ');
+  if (affected.length > 0)
+    return warn(
+      `the standby ${addresses} has ${LISTED} set, and would withhold all events after its promotion`,
+      `Run on ${addresses}: ${clear}`,
+    );
+  if (!isSetHere || otherHosts.length > 0 || service !== null) return null;
+  return warn(
+    `${LISTED} is set, and a standby that has inherited it would withhold all events after its promotion`,
+    `List the standbys in the URL, so that doctor checks them. Or use synchronous replication instead, and run on every server: ${clear}`,
   );
 }
 

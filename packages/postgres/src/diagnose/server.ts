@@ -9,10 +9,10 @@ import {
   type Verdict,
 } from '@strandline/core';
 import { CONNECTIONS_WHY, connectionsVerdict } from '@strandline/source-kit';
-import { ADVISED_CONNECTIONS, quoteName } from '@strandline/sql';
+import { ADVISED_CONNECTIONS, balanceCheck, quoteName } from '@strandline/sql';
 import { asOwner } from '../catalog/owners.js';
 import { OLDEST_VERSION } from '../catalog/server.js';
-import { hasWildcard } from '../catalog/settings.js';
+import { poolerHazard } from '../connection/pooler.js';
 import type { PostgresFacts } from './facts.js';
 import {
   asAdministrator,
@@ -43,14 +43,23 @@ export const SERVER_CHECKS: readonly Check<PostgresFacts>[] = [
   {
     check: 'postgres-pooler',
     why: 'Logical replication needs a direct connection to the server for as long as the pipeline runs.',
-    judge: ({ server: { host, port }, replication, service }: PostgresFacts): Verdict | null => {
+    judge: ({
+      server: { host, port },
+      replication,
+      service,
+      isPooled,
+      address,
+    }: PostgresFacts): Verdict | null => {
       if (isPoolerHost(host, port))
         return fail(`${host}:${String(port)} is a connection pooler`, directAddress(service));
       if ('code' in replication && replication.code === 'PG_POOLER')
         return fail(replication.problem, directAddress(service));
-      return pass('direct connection, no pooler');
+      return isPooled
+        ? warn(poolerHazard(address).problem, directAddress(service))
+        : pass('direct connection, no pooler');
     },
   },
+  balanceCheck('postgres-address'),
   {
     check: 'postgres-wal-level',
     why: 'Inserted rows can be decoded from the WAL only with wal_level = logical.',
@@ -106,15 +115,16 @@ export const SERVER_CHECKS: readonly Check<PostgresFacts>[] = [
   },
   {
     check: 'postgres-synchronous',
-    why:
-      'If the pipeline counted as a synchronous standby, commits would wait ' +
-      'for their own events. It stops with PG_SYNC_STANDBY instead.',
-    judge: ({ server, service }: PostgresFacts): Verdict | null => {
-      const names = server.synchronousStandbyNames;
-      const found = `synchronous_standby_names ${names === '' ? 'is empty' : names}`;
-      return hasWildcard(names)
-        ? fail(found, changeSetting(service, 'synchronous_standby_names', '<names of the real standbys>'))
-        : pass(found);
+    why: "The pipeline never counts as a synchronous standby, so '*' needs a real one.",
+    judge: ({
+      server: { synchronousStandbyNames: names },
+      missingStandby,
+      service,
+    }: PostgresFacts): Verdict | null => {
+      const problem = answerOf(missingStandby);
+      return problem === undefined
+        ? pass(`synchronous_standby_names ${names === '' ? 'is empty' : names}`)
+        : fail(problem, `Start a standby, or: ${changeSetting(service, 'synchronous_standby_names', '')}`);
     },
   },
 ];

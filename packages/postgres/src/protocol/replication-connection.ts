@@ -2,12 +2,8 @@ import { StrandlineError } from '@strandline/core';
 import { endClient, postgresLiteral, quoteName } from '@strandline/sql';
 import type pg from 'pg';
 import { LogicalReplicationService } from 'pg-logical-replication';
-import {
-  NO_TRANSACTION_LIMIT,
-  rawConnection,
-  readBackendPid,
-  type Connector,
-} from '../connection/connection.js';
+import { rawConnection, readBackendPid, type Connector } from '../connection/connection.js';
+import { NO_TRANSACTION_LIMIT } from '../connection/session-settings.js';
 import { PostgresSourceError } from '../config/errors.js';
 import { formatLsn, type Lsn } from '../position/lsn.js';
 import { toPostgresMicros } from '../position/timestamps.js';
@@ -35,7 +31,6 @@ interface StreamOptions {
   readonly publication: string;
   readonly messages: boolean;
   readonly start: Lsn;
-  readonly confirmed: Lsn;
   /** Milliseconds that the server may take to start the stream. */
   readonly deadline: number;
 }
@@ -51,7 +46,7 @@ export class ReplicationConnection {
   #serverProcess: number | null = null;
   #ending = false;
   #ended = false;
-  #flushed: Lsn = 0n;
+  #confirmed: Lsn = 0n;
   #receivedAt: number = performance.now();
 
   constructor(connector: Connector, listener: ReplicationListener) {
@@ -61,7 +56,6 @@ export class ReplicationConnection {
 
   /** Resolves once the server is streaming and this session holds the slot. Rejects with the server's error. */
   async start(options: StreamOptions): Promise<void> {
-    this.#flushed = options.confirmed;
     const deadline = new Deadline(options.deadline, () => {
       const error = new Error('Connection terminated: the server did not start the stream in time');
       this.fail(error);
@@ -100,16 +94,27 @@ export class ReplicationConnection {
     return performance.now() - this.#receivedAt;
   }
 
-  /** Reports that everything that committed before `flushed` is settled and saved. */
-  confirm(flushed: Lsn, requestReply: boolean): void {
-    if (flushed > this.#flushed) this.#flushed = flushed;
-    this.#sendStatus(requestReply);
+  /**
+   * Reports that everything that committed before `lsn` is settled and saved.
+   *
+   * A second message at once takes the flush LSN back, which leaves the slot where it is. The server does not choose a WAL sender
+   * without one as a synchronous standby. If it chose this one, commits would wait for it instead of a real standby.
+   */
+  confirm(lsn: Lsn): void {
+    if (lsn <= this.#confirmed) return;
+    this.#confirmed = lsn;
+    const now = Date.now();
+    this.#send(standbyStatus(lsn, lsn, false, now), standbyStatus(lsn, 0n, false, now));
   }
 
-  /** Sends a last status message and ends the session. It waits only briefly for an unresponsive server. */
+  /** Shows the server that this reader is alive. */
+  sendStatus(requestReply: boolean): void {
+    this.#send(standbyStatus(this.#confirmed, 0n, requestReply, Date.now()));
+  }
+
+  /** Ends the session. It waits only briefly for an unresponsive server. */
   async close(): Promise<void> {
     if (this.#ending) return;
-    this.#sendStatus(false);
     this.#ending = true;
     if (this.#client === null) return;
     // A paused socket would never see the server's end.
@@ -160,7 +165,7 @@ export class ReplicationConnection {
       keepalive: (walEnd, wantsReply) => {
         if (this.#ending) return;
         this.#listener.keepalive(walEnd);
-        if (wantsReply) this.#sendStatus(false);
+        if (wantsReply) this.sendStatus(false);
       },
       failed: (error) => {
         this.fail(error instanceof StrandlineError ? error : undecodable(error));
@@ -180,7 +185,7 @@ export class ReplicationConnection {
     await client.query(startReplication(options));
   }
 
-  /** Destroys the socket without a last status message. Nothing after the failure may be read or confirmed. */
+  /** Destroys the socket. Nothing after the failure may be read or confirmed. */
   fail(error: unknown): void {
     this.#ending = true;
     this.#end(error);
@@ -193,12 +198,15 @@ export class ReplicationConnection {
     this.#listener.ended(error);
   }
 
-  #sendStatus(requestReply: boolean): void {
+  /** In one packet, so that the server reads the messages together. */
+  #send(...messages: readonly Buffer[]): void {
     const client = this.#client;
     if (client === null || this.#ending) return;
     const connection = rawConnection(client);
     if (!connection.stream.writable) return;
-    connection.sendCopyFromChunk(standbyStatus(this.#flushed, requestReply, Date.now()));
+    connection.stream.cork();
+    for (const message of messages) connection.sendCopyFromChunk(message);
+    connection.stream.uncork();
   }
 }
 
@@ -236,12 +244,12 @@ function undecodable(cause: unknown): Error {
  *
  * @param requestReply asks the server for a keepalive, which shows that the connection is alive
  */
-export function standbyStatus(flushed: Lsn, requestReply: boolean, unixMillis: number): Buffer {
+export function standbyStatus(written: Lsn, flushed: Lsn, requestReply: boolean, unixMillis: number): Buffer {
   const message = Buffer.allocUnsafe(34);
   message[0] = 0x72; // r
-  message.writeBigUInt64BE(flushed, 1); // written
-  message.writeBigUInt64BE(flushed, 9); // flushed: becomes the slot's confirmed LSN
-  message.writeBigUInt64BE(flushed, 17); // applied
+  message.writeBigUInt64BE(written, 1);
+  message.writeBigUInt64BE(flushed, 9); // becomes the slot's confirmed LSN, unless it is 0
+  message.writeBigUInt64BE(written, 17); // applied
   message.writeBigInt64BE(toPostgresMicros(unixMillis), 25);
   message[33] = requestReply ? 1 : 0;
   return message;

@@ -37,6 +37,8 @@ import {
 } from './held-back.js';
 import { serverLoad } from './load.js';
 import { logEnd } from './log-end.js';
+import { lockSessionOf, tryLock } from '../connection/advisory-lock.js';
+import { setForSession } from '../connection/session-settings.js';
 import { Partitions } from './partitions.js';
 import { findKey, isIndexed } from './row-key.js';
 import { ageTest } from './row-time.js';
@@ -45,7 +47,7 @@ import { Rows } from './rows.js';
 import type { SessionRequest } from '../continuity/session-request.js';
 
 /** Limits, in milliseconds, on waiting for a row lock and on any statement. */
-const LIMITS = ['set lock_timeout = 1000', 'set statement_timeout = 10000'] as const;
+const LIMITS = { lock_timeout: '1000', statement_timeout: '10000' };
 
 /** Opens a dedicated connection. Returns null if other sessions are pruning all of the tables. */
 export async function openPruner(
@@ -65,11 +67,12 @@ export async function openPruner(
     const { rows } = await sql.query<{ user: string }>('select quote_ident(current_user) as user');
     const user = rows[0]?.user ?? '';
     const all = await findAllTables(sql, config);
+    const holder = request.dryRun ? null : await lockSessionOf(connector, sql);
     const pruned: PrunedTable[] = [];
     const families: Family[] = [];
     for (const mapped of all) {
       await checkPrivileges(sql, mapped.table, user, request.dryRun);
-      if (!request.dryRun && !(await tryLock(sql, mapped.table))) continue;
+      if (holder !== null && !(await tryLock(holder, 'strandline/prune', String(mapped.table.oid)))) continue;
       pruned.push(await prunedTable(sql, mapped, request));
       families.push(await findFamily(sql, mapped.table));
     }
@@ -77,7 +80,7 @@ export async function openPruner(
       await endClient(sql);
       return null;
     }
-    if (!request.dryRun) for (const limit of LIMITS) await sql.query(limit);
+    if (!request.dryRun) await setForSession(sql, LIMITS);
     const tables = {
       names: new Set(families.flatMap(({ names }) => [...names])),
       oids: new Set(families.flatMap(({ oids }) => [...oids])),
@@ -191,15 +194,6 @@ async function checkPrivileges(
       `Run as the table's owner: create policy strandline_prunes on ${table.sqlName} to ${user} using (true); Or give the role bypassrls.`,
     );
   }
-}
-
-/** The lock is released when the session ends. */
-async function tryLock(sql: pg.Client, table: TableFacts): Promise<boolean> {
-  const { rows } = await sql.query<{ locked: boolean }>(
-    "select pg_try_advisory_lock(hashtext('strandline/prune'), hashtext($1)) as locked",
-    [String(table.oid)],
-  );
-  return rows[0]?.locked === true;
 }
 
 async function walState(sql: pg.Client): Promise<WalState> {

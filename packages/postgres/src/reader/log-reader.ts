@@ -1,12 +1,11 @@
 import type { Logger, LogReader, Position, ReadOptions, SourceBatch, SourceIdentity } from '@strandline/core';
-import { reconnect, withReadOptions } from '@strandline/source-kit';
+import { Reconnector, withReadOptions } from '@strandline/source-kit';
 import { endClient } from '@strandline/sql';
 import { LiveLog } from '../stream/live-log.js';
 import { createPending } from '../stream/pending.js';
 import { bytesBetween, comparePositions, logPoint, parsePosition } from '../position/position.js';
-import { isTransient } from '../connection/connect-errors.js';
 import { openSession } from '../continuity/session.js';
-import { RECONNECTING, streamError } from '../stream/stream-errors.js';
+import { explainStreamFailure, RECONNECTING } from '../stream/stream-errors.js';
 import { passedFork } from './history-gone.js';
 import { SlotCopy } from './temporary-slot.js';
 import { checkContinuity } from '../continuity/continuity.js';
@@ -33,6 +32,7 @@ export class PostgresLogReader implements LogReader {
   readonly mayLackEarlier: boolean;
   readonly #options: LogReaderOptions;
   readonly #closing = new AbortController();
+  readonly #reconnector: Reconnector;
   #live: LiveLog;
 
   constructor(options: LogReaderOptions) {
@@ -41,6 +41,16 @@ export class PostgresLogReader implements LogReader {
     this.start = options.start;
     this.mayLackEarlier = options.mayLackEarlier;
     this.#live = options.live;
+    this.#reconnector = new Reconnector({
+      delays: options.request.config.reconnect,
+      closing: this.#closing.signal,
+      log: options.log,
+      warning: RECONNECTING,
+      explain: async (error) => {
+        await this.#live.close();
+        return explainStreamFailure(error, options.request);
+      },
+    });
     options.signal.addEventListener('abort', this.#abort, { once: true });
   }
 
@@ -93,6 +103,7 @@ export class PostgresLogReader implements LogReader {
   async *#readLog(): AsyncGenerator<SourceBatch> {
     const live = this.#live;
     for await (const batch of live.batches()) {
+      if (batch.events.length > 0) this.#reconnector.delivered();
       yield batch;
       // The temporary slot need not retain delivered WAL, because a reconnect makes a new copy.
       const passed = batch.passed === null ? null : parsePosition(batch.passed);
@@ -102,17 +113,7 @@ export class PostgresLogReader implements LogReader {
 
   async #recover(failure: unknown): Promise<void> {
     const { request, log } = this.#options;
-    await this.#live.close();
-    const live = await reconnect(failure, {
-      delays: request.config.reconnect,
-      closing: this.#closing.signal,
-      log,
-      warning: RECONNECTING,
-      connect: () => this.#reconnect(),
-      onFailure: (error) => {
-        if (!isTransient(error)) throw streamError(error, request.slot, request.publication);
-      },
-    });
+    const live = await this.#reconnector.run(failure, () => this.#reconnect());
     if (live === null) return;
     this.#live = live;
     if (this.#isClosed()) await live.close();

@@ -7,6 +7,7 @@ import {
   STATEMENT_TIMEOUT,
   type ConnectionTarget,
 } from '@strandline/source-kit/setup';
+import { connectToApplication } from '../connection/session-settings.js';
 
 type Work<T> = (sql: pg.Client) => Promise<T>;
 
@@ -15,7 +16,7 @@ type Work<T> = (sql: pg.Client) => Promise<T>;
  * setting would pass to other clients.
  */
 export function withReadSession<T>(database: ConnectionTarget, read: Work<T>): Promise<T> {
-  return withClient(database, QUERY_TIMEOUT, async (sql) => {
+  return withClient(database, 'read', async (sql) => {
     await sql.query('begin transaction isolation level repeatable read read only');
     await sql.query(`set local statement_timeout = ${String(QUERY_TIMEOUT)}`);
     const result = await read(sql);
@@ -24,23 +25,27 @@ export function withReadSession<T>(database: ConnectionTarget, read: Work<T>): P
   });
 }
 
-/** Opens a connection for the statements of a plan. The server commits each one separately. */
+/** Opens a connection for the statements of a plan. The server commits each one separately, and they name their schemas. */
 export function withWriteSession<T>(database: ConnectionTarget, write: Work<T>): Promise<T> {
-  return withClient(database, STATEMENT_TIMEOUT, write);
+  return withClient(database, 'write', write);
 }
 
 async function withClient<T>(
   { url, target }: ConnectionTarget,
-  queryTimeout: number,
+  use: 'read' | 'write',
   work: Work<T>,
 ): Promise<T> {
   let sql: pg.Client;
   try {
-    ({ client: sql } = await new PostgresEndpoint(url).connectToApplication({
+    const endpoint = new PostgresEndpoint(url);
+    const session = {
       application_name: 'strandline init',
       connectionTimeoutMillis: QUERY_TIMEOUT,
-      query_timeout: queryTimeout,
-    }));
+      query_timeout: use === 'read' ? QUERY_TIMEOUT : STATEMENT_TIMEOUT,
+    };
+    ({ client: sql } = await (use === 'read'
+      ? connectToApplication(endpoint, session)
+      : endpoint.connect(session)));
   } catch (cause) {
     throw connectError(cause, target);
   }

@@ -1,9 +1,11 @@
-import { StrandlineError, type Logger, type Position, type SourceBatch } from '@strandline/core';
+import type { Logger, Position, SourceBatch, SourceStatus } from '@strandline/core';
 import { StartOverError } from '@strandline/source-kit';
 import type pg from 'pg';
-import { endClient } from '@strandline/sql';
+import { balancedAddress, endClient } from '@strandline/sql';
 import { findSlot, readSlot } from '../catalog/slot.js';
-import { isTransient } from '../connection/connect-errors.js';
+import { isWaitedOut } from '../connection/connect-errors.js';
+import { poolerHazard } from '../connection/pooler.js';
+import { isPooled } from '../connection/session-settings.js';
 import { socketOf } from '../connection/connection.js';
 import { Decoder, type DecoderSink, type ResumePoint } from '../protocol/decoder.js';
 import type { Lsn } from '../position/lsn.js';
@@ -13,12 +15,13 @@ import { logPoint, logPosition } from '../position/position.js';
 import { ReplicationConnection, slotName, type SessionSlot } from '../protocol/replication-connection.js';
 import type { LogRelease } from './log-release.js';
 import { decoderOptions, type CheckedSession } from '../continuity/session.js';
-import { isReadOnly, refuseSynchronous } from '../catalog/settings.js';
+import { findMissingStandby, isReadOnly } from '../catalog/settings.js';
 import { walFacts } from '../catalog/wal.js';
 import type { Checkpoint } from '../continuity/checkpoint.js';
 import type { Continuity } from '../continuity/continuity.js';
 import { Gate } from './gate.js';
 import { watchPrimary } from './primary-watch.js';
+import { SlotConfirmation } from './slot-confirmation.js';
 import type { SessionRequest } from '../continuity/session-request.js';
 
 /**
@@ -26,6 +29,8 @@ import type { SessionRequest } from '../continuity/session-request.js';
  * has decoded. That is how an idle outbox confirms the WAL that other tables have written.
  */
 const STATUS_INTERVAL = 2_000;
+/** For this many polls after the WAL sender was seen at work, its answer may still be on the way. */
+const BUSY_POLLS = 3;
 /** Milliseconds between checks of the server's settings. */
 const SETTINGS_INTERVAL = 10_000;
 
@@ -66,6 +71,10 @@ export class LiveLog {
   #statusTimer: NodeJS.Timeout | undefined;
   #serverCheckedAt = performance.now();
   #isReadOnly = false;
+  #missingStandby: string | undefined;
+  #isBalanced = false;
+  /** When the WAL sender was last seen at work. */
+  #senderBusyAt = -Infinity;
   #failure: LiveLogFailure | null = null;
   #paused = false;
   #isPollingWal = false;
@@ -73,7 +82,8 @@ export class LiveLog {
   #lastTask: Promise<unknown> = Promise.resolve();
   #onBroken: (error: unknown) => void = () => undefined;
   #walEnd: Lsn = 0n;
-  #confirmed: Lsn;
+  readonly #confirmation = new SlotConfirmation();
+  #isReportDue = false;
   /** The last position that was handed over, while a batch that has left the gate waits for its large objects. */
   #handedOver: Position | null = null;
 
@@ -82,7 +92,7 @@ export class LiveLog {
     const { request, resume, pending, sink = pending, slot } = options;
     this.#options = options;
     this.#log = options.request.log;
-    this.#confirmed = options.confirmed;
+    this.#confirmation.want(options.confirmed);
     this.#gate = new Gate(continuity, {
       request,
       access: {
@@ -109,7 +119,7 @@ export class LiveLog {
         options.pending.wake();
         // After a connection failure, queries on the SQL session must not wait for an unreachable server. After a
         // decoding error that session is still needed, to check that the earlier events are visible.
-        if (this.#closing || !isTransient(error)) return;
+        if (this.#closing || !isWaitedOut(error)) return;
         socketOf(session.sql).destroy();
         this.#onBroken(error);
       },
@@ -145,7 +155,7 @@ export class LiveLog {
   /** Calls the listener once when the connection, and so the slot, is lost. Not for a decoding error, nor after `close`. */
   onBroken(listener: (error: unknown) => void): void {
     this.#onBroken = listener;
-    if (this.#failure !== null && isTransient(this.#failure.error)) listener(this.#failure.error);
+    if (this.#failure !== null && isWaitedOut(this.#failure.error)) listener(this.#failure.error);
   }
 
   get sql(): pg.Client {
@@ -208,8 +218,17 @@ export class LiveLog {
     return this.#paused;
   }
 
-  get isReadOnly(): boolean {
-    return this.#isReadOnly;
+  /** What the server's settings and its address mean for delivery. */
+  get conditions(): Pick<SourceStatus, 'readOnly' | 'withheld' | 'hazard'> {
+    const { release, request } = this.#options;
+    const { target } = request.connector;
+    const withheld = this.#missingStandby ?? release?.withheld;
+    return {
+      ...(this.#isReadOnly && { readOnly: true }),
+      ...(withheld !== undefined && { withheld }),
+      ...(isPooled(this.sql) && { hazard: poolerHazard(target) }),
+      ...(this.#isBalanced && { hazard: balancedAddress(target) }),
+    };
   }
 
   /** Bytes of WAL that have not been decoded yet, as last measured. */
@@ -231,16 +250,34 @@ export class LiveLog {
   }
 
   confirm(lsn: Lsn): void {
-    if (lsn > this.#confirmed) this.#confirmed = lsn;
-    this.#replication.confirm(this.#confirmed, false);
+    this.#confirmation.want(lsn);
+    if (this.#isReportDue || !this.#confirmation.isWaiting) return;
+    this.#isReportDue = true;
+    // A closed session is reported by its own event, and the next heartbeat tries again.
+    this.#report().catch(() => undefined);
   }
 
-  /** Confirms as much as the owner's release allows now. */
+  /** Whether the server has yet to learn of a confirmed LSN. */
+  get isConfirming(): boolean {
+    return this.#confirmation.isWaiting || this.#options.release?.awaitsStandbys === true;
+  }
+
+  /** Confirms as much as the standbys and the owner's retention allow now. */
   async release(): Promise<void> {
     const { release } = this.#options;
-    if (release === undefined) return;
-    await this.#serially(() => release.pollStandbys(this.session));
-    if (release.released > this.#confirmed) this.confirm(release.released);
+    if (release !== undefined) {
+      await this.#serially(() => release.pollStandbys(this.session));
+      this.#confirmation.want(release.released);
+    }
+    await this.#report();
+  }
+
+  #report(): Promise<void> {
+    return this.#serially(async () => {
+      this.#isReportDue = false;
+      await this.#confirmation.poll(this.sql);
+      this.#replication.confirm(this.#confirmation.safe);
+    });
   }
 
   /** Queries whether this connection holds the slot. */
@@ -280,7 +317,7 @@ export class LiveLog {
   /** The server silently starts at the slot's position if that is later, as it is after a repair has replaced the slot. */
   async #refuseMovedSlot(name: string): Promise<void> {
     const slot = await findSlot(this.sql, name);
-    if (slot === null || slot.confirmed > this.#confirmed)
+    if (slot === null || slot.confirmed > this.#confirmation.wanted)
       throw new StartOverError('the slot has moved since it was checked');
   }
 
@@ -291,24 +328,25 @@ export class LiveLog {
       publication: request.publication,
       messages: request.config.messages !== null,
       start: resume.lsn,
-      confirmed: this.#confirmed,
       deadline: request.config.silenceTimeout,
     });
     await this.#refuseOtherServer(slotName(slot));
     if (typeof slot === 'string') await this.#refuseMovedSlot(slot);
-    await refuseSynchronous(this.sql);
     await this.release();
     const timeout = this.session.server.walSenderTimeout;
     const { silenceTimeout } = request.config;
     const interval = Math.min(STATUS_INTERVAL, silenceTimeout / 4, ...(timeout > 0 ? [timeout / 3] : []));
     this.#statusTimer = setInterval(() => {
-      this.#heartbeat();
+      this.#heartbeat(interval);
     }, interval);
     // The next connection finds the new primary, as it does after a crash.
     const onMoved = (): void => {
       this.fail(new Error(`Connection terminated: ${request.connector.target} now leads to another primary`));
     };
-    watchPrimary(request.config, this.session.server, onMoved, this.#closed.signal);
+    const onChecked = (isBalanced: boolean): void => {
+      this.#isBalanced = isBalanced;
+    };
+    watchPrimary(request.config, this.session.server, { onMoved, onChecked, signal: this.#closed.signal });
   }
 
   /** Polls the end of the WAL and applies retention. Keepalives report the end too, but none is read during a backlog. */
@@ -316,12 +354,16 @@ export class LiveLog {
     if (this.#isPollingWal) return;
     this.#isPollingWal = true;
     try {
-      const { request, release } = this.#options;
-      const facts = await this.#serially(() => walFacts(this.sql, request.slot));
+      const { request, release, slot = request.slot } = this.#options;
+      const facts = await this.#serially(() => walFacts(this.sql, slotName(slot)));
+      if (facts.isSenderBusy) this.#senderBusyAt = performance.now();
       if (facts.walEnd > this.#walEnd) this.#walEnd = facts.walEnd;
       if (!this.#closing) release?.applyRetention(facts);
       await this.release();
-      if (performance.now() - this.#serverCheckedAt >= SETTINGS_INTERVAL)
+      if (
+        this.#missingStandby !== undefined ||
+        performance.now() - this.#serverCheckedAt >= SETTINGS_INTERVAL
+      )
         await this.#serially(() => this.#checkServer());
     } catch (error) {
       // A closed session is reported by its own event. A timeout is not, and nothing else would notice one while the
@@ -332,11 +374,18 @@ export class LiveLog {
     this.#isPollingWal = false;
   }
 
-  /** Runs while paused too. The server reads status messages even when it cannot send, and disconnects without them. */
-  #heartbeat(): void {
-    this.#replication.confirm(this.#confirmed, !this.#paused);
+  /**
+   * Runs while paused too. The server reads status messages even when it cannot send, and disconnects without them.
+   *
+   * A WAL sender that replays a large transaction of other tables has nothing to send. It reads our requests for a keepalive only
+   * after half of wal_sender_timeout, and in some phases not at all. A new connection would begin that transaction again, so
+   * silence counts only while the sender is not seen at work. A sender whose connection is broken soon waits for its reader.
+   */
+  #heartbeat(interval: number): void {
+    this.#replication.sendStatus(!this.#paused);
     void this.#pollWal();
     if (this.#paused || this.#replication.silence < this.#options.request.config.silenceTimeout) return;
+    if (performance.now() - this.#senderBusyAt < BUSY_POLLS * interval) return;
     const silence = Math.round(this.#replication.silence);
     this.#log.warn({ silence }, 'no response from Postgres; closing the connection');
     this.#replication.fail(
@@ -347,16 +396,8 @@ export class LiveLog {
   /** Checks the settings that an operator may have changed since the start. The stream does not announce such changes. */
   async #checkServer(): Promise<void> {
     this.#serverCheckedAt = performance.now();
-    try {
-      await refuseSynchronous(this.sql);
-      this.#isReadOnly = await isReadOnly(this.sql);
-    } catch (error) {
-      // A closed session is reported by its own event.
-      if (!(error instanceof StrandlineError)) return;
-      this.#replication.fail(error);
-      // Decoded events wait until they are visible, which may now never happen. They are read again after a restart.
-      if (error.code === 'PG_SYNC_STANDBY') socketOf(this.sql).destroy();
-    }
+    this.#missingStandby = await findMissingStandby(this.sql);
+    this.#isReadOnly = await isReadOnly(this.sql);
   }
 
   /** During a failover two connections to one address can reach different servers, and only one of them was checked. */

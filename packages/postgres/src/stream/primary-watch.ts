@@ -7,14 +7,12 @@ import type { PostgresConfig } from '../config/config.js';
 export function watchPrimary(
   config: PostgresConfig,
   { startedAt }: ServerFacts,
-  onMoved: () => void,
-  signal: AbortSignal,
+  listeners: Omit<Parameters<typeof watchAddress>[0], 'probe' | 'isInUse'>,
 ): void {
   void watchAddress({
-    probe: () => probe(config, signal),
+    probe: () => probe(config, listeners.signal),
     isInUse: (server) => server === startedAt,
-    onMoved,
-    signal,
+    ...listeners,
   });
 }
 

@@ -1,8 +1,8 @@
 import { endDryRun, SNAPSHOT_START, StartOverError } from '@strandline/source-kit';
-import { setTimeout as sleep } from 'node:timers/promises';
 import type { Offset, OpenRequest } from '@strandline/core';
-import { codeOf, postgresLiteral } from '@strandline/sql';
+import { codeOf, endClient, postgresLiteral } from '@strandline/sql';
 import type pg from 'pg';
+import { lockSessionOf, waitForLock } from '../connection/advisory-lock.js';
 import { refuseHiddenRows } from '../catalog/row-security.js';
 import { PostgresSourceError } from '../config/errors.js';
 import { checkOwner } from '../continuity/identity.js';
@@ -125,7 +125,9 @@ async function firstRun(
     await checkSnapshotFilter(sql, table, outbox);
   }
   endDryRun(request);
-  await lockCreation(sql, request.slot, open.signal);
+  // One process at a time may create the slot.
+  const holder = await lockSessionOf(request.connector, sql);
+  await waitForLock(holder, 'strandline', request.slot, open.signal);
   try {
     // The previous holder of the lock may have created the slot and started reading. A claim would not detect that: it
     // would take the offset, and overwrite the owner's record of its snapshot.
@@ -139,7 +141,7 @@ async function firstRun(
     // 42710: the slot was created after it was found missing.
     throw codeOf(error) === '42710' ? new StartOverError('the slot was created by another process') : error;
   } finally {
-    await sql.query('select pg_advisory_unlock_all()');
+    await (holder === sql ? sql.query('select pg_advisory_unlock_all()') : endClient(holder));
   }
 }
 
@@ -228,18 +230,5 @@ async function readExported(sql: pg.Client, snapshotName: string): Promise<strin
     return rows[0]?.xids ?? '';
   } finally {
     await sql.query('rollback');
-  }
-}
-
-/** Takes the advisory lock that lets one process at a time create the slot. It ends with the session at the latest. */
-async function lockCreation(sql: pg.Client, slot: string, signal: AbortSignal): Promise<void> {
-  for (;;) {
-    signal.throwIfAborted();
-    const { rows } = await sql.query<{ locked: boolean }>(
-      "select pg_try_advisory_lock(hashtext('strandline'), hashtext($1)) as locked",
-      [slot],
-    );
-    if (rows[0]?.locked === true) return;
-    await sleep(200, undefined, { signal });
   }
 }

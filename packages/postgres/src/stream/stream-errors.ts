@@ -1,15 +1,33 @@
 import { StrandlineError } from '@strandline/core';
-import { codeOf } from '@strandline/sql';
+import { codeOf, postgresErrorKind } from '@strandline/sql';
+import { connectError, isTransient, isWaitedOut } from '../connection/connect-errors.js';
+import { withSession } from '../connection/connection.js';
+import { hasLostItsLog } from '../continuity/copied-slot.js';
+import type { SessionRequest } from '../continuity/session-request.js';
 import { PostgresSourceError } from '../config/errors.js';
 import { slotLost, slotMissing } from '../catalog/slot.js';
 import { REPAIR, snapshotRemedy } from '../config/remedies.js';
 
 export const RECONNECTING = 'lost the connection to Postgres; reconnecting';
 
-/** Explains a permanent error with which the server refused the stream. */
-export function streamError(error: unknown, slot: string, publication: string): Error {
-  if (error instanceof StrandlineError) return error;
-  const message = error instanceof Error ? error.message : String(error);
+/**
+ * Gives a failure of the stream its code. The server reports an invalidated slot and removed WAL with SQLSTATEs that also stand
+ * for passing states, such as a slot that is being synchronized. A repair would then replace a good slot, so the slot decides.
+ */
+export async function explainStreamFailure(error: unknown, request: SessionRequest): Promise<unknown> {
+  const { connector, slot, publication } = request;
+  // Errors that already have a code, such as those of the offset store, pass through.
+  if (error instanceof StrandlineError || !(error instanceof Error)) return error;
+  if (isTransient(error)) return connectError(error, connector.target);
+  if (postgresErrorKind(error) === 'object-state') {
+    const isGone = await withSession(connector, (sql) => hasLostItsLog(sql, request)).catch(() => false);
+    if (isGone) return slotLost(slot, error.message, error);
+  }
+  return streamError(error, slot, publication);
+}
+
+function streamError(error: Error, slot: string, publication: string): Error {
+  const { message } = error;
   switch (codeOf(error)) {
     // undefined_object: the slot is missing, or the publication did not exist at that LSN
     case '42704':
@@ -22,10 +40,6 @@ export function streamError(error: unknown, slot: string, publication: string): 
         );
       }
       return slotMissing(slot, ` (${message})`, error);
-    // object_not_in_prerequisite_state and undefined_file: invalidated, or its log was removed
-    case '55000':
-    case '58P01':
-      return slotLost(slot, message, error);
     case '42501':
       return new PostgresSourceError(
         'PG_PRIVILEGE',
@@ -39,7 +53,7 @@ export function streamError(error: unknown, slot: string, publication: string): 
         'PG_STREAM',
         `The server refused to stream from the slot ${slot} (${message}).`,
         "Check the server's log at this time for the cause.",
-        { cause: error },
+        { cause: error, transient: isWaitedOut(error) },
       );
   }
 }

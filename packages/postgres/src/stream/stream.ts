@@ -11,9 +11,9 @@ import {
   type SourceStream,
 } from '@strandline/core';
 import { within } from '@strandline/core/timing';
-import { HighestIds, reconnect, StartOverError, withReadOptions } from '@strandline/source-kit';
+import { HighestIds, Reconnector, StartOverError, withReadOptions } from '@strandline/source-kit';
 import { endClient } from '@strandline/sql';
-import { isTransient } from '../connection/connect-errors.js';
+import { isWaitedOut } from '../connection/connect-errors.js';
 import { withSession } from '../connection/connection.js';
 import { LiveLog } from './live-log.js';
 import { maxLsn, type Lsn } from '../position/lsn.js';
@@ -31,7 +31,7 @@ import { slotMissing } from '../catalog/slot.js';
 import { findForeignHolder, isSlotInUse } from '../catalog/slot-owner.js';
 import type { SnapshotPhase } from '../snapshot/snapshot-phase.js';
 import { reserveLsn } from './reserve.js';
-import { RECONNECTING, streamError } from './stream-errors.js';
+import { explainStreamFailure, RECONNECTING } from './stream-errors.js';
 import { checkContinuity } from '../continuity/continuity.js';
 import type { SessionRequest } from '../continuity/session-request.js';
 
@@ -68,8 +68,7 @@ export class PostgresStream implements SourceStream {
   #recovery: Promise<void> | null = null;
   #reportUnconfirmed: (isUnconfirmed: boolean) => void = () => undefined;
   #snapshot: SnapshotPhase | null;
-  #reconnecting = false;
-  #reconnects = 0;
+  readonly #reconnector: Reconnector;
 
   constructor(options: PostgresStreamOptions) {
     this.#options = options;
@@ -77,6 +76,17 @@ export class PostgresStream implements SourceStream {
     this.#highestIds = new HighestIds(options.offset.identity);
     this.#live = options.live;
     this.#snapshot = options.snapshot;
+    this.#reconnector = new Reconnector({
+      delays: options.request.config.reconnect,
+      closing: this.#closing.signal,
+      log: options.log,
+      warning: RECONNECTING,
+      explain: async (error) => {
+        await this.#live.close();
+        if (error instanceof OwnershipLostError) this.#loss.abort(error);
+        return explainStreamFailure(error, options.request);
+      },
+    });
     options.live.onBroken((error) => {
       this.#onBroken(error);
     });
@@ -95,13 +105,14 @@ export class PostgresStream implements SourceStream {
           : this.#readSnapshot(this.#snapshot)) {
           if (this.#isClosed()) return;
           this.#highestIds.add(batch.events);
+          if (batch.events.length > 0) this.#reconnector.delivered();
           yield batch;
         }
       } catch (error) {
         if (this.#isClosed()) return;
         if (this.#live !== live) continue;
         // A query can fail before the connection reports that it broke.
-        if (this.#recovery === null && isTransient(error)) this.#startRecovery(error);
+        if (this.#recovery === null && isWaitedOut(error)) this.#startRecovery(error);
         await (this.#recovery ?? this.#recover(error));
       }
     }
@@ -174,13 +185,11 @@ export class PostgresStream implements SourceStream {
   }
 
   status(): SourceStatus {
-    const { withheld } = this.#options.release;
     return {
-      ...(withheld !== undefined && { withheld }),
       state: this.#state(),
       lagBytes: this.#live.lagBytes,
-      reconnects: this.#reconnects,
-      ...(this.#live.isReadOnly && { readOnly: true }),
+      ...this.#reconnector.status,
+      ...this.#live.conditions,
       retention: this.#options.release.retention,
     };
   }
@@ -195,9 +204,8 @@ export class PostgresStream implements SourceStream {
 
   /** Ends at the latest with the connection, whose queries then fail. */
   async #awaitStandbys(live: LiveLog): Promise<void> {
-    const { release } = this.#options;
     try {
-      for (let delay = 0; release.awaitsStandbys && live.failure === null; delay = STANDBY_POLL) {
+      for (let delay = 0; live.isConfirming && live.failure === null; delay = STANDBY_POLL) {
         await sleep(delay);
         await live.release();
       }
@@ -212,7 +220,7 @@ export class PostgresStream implements SourceStream {
 
   #state(): SourceStatus['state'] {
     if (this.#isClosed()) return 'closed';
-    if (this.#reconnecting) return 'reconnecting';
+    if (this.#reconnector.isActive) return 'reconnecting';
     if (this.#snapshot !== null) return 'snapshot';
     return this.#live.paused ? 'paused' : 'streaming';
   }
@@ -254,21 +262,8 @@ export class PostgresStream implements SourceStream {
   }
 
   async #recover(failure: unknown): Promise<void> {
-    const { request, release, log } = this.#options;
-    this.#reconnecting = true;
-    await this.#live.close();
-    const live = await reconnect(failure, {
-      delays: request.config.reconnect,
-      closing: this.#closing.signal,
-      log,
-      warning: RECONNECTING,
-      connect: () => this.#reconnect(),
-      onFailure: (error) => {
-        if (isTransient(error)) return;
-        if (error instanceof OwnershipLostError) this.#loss.abort(error);
-        throw streamError(error, request.slot, request.publication);
-      },
-    });
+    const { release, log } = this.#options;
+    const live = await this.#reconnector.run(failure, () => this.#reconnect());
     if (live === null) return;
     this.#live = live;
     // Something may have been confirmed while it was connecting.
@@ -276,10 +271,8 @@ export class PostgresStream implements SourceStream {
     live.onBroken((error) => {
       this.#onBroken(error);
     });
-    this.#reconnecting = false;
-    this.#reconnects += 1;
     if (this.#isClosed()) await live.close();
-    else log.info({ reconnects: this.#reconnects }, 'reconnected to Postgres');
+    else log.info(this.#reconnector.status, 'reconnected to Postgres');
   }
 
   async #reconnect(): Promise<LiveLog> {

@@ -25,7 +25,7 @@ import {
   type OutboxSession,
   type OutboxTable,
 } from '@strandline/source-kit';
-import { codeOf, endClient, postgresErrorKind, postgresLiteral, quoteName } from '@strandline/sql';
+import { codeOf, endClient, mayPass, postgresErrorKind, postgresLiteral, quoteName } from '@strandline/sql';
 import type pg from 'pg';
 import { checkUnchanged, type MappedTable, type TableFacts } from '../catalog/table.js';
 import { readActivity, readColumnSupport, sequenceProblem } from '../catalog/insert-order.js';
@@ -286,7 +286,7 @@ function candidateOf({ name, typeName, isSerial }: TableFacts['columns'][number]
   return { name, kind: typeName.startsWith('timestamp') ? 'time' : 'other' };
 }
 
-/** Explains why the server refused a query of the table, for a reason that no retry changes. */
+/** Explains why the server refused a query of the table. */
 export function queryError(cause: Error, table: string, isSeveral: boolean): PostgresSourceError {
   if (postgresErrorKind(cause) === 'privilege') {
     return new PostgresSourceError(
@@ -300,6 +300,6 @@ export function queryError(cause: Error, table: string, isSeveral: boolean): Pos
     'PG_QUERY',
     `The server refused a query of the table ${table} (${cause.message}).`,
     'Check the column names and conditions in outbox: { … }.',
-    { cause },
+    { cause, transient: mayPass(postgresErrorKind(cause)) },
   );
 }

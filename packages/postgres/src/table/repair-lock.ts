@@ -1,10 +1,10 @@
-import { setTimeout as sleep } from 'node:timers/promises';
 import type { RepairLock } from '@strandline/core';
 import { endClient } from '@strandline/sql';
+import { lockSessionOf, waitForLock } from '../connection/advisory-lock.js';
+import { setForSession } from '../connection/session-settings.js';
 import type { SessionRequest } from '../continuity/session-request.js';
 
-/** Milliseconds between attempts to take the lock, and between the holder's heartbeats. */
-const POLL_INTERVAL = 200;
+/** Milliseconds between the holder's heartbeats. */
 const HEARTBEAT = 2_000;
 /** The server ends the session of a holder that is frozen or cut off for this long. */
 const LEASE = '20s';
@@ -15,23 +15,21 @@ export async function takeRepairLock(
   signal: AbortSignal,
 ): Promise<RepairLock> {
   const sql = await connector.sql();
+  let holder = sql;
+  const release = async (): Promise<void> => {
+    await Promise.all([...new Set([holder, sql])].map(endClient));
+  };
   try {
-    await sql.query(`set idle_session_timeout = '${LEASE}'`);
-    for (;;) {
-      const { rows } = await sql.query<{ locked: boolean }>(
-        "select pg_try_advisory_lock(hashtext('strandline repair'), hashtext($1)) as locked",
-        [slot],
-      );
-      if (rows[0]?.locked === true) break;
-      await sleep(POLL_INTERVAL, undefined, { signal });
-    }
+    holder = await lockSessionOf(connector, sql);
+    await setForSession(holder, { idle_session_timeout: LEASE });
+    await waitForLock(holder, 'strandline repair', slot, signal);
   } catch (error) {
-    await endClient(sql);
+    await release();
     throw error;
   }
   let checking: Promise<boolean> | null = null;
   const isHeld = (): Promise<boolean> =>
-    (checking ??= sql
+    (checking ??= holder
       .query('select')
       .then(
         () => true,
@@ -43,7 +41,7 @@ export async function takeRepairLock(
     isHeld,
     release: () => {
       clearInterval(timer);
-      return endClient(sql);
+      return release();
     },
   };
 }

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Logger } from '@strandline/core';
+import { StrandlineError, type Logger, type SourceStatus } from '@strandline/core';
 import type { ReaderConfig } from '../options/reader-options.js';
 
 /** Milliseconds before opening starts over. */
@@ -10,34 +10,71 @@ export class StartOverError extends Error {
   override readonly name = 'StartOverError';
 }
 
-interface ReconnectOptions<T> {
+interface ReconnectorOptions {
   /** The first and the longest delay, in milliseconds. */
   readonly delays: ReaderConfig['reconnect'];
   readonly closing: AbortSignal;
   readonly log: Logger;
   /** Logged before each attempt, with the reason and the delay. */
   readonly warning: string;
-  /** Called with the original failure, and with that of each attempt. Throws if the failure is permanent. */
-  onFailure(error: unknown): Promise<void> | void;
-  connect(): Promise<T>;
+  /** Gives a failure its code. It is waited out if the result is a transient `StrandlineError`, and is otherwise thrown. */
+  explain(error: unknown): Promise<unknown>;
 }
 
-/** Reconnects with backoff until it succeeds or an error is permanent. Returns null if `closing` aborts. */
-export async function reconnect<T>(failure: unknown, options: ReconnectOptions<T>): Promise<T | null> {
-  const { delays, closing, log, warning } = options;
-  let error = failure;
-  for (let attempt = 0; ; attempt += 1) {
-    await options.onFailure(error);
-    const longest = Math.min(delays.maxDelay, delays.initialDelay * 2 ** attempt);
-    const delay = longest * (0.5 + Math.random() / 2);
-    const reason = error instanceof Error ? error.message : String(error);
-    log.warn({ reason, delay: Math.round(delay) }, warning);
-    try {
-      await sleep(delay, undefined, { signal: closing });
-      return await options.connect();
-    } catch (next) {
-      if (closing.aborted) return null;
-      error = next;
+/**
+ * Replaces a stream's connection, with backoff. A server can accept each new connection and then fail it at the same place in
+ * the log, so the delay starts over only once a connection has delivered an event, or has lasted for the longest delay.
+ */
+export class Reconnector {
+  readonly #options: ReconnectorOptions;
+  #attempt = 0;
+  #connectedAt = 0;
+  #count = 0;
+  #isActive = false;
+  #code: string | undefined;
+
+  constructor(options: ReconnectorOptions) {
+    this.#options = options;
+  }
+
+  get isActive(): boolean {
+    return this.#isActive;
+  }
+
+  get status(): Pick<SourceStatus, 'reconnects' | 'failure'> {
+    return { reconnects: this.#count, ...(this.#code !== undefined && { failure: this.#code }) };
+  }
+
+  delivered(): void {
+    this.#attempt = 0;
+  }
+
+  /** Calls `connect` until it succeeds or an error is permanent. Returns null if `closing` aborts. */
+  async run<T>(failure: unknown, connect: () => Promise<T>): Promise<T | null> {
+    const { delays, closing, log, warning } = this.#options;
+    if (performance.now() - this.#connectedAt > delays.maxDelay) this.#attempt = 0;
+    this.#isActive = true;
+    for (let error = failure; ;) {
+      const explained = await this.#options.explain(error);
+      if (!(explained instanceof StrandlineError && explained.transient)) throw explained;
+      this.#code = String(explained.code);
+      const longest = Math.min(delays.maxDelay, delays.initialDelay * 2 ** this.#attempt);
+      const delay = longest * (0.5 + Math.random() / 2);
+      const reason = error instanceof Error ? error.message : String(error);
+      log.warn({ reason, delay: Math.round(delay) }, warning);
+      this.#attempt += 1;
+      try {
+        await sleep(delay, undefined, { signal: closing });
+        const connected = await connect();
+        this.#connectedAt = performance.now();
+        this.#count += 1;
+        this.#isActive = false;
+        this.#code = undefined;
+        return connected;
+      } catch (next) {
+        if (closing.aborted) return null;
+        error = next;
+      }
     }
   }
 }

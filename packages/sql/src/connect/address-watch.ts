@@ -1,3 +1,4 @@
+import { fail, pass, type Check, type Hazard } from '@strandline/core';
 import { pause } from '@strandline/core/timing';
 
 /** Milliseconds between checks of an address. Each check costs one login. */
@@ -8,6 +9,10 @@ export const ADDRESS_CHECK_INTERVAL = 5_000;
  * servers is then mistaken for a moved one about once in four days.
  */
 const CONFIRMATIONS = 16;
+
+/** The latest connections that show whether an address is balanced. A switchover and the way back are two changes among them. */
+const SAMPLE = 8;
+const BALANCED_CHANGES = 3;
 
 export interface ReachedServer {
   /** Differs between the servers of a replication set. */
@@ -43,15 +48,70 @@ interface AddressWatch {
   readonly probe: AddressProbe;
   readonly isInUse: (server: string) => boolean;
   readonly onMoved: (server: string) => void;
+  /** Called after each check. */
+  readonly onChecked?: (isBalanced: boolean) => void;
   readonly signal: AbortSignal;
 }
 
 /** Calls `findNewPrimary` periodically until the signal aborts. */
-export async function watchAddress({ probe, isInUse, onMoved, signal }: AddressWatch): Promise<void> {
+export async function watchAddress({
+  probe,
+  isInUse,
+  onMoved,
+  onChecked,
+  signal,
+}: AddressWatch): Promise<void> {
+  let latest: string[] = [];
+  const noting: AddressProbe = async () => {
+    const reached = await probe();
+    latest = [...latest, reached.server].slice(-SAMPLE);
+    return reached;
+  };
   for (;;) {
     await pause(ADDRESS_CHECK_INTERVAL, signal);
-    const primary = signal.aborted ? null : await findNewPrimary(probe, isInUse);
+    const primary = signal.aborted ? null : await findNewPrimary(noting, isInUse);
     if (signal.aborted) return;
+    onChecked?.(alternates(latest));
     if (primary !== null) onMoved(primary);
   }
+}
+
+/** Whether new connections keep reaching different servers. It gives up at the first that fails. */
+export async function isBalanced(probe: () => Promise<Pick<ReachedServer, 'server'>>): Promise<boolean> {
+  const servers: string[] = [];
+  // A random choice between two servers passes for one server with a probability of 0.4%.
+  for (let count = 0; count < 2 * SAMPLE && !alternates(servers); count += 1) {
+    const reached = await probe().catch(() => null);
+    if (reached === null) break;
+    servers.push(reached.server);
+  }
+  return alternates(servers);
+}
+
+function alternates(servers: readonly string[]): boolean {
+  return (
+    servers.filter((server, index) => server !== (servers[index - 1] ?? server)).length >= BALANCED_CHANGES
+  );
+}
+
+export function balancedAddress(address: string): Hazard {
+  return {
+    problem: `the address ${address} is balanced over several servers`,
+    remedy:
+      'Use an address that leads to one server at a time, such as the writer endpoint. In HAProxy, mark all servers but one as backup.',
+  };
+}
+
+/** The doctor check of the result of `isBalanced`. */
+export function balanceCheck<Facts extends { readonly address: string; readonly isBalanced: boolean }>(
+  check: string,
+): Check<Facts> {
+  return {
+    check,
+    why: 'Locks, log positions and checkpoints belong to one server. When a connection reaches another, the pipeline starts over.',
+    judge: (facts) => {
+      const { problem, remedy } = balancedAddress(facts.address);
+      return facts.isBalanced ? fail(problem, remedy) : pass('new connections reach the same server');
+    },
+  };
 }

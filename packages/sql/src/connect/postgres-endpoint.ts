@@ -1,7 +1,6 @@
 import { unlessAborted, withDeadline, within } from '@strandline/core/timing';
 import type pg from 'pg';
 import { postgresErrorKind } from '../errors/postgres.js';
-import { postgresLiteral, quoteName } from '../quote.js';
 import { ConnectionError } from '../errors/connection-error.js';
 import {
   postgresSettings,
@@ -97,26 +96,6 @@ export class PostgresEndpoint extends Endpoint<PostgresSettings> {
     signal?.throwIfAborted();
     this.#lastHost = successor;
     return this.#connectFirst(session, signal);
-  }
-
-  /**
-   * Opens a session for reading the application's tables: the schemas that the URL names come first in its
-   * `search_path`. Strandline's own tables do not follow that path, so that they stay where they were created.
-   *
-   * @param setup statements to run first
-   */
-  async connectToApplication(session: SessionSettings, ...setup: string[]): Promise<PostgresConnection> {
-    const opened = await this.connect(session);
-    const path = this.settings.schemas.map(quoteName).join(', ');
-    // No parameters, since a replication session takes only simple queries.
-    const setPath = `select set_config('search_path', concat_ws(', ', ${postgresLiteral(path)}, nullif(current_setting('search_path'), '')), false)`;
-    try {
-      for (const sql of path === '' ? setup : [...setup, setPath]) await opened.client.query(sql);
-      return opened;
-    } catch (error) {
-      void endClient(opened.client);
-      throw error;
-    }
   }
 
   /** A former primary that stays up still calls itself a primary. The one that replaced it has a later timeline. */
@@ -271,6 +250,15 @@ function failureOfAll(failures: ReadonlyMap<string, unknown>, role: ServerRole):
       { cause: errors[0], transient: true },
     )
   );
+}
+
+/**
+ * Whether a pooler may lie in between. It answers the login itself, with a cancel key of its own, and so do some proxies.
+ *
+ * @param pid the result of pg_backend_pid()
+ */
+export function isRelayed(client: pg.Client, pid: number): boolean {
+  return (client as pg.Client & { readonly processID?: number }).processID !== pid;
 }
 
 /** Ends a session, waiting at most a second for a server that may be gone. */

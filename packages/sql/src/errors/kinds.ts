@@ -16,22 +16,23 @@ const TRANSIENT = [
   'canceled',
 ] as const;
 
-/**
- * The statement is valid, but this server refuses it until an operator or a failover changes something. A source
- * stops and reports such an error. The SQL store waits, because it must not reject a dead letter for it.
- */
-const NEEDS_OPERATOR = [
+/** The server refuses a valid statement, and a failover or the end of maintenance may change that. */
+const SERVER_STATE = [
   'read-only',
-  /** The statement ran longer than a limit that the server is configured with. */
-  'time-limit',
-  /** An object is unusable as it is, such as an invalidated slot or a removed log file. */
+  /** An object is unusable as it is, such as a slot that is being synchronized or was invalidated. */
   'object-state',
+  /** A refused login that may be temporary: an account that is locked to fence a former primary, or a pooler's stale user list. */
+  'locked-out',
+  /** Neither listed nor in a class that blames the statement. Managed services and proxies have codes of their own. */
+  'unlisted',
 ] as const;
 
 /** The meaning of a driver's error. Each caller maps it to its own error codes. */
 export type SqlErrorKind =
   | (typeof TRANSIENT)[number]
-  | (typeof NEEDS_OPERATOR)[number]
+  | (typeof SERVER_STATE)[number]
+  /** The statement ran longer than a limit that the server is configured with. */
+  | 'time-limit'
   | 'tls'
   | 'login'
   | 'privilege'
@@ -39,7 +40,7 @@ export type SqlErrorKind =
   | 'table-missing'
   /** The table does not have the columns that the statement expects. */
   | 'columns'
-  /** Any other error that the server reports. */
+  /** The statement or its data is at fault in another way. */
   | 'rejected'
   /** The error comes neither from the server nor from the connection. */
   | 'unknown';
@@ -48,8 +49,15 @@ export function isTransientKind(kind: SqlErrorKind): boolean {
   return TRANSIENT.some((one) => one === kind);
 }
 
-export function needsOperator(kind: SqlErrorKind): boolean {
-  return NEEDS_OPERATOR.some((one) => one === kind);
+/**
+ * Whether a running pipeline waits and tries again. This is the rule for the source, the SQL store and the inbox alike: only
+ * an error that is known to be the fault of the statement, the login or the schema is final. Waiting loses nothing and is
+ * reported as a problem, whereas stopping for an error that would have passed needs an operator.
+ *
+ * `isTransientKind` is narrower. It is for callers that otherwise blame a part of the user's config, such as a filter.
+ */
+export function mayPass(kind: SqlErrorKind): boolean {
+  return isTransientKind(kind) || SERVER_STATE.some((one) => one === kind);
 }
 
 /** Whether the statement lost to another transaction. */
@@ -59,7 +67,7 @@ export function isContention(kind: SqlErrorKind): boolean {
 
 /** For an error while connecting: whether the server refused the user, the password or the database. */
 export function isRefusedLogin(kind: SqlErrorKind): boolean {
-  return kind === 'login' || kind === 'privilege' || kind === 'database-missing';
+  return kind === 'login' || kind === 'locked-out' || kind === 'privilege' || kind === 'database-missing';
 }
 
 /** Whether a retry may succeed. A `StrandlineError` has already been classified. */

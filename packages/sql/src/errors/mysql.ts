@@ -10,7 +10,6 @@ const KINDS: Readonly<Record<number, SqlErrorKind>> = {
   1078: 'unreachable', // ER_GOT_SIGNAL
   1079: 'unreachable', // ER_SHUTDOWN_COMPLETE
   1080: 'unreachable', // ER_FORCING_CLOSE
-  1129: 'unreachable', // ER_HOST_IS_BLOCKED: after network errors, until the host cache is flushed
   1152: 'unreachable', // ER_ABORTING_CONNECTION
   1154: 'unreachable', // ER_NET_READ_ERROR_FROM_PIPE
   1158: 'unreachable', // ER_NET_READ_ERROR
@@ -22,12 +21,6 @@ const KINDS: Readonly<Record<number, SqlErrorKind>> = {
   3168: 'unreachable', // ER_SERVER_ISNT_AVAILABLE
   3169: 'unreachable', // ER_SESSION_WAS_KILLED
   4031: 'unreachable', // ER_CLIENT_INTERACTION_TIMEOUT
-  // The account is locked (MySQL, MariaDB), which is one way to fence a former primary.
-  3118: 'unreachable',
-  4151: 'unreachable',
-  // ER_HOST_NOT_PRIVILEGED: no account matches the client's host. The server's DNS lookup may have failed, and it repeats
-  // that at the next attempt. https://dev.mysql.com/doc/refman/8.0/en/performance-schema-host-cache-table.html
-  1130: 'unreachable',
   // Client errors, which a proxy passes on when it has lost its server, and ProxySQL's own.
   2002: 'unreachable',
   2003: 'unreachable',
@@ -67,10 +60,19 @@ const KINDS: Readonly<Record<number, SqlErrorKind>> = {
   1836: 'read-only', // ER_READ_ONLY_MODE
   1874: 'read-only', // ER_INNODB_READ_ONLY
 
+  1129: 'locked-out', // ER_HOST_IS_BLOCKED: after network errors, until the host cache is flushed
+  // ER_HOST_NOT_PRIVILEGED: no account matches the client's host. The server's DNS lookup may have failed, and it repeats
+  // that at the next attempt. https://dev.mysql.com/doc/refman/8.0/en/performance-schema-host-cache-table.html
+  1130: 'locked-out',
+  3118: 'locked-out', // ER_ACCOUNT_HAS_BEEN_LOCKED
+  4151: 'locked-out', // ER_ACCOUNT_HAS_BEEN_LOCKED (MariaDB)
+
   1045: 'login', // ER_ACCESS_DENIED_ERROR
   1251: 'login', // ER_NOT_SUPPORTED_AUTH_MODE
   1524: 'login', // ER_PLUGIN_IS_NOT_LOADED: MySQL 8.4 gives an unknown user a random plugin, and one of them is disabled
   1698: 'login', // ER_ACCESS_DENIED_NO_PASSWORD_ERROR
+  1820: 'login', // ER_MUST_CHANGE_PASSWORD
+  1862: 'login', // ER_MUST_CHANGE_PASSWORD_LOGIN
 
   1044: 'privilege', // ER_DBACCESS_DENIED_ERROR
   1142: 'privilege', // ER_TABLEACCESS_DENIED_ERROR
@@ -84,7 +86,18 @@ const KINDS: Readonly<Record<number, SqlErrorKind>> = {
   1054: 'columns', // ER_BAD_FIELD_ERROR
   1136: 'columns', // ER_WRONG_VALUE_COUNT_ON_ROW
   1364: 'columns', // ER_NO_DEFAULT_FOR_FIELD
+
+  // Their SQLSTATE does not show that they are final.
+  1153: 'rejected', // ER_NET_PACKET_TOO_LARGE
+  1197: 'rejected', // ER_TRANS_CACHE_FULL
+  1236: 'rejected', // ER_SOURCE_FATAL_ERROR_READING_BINLOG: the source tells its causes apart
+  1301: 'rejected', // ER_WARN_ALLOWED_PACKET_OVERFLOWED
+  1366: 'rejected', // ER_TRUNCATED_WRONG_VALUE_FOR_FIELD
+  3231: 'rejected', // ER_WRITE_SET_EXCEEDS_LIMIT
 };
+
+/** The SQLSTATE classes of bad data, violated constraints, invalid syntax, and the SIGNAL of a trigger. */
+const STATEMENT_FAULT = /^(2[1-3]|4[245])/;
 
 /** Some of mysql2's own errors have no code, and neither have those of `MysqlClient`. */
 const LOST_CONNECTION = /connection|closed|socket|timeout|ECONN|EPIPE/i;
@@ -98,7 +111,10 @@ export function errnoOf(error: unknown): number {
 export function mysqlErrorKind(error: unknown): SqlErrorKind {
   if (error instanceof StrandlineError) return 'unknown';
   const errno = errnoOf(error);
-  if (errno !== 0) return KINDS[errno] ?? 'rejected';
+  if (errno !== 0) {
+    const { sqlState = '' } = firstOf(error) as { readonly sqlState?: string };
+    return KINDS[errno] ?? (STATEMENT_FAULT.test(sqlState) ? 'rejected' : 'unlisted');
+  }
   const code = codeOf(error);
   if (code !== '') return TLS_REFUSAL.test(code) ? 'tls' : 'unreachable';
   return LOST_CONNECTION.test(messageOf(error)) ? 'unreachable' : 'unknown';

@@ -32,10 +32,22 @@ const KINDS: Readonly<Record<string, SqlErrorKind>> = {
   // itself, and turns it off for its long statements.
   '57014': 'canceled',
   '58': 'server-failure', // system_error
-  // undefined_file: a WAL segment that has been removed does not come back.
+  // undefined_file: a WAL segment, which may have been removed for good
   '58P01': 'object-state',
   XX: 'server-failure', // internal_error
 };
+
+/** The classes of bad data, violated constraints, invalid syntax, exceeded program limits, and errors raised by functions. */
+const STATEMENT_FAULT = /^(2[0-46-9BDF]|3[489B]|4[24]|54|P0)/;
+
+/**
+ * Codes that have several meanings. PgBouncer sends all its own errors as 08P01, always in English. A standby refuses
+ * `begin read write` as an unsupported feature; in another language that is `unlisted`, and is waited out too.
+ */
+const BY_MESSAGE: readonly (readonly [string, RegExp, SqlErrorKind])[] = [
+  ['08P01', /^(\S+ authentication failed|no such (user|database)|login rejected)/i, 'locked-out'],
+  ['0A000', /during recovery|hot standby/, 'read-only'],
+];
 
 /** pg's own errors have no code. */
 const LOST_CONNECTION = /terminat|timeout|closed|socket|not queryable|ECONN/i;
@@ -45,5 +57,7 @@ export function postgresErrorKind(error: unknown): SqlErrorKind {
   if (code === '') return LOST_CONNECTION.test(messageOf(error)) ? 'unreachable' : 'unknown';
   if (TLS_REFUSAL.test(code)) return 'tls';
   if (/^E[A-Z_]+$/.test(code)) return 'unreachable';
-  return KINDS[code] ?? KINDS[code.slice(0, 2)] ?? 'rejected';
+  const named = BY_MESSAGE.find(([state, message]) => state === code && message.test(messageOf(error)));
+  const isUnlisted = /^[\dA-Z]{5}$/.test(code) && !STATEMENT_FAULT.test(code);
+  return named?.[2] ?? KINDS[code] ?? KINDS[code.slice(0, 2)] ?? (isUnlisted ? 'unlisted' : 'rejected');
 }

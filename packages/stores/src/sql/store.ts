@@ -18,6 +18,7 @@ import {
   type ParkedKey,
   type StateStore,
 } from '@strandline/core';
+import { balanceCheck } from '@strandline/sql';
 import { tryWriting } from './database/attempts.js';
 import { WRITABLE_CHECK } from './dead-letters/checks.js';
 import { SqlCheckpoints } from './dead-letters/checkpoints.js';
@@ -206,7 +207,11 @@ export class SqlDeadLetters implements DeadLetterStore {
 
   async diagnose(pipelines: readonly string[], limits: DeadLetterLimits): Promise<readonly Finding[]> {
     const refusal = await tryWriting(this.#transactions, this.#tables);
-    const writable = findingsOf([WRITABLE_CHECK], refusal);
+    const address = { address: this.name, isBalanced: await this.#database.primary.isBalanced() };
+    const writable = [
+      ...findingsOf([WRITABLE_CHECK], refusal),
+      ...findingsOf([balanceCheck('letters-address')], address),
+    ];
     // The other checks try writes, so each would only repeat this finding.
     if (refusal !== null) return writable;
     const findings = await diagnose(this.#transactions, this.#tables, pipelines, limits);

@@ -256,6 +256,6 @@ export class DeadLetterTable {
 
 /** A row that the database refuses, for its size for example, is treated like a full table. */
 function asFull(error: unknown): DeadLetterResult {
-  if (error instanceof StrandlineError && error.code === 'LETTERS_REFUSED') return 'full';
+  if (error instanceof StrandlineError && error.code === 'LETTERS_REFUSED' && !error.transient) return 'full';
   throw error;
 }

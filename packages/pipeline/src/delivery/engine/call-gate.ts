@@ -23,6 +23,9 @@ export interface GateCharge extends FailureCharge {
   readonly excused: boolean;
 }
 
+/** Milliseconds. An inbox that cannot use its database defers its events more often than this. */
+const INBOX_WAIT_SHOWN_FOR = 2_000;
+
 /** A session's access to the destination. The dispatcher asks it before each handler call, and reports the outcome. */
 export class CallGate {
   /** The breaker's record of each event that has failed. */
@@ -35,6 +38,8 @@ export class CallGate {
   readonly #dispatcher: PermitWaiter;
   readonly #trial: SkipTrial | null;
   #probes = 0;
+  #inboxRefusedAt = -Infinity;
+  #hasSucceededSince = true;
   /** The key that an operator wants probed. */
   #urgent: string | null = null;
 
@@ -49,6 +54,16 @@ export class CallGate {
 
   status(): BreakerStatus {
     return this.#destination.status();
+  }
+
+  /** Other routes may go on succeeding, and an attempt to connect may take long, so either sign is enough. */
+  get awaitsInbox(): boolean {
+    return !this.#hasSucceededSince || performance.now() - this.#inboxRefusedAt < INBOX_WAIT_SHOWN_FOR;
+  }
+
+  inboxRefused(): void {
+    this.#inboxRefusedAt = performance.now();
+    this.#hasSucceededSince = false;
   }
 
   /** All keys wait, for an outage or because the destination has asked for it. No key is to blame for its backlog. */
@@ -118,6 +133,7 @@ export class CallGate {
 
   /** @param event the first one of a batch */
   succeeded(event: OutboxEvent, { call, attempt, didWork }: CallContext): void {
+    this.#hasSucceededSince = true;
     const head = attempt > 1 ? this.heads.get(event) : undefined;
     // An ignored event that has failed before depends on something that works again, such as the database of an inbox.
     if (didWork || head !== undefined) this.#destination.succeeded(call, head);

@@ -1,4 +1,4 @@
-import { deferralOf, isUndeliverable, withoutEventText, type Strand } from '@strandline/core';
+import { deferralOf, isInboxWait, isUndeliverable, withoutEventText, type Strand } from '@strandline/core';
 import type { HandlerCallOutcome } from '../../telemetry/handler-call.js';
 import type { GateCharge } from './call-gate.js';
 import { failureFields } from './failures.js';
@@ -52,6 +52,7 @@ export class Outcomes {
     const { executor, counters, gate, happenings, log } = this.#context;
     const delay = deferralOf(thrown);
     if (delay !== null) {
+      if (isInboxWait(thrown)) gate.inboxRefused();
       gate.withdrawn(ctx);
       this.defer(strand, delay);
       ctx.watched?.end('put-back', null);

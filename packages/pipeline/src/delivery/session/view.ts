@@ -17,7 +17,7 @@ export interface SessionView {
   readonly backpressure: View<Backpressure, 'reason'>;
   readonly dispatcher: {
     readonly inFlight: View<InFlight, 'calls' | 'stuck'>;
-    readonly gate: View<CallGate, 'status'>;
+    readonly gate: View<CallGate, 'status' | 'awaitsInbox'>;
   };
   readonly committer: View<Committer, 'watermark' | 'unsaved' | 'available'>;
   readonly deadLetters: View<DeadLetterQueue, 'status' | 'stateOf' | 'failingKeys'> | null;

@@ -134,10 +134,10 @@ export class Connection {
     if (error instanceof ConnectionError) {
       const problem = `Cannot use the dead-letter table at ${this.name}. ${error.problem}`;
       return new LettersError(
-        error.transient ? 'LETTERS_UNAVAILABLE' : 'LETTERS_CONFIG',
+        error.transient && error.code !== 'SQL_LOGIN' ? 'LETTERS_UNAVAILABLE' : 'LETTERS_CONFIG',
         problem,
         error.remedy,
-        { cause: error.cause },
+        { cause: error.cause, transient: error.transient },
       );
     }
     return explain(this.name, this.#dialect.errorKind(error), error, this.#ddl, isConnecting);

@@ -45,6 +45,8 @@ export interface Dialect {
   readonly server: string;
   /** A condition that is false on a replica. */
   readonly isPrimary: string;
+  /** A link has gone through what may be a pooler, so no state may outlast a transaction. */
+  readonly mayBePooled: boolean;
   quoteName(name: string): string;
   /** The column type for text of any length. */
   readonly textType: string;

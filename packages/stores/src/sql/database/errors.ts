@@ -4,10 +4,10 @@ import { connectionLimitRemedy } from '@strandline/sql';
 /**
  * The error codes of the SQL store.
  *
- * - `LETTERS_CONFIG`: the options, credentials or database name are wrong.
+ * - `LETTERS_CONFIG`: the options, credentials or database name are wrong. It is `transient` while credentials may rotate.
  * - `LETTERS_UNAVAILABLE`: the database is unreachable, timed out or cannot write. Calls are atomic and can be retried.
  * - `LETTERS_SCHEMA`: the tables cannot be created, have another version, or may not be used by this user.
- * - `LETTERS_REFUSED`: the database will never accept this dead letter, for example because it is too large.
+ * - `LETTERS_REFUSED`: the database refuses this call. Unless that is `transient`, it never accepts it, as when it is too large.
  * - `LETTERS_CLOSED`: the call came after `close()`, or was interrupted by it.
  */
 export type LettersErrorCode =
@@ -50,5 +50,13 @@ export function unavailable(name: string, problem: string, cause?: unknown): Let
     `${connectionLimitRemedy(cause) ?? 'Check that the database is running and reachable from this machine.'} ` +
       'A running pipeline retries automatically and loses nothing.',
     cause === undefined ? {} : { cause },
+  );
+}
+
+export function leadsToStandby(name: string): LettersError {
+  return new LettersError(
+    'LETTERS_UNAVAILABLE',
+    `The address ${name} of the dead-letter table leads to a standby or a read-only server.`,
+    'Point it at the primary. A running pipeline retries automatically and loses nothing.',
   );
 }

@@ -1,9 +1,9 @@
-import { isRefusedLogin, isTransientKind, needsOperator, type SqlErrorKind } from '@strandline/sql';
+import { isRefusedLogin, mayPass, type SqlErrorKind } from '@strandline/sql';
 import { LettersError, unavailable } from './errors.js';
 
-/** Whether the store waits for the database instead of rejecting the call. An unknown error is no reason to reject it. */
+/** Whether the store waits for the database. A time limit or an unknown error is no reason to reject a dead letter either. */
 export function isUnavailable(kind: SqlErrorKind): boolean {
-  return isTransientKind(kind) || needsOperator(kind) || kind === 'unknown';
+  return mayPass(kind) || kind === 'time-limit' || kind === 'unknown';
 }
 
 /** Turns a driver's error into a `LettersError`. It keeps the message but not the statement, which contains the payload. */
@@ -16,8 +16,9 @@ export function explain(
 ): LettersError {
   const cause = withoutStatement(error);
   const reason = cause.message.replace(/\.$/, '');
-  const details = { cause };
-  if (isUnavailable(kind)) return unavailable(name, reason, cause);
+  const details = { cause, transient: mayPass(kind) };
+  if (isUnavailable(kind) && kind !== 'unlisted' && kind !== 'locked-out')
+    return unavailable(name, reason, cause);
   switch (isConnecting && isRefusedLogin(kind) ? 'login' : kind) {
     case 'login':
     case 'tls':
@@ -54,7 +55,9 @@ export function explain(
       return new LettersError(
         'LETTERS_REFUSED',
         `The dead-letter database at ${name} rejected the statement (${reason}).`,
-        'Check the size limits of the database, such as max_allowed_packet on MySQL.',
+        details.transient
+          ? "A running pipeline retries automatically and loses nothing. If this lasts, check the server's log."
+          : 'Check the size limits of the database, such as max_allowed_packet on MySQL.',
         details,
       );
   }

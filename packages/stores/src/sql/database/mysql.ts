@@ -25,8 +25,10 @@ export class Mysql implements Dialect {
   readonly name: string;
   readonly begin = 'start transaction read write';
   readonly server = 'coalesce(@strandline_server, @@server_id)';
-  /** Newer versions of MariaDB report `read_only` as a name instead of a number. */
-  readonly isPrimary = "concat(@@read_only) in ('0', 'OFF')";
+  /** Newer versions of MariaDB report `read_only` as a name instead of a number. An Aurora reader has only the second set. */
+  readonly isPrimary = "(concat(@@read_only) in ('0', 'OFF') and not @@innodb_read_only)";
+  /** ProxySQL and RDS Proxy stop sharing a connection that has a lock. */
+  readonly mayBePooled = false;
   readonly kind = 'mysql';
   readonly textType = TEXT;
   readonly quoteName = backquoteName;

@@ -1,4 +1,6 @@
+import { unlessAborted, withDeadline } from '@strandline/core/timing';
 import {
+  isRelayed,
   POSTGRES_RECOVERY_IF_KNOWN,
   postgresErrorKind,
   quoteName,
@@ -7,6 +9,7 @@ import {
 } from '@strandline/sql';
 import type pg from 'pg';
 import type { Dialect, Link, Row, SqlSession } from './dialect.js';
+import { unavailable } from './errors.js';
 import { insertInto, marks } from './insert.js';
 import type { Timeouts } from './options.js';
 
@@ -23,6 +26,7 @@ export class Postgres implements Dialect {
   readonly textType = 'text';
   readonly quoteName = quoteName;
   readonly errorKind = postgresErrorKind;
+  mayBePooled = false;
   readonly #endpoint: PostgresEndpoint;
   readonly #session: SessionSettings;
 
@@ -43,7 +47,20 @@ export class Postgres implements Dialect {
 
   async link(signal: AbortSignal): Promise<Link> {
     const { client } = await this.#endpoint.connect(this.#session, signal);
-    return linkOf(client);
+    const link = linkOf(client);
+    try {
+      const timeout = this.#session.connectionTimeoutMillis;
+      const { rows } = await withDeadline(
+        timeout,
+        unlessAborted(link.run('select pg_backend_pid() as pid'), signal),
+        () => unavailable(this.name, `no response within ${String(timeout)} ms`),
+      );
+      this.mayBePooled ||= isRelayed(client, Number(rows[0]?.['pid']));
+      return link;
+    } catch (error) {
+      link.destroy();
+      throw error;
+    }
   }
 
   insertNew(table: string, columns: readonly string[], rows: number): string {

@@ -1,7 +1,7 @@
 import { unlessAborted, withDeadline, within } from '@strandline/core/timing';
-import { ADDRESS_CHECK_INTERVAL, findNewPrimary, type ReachedServer } from '@strandline/sql';
+import { ADDRESS_CHECK_INTERVAL, findNewPrimary, isBalanced, type ReachedServer } from '@strandline/sql';
 import type { Dialect, Link } from './dialect.js';
-import { unavailable } from './errors.js';
+import { leadsToStandby, unavailable } from './errors.js';
 
 /** Milliseconds that a statement waits for a periodic check, and that a probe waits to log out. */
 const LONGEST_WAIT = 1_000;
@@ -18,6 +18,8 @@ export class PrimaryTracker {
   readonly #links = new Map<Link, { readonly server: string; readonly drop: () => void }>();
   #checking: Promise<void> | null = null;
   #checkedAt = 0;
+  /** The last primary that a link has reached. */
+  #primary: string | null = null;
 
   /** @param timeout milliseconds to wait for a server's reply */
   constructor(dialect: Dialect, timeout: number) {
@@ -25,9 +27,16 @@ export class PrimaryTracker {
     this.#timeout = timeout;
   }
 
-  /** Registers a new link. If it has reached another server than the open ones, all are checked. */
+  /**
+   * Registers a new link. If it has reached another server than the open ones, all are checked.
+   *
+   * Once the store has had a primary, it refuses any other server that is not one. A standby would answer reads, but may lag:
+   * its checkpoint would pass for a restored one, and its dead letters may have been handled since.
+   */
   async add(link: Link, drop: () => void): Promise<void> {
-    const { server } = await this.#describe(link);
+    const { server, isPrimary } = await this.#describe(link);
+    if (isPrimary) this.#primary = server;
+    else if (this.#primary !== null && this.#primary !== server) throw leadsToStandby(this.#dialect.name);
     if (this.#links.size === 0) this.#checkedAt = performance.now();
     this.#links.set(link, { server, drop });
     if (!this.#isInUse(server)) await this.check();
@@ -48,6 +57,10 @@ export class PrimaryTracker {
   async checkIfDue(): Promise<void> {
     if (this.#checking === null && performance.now() - this.#checkedAt >= ADDRESS_CHECK_INTERVAL)
       await within(LONGEST_WAIT, this.#start());
+  }
+
+  isBalanced(): Promise<boolean> {
+    return isBalanced(() => this.#probe());
   }
 
   close(): void {

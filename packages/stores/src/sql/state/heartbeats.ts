@@ -25,7 +25,7 @@ const keyOf = (id: string, second: number): string => String((BigInt(classOf(id)
 const LOCKS = "from pg_locks where locktype = 'advisory' and objsubid = 1 and classid::bigint = ?";
 
 const POSTGRES: LockStatements = {
-  // A transaction pooler runs each statement in any session, and another session's lock cannot be released.
+  // After a reconnect the former session may still have its lock, which this one cannot release.
   move: (id, second, last) => ({
     sql: `select pg_backend_pid() as session, case
       when pg_backend_pid() = ? then case when pg_try_advisory_lock_shared(?::bigint)
@@ -78,7 +78,8 @@ export class Heartbeats {
    * @param second Unix seconds by the server's clock
    */
   async beat(id: string, second: number): Promise<boolean> {
-    if (performance.now() < this.#retryAt) return false;
+    // The lock would stay in the pool, on a connection that the application gets next.
+    if (this.#access.namespace.dialect.mayBePooled || performance.now() < this.#retryAt) return false;
     try {
       const last = this.#beats.get(id) ?? { second: 0, session: 0 };
       const { sql, values } = this.#statements.move(id, second, last);

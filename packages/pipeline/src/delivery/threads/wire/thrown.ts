@@ -1,9 +1,17 @@
-import { DeferError, deferralOf, isPermanent, PermanentError, readThrown } from '@strandline/core';
+import {
+  DeferError,
+  deferralOf,
+  inboxWait,
+  isInboxWait,
+  isPermanent,
+  PermanentError,
+  readThrown,
+} from '@strandline/core';
 
 /** A thrown value in the JSON form in which it is sent between threads. */
 type ThrownRecord =
   | { readonly kind: 'value'; readonly value: unknown }
-  | { readonly kind: 'deferral'; readonly delay: number }
+  | { readonly kind: 'deferral'; readonly delay: number; readonly isInbox?: true }
   | {
       readonly kind: 'error';
       readonly permanent: boolean;
@@ -39,7 +47,7 @@ export function decodeThrown(text: string): unknown {
 
 function recordOf(thrown: unknown, depth: number): ThrownRecord {
   const delay = deferralOf(thrown);
-  if (delay !== null) return { kind: 'deferral', delay };
+  if (delay !== null) return { kind: 'deferral', delay, ...(isInboxWait(thrown) && { isInbox: true }) };
   const { isError, name, message, stack, cause } = readThrown(thrown);
   if (!isError) return { kind: 'value', value: plain(thrown) };
   return {
@@ -56,7 +64,8 @@ function recordOf(thrown: unknown, depth: number): ThrownRecord {
 
 function fromRecord(record: ThrownRecord): unknown {
   if (record.kind === 'value') return record.value;
-  if (record.kind === 'deferral') return new DeferError(record.delay);
+  if (record.kind === 'deferral')
+    return record.isInbox ? inboxWait(record.delay) : new DeferError(record.delay);
   const { permanent, name, message, code, stack, fields, cause } = record;
   const options = cause === null ? undefined : { cause: fromRecord(cause) };
   const error = permanent ? new PermanentError(message, options) : new Error(message, options);

@@ -1,0 +1,54 @@
+import { inboxWait, type DeferError, type HandlerContext } from '@strandline/core';
+import { isContention, mayPass, messageOf } from '@strandline/sql';
+import { errorKind } from './database.js';
+
+/** Milliseconds. The delay grows slowly, because each refusal replaces only one of the pool's connections. */
+const STEP = 5;
+const LONGEST_DELAY = 500;
+
+/**
+ * Defers events while the database is read-only or away, as in a switchover. The event is not at fault, so it spends no
+ * attempt.
+ */
+export class DatabaseBackoff {
+  #refusals = 0;
+  #until = 0;
+  #hasCommitted = false;
+
+  /** @throws DeferError during a delay, so that many waiting keys do not each open a connection */
+  check(): void {
+    if (this.#refusals === 0) return;
+    const remaining = this.#until - performance.now();
+    if (remaining > 0) throw inboxWait(Math.ceil(remaining));
+  }
+
+  /**
+   * Whether to wait out an error from before the effect. One that concerns the event's own records is left to the retry policy.
+   * So is every error of a database that has never worked, whose address may be wrong, and of a call that no pipeline has made.
+   */
+  waitsOut(error: unknown, ctx: HandlerContext): boolean {
+    const kind = errorKind(error);
+    const isOfDatabase = mayPass(kind) && !isContention(kind) && kind !== 'canceled';
+    return isOfDatabase && this.#hasCommitted && ctx.sessionId !== undefined;
+  }
+
+  /** Returns the error to throw. */
+  refused(cause: unknown, ctx: HandlerContext): DeferError {
+    if (this.#refusals === 0) {
+      const state = errorKind(cause) === 'read-only' ? 'read-only' : 'unavailable';
+      ctx.log.warn(
+        { reason: messageOf(cause) },
+        `The database of the inbox is ${state}. Events wait until its pool reaches a writable server.`,
+      );
+    }
+    this.#refusals += 1;
+    const delay = Math.min(LONGEST_DELAY, STEP * this.#refusals);
+    this.#until = performance.now() + delay;
+    return inboxWait(delay, cause);
+  }
+
+  committed(): void {
+    this.#refusals = 0;
+    this.#hasCommitted = true;
+  }
+}

@@ -1,0 +1,129 @@
+/*
+ * A pooler such as PgBouncer runs each transaction on any of its server connections, and lends the same connections to the
+ * application. A setting or prepared statement that we left on one would be missing from our next statement, and would apply to
+ * someone else's. So a session that may be pooled keeps its settings here, and makes them anew in each transaction.
+ */
+import {
+  endClient,
+  isRelayed,
+  postgresLiteral,
+  type PostgresEndpoint,
+  type SessionSettings,
+} from '@strandline/sql';
+import type pg from 'pg';
+
+/** Values by name. A list is for a setting such as search_path. */
+export type Settings = Readonly<Record<string, string | readonly string[]>>;
+
+/** The timeouts added in versions 14 and 17, which older servers refuse as startup options. */
+const NEWER_TIMEOUTS = "name in ('transaction_timeout', 'idle_session_timeout')";
+
+/**
+ * Turns those timeouts off. They would end the start snapshot, the session that exports it, and the sending of a large
+ * transaction to a slow handler.
+ */
+export const NO_TRANSACTION_LIMIT: string = `select set_config(name, '0', false) from pg_settings where ${NEWER_TIMEOUTS}`;
+
+// No parameters, since a replication session takes only simple queries.
+const DESCRIBE = `select pg_backend_pid() as pid, current_setting('search_path') as path,
+  (select source = 'client' from pg_settings where name = 'lock_timeout') as "hasOptions",
+  array(select name from pg_settings where ${NEWER_TIMEOUTS}) as timeouts`;
+
+interface Description {
+  readonly pid: number;
+  readonly path: string;
+  readonly hasOptions: boolean;
+  readonly timeouts: readonly string[];
+}
+
+/** The `set local` statements of each session that may be pooled. */
+const pooled = new WeakMap<pg.Client, string[]>();
+
+/**
+ * Opens a session for reading the application's tables: the schemas that the URL names come first in its `search_path`.
+ * Strandline's own tables do not follow that path, so that they stay where they were created.
+ *
+ * @param startup the settings in the session's startup options. They must include `lock_timeout`, or be empty.
+ */
+export async function connectToApplication(
+  endpoint: PostgresEndpoint,
+  session: SessionSettings,
+  startup: Settings = {},
+): ReturnType<PostgresEndpoint['connect']> {
+  const opened = await endpoint.connect(session);
+  const { client } = opened;
+  const { schemas } = endpoint.settings;
+  try {
+    const [{ pid, path, hasOptions, timeouts }] = (await client.query(DESCRIBE)).rows as [Description];
+    // A server process that has our startup options was started for us, whatever lies in between.
+    if (isRelayed(client, pid) && !hasOptions) pooled.set(client, setInEachTransaction(client));
+    await setForSession(client, {
+      ...(isPooled(client) && startup),
+      ...Object.fromEntries(timeouts.map((name) => [name, '0'])),
+      ...(schemas.length > 0 && { search_path: [...schemas, ...namesIn(path)] }),
+    });
+    return opened;
+  } catch (error) {
+    void endClient(client);
+    throw error;
+  }
+}
+
+/** Whether other clients may get the server connections of a session from `connectToApplication`. */
+export function isPooled(client: pg.Client): boolean {
+  return pooled.has(client);
+}
+
+/** The only way to change a setting beyond one transaction. Call it outside a transaction. */
+export async function setForSession(client: pg.Client, settings: Settings): Promise<void> {
+  const local = pooled.get(client);
+  const statements = Object.entries(settings).map(
+    ([name, value]) =>
+      `set ${local === undefined ? '' : 'local '}${name} = ${[value].flat().map(postgresLiteral).join(', ')};`,
+  );
+  if (local !== undefined) local.push(...statements);
+  else if (statements.length > 0) await client.query(statements.join(' '));
+}
+
+/** The names in the text of a search_path. */
+function namesIn(path: string): string[] {
+  return [...path.matchAll(/"((?:[^"]|"")*)"|[^,\s]+/g)].map(
+    ([plain, quoted]) => quoted?.replaceAll('""', '"') ?? plain.toLowerCase(),
+  );
+}
+
+/**
+ * Replaces the client's `query`. The statements in the returned list then precede each `begin`, and any other statement outside
+ * a transaction gets one of its own. SET takes no snapshot, so the caller can still choose an isolation level or import one.
+ */
+function setInEachTransaction(client: pg.Client): string[] {
+  const statements: string[] = [];
+  const send = client.query.bind(client);
+  let isInTransaction = false;
+  let last: Promise<unknown> = Promise.resolve();
+
+  const run = async (query: pg.QueryConfig): Promise<pg.QueryResult> => {
+    const settings = statements.join(' ');
+    if (isInTransaction) {
+      isInTransaction = !/^(commit|rollback)$/.test(query.text);
+      return send(query);
+    }
+    isInTransaction = query.text.startsWith('begin');
+    if (isInTransaction) return send({ ...query, text: `${settings} ${query.text}` });
+    await send(`begin; ${settings}`);
+    const result = await send(query);
+    await send('commit');
+    return result;
+  };
+
+  const query = (given: string | pg.QueryConfig, values?: unknown[]): Promise<pg.QueryResult> => {
+    // Without a name, the statement is not prepared beyond this call.
+    const config = typeof given === 'string' ? { text: given } : { ...given, name: '' };
+    const result = last.then(() => run({ ...config, ...(values && { values }) }));
+    // The caller does not wait for the rollback: after a timeout it would take as long again.
+    last = result.catch(() => (isInTransaction ? undefined : send('rollback').catch(() => undefined)));
+    return result;
+  };
+  client.query = query as pg.Client['query'];
+  return statements;
+}
