@@ -16,6 +16,8 @@ export interface PgBouncerOptions {
   readonly upstream: PostgresServer;
   /** Default `transaction`, the mode that surprises its users most. */
   readonly poolMode?: 'transaction' | 'session';
+  /** Takes version 1.24, which passes replication sessions on, and drops the startup options of the others. */
+  readonly withReplication?: boolean;
 }
 
 /** A pooler before a Postgres, with the same databases, user and password. */
@@ -50,8 +52,9 @@ async function launch(options: PgBouncerOptions): Promise<RunningPgBouncer> {
   return new RunningPgBouncer(url.href, handle);
 }
 
-async function launchLocal({ upstream, poolMode = 'transaction' }: PgBouncerOptions): Promise<LocalProcess> {
-  const pgbouncer = await locatePgBouncer();
+async function launchLocal(options: PgBouncerOptions): Promise<LocalProcess> {
+  const { upstream, poolMode = 'transaction', withReplication = false } = options;
+  const pgbouncer = await locatePgBouncer(withReplication);
   const directory = await createRunDirectory('pgbouncer');
   try {
     const data = path.join(directory, 'data');
@@ -62,7 +65,12 @@ async function launchLocal({ upstream, poolMode = 'transaction' }: PgBouncerOpti
     const { username, password } = new URL(upstream.url);
     const quoted = [username, password].map((word) => `"${decodeURIComponent(word).replaceAll('"', '""')}"`);
     await writePrivateFile(identity, users, `${quoted.join(' ')}\n`);
-    await writePrivateFile(identity, config, configuration({ upstream, poolMode, port, users }));
+    await writePrivateFile(
+      identity,
+      config,
+      configuration({ upstream, poolMode, port, users }) +
+        (withReplication ? 'ignore_startup_parameters = options\n' : ''),
+    );
     return await LocalProcess.launch(
       {
         directory,
@@ -101,11 +109,11 @@ max_client_conn = 100
 `;
 }
 
-async function locatePgBouncer(): Promise<(args: readonly string[]) => Program> {
-  const installed = await findOnPath('pgbouncer');
+async function locatePgBouncer(isRecent: boolean): Promise<(args: readonly string[]) => Program> {
+  const installed = isRecent ? undefined : await findOnPath('pgbouncer');
   if (installed !== undefined) return (args) => ({ file: installed, args });
   try {
-    const unpacked = await unpackDebianPackages(['pgbouncer']);
+    const unpacked = await unpackDebianPackages(['pgbouncer'], isRecent ? 'trixie' : undefined);
     return (args) => unpacked.program('usr/sbin/pgbouncer', args);
   } catch (error) {
     throw new Error(`no pgbouncer on the PATH; from Debian packages: ${reasonOf(error)}`, { cause: error });
