@@ -24,8 +24,6 @@ export interface StoredOwner {
   readonly epoch: number;
   /** Null if that owner's release wrote none. */
   readonly checkpoint: StoredCheckpoint | null;
-  /** It was read from a server that accepts no writes, and may lag. */
-  readonly isFromStandby?: true;
 }
 
 /** Errors are those of the dead-letter store. Reading creates no tables. */

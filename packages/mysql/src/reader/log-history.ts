@@ -81,10 +81,12 @@ export async function explainHistory(error: unknown, live: LogOptions): Promise<
 }
 
 function historyGone(wanted: string, { file, begun }: DatedFile, cause?: MysqlSourceError): Error {
+  // The file that a Galera node creates at its start can have the time 0.
+  const oldest = begun === 0 ? ` is ${file}` : `, ${file}, was created at ${isoTime(begun)}`;
   return new MysqlSourceError(
     'MYSQL_HISTORY_GONE',
-    `The binlog no longer reaches back ${wanted}: its oldest file, ${file}, was created at ${isoTime(begun)}.`,
-    `Read from 'earliest', or from ${isoTime(begun + 1)} or later. ` +
+    `The binlog no longer reaches back ${wanted}: its oldest file${oldest}.`,
+    `Read from 'earliest'${begun === 0 ? '' : `, or from ${isoTime(begun + 1)} or later`}. ` +
       'To keep the binlog longer in future, raise binlog_expire_logs_seconds.',
     { cause, position: cause?.position },
   );

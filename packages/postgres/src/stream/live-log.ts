@@ -3,7 +3,7 @@ import { StartOverError } from '@strandline/source-kit';
 import type pg from 'pg';
 import { balancedAddress, endClient } from '@strandline/sql';
 import { findSlot, readSlot } from '../catalog/slot.js';
-import { isWaitedOut } from '../connection/connect-errors.js';
+import { isTransient, isWaitedOut } from '../connection/connect-errors.js';
 import { poolerHazard } from '../connection/pooler.js';
 import { isPooled } from '../connection/session-settings.js';
 import { socketOf } from '../connection/connection.js';
@@ -120,7 +120,7 @@ export class LiveLog {
         // After a connection failure, queries on the SQL session must not wait for an unreachable server. After a
         // decoding error that session is still needed, to check that the earlier events are visible.
         if (this.#closing || !isWaitedOut(error)) return;
-        socketOf(session.sql).destroy();
+        if (isTransient(error)) socketOf(session.sql).destroy();
         this.#onBroken(error);
       },
     });

@@ -107,23 +107,12 @@ async function serverFor(config: ProgressConfig, { identity }: OffsetChange): Pr
 export async function requireProgress(config: ProgressConfig): Promise<ClaimedProgress> {
   const progress = await loadProgress(config);
   const { behind, owner, saved } = progress;
-  if (behind === 'SQL store' && owner?.isFromStandby === true) throw storeIsStandby(config);
   if (behind !== 'SQL store' || (owner?.checkpoint ?? null) !== null) return progress;
   throw new PipelineError(
     'PIPELINE_STORE_BEHIND',
     `The SQL store ${config.deadLetters?.name ?? ''} has no record of the progress in the offset of the pipeline ${config.name}: ` +
       'it is another database, was emptied, or was restored from an old backup. Dead letters may be missing.',
     `Correct deadLetters, or restore a newer backup. To continue without what the store held, run: strandline offsets set '${saved?.watermark ?? ''}'`,
-  );
-}
-
-/** A standby that lags looks like a store that has lost writes, and resuming from its checkpoint would repeat events. */
-function storeIsStandby({ deadLetters, name }: ProgressConfig): Error {
-  return new PipelineError(
-    'PIPELINE_STORE_BEHIND',
-    `The SQL store ${deadLetters?.name ?? ''} is a standby or read-only, and lacks the latest progress of the pipeline ${name}.`,
-    'Point deadLetters at the primary, or make this server writable. A running pipeline retries automatically.',
-    { transient: true },
   );
 }
 

@@ -43,20 +43,22 @@ export function closedError(name: string): LettersError {
   );
 }
 
+const RETRIES = 'A running pipeline retries automatically and loses nothing.';
+
 export function unavailable(name: string, problem: string, cause?: unknown): LettersError {
   return new LettersError(
     'LETTERS_UNAVAILABLE',
     `The dead-letter table at ${name} is unavailable: ${problem}.`,
-    `${connectionLimitRemedy(cause) ?? 'Check that the database is running and reachable from this machine.'} ` +
-      'A running pipeline retries automatically and loses nothing.',
+    `${connectionLimitRemedy(cause) ?? 'Check that the database is running and reachable from this machine.'} ${RETRIES}`,
     cause === undefined ? {} : { cause },
   );
 }
 
-export function leadsToStandby(name: string): LettersError {
+export function notPrimary(name: string, problem: string, cause?: unknown): LettersError {
   return new LettersError(
     'LETTERS_UNAVAILABLE',
-    `The address ${name} of the dead-letter table leads to a standby or a read-only server.`,
-    'Point it at the primary. A running pipeline retries automatically and loses nothing.',
+    `The dead-letter table at ${name} is unavailable: ${problem}.`,
+    `Check that the address leads to a writable primary. ${RETRIES}`,
+    cause === undefined ? {} : { cause },
   );
 }

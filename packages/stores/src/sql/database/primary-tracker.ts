@@ -1,7 +1,7 @@
 import { unlessAborted, withDeadline, within } from '@strandline/core/timing';
 import { ADDRESS_CHECK_INTERVAL, findNewPrimary, isBalanced, type ReachedServer } from '@strandline/sql';
 import type { Dialect, Link } from './dialect.js';
-import { leadsToStandby, unavailable } from './errors.js';
+import { notPrimary, unavailable } from './errors.js';
 
 /** Milliseconds that a statement waits for a periodic check, and that a probe waits to log out. */
 const LONGEST_WAIT = 1_000;
@@ -31,12 +31,14 @@ export class PrimaryTracker {
    * Registers a new link. If it has reached another server than the open ones, all are checked.
    *
    * Once the store has had a primary, it refuses any other server that is not one. A standby would answer reads, but may lag:
-   * its checkpoint would pass for a restored one, and its dead letters may have been handled since.
+   * its checkpoint would pass for a restored one, and its dead letters may have been handled since. A process begins with a
+   * write transaction, so it has had a primary before it reads either.
    */
   async add(link: Link, drop: () => void): Promise<void> {
     const { server, isPrimary } = await this.#describe(link);
     if (isPrimary) this.#primary = server;
-    else if (this.#primary !== null && this.#primary !== server) throw leadsToStandby(this.#dialect.name);
+    else if (this.#primary !== null && this.#primary !== server)
+      throw notPrimary(this.#dialect.name, 'its address leads to a standby');
     if (this.#links.size === 0) this.#checkedAt = performance.now();
     this.#links.set(link, { server, drop });
     if (!this.#isInUse(server)) await this.check();

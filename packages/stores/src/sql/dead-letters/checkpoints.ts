@@ -53,8 +53,7 @@ export class SqlCheckpoints implements CheckpointStore {
     // After an error the table may be gone.
     this.#hasTable = false;
     const rows = await this.#transactions.rows(
-      `select pipeline_name, epoch, watermark, case when ${this.#tables.dialect.isPrimary} then 1 else 0 end as is_primary
-        from ${this.#tables.owners} ${condition}`,
+      `select pipeline_name, epoch, watermark from ${this.#tables.owners} ${condition}`,
       values,
     );
     this.#hasTable = true;
@@ -62,7 +61,6 @@ export class SqlCheckpoints implements CheckpointStore {
       pipeline: textOf(row, 'pipeline_name'),
       epoch: integerOf(row, 'epoch'),
       checkpoint: progressOf(row).checkpoint,
-      ...(Number(row['is_primary']) !== 1 && { isFromStandby: true }),
     }));
   }
 }
