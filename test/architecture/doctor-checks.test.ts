@@ -11,9 +11,11 @@ function checksInCode(): string[] {
     (file) => /^[^/]+\/src\/.*\.ts$/.test(file),
   );
   return files.flatMap((file) =>
-    [...readFileSync(path.join(root, 'packages', file), 'utf8').matchAll(/\bcheck: '([a-z0-9-]+)'/g)].map(
-      ([, name = '']) => name,
-    ),
+    [
+      ...readFileSync(path.join(root, 'packages', file), 'utf8').matchAll(
+        /(?:\bcheck: |Check\()'([a-z0-9-]+)'/g,
+      ),
+    ].map(([, name = '']) => name),
   );
 }
 

@@ -39,7 +39,7 @@ async function query(url: string, ...statements: string[]): Promise<Record<strin
   });
 }
 
-/** The processes of one pipeline. Their source, SQL store and inbox share an address. */
+/** The processes of one pipeline. Their source, SQL store and inbox share an address by default. */
 class Service implements AsyncDisposable {
   readonly processes: Pipeline[] = [];
   readonly log = new TestLog();
@@ -52,6 +52,7 @@ class Service implements AsyncDisposable {
     readonly name: string,
     readonly url: string,
     readonly poolUrl = url,
+    readonly storeUrl = url,
   ) {}
 
   async start(writes = true): Promise<Pipeline> {
@@ -63,12 +64,12 @@ class Service implements AsyncDisposable {
       offsets: memoryOffsets({ storage: this.#storage }),
       retry: { attempts: 1 },
       ...(writes
-        ? { deadLetters: storeAt(url), history: { retention: '1d' }, handle: await this.#inbox() }
+        ? { deadLetters: storeAt(this.storeUrl), history: { retention: '1d' }, handle: await this.#inbox() }
         : { handle: () => undefined }),
     });
-    this.processes.push(pipeline);
-    pipeline.finished.catch((error: unknown) => (this.#failure = error as Error));
     await pipeline.start();
+    pipeline.finished.catch((error: unknown) => (this.#failure = error as Error));
+    this.processes.push(pipeline);
     return pipeline;
   }
 
@@ -263,4 +264,52 @@ test('postgres: every connection follows an address or a list of hosts while the
   expect(
     await run(primary.url, 'select slot_name from pg_replication_slots where active and not temporary'),
   ).toEqual([{ slot_name: 'strandline_fenced' }]);
+}, 120_000);
+
+test('postgres: the SQL store and the inbox wait while their addresses lead to a standby that lags, or nowhere', async () => {
+  using cluster = new Cluster();
+  await using primary = await cluster.start('primary');
+  const url = await primary.createDatabase('shop');
+  await query(url, ...TABLES);
+  await using store = await TcpProxy.start(url);
+  await using pool = await TcpProxy.start(url);
+  await using service = new Service('orders', url, pool.url, store.url);
+  await service.start();
+  await query(url, insert(1));
+  await service.applied(url, 1);
+  await primary.stop();
+  // It has no connection to the primary, and so stays behind.
+  cluster.copyAsStandby('primary', 'standby');
+  await primary.start();
+  await using standby = await cluster.start('standby');
+  await query(url, insert(2));
+  await service.applied(url, 1, 2);
+  const move = (address: TcpProxy, server: { url: string }): void => {
+    address.redirect(server.url);
+    address.cut();
+    address.mend();
+  };
+
+  move(store, standby);
+  // A new session would take the standby's checkpoint for that of a restored store.
+  await query(url, 'select pg_terminate_backend(active_pid) from pg_replication_slots', insert(3));
+  await service.until('the store is reported', () => service.problems.includes('OFFSETS_UNREACHABLE'));
+  await expect(service.start()).rejects.toThrow(/is unavailable.*primary/);
+  move(store, primary);
+  await service.applied(url, 1, 2, 3);
+
+  // With one attempt, a failure that counted would park the key.
+  move(pool, standby);
+  await query(url, insert(4));
+  await service.until('the inbox is reported', () => service.problems.includes('INBOX_UNAVAILABLE'));
+  move(pool, primary);
+  await service.applied(url, 1, 2, 3, 4);
+  await service.until('no problem is left', () => service.problems.length === 0);
+  pool.cut();
+  await query(url, insert(5));
+  await service.until('the inbox is reported again', () => service.problems.includes('INBOX_UNAVAILABLE'));
+  pool.mend();
+  await service.applied(url, 1, 2, 3, 4, 5);
+  await service.until('no problem is left', () => service.problems.length === 0);
+  expect(service.processes[0]?.status().parkedEvents).toBe(0);
 }, 120_000);
