@@ -11,6 +11,7 @@ export { dumpPostgres, upgradePostgres } from './postgres/postgres-tools.js';
 export type { PostgresOptions } from './postgres/postgres-options.js';
 export { startRedis, redisUrlVariable, type RedisServer } from './redis/redis.js';
 export type { RedisOptions } from './redis/redis-options.js';
+export { startSentinelGroup, type SentinelGroup } from './redis/sentinel.js';
 export { prepareMysql, startMysql, mysqlUrlVariable } from './mysql/mysql.js';
 export { binlogTool, type BinlogTool } from './mysql/binlog-tool.js';
 export type { MysqlServer } from './mysql/mysql-server.js';
@@ -32,6 +33,7 @@ export {
   type MysqlServerName,
 } from './mysql/servers-of-run.js';
 export { startReplica, type MysqlReplica } from './mysql/replica.js';
+export { startMysqlGroup, type MysqlGroup } from './mysql/group.js';
 export { prepareMariadb, startMariadb, mariadbUrlVariable } from './mariadb/mariadb.js';
 export { startGalera, type GaleraCluster } from './mariadb/galera.js';
 export { freePort } from './process/free-port.js';
@@ -44,6 +46,7 @@ export { startPgBouncer, type PgBouncer, type PgBouncerOptions } from './pgbounc
 export { startPatroni, type PatroniCluster, type PatroniOptions } from './patroni/patroni.js';
 export type { PatroniNode } from './patroni/patroni-node.js';
 export { preparePatroni } from './patroni/patroni-programs.js';
+export { prepareHaproxy, startHaproxy, type HaproxyOptions } from './haproxy/haproxy.js';
 export { promtool, type Promtool } from './prometheus/promtool.js';
 export { chromium, type Chromium } from './browser/chromium.js';
 export { startBrowser, type RunningBrowser } from './browser/browser.js';

@@ -32,6 +32,8 @@ export interface PatroniNode extends AsyncDisposable {
   readonly name: string;
   /** The superuser's connection string. */
   readonly url: string;
+  /** The REST API's `/primary`, which answers 200 only on the leader. */
+  readonly healthUrl: string;
   /** Calls Patroni's REST API, and throws with the answer unless it succeeds. */
   request(method: string, route: string, body?: object): Promise<string>;
   /** SIGKILL to Patroni and Postgres, as when the machine fails. */
@@ -92,6 +94,7 @@ export function startPatroniNode(name: string, options: NodeOptions): Promise<Pa
       return {
         name,
         url: `postgres://${superuser}:${password}@${address}/postgres`,
+        healthUrl: `http://${api}/primary`,
         handle,
         request,
         kill: () => handle.kill(),

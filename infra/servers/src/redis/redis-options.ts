@@ -4,6 +4,8 @@ import type { ServerProcess } from '../origins/server-process.js';
 export interface RedisOptions {
   /** Arguments of redis-server after the defaults, as in `['--appendfsync', 'always']`. */
   readonly args?: readonly string[];
+  /** A generated one by default. */
+  readonly password?: string;
   /** Port on 127.0.0.1; a free one by default. */
   readonly port?: number;
   /** True for a server that the test may stop, pause and kill: never the one that the environment names. */

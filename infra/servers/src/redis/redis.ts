@@ -49,7 +49,7 @@ export async function startRedis(options: RedisOptions = {}): Promise<RedisServe
 }
 
 async function launchRedis(options: RedisOptions): Promise<RunningRedis> {
-  const password = randomBytes(12).toString('hex');
+  const password = options.password ?? randomBytes(12).toString('hex');
   const server = await firstThatApplies<ServerProcess>({
     server: 'Redis',
     ways: [
