@@ -6,17 +6,9 @@ import { FailoverStage, waitUntil } from '@strandline/test-kit';
 import { beforeAll, describe, expect, test } from 'vitest';
 import { recover } from './failover-checks.js';
 import { InitProject } from './mysql-init-project.js';
-import { purge } from './mysql-topology.js';
+import { purge, sharedGtids } from './mysql-topology.js';
 
 type Settings = Readonly<Record<string, string>>;
-
-/** As MariaDB's manual sets a cluster up. */
-const sharedGtids = (node: number): Settings => ({
-  'server-id': '1',
-  'wsrep-gtid-mode': 'ON',
-  'wsrep-gtid-domain-id': '100',
-  'gtid-domain-id': String(node),
-});
 
 /** Two nodes for the tests of a group, which run one after another. */
 function twoNodes(first: Settings, second: Settings): { a: MysqlServer; b: MysqlServer } {

@@ -11,6 +11,14 @@ import type { RowDataPacket } from 'mysql2/promise';
 import { purgeAll } from './mysql-database.js';
 import { InitProject } from './mysql-init-project.js';
 
+/** As MariaDB's manual sets a Galera cluster up. */
+export const sharedGtids = (node: number): Record<string, string> => ({
+  'server-id': '1',
+  'wsrep-gtid-mode': 'ON',
+  'wsrep-gtid-domain-id': '100',
+  'gtid-domain-id': String(node),
+});
+
 /** A project on a primary with one replica. Both servers are its own. */
 export class Topology implements AsyncDisposable {
   private constructor(

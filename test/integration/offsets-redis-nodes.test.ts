@@ -2,7 +2,7 @@ import { inspect } from 'node:util';
 import type { Offset, OffsetSeed, OffsetStore } from '@strandline/core';
 import { redisOffsets } from '@strandline/stores/redis';
 import { startRedis, type RedisServer } from '@strandline/servers';
-import { waitUntil } from '@strandline/test-kit';
+import { SentinelPair, waitUntil } from '@strandline/test-kit';
 import { Redis } from 'ioredis';
 import { describe, expect, it, vi } from 'vitest';
 
@@ -47,37 +47,19 @@ describe('replicas', () => {
 
 describe('sentinels', () => {
   it('lead to the replica that takes over, and commits go on there', async () => {
-    await using primary = await startPrimary();
-    await using replica = await startReplica(primary);
-    const password = new URL(primary.url).password;
-    const replicaUrl = replica.url.replace(new URL(replica.url).password, password);
-    await using former = client(primary.url);
-    await former.redis.config('SET', 'masterauth', password);
-    await setPassword(replica, password); // sentinels use one for all
-    await using sentinel = await startSentinel(primary, password);
-    await using admin = client(sentinel.url);
-    await waitUntil('the sentinel knows the replica', async () => {
-      const replicas = (await admin.redis.call('SENTINEL', 'replicas', 'shop')) as string[][];
-      return replicas.some((fields) => fields[fields.indexOf('master-link-status') + 1] === 'ok');
-    });
-
-    const sentinelPassword = new URL(sentinel.url).password;
+    await using pair = await SentinelPair.start();
+    const [sentinel = expect.fail()] = pair.connection.sentinels;
     // One of them is away, which is no trouble, and not worth a word on the console.
-    const sentinels = [
-      { host: '127.0.0.1', port: 1 },
-      { host: sentinel.host, port: sentinel.port },
-    ];
+    const sentinels = [{ host: '127.0.0.1', port: 1 }, sentinel];
     const printed = vi.spyOn(console, 'error');
-    await using store = redisOffsets({ connection: { sentinels, name: 'shop', sentinelPassword, password } });
-    expect(store.name).toBe(`redis-sentinel://127.0.0.1:1,${sentinel.host}:${String(sentinel.port)}/shop`);
+    await using store = redisOffsets({ connection: { ...pair.connection, sentinels } });
+    expect(store.name).toBe(`redis-sentinel://127.0.0.1:1,${sentinel.host}:${String(sentinel.port)}/offsets`);
     const claimed = await store.claim('shop', seed);
     expect(await store.commit('shop', at(claimed, 1))).toBe('saved');
-    await using reader = redisOffsets({ url: replicaUrl });
+    await using reader = redisOffsets({ url: pair.replica.url });
     await waitUntil('the replica has it', async () => (await reader.load('shop'))?.revision === 1);
 
-    await admin.redis.call('SENTINEL', 'failover', 'shop');
-    await using promoted = client(replicaUrl);
-    await waitUntil('the replica is promoted', async () => (await promoted.redis.role())[0] === 'master');
+    await pair.switchOver();
     let revision = 1;
     const reached = async (): Promise<boolean> => {
       await store.commit('shop', at(claimed, (revision += 1))).catch(() => undefined);
@@ -173,19 +155,9 @@ function startPrimary(): Promise<RedisServer> {
   return startRedis({ exclusive: true, args: ['--repl-diskless-sync-delay', '0'] });
 }
 
-/** It also knows the password that the former primary has, for when the roles are swapped. */
 function startReplica(primary: RedisServer): Promise<RedisServer> {
   const { password } = new URL(primary.url);
   const args = ['--replicaof', primary.host, String(primary.port), '--masterauth', password];
-  return startRedis({ exclusive: true, args });
-}
-
-function startSentinel(primary: RedisServer, password: string): Promise<RedisServer> {
-  const args = [
-    '--sentinel',
-    `--sentinel monitor shop ${primary.host} ${String(primary.port)} 1`,
-    `--sentinel auth-pass shop ${password}`,
-  ];
   return startRedis({ exclusive: true, args });
 }
 

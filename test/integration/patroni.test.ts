@@ -1,25 +1,14 @@
 import { FailoverStage, PatroniPair } from '@strandline/test-kit';
 import { beforeAll, describe, expect, test } from 'vitest';
-import { parse } from 'yaml';
-import { readPage } from '../docs/pages.js';
 import { logged, recover, recoverFromLostCommits } from './failover-checks.js';
 import { filler } from './postgres-cluster.js';
 import { connect } from './postgres-deployment.js';
+import { patroniConfig } from './runbook.js';
 
 const SLOT = "from pg_replication_slots where slot_name = 'strandline_shop'";
 
 let servers: PatroniPair;
 let stage: FailoverStage;
-
-/** The entry of Patroni's configuration that the runbook gives under this name. */
-function runbookConfig(name: 'ignore_slots' | 'slots'): object {
-  const blocks = readPage('docs/runbooks/failover.md').tokens.flatMap((token) =>
-    token.type === 'code' && token.lang === 'yaml' ? [token.text] : [],
-  );
-  const block =
-    blocks.find((text) => text.startsWith(`${name}:`)) ?? expect.fail(`The runbook lacks ${name}.`);
-  return parse(block.replaceAll('strandline_orders', 'strandline_shop')) as object;
-}
 
 /** A session of the superuser on the current primary, with a transaction that stays open after this statement. */
 async function begin(statement: string): Promise<AsyncDisposable> {
@@ -45,7 +34,7 @@ async function deployWithBusySlot(): Promise<void> {
       const [began] = await stage.sql('select pg_current_wal_insert_lsn() as lsn');
       const moved = `select ${SLOT} and restart_lsn > '${String(began?.['lsn'])}'`;
       await untilRow('restart_lsn has moved', 'select pg_log_standby_snapshot()', filler(4), moved);
-      await servers.configure(runbookConfig('slots'));
+      await servers.configure(patroniConfig('slots'));
     },
   });
   await busy?.[Symbol.asyncDispose]();
@@ -71,7 +60,7 @@ describe.each([
 
   // The tests of a group run one after another on one deployment.
   beforeAll(async () => {
-    servers = await PatroniPair.start(version, runbookConfig('ignore_slots'));
+    servers = await PatroniPair.start(version, patroniConfig('ignore_slots'));
     return () => servers[Symbol.asyncDispose]();
   });
   beforeAll(async () => {

@@ -1,3 +1,4 @@
+import { parse } from 'yaml';
 import { readPage, type Page } from '../docs/pages.js';
 
 /** One thing that a runbook tells its reader to run. */
@@ -23,6 +24,16 @@ export function runbookCommands(
     if (token.lang === 'sql') return statementsOf(text);
     return token.lang === 'sh' ? linesOf(text).map(shellCommand) : [];
   });
+}
+
+/** The entry of Patroni's configuration that the runbook gives under this name. */
+export function patroniConfig(name: 'ignore_slots' | 'slots'): object {
+  const blocks = readPage('docs/runbooks/failover.md').tokens.flatMap((token) =>
+    token.type === 'code' && token.lang === 'yaml' ? [token.text] : [],
+  );
+  const block = blocks.find((text) => text.startsWith(`${name}:`));
+  if (block === undefined) throw new Error(`The runbook lacks ${name}.`);
+  return parse(block.replaceAll('strandline_orders', 'strandline_shop')) as object;
 }
 
 function sectionOf({ file, tokens }: Page, heading: string): Page['tokens'] {

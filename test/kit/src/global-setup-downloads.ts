@@ -5,6 +5,7 @@ import {
   nodeProgram,
   nodeVersions,
   prepareElasticmq,
+  prepareHaproxy,
   prepareKafka,
   prepareKafkaCluster,
   prepareMoto,
@@ -32,6 +33,7 @@ const downloads: readonly (readonly [files: RegExp, start: (keeps: Keeps) => Pro
   [/after-failover/, () => [preparePostgres('16')]],
   [/copied-slot/, () => ['14', '16', '17', '18'].map(preparePostgres)],
   [/patroni/, () => ['16', '18'].map(preparePatroni)],
+  [/clusters-(patroni|galera)/, () => [prepareHaproxy()]],
   [/postgres-standbys/, () => [preparePostgres('17')]],
   [/major-upgrade|final-release/, () => ['16', '17', '18'].map(preparePostgres)],
   [

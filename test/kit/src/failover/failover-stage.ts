@@ -20,6 +20,8 @@ import { isPostgres, openSession, runSql, type Row, type SqlSession } from './sq
 const STALLED = 90_000;
 
 export interface StageOptions {
+  /** Runs after `init` and before any other command, to change the config. */
+  readonly configure?: (project: ShopProject) => Promise<void> | void;
   /** Runs after the first start and before the first event. Later, the held key keeps the slot from advancing. */
   readonly prepare?: ((stage: FailoverStage) => Promise<void>) | undefined;
 }
@@ -199,9 +201,10 @@ export class FailoverStage implements AsyncDisposable {
     return openSession(shopUrl(this.#serverUrl));
   }
 
-  async #deploy({ prepare }: StageOptions): Promise<void> {
+  async #deploy({ configure, prepare }: StageOptions): Promise<void> {
     await createShop(this.#serverUrl);
     await this.project.init(this.address.url, this.#redis.url);
+    await configure?.(this.project);
     await this.project.succeed('keys', 'hold', HELD_KEY);
     await this.startProcesses();
     await prepare?.(this);

@@ -84,13 +84,26 @@ export class MysqlChain implements AsyncDisposable {
     await this.#promote(stage, replica);
   }
 
-  /** Kills the primary, and promotes a semi-synchronous replica. */
-  async failOver(stage: FailoverStage): Promise<void> {
+  /** From now on, a commit on the primary waits until its replica has received it. */
+  async enableSemiSync(): Promise<void> {
+    await runSql(this.#primary.url, `set global ${DIALECTS[this.#primary.kind].semiSync} = on`);
+  }
+
+  /**
+   * Kills the primary, and promotes a semi-synchronous replica.
+   *
+   * @param beforeCrash runs while the replica is semi-synchronous.
+   */
+  async failOver(
+    stage: FailoverStage,
+    beforeCrash?: (replica: MysqlReplica) => Promise<void>,
+  ): Promise<void> {
     const replica = await this.#nextReplica();
-    const { semiSync, isApplied } = DIALECTS[replica.kind];
-    await runSql(this.#primary.url, `set global ${semiSync} = on`);
+    const { isApplied } = DIALECTS[replica.kind];
+    await this.enableSemiSync();
     await replica.catchUp();
     await stage.untilWritten();
+    await beforeCrash?.(replica);
     await this.#primary.kill();
     await waitUntil('the replica has applied its relay log', async () => {
       const [status = {}] = await runSql(replica.url, 'show replica status');

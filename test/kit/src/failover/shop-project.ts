@@ -79,6 +79,20 @@ export class ShopProject implements AsyncDisposable {
     writeFileSync(this.file(CONFIG), changed);
   }
 
+  /** The connection string of the role that `init` has created. */
+  get roleUrl(): string {
+    return this.#env['DATABASE_URL'] ?? '';
+  }
+
+  /** Gives one of the pipeline's three database connections the host and port of this server or proxy. Once for each. */
+  route(connection: 'source' | 'store' | 'inbox', to: { readonly url: string }): void {
+    const { host } = new URL(to.url);
+    const moved = JSON.stringify(Object.assign(new URL(this.roleUrl), { host }).href);
+    if (connection === 'source') this.edit(/^ {4}url,$/m, `    url: ${moved},`);
+    else if (connection === 'store') this.edit('{ url }', `{ url: ${moved} }`);
+    else this.edit(new RegExp(`(?<=${SHOP}:${SHOP}@)[^/]+`), host);
+  }
+
   /** From now on the parked key would have effects if its handler were called. */
   fixHandler(): void {
     rmSync(this.file(BROKEN));

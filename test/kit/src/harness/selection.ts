@@ -127,6 +127,11 @@ export const PARTS: Readonly<Record<string, Part>> = {
     files: ['patroni'],
     concerns: ['docs/runbooks/', 'packages/cli/', 'packages/handlers/', ...POSTGRES, ...RECOVERY],
   },
+  clusters: {
+    about: 'HAProxy, strict Patroni, Group Replication, Galera, semi-sync, PgBouncer and Sentinel',
+    files: ['clusters-*'],
+    concerns: ['packages/cli/', 'packages/handlers/', ...SOURCES, ...RECOVERY],
+  },
   recovery: {
     about: 'verify, repair, replay, history and pruning',
     files: [
