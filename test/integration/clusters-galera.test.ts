@@ -6,6 +6,7 @@ import { sharedGtids } from './mysql-topology.js';
 
 // The tests of a group run one after another on one deployment. The application connects through HAProxy too.
 describe('on three Galera nodes behind HAProxy', { timeout: 300_000 }, () => {
+  let backends: [MysqlServer, MysqlServer, MysqlServer];
   let preferred: MysqlServer;
   let fallback: MysqlServer;
   let haproxy: LocalBroker;
@@ -14,7 +15,7 @@ describe('on three Galera nodes behind HAProxy', { timeout: 300_000 }, () => {
   beforeAll(async () => {
     const cluster = await startGalera([1, 2, 3].map(sharedGtids));
     // The founder cannot be restarted, so it comes last.
-    const backends = cluster.nodes.toReversed() as [MysqlServer, MysqlServer, MysqlServer];
+    backends = cluster.nodes.toReversed() as typeof backends;
     [preferred, fallback] = backends;
     haproxy = await startHaproxy({ backends, balance: 'first' });
     return () => Promise.all([haproxy, cluster].map((part) => part[Symbol.asyncDispose]()));
@@ -47,6 +48,23 @@ describe('on three Galera nodes behind HAProxy', { timeout: 300_000 }, () => {
       await untilAddressLeadsTo(preferred);
       // A state transfer replaces the node's binlog, so verify reports a gap there until the pipeline has repaired it.
       await stage.until('the pipeline has followed', () => sessions() > before);
+    });
+  });
+
+  test('an address that is balanced over the nodes is reported, and needs no command once it is corrected', async () => {
+    await using balancer = await startHaproxy({ backends, balance: 'roundrobin' });
+    const leadTo = ({ url }: LocalBroker): void => {
+      stage.address.cut();
+      stage.address.redirect(url);
+      stage.address.mend();
+    };
+    await recover(stage, async () => {
+      leadTo(balancer);
+      try {
+        await stage.until('status names the cause', async () => (await stage.status()).includes('balanced'));
+      } finally {
+        leadTo(haproxy);
+      }
     });
   });
 

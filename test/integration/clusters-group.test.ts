@@ -52,8 +52,7 @@ describe('on a secondary of Group Replication, with the store on the primary', {
 
   test('a member that leaves is reported, and the pipeline follows its address to another', async () => {
     const [leaving, remaining] = group.secondaries;
-    const isReported = async (): Promise<boolean> =>
-      (await stage.project.start('status', '--json').exited).stdout.includes('SOURCE_READ_ONLY');
+    const isReported = async (): Promise<boolean> => (await stage.status()).includes('SOURCE_READ_ONLY');
     const repairs = await recover(stage, async () => {
       await runSql(leaving.url, 'stop group_replication');
       await stage.until('status reports SOURCE_READ_ONLY', isReported);

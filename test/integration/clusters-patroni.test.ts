@@ -50,6 +50,9 @@ describe('on Postgres 18 under Patroni, behind HAProxy', { timeout: 300_000 }, (
   });
 
   test('nor does one after which the address of the store stays with the demoted node', async () => {
+    const complaints = (): number =>
+      stage.processes.flatMap(({ stderr }) => stderr.match(/leads to a standby/g) ?? []).length;
+    const before = complaints();
     await recover(stage, async () => {
       storeAddress.redirect(servers.primary.url);
       await servers.switchOver(stage);
@@ -61,6 +64,7 @@ describe('on Postgres 18 under Patroni, behind HAProxy', { timeout: 300_000 }, (
         () => storeAddress.accepted > accepted + 10,
       );
       storeAddress.redirect(haproxy.url);
+      expect(complaints()).toBeGreaterThan(before);
     });
   });
 
@@ -72,8 +76,6 @@ describe('on Postgres 18 under Patroni, behind HAProxy', { timeout: 300_000 }, (
 });
 
 describe('on Postgres 16 under Patroni in strict synchronous mode', { timeout: 300_000 }, () => {
-  /** Milliseconds. The pipeline reports its position, checks the server's settings and reconnects within this time. */
-  const WITHOUT_STANDBY = 20_000;
   const IS_ANY = "select where current_setting('synchronous_standby_names') = '*'";
   const VERSIONS = 'select sum(version) from orders';
 
@@ -90,8 +92,8 @@ describe('on Postgres 16 under Patroni in strict synchronous mode', { timeout: 3
     return () => stage[Symbol.asyncDispose]();
   });
 
-  /** Without its only standby, Patroni lets any replication connection acknowledge commits, and so the pipeline's too. */
-  async function loseStandby(): Promise<void> {
+  /** Without its only standby, Patroni lets any replication connection acknowledge commits, including the pipeline's. */
+  async function loseStandby(milliseconds: number): Promise<void> {
     await servers.untilReady();
     await servers.standby.kill();
     await stage.until('any standby is synchronous', async () => (await stage.sql(IS_ANY)).length > 0);
@@ -103,7 +105,7 @@ describe('on Postgres 16 under Patroni in strict synchronous mode', { timeout: 3
     };
     const watch = async (): Promise<void> => {
       try {
-        await watchFor(WITHOUT_STANDBY, 'no commit is acknowledged', () => !isAcknowledged);
+        await watchFor(milliseconds, 'no commit is acknowledged', () => !isAcknowledged);
         // Nor does the application get further.
         expect(await stage.sql(VERSIONS)).toEqual(visible);
       } finally {
@@ -114,7 +116,8 @@ describe('on Postgres 16 under Patroni in strict synchronous mode', { timeout: 3
   }
 
   test('the pipeline acknowledges no commit while the standby is down, and continues afterwards', async () => {
-    expect(await recover(stage, loseStandby)).toBe(0);
+    // Longer than the store's timeout of 10 s, after which the pipeline reconnects.
+    expect(await recover(stage, () => loseStandby(15_000))).toBe(0);
   });
 
   test('a crash of the primary, which leaves the new one without a standby, needs no command', async () => {
@@ -123,10 +126,14 @@ describe('on Postgres 16 under Patroni in strict synchronous mode', { timeout: 3
 
   test('the parked and the held key then get all their events', () => stage.finish());
 
-  // Until here the held key has kept the pipeline from confirming new positions, which would hide an acknowledgement.
-  test('a pipeline that has caught up acknowledges no commit either', async () => {
+  // So far the held key and the waiting checkpoints have kept the pipeline from confirming anything.
+  test('nor does a pipeline that has caught up, and whose checkpoints wait for no standby', async () => {
+    await stage.sql(`alter role ${new URL(stage.project.roleUrl).username} set synchronous_commit = local`);
+    await stage.stopProcesses();
+    await stage.startProcesses();
     const repairs = await recover(stage, async () => {
-      await loseStandby();
+      // An idle pipeline confirms the log every 20 s.
+      await loseStandby(30_000);
       stage.writer.start();
     });
     expect(repairs).toBe(0);

@@ -113,6 +113,11 @@ export class FailoverStage implements AsyncDisposable {
     return processes;
   }
 
+  /** What `strandline status --json` prints, whatever its exit code. */
+  async status(): Promise<string> {
+    return (await this.project.start('status', '--json').exited).stdout;
+  }
+
   /** Like `waitUntil`, but fails at once if a process exits. */
   until(what: string, check: () => Promise<boolean> | boolean, progress?: () => number): Promise<void> {
     const checkAll = (): Promise<boolean> | boolean => {
