@@ -1,5 +1,5 @@
 import { problemsOf } from '@strandline/pipeline';
-import { startMariadb, startMysql, startReplica, withConnection } from '@strandline/servers';
+import { startMariadb, startMysql, startMysqlGroup, startReplica, withConnection } from '@strandline/servers';
 import { TcpProxy, waitUntil } from '@strandline/test-kit';
 import type { Pipeline } from 'strandline';
 import { expect, test } from 'vitest';
@@ -111,3 +111,19 @@ test('a replica that reorders commits, and a balanced address, are named by heal
   await running.stop();
   expect(await refusal(address.url, { name: 'new' })).toMatchObject({ code: 'MYSQL_BALANCED' });
 }, 120_000);
+
+test('the primary of a group that has lost its majority is reported, although it stays writable', async () => {
+  await using group = await startMysqlGroup();
+  const [primary, ...others] = group.members;
+  await using db = await outboxDatabase('mysql', primary.url);
+  await using follower = await Follower.start(db.url);
+  await insert(db.pool, 'a');
+  await follower.untilEvents(1);
+  await Promise.all(others.map((member) => member.kill()));
+  await reports(follower, 'SOURCE_READ_ONLY');
+  // On its own, the server works again.
+  await run(primary.url, 'stop group_replication', 'set global read_only = off');
+  await insert(db.pool, 'b');
+  await follower.untilEvents(2);
+  await waitUntil('the problem has ended', () => problems(follower.pipeline) === '', { deadlineMs: 30_000 });
+}, 240_000);

@@ -96,7 +96,7 @@ test.each(['transaction', 'session'] as const)(
     expect((await setup.survey([])).notes.join()).toContain('pooler');
 
     const lock = async (signal: AbortSignal): Promise<{ release(): Promise<void> } | undefined> =>
-      (await postgres({ url, outbox: OUTBOX }).recovery?.({ pipeline: 'orders', signal, log }))?.lock();
+      (await postgres({ url, outbox: OUTBOX }).recovery?.({ pipeline: 'orders', signal, log }))?.lock?.();
     const first = await lock(new AbortController().signal);
     await expect(lock(AbortSignal.timeout(1_000))).rejects.toMatchObject({ name: 'TimeoutError' });
     await first?.release();
@@ -123,6 +123,6 @@ test('a login that PgBouncer refuses is not called an outage', async () => {
   });
   await expect(pipeline.start()).rejects.toMatchObject({ code: 'PG_AUTHENTICATION' });
   const store = deadLetters({ postgres: { url } });
-  await expect(store.migrate({ apply: false })).rejects.toMatchObject({ code: 'LETTERS_CONFIG' });
+  await expect(store.migrate?.({ apply: false })).rejects.toMatchObject({ code: 'LETTERS_CONFIG' });
   await store.close();
 });

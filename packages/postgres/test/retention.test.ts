@@ -5,7 +5,7 @@ import type { WalFacts } from '../src/catalog/wal.js';
 const HOUR = 3_600_000;
 
 function facts(walEnd: number, server: Partial<WalFacts> = {}): WalFacts {
-  return { walEnd: BigInt(walEnd), serverLimit: null, safe: null, ...server };
+  return { walEnd: BigInt(walEnd), serverLimit: null, safe: null, isSenderBusy: false, ...server };
 }
 
 describe('with limits on age and size', () => {

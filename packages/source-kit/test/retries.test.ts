@@ -36,13 +36,13 @@ test('no attempt follows a permanent failure', async () => {
 });
 
 test('the delay grows over connections that fail before they deliver, and starts over after one that does', async () => {
-  const warn = vi.fn<Logger['warn']>();
+  const warn = vi.fn<(fields: { delay?: number }) => void>();
   const reconnector = new Reconnector({ ...options, log: { ...log, warn } });
   for (let round = 0; round < 6; round += 1) await reconnector.run('reset', open);
-  expect(warn.mock.lastCall?.[0]['delay']).toBeGreaterThanOrEqual(16);
+  expect(warn.mock.lastCall?.[0].delay).toBeGreaterThanOrEqual(16);
   reconnector.delivered();
   await reconnector.run('reset', open);
-  expect(warn.mock.lastCall?.[0]['delay']).toBe(1);
+  expect(warn.mock.lastCall?.[0].delay).toBe(1);
 });
 
 test('closing ends the wait without an error', async () => {

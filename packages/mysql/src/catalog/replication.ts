@@ -79,8 +79,12 @@ async function show(sql: MysqlClient, statement: string, older?: string): Promis
 export async function receivesWrites(sql: MysqlClient, server: ServerVersion): Promise<boolean> {
   const cluster = await readVariables(sql, ['wsrep_on', 'wsrep_provider', 'group_replication_group_name']);
   if (galeraNodeOf(cluster, '') !== null) return isGaleraReady(sql);
+  if ((cluster.get('group_replication_group_name') ?? '') !== '') {
+    if (await isGroupMember(sql)) return true;
+    // A primary that has lost the majority stays writable, but its commits hang.
+    if (await runsGroupApplier(sql)) return false;
+  }
   if (await readWritable(sql)) return true;
-  if ((cluster.get('group_replication_group_name') ?? '') !== '' && (await isGroupMember(sql))) return true;
   return (await readChannels(sql, server))?.some(isReplicating) ?? hasRunningChannel(sql);
 }
 
@@ -96,6 +100,13 @@ async function isGroupMember(sql: MysqlClient): Promise<boolean> {
     if (errnoOf(error) === 0) throw error;
     return errnoOf(error) !== ER_CANT_INITIALIZE_UDF || /privilege/i.test(messageOf(error));
   }
+}
+
+/** Whether Group Replication is started. False without the `process` privilege. */
+async function runsGroupApplier(sql: MysqlClient): Promise<boolean> {
+  const threads =
+    "select 1 from information_schema.processlist where info = 'Group replication applier module'";
+  return (await queryRows(sql, threads)).length > 0;
 }
 
 /**

@@ -113,14 +113,14 @@ export async function collectFacts(
     receivesWrites: await queries.ask(() => receivesWrites(sql, server)),
     reordering: await queries.ask(() => findReordering(sql, config.outboxes.length === 0)),
     address: connector.target,
-    isBalanced: await isBalanced(async () => ({
-      server: serverName(await withSession(connector, readFacts)),
-    })),
     replicas: await queries.ask(() => readReplicaIds(sql).catch(() => null)),
     prepared: await queries.ask(() => countPrepared(sql)),
     keptHours:
       keepHours(service, 0) === null ? { answer: null } : await queries.ask(() => readRdsRetention(sql)),
     start: withAccount(await dryStart(), server.user),
+    isBalanced: await isBalanced(async () => ({
+      server: serverName(await withSession(connector, readFacts)),
+    })),
   };
   return { facts, tables };
 }

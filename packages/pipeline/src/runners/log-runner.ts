@@ -148,7 +148,7 @@ export class LogRunner implements Runner {
         if (lifecycle.signal.aborted) return null;
         const hasWorked = lifecycle.hasWorked || parent?.hasWorked === true;
         if (!(hasWorked && isTransient(error))) throw error;
-        this.#notOpened = String(error.code);
+        this.#notOpened = error.code;
         const delay = Math.min(MAX_REOPEN_DELAY, 100 * 2 ** attempt);
         log.warn({ err: errorFields(error), delay }, 'cannot open the pipeline; retrying');
         await pause(delay, lifecycle.signal);

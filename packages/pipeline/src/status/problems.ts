@@ -242,7 +242,10 @@ function* keyProblems({ details, stores }: ProblemFacts): Generator<Problem> {
       `${count(full, 'key')} reached the dead-letter limit: the offset cannot advance`,
     );
   if (!details.lettersAvailable)
-    yield problem('DEAD_LETTERS_UNREACHABLE', 'the dead-letter table is unreachable: keys that need it wait');
+    yield problem(
+      'DEAD_LETTERS_UNREACHABLE',
+      'the dead-letter table is unreachable, or refuses the login or a statement: keys that need it wait',
+    );
   else if (details.sqlStoreUnwritable === true)
     yield problem(
       'SQL_STORE_UNWRITABLE',

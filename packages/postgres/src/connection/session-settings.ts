@@ -15,19 +15,17 @@ import type pg from 'pg';
 /** Values by name. A list is for a setting such as search_path. */
 export type Settings = Readonly<Record<string, string | readonly string[]>>;
 
-/** The timeouts added in versions 14 and 17, which older servers refuse as startup options. */
-const NEWER_TIMEOUTS = "name in ('transaction_timeout', 'idle_session_timeout')";
-
 /**
- * Turns those timeouts off. They would end the start snapshot, the session that exports it, and the sending of a large
- * transaction to a slow handler.
+ * Turns off the timeouts added in versions 14 and 17, which older servers refuse as startup options. They would end the
+ * start snapshot, the session that exports it, and the sending of a large transaction to a slow handler.
  */
-export const NO_TRANSACTION_LIMIT: string = `select set_config(name, '0', false) from pg_settings where ${NEWER_TIMEOUTS}`;
+export const NO_TRANSACTION_LIMIT =
+  "select set_config(name, '0', false) from pg_settings where name in ('transaction_timeout', 'idle_session_timeout')";
 
 // No parameters, since a replication session takes only simple queries.
 const DESCRIBE = `select pg_backend_pid() as pid, current_setting('search_path') as path,
   (select source = 'client' from pg_settings where name = 'lock_timeout') as "hasOptions",
-  array(select name from pg_settings where ${NEWER_TIMEOUTS}) as timeouts`;
+  array(select name from pg_settings where name in ('transaction_timeout', 'idle_session_timeout')) as timeouts`;
 
 interface Description {
   readonly pid: number;

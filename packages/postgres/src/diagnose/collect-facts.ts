@@ -75,9 +75,6 @@ export async function collectFacts(
     address: connector.target,
     isPooled: isPooled(sql),
     replication: await tryReplication(connector),
-    isBalanced: await isBalanced(async () => ({
-      server: (await withSession(connector, readServer)).startedAt,
-    })),
     publication: await ofTable((found) => publicationState(sql, publicationName, found)),
     publications: await ofTable(async (found) => (found === null ? [] : readPublicationsOf(sql, found.oid))),
     connectionLimit: await queries.ask(() => readConnectionLimit(sql)),
@@ -93,7 +90,10 @@ export async function collectFacts(
     server.inRecovery ? [] : visitOtherHosts(sql, request, timeline),
     dryStart(),
   ]);
-  return { ...facts, otherHosts, start };
+  const probe = async (): Promise<{ server: string }> => ({
+    server: (await withSession(connector, readServer)).startedAt,
+  });
+  return { ...facts, otherHosts, start, isBalanced: await isBalanced(probe) };
 }
 
 async function serverState(sql: pg.Client): Promise<DiagnosedServer> {

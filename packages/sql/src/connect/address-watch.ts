@@ -13,6 +13,8 @@ const CONFIRMATIONS = 16;
 /** The latest connections that show whether an address is balanced. A switchover and the way back are two changes among them. */
 const SAMPLE = 8;
 const BALANCED_CHANGES = 3;
+/** Milliseconds after which `isBalanced` makes do with the few connections that reveal servers taken in turn. */
+const SAMPLING_TIME = 1_000;
 
 export interface ReachedServer {
   /** Differs between the servers of a replication set. */
@@ -79,11 +81,13 @@ export async function watchAddress({
 /** Whether new connections keep reaching different servers. It gives up at the first that fails. */
 export async function isBalanced(probe: () => Promise<Pick<ReachedServer, 'server'>>): Promise<boolean> {
   const servers: string[] = [];
+  const endsAt = performance.now() + SAMPLING_TIME;
   // A random choice between two servers passes for one server with a probability of 0.4%.
   for (let count = 0; count < 2 * SAMPLE && !alternates(servers); count += 1) {
     const reached = await probe().catch(() => null);
     if (reached === null) break;
     servers.push(reached.server);
+    if (servers.length > BALANCED_CHANGES && performance.now() > endsAt) break;
   }
   return alternates(servers);
 }

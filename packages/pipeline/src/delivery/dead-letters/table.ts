@@ -106,7 +106,7 @@ export class DeadLetterTable {
         if (this.available)
           log.warn(
             { err: errorFields(error) },
-            'the dead-letter table is unreachable; keys that need it wait, and other keys continue',
+            `the dead-letter table ${error.code === 'LETTERS_CONFIG' ? 'refuses the login' : 'is unreachable'}; keys that need it wait, and other keys continue`,
           );
         this.available = false;
         if (this.#stopping.aborted) return null;
