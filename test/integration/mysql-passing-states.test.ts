@@ -1,6 +1,6 @@
 import { problemsOf } from '@strandline/pipeline';
 import { startMariadb, startMysql, startMysqlGroup, startReplica, withConnection } from '@strandline/servers';
-import { TcpProxy, waitUntil } from '@strandline/test-kit';
+import { asReader, TcpProxy, waitUntil } from '@strandline/test-kit';
 import type { Pipeline } from 'strandline';
 import { expect, test } from 'vitest';
 import { examine } from '../../packages/cli/src/inspect/examine.js';
@@ -116,13 +116,22 @@ test('the primary of a group that has lost its majority is reported, although it
   await using group = await startMysqlGroup();
   const [primary, ...others] = group.members;
   await using db = await outboxDatabase('mysql', primary.url);
+  await run(primary.url, `grant process on *.* to ${new URL(asReader(db.url)).username}`);
   await using follower = await Follower.start(db.url);
   await insert(db.pool, 'a');
   await follower.untilEvents(1);
   await Promise.all(others.map((member) => member.kill()));
-  await reports(follower, 'SOURCE_READ_ONLY');
-  // On its own, the server works again.
-  await run(primary.url, 'stop group_replication', 'set global read_only = off');
+  try {
+    await reports(follower, 'SOURCE_READ_ONLY');
+  } finally {
+    // On its own, the server works again.
+    await run(
+      primary.url,
+      'set global group_replication_components_stop_timeout = 2',
+      'stop group_replication',
+      'set global read_only = off',
+    );
+  }
   await insert(db.pool, 'b');
   await follower.untilEvents(2);
   await waitUntil('the problem has ended', () => problems(follower.pipeline) === '', { deadlineMs: 30_000 });
