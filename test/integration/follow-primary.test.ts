@@ -120,7 +120,7 @@ class Service implements AsyncDisposable {
     const effect = ({ id }: OutboxEvent): string => `insert into effects values (${id})`;
     if (this.url.startsWith('postgres')) {
       const pool = new pg.Pool({ connectionString: this.poolUrl, idleTimeoutMillis: 0 });
-      this.#pools.push(pool.on('error', () => undefined));
+      this.#pools.push(pool);
       await pool.query('select 1');
       return inbox(pool, (tx, event) => tx.query(effect(event)));
     }

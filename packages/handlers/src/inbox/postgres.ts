@@ -1,3 +1,4 @@
+import { EventEmitter } from 'node:events';
 import { codeOf, postgresErrorKind, quoteTable } from '@strandline/sql';
 import type { Pool, PoolClient } from 'pg';
 import {
@@ -26,6 +27,8 @@ export class PostgresDatabase implements Database<PoolClient> {
 
   constructor(pool: Pool, options: ValidOptions) {
     this.#pool = pool;
+    // The pool emits the error of an idle connection, as in every failover, and then drops it. Unheard, that ends the process.
+    if (pool instanceof EventEmitter && !pool.listeners('error').includes(ignore)) pool.on('error', ignore);
     this.#options = options;
     this.#table = quoteTable(options.table);
     this.#records = new PostgresRecords(this.#table, options.detectFailover);

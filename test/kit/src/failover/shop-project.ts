@@ -123,7 +123,7 @@ export class ShopProject implements AsyncDisposable {
 function effectCode(serverUrl: string): string {
   const url = JSON.stringify(shopUrl(serverUrl));
   const [driver, pool] = isPostgres(serverUrl)
-    ? ['pg', `new driver.Pool({ connectionString: ${url}, allowExitOnIdle: true }).on('error', () => {})`]
+    ? ['pg', `new driver.Pool({ connectionString: ${url}, allowExitOnIdle: true })`]
     : ['mysql2/promise', `driver.createPool(${url})`];
   return `import { existsSync } from 'node:fs';
 import driver from '${driver}';
