@@ -61,7 +61,7 @@ describe('on three Galera nodes behind HAProxy', { timeout: 300_000 }, () => {
     await recover(stage, async () => {
       leadTo(balancer);
       try {
-        await stage.until('status names the cause', async () => (await stage.status()).includes('balanced'));
+        await stage.until('status names the cause', async () => /balanced/i.test(await stage.status()));
       } finally {
         leadTo(haproxy);
       }

@@ -31,7 +31,7 @@ import {
 } from '@strandline/source-kit';
 import { balancedAddress, type MysqlClient } from '@strandline/sql';
 import { collationWarning } from './catalog/key-collation.js';
-import { inspectServer, readFacts, type ServerFacts } from './catalog/server.js';
+import { inspectServer, isAddressBalanced, readFacts, type ServerFacts } from './catalog/server.js';
 import { anchorOf, findSourceTables, ownerServerId, tablesOf } from './catalog/source-tables.js';
 import type { MysqlConfig } from './config/config.js';
 import { MysqlSourceError } from './config/errors.js';
@@ -65,7 +65,7 @@ import { isUnproven, relate, type CurrentServer } from './continuity/lineage.js'
 /** Warnings name other tables, whose number has no limit. */
 const REMEMBERED_WARNINGS = 1_000;
 
-/** How often in a row an open may reach two servers. A failover explains that once or twice. */
+/** How often in a row an open may reach two servers. A balancer that counts connections may show only while several are open. */
 const MAX_SERVER_CHANGES = 8;
 
 class ServerChangedError extends StartOverError {}
@@ -74,6 +74,8 @@ class ServerChangedError extends StartOverError {}
 export class MysqlSource implements Source {
   readonly name = 'mysql';
   readonly #config: MysqlConfig;
+  /** The last attempt to open has reached more than one server. */
+  #mayBeBalanced = false;
 
   constructor(config: MysqlConfig) {
     this.#config = config;
@@ -87,12 +89,15 @@ export class MysqlSource implements Source {
       open.standby(owner);
     };
     for (;;) {
+      // An open that happens to stay on one server would go on to compare the tables of several.
+      this.#mayBeBalanced &&= changes === MAX_SERVER_CHANGES || (await isAddressBalanced(connector));
+      if (this.#mayBeBalanced) throw balanced(connector.target);
       try {
         return await this.#open(connector, { ...open, standby });
       } catch (error) {
         if (open.signal.aborted || !(error instanceof StartOverError)) throw explain(error, connector);
-        if (error instanceof ServerChangedError) changes += 1;
-        if (changes === MAX_SERVER_CHANGES) throw balanced(connector.target);
+        this.#mayBeBalanced = error instanceof ServerChangedError;
+        if (this.#mayBeBalanced) changes += 1;
         await sleep(START_OVER_DELAY, undefined, { signal: open.signal });
       }
     }

@@ -91,11 +91,13 @@ export function reportOf(snapshot: PipelineSnapshot): StatusReport {
       })) ?? null,
     unasked: failedQueries(snapshot),
   };
+  const waiting = [...instances.standbys, ...instances.others].map((one) => one.details);
   // An owner that drains still counts as running, and its report has reached the store.
   const process = {
     state: 'running',
     owned: details?.source !== null,
-    notOpened: null,
+    notOpened:
+      (details === null ? waiting : [details]).find((one) => one?.notOpened !== undefined)?.notOpened ?? null,
     offsetsReached: true,
   } as const;
   const problemDetails = problemsOf({

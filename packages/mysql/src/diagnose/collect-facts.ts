@@ -1,18 +1,17 @@
 import type { Asked, DiagnosisRequest } from '@strandline/core';
 import { DiagnosticQueries, DIAGNOSTIC_TIMEOUT, type StartOutcome } from '@strandline/source-kit';
-import { errnoOf, isBalanced, type MysqlClient } from '@strandline/sql';
+import { errnoOf, type MysqlClient } from '@strandline/sql';
 import { PURGE_VARIABLES, readBinlogStatus } from '../catalog/binlog.js';
 import { isPartitioned } from '../catalog/definitions.js';
 import { readOwnGrants } from '../catalog/privileges.js';
 import { findReordering, readReplicaIds, readReplication, receivesWrites } from '../catalog/replication.js';
 import {
   factsOf,
+  isAddressBalanced,
   readClock,
   readConnectionUser,
-  readFacts,
   readLogin,
   readVariables,
-  serverName,
   SERVER_VARIABLES,
 } from '../catalog/server.js';
 import { readRdsRetention, readService } from '../catalog/service.js';
@@ -26,7 +25,7 @@ import {
 import { countPrepared, ER_XAER_RMERR } from '../catalog/undecided-xa.js';
 import { asGrantor, keepHours } from '../config/advice.js';
 import type { MysqlConfig } from '../config/config.js';
-import { withSession, type Connector } from '../connection/connection.js';
+import type { Connector } from '../connection/connection.js';
 import { lockHolder, lockName } from '../connection/lock.js';
 import {
   columnsProblem,
@@ -118,9 +117,7 @@ export async function collectFacts(
     keptHours:
       keepHours(service, 0) === null ? { answer: null } : await queries.ask(() => readRdsRetention(sql)),
     start: withAccount(await dryStart(), server.user),
-    isBalanced: await isBalanced(async () => ({
-      server: serverName(await withSession(connector, readFacts)),
-    })),
+    isBalanced: await isAddressBalanced(connector),
   };
   return { facts, tables };
 }

@@ -120,9 +120,10 @@ export class LogRunner implements Runner {
   details(): InstanceDetails {
     const [session = null] = this.sessions();
     const details = this.#observer.snapshot(session, this.#options.lifecycle.failure, this.#pruning?.status);
-    const restarts = this.#restarts.count;
+    const [notOpened, restarts] = [this.#notOpened, this.#restarts.count];
     return {
       ...details,
+      ...(notOpened !== null && { notOpened }),
       ...(restarts !== undefined && { restarts }),
       ...this.#gaps.status(),
       ...this.#startStatus(),

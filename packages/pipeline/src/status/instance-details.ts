@@ -87,7 +87,8 @@ const detailsSchema = z.object({
   sqlStoreUnwritable: z.literal(true).optional(),
   /** An inbox defers its events, because it cannot use its database. */
   inboxUnavailable: z.literal(true).optional(),
-  /** See `Restarts.count`. */
+  /** See `PipelineStatus.notOpened` and `Restarts.count`. */
+  notOpened: text.optional(),
   restarts: number.optional(),
   /** Events run one at a time, to find the one whose handler ends the process. */
   suspecting: z.boolean(),

@@ -58,7 +58,7 @@ export function problemsOf(facts: ProblemFacts): Problem[] {
   const keys = [...keyProblems(facts)];
   const problems = [
     ...(stores === undefined ? [] : storeProblems(stores)),
-    ...(details === null ? [] : readinessProblems(details, facts)),
+    ...(details === null ? cannotOpen(facts.notOpened) : readinessProblems(details, facts)),
     ...(details === null
       ? []
       : deliveryProblems(
@@ -116,7 +116,7 @@ function* readinessProblems(details: InstanceDetails, facts: ProblemFacts): Gene
     yield problem(state === 'failed' ? 'FAILED' : 'NOT_RUNNING', `the pipeline is ${state}${code}`);
     return;
   }
-  if (notOpened !== null) yield problem('REOPENING', `the pipeline failed to open (${notOpened}); retrying`);
+  if (notOpened !== null) yield* cannotOpen(notOpened);
   else if (details.restarts !== undefined)
     yield problem(
       'REOPENING',
@@ -146,6 +146,10 @@ function* readinessProblems(details: InstanceDetails, facts: ProblemFacts): Gene
       details.sqlStoreUnwritable ? { action } : {},
     );
   else if (!offsetsReached) yield problem('OFFSETS_UNREACHABLE', 'the offset store is unreachable');
+}
+
+function cannotOpen(code: string | null): Problem[] {
+  return code === null ? [] : [problem('REOPENING', `the pipeline failed to open (${code}); retrying`)];
 }
 
 /** A server that answers is not called unreachable. */
