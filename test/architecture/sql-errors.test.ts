@@ -41,7 +41,11 @@ describe.each([
     readOnly: ['25006'],
     passing: ['55000', '58P01', '0A000', '72000', 'YB001'],
     timeLimit: [],
-    lockedOut: [driverError('08P01', 'SASL authentication failed'), driverError('08P01', 'no such user')],
+    lockedOut: [
+      driverError('08P01', 'SASL authentication failed'),
+      driverError('08P01', 'no such user'),
+      driverError('28000', 'role "app" is not permitted to log in'),
+    ],
     refusedLogin: ['28000', '28P01', '3D000', '42501'],
   },
   {

@@ -313,3 +313,44 @@ test('postgres: the SQL store and the inbox wait while their addresses lead to a
   await service.until('no problem is left', () => service.problems.length === 0);
   expect(service.processes[0]?.status().parkedEvents).toBe(0);
 }, 120_000);
+
+test.each([
+  ['store', 'inbox', 'owner', startMysql],
+  ['inbox', 'store', 'owner', startMariadb],
+  ['store', 'inbox', 'standby process', startMariadb],
+] as const)(
+  'no effect is lost if the %s leaves a writable former primary before the %s, in the %s',
+  async (first, second, role, start) => {
+    await using primary = await start({ origin: 'local', exclusive: true });
+    await using replica = await startReplica(primary, { origin: 'local' });
+    const [before, after] = [await primary.createDatabase('shop'), inShop(replica.url)];
+    await query(before, ...TABLES);
+    await using source = await TcpProxy.start(before);
+    await using store = await TcpProxy.start(before);
+    await using pool = await TcpProxy.start(before);
+    await using service = new Service('orders', source.url, pool.url, store.url);
+    const owner = await service.start();
+    if (role !== 'owner') await service.start();
+    await query(before, insert(1));
+    await service.applied(before, 1);
+    const move = (address: TcpProxy): void => {
+      address.redirect(after);
+      address.cut();
+      address.mend();
+    };
+
+    await replica.catchUp();
+    await replica.promote();
+    const addresses = { store, inbox: pool };
+    move(addresses[first]);
+    move(source);
+    if (role !== 'owner') await owner.stop();
+    await query(after, insert(2));
+    await service.until('the inbox objects', () => service.log.has('only one of them has followed'));
+    for (const url of [before, after])
+      expect(await query(url, 'select id from effects')).toEqual([{ id: 1 }]);
+    move(addresses[second]);
+    await service.applied(after, 1, 2);
+  },
+  120_000,
+);

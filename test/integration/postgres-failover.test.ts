@@ -36,7 +36,7 @@ test('after a failover, pipelines continue on the standby unless it lacks an eve
   expect(await postgres(running.options).diagnose?.(request)).toContainEqual(
     expect.objectContaining({
       check: 'postgres-standby-slots',
-      remedy: expect.stringContaining("synchronized_standby_slots = 'standby'") as string,
+      remedy: expect.stringContaining('synchronous_standby_names') as string,
     }),
   );
 

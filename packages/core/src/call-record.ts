@@ -20,6 +20,8 @@ export interface CallRecord {
    * servers. Null for a source without a table, such as Kafka, whose log can have one event twice.
    */
   readonly outboxServer?: string | null;
+  /** The `CheckpointStore.instance` of this session, and then those that this process has known before, one on each line. */
+  readonly storeServers?: string | null;
   /** A route has handled an event of this batch, which has several. */
   readonly hasProgress?: boolean;
   /** An event of this batch has failed at a rate limit that applies to the whole pipeline. */

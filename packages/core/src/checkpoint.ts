@@ -38,6 +38,11 @@ export interface CheckpointStore {
    */
   server?(): Promise<string>;
   /**
+   * The running server, as an inbox on it would name it. Null if an inbox on another server may hold the same data, as in a cluster
+   * with several writers.
+   */
+  instance?(): Promise<string | null>;
+  /**
    * Call it after `DeadLetterStore.claim`. It is also `fenced` if the database may have lost writes since that claim: it
    * lacks an acknowledged one, or is another server.
    */

@@ -6,3 +6,6 @@
 export const MYSQL_START_TIME = `SELECT UNIX_TIMESTAMP() - CAST(variable_value AS SIGNED)
   FROM /*!50700 performance_schema.global_status */ /*M! information_schema.global_status */
   WHERE variable_name = 'Uptime'`;
+
+/** An expression that names a running server. The SQL store and an inbox compare theirs. */
+export const MYSQL_INSTANCE = `CONCAT_WS(' ', @@hostname, @@port, @@server_id, (${MYSQL_START_TIME}))`;

@@ -10,3 +10,9 @@ export const POSTGRES_RECOVERY = "coalesce(pg_catalog.pg_last_wal_replay_lsn(), 
 /** The same on any server. It is null on a standby, whose position keeps moving, and on Aurora, which refuses the function. */
 export const POSTGRES_RECOVERY_IF_KNOWN = `case when not pg_catalog.pg_is_in_recovery()
   and pg_catalog.to_regproc('aurora_version') is null then ${POSTGRES_RECOVERY} end`;
+
+/**
+ * An expression that names a running server by its start and its last recovery. The SQL store and an inbox compare theirs. No
+ * session setting affects how this format is written or read.
+ */
+export const POSTGRES_INSTANCE = `concat_ws(' ', to_char(pg_catalog.pg_postmaster_start_time() AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.US"Z"'), ${POSTGRES_RECOVERY_IF_KNOWN})`;

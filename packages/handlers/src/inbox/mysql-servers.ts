@@ -1,8 +1,8 @@
-import { MYSQL_START_TIME } from '@strandline/sql';
+import { MYSQL_INSTANCE } from '@strandline/sql';
 import type { PoolConnection, RowDataPacket } from 'mysql2/promise';
 import { errorField } from './database.js';
 
-const SELECT_SERVER = `SELECT CONCAT_WS(' ', @@hostname, @@port, @@server_id, (${MYSQL_START_TIME}))`;
+const SELECT_SERVER = `SELECT ${MYSQL_INSTANCE}`;
 
 /** Identifies the server of each connection, with one query in the connection's lifetime. */
 export class MysqlServers {

@@ -1,4 +1,4 @@
-import { codeOf, POSTGRES_RECOVERY, POSTGRES_RECOVERY_IF_KNOWN, postgresLiteral } from '@strandline/sql';
+import { codeOf, POSTGRES_RECOVERY, POSTGRES_INSTANCE, postgresLiteral } from '@strandline/sql';
 import type { PoolClient, QueryResult } from 'pg';
 import { without, type Records } from './database.js';
 import { rangesOf, type StoredRecord } from './origins.js';
@@ -13,8 +13,7 @@ const EXPECT_DUPLICATES_FOR = 100;
 
 /** With the end of its last recovery, this identifies the server. A promoted standby has its own. */
 const START_TIME = 'pg_catalog.pg_postmaster_start_time()';
-/** No session setting affects how this format is written or read. */
-const SELECT_SERVER = `SELECT concat_ws(' ', to_char(${START_TIME} AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.US"Z"'), ${POSTGRES_RECOVERY_IF_KNOWN}) AS server, pg_catalog.pg_backend_pid()::text AS pid;`;
+const SELECT_SERVER = `SELECT ${POSTGRES_INSTANCE} AS server, pg_catalog.pg_backend_pid()::text AS pid;`;
 
 type Result = QueryResult<{ digest: string; server?: string; pid?: string }>;
 

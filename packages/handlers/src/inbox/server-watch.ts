@@ -1,4 +1,4 @@
-import type { HandlerContext } from '@strandline/core';
+import { callRecordOf, type HandlerContext } from '@strandline/core';
 import type { EventEmitter } from 'node:events';
 import { serverChangedError } from './errors.js';
 
@@ -29,6 +29,8 @@ export class ServerWatch {
   readonly #sessions = new Map<string, WatchedSession>();
   /** The sequence number that was current when a connection was opened. Each session increases it. */
   readonly #openedAt = new WeakMap<object, number>();
+  /** The pipelines whose SQL store has been on the same server as this pool. */
+  readonly #besideStore = new Set<string>();
   #sequence = 0;
   #unannounced = 0;
 
@@ -66,6 +68,13 @@ export class ServerWatch {
   check(ctx: HandlerContext, server: string | null): void {
     if (ctx.sessionId === undefined) return;
     const session = this.#session(ctx.sessionId);
+    if (session.server === null && server !== null && this.#isApartFromStore(ctx, server)) {
+      session.server = CHANGED;
+      ctx.log.warn(
+        { inbox: server },
+        'The inbox and the SQL store were on one server, and only one of them has followed a failover. Events wait until both addresses lead to the primary. If they were separated on purpose, restart the process.',
+      );
+    }
     const first = (session.server ??= server);
     if (first === CHANGED) throw serverChangedError();
     if (server === null || server === first) return;
@@ -76,6 +85,17 @@ export class ServerWatch {
         'the deadLetters database: only then does the pipeline deliver their events again.',
     );
     throw serverChangedError();
+  }
+
+  /**
+   * The checkpoint covers an effect only if both are on one server. Effects on a former primary that is still writable would be
+   * lost for good, and those on the new one would overtake any that the failover has lost, until the store has moved too.
+   */
+  #isApartFromStore(ctx: HandlerContext, server: string): boolean {
+    const [current, ...former] = callRecordOf(ctx)?.storeServers?.split('\n') ?? [];
+    if (server === current) this.#besideStore.add(ctx.pipeline);
+    if (server === current || current === undefined) return false;
+    return former.includes(server) || this.#besideStore.has(ctx.pipeline);
   }
 
   #session(id: string): WatchedSession {

@@ -25,6 +25,7 @@ import type { GapPolicy } from '../recovery/repair/gap-policy.js';
 import type { Lifecycle } from './lifecycle.js';
 import { claimStore, type Ownership } from './ownership.js';
 import { Restarts } from './restarts.js';
+import { StoreServers } from './store-servers.js';
 import type { Runner, RunnerOptions } from './runner.js';
 
 /** Milliseconds. */
@@ -48,6 +49,7 @@ export class LogRunner implements Runner {
   readonly #restarts = new Restarts();
   readonly #controls: ControlMemory;
   readonly #gaps: GapHandling;
+  readonly #storeServers: StoreServers;
   /** Only with `startFrom`. */
   readonly #start: StartProgress | undefined;
   /** The current session and its pruner or, unless `#owned`, the last ones. */
@@ -61,6 +63,7 @@ export class LogRunner implements Runner {
   constructor(options: LogRunnerOptions) {
     this.#options = options;
     this.offsets = options.config.offsets;
+    this.#storeServers = new StoreServers(checkpointsOf(options.config));
     this.#gaps = new GapHandling(options.gaps, this.#counters);
     this.#controls = new ControlMemory(this.offsets.controls, options.config.name, options.log);
     const lists = options.config.startFrom && listsOf(options.config);
@@ -191,7 +194,7 @@ export class LogRunner implements Runner {
       await this.#gaps.loadRecord(config);
       if (this.#start !== undefined) await this.#start.load();
       this.#baseline = recording && (await startBaseline(config, stream.offset, recording.continues, log));
-      return ownership;
+      return { ...ownership, storeServers: await this.#storeServers.look() };
     } catch (error) {
       await stream.close();
       if (error instanceof OwnershipLostError) return null;
@@ -216,6 +219,8 @@ export class LogRunner implements Runner {
         standby: (owner) => {
           this.#gaps.continued(this.#session);
           this.#working('standby');
+          // A failure only leaves this server unknown.
+          this.#storeServers.look().catch(() => undefined);
           log.info({ owner }, 'standing by: another process owns this pipeline');
           if (checkpointsOf(config) !== undefined) following ??= this.#controls.follow(opened.signal);
         },

@@ -25,7 +25,8 @@ import { decodeProgress, recordsOf } from '../support/progress.js';
 
 export type Ownership = Required<
   Pick<SessionOptions, 'stream' | 'claimed' | 'recording' | 'checkpoint' | 'controls'>
->;
+> &
+  Pick<SessionOptions, 'storeServers'>;
 
 interface ClaimRequest {
   readonly config: PipelineConfig;

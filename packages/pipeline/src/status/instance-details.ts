@@ -83,7 +83,7 @@ const detailsSchema = z.object({
     .nullable(),
   offsetsAvailable: z.boolean(),
   lettersAvailable: z.boolean(),
-  /** The process cannot write its reports to the SQL store. */
+  /** The process cannot write its reports or its checkpoint to the SQL store. */
   sqlStoreUnwritable: z.literal(true).optional(),
   /** An inbox defers its events, because it cannot use its database. */
   inboxUnavailable: z.literal(true).optional(),

@@ -114,6 +114,7 @@ export class Observer {
       },
       ...(session.dispatcher.gate.awaitsInbox && { inboxUnavailable: true }),
       offsetsAvailable: committer.available,
+      ...(!committer.available && committer.awaitsSqlStore && { sqlStoreUnwritable: true }),
       lettersAvailable,
       suspecting,
       unsaved: committer.unsaved,

@@ -123,7 +123,7 @@ function* readinessProblems(details: InstanceDetails, facts: ProblemFacts): Gene
       `the pipeline has started over ${String(details.restarts)} times in quick succession`,
       {
         action:
-          'Read its log, and check that no address of the source, the SQL store or an inbox is balanced over several servers',
+          'Read its log, and check that the addresses of the source, the SQL store and any inbox lead to the primary, and are not balanced over several servers',
       },
     );
   else if (state === 'running' && !owned)

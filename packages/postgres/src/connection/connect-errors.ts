@@ -41,7 +41,7 @@ export function connectError(cause: unknown, target: string, grant?: string): Po
       return new PostgresSourceError(
         'PG_AUTHENTICATION',
         `Postgres at ${target} refused the login (${message}).`,
-        'Check the user name and password, and that pg_hba.conf allows this user to connect to the database from this host.',
+        'Check the user name and password, that the role has the login attribute, and that pg_hba.conf allows this user to connect to the database from this host.',
         { cause, transient: mayPass(kind) },
       );
     case 'database-missing':

@@ -41,11 +41,12 @@ const KINDS: Readonly<Record<string, SqlErrorKind>> = {
 const STATEMENT_FAULT = /^(2[0-46-9BDF]|3[489B]|4[24]|54|P0)/;
 
 /**
- * Codes that have several meanings. PgBouncer sends all its own errors as 08P01, always in English. A standby refuses
+ * Codes that have several meanings. PgBouncer sends all its own errors as 08P01, always in English. NOLOGIN is how a role is locked. A standby refuses
  * `begin read write` as an unsupported feature; in another language that is `unlisted`, and is waited out too.
  */
 const BY_MESSAGE: readonly (readonly [string, RegExp, SqlErrorKind])[] = [
   ['08P01', /^(\S+ authentication failed|no such (user|database)|login rejected)/i, 'locked-out'],
+  ['28000', /is not permitted to log in/, 'locked-out'],
   ['0A000', /during recovery|hot standby/, 'read-only'],
 ];
 

@@ -52,6 +52,8 @@ export interface CommitPrerequisite {
 export class Committer {
   /** Whether the last commit reached the store. */
   available = true;
+  /** While it is not `available`: the checkpoint or the history has failed, and not the offset store. */
+  awaitsSqlStore = false;
   watermark: Position;
   /** How many of this session's settled events are saved. */
   savedSettled = 0;
@@ -232,8 +234,11 @@ export class Committer {
         this.#revision += 1;
         signals.settled();
       }
-      return await storing;
+      const records = await storing;
+      this.awaitsSqlStore = false;
+      return records;
     } catch (error) {
+      this.awaitsSqlStore = true;
       await this.#saveReadProgress();
       throw error;
     }

@@ -48,6 +48,7 @@ export interface HandlerScope {
   readonly sessionId?: string | undefined;
   readonly replayRun?: ReplayRun | null | undefined;
   readonly outboxServer?: string | null | undefined;
+  readonly storeServers?: string | null | undefined;
   readonly isBatched: boolean;
   readonly acrossKeys: boolean;
   readonly log: Logger;
@@ -60,6 +61,7 @@ export function handlerScope(
   log: Logger,
   eventsOf: string = name,
   outboxServer: string | null = null,
+  storeServers: string | null = null,
 ): HandlerScope {
   return {
     pipeline: name,
@@ -67,6 +69,7 @@ export function handlerScope(
     sessionId: randomUUID(),
     replayRun,
     outboxServer,
+    storeServers,
     isBatched: batch !== undefined,
     acrossKeys: batch?.across !== undefined,
     log,
@@ -135,6 +138,10 @@ export class CallContext implements HandlerContext, CallRecord {
 
   get sessionId(): string | undefined {
     return this.#scope.sessionId;
+  }
+
+  get storeServers(): string | null {
+    return this.#scope.storeServers ?? null;
   }
 
   get outboxServer(): string | null {

@@ -55,6 +55,8 @@ export interface ContextOptions {
   readonly counters?: Counters;
   readonly happenings?: Happenings;
   readonly shared?: SharedLimits | undefined;
+  /** See `CallRecord.storeServers`. */
+  readonly storeServers?: string | null;
   /** In a replay, the pipeline whose events are replayed. */
   readonly replayOf?: string;
   /** Whether a failure of the event is expected. It then gets no retry, and is no sign of an outage. */
@@ -115,7 +117,7 @@ export class SessionContext {
     const trial = config.onFailure === 'skip' && replayOf === undefined ? new SkipTrial() : null;
     this.gate = new CallGate(config, shared?.calls ?? callQueue(config, log), signals.dispatch, trial);
     const server = hasOutboxTable(stream.identity) ? outboxServerOf(stream.identity) : null;
-    this.scope = handlerScope(config, log, replayOf, server);
+    this.scope = handlerScope(config, log, replayOf, server, options.storeServers);
     this.labels = { pipeline: this.scope.eventsOf, replay: replayOf === undefined ? null : config.name };
   }
 

@@ -19,7 +19,7 @@ export interface SessionView {
     readonly inFlight: View<InFlight, 'calls' | 'stuck'>;
     readonly gate: View<CallGate, 'status' | 'awaitsInbox'>;
   };
-  readonly committer: View<Committer, 'watermark' | 'unsaved' | 'available'>;
+  readonly committer: View<Committer, 'watermark' | 'unsaved' | 'available' | 'awaitsSqlStore'>;
   readonly deadLetters: View<DeadLetterQueue, 'status' | 'stateOf' | 'failingKeys'> | null;
 }
 

@@ -43,6 +43,8 @@ export interface Dialect {
   readonly begin: string;
   /** An expression whose value changes when another server takes over, or a restart may have lost commits. */
   readonly server: string;
+  /** A query for `CheckpointStore.instance`, which selects no row instead of null. */
+  readonly selectInstance: string;
   /** A condition that is false on a replica. */
   readonly isPrimary: string;
   /** A link has gone through what may be a pooler, so no state may outlast a transaction. */

@@ -1,6 +1,7 @@
 import { unlessAborted, withDeadline } from '@strandline/core/timing';
 import {
   isRelayed,
+  POSTGRES_INSTANCE,
   POSTGRES_RECOVERY_IF_KNOWN,
   postgresErrorKind,
   quoteName,
@@ -21,6 +22,7 @@ export class Postgres implements Dialect {
    * what earlier releases have stored.
    */
   readonly server = `concat_ws(' ', extract(epoch from pg_postmaster_start_time()), nullif(${POSTGRES_RECOVERY_IF_KNOWN}, '0/0'))`;
+  readonly selectInstance = `select ${POSTGRES_INSTANCE} as instance`;
   readonly isPrimary = 'not pg_is_in_recovery()';
   readonly kind = 'postgres';
   readonly textType = 'text';

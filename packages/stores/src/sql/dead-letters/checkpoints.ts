@@ -1,5 +1,6 @@
 import type { CheckpointStore, DeadLetterFence, StoredCheckpoint, StoredOwner } from '@strandline/core';
 import type { Value } from '../database/dialect.js';
+import { LettersError } from '../database/errors.js';
 import { existingTables } from '../database/migrate.js';
 import { DEAD_LETTER_GROUP } from './migrations.js';
 import { progressOf } from './owner-progress.js';
@@ -39,6 +40,17 @@ export class SqlCheckpoints implements CheckpointStore {
     await this.#primary.check();
     const [row] = await this.#transactions.rows(`select ${this.#tables.dialect.server} as server`, []);
     return String(row?.['server']);
+  }
+
+  async instance(): Promise<string | null> {
+    const [row] = await this.#transactions
+      .rows(this.#tables.dialect.selectInstance, [])
+      .catch((error: unknown) => {
+        // A server that is only compatible with MySQL may refuse the query.
+        if (error instanceof LettersError && error.code !== 'LETTERS_UNAVAILABLE') return [];
+        throw error;
+      });
+    return row === undefined ? null : String(row['instance']);
   }
 
   save(fence: DeadLetterFence, checkpoint: StoredCheckpoint): Promise<'stored' | 'fenced'> {

@@ -10,6 +10,8 @@ export interface CallScope {
   readonly sessionId?: string | undefined;
   readonly replayRun?: ReplayRun | null;
   readonly outboxServer?: string | null | undefined;
+  /** It changes only with `sessionId`. */
+  readonly storeServers?: string | null | undefined;
   readonly settledBefore: string | null;
 }
 
@@ -97,6 +99,7 @@ export class CallWriter {
     eventsOf,
     sessionId,
     outboxServer,
+    storeServers = null,
     replayRun = null,
     settledBefore,
   }: CallScope): void {
@@ -106,6 +109,7 @@ export class CallWriter {
     this.#to.nullableString(settledBefore);
     this.#to.nullableString(sessionId ?? null);
     this.#to.nullableString(outboxServer ?? null);
+    this.#to.nullableString(storeServers);
     this.#to.nullableString(replayRun?.id ?? null);
     if (replayRun !== null) this.#to.nullableString(replayRun.rebuilds);
     this.#replayRun = replayRun;
@@ -142,6 +146,7 @@ export class CallReader {
         settledBefore: from.nullableString(),
         sessionId: from.nullableString() ?? undefined,
         outboxServer: from.nullableString() ?? undefined,
+        storeServers: from.nullableString() ?? undefined,
       };
       const id = from.nullableString();
       if (id !== null) this.#scope = { ...this.#scope, replayRun: { id, rebuilds: from.nullableString() } };

@@ -163,13 +163,14 @@ class WorkerScope implements HandlerScope {
   readonly sessionId: string | undefined;
   readonly replayRun: CallScope['replayRun'];
   readonly outboxServer: CallScope['outboxServer'];
+  readonly storeServers: CallScope['storeServers'];
   readonly settledBefore: string | null;
   readonly isBatched: boolean;
   readonly acrossKeys: boolean;
   readonly #logs: LogSender;
 
   constructor(
-    { pipeline, eventsOf, sessionId, replayRun, outboxServer, settledBefore }: CallScope,
+    { pipeline, eventsOf, sessionId, replayRun, outboxServer, storeServers, settledBefore }: CallScope,
     { isBatched, acrossKeys, logs }: CallRunnerOptions,
   ) {
     this.pipeline = pipeline;
@@ -177,6 +178,7 @@ class WorkerScope implements HandlerScope {
     this.sessionId = sessionId;
     this.replayRun = replayRun;
     this.outboxServer = outboxServer;
+    this.storeServers = storeServers;
     this.settledBefore = settledBefore;
     this.isBatched = isBatched;
     this.acrossKeys = acrossKeys;
