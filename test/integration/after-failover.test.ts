@@ -91,7 +91,8 @@ test('a promoted standby that waits for its own slot, and the slot left on the f
     { deadlineMs: 60_000 },
   );
   const healthy = (await app.doctor()).filter(({ check }) => /failover|leftover|standby-slots/.test(check));
-  expect(healthy.map(({ result }) => result)).toEqual(['pass', 'pass', 'pass']);
+  expect(healthy.map(({ result }) => result)).toEqual(['pass', 'warn', 'pass']);
+  expect(healthy[1]?.remedy).toContain(hostOf(second));
 
   // The copy of the slot is behind this row, so the next start has to decode it again.
   await app.sql(row(2));
