@@ -270,9 +270,11 @@ test('postgres: the SQL store and the inbox wait while their addresses lead to a
   using cluster = new Cluster();
   await using primary = await cluster.start('primary');
   const url = await primary.createDatabase('shop');
-  await query(url, ...TABLES);
+  await query(url, ...TABLES, "create role effects superuser login password 'secret'");
   await using store = await TcpProxy.start(url);
-  await using pool = await TcpProxy.start(url);
+  await using pool = await TcpProxy.start(
+    Object.assign(new URL(url), { username: 'effects', password: 'secret' }).href,
+  );
   await using service = new Service('orders', url, pool.url, store.url);
   await service.start();
   await query(url, insert(1));
@@ -310,6 +312,12 @@ test('postgres: the SQL store and the inbox wait while their addresses lead to a
   await service.until('the inbox is reported again', () => service.problems.includes('INBOX_UNAVAILABLE'));
   pool.mend();
   await service.applied(url, 1, 2, 3, 4, 5);
+  await query(url, "alter role effects password 'changed'");
+  move(pool, primary);
+  await query(url, insert(6));
+  await service.until('the login is reported', () => service.log.has('inbox refuses the login'));
+  await query(url, "alter role effects password 'secret'");
+  await service.applied(url, 1, 2, 3, 4, 5, 6);
   await service.until('no problem is left', () => service.problems.length === 0);
   expect(service.processes[0]?.status().parkedEvents).toBe(0);
 }, 120_000);
@@ -354,3 +362,51 @@ test.each([
   },
   120_000,
 );
+
+test('a balanced address of the SQL store alone is reported', async () => {
+  await using primary = await startMariadb({ origin: 'local', exclusive: true });
+  await using replica = await startReplica(primary, { origin: 'local' });
+  const url = await primary.createDatabase('shop');
+  await query(url, ...TABLES);
+  let next: number | null = null;
+  // The greeting has packet number 0, and is the first thing that each connection hears.
+  await using store: TcpProxy = await TcpProxy.start(url, (chunk) => {
+    if (next !== null && chunk[3] === 0 && chunk[4] === 10)
+      store.redirect((next++ % 2 === 0 ? replica : primary).url);
+    return chunk;
+  });
+  await using service = new Service('orders', url, url, store.url);
+  await service.start();
+  await query(url, insert(1));
+  await service.applied(url, 1);
+  next = 0;
+  await service.until('it is reported', () => service.problems.includes('SOURCE_UNSAFE'));
+}, 120_000);
+
+test('an inbox survives an error that arrives with the login of a new connection', async () => {
+  using cluster = new Cluster();
+  await using server = await cluster.start('primary');
+  const url = await server.createDatabase('shop');
+  await query(url, ...TABLES);
+  const fatal = Buffer.from(
+    'E\0\0\0\0SFATAL\0C57P01\0Mterminating connection due to administrator command\0\0',
+  );
+  fatal.writeInt32BE(fatal.length - 1, 1);
+  let remaining = 0;
+  // BackendKeyData ends a login, together with ReadyForQuery.
+  await using pool = await TcpProxy.start(url, (chunk) =>
+    chunk.includes('K\0\0\0\x0c') && remaining-- > 0 ? Buffer.concat([chunk, fatal]) : chunk,
+  );
+  await using service = new Service('orders', url, pool.url);
+  await service.start();
+  await query(url, insert(1));
+  await service.applied(url, 1);
+  remaining = 3;
+  await query(
+    url,
+    "select pg_terminate_backend(pid) from pg_stat_activity where query like 'RELEASE SAVEPOINT%' or query like 'DELETE FROM%inbox%'",
+  );
+  await query(url, insert(2));
+  await service.applied(url, 1, 2);
+  expect(remaining).toBeLessThan(0);
+}, 120_000);

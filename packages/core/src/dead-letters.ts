@@ -7,6 +7,7 @@ import type { IdListStore } from './id-lists.js';
 import type { DeadLetterOutcome, DeadLetterOverview } from './letter-overview.js';
 import type { KeyMappingStore } from './key-mapping.js';
 import type { StateStore } from './state-store.js';
+import type { Hazard } from './source.js';
 
 /** The stored part of a handler's error. It contains no payload. */
 export interface DeadLetterError {
@@ -170,6 +171,8 @@ export interface MigrationReport {
 export interface DeadLetterStore {
   /** A short name for logs, without credentials. */
   readonly name: string;
+  /** As in `SourceStatus`. */
+  readonly hazard?: Hazard | undefined;
   /**
    * Claims the table for this epoch. Returns the keys with waiting dead letters, and the crash record. A key
    * without waiting dead letters is no longer parked, whatever its state was.

@@ -25,6 +25,7 @@ export {
   balanceCheck,
   findNewPrimary,
   isBalanced,
+  ReachedServers,
   watchAddress,
   type ReachedServer,
 } from './connect/address-watch.js';

@@ -1,5 +1,5 @@
 import { inboxWait, type DeferError, type HandlerContext } from '@strandline/core';
-import { isContention, mayPass, messageOf } from '@strandline/sql';
+import { isContention, isRefusedLogin, mayPass, messageOf, type SqlErrorKind } from '@strandline/sql';
 import { errorKind } from './database.js';
 
 /** Milliseconds. The delay grows slowly, because each refusal replaces only one of the pool's connections. */
@@ -14,6 +14,8 @@ export class DatabaseBackoff {
   #refusals = 0;
   #until = 0;
   #hasCommitted = false;
+  /** As it was last logged. */
+  #state = '';
 
   /** @throws DeferError during a delay, so that many waiting keys do not each open a connection */
   check(): void {
@@ -28,19 +30,20 @@ export class DatabaseBackoff {
    */
   waitsOut(error: unknown, ctx: HandlerContext): boolean {
     const kind = errorKind(error);
-    const isOfDatabase = mayPass(kind) && !isContention(kind) && kind !== 'canceled';
+    // The application's pool may get new credentials, so a refused login is not final here.
+    const isOfDatabase = kind === 'login' || (mayPass(kind) && !isContention(kind) && kind !== 'canceled');
     return isOfDatabase && this.#hasCommitted && ctx.sessionId !== undefined;
   }
 
   /** Returns the error to throw. */
   refused(cause: unknown, ctx: HandlerContext): DeferError {
-    if (this.#refusals === 0) {
-      const state = errorKind(cause) === 'read-only' ? 'read-only' : 'unavailable';
+    const state = stateOf(errorKind(cause));
+    if (this.#refusals === 0 || state !== this.#state)
       ctx.log.warn(
         { reason: messageOf(cause) },
-        `The database of the inbox is ${state}. Events wait until its pool reaches a writable server.`,
+        `The database of the inbox ${state}. Events wait until its pool reaches a writable server.`,
       );
-    }
+    this.#state = state;
     this.#refusals += 1;
     const delay = Math.min(LONGEST_DELAY, STEP * this.#refusals);
     this.#until = performance.now() + delay;
@@ -51,4 +54,9 @@ export class DatabaseBackoff {
     this.#refusals = 0;
     this.#hasCommitted = true;
   }
+}
+
+function stateOf(kind: SqlErrorKind): string {
+  if (kind === 'read-only') return 'is read-only';
+  return isRefusedLogin(kind) ? 'refuses the login' : 'is unavailable';
 }

@@ -27,8 +27,8 @@ export class PostgresDatabase implements Database<PoolClient> {
 
   constructor(pool: Pool, options: ValidOptions) {
     this.#pool = pool;
-    // The pool emits the error of an idle connection, as in every failover, and then drops it. Unheard, that ends the process.
-    if (pool instanceof EventEmitter && !pool.listeners('error').includes(ignore)) pool.on('error', ignore);
+    // A wrapper around a pool may have no events.
+    if (pool instanceof EventEmitter && !pool.listeners('error').includes(ignore)) hearErrors(pool);
     this.#options = options;
     this.#table = quoteTable(options.table);
     this.#records = new PostgresRecords(this.#table, options.detectFailover);
@@ -138,6 +138,18 @@ class PostgresInboxConnection implements InboxConnection<PoolClient> {
     const { tx } = this;
     setImmediate(() => tx.off('error', ignore));
   }
+}
+
+/**
+ * A failover ends every connection, and an error event that nobody hears ends the process. The pool emits that of an idle connection.
+ * A new one can get its error in the same packet as its login, before the caller of `connect` has resumed.
+ */
+function hearErrors(pool: Pool): void {
+  pool.on('error', ignore);
+  pool.on('connect', (client) => {
+    client.on('error', ignore);
+    setImmediate(() => client.off('error', ignore));
+  });
 }
 
 function ignore(): void {

@@ -7,7 +7,7 @@ import { BINLOG_CHECKS } from './binlog.js';
 import { collectFacts, explainFailure, type Diagnosis } from './collect-facts.js';
 import { columnsProblem, type MysqlFacts } from './facts.js';
 import { RETENTION_CHECKS } from './retention.js';
-import { SERVER_CHECKS } from './server.js';
+import { ADDRESS_CHECK, SERVER_CHECKS } from './server.js';
 import { PRIVILEGE_CHECKS, TABLE_CHECKS } from './table.js';
 import type { MatchedTables } from '../catalog/outboxes.js';
 
@@ -27,6 +27,8 @@ export async function diagnose(
   dryStart: () => Promise<StartOutcome>,
 ): Promise<readonly Finding[]> {
   const { facts, tables } = await collectFacts(sql, diagnosis, dryStart);
+  // The other facts come from several servers, and their remedies would be wrong.
+  if (facts.isBalanced) return findingsOf([ADDRESS_CHECK], facts);
   // Skip the table checks if there is no table: a pattern may be waiting for its first tenant.
   const isEmpty = tables !== null && tablesOf(tables, diagnosis.config).length === 0;
   const checks = MYSQL_CHECKS.filter((check) => !isEmpty || !TABLE_CHECKS.includes(check));

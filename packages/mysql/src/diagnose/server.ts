@@ -14,6 +14,8 @@ import { isSupported, isWritable, productName } from '../catalog/server.js';
 import { changeSetting } from '../config/advice.js';
 import type { MysqlFacts } from './facts.js';
 
+export const ADDRESS_CHECK: Check<MysqlFacts> = balanceCheck('mysql-address');
+
 export const SERVER_CHECKS: readonly Check<MysqlFacts>[] = [
   {
     check: 'mysql-version',
@@ -42,7 +44,7 @@ export const SERVER_CHECKS: readonly Check<MysqlFacts>[] = [
           );
     },
   },
-  balanceCheck('mysql-address'),
+  ADDRESS_CHECK,
   {
     check: 'mysql-clock',
     why: CLOCK_WHY,

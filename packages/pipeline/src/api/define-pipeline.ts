@@ -208,10 +208,12 @@ class PipelineFacade implements Pipeline {
   }
 
   details(): InstanceDetails {
+    const storeHazard = this.#config.deadLetters?.hazard;
     return {
       ...this.#runner.details(),
       trends: this.#monitor.trends(performance.now()),
       ...(this.#state.isSqlStoreUnwritable && { sqlStoreUnwritable: true }),
+      ...(storeHazard && { storeHazard }),
     };
   }
 

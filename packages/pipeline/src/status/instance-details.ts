@@ -10,6 +10,8 @@ const text = z.string();
 
 const errorSchema = z.object({ name: text, code: text.nullable(), message: text });
 
+const hazardSchema = z.object({ problem: text, remedy: text });
+
 const pruneSchema = z.object({
   /** Null until the pruner has found its table. */
   outbox: text.nullable(),
@@ -78,13 +80,15 @@ const detailsSchema = z.object({
       /** See `SourceStatus`. */
       withheld: text.optional(),
       failure: text.optional(),
-      hazard: z.object({ problem: text, remedy: text }).optional(),
+      hazard: hazardSchema.optional(),
     })
     .nullable(),
   offsetsAvailable: z.boolean(),
   lettersAvailable: z.boolean(),
   /** The process cannot write its reports or its checkpoint to the SQL store. */
   sqlStoreUnwritable: z.literal(true).optional(),
+  /** See `DeadLetterStore.hazard`. */
+  storeHazard: hazardSchema.optional(),
   /** An inbox defers its events, because it cannot use its database. */
   inboxUnavailable: z.literal(true).optional(),
   /** See `PipelineStatus.notOpened` and `Restarts.count`. */

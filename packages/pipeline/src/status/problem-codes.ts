@@ -43,7 +43,7 @@ export const PROBLEMS = {
   SOURCE_UNSAFE: ['warning', 'Run strandline doctor'],
   INBOX_UNAVAILABLE: [
     'warning',
-    'See the reason in the log; delivery resumes when its pool reaches a writable primary',
+    'See the reason in the log; delivery resumes when its pool can log in to a writable primary',
   ],
   PAUSED: ['warning', 'To resume it, run strandline resume'],
   REPLAY_HOLD: ['warning', 'If it has stopped, resume it, or find its hold with strandline keys list'],

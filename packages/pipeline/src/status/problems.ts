@@ -134,8 +134,8 @@ function* readinessProblems(details: InstanceDetails, facts: ProblemFacts): Gene
     yield problem('SOURCE_READ_ONLY', 'the source is read-only and does not replicate: no event can arrive');
   else if (source?.withheld !== undefined)
     yield problem('SOURCE_WITHHOLDING', `the database withholds all events: ${source.withheld}`);
-  if (source?.hazard !== undefined)
-    yield problem('SOURCE_UNSAFE', source.hazard.problem, { action: source.hazard.remedy });
+  for (const hazard of [source?.hazard, details.storeHazard])
+    if (hazard !== undefined) yield problem('SOURCE_UNSAFE', hazard.problem, { action: hazard.remedy });
   if (details.inboxUnavailable === true && details.unsettled + details.releasing + details.overflowing > 0)
     yield problem('INBOX_UNAVAILABLE', 'an inbox cannot write to its database: its events wait');
   const action = 'Make the SQL store writable: the offset is saved only after its checkpoint';

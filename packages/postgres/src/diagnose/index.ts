@@ -16,7 +16,7 @@ import { diagnoseOutboxes } from './outboxes.js';
 import { PUBLICATION_CHECKS } from './publication.js';
 import { attemptReads } from './read-attempts.js';
 import { RETENTION_CHECKS } from './retention.js';
-import { SERVER_CHECKS } from './server.js';
+import { ADDRESS_CHECK, SERVER_CHECKS } from './server.js';
 import { directAddress, serviceOfHost } from '../config/advice.js';
 import { SLOT_CHECKS } from './slot.js';
 import { TABLE_CHECKS } from './table.js';
@@ -43,6 +43,8 @@ export async function diagnose(
   try {
     return await withSession(request.connector, async (sql) => {
       const facts = await collectFacts(sql, request, asked, dryStart);
+      // The other facts come from several servers, and their remedies would be wrong.
+      if (facts.isBalanced) return findingsOf([ADDRESS_CHECK], facts);
       const outboxes = await diagnoseOutboxes(sql, request, facts);
       const { role } = facts.server;
       const queries = new DiagnosticQueries((error) => explainFailure(error, role, request.connector.target));

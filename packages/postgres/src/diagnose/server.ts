@@ -23,6 +23,8 @@ import {
   enableLogicalWal,
 } from '../config/advice.js';
 
+export const ADDRESS_CHECK: Check<PostgresFacts> = balanceCheck('postgres-address');
+
 export const SERVER_CHECKS: readonly Check<PostgresFacts>[] = [
   {
     check: 'postgres-version',
@@ -59,7 +61,7 @@ export const SERVER_CHECKS: readonly Check<PostgresFacts>[] = [
         : pass('direct connection, no pooler');
     },
   },
-  balanceCheck('postgres-address'),
+  ADDRESS_CHECK,
   {
     check: 'postgres-wal-level',
     why: 'Inserted rows can be decoded from the WAL only with wal_level = logical.',

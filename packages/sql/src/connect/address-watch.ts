@@ -46,6 +46,33 @@ export async function findNewPrimary(
   return found;
 }
 
+/** Remembers where the latest probes of an address have led. */
+export class ReachedServers {
+  readonly probe: AddressProbe;
+  #latest: readonly string[] = [];
+
+  constructor(probe: AddressProbe) {
+    const noting: AddressProbe = async () => {
+      const reached = await probe();
+      this.#latest = [...this.#latest, reached.server].slice(-SAMPLE);
+      return reached;
+    };
+    this.probe = async () => {
+      const before = this.#latest.at(-1);
+      const reached = await noting();
+      // One probe for each check would take half a minute to tell a change from balancing.
+      const hasChanged = before !== undefined && before !== reached.server;
+      for (let more = hasChanged ? BALANCED_CHANGES : 0; more > 0 && !this.isBalanced; more -= 1)
+        await noting();
+      return reached;
+    };
+  }
+
+  get isBalanced(): boolean {
+    return alternates(this.#latest);
+  }
+}
+
 interface AddressWatch {
   readonly probe: AddressProbe;
   readonly isInUse: (server: string) => boolean;
@@ -63,17 +90,12 @@ export async function watchAddress({
   onChecked,
   signal,
 }: AddressWatch): Promise<void> {
-  let latest: string[] = [];
-  const noting: AddressProbe = async () => {
-    const reached = await probe();
-    latest = [...latest, reached.server].slice(-SAMPLE);
-    return reached;
-  };
+  const reached = new ReachedServers(probe);
   for (;;) {
     await pause(ADDRESS_CHECK_INTERVAL, signal);
-    const primary = signal.aborted ? null : await findNewPrimary(noting, isInUse);
+    const primary = signal.aborted ? null : await findNewPrimary(reached.probe, isInUse);
     if (signal.aborted) return;
-    onChecked?.(alternates(latest));
+    onChecked?.(reached.isBalanced);
     if (primary !== null) onMoved(primary);
   }
 }

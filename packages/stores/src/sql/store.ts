@@ -7,6 +7,7 @@ import {
   type DeadLetterStore,
   type Failure,
   type Finding,
+  type Hazard,
   type HistoryStore,
   type IdListStore,
   type KeyMappingStore,
@@ -18,7 +19,7 @@ import {
   type ParkedKey,
   type StateStore,
 } from '@strandline/core';
-import { balanceCheck } from '@strandline/sql';
+import { balanceCheck, balancedAddress } from '@strandline/sql';
 import { tryWriting } from './database/attempts.js';
 import { WRITABLE_CHECK } from './dead-letters/checks.js';
 import { SqlCheckpoints } from './dead-letters/checkpoints.js';
@@ -74,6 +75,10 @@ export class SqlDeadLetters implements DeadLetterStore {
 
   get name(): string {
     return this.#transactions.name;
+  }
+
+  get hazard(): Hazard | undefined {
+    return this.#database.primary.reached.isBalanced ? balancedAddress(this.name) : undefined;
   }
 
   async claim(

@@ -1,5 +1,11 @@
 import { unlessAborted, withDeadline, within } from '@strandline/core/timing';
-import { ADDRESS_CHECK_INTERVAL, findNewPrimary, isBalanced, type ReachedServer } from '@strandline/sql';
+import {
+  ADDRESS_CHECK_INTERVAL,
+  findNewPrimary,
+  isBalanced,
+  ReachedServers,
+  type ReachedServer,
+} from '@strandline/sql';
 import type { Dialect, Link } from './dialect.js';
 import { notPrimary, unavailable } from './errors.js';
 
@@ -16,6 +22,7 @@ export class PrimaryTracker {
   readonly #timeout: number;
   readonly #closing = new AbortController();
   readonly #links = new Map<Link, { readonly server: string; readonly drop: () => void }>();
+  readonly reached = new ReachedServers(() => this.#probe());
   #checking: Promise<void> | null = null;
   #checkedAt = 0;
   /** The last primary that a link has reached. */
@@ -78,10 +85,7 @@ export class PrimaryTracker {
 
   async #dropFormerLinks(): Promise<void> {
     if (this.#links.size === 0) return;
-    const primary = await findNewPrimary(
-      () => this.#probe(),
-      (server) => this.#isInUse(server),
-    );
+    const primary = await findNewPrimary(this.reached.probe, (server) => this.#isInUse(server));
     if (primary === null) return;
     for (const { server, drop } of this.#links.values()) if (server !== primary) drop();
   }
