@@ -97,7 +97,8 @@ export function reportOf(snapshot: PipelineSnapshot): StatusReport {
     state: 'running',
     owned: details?.source !== null,
     notOpened:
-      (details === null ? waiting : [details]).find((one) => one?.notOpened !== undefined)?.notOpened ?? null,
+      (details === null ? waiting : [details]).find((one) => typeof one?.notOpened === 'string')?.notOpened ??
+      null,
     offsetsReached: true,
   } as const;
   const problemDetails = problemsOf({

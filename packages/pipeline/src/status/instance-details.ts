@@ -92,7 +92,7 @@ const detailsSchema = z.object({
   /** An inbox defers its events, because it cannot use its database. */
   inboxUnavailable: z.literal(true).optional(),
   /** See `PipelineStatus.notOpened` and `Restarts.count`. */
-  notOpened: text.optional(),
+  notOpened: text.nullable().optional(),
   restarts: number.optional(),
   /** Events run one at a time, to find the one whose handler ends the process. */
   suspecting: z.boolean(),
