@@ -136,3 +136,40 @@ test('the primary of a group that has lost its majority is reported, although it
   await follower.untilEvents(2);
   await waitUntil('the problem has ended', () => problems(follower.pipeline) === '', { deadlineMs: 30_000 });
 }, 240_000);
+
+test.each([
+  ['mysql', startMysql, 'MYSQL_PURGED'],
+  ['mariadb', startMariadb, 'MYSQL_NOT_LOGGED'],
+] as const)(
+  'rows that a demoted %s primary has applied without logging them are not skipped when it is promoted again',
+  async (kind, start, code) => {
+    const settings = { [kind === 'mysql' ? 'log-replica-updates' : 'log-slave-updates']: 'OFF' };
+    await using first = await start({ origin: 'local', exclusive: true, settings });
+    await using second = await startReplica(first, { origin: 'local' });
+    await using db = await outboxDatabase(kind, first.url);
+    await using follower = await Follower.start(db.url);
+    await insert(db.pool, 'a');
+    await follower.untilEvents(1);
+    await second.catchUp();
+    await second.promote();
+    const { hostname, port, username, password } = new URL(second.url);
+    const follow =
+      kind === 'mysql'
+        ? `change replication source to source_host = '${hostname}', source_port = ${port}, source_user = '${username}',
+           source_password = '${password}', source_auto_position = 1, get_source_public_key = 1`
+        : `change master to master_host = '${hostname}', master_port = ${port}, master_user = '${username}',
+           master_password = '${password}', master_use_gtid = current_pos, master_ssl = 0`;
+    await run(first.url, 'set global read_only = on', follow, 'start replica');
+    await withConnection(on(second, db.url), (connection) => insert(connection, 'b'));
+    await waitUntil('the row is applied', async () => {
+      const [rows] = await db.pool.query('select 1 from outbox');
+      return (rows as unknown[]).length === 2;
+    });
+    await waitUntil('it has noticed', () => problems(follower.pipeline).includes('MYSQL_NOT_LOGGED'));
+    await run(first.url, 'stop replica', 'reset replica all', 'set global read_only = off');
+    await insert(db.pool, 'c');
+    expect(await follower.untilFailed()).toMatchObject({ code });
+    expect(follower.payloads).toEqual(['a']);
+  },
+  120_000,
+);

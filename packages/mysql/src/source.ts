@@ -76,6 +76,8 @@ export class MysqlSource implements Source {
   readonly #config: MysqlConfig;
   /** The last attempt to open has reached more than one server. */
   #mayBeBalanced = false;
+  /** The server that was last opened, or waited on. */
+  #server: string | undefined;
 
   constructor(config: MysqlConfig) {
     this.#config = config;
@@ -223,6 +225,7 @@ export class MysqlSource implements Source {
     let ownership: Ownership | null = null;
     try {
       const first = await this.#prepare(anyServer, open);
+      this.#server = first.facts.server;
       const connector = pinConnector(anyServer, first.facts.server, (error) => ownership?.forfeit(error));
       // Such configs share one lock for each database and name, so another pipeline would stand by instead of failing.
       if (config.outbox === null)
@@ -293,7 +296,7 @@ export class MysqlSource implements Source {
   ): Promise<Omit<LiveLogOptions, 'start'>> {
     const config = this.#config;
     const { facts, tables } = await withSession(connector, async (sql) => ({
-      facts: await inspectServer(connector, sql, config.metadata),
+      facts: await inspectServer(connector, sql, config.metadata, this.#server),
       tables: await findSourceTables(sql, config),
     }));
     const { label } = anchorOf(tables);

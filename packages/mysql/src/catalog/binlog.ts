@@ -5,7 +5,7 @@ import { parseExecuted, withGtid } from '../position/gtids.js';
 import type { FilePosition, LogPoint } from '../position/position.js';
 import { LogFiles } from './log-files.js';
 import { listOf } from './replication-filters.js';
-import { isAtLeast, readWritable, type ServerFacts, type ServerVersion, type Settings } from './server.js';
+import { isAtLeast, type ServerFacts, type ServerVersion, type Settings } from './server.js';
 import { transactionStarts } from './transaction-starts.js';
 
 /** The databases that binlog-do-db and binlog-ignore-db name. */
@@ -85,16 +85,15 @@ export async function readLogEnd(sql: MysqlClient, facts: ServerFacts): Promise<
 export async function readReportedEnd(sql: MysqlClient, facts: ServerFacts): Promise<LogPoint> {
   const status = await readBinlogStatus(sql, facts);
   if (status !== null) return { at: status.at, executed: facts.gtids ? status.executed : '' };
-  throw await binlogOff(sql);
+  throw binlogOff(false);
 }
 
-/** Transient on a read-only server, as in `inspectServer`. */
-export async function binlogOff(sql: MysqlClient): Promise<Error> {
+export function binlogOff(transient: boolean): Error {
   return new MysqlSourceError(
     'MYSQL_BINLOG_OFF',
     'The server reports no binlog position.',
     'Connect to the primary, or restart the server with log_bin.',
-    { transient: !(await readWritable(sql)) },
+    { transient },
   );
 }
 

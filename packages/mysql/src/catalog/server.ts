@@ -125,11 +125,30 @@ export function isMandatory(name: BinlogSetting, metadata: 'full' | 'minimal'): 
   return name !== 'binlog_row_metadata' || metadata === 'full';
 }
 
-/** Reads the server's facts, and throws unless rows can be read from its binlog. */
+/**
+ * Whether to wait for the address to move on from a server that does not log rows as it should. In a failover it can lead to a reader
+ * for a while, whose settings say nothing about those of the next primary.
+ *
+ * The pipeline's own server is another matter, if it can apply rows: once its settings are corrected, its log continues without them,
+ * and only MySQL's GTIDs would show that.
+ *
+ * @param own the server whose log was read last
+ */
+export function isPassingReader(variables: Settings, facts: ServerFacts, own: string | undefined): boolean {
+  if (variables.get('innodb_read_only') === 'ON') return true;
+  return !isWritable(variables) && (facts.server !== own || (facts.flavour === 'mysql' && facts.gtids));
+}
+
+/**
+ * Reads the server's facts, and throws unless rows can be read from its binlog.
+ *
+ * @param own as for `isPassingReader`
+ */
 export async function inspectServer(
   { target }: Connector,
   sql: MysqlClient,
   metadata: 'full' | 'minimal',
+  own?: string,
 ): Promise<ServerFacts> {
   const variables = await readVariables(sql, SERVER_VARIABLES);
   const facts = await withCluster(sql, variables);
@@ -141,8 +160,7 @@ export async function inspectServer(
     );
   }
   const platform = async (): Promise<Platform> => ({ ...facts, service: await readService(sql, target) });
-  // In a failover the address can lead to a reader for a while. Its settings say nothing about those of the next primary.
-  const details = { transient: !isWritable(variables) };
+  const details = { transient: isPassingReader(variables, facts, own) };
   const server = `The ${details.transient ? 'read-only ' : ''}server at ${target}`;
   const orPrimary = details.transient ? 'Connect to the primary. To read from this server instead: ' : '';
   if (!hasBinlog(variables)) {

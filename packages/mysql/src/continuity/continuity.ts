@@ -59,7 +59,7 @@ export async function checkContinuity(request: ContinuityRequest): Promise<Conti
   const watermark = formatPosition(verified ?? position);
   const facts = await readFacts(sql);
   await outboxes?.refresh(sql, request.log);
-  const coverage = await checkCoverage(sql, facts, request, watermark);
+  const coverage = await checkCoverage(sql, facts, request, watermark, position.server);
   const type = table && (await tableType(sql, table));
   if (table !== null && type === 'VIEW') throw becameView(table, watermark);
   const check = { ...request, facts, watermark, files: await LogFiles.read(sql, facts.server) };

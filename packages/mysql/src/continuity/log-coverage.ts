@@ -2,7 +2,7 @@ import type { MysqlClient } from '@strandline/sql';
 import { binlogOff, logsDatabase, readBinlogStatus } from '../catalog/binlog.js';
 import { excludingFilter } from '../catalog/replication-filters.js';
 import { readReplication } from '../catalog/replication.js';
-import type { ServerFacts } from '../catalog/server.js';
+import { isPassingReader, READ_ONLY_VARIABLES, readVariables, type ServerFacts } from '../catalog/server.js';
 import type { SourceTables } from '../catalog/source-tables.js';
 import type { TableFacts } from '../catalog/table.js';
 import { MysqlSourceError } from '../config/errors.js';
@@ -22,12 +22,14 @@ export interface Coverage {
  * `log_replica_updates = OFF` keep them out without a trace. Throws `MYSQL_NOT_LOGGED`.
  *
  * @param position the last position known to be complete, for the error
+ * @param own the server of that position
  */
 export async function checkCoverage(
   sql: MysqlClient,
   facts: ServerFacts,
   { table: single, outboxes }: SourceTables,
   position?: string,
+  own: string = facts.server,
 ): Promise<Coverage> {
   const tables = [
     ...(single === null ? [] : [single]),
@@ -40,8 +42,10 @@ export async function checkCoverage(
       `${remedy} Rows inserted meanwhile stay missing from this server's binlog. ${RECOVER}`,
       { position, transient },
     );
+  const mayPass = async (): Promise<boolean> =>
+    isPassingReader(await readVariables(sql, READ_ONLY_VARIABLES), facts, own);
   const status = await readBinlogStatus(sql, facts);
-  if (status === null) throw await binlogOff(sql);
+  if (status === null) throw binlogOff(await mayPass());
   for (const table of tables) {
     if (logsDatabase(status, table.schema)) continue;
     const filter =
@@ -57,8 +61,7 @@ export async function checkCoverage(
       tables[0],
       'it is a replica with log_replica_updates = OFF',
       'Connect to the primary, or start this server with log_replica_updates (log_slave_updates) = ON.',
-      // A demoted primary is in this state until the address has moved. Should it be promoted again, its GTIDs show the gap.
-      !isWritable,
+      await mayPass(),
     );
   }
   const excluding = tables.flatMap((table) => {
