@@ -97,12 +97,22 @@ export class MysqlSource implements Source {
       try {
         return await this.#open(connector, { ...open, standby });
       } catch (error) {
-        if (open.signal.aborted || !(error instanceof StartOverError)) throw explain(error, connector);
+        if (open.signal.aborted) throw explain(error, connector);
+        if (!(error instanceof StartOverError))
+          throw await this.#unlessBalanced(explain(error, connector), connector);
         this.#mayBeBalanced = error instanceof ServerChangedError;
         if (this.#mayBeBalanced) changes += 1;
         await sleep(START_OVER_DELAY, undefined, { signal: open.signal });
       }
     }
+  }
+
+  /** A gap, or the pipeline's wish to check a new server, leads to a repair. That must not compare one server and continue on another. */
+  async #unlessBalanced(error: unknown, connector: Connector): Promise<unknown> {
+    const isFinal = error instanceof StrandlineError && !error.transient;
+    const mayRepair = isFinal && (!(error instanceof MysqlSourceError) || gapOf(error) !== null);
+    this.#mayBeBalanced = mayRepair && (await isAddressBalanced(connector));
+    return this.#mayBeBalanced ? balanced(connector.target) : error;
   }
 
   reader(request: LogReaderRequest): Promise<LogReader> {
