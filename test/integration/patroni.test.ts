@@ -33,7 +33,11 @@ async function deployWithBusySlot(): Promise<void> {
       busy = await begin('select pg_current_xact_id()');
       const [began] = await stage.sql('select pg_current_wal_insert_lsn() as lsn');
       const moved = `select ${SLOT} and restart_lsn > '${String(began?.['lsn'])}'`;
-      await untilRow('restart_lsn has moved', 'select pg_log_standby_snapshot()', filler(4), moved);
+      // Under synchronous replication the slot waits for the open transaction. Patroni may restore the setting at any time.
+      const asynchronous = ["alter system set synchronous_standby_names = ''", 'select pg_reload_conf()'];
+      const writes = ['select pg_log_standby_snapshot()', filler(4)];
+      await untilRow('restart_lsn has moved', ...asynchronous, ...writes, moved);
+      await stage.sql('alter system reset synchronous_standby_names', 'select pg_reload_conf()');
       await servers.configure(patroniConfig('slots'));
     },
   });
