@@ -65,7 +65,7 @@ describe('an error on the stream', () => {
   });
 });
 
-test('a WAL sender that is at work is not taken for a dead one, however long it is silent', async () => {
+test('a WAL sender that is at work is reported, and not taken for a dead one, however long it is silent', async () => {
   using cluster = new Cluster();
   await using server = await cluster.start('primary');
   await using app = await Deployment.create(
@@ -83,8 +83,12 @@ test('a WAL sender that is at work is not taken for a dead one, however long it 
   const blocked =
     "select from pg_stat_get_activity(null) where backend_type = 'walsender' and wait_event_type = 'Lock'";
   await waitUntil('the sender is stalled', async () => (await writer.query(blocked)).rowCount === 1);
-  await locker.query('select pg_sleep(5); commit');
+  await waitUntil('it is reported', () =>
+    /SOURCE_WITHHOLDING.*WAL sender/.test(problems(app.pipeline).join()),
+  );
+  await locker.query('select pg_sleep(3); commit');
   await app.delivers(1, 2, 3);
+  expect(problems(app.pipeline)).toEqual([]);
   expect(app.pipeline.status().source?.reconnects).toBe(0);
 });
 

@@ -21,7 +21,10 @@ export const PROBLEMS = {
   SOURCE_UNREACHABLE: ['critical', 'Check its server, the network and the credentials'],
   SOURCE_READ_ONLY: ['critical', 'Point the address at the primary, or start replication on this server'],
   OFFSETS_UNREACHABLE: ['critical', 'Check the offset store and its credentials'],
-  SOURCE_WITHHOLDING: ['critical', 'Start the standby, or correct the setting as strandline doctor shows'],
+  SOURCE_WITHHOLDING: [
+    'critical',
+    'Start a missing standby, or correct the setting as strandline doctor shows. For a silent WAL sender, see its wait_event in pg_stat_activity',
+  ],
   BREAKER_OPEN: ['critical', 'Repair the destination; delivery resumes when a probe succeeds'],
   NOTHING_SUCCEEDS: [
     'critical',

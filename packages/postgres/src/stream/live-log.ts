@@ -31,6 +31,8 @@ import type { SessionRequest } from '../continuity/session-request.js';
 const STATUS_INTERVAL = 2_000;
 /** For this many polls after the WAL sender was seen at work, its answer may still be on the way. */
 const BUSY_POLLS = 3;
+const BUSY_SENDER =
+  'its WAL sender has been silent for longer than silenceTimeout; it decodes a large transaction or waits for a lock';
 /** Milliseconds between checks of the server's settings. */
 const SETTINGS_INTERVAL = 10_000;
 
@@ -222,7 +224,7 @@ export class LiveLog {
   get conditions(): Pick<SourceStatus, 'readOnly' | 'withheld' | 'hazard'> {
     const { release, request } = this.#options;
     const { target } = request.connector;
-    const withheld = this.#missingStandby ?? release?.withheld;
+    const withheld = this.#missingStandby ?? release?.withheld ?? (this.#isSilent ? BUSY_SENDER : undefined);
     return {
       ...(this.#isReadOnly && { readOnly: true }),
       ...(withheld !== undefined && { withheld }),
@@ -304,6 +306,10 @@ export class LiveLog {
     return this.#closed.signal.aborted;
   }
 
+  get #isSilent(): boolean {
+    return !this.#paused && this.#replication.silence >= this.#options.request.config.silenceTimeout;
+  }
+
   /**
    * Runs the queries that are not part of reading, one task at a time. pg warns when more than one query waits for a
    * client, and all of these are due at once when a suspended process resumes.
@@ -379,13 +385,12 @@ export class LiveLog {
    *
    * A WAL sender that replays a large transaction of other tables has nothing to send. It reads our requests for a keepalive only
    * after half of wal_sender_timeout, and in some phases not at all. A new connection would begin that transaction again, so
-   * silence counts only while the sender is not seen at work. A sender whose connection is broken soon waits for its reader.
+   * silence is only reported while the sender is seen at work. A sender whose connection is broken soon waits for its reader.
    */
   #heartbeat(interval: number): void {
     this.#replication.sendStatus(!this.#paused);
     void this.#pollWal();
-    if (this.#paused || this.#replication.silence < this.#options.request.config.silenceTimeout) return;
-    if (performance.now() - this.#senderBusyAt < BUSY_POLLS * interval) return;
+    if (!this.#isSilent || performance.now() - this.#senderBusyAt < BUSY_POLLS * interval) return;
     const silence = Math.round(this.#replication.silence);
     this.#log.warn({ silence }, 'no response from Postgres; closing the connection');
     this.#replication.fail(
