@@ -270,7 +270,13 @@ test('postgres: the SQL store and the inbox wait while their addresses lead to a
   using cluster = new Cluster();
   await using primary = await cluster.start('primary');
   const url = await primary.createDatabase('shop');
-  await query(url, ...TABLES, "create role effects superuser login password 'secret'");
+  await query(
+    url,
+    ...TABLES,
+    "create role effects login password 'secret'",
+    'grant create on schema public to effects',
+    'grant insert on effects to effects',
+  );
   await using store = await TcpProxy.start(url);
   await using pool = await TcpProxy.start(
     Object.assign(new URL(url), { username: 'effects', password: 'secret' }).href,

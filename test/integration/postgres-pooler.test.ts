@@ -6,6 +6,7 @@ import { TestLog, waitUntil } from '@strandline/test-kit';
 import { deadLetters, definePipeline, memoryOffsets, postgres, type Pipeline } from 'strandline';
 import { expect, test } from 'vitest';
 import { examine } from '../../packages/cli/src/inspect/examine.js';
+import { InitFolder } from './init-folder.js';
 import { connect, run } from './postgres-deployment.js';
 
 const OUTBOX = { table: 'outbox', id: 'id', key: 'k' };
@@ -34,16 +35,21 @@ test.each(['transaction', 'session'] as const)(
   'a pipeline behind a PgBouncer in %s mode delivers, names it, and leaves nothing in its pool',
   async (poolMode) => {
     await using server = await startPostgres({ exclusive: true });
-    await using bouncer = await startPgBouncer({ upstream: server, poolMode, withReplication: true });
     const direct = await server.createDatabase('shop');
-    const pooled = Object.assign(new URL(bouncer.url), { pathname: 'shop' }).href;
     await run(
       direct,
-      'create schema "App"; create table "App".outbox (id int primary key, k bytea, created_at timestamptz)',
+      'create schema "App"; create table "App".outbox (id int primary key, k bytea, created_at timestamptz, payload json)',
       // The snapshot and the stream would give one key two texts, unless the session's settings apply.
       "alter database shop set bytea_output = 'escape'",
       insert(1),
     );
+    await using folder = new InitFolder();
+    const flags = '--name orders --table App.outbox --key k --prune 1h --apply'.split(' ');
+    const init = await folder.runInit('--url', direct, ...flags);
+    expect(init.code, init.stdout + init.stderr).toBe(0);
+    const upstream = { ...server, url: folder.url };
+    await using bouncer = await startPgBouncer({ upstream, poolMode, withReplication: true });
+    const pooled = Object.assign(new URL(bouncer.url), { pathname: 'shop' }).href;
     const url = `${pooled}?schema=App`;
     const [events, storage, log] = [[] as OutboxEvent[], new Map<string, Offset>(), new TestLog()];
     const define = (): Pipeline =>

@@ -1,4 +1,4 @@
-import { codeOf, POSTGRES_RECOVERY, POSTGRES_INSTANCE, postgresLiteral } from '@strandline/sql';
+import { codeOf, isRelayed, POSTGRES_RECOVERY, POSTGRES_INSTANCE, postgresLiteral } from '@strandline/sql';
 import type { PoolClient, QueryResult } from 'pg';
 import { without, type Records } from './database.js';
 import { rangesOf, type StoredRecord } from './origins.js';
@@ -102,7 +102,7 @@ export class PostgresRecords {
     this.#newInARow = existing.length > 0 ? 0 : this.#newInARow + digests.length;
     const { server = null, pid } = results[1]?.rows[0] ?? {};
     this.#server = server;
-    this.#directServers.set(tx, isDirect(tx, pid) ? server : null);
+    this.#directServers.set(tx, isRelayed(tx, Number(pid)) ? null : server);
     return { existing, server };
   }
 
@@ -130,15 +130,6 @@ function isOn(server: string): string {
   return recovery === undefined
     ? hasStart
     : `${hasStart} AND ${POSTGRES_RECOVERY} = ${postgresLiteral(recovery)}`;
-}
-
-/**
- * Whether the login was answered by the server process that runs the statements. A pooler that can move a client to
- * another process announces an id of its own, because it has to route the client's cancel requests.
- */
-function isDirect(tx: PoolClient, pid: string | undefined): boolean {
-  const { processID } = tx as { processID?: unknown };
-  return typeof processID === 'number' && String(processID) === pid;
 }
 
 /** pg returns one result for each statement, which its types do not say. */
