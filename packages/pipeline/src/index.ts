@@ -67,7 +67,7 @@ export type { StartFromOptions } from './config/start-from.js';
 export type { PruneOptions } from './config/prune.js';
 export type { PruneReport, PruneRequest } from './recovery/prune/prune-once.js';
 export type { PruneOutcome, PruneSurvey } from './recovery/prune/pruning.js';
-export type { EventFilter, LogTarget, ReplayOptions } from './recovery/replay/options.js';
+export type { EventFilter, LogTarget, RebuildOptions, ReplayOptions } from './recovery/replay/options.js';
 export type { IncompleteKey, KeyCounts, ReplayPreview } from './recovery/replay/replay.js';
 export type { Replay, ReplayState, ReplayStatus, ReplaySummary } from './recovery/replay/replay.js';
 export type {

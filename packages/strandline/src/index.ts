@@ -135,6 +135,7 @@ export {
   type VerifyOptions,
   type VerifyReport,
   type Replay,
+  type RebuildOptions,
   type ReplayOptions,
   type ReplayStart,
   type ReplayPreview,

@@ -144,7 +144,9 @@ function letterLines({ choice, deletesRows = false }: ConfigRequest, source: 'po
   onUndeliverable: 'park',
   // Records each event in that database for 7 days, for replay and verify: at most 200 bytes an event, plus any payloads.
   // Without payloads a replay reads the outbox rows, so set payloads: true if rows are deleted or updated sooner.
-  history: { retention: 7 * 24 * 3_600_000, payloads: ${String(deletesRows)} },`;
+  history: { retention: 7 * 24 * 3_600_000, payloads: ${String(deletesRows)} },
+  // If you add onReplayStart to clear a projection, it runs only when all events of the cleared keys will follow.
+  onPartialReplay: 'refuse',`;
 }
 
 function pruneLines({ choice: { prune }, createdAt }: ConfigRequest): string {

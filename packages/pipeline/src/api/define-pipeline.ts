@@ -33,7 +33,7 @@ import { pruneOnce, type PruneReport, type PruneRequest } from '../recovery/prun
 import { receiptsOf } from '../recovery/replay/hold-receipts.js';
 import { partitionedOpener } from '../recovery/replay/open-partitioned.js';
 import { openWork } from '../recovery/replay/open-work.js';
-import type { ReplayOptions } from '../recovery/replay/options.js';
+import type { RebuildOptions, ReplayOptions } from '../recovery/replay/options.js';
 import type { Replay, ReplayPreview } from '../recovery/replay/replay.js';
 import { Replays } from '../recovery/replays.js';
 import { tail, type TailOptions } from '../recovery/replay/tail.js';
@@ -243,6 +243,10 @@ class PipelineFacade implements Pipeline {
 
   replay(options: ReplayOptions): Promise<Replay> {
     return this.#replays.start(options);
+  }
+
+  rebuild(options: RebuildOptions = {}): Promise<Replay> {
+    return this.#replays.rebuild(options);
   }
 
   previewReplay(options: ReplayOptions): Promise<ReplayPreview> {

@@ -19,7 +19,7 @@ import type { OffsetClient } from '../operations/offsets.js';
 import type { RetriedKeys } from '../operations/retry-all.js';
 import type { WaitOptions, WaitResult } from '../operations/wait/waiters.js';
 import type { PruneReport, PruneRequest } from '../recovery/prune/prune-once.js';
-import type { ReplayOptions } from '../recovery/replay/options.js';
+import type { RebuildOptions, ReplayOptions } from '../recovery/replay/options.js';
 import type { Replay, ReplayPreview } from '../recovery/replay/replay.js';
 import type { TailOptions } from '../recovery/replay/tail.js';
 import type { RepairOptions, RepairReport, VerifyOptions, VerifyReport } from '../recovery/verify/report.js';
@@ -98,6 +98,12 @@ export interface Pipeline extends AsyncDisposable {
    * reach back far enough.
    */
   replay(options: ReplayOptions): Promise<Replay>;
+  /**
+   * Clears keys with `onReplayStart`, and gives the handler all their events once and in order. A key is cleared only if its
+   * whole sequence will follow: otherwise it is listed in `incompleteKeys`, or a rebuild of all keys is refused. It runs,
+   * resumes and fails as a replay does.
+   */
+  rebuild(options?: RebuildOptions): Promise<Replay>;
   /** Says whether a new replay with these options would be complete. It changes nothing, and throws what a dry run throws. */
   previewReplay(options: ReplayOptions): Promise<ReplayPreview>;
   /**

@@ -168,11 +168,15 @@ interface CommonOptions {
   /** How long shutdown waits for running handlers before it aborts `ctx.signal`. Default 30 s. */
   readonly drainTimeout?: Duration;
   /**
-   * Awaited before the first event of a new replay, for example to empty a projection. It is not called when
-   * a replay resumes, unless the process ended before the replay saved any progress. If it throws, the replay
-   * does not start.
+   * Clears the projection of `start.key`, or of all keys if that is undefined. It is awaited before the first event of a
+   * rebuild or replay, and again whenever that starts over. If it throws, no event is delivered.
    */
   onReplayStart?(start: ReplayStart): unknown;
+  /**
+   * What `replay` does if it would call `onReplayStart` without restoring all that the hook may clear. Default `warn`;
+   * `strandline init` writes `refuse`. A rebuild always refuses.
+   */
+  readonly onPartialReplay?: 'warn' | 'refuse';
   /** Records every event, for replays beyond the log and for `verify`. Needs `deadLetters`. Default: off. */
   readonly history?: HistoryOptions;
   /**

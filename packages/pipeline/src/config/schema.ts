@@ -129,6 +129,7 @@ const schema = z
     handle: moduleOrFunction,
     handlers: z.record(z.string(), moduleOrFunction).default({}),
     onReplayStart: functionSchema.optional(),
+    onPartialReplay: z.enum(['warn', 'refuse']).default('warn'),
     history: historySchema.optional(),
     startFrom: startFromSchema.optional(),
     onGap: z.enum(['stop', 'repair']).default('stop'),

@@ -9,7 +9,13 @@ import { checkStillHeld, runHeld } from './replay/held-work.js';
 import type { LivePipeline } from './replay/hold-store.js';
 import { LiveHold } from './replay/live-hold.js';
 import type { OpenedWork, OpenWork } from './replay/open-work.js';
-import { parseReplayOptions, type ReplayOptions, type ReplayRequest } from './replay/options.js';
+import {
+  parseRebuildOptions,
+  parseReplayOptions,
+  type RebuildOptions,
+  type ReplayOptions,
+  type ReplayRequest,
+} from './replay/options.js';
 import { ReplayRecovery } from './replay/recovery.js';
 import { previewOf, RunningReplay, shareOf, type Replay, type ReplayPreview } from './replay/replay.js';
 import { callStartHook } from './replay/start-hook.js';
@@ -63,6 +69,10 @@ export class Replays {
 
   async start(options: ReplayOptions): Promise<Replay> {
     return this.#start(parseReplayOptions(options, this.#config), false);
+  }
+
+  async rebuild(options: RebuildOptions): Promise<Replay> {
+    return this.#start(parseRebuildOptions(options, this.#config), false);
   }
 
   async #start(request: ReplayRequest, isRecovery: boolean): Promise<Replay> {

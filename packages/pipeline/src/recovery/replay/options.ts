@@ -4,6 +4,7 @@ import type { PipelineConfig } from '../../config/config.js';
 import type { BatchHandler, Handler } from '../../config/options.js';
 import { pipelineName } from '../../config/schema.js';
 import { validated } from '../../config/validation.js';
+import { listsOf } from '../../delivery/history/notes.js';
 import { PipelineError } from '../../support/errors.js';
 import { requireTime } from './time.js';
 
@@ -57,6 +58,12 @@ export interface ReplayOptions extends EventFilter {
   readonly fromTable?: boolean;
 }
 
+/** Selects all keys, or those of one of `key`, `keys` and `keysChangedSince`. */
+export type RebuildOptions = Pick<
+  ReplayOptions,
+  'key' | 'keys' | 'keysChangedSince' | 'handler' | 'as' | 'restart' | 'dryRun'
+>;
+
 /** The validated options. */
 export interface ReplayRequest {
   readonly name: string;
@@ -74,6 +81,8 @@ export interface ReplayRequest {
   readonly dryRun: boolean;
   readonly allowIncomplete: boolean;
   readonly fromTable: boolean;
+  /** `onReplayStart` may clear a key only if its whole sequence is known to follow, in order. Any doubt refuses the key. */
+  readonly isStrict: boolean;
 }
 
 const text = z.string().min(1, 'must not be empty');
@@ -144,6 +153,7 @@ export function parseReplayOptions(options: ReplayOptions, config: PipelineConfi
     ...rest,
     filter: { key, type },
     ...(keys && { keys }),
+    isStrict: config.onReplayStart !== undefined && config.onPartialReplay === 'refuse',
     name: replayName(config.name, as),
     handle: handlerFor(config, handler),
     handlerName: typeof handler === 'string' ? handler : '',
@@ -151,6 +161,48 @@ export function parseReplayOptions(options: ReplayOptions, config: PipelineConfi
       handler === undefined ||
       (typeof handler === 'string' ? config.handlers[handler] : handler) === config.liveHandler,
   };
+}
+
+const rebuildSchema = schema.pick({
+  key: true,
+  keys: true,
+  keysChangedSince: true,
+  handler: true,
+  as: true,
+  restart: true,
+  dryRun: true,
+});
+
+/** A rebuild is a strict replay of everything that the table, the history and the log have. Throws `REPLAY_CONFIG`. */
+export function parseRebuildOptions(options: RebuildOptions, config: PipelineConfig): ReplayRequest {
+  const { key, keys, keysChangedSince } = validated(
+    rebuildSchema,
+    options,
+    'rebuild',
+    'REPLAY_CONFIG',
+    'Correct the rebuild options.',
+  );
+  if ([key, keys, keysChangedSince].filter((one) => one !== undefined).length > 1)
+    throw new PipelineError(
+      'REPLAY_CONFIG',
+      'A rebuild selects its keys in one way.',
+      'Use at most one of key, keys and keysChangedSince.',
+    );
+  if (config.onReplayStart === undefined)
+    throw new PipelineError(
+      'REPLAY_CONFIG',
+      `The pipeline ${config.name} has no onReplayStart, so a rebuild could not clear its projection.`,
+      'Add onReplayStart: ({ key }) => …, which clears that key, or all keys if it is undefined. To send events again without clearing, use strandline replay.',
+    );
+  if (config.partitioned !== undefined || listsOf(config) === undefined)
+    throw new PipelineError(
+      'REPLAY_CONFIG',
+      'A rebuild needs the history of a Postgres, MySQL or MariaDB source.',
+      'Add history: {} beside deadLetters. For another source, use strandline replay --from earliest.',
+    );
+  const selection = key === undefined ? {} : { key: undefined, keys: [key] };
+  const replay = { ...options, ...selection, from: 'earliest' as const, fromTable: true };
+  return { ...parseReplayOptions(replay, config), isStrict: true };
 }
 
 function replayName(pipeline: string, as: string | undefined): string {
