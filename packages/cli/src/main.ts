@@ -23,6 +23,7 @@ const COMMANDS: readonly (readonly [names: readonly string[], load: () => Promis
   [['dead-letters'], async () => (await import('./commands/dead-letters/command.js')).addDeadLetters],
   [['offsets'], async () => (await import('./commands/offsets/command.js')).addOffsets],
   [['bookmark'], async () => (await import('./commands/bookmark/command.js')).addBookmark],
+  [['rebuild'], async () => (await import('./commands/replay/command.js')).addRebuild],
   [['replay'], async () => (await import('./commands/replay/command.js')).addReplay],
   [['history'], async () => (await import('./commands/history.js')).addHistory],
   [['tail'], async () => (await import('./commands/tail.js')).addTail],

@@ -25,6 +25,7 @@ const MISSING = {
   bookmarks: unsupported('bookmarks'),
   control: unsupported('pausing or holding keys'),
   replay: unsupported('replay or tail'),
+  rebuild: unsupported('rebuild'),
   verify: unsupported('verify'),
   prune: unsupported('pruning'),
   deadLetters: (name) =>

@@ -1,18 +1,42 @@
+import type { Pipeline } from '@strandline/pipeline';
 import { Option, type Command } from 'commander';
 import { exitOnCrash } from '../../process/crashes.js';
 import { exitCodes } from '../../process/exit-codes.js';
 import { withJson, withPipeline, withYes } from '../../command-kit/options.js';
 import { LOG_TARGET_HELP } from '../../command-kit/log-target.js';
 import type { CommandRunner } from '../../command-kit/runner.js';
+import type { Streams } from '../../output/streams.js';
 import { untilStopped } from '../../process/signals.js';
-import { parseFrom, parseSince, parseTo, type ReplayCommandOptions } from './options.js';
-import { replay } from './replay.js';
+import {
+  parseFrom,
+  parseSince,
+  parseTo,
+  type RebuildCommandOptions,
+  type ReplayCommandOptions,
+} from './options.js';
+import { rebuild, replay, type ReplayOutcome } from './replay.js';
+
+const REBUILD_HELP = `
+Calls onReplayStart to clear all keys, or the selected ones, and gives the handler each key's whole sequence: the older
+rows of the outbox, the history and the log. A key is cleared only if all its events will follow, once and in order. Any
+other is left as it is, and listed with the reason. The live pipeline may be running or stopped.
+
+The plan is shown first. If the rebuild fails or is interrupted, run the same command again: its keys stay held until then.
+--keys-changed-since takes a bookmark, a time such as 2h, or a position.
+
+Exit codes:
+  0    completed
+  1    refused, or failed
+  2    invalid arguments or config, or not confirmed
+  3    interrupted; run the same command again
+  5    completed, except for the listed keys
+`;
 
 const HELP = `
 Delivers past events again, in order per key. The live pipeline may be running or stopped. A replay has its own name
 (<pipeline>-replay, or --as) and offset, and does not change the pipeline's offset or dead letters. Handlers see
-ctx.replay. The replay stops at the first event that fails permanently, unless the live pipeline skipped that event. It
-waits for keys that an operator holds.
+ctx.replay. The replay stops at the first event that fails permanently, unless the live pipeline skipped that event. To
+restore a projection, use strandline rebuild.
 
 Ctrl-C or SIGTERM lets running handlers finish and saves the progress. Run the same command to resume, or add --restart
 to start over.
@@ -27,18 +51,40 @@ Exit codes:
   5    completed, but the history does not cover the range or some keys; --allow-incomplete accepts that
 `;
 
+export function addRebuild(program: Command, runner: CommandRunner): void {
+  const command = withYes(withJson(withPipeline(program.command('rebuild'))));
+  withSelection(command.description('clear a projection, or some of its keys, and build it again'))
+    .option('--dry-run', 'show the plan, and change nothing')
+    .addHelpText('after', REBUILD_HELP)
+    .action((options: RebuildCommandOptions) => run(runner, 'rebuild', options, rebuild));
+}
+
 export function addReplay(program: Command, runner: CommandRunner): void {
-  withYes(withJson(withPipeline(program.command('replay'))))
+  const command = withYes(withJson(withPipeline(program.command('replay'))))
     .description('deliver past events again')
     .addOption(
       new Option('--from <point>', 'start after this point').argParser(parseFrom).makeOptionMandatory(),
     )
-    .addOption(new Option('--to <point>', 'end at this point, inclusive (default: now)').argParser(parseTo))
+    .addOption(new Option('--to <point>', 'end at this point, inclusive (default: now)').argParser(parseTo));
+  withSelection(command)
+    .option('--type <type>', 'only this event type')
+    .option(
+      '--from-table',
+      'with --from earliest: begin with the outbox rows that are older than the history',
+    )
+    .option('--allow-incomplete', 'replay even if the range lacks events')
+    .option('--dry-run', 'count the events without calling a handler')
+    .addHelpText('after', HELP)
+    .action((options: ReplayCommandOptions) => run(runner, 'replay', options, replay));
+}
+
+function withSelection(command: Command): Command {
+  return command
     .option('-k, --key <key>', 'only this key')
     .addOption(
       new Option(
         '--keys-changed-since <point>',
-        'only the keys that have an event after this point, a few at a time',
+        'only the keys that have had an event handled after this point, a few at a time',
       )
         .argParser(parseSince)
         .conflicts(['key', 'keysFile', 'type', 'to']),
@@ -49,25 +95,28 @@ export function addReplay(program: Command, runner: CommandRunner): void {
         'only the keys in this file, one on each line, a few at a time',
       ).conflicts(['key', 'type', 'to']),
     )
-    .option('--type <type>', 'only this event type')
     .option('--handler <name>', "use this entry of the pipeline's handlers option")
     .option('--as <name>', 'the name of the replay (default: <pipeline>-replay)')
-    .option('--restart', 'discard an interrupted replay of the same name, and start over')
-    .option(
-      '--from-table',
-      'with --from earliest: begin with the outbox rows that are older than the history',
-    )
-    .option('--allow-incomplete', 'replay even if the range lacks events')
-    .option('--dry-run', 'count the events without calling a handler')
-    .addHelpText('after', HELP)
-    .action((options: ReplayCommandOptions) => {
-      exitOnCrash();
-      // The reader of the progress lines may exit before the replay ends.
-      runner.streams.stderr.on?.('error', () => undefined);
-      const confirms = options.dryRun === true ? undefined : 'A replay';
-      return runner.run(options, { needs: 'replay', confirms }, async ({ streams }, [pipeline]) => {
-        const outcome = await replay(pipeline, options, streams, untilStopped());
-        return outcome === 'completed' ? exitCodes.stopped : exitCodes[outcome];
-      });
-    });
+    .option('--restart', 'discard an interrupted replay of the same name, and start over');
+}
+
+function run<Options extends RebuildCommandOptions>(
+  runner: CommandRunner,
+  name: 'rebuild' | 'replay',
+  options: Options,
+  action: (
+    pipeline: Pipeline,
+    options: Options,
+    streams: Streams,
+    stop: AbortSignal,
+  ) => Promise<ReplayOutcome>,
+): Promise<void> {
+  exitOnCrash();
+  // The reader of the progress lines may exit before the replay ends.
+  runner.streams.stderr.on?.('error', () => undefined);
+  const confirms = options.dryRun === true ? undefined : `A ${name}`;
+  return runner.run(options, { needs: name, confirms }, async ({ streams }, [pipeline]) => {
+    const outcome = await action(pipeline, options, streams, untilStopped());
+    return outcome === 'completed' ? exitCodes.stopped : exitCodes[outcome];
+  });
 }

@@ -1,31 +1,38 @@
 import { readFileSync } from 'node:fs';
 import { decodeTextFile, readThrown } from '@strandline/core';
-import type { LogTarget, ReplayOptions } from '@strandline/pipeline';
+import type { LogTarget, Pipeline, RebuildOptions } from '@strandline/pipeline';
 import { InvalidArgumentError } from 'commander';
-import type { PipelineOptions } from '../../command-kit/options.js';
-import { parseLogTarget } from '../../command-kit/log-target.js';
+import { withFullKey, type PipelineOptions } from '../../command-kit/options.js';
+import { parseLogTarget, resolveLogTarget } from '../../command-kit/log-target.js';
 import { CliError } from '../../errors.js';
+import type { Streams } from '../../output/streams.js';
 
 interface Argument<T> {
   readonly text: string;
   readonly target: T;
 }
 
-export interface ReplayCommandOptions extends PipelineOptions {
-  readonly from: Argument<LogTarget | 'earliest'>;
-  readonly to?: Argument<LogTarget | 'now'>;
+export interface RebuildCommandOptions extends PipelineOptions {
   readonly key?: string;
   readonly keysChangedSince?: Argument<LogTarget>;
   readonly keysFile?: string;
-  readonly type?: string;
   readonly handler?: string;
   readonly as?: string;
   readonly restart?: true;
   readonly dryRun?: true;
-  readonly allowIncomplete?: true;
-  readonly fromTable?: true;
   readonly yes?: true;
 }
+
+export interface ReplayCommandOptions extends RebuildCommandOptions {
+  readonly from: Argument<LogTarget | 'earliest'>;
+  readonly to?: Argument<LogTarget | 'now'>;
+  readonly type?: string;
+  readonly allowIncomplete?: true;
+  readonly fromTable?: true;
+}
+
+/** Only a replay has `from`. */
+export type AnyCommandOptions = RebuildCommandOptions & Partial<ReplayCommandOptions>;
 
 export function parseFrom(text: string): Argument<LogTarget | 'earliest'> {
   const target = parseLogTarget(text);
@@ -45,12 +52,12 @@ export function parseSince(text: string): Argument<LogTarget> {
   return { text, target };
 }
 
-/** Empty lines are ignored. Spaces belong to the key. */
-export function readKeys(file: string): string[] {
+/** Blank lines are ignored. In any other line, spaces belong to the key. */
+function readKeys(file: string): string[] {
   try {
     return decodeTextFile(readFileSync(file))
       .split('\n')
-      .filter((line) => line !== '');
+      .filter((line) => line.trim() !== '');
   } catch (cause) {
     throw new CliError(
       'CLI_FILE',
@@ -61,30 +68,39 @@ export function readKeys(file: string): string[] {
   }
 }
 
-/** Builds the replay options from the given flags, omitting the others. */
-export function replayOptionsOf(options: ReplayCommandOptions): ReplayOptions {
-  const { from, to, key, type, handler, as, restart, dryRun, allowIncomplete, fromTable } = options;
+/** The options that a rebuild and a replay have in common, without those whose flag is absent. */
+export async function selectionOf(
+  pipeline: Pipeline,
+  options: RebuildCommandOptions,
+  streams: Streams,
+): Promise<RebuildOptions> {
+  const {
+    key,
+    handler,
+    as,
+    restart,
+    dryRun,
+    keysFile,
+    keysChangedSince: since,
+  } = await withFullKey(pipeline, options);
   return {
-    from: from.target,
-    ...(to === undefined ? {} : { to: to.target }),
-    ...(key === undefined ? {} : { key }),
-    ...(type === undefined ? {} : { type }),
-    ...(handler === undefined ? {} : { handler }),
-    ...(as === undefined ? {} : { as }),
-    ...(restart === undefined ? {} : { restart }),
-    ...(dryRun === undefined ? {} : { dryRun }),
-    ...(allowIncomplete === undefined ? {} : { allowIncomplete }),
-    ...(fromTable === undefined ? {} : { fromTable }),
+    ...(key !== undefined && { key }),
+    ...(handler !== undefined && { handler }),
+    ...(as !== undefined && { as }),
+    ...(restart && { restart }),
+    ...(dryRun && { dryRun }),
+    ...(keysFile !== undefined && { keys: readKeys(keysFile) }),
+    ...(since && { keysChangedSince: await resolveLogTarget<never>(since.target, pipeline, streams) }),
   };
 }
 
 /** The shell command that resumes this replay. */
-export function commandOf(options: ReplayCommandOptions): string {
+export function commandOf(options: AnyCommandOptions): string {
   const { config, pipeline, from, to, key, type, handler, as, json, yes } = options;
   const values: readonly (readonly [string, string | undefined])[] = [
     ['--config', config],
     ['--pipeline', pipeline],
-    ['--from', from.text],
+    ['--from', from?.text],
     ['--to', to?.text],
     ['--key', key],
     ['--keys-changed-since', options.keysChangedSince?.text],
@@ -100,7 +116,7 @@ export function commandOf(options: ReplayCommandOptions): string {
     ['--yes', yes],
   ];
   return [
-    'strandline replay',
+    from === undefined ? 'strandline rebuild' : 'strandline replay',
     ...values.flatMap(([name, value]) => (value === undefined ? [] : [`${name}=${quoted(value)}`])),
     ...flags.flatMap(([name, is]) => (is === true ? [name] : [])),
   ].join(' ');

@@ -1,16 +1,21 @@
 import { readThrown } from '@strandline/core';
 import type { Pipeline, Replay, ReplayOptions, ReplaySummary } from '@strandline/pipeline';
 import { confirm } from '../../command-kit/confirm.js';
-import { withFullKey } from '../../command-kit/options.js';
 import { resolveLogTarget } from '../../command-kit/log-target.js';
 import { written, type Streams } from '../../output/streams.js';
 import { json } from '../../output/text.js';
-import { commandOf, readKeys, replayOptionsOf, type ReplayCommandOptions } from './options.js';
+import {
+  commandOf,
+  selectionOf,
+  type AnyCommandOptions,
+  type RebuildCommandOptions,
+  type ReplayCommandOptions,
+} from './options.js';
 import { ProgressLine, printOverProgress } from './progress.js';
-import { previewText, summaryText } from './summary.js';
+import { planText, previewText, summaryText } from './summary.js';
 
 /** `unknown`: it completed a range that the history does not cover, and the operator had not accepted that. */
-type ReplayOutcome = 'completed' | 'interrupted' | 'unknown';
+export type ReplayOutcome = 'completed' | 'interrupted' | 'unknown';
 
 /**
  * Runs a replay until it finishes or `stop` aborts. Progress and instructions go to stderr. The summary goes to
@@ -22,12 +27,13 @@ export async function replay(
   streams: Streams,
   stop: AbortSignal,
 ): Promise<ReplayOutcome> {
-  const { from, to, keysFile, keysChangedSince: since } = options;
-  const hasSeveralKeys = keysFile !== undefined || since !== undefined;
+  const { from, to, type, allowIncomplete, fromTable } = options;
+  const hasSeveralKeys = (options.keysFile ?? options.keysChangedSince) !== undefined;
   const asked = {
-    ...replayOptionsOf(await withFullKey(pipeline, options)),
-    ...(keysFile !== undefined && { keys: readKeys(keysFile) }),
-    ...(since && { keysChangedSince: await resolveLogTarget<never>(since.target, pipeline, streams) }),
+    ...(await selectionOf(pipeline, options, streams)),
+    ...(type !== undefined && { type }),
+    ...(allowIncomplete && { allowIncomplete }),
+    ...(fromTable && { fromTable }),
   };
   const range = {
     from: await resolveLogTarget(from.target, pipeline, streams),
@@ -49,6 +55,41 @@ export async function replay(
       streams,
     );
   }
+  const running = await start(pipeline, () => pipeline.replay({ ...asked, ...range }), { streams, stop });
+  if (running === null) return interrupted(options, streams);
+  const actual = previewText(running.status());
+  if (actual !== previewed) streams.stderr.write(actual);
+  return finish(running, options, streams);
+}
+
+/** Like `replay`. It first shows the plan, which is the result of a dry run. */
+export async function rebuild(
+  pipeline: Pipeline,
+  options: RebuildCommandOptions,
+  streams: Streams,
+  stop: AbortSignal,
+): Promise<ReplayOutcome> {
+  const asked = await selectionOf(pipeline, options, streams);
+  if (options.dryRun !== true) {
+    const dryRun = await start(pipeline, () => pipeline.rebuild({ ...asked, dryRun: true }), {
+      streams,
+      stop,
+    });
+    const plan = await dryRun?.finished;
+    if (plan?.state !== 'completed') return interrupted(options, streams);
+    streams.stderr.write(planText(plan, options.handler));
+    await confirm(`Rebuild the projection of ${pipeline.name}?`, options.yes, streams);
+  }
+  const running = await start(pipeline, () => pipeline.rebuild(asked), { streams, stop });
+  return running === null ? interrupted(options, streams) : finish(running, options, streams);
+}
+
+/** Null if `stop` aborts while it opens. A later abort interrupts it. */
+async function start(
+  pipeline: Pipeline,
+  open: () => Promise<Replay>,
+  { streams, stop }: { readonly streams: Streams; readonly stop: AbortSignal },
+): Promise<Replay | null> {
   const onStop = (): void => {
     printOverProgress(
       `Interrupting the replay of ${pipeline.name}; waiting for running handlers.`,
@@ -59,24 +100,20 @@ export async function replay(
   };
   stop.addEventListener('abort', onStop, { once: true });
   if (stop.aborted) onStop();
-  let running: Replay;
+  const forget = (): void => {
+    stop.removeEventListener('abort', onStop);
+  };
   try {
-    running = await pipeline.replay({ ...asked, ...range });
+    const running = await open();
+    running.finished.then(forget, forget);
+    return running;
   } catch (error) {
     if (!stop.aborted) throw error;
-    printResumeCommand(options, streams);
-    return 'interrupted';
+    return null;
   }
-  const actual = previewText(running.status());
-  if (actual !== previewed) streams.stderr.write(actual);
-  return finish(running, options, streams);
 }
 
-async function finish(
-  running: Replay,
-  options: ReplayCommandOptions,
-  streams: Streams,
-): Promise<ReplayOutcome> {
+async function finish(running: Replay, options: AnyCommandOptions, streams: Streams): Promise<ReplayOutcome> {
   const progress = new ProgressLine(() => running.status(), streams.stderr);
   let summary: ReplaySummary;
   try {
@@ -95,19 +132,23 @@ async function finish(
     return summary.hasHistory && !summary.complete && options.allowIncomplete !== true
       ? 'unknown'
       : 'completed';
+  return interrupted(options, streams);
+}
+
+function interrupted(options: AnyCommandOptions, streams: Streams): 'interrupted' {
   printResumeCommand(options, streams);
   return 'interrupted';
 }
 
 function printSummary(
   summary: ReplaySummary,
-  options: ReplayCommandOptions,
+  options: AnyCommandOptions,
   { stdout }: Streams,
 ): Promise<void> {
   return written(stdout, options.json === true ? json(summary) : summaryText(summary));
 }
 
-function printResumeCommand(options: ReplayCommandOptions, { stderr }: Streams): void {
+function printResumeCommand(options: AnyCommandOptions, { stderr }: Streams): void {
   // A dry run saves no progress to resume from.
   if (options.dryRun === true) return;
   stderr.write(`The replay is not finished. To resume it, run:\n  ${commandOf(options)}\n`);

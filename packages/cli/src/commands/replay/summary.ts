@@ -22,7 +22,31 @@ export function summaryText(summary: ReplaySummary): string {
     ...(state === 'completed' ? [] : [['completed up to', summary.position]]),
   ]);
   const lists = dryRun ? list('KEY', summary.topKeys) + list('TYPE', summary.topTypes) : '';
-  return `${name}: ${state}: ${counts.join('; ')}\n${range}${previewText(summary)}${lists}${incompleteText(summary)}`;
+  return `${name}: ${state}: ${counts.join('; ')}\n${range}${previewText(summary)}${lists}${incompleteText(summary)}${unsettledText(summary)}`;
+}
+
+/** What a rebuild will do, from the summary of its dry run. */
+export function planText(plan: ReplaySummary, handler: string | undefined): string {
+  const { keyCounts, events } = plan;
+  const keys =
+    keyCounts === undefined
+      ? 'all keys'
+      : `${String(keyCounts.replayed)} of ${amount(keyCounts.total, 'key')}`;
+  const waits =
+    keyCounts === undefined ? 'wait until the rebuild has finished' : "wait during their key's turn";
+  return `Plan:\n${table([
+    ['clear', `${keys}, with onReplayStart`],
+    [
+      'deliver',
+      `${amount(events, 'event')}, to ${handler === undefined ? 'the live handler' : `the handler ${handler}`}`,
+    ],
+    ...(handler === undefined ? [['live events', waits]] : []),
+  ])}${previewText(plan)}${incompleteText(plan)}`;
+}
+
+function unsettledText({ unsettledKeys = [] }: ReplaySummary): string {
+  const heading = 'Rebuilt up to an event that has failed, and is still parked or pending:\n';
+  return unsettledKeys.map((key, index) => `${index === 0 ? heading : ''}  ${printable(key)}\n`).join('');
 }
 
 /** One key on each line, under its reason. */
@@ -41,8 +65,13 @@ function list(head: string, counted: readonly NamedCount[]): string {
 }
 
 /** The warning about a range that lacks events, and the order of table rows. A pipeline of an older release has neither. */
-export function previewText({ omissions = [], tableOrder = null }: Partial<ReplayPreview>): string {
+export function previewText({
+  omissions = [],
+  tableOrder = null,
+  warnings = [],
+}: Partial<ReplayPreview>): string {
   return [
+    ...warnings.map((warning) => `Warning: ${warning}`),
     ...(omissions.length === 0 ? [] : ['Warning: this replay is incomplete.']),
     ...omissions.map((omission) => `  ${printable(omission)}`),
     ...(tableOrder === null ? [] : [`Order of the rows from the table: ${printable(tableOrder)}`]),
