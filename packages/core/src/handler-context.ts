@@ -11,13 +11,18 @@ export interface ReplayRun {
    * pipeline may still deliver events that the run has applied.
    */
   readonly rebuilds: string | null;
+  /** Present if `onReplayStart` has cleared the keys for their whole sequence, so that every effect must be applied again. */
+  readonly isRebuild?: true;
 }
 
 /** The second argument of a handler. */
 export interface HandlerContext {
   /** The pipeline's name. In a replay it is the replay's name, so that an inbox keeps separate records for it. */
   readonly pipeline: string;
-  /** True in a replay: the live pipeline has handled the event, or will. */
+  /**
+   * True in a replay: the live pipeline has handled the event, or will. A rebuild also delivers parked and pending events in place
+   * of the live pipeline, and for those it is false.
+   */
   readonly replay: boolean;
   /** Null outside a replay, and in one that an older release began. */
   readonly replayRun?: ReplayRun | null;

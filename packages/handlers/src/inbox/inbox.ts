@@ -115,17 +115,17 @@ export class Inbox<Tx> {
     return outcome === 'read-only' ? this.#backoff.refused(error, ctx) : error;
   }
 
-  /** An inbox with a `name` shares its records between live events and replays. One without keeps them for each run. */
+  /** Each run of a replay has its own records. An inbox with a `name` shares the live ones instead, except in a rebuild. */
   async #insertRecords(
     connection: InboxConnection<Tx>,
     events: readonly OutboxEvent[],
     ctx: HandlerContext,
   ): Promise<readonly OutboxEvent[]> {
-    const run = this.#name === null ? ctx.replayRun : null;
+    const run = this.#name === null || ctx.replayRun?.isRebuild === true ? ctx.replayRun : null;
     const server = callRecordOf(ctx)?.outboxServer ?? null;
     const digests = withOrigins(events, digestsOf(events, run?.id), server);
     // Live events that were waiting during a rebuild must not be applied on top of it.
-    const rebuilds = run?.rebuilds ?? null;
+    const rebuilds = run ? (this.#name ?? run.rebuilds) : null;
     const live =
       rebuilds === null ? undefined : recordsOf(rebuilds, withOrigins(events, digestsOf(events), server));
     const records = recordsOf(this.#name ?? ctx.pipeline, digests);
@@ -139,11 +139,11 @@ export class Inbox<Tx> {
     const ids = events.filter((event) => !fresh.has(event)).map(({ id }) => id);
     ctx.log.debug({ ids }, 'Skipped events that the inbox has already recorded.');
     const run = ctx.replayRun ?? null;
-    if (this.#name === null || run === null || this.#warnedRunId === run.id) return;
+    if (this.#name === null || run === null || run.isRebuild === true || this.#warnedRunId === run.id) return;
     this.#warnedRunId = run.id;
     ctx.log.warn(
       { inbox: this.#name },
-      'This inbox has a name, so the replay skips events that it has recorded. To rebuild, delete its records in onReplayStart.',
+      'This inbox has a name, so the replay skips events that it has recorded. To apply them again, use strandline rebuild.',
     );
   }
 

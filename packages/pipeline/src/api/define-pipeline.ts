@@ -100,7 +100,10 @@ class PipelineFacade implements Pipeline {
     const lifecycle = new Lifecycle({ name, log, changed: this.#stateChanged, close: () => this.#close() });
     const happenings = new Happenings();
     const handled = new HandledEvents();
-    const options = { config, log, lifecycle, happenings, handled: config.history && handled };
+    const onReplayHold = (): void => {
+      this.#reporter.changed();
+    };
+    const options = { config, log, lifecycle, happenings, onReplayHold, handled: config.history && handled };
     const onGap = (): OnGap => new OnGap(config, lifecycle.signal, log);
     const replayGaps = onGap();
     const runner = partitioned

@@ -1,15 +1,14 @@
 import type { Logger } from '@strandline/core';
-import { unlessAborted } from '@strandline/core/timing';
 import type { PipelineConfig } from '../config/config.js';
-import { openHandlers, type AnyHandler } from '../delivery/engine/handlers.js';
+import { openHandlers } from '../delivery/engine/handlers.js';
 import { PipelineError, unlessStopped } from '../support/errors.js';
 import { Tasks } from '../support/promises.js';
-import { openKeyReplay } from './key-replay/open-key-replay.js';
-import { checkStillHeld, runHeld } from './replay/held-work.js';
-import type { LivePipeline } from './replay/hold-store.js';
+import { openKeyUnits } from './key-replay/open-key-units.js';
+import { apartFrom, type LivePipeline } from './replay/hold-store.js';
 import { LiveHold } from './replay/live-hold.js';
-import type { OpenedWork, OpenWork } from './replay/open-work.js';
+import type { OpenWork } from './replay/open-work.js';
 import {
+  isRebuild,
   parseRebuildOptions,
   parseReplayOptions,
   type RebuildOptions,
@@ -17,10 +16,11 @@ import {
   type ReplayRequest,
 } from './replay/options.js';
 import { ReplayRecovery } from './replay/recovery.js';
-import { previewOf, RunningReplay, shareOf, type Replay, type ReplayPreview } from './replay/replay.js';
-import { callStartHook } from './replay/start-hook.js';
+import { previewOf, RunningReplay, type Replay, type ReplayPreview } from './replay/replay.js';
+import { openSingleUnit } from './replay/single-unit.js';
+import { refusePartial, warningsOf } from './replay/start-hook.js';
 import { Tally } from './replay/tally.js';
-import { resolveTarget } from './replay/targets.js';
+import { UnitLoop, type UnitsRequest } from './replay/unit-loop.js';
 
 /** The least time, in milliseconds, that a replay waits for live handlers to end. */
 const SHORTEST_WAIT = 30_000;
@@ -47,8 +47,8 @@ export class Replays {
     this.#log = log;
     this.#openWork = openWork;
     this.#live = live;
-    const resume = async (options: ReplayOptions, several: boolean): Promise<void> => {
-      const request = { ...parseReplayOptions(options, config), ...(several && { keys: 'stored' as const }) };
+    const resume = async (options: ReplayOptions, more: Partial<ReplayRequest>): Promise<void> => {
+      const request = { ...parseReplayOptions(options, config), ...more };
       // The replay logs its own failure.
       (await this.#start(request, true)).finished.then(
         ({ incompleteKeys = [] }) => {
@@ -68,7 +68,9 @@ export class Replays {
   }
 
   async start(options: ReplayOptions): Promise<Replay> {
-    return this.#start(parseReplayOptions(options, this.#config), false);
+    const request = parseReplayOptions(options, this.#config);
+    refusePartial(request);
+    return this.#start(request, false);
   }
 
   async rebuild(options: RebuildOptions): Promise<Replay> {
@@ -111,15 +113,13 @@ export class Replays {
     if (this.#isClosing()) throw this.#closed();
     const log = this.#log.child({ replay: request.name });
     if (request.keys !== undefined) {
-      const { complete, omissions, tableOrder, hasHistory } = await (
-        await this.#start(request, false)
-      ).finished;
-      return { complete, omissions, tableOrder, hasHistory };
+      const summary = await (await this.#start(request, false)).finished;
+      return { ...previewOf(summary, this.#config, warningsOf(request)), complete: summary.complete };
     }
     const closed = this.#openWork({ config: this.#config, request, signal: this.#closing.signal, log }).then(
       async (opened) => {
         await opened.reader.close();
-        return previewOf(opened, this.#config);
+        return previewOf(opened, this.#config, warningsOf(request));
       },
     );
     this.#tasks.add(closed.catch(() => undefined));
@@ -146,82 +146,43 @@ export class Replays {
       await this.#live.checkIdentity();
       await openHandlers(this.#config, this.#log, this.#closing.signal);
     }
-    // After a deployment the next owner should finish the replay, but not after Ctrl-C.
-    const isDeployment = (): boolean => this.#isStarted && this.#isClosing();
-    const holdOf = request.isLive && !request.dryRun ? this.#holdsFor(request, isRecovery, log) : null;
-    const { signal } = this.#closing;
-    if (request.keys !== undefined) {
-      const parts = { config: this.#config, live: this.#live, request, holdOf, isDeployment, signal, log };
-      return new RunningReplay(await openKeyReplay(parts));
-    }
-    const hold = holdOf?.([await this.#keyToHold(request, log)], signal) ?? null;
-    let opened: OpenedWork | undefined;
-    try {
-      // First, so that the replay's end is not before a live event that was handled.
-      await hold?.place();
-      const handle = hold?.guard(request.handle as AnyHandler) ?? request.handle;
-      opened = await this.#openWork({
-        config: this.#config,
-        request: { ...request, handle },
+    const warnings = warningsOf(request);
+    for (const warning of warnings) log.warn({}, warning);
+    const replay = {
+      config: this.#config,
+      live: this.#live,
+      openWork: this.#openWork,
+      request,
+      log,
+      tally: new Tally(),
+      signal: this.#closing.signal,
+      holdOf: await this.#holdsFor(request, isRecovery, log),
+      isDeployment: (): boolean => this.#isStarted && this.#isClosing(),
+    };
+    const opened = await (request.keys === undefined ? openSingleUnit(replay) : openKeyUnits(replay));
+    const preview = previewOf(opened, this.#config, warnings);
+    if (!preview.complete)
+      log.info({ omissions: preview.omissions }, 'the range of the replay is incomplete');
+    return new RunningReplay({ ...replay, ...opened, preview, work: new UnitLoop(opened.units, replay) });
+  }
+
+  /** A rebuild through a named handler keeps no live event waiting, but a key has only one of those at a time too. */
+  async #holdsFor(request: ReplayRequest, isRecovery: boolean, log: Logger): Promise<UnitsRequest['holdOf']> {
+    const { isLive, dryRun, handlerName } = request;
+    if (dryRun || !(isLive || (handlerName !== '' && isRebuild(request)))) return null;
+    const live = isLive ? this.#live : apartFrom(this.#live);
+    const timeout = Math.max(SHORTEST_WAIT, this.#config.drainTimeout);
+    const namesKeys = isLive || (await live.mayStoreKeys());
+    return (keys, signal) =>
+      new LiveHold({
+        live,
+        request,
+        keys: namesKeys ? keys : [undefined],
+        automatic: !isRecovery,
+        timeout,
         signal,
         log,
       });
-      if (hold?.isNew === true && !opened.isNew) await checkStillHeld(this.#live, request.name, log);
-      await hold?.own();
-      await this.#callStartHook(request, opened, hold, log);
-    } catch (error) {
-      await opened?.reader.close();
-      await hold?.withdraw(isDeployment());
-      throw error;
-    }
-    const tally = new Tally();
-    const { reader, range, start } = opened;
-    log.info({ from: start, to: range.until, dryRun: request.dryRun }, 'replaying');
-    const preview = previewOf(opened, this.#config);
-    if (!preview.complete)
-      log.info({ omissions: preview.omissions }, 'the range of the replay is incomplete');
-    const work = opened.work(tally);
-    const run = (stopping: AbortSignal): Promise<void> =>
-      hold === null ? work.run() : runHeld(work, hold, { stopping, isDeployment, log });
-    const progress = (): number | null => shareOf(reader, range, work.position);
-    return new RunningReplay({ request, preview, range, progress, work, run, tally, log });
-  }
-
-  #holdsFor(
-    request: ReplayRequest,
-    isRecovery: boolean,
-    log: Logger,
-  ): (keys: readonly (string | undefined)[], signal: AbortSignal) => LiveHold {
-    const timeout = Math.max(SHORTEST_WAIT, this.#config.drainTimeout);
-    return (keys, signal) =>
-      new LiveHold({ live: this.#live, request, keys, automatic: !isRecovery, timeout, signal, log });
-  }
-
-  /** Undefined for all keys. */
-  async #keyToHold({ from, to, filter }: ReplayRequest, log: Logger): Promise<string | undefined> {
-    // A mistyped bookmark is refused before live events wait.
-    for (const target of [from, to])
-      if (typeof target !== 'string') await resolveTarget(target, this.#config);
-    if (to !== 'now' || filter.type !== undefined)
-      log.warn(
-        {},
-        'This replay leaves out events that the live handler may have handled, so older state can win.',
-      );
-    return (await this.#live.mayStoreKeys()) ? filter.key : undefined;
-  }
-
-  /** Calls `onReplayStart` before the first event of a new replay. */
-  async #callStartHook(
-    request: ReplayRequest,
-    { range, isNew, omissions }: OpenedWork,
-    hold: LiveHold | null,
-    log: Logger,
-  ): Promise<void> {
-    const { signal } = this.#closing;
-    if (this.#config.onReplayStart === undefined || request.dryRun || !isNew) return;
-    await hold?.quiet();
-    const call = { from: range.after, to: range.until, complete: omissions.length === 0, signal, log };
-    await callStartHook(this.#config, request, call, (hook) => unlessAborted(hook, signal));
   }
 
   #isClosing(): boolean {

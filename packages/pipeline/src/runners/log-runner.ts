@@ -236,9 +236,17 @@ export class LogRunner implements Runner {
   }
 
   async #runSession(ownership: Ownership): Promise<void> {
-    const { config, log, happenings, handled, shared, lifecycle } = this.#options;
+    const { config, log, happenings, handled, shared, lifecycle, onReplayHold } = this.#options;
     const { name: pipeline, source, offsets, prune } = config;
-    const session = new Session({ config, log, happenings, shared, counters: this.#counters, ...ownership });
+    const session = new Session({
+      config,
+      log,
+      happenings,
+      shared,
+      onReplayHold,
+      counters: this.#counters,
+      ...ownership,
+    });
     const { epoch, watermark } = session.stream.offset;
     this.#gaps.continued(this.#session);
     session.executor.strands.onHandled = handled?.add ?? null;

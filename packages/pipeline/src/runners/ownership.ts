@@ -19,6 +19,7 @@ import { HistoryNotes, listsOf } from '../delivery/history/notes.js';
 import { openHistory } from '../delivery/history/open-history.js';
 import { isSameLog } from '../delivery/history/spans.js';
 import type { SessionOptions } from '../delivery/session/session.js';
+import { RebuiltEvents } from '../delivery/state/rebuilt-events.js';
 import { StartPlan } from '../recovery/repair/start-plan.js';
 import { inLog, isLogPosition, repairOf } from '../support/position.js';
 import { decodeProgress, recordsOf } from '../support/progress.js';
@@ -26,7 +27,7 @@ import { decodeProgress, recordsOf } from '../support/progress.js';
 export type Ownership = Required<
   Pick<SessionOptions, 'stream' | 'claimed' | 'recording' | 'checkpoint' | 'controls'>
 > &
-  Pick<SessionOptions, 'storeServers'>;
+  Pick<SessionOptions, 'storeServers' | 'rebuilt'>;
 
 interface ClaimRequest {
   readonly config: PipelineConfig;
@@ -65,6 +66,10 @@ export async function claimStore(request: ClaimRequest): Promise<Ownership> {
   });
   // Read before the first dispatch: a held key must not run just because a process has died.
   const controls = await request.controls.load(progress.offset ?? stream.offset);
+  // After the controls, because a rebuild stores its list before it releases its keys.
+  const lists = recording ? listsOf(config) : undefined;
+  const rebuilt = lists && new RebuiltEvents(lists, config.name, (a, b) => stream.compare(a, b));
+  await rebuilt?.load();
   const records = {
     historyMark: recording?.historyMark,
     ...claimed?.renumbered?.recordsAt(stream.offset.watermark),
@@ -75,6 +80,7 @@ export async function claimStore(request: ClaimRequest): Promise<Ownership> {
     claimed,
     recording,
     controls,
+    rebuilt,
     checkpoint: unlessFenced(await firstCheckpoint(config, stream, progress, records)),
   };
 }

@@ -13,6 +13,8 @@ export interface RunnerOptions {
   readonly log: Logger;
   readonly lifecycle: Lifecycle;
   readonly happenings: Happenings;
+  /** See `SessionOptions`. */
+  readonly onReplayHold?: (() => void) | undefined;
   /** Absent if nobody can wait for an event. */
   readonly handled?: HandledEvents | undefined;
 }

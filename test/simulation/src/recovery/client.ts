@@ -130,14 +130,13 @@ export class Client {
 
   async #rebuild(event: OutboxEvent): Promise<void> {
     const row = this.#rowOf(event);
-    this.#checkHold(row);
     await this.process.wait();
     this.#world.say(() => `${this.process.name} replays ${nameOf(row)} at ${event.position}`);
     if (row.fate === 'poison') throw new PermanentError('The simulated handler has failed.');
     this.replayed.push(row);
   }
 
-  /** A session or a replay reads the holds before its first call. */
+  /** A session reads the holds before its first call. */
   #checkHold(row: Row): void {
     const { holds, oracle } = this.#world;
     if ((holds.get(row.key) ?? Infinity) < this.process.openedAt)

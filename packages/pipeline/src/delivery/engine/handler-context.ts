@@ -46,6 +46,8 @@ export interface HandlerScope {
   /** The pipeline whose events these are. It differs from `pipeline` in a replay. */
   readonly eventsOf: string;
   readonly sessionId?: string | undefined;
+  /** Replaces what the two names say. */
+  readonly replay?: boolean | undefined;
   readonly replayRun?: ReplayRun | null | undefined;
   readonly outboxServer?: string | null | undefined;
   readonly storeServers?: string | null | undefined;
@@ -88,6 +90,7 @@ export class CallContext implements HandlerContext, CallRecord {
   #controller: AbortController | null = null;
   #aborted: ((reason: unknown) => void) | null = null;
   #mark: 'ignored' | 'handled' | null = null;
+  #replay: boolean | undefined;
   /** The least delay of the next attempt, in milliseconds. */
   notBefore = 0;
   rateLimited: RateLimited = null;
@@ -149,7 +152,11 @@ export class CallContext implements HandlerContext, CallRecord {
   }
 
   get replay(): boolean {
-    return this.#scope.eventsOf !== this.#scope.pipeline;
+    return this.#replay ?? this.#scope.replay ?? this.#scope.eventsOf !== this.#scope.pipeline;
+  }
+
+  setReplay(replay: boolean): void {
+    this.#replay = replay;
   }
 
   get replayRun(): ReplayRun | null {

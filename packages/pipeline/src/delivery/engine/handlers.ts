@@ -16,6 +16,15 @@ export function eventsIn(input: OutboxEvent | readonly OutboxEvent[]): readonly 
   return 'key' in input ? [input] : input;
 }
 
+/** Calls the handler with some of the events of its input, unless there are none. */
+export function handleOnly(
+  handle: AnyHandler,
+  events: readonly OutboxEvent[],
+  [input, ctx]: Parameters<AnyHandler>,
+): unknown {
+  return events.length === 0 ? undefined : handle('key' in input ? input : events, ctx);
+}
+
 /** Makes an undeliverable event fail instead of reaching the handler. Such an event is always alone in its call. */
 export function refusingUndeliverable(handle: AnyHandler): AnyHandler {
   return (input, ctx) => {

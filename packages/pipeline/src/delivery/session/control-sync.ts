@@ -1,14 +1,25 @@
-import { NO_CONTROLS, type Controls, type ControlStore, type HeldKey } from '@strandline/core';
+import { NO_CONTROLS, type Controls, type ControlStore, type HeldKey, type Position } from '@strandline/core';
 import type { SessionContext } from '../engine/session-context.js';
 import { changeControls, type Edit } from '../state/change-controls.js';
 import { withEntries } from '../state/control-merge.js';
+import type { RebuiltEvents } from '../state/rebuilt-events.js';
 import { byReplay, heldBack, replayHoldOf, replayHolds } from '../state/replay-holds.js';
 import { errorFields } from '../../support/error-fields.js';
 import { isRetryable } from '../../support/errors.js';
+import { UNKNOWN_KEY } from '../../support/undeliverable.js';
 import type { Backpressure } from './backpressure.js';
 
 /** Milliseconds between polls for commands given in other processes. */
 const POLL_INTERVAL = 1_000;
+/** A replay of many keys waits for each of its holds to be noticed, so these polls follow a change of them. */
+const QUICK_POLLS = { count: 40, interval: 75 };
+
+interface Parts {
+  readonly backpressure: Backpressure;
+  readonly rebuilt: RebuiltEvents | undefined;
+  readonly onReplayHold: (() => void) | undefined;
+  readonly confirmed: () => Position;
+}
 
 /**
  * Keeps the executor's pause and holds equal to the stored ones. While the store is unreachable the last known state
@@ -18,7 +29,7 @@ export class ControlSync {
   current: Controls = NO_CONTROLS;
   readonly #context: SessionContext;
   readonly #store: ControlStore;
-  readonly #backpressure: Backpressure;
+  readonly #parts: Parts;
   /** Keys held for the duration of an intervention, with a count of those. They are not stored. */
   readonly #temporary = new Map<string, number>();
   /** The keys that `current` holds back. */
@@ -27,24 +38,28 @@ export class ControlSync {
   appliedAt = '';
   #timer: NodeJS.Timeout | undefined;
   #last: Promise<unknown> = Promise.resolve();
+  #quickPolls = 0;
   #unreachable = false;
   #closed = false;
 
   /** @param initial applied at once, before any event is dispatched */
-  constructor(context: SessionContext, initial: Controls, backpressure: Backpressure) {
+  constructor(context: SessionContext, initial: Controls, parts: Parts) {
     this.#context = context;
     this.#store = context.config.offsets.controls;
-    this.#backpressure = backpressure;
+    this.#parts = parts;
     this.#apply(initial);
   }
 
   start(): void {
     if (this.#closed) return;
-    this.#timer = setTimeout(() => {
-      void this.#serially(() => this.#poll()).then(() => {
-        this.start();
-      });
-    }, POLL_INTERVAL).unref();
+    this.#timer = setTimeout(
+      () => {
+        void this.#serially(() => this.#poll()).then(() => {
+          this.start();
+        });
+      },
+      this.#quickPolls-- > 0 ? QUICK_POLLS.interval : POLL_INTERVAL,
+    ).unref();
   }
 
   /** Stores a change and applies it at once. Throws as `changeControls` does. */
@@ -53,7 +68,7 @@ export class ControlSync {
       const { name } = this.#context.config;
       const stored = await this.#store.load(name);
       if (stored.revision < this.current.revision) await this.#restore(stored);
-      this.#update(await changeControls(this.#store, name, edit));
+      await this.#update(await changeControls(this.#store, name, edit));
     });
   }
 
@@ -84,8 +99,9 @@ export class ControlSync {
       const found = await this.#store.newer(config.name, revision);
       if (this.#unreachable) log.info({}, 'pause and hold state is readable again');
       this.#unreachable = false;
-      if (found === null || this.#closed) return;
-      if (found.revision >= revision) this.#update(found);
+      if (this.#closed) return;
+      if (found === null) await this.#removeSettledMarks();
+      else if (found.revision >= revision) await this.#update(found);
       else await this.#restore(found);
     } catch (error) {
       if (!isRetryable(error)) signals.failed(error);
@@ -103,7 +119,7 @@ export class ControlSync {
     const merged = withEntries(this.current, found, ({ at }) => at >= this.appliedAt);
     const restored = await this.#store.change(config.name, found, merged);
     if (restored === null) return;
-    this.#update(restored);
+    await this.#update(restored);
     if (paused !== null || held.length > 0)
       log.warn(
         { held: held.length, paused: paused !== null },
@@ -111,12 +127,28 @@ export class ControlSync {
       );
   }
 
-  #update(controls: Controls): void {
+  /** A corrected row may still wait as a dead letter without a key. */
+  async #removeSettledMarks(): Promise<void> {
+    const { parked } = this.#context.executor;
+    await this.#parts.rebuilt?.removeSettled(
+      this.#parts.confirmed(),
+      (key) => parked.has(key) || parked.has(UNKNOWN_KEY),
+    );
+  }
+
+  async #update(controls: Controls): Promise<void> {
     const { happenings, log } = this.#context;
     const wasPaused = this.current.paused !== null;
     const held = without(controls.held, this.current.held);
     const released = without(this.current.held, controls.held);
+    const isChanged = !held.every(isOperators) || !released.every(isOperators);
+    if (!released.every(isOperators)) await this.#parts.rebuilt?.load();
+    if (this.#closed) return;
     this.#apply(controls);
+    if (isChanged) this.#quickPolls = QUICK_POLLS.count;
+    // Not at once: most running handlers end meanwhile, and the replay need not wait for a second report.
+    if (!held.every(isOperators))
+      setTimeout(() => this.#parts.onReplayHold?.(), QUICK_POLLS.interval).unref();
     for (const [{ replay, key }, ...others] of byReplay(replayHolds({ held }))) {
       const keys = others.length > 0 ? { count: others.length + 1 } : key === undefined ? {} : { key };
       log.info({ replay, ...keys }, 'Live events wait until a replay has finished.');
@@ -152,8 +184,8 @@ export class ControlSync {
     holds.paused = all;
     holds.add([...keys].filter((key) => !before.has(key)));
     holds.release([...before].filter((key) => !keys.has(key) && !this.#temporary.has(key)));
-    this.#backpressure.pausedBy = controls.paused === null ? 'replay' : 'operator';
-    this.#backpressure.publish();
+    this.#parts.backpressure.pausedBy = controls.paused === null ? 'replay' : 'operator';
+    this.#parts.backpressure.publish();
   }
 
   /** Polls and changes run one at a time: the result of a poll that a change had overtaken would undo that change. */

@@ -13,11 +13,12 @@ import type { ClaimedTable } from '../dead-letters/table.js';
 import { Committer } from '../engine/committer.js';
 import { Dispatcher } from '../engine/dispatcher.js';
 import { HaltedKeys } from '../engine/halted-keys.js';
-import { refusingUndeliverable } from '../engine/handlers.js';
+import { refusingUndeliverable, type AnyHandler } from '../engine/handlers.js';
 import type { OnExhausted } from '../engine/outcomes.js';
 import { SessionContext, type ContextOptions } from '../engine/session-context.js';
 import type { OpenedHistory } from '../history/open-history.js';
 import { Recorder } from '../history/recorder.js';
+import type { RebuiltEvents } from '../state/rebuilt-events.js';
 import type { Counters } from '../../telemetry/counters.js';
 import { Admission } from './admission.js';
 import { AlreadySettled } from './already-settled.js';
@@ -37,6 +38,10 @@ export interface SessionOptions extends ContextOptions {
   readonly checkpoint?: FirstCheckpoint | null;
   /** The pause and holds, read after the offset was claimed. A replay has none. */
   readonly controls?: Controls;
+  /** Only with a history and an outbox table. */
+  readonly rebuilt?: RebuiltEvents | undefined;
+  /** Called when the session obeys a new hold of a replay, which waits for this process to report that. */
+  readonly onReplayHold?: (() => void) | undefined;
   /** Replaces the failure policy: an event that is out of retries ends the session with the returned error, or is skipped. */
   readonly failWith?: (strand: Strand, error: unknown) => Error | 'skip';
 }
@@ -68,6 +73,7 @@ export class Session implements SessionView {
   readonly #checkpointer: Checkpointer | null;
 
   constructor({ claimed, recording, checkpoint, controls, failWith, ...options }: SessionOptions) {
+    const { rebuilt, onReplayHold } = options;
     const context = new SessionContext(options, {
       dispatch: this.#dispatch,
       settled: this.#settled,
@@ -110,8 +116,14 @@ export class Session implements SessionView {
       } else if (this.deadLetters === null) this.halted.halt(strand, error);
       else this.deadLetters.exhausted(strand, error);
     };
-    this.dispatcher = new Dispatcher(context, handle, exhausted, deadLetters?.crashes.mayCall);
-    this.controls = controls === undefined ? null : new ControlSync(context, controls, this.backpressure);
+    this.dispatcher = new Dispatcher(
+      context,
+      rebuilt?.guard(handle as AnyHandler) ?? handle,
+      exhausted,
+      deadLetters?.crashes.mayCall,
+    );
+    const parts = { backpressure, rebuilt, onReplayHold, confirmed: (): Position => this.confirmed };
+    this.controls = controls === undefined ? null : new ControlSync(context, controls, parts);
     this.keeper = options.replayOf === undefined ? new OffsetKeeper(context, this.committer) : null;
     this.interventions = new Interventions(context, this.deadLetters, this.controls);
     this.shutdown = new Shutdown(context, this);

@@ -35,7 +35,9 @@ export async function planRemoval(
   const removedReplays = replays.filter(({ shared }) => shared === undefined);
   // A deleted topic has no partitions to ask for; those that were ever read are among the offsets.
   const partitionNames = await context.runner.storedNames().catch(() => []);
-  const names = [...new Set([name, ...own.map(({ pipeline }) => pipeline), ...partitionNames])];
+  const names = [
+    ...new Set([name, ...own.map(({ pipeline }) => pipeline), ...partitionNames, `${name}#replay`]),
+  ];
 
   const resources = [...(found?.resources ?? [])];
   const handlerNames = [...new Set([name, `${name}-replay`, ...removedReplays.map((one) => one.name)])];

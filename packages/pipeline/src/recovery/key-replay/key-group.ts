@@ -5,14 +5,18 @@ import { errorFields } from '../../support/error-fields.js';
 import { isRetryable } from '../../support/errors.js';
 import { DryRunWork } from '../replay/dry-run-work.js';
 import { HandlerWork } from '../replay/handler-work.js';
+import { Handover, selectionOf } from '../replay/handover.js';
 import type { LiveHold } from '../replay/live-hold.js';
-import { readOptionsOf, type EventSelection } from '../replay/log-slice.js';
+import type { EventSelection } from '../replay/log-slice.js';
 import type { OpenReplayRequest } from '../replay/open-replay.js';
+import { announceHolds, keysHeldIn } from '../replay/operator-holds.js';
+import { obeysHolds } from '../replay/options.js';
 import type { ReplayRange } from '../replay/range.js';
 import { ReplayStream } from '../replay/replay-stream.js';
 import type { ReplayWork } from '../replay/replay.js';
 import { callStartHook } from '../replay/start-hook.js';
 import type { Tally } from '../replay/tally.js';
+import type { Unit } from '../replay/unit-loop.js';
 import type { GroupRange, KeyRanges } from './key-ranges.js';
 import { KeyStarts } from './key-starts.js';
 import type { KeyPlan } from './plan.js';
@@ -21,6 +25,7 @@ import type { KeyPlan } from './plan.js';
 const RELEASE_INTERVAL = 250;
 
 const NO_EVENTS = 'The history has no event of this key.';
+const HELD = 'An operator holds this key. Release it, or name it with --key.';
 const HALF_REBUILT = 'An earlier attempt may have rebuilt a part of the key.';
 
 export interface KeyGroupOptions extends OpenReplayRequest {
@@ -29,7 +34,6 @@ export interface KeyGroupOptions extends OpenReplayRequest {
   readonly inherited: ReadonlySet<string>;
   readonly plan: KeyPlan;
   readonly ranges: KeyRanges;
-  /** Null in a dry run, and for another handler than the live one. */
   readonly hold: LiveHold | null;
   readonly tally: Tally;
   /** Gives the replay's offset a new range. */
@@ -40,11 +44,13 @@ export interface KeyGroupOptions extends OpenReplayRequest {
   readonly save: () => Promise<void>;
 }
 
-/** Replays some keys in one session, under a hold that is placed already, and releases each key when it is finished. */
-export class KeyGroup {
+/** Replays some keys in one session, and releases each key when it is finished. */
+export class KeyGroup implements Unit {
   readonly keys: readonly string[];
   readonly starts: KeyStarts;
+  readonly hold: LiveHold | null;
   work: ReplayWork | null = null;
+  handover: Handover | null = null;
   readonly #options: KeyGroupOptions;
   readonly #wanted: Set<string>;
   /** Keys that have an event in the range. */
@@ -58,6 +64,7 @@ export class KeyGroup {
     const { config, request, plan, ranges, signal, log } = options;
     this.#options = options;
     this.keys = options.keys;
+    this.hold = options.hold;
     this.#wanted = new Set(options.keys);
     this.starts = new KeyStarts((key) => {
       const complete = ranges.omissions.length === 0 && !plan.incomplete.has(key);
@@ -66,34 +73,59 @@ export class KeyGroup {
     });
   }
 
+  async prepare(releasePrevious: () => Promise<void>): Promise<void> {
+    await (this.hold?.place(releasePrevious) ?? releasePrevious());
+    await this.hold?.own();
+  }
+
   /** Marks the finished keys in the plan. The caller saves that, and releases the keys that are still held. */
-  async run(): Promise<void> {
-    const { request, plan, ranges, keys, inherited } = this.#options;
+  async run(lost: AbortSignal): Promise<void> {
+    const { request, ranges, keys, hold } = this.#options;
+    if (keys.length === 0) return;
+    lost.addEventListener('abort', () => {
+      this.#interrupt(lost.reason);
+    });
     const opened = await ranges.open(keys);
-    this.#until = opened.until;
-    for (const key of keys) {
-      const reason = ranges.problemOf(key) ?? opened.incomplete.get(key);
-      if (reason === undefined) continue;
-      const isLeftOut = !request.allowIncomplete;
-      plan.report(key, isLeftOut && inherited.has(key) ? `${reason} ${HALF_REBUILT}` : reason);
-      if (isLeftOut) this.#wanted.delete(key);
+    const { reader, until } = opened;
+    this.#until = until;
+    try {
+      await this.#leaveOut(opened);
+      if (request.clears && this.#wanted.size > 0) await hold?.begin();
+      this.handover = await Handover.open({ ...this.#options, reader, until });
+      const work = await (request.dryRun ? this.#count(opened) : this.#handle(opened));
+      if (this.#interruption !== null) throw this.#interruption as unknown;
+      if (work.isDone) await this.#finishRest();
+    } finally {
+      await reader.close();
     }
-    const work = await (request.dryRun ? this.#count(opened) : this.#handle(opened));
-    if (this.#interruption !== null) throw this.#interruption as unknown;
-    if (work.isDone) await this.#finishRest();
     if (this.starts.failure !== null) throw this.starts.failure;
   }
 
   stop(): void {
     this.#stopping.abort();
-    this.#options.hold?.stop();
+    this.hold?.stop();
     this.work?.stop();
   }
 
+  /** Reports the keys whose whole sequence would not follow. */
+  async #leaveOut({ incomplete }: GroupRange): Promise<void> {
+    const { config, request, plan, ranges, keys, inherited } = this.#options;
+    const held = obeysHolds(request) ? (await keysHeldIn(config)).filter((key) => this.#wanted.has(key)) : [];
+    // A key that may be half rebuilt has to be finished, however long it waits.
+    const refused = new Set(held.filter((key) => request.isStrict && request.clears && !inherited.has(key)));
+    if (!request.isStrict && !request.dryRun) announceHolds(this.#options, held);
+    for (const key of keys) {
+      const reason = refused.has(key) ? HELD : (ranges.problemOf(key) ?? incomplete.get(key));
+      if (reason === undefined) continue;
+      const isLeftOut = !request.allowIncomplete || refused.has(key);
+      plan.report(key, isLeftOut && inherited.has(key) ? `${reason} ${HALF_REBUILT}` : reason);
+      if (isLeftOut) this.#wanted.delete(key);
+    }
+  }
+
   get #selection(): EventSelection {
-    const { config } = this.#options;
     const hasKey = (key: string): boolean => this.#wanted.has(key) && this.#seen.add(key).size > 0;
-    return { ...readOptionsOf(config), pipelineFilter: config.filter, hasKey };
+    return { ...selectionOf(this.#options.config, this.handover), hasKey };
   }
 
   async #count({ reader, until }: GroupRange): Promise<ReplayWork> {
@@ -107,36 +139,31 @@ export class KeyGroup {
 
   async #handle(opened: GroupRange): Promise<ReplayWork> {
     const { hold, claim, plan } = this.#options;
-    const { starts } = this;
-    const { reader } = opened;
+    const { starts, handover } = this;
+    const stream = new ReplayStream({
+      reader: opened.reader,
+      ...(await claim(opened)),
+      filter: this.#selection,
+    });
+    const guard = (handle: AnyHandler): AnyHandler =>
+      hold?.guard(starts.guard(handle)) ?? starts.guard(handle);
+    const failed = (key: string, error: Error): void => {
+      starts.fail(key, error);
+      if (starts.isTouched(key)) plan.failed.add(key);
+    };
+    const work = new HandlerWork({ ...this.#options, stream, handover, group: { guard, failed } });
+    this.work = work;
+    if (this.#stopping.signal.aborted) work.stop();
+    const ended = new AbortController();
+    const releasing = this.#releaseFinished(work, ended.signal);
     try {
-      void hold?.lost().then((error) => {
-        if (error !== null) this.#interrupt(error);
-      });
-      await hold?.earlierReplaysEnded();
-      const stream = new ReplayStream({ reader, ...(await claim(opened)), filter: this.#selection });
-      const guard = (handle: AnyHandler): AnyHandler =>
-        hold?.guard(starts.guard(handle)) ?? starts.guard(handle);
-      const failed = (key: string, error: Error): void => {
-        starts.fail(key, error);
-        if (starts.isTouched(key)) plan.failed.add(key);
-      };
-      const work = new HandlerWork({ ...this.#options, stream, group: { guard, failed } });
-      this.work = work;
-      if (this.#stopping.signal.aborted) work.stop();
-      const ended = new AbortController();
-      const releasing = this.#releaseFinished(work, ended.signal);
-      try {
-        await work.run();
-      } finally {
-        ended.abort();
-        await releasing;
-      }
-      this.#markFinished(work);
-      return work;
+      await work.run();
     } finally {
-      await reader.close();
+      ended.abort();
+      await releasing;
     }
+    this.#markFinished(work);
+    return work;
   }
 
   /** Never rejects. The last key stays held until the next group is, so that a crash always leaves a hold to find. */

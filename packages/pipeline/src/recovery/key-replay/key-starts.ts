@@ -1,4 +1,4 @@
-import { eventsIn, NOT_CALLED, type AnyHandler } from '../../delivery/engine/handlers.js';
+import { eventsIn, handleOnly, NOT_CALLED, type AnyHandler } from '../../delivery/engine/handlers.js';
 
 /**
  * Runs the start hook of each key just before its first event, and keeps a failure from spreading. After one, the keys that
@@ -50,7 +50,7 @@ export class KeyStarts {
       const waiting = new Set(events.map(({ key }) => key).filter((key) => !this.begun.has(key)));
       if (waiting.size > 0)
         return this.begin(waiting).then(() => (ctx.signal.aborted ? NOT_CALLED : guarded(input, ctx)));
-      return events.length === 0 ? undefined : handle('key' in input ? input : events, ctx);
+      return handleOnly(handle, events, [input, ctx]);
     };
     return guarded;
   }

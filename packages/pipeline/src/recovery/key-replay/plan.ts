@@ -2,8 +2,8 @@ import { createHash } from 'node:crypto';
 import type { IdListStore, Position, SourceIdentity } from '@strandline/core';
 import type { IncompleteKey } from '../replay/replay.js';
 
-/** The limits of a stored page, and of the keys that are held together. Each of those adds to the owner's status report. */
-export const MAX_GROUP = 400;
+const PAGE = 400;
+/** The most characters of a stored page, and of the keys that are held together. */
 const MAX_GROUP_LENGTH = 256 * 1_024;
 
 /** The facts that are fixed when a replay of several keys begins. */
@@ -122,7 +122,7 @@ export class KeyPlan {
   /** Makes up to `size` further keys pending, unless some still are. Returns the pending keys. */
   take(size: number): string[] {
     if (this.pending.size === 0) {
-      const [keys = []] = pagesOf(this.keys.slice(this.#next, this.#next + size));
+      const [keys = []] = pagesOf(this.keys.slice(this.#next, this.#next + size), size);
       this.#next += keys.length;
       for (const key of keys) this.pending.add(key);
     }
@@ -167,11 +167,11 @@ export function digestOf(keys: readonly string[]): string {
   return hash.digest('hex').slice(0, 32);
 }
 
-function* pagesOf(texts: readonly string[]): Generator<string[]> {
+function* pagesOf(texts: readonly string[], size = PAGE): Generator<string[]> {
   let page: string[] = [];
   let length = 0;
   for (const text of texts) {
-    if (page.length === MAX_GROUP || (page.length > 0 && length + text.length > MAX_GROUP_LENGTH)) {
+    if (page.length === size || (page.length > 0 && length + text.length > MAX_GROUP_LENGTH)) {
       yield page;
       [page, length] = [[], 0];
     }

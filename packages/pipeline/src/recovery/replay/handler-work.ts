@@ -7,8 +7,10 @@ import { reportsLostEffects } from '../../delivery/engine/lost-effects.js';
 import { Session } from '../../delivery/session/session.js';
 import { errorFields } from '../../support/error-fields.js';
 import { PipelineError, problemOf } from '../../support/errors.js';
+import type { Handover } from './handover.js';
 import { forgetOffset, type OpenReplayRequest } from './open-replay.js';
 import { OperatorHolds } from './operator-holds.js';
+import { isRebuild, obeysHolds } from './options.js';
 import { savedRange } from './range.js';
 import type { ReplayStream } from './replay-stream.js';
 import type { ReplayWork } from './replay.js';
@@ -18,6 +20,7 @@ import type { Tally } from './tally.js';
 interface HandlerWorkOptions extends OpenReplayRequest {
   readonly stream: ReplayStream;
   readonly tally: Tally;
+  readonly handover: Handover | null;
   /** For a replay of several keys, in which one key can fail while the others finish. */
   readonly group?: {
     guard(handle: AnyHandler): AnyHandler;
@@ -35,23 +38,26 @@ export class HandlerWork implements ReplayWork {
   readonly #options: HandlerWorkOptions;
   readonly #session: Session;
   readonly #skippedLive: SkippedLive;
-  readonly #holds: OperatorHolds;
+  readonly #holds: OperatorHolds | null;
   #retries = 0;
   #passedOver = 0;
 
   constructor(options: HandlerWorkOptions) {
     this.#options = options;
-    const { config, request, stream, log, shared, group } = options;
+    const { config, request, stream, log, shared, group, handover } = options;
     const { run } = savedRange(stream.offset, request.name);
-    const rebuilds = request.isLive && config.onReplayStart !== undefined ? config.name : null;
+    const rebuilds = request.isLive && request.clears ? config.name : null;
+    const ofRebuild = request.isStrict && isRebuild(request) && { isRebuild: true as const };
     this.#skippedLive = new SkippedLive(config, log);
-    const handle = group?.guard(this.#counted()) ?? this.#counted();
+    const counted = handover?.guard(this.#counted()) ?? this.#counted();
+    const handle = group?.guard(counted) ?? counted;
+    const watched = this.#skippedLive.watch(refusingUndeliverable(config.filter?.guard(handle) ?? handle));
     this.#session = new Session({
       config: {
         ...config,
         name: request.name,
-        handle: this.#skippedLive.watch(refusingUndeliverable(config.filter?.guard(handle) ?? handle)),
-        replayRun: run === undefined ? null : { id: run, rebuilds },
+        handle: handover?.watch(watched) ?? watched,
+        replayRun: run === undefined ? null : { id: run, rebuilds, ...ofRebuild },
         deadLetters: undefined,
         onFailure: 'halt',
         overflow: 'pause',
@@ -63,29 +69,30 @@ export class HandlerWork implements ReplayWork {
       log,
       shared,
       replayOf: config.name,
-      expectsFailure: (event) => this.#skippedLive.has(event),
+      expectsFailure: (event) => this.#skippedLive.has(event) || handover?.isParked(event) === true,
       failWith: (strand, error) => {
         const { event } = strand.head;
         if (this.#skippedLive.has(event) || (request.allowIncomplete && isUndeliverable(event)))
           return this.#passOver(strand, error);
+        if (handover?.leave(event) === true) return 'skip';
         if (group === undefined) return this.#failed(strand, error);
         group.failed(strand.key, this.#failed(strand, error));
         return 'skip';
       },
     });
-    this.#holds = new OperatorHolds(config, this.#session, log);
+    this.#holds = obeysHolds(request) ? new OperatorHolds(config, this.#session, log) : null;
   }
 
   async run(): Promise<void> {
     try {
       await this.#markStarted();
-      await this.#holds.start();
+      await this.#holds?.start();
       await this.#session.run();
     } catch (error) {
       if (!(error instanceof OwnershipLostError)) throw error;
       throw reportsLostEffects(error) ? this.#effectsLost(error) : this.#taken(error);
     } finally {
-      this.#holds.stop();
+      this.#holds?.stop();
       await this.#skippedLive.close();
     }
   }
@@ -95,12 +102,17 @@ export class HandlerWork implements ReplayWork {
   }
 
   stop(): void {
-    this.#holds.stop();
+    this.#holds?.stop();
     this.#session.shutdown.stop();
   }
 
   get isDone(): boolean {
     return this.#options.stream.isDone;
+  }
+
+  get isSaved(): boolean {
+    const { committer, executor } = this.#session;
+    return committer.available && committer.savedSettled === executor.progress.settled;
   }
 
   /** Whether all events of the key are settled. */
@@ -149,8 +161,10 @@ export class HandlerWork implements ReplayWork {
     const handle = request.handle as AnyHandler;
     return async (input, ctx) => {
       if (ctx.attempt > 1) this.#retries += 1;
+      // A wrapper may pass on only a part of a batch.
+      const given = 'key' in input ? null : new Set(input);
       if ((await handle(input, ctx)) === NOT_CALLED) return NOT_CALLED;
-      for (const event of succeededIn(input, ctx)) tally.add(event);
+      for (const event of succeededIn(input, ctx)) if (given?.has(event) !== false) tally.add(event);
       return undefined;
     };
   }

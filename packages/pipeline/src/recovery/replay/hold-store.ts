@@ -2,7 +2,9 @@ import type { Controls, HeldKey, InstanceReport, OffsetStore } from '@strandline
 import { z } from 'zod';
 import { editControls } from '../../delivery/state/change-controls.js';
 import type { Session } from '../../delivery/session/session.js';
-import { endSchema, startSchema } from './options.js';
+import { replayHolds } from '../../delivery/state/replay-holds.js';
+import { PipelineError } from '../../support/errors.js';
+import { endSchema, startSchema, type ReplayRequest } from './options.js';
 
 /** The parts of a pipeline that a replay through the live handler coordinates with. */
 export interface LivePipeline {
@@ -24,6 +26,13 @@ const noteSchema = z.object({
   fromTable: z.boolean().default(false),
   /** It is a replay of several keys, whose list is in the SQL store. */
   several: z.literal(true).optional(),
+  /** As `ReplayRequest.isStrict`. */
+  strict: z.literal(true).optional(),
+  /**
+   * The saved progress no longer matches the projection, so the next attempt starts over. It names the process that has
+   * spoiled it: another replay that has cleared some of the keys, or an attempt that may not end cleanly.
+   */
+  spoiledBy: z.string().optional(),
   /** Whether the pipeline's owner finishes the replay if its process disappears. */
   automatic: z.boolean(),
   /** The replay has joined the queue of replays for the same keys. Later ones wait for it. */
@@ -41,8 +50,8 @@ export function noteOf({ note }: HeldKey): HoldNote | null {
   }
 }
 
-export function withAutomatic(entry: HeldKey, automatic: boolean): HeldKey {
-  return { ...entry, note: JSON.stringify({ ...noteOf(entry), automatic }) };
+export function withNote(entry: HeldKey, change: Partial<HoldNote>): HeldKey {
+  return { ...entry, note: JSON.stringify({ ...noteOf(entry), ...change }) };
 }
 
 /** Changes the held keys, at once for this process's sessions. `edit` returns null for no change, and may run again. */
@@ -56,6 +65,8 @@ export async function editHolds(
   });
 }
 
+const SUFFIX = '#replay';
+
 const heartbeatSchema = z.object({ replay: z.string(), by: z.string() });
 
 /** A process that runs a replay through the live handler. `by` is the same as in its hold. */
@@ -63,7 +74,12 @@ export type Heartbeat = z.infer<typeof heartbeatSchema> & Pick<InstanceReport, '
 
 /** Replays report under a name of their own, because they are not processes of the pipeline. */
 export function heartbeatName({ name }: LivePipeline): string {
-  return `${name}#replay`;
+  return name.endsWith(SUFFIX) ? name : name + SUFFIX;
+}
+
+/** Where the rebuilds through a named handler keep their holds. No owner obeys those: they only exclude each other. */
+export function apartFrom(live: LivePipeline): LivePipeline {
+  return { ...live, name: heartbeatName(live), sessions: () => [] };
 }
 
 export async function heartbeats(live: LivePipeline): Promise<readonly Heartbeat[]> {
@@ -72,4 +88,25 @@ export async function heartbeats(live: LivePipeline): Promise<readonly Heartbeat
     const { data } = heartbeatSchema.safeParse(details);
     return data === undefined ? [] : [{ ...data, host, pid }];
   });
+}
+
+/**
+ * The keys that an unfinished replay of the same name holds. Taking its name releases those that the new one does not cover. They
+ * may be half rebuilt, so a strict replay throws `REPLAY_UNFINISHED` instead.
+ */
+export async function keysLeftHeld(
+  live: LivePipeline,
+  { name, isStrict }: ReplayRequest,
+  covers: (key: string | undefined) => boolean,
+): Promise<Set<string>> {
+  const holds = replayHolds(await live.offsets.controls.load(live.name)).filter(
+    ({ replay }) => replay === name,
+  );
+  if (isStrict && !holds.every(({ key }) => covers(key)))
+    throw new PipelineError(
+      'REPLAY_UNFINISHED',
+      `The unfinished replay ${name} holds other keys, which may be half rebuilt.`,
+      'Repeat its request, or rebuild all keys with strandline rebuild --restart. To run this one beside it, name it with as (--as).',
+    );
+  return new Set(holds.flatMap(({ key }) => key ?? []));
 }

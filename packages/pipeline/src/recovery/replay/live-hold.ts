@@ -13,14 +13,7 @@ import {
 import { InstanceReporter } from '../../status/instance-reporter.js';
 import { errorFields } from '../../support/error-fields.js';
 import { PipelineError } from '../../support/errors.js';
-import {
-  editHolds,
-  heartbeatName,
-  heartbeats,
-  noteOf,
-  withAutomatic,
-  type LivePipeline,
-} from './hold-store.js';
+import { editHolds, heartbeatName, heartbeats, noteOf, withNote, type LivePipeline } from './hold-store.js';
 import { LiveHandlers } from './live-handlers.js';
 import type { ReplayRequest } from './options.js';
 
@@ -44,8 +37,8 @@ interface LiveHoldOptions {
 /**
  * Keeps live events waiting while their key is replayed through the live handler.
  *
- *     place ──► (the replay fixes its end and claims its offset) ──► own ──► release   (finished, or never begun)
- *                                                                       └──► keep      (unfinished)
+ *     place ──► (the replay fixes its end and claims its offset) ──► own ──► begin ──► release   (finished, or never begun)
+ *                                                                                 └──► keep      (unfinished)
  *
  * The hold outlasts an unfinished replay: a live event in between would be a gap, and the rest would overwrite it.
  */
@@ -61,6 +54,7 @@ export class LiveHold {
   /** By key. */
   readonly #entries = new Map<string | undefined, HeldKey>();
   #handlers: LiveHandlers | undefined;
+  #isSpoiled = false;
   /** The processes that held some of the same keys before, as `by` names them. */
   #earlier: readonly string[] = [];
 
@@ -74,7 +68,8 @@ export class LiveHold {
     const handler = handlerName === '' ? undefined : handlerName;
     const range = { from, to, type: filter.type, handler, allowIncomplete, fromTable };
     const several = request.keys && true;
-    const note = JSON.stringify({ ...range, several, automatic: automatic && this.#isResumable });
+    const strict = request.isStrict || undefined;
+    const note = JSON.stringify({ ...range, several, strict, automatic: automatic && this.#isResumable });
     const at = new Date().toISOString();
     for (const key of keys) this.#entries.set(key, { key: entryKey(name, key), by, at, note });
     this.#heartbeat = new InstanceReporter({
@@ -114,7 +109,7 @@ export class LiveHold {
   /** Wraps the handler so that it waits for a key's live handler, if that was running when the hold was placed. */
   guard(handle: AnyHandler): AnyHandler {
     const guarded: AnyHandler = (input, ctx) => {
-      const key = eventsIn(input).find((event) => this.#handlers?.isRunning(event.key))?.key;
+      const key = eventsIn(input).find((event) => this.isRunning(event.key))?.key;
       if (key === undefined) return handle(input, ctx);
       this.#options.log.info({ key }, 'Waiting for the live handler of this key to end.');
       return this.keyEnded(key, ctx.signal).then((hasEnded) => (hasEnded ? guarded(input, ctx) : NOT_CALLED));
@@ -145,25 +140,61 @@ export class LiveHold {
   /** Takes the hold from any earlier attempt, which then stops. Throws `REPLAY_TAKEN`. */
   async own(): Promise<void> {
     const { live, request } = this.#options;
-    const keys = this.#entries;
-    const own = [...keys.values()].map((entry) => ({
-      ...entry,
-      note: JSON.stringify({ ...noteOf(entry), queued: true }),
-    }));
     const isSameReplay = (entry: HeldKey): boolean => replayHoldOf(entry)?.replay === request.name;
     await editHolds(live, (held) => {
       const placedAt = new Map(held.map(({ key, at }) => [key, at]));
+      const spoiledBy = spoilerOf(held.filter(isSameReplay));
+      const own = [...this.#entries.values()].map((entry) => withNote(entry, { queued: true, spoiledBy }));
       if (own.some(({ key, at }) => placedAt.get(key) !== at)) throw this.#lost();
-      const overlaps = ({ key, entry }: ReplayHold): boolean =>
-        isSameReplay(entry) || key === undefined || keys.has(key) || keys.has(undefined);
       // Holds that are only placed come later. Waiting for those too, replays that start together would wait for each other.
       const queue = replayHolds({ held }).filter(({ entry }) => noteOf(entry)?.queued === true);
       // An earlier run of this edit was stored.
       if (queue.some(({ entry }) => entry.by === this.#by)) return null;
-      const earlier = queue.filter(overlaps);
+      const earlier = queue.filter((hold) => isSameReplay(hold.entry) || this.#overlaps(hold));
       this.#earlier = earlier.map(({ entry }) => entry.by).filter((by) => by !== this.#by);
       return [...held.filter((entry) => !isSameReplay(entry)), ...own];
     });
+  }
+
+  /**
+   * Call it when the replay's turn has come and its end is fixed, before it clears anything. It spoils the other replays of its
+   * keys: one that is unfinished would apply its remaining events twice, and one that waits has fixed an end that is too early.
+   *
+   * @param known the result of the previous call
+   * @returns who has spoiled this replay. It must then be opened again from its start. Undefined if it may begin.
+   */
+  async begin(known?: string): Promise<string | undefined> {
+    const { live, request } = this.#options;
+    // A group of keys never resumes, and fixes its end only when its turn has come.
+    const resumes = request.keys === undefined;
+    let found: string | undefined;
+    await editHolds(live, (held) => {
+      found = resumes ? spoilerOf(held.filter(({ by }) => by === this.#by)) : undefined;
+      if (found === known || found === this.#by) found = undefined;
+      if (found !== undefined) return null;
+      const next = held.map((entry) => {
+        // After a crash, the last events would be repeated. A strict replay therefore resumes only after a clean stop.
+        if (entry.by === this.#by)
+          return resumes ? withNote(entry, { spoiledBy: request.isStrict ? this.#by : undefined }) : entry;
+        const hold = replayHoldOf(entry);
+        return hold !== null && this.#overlaps(hold) ? withNote(entry, { spoiledBy: this.#by }) : entry;
+      });
+      return next.every(({ note }, index) => note === held[index]?.note) ? null : next;
+    });
+    return found;
+  }
+
+  /** Makes the next attempt start over. */
+  async spoil(): Promise<void> {
+    this.#isSpoiled = true;
+    await editHolds(this.#options.live, (held) =>
+      held.map((entry) => (entry.by === this.#by ? withNote(entry, { spoiledBy: this.#by }) : entry)),
+    );
+  }
+
+  /** Whether the key's live handler was running when the hold was confirmed, and is not known to have ended. */
+  isRunning(key: string): boolean {
+    return this.#handlers?.isRunning(key) === true;
   }
 
   /** Resolves when no replay of the same keys that came first is still running, or after `stop`. */
@@ -218,11 +249,14 @@ export class LiveHold {
    * Leaves the hold in place, and returns whether it was still ours. Never rejects.
    *
    * @param automatic whether the pipeline's owner finishes the replay
+   * @param isSaved whether the replay's offset has every event that it has delivered
    */
-  keep(automatic: boolean): Promise<boolean> {
-    return this.#end((entry) => [
-      { ...withAutomatic(entry, automatic && this.#isResumable), by: `${REPLAY_PROCESS}(ended)` },
-    ]).catch(this.#notUpdated);
+  keep(automatic: boolean, isSaved = false): Promise<boolean> {
+    return this.#end((entry) => {
+      const isClean = isSaved && !this.#isSpoiled && noteOf(entry)?.spoiledBy === this.#by;
+      const change = { automatic: automatic && this.#isResumable, ...(isClean && { spoiledBy: undefined }) };
+      return [{ ...withNote(entry, change), by: `${REPLAY_PROCESS}(ended)` }];
+    }).catch(this.#notUpdated);
   }
 
   /** For an attempt that has replayed nothing: only a hold from an earlier attempt stays. Never rejects. */
@@ -237,6 +271,12 @@ export class LiveHold {
     const isOneKey = request.keys === undefined && !this.#entries.has(undefined);
     const shown = entryKey(request.name, isOneKey ? '<key>' : undefined);
     return `Resume it, or abandon it with: strandline keys release ${shown}`;
+  }
+
+  #overlaps({ key, entry }: ReplayHold): boolean {
+    const { isLive, handlerName } = this.#options.request;
+    if (!isLive && noteOf(entry)?.handler !== handlerName) return false;
+    return key === undefined || this.#entries.has(key) || this.#entries.has(undefined);
   }
 
   async #end(replace: (entry: HeldKey) => readonly HeldKey[]): Promise<boolean> {
@@ -266,4 +306,8 @@ export class LiveHold {
       'strandline keys list shows who holds them now.',
     );
   }
+}
+
+function spoilerOf(entries: readonly HeldKey[]): string | undefined {
+  return entries.map((entry) => noteOf(entry)?.spoiledBy).find((by) => by !== undefined);
 }

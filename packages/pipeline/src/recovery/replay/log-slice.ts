@@ -17,6 +17,8 @@ export interface EventSelection extends EventFilter, ReadOptions {
   readonly pipelineFilter?: PipelineFilter | undefined;
   /** Replaces the key and type filters. It is asked before the pipeline's `filter`. */
   readonly hasKey?: (key: string) => boolean;
+  /** Leaves out further events, after all other filters. */
+  readonly narrow?: ((events: readonly OutboxEvent[]) => Promise<readonly OutboxEvent[]>) | undefined;
 }
 
 /** A reader stops at an undeliverable event if the pipeline does. */
@@ -58,7 +60,10 @@ export class LogSlice {
   /** Yields the matching events. The last batch passes the last position that was read. Call it only once. */
   async *read(): AsyncGenerator<SourceBatch> {
     for await (const batch of this.#reader.read({ undeliverable: this.#filter.undeliverable ?? 'throw' })) {
-      yield this.#select(batch);
+      const { events, passed } = this.#select(batch);
+      const wanted = this.#filter.narrow === undefined ? events : await this.#filter.narrow(events);
+      this.skipped += events.length - wanted.length;
+      yield { events: wanted, passed };
       if (this.#isOver) return;
     }
   }

@@ -66,6 +66,7 @@ function aggregate(partitions: ReadonlyMap<number, OpenedWork>): OpenedWork {
     range: { after: joined(({ range }) => range.after), until: joined(({ range }) => range.until) },
     start: joined(({ start }) => start),
     isNew: [...partitions.values()].every(({ isNew }) => isNew),
+    repeats: [...partitions.values()].some(({ repeats }) => repeats),
     omissions: [...new Set([...partitions.values()].flatMap(({ omissions }) => omissions))],
     tableOrder: null,
     reader: new AggregateReader(mapValues(partitions, ({ reader }) => reader)),

@@ -41,6 +41,8 @@ interface OpenedReplay extends Pick<OpenedRange, 'reader' | 'omissions' | 'table
   readonly offset: Offset | null;
   /** The replay has no saved progress. */
   readonly isNew: boolean;
+  /** It resumes before events that it has handled already. */
+  readonly repeats: boolean;
 }
 
 const LOG_ONLY = 'There is no history, and the log may have discarded earlier events.';
@@ -93,9 +95,16 @@ export async function openReplay(replay: OpenReplayRequest): Promise<OpenedRepla
       omissions,
       server,
     };
-    if (request.dryRun) return { reader, range, omissions, tableOrder, offset: null, isNew: true };
-    if (opened.isPartialRebuild && config.onReplayStart !== undefined && !request.allowIncomplete)
+    // The plan of a rebuild is a dry run, and refuses what the rebuild would.
+    if (
+      opened.isPartialRebuild &&
+      request.clears &&
+      !request.allowIncomplete &&
+      (request.isStrict || !request.dryRun)
+    )
       throw partialRebuildError(omissions);
+    if (request.dryRun)
+      return { reader, range, omissions, tableOrder, offset: null, isNew: true, repeats: false };
     if (saved !== null && (await config.offsets.replace(offsetNameOf(replay), saved, null)) === 'changed')
       throw taken(request.name);
     return claimOffset(replay, opened, range, false);
@@ -124,7 +133,11 @@ async function resume(replay: OpenReplayRequest, saved: Offset, range: ReplayRan
     const isSame = watermark === opened.reader.start || (watermark !== saved.watermark && opened.isOrdered);
     return isSame
       ? found
-      : { ...found, offset: { ...found.offset, watermark: opened.reader.start, completed: [] } };
+      : {
+          ...found,
+          repeats: true,
+          offset: { ...found.offset, watermark: opened.reader.start, completed: [] },
+        };
   });
 }
 
@@ -222,6 +235,7 @@ async function claimOffset(
     tableOrder,
     offset: { ...offset, completed: isKept ? offset.completed : [] },
     isNew,
+    repeats: !isKept && offset.completed.length > 0,
   };
 }
 

@@ -1,7 +1,7 @@
 import type { LogReader, Position } from '@strandline/core';
 import { DryRunWork } from './dry-run-work.js';
 import { HandlerWork } from './handler-work.js';
-import { readOptionsOf } from './log-slice.js';
+import { selectionOf, type Handover } from './handover.js';
 import { openReplay, type OpenReplayRequest } from './open-replay.js';
 import type { ReplayRange } from './range.js';
 import { ReplayStream } from './replay-stream.js';
@@ -15,13 +15,15 @@ export interface OpenedWork {
   readonly start: Position;
   /** The replay has no saved progress. */
   readonly isNew: boolean;
+  /** It resumes before events that it has handled already. */
+  readonly repeats: boolean;
   /** Sentences that say which events the range lacks. Empty if it is complete. */
   readonly omissions: readonly string[];
   /** The order in which rows of the table are replayed; null if none are. */
   readonly tableOrder: string | null;
   readonly reader: LogReader;
   /** @param tally counts the events that are handled, or that a dry run finds */
-  work(tally: Tally): ReplayWork;
+  work(tally: Tally, handover?: Handover | null): ReplayWork;
 }
 
 /** Opens a replay as `openReplay` does, and throws its errors. */
@@ -29,23 +31,20 @@ export type OpenWork = (replay: OpenReplayRequest) => Promise<OpenedWork>;
 
 /** For a single log. */
 export const openWork: OpenWork = async (replay) => {
-  const filter = {
-    ...replay.request.filter,
-    ...readOptionsOf(replay.config),
-    pipelineFilter: replay.config.filter,
-  };
-  const { reader, range, offset, isNew, omissions, tableOrder } = await openReplay(replay);
+  const { reader, range, offset, isNew, repeats, omissions, tableOrder } = await openReplay(replay);
   return {
     reader,
     range,
     isNew,
+    repeats,
     omissions,
     tableOrder,
     start: offset?.watermark ?? range.after,
-    work: (tally) => {
+    work: (tally, handover = null) => {
+      const filter = { ...replay.request.filter, ...selectionOf(replay.config, handover) };
       if (offset === null) return new DryRunWork(reader, range, filter, tally);
       const stream = new ReplayStream({ reader, offset, range, filter });
-      return new HandlerWork({ ...replay, stream, tally });
+      return new HandlerWork({ ...replay, stream, tally, handover });
     },
   };
 };

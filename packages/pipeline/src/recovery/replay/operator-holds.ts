@@ -4,10 +4,37 @@ import type { PipelineConfig } from '../../config/config.js';
 import type { Session } from '../../delivery/session/session.js';
 import { splitHolds } from '../../delivery/state/replay-holds.js';
 import { errorFields } from '../../support/error-fields.js';
-import { isRetryable } from '../../support/errors.js';
+import { isRetryable, PipelineError } from '../../support/errors.js';
+import type { OpenReplayRequest } from './open-replay.js';
 
 /** Milliseconds between polls. */
 const POLL_INTERVAL = 1_000;
+
+/** The most held keys that a message names. */
+const NAMED = 10;
+
+export async function keysHeldIn({ name, offsets }: PipelineConfig): Promise<string[]> {
+  return splitHolds((await offsets.controls.load(name)).held).operators.map(({ key }) => key);
+}
+
+/** Names the keys that a replay would wait for. A strict one throws `REPLAY_BUSY`, because it must not wait after its hook. */
+export function announceHolds({ request, log }: OpenReplayRequest, keys: readonly string[]): void {
+  if (keys.length === 0) return;
+  const shown = keys.slice(0, NAMED);
+  if (!request.isStrict || !request.clears) {
+    log.warn(
+      { keys: shown, held: keys.length },
+      'An operator holds these keys. The replay cannot finish until they are released.',
+    );
+    return;
+  }
+  const more = keys.length > NAMED ? `, and ${String(keys.length - NAMED)} more` : '';
+  throw new PipelineError(
+    'REPLAY_BUSY',
+    `An operator holds the keys ${shown.map((key) => JSON.stringify(key.slice(0, 200))).join(', ')}${more}. Nothing was changed.`,
+    'Release them with strandline keys release, or name the keys to rebuild with --key or --keys-file.',
+  );
+}
 
 /**
  * Applies the keys that operators hold in a pipeline to the session of its replay. The pause does not apply: operators pause

@@ -83,6 +83,20 @@ export interface ReplayRequest {
   readonly fromTable: boolean;
   /** `onReplayStart` may clear a key only if its whole sequence is known to follow, in order. Any doubt refuses the key. */
   readonly isStrict: boolean;
+  /** Whether it calls `onReplayStart`. */
+  readonly clears: boolean;
+  /** The range or the type leaves out events of its keys. */
+  readonly isPartial: boolean;
+}
+
+/** Whether the request clears keys and then gives them their whole sequence, as a rebuild or a replay. */
+export function isRebuild({ clears, isPartial }: ReplayRequest): boolean {
+  return clears && !isPartial;
+}
+
+/** An operator's hold stops the live handler, unless the operator has named the key in the request. */
+export function obeysHolds({ isLive, filter, keys }: ReplayRequest): boolean {
+  return isLive && filter.key === undefined && !Array.isArray(keys);
 }
 
 const text = z.string().min(1, 'must not be empty');
@@ -149,11 +163,17 @@ export function parseReplayOptions(options: ReplayOptions, config: PipelineConfi
       'Replay from earliest to now (--from earliest, without --to).',
     );
   }
+  const isPartial = rest.from !== 'earliest' || rest.to !== 'now' || type !== undefined;
+  const hasHook = config.onReplayStart !== undefined;
+  const isStrict = hasHook && config.onPartialReplay === 'refuse';
+  if (listed?.length === 0 && config.onPartialReplay === 'refuse') throw noKeys();
   return {
     ...rest,
     filter: { key, type },
     ...(keys && { keys }),
-    isStrict: config.onReplayStart !== undefined && config.onPartialReplay === 'refuse',
+    isStrict,
+    isPartial,
+    clears: hasHook && !(isStrict && isPartial),
     name: replayName(config.name, as),
     handle: handlerFor(config, handler),
     handlerName: typeof handler === 'string' ? handler : '',
@@ -200,9 +220,18 @@ export function parseRebuildOptions(options: RebuildOptions, config: PipelineCon
       'A rebuild needs the history of a Postgres, MySQL or MariaDB source.',
       'Add history: {} beside deadLetters. For another source, use strandline replay --from earliest.',
     );
+  if (keys?.length === 0) throw noKeys();
   const selection = key === undefined ? {} : { key: undefined, keys: [key] };
   const replay = { ...options, ...selection, from: 'earliest' as const, fromTable: true };
   return { ...parseReplayOptions(replay, config), isStrict: true };
+}
+
+function noKeys(): PipelineError {
+  return new PipelineError(
+    'REPLAY_CONFIG',
+    'The list of keys is empty.',
+    'Name at least one key. Check the command that wrote the list.',
+  );
 }
 
 function replayName(pipeline: string, as: string | undefined): string {

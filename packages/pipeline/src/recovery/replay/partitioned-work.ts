@@ -38,6 +38,10 @@ export class PartitionedWork implements ReplayWork {
     return [...this.#works.values()].every(({ isDone }) => isDone);
   }
 
+  get isSaved(): boolean {
+    return [...this.#works.values()].every(({ isSaved }) => isSaved === true);
+  }
+
   get position(): Position {
     return joinPositions(new Map([...this.#works].map(([partition, { position }]) => [partition, position])));
   }

@@ -2,16 +2,16 @@ import type { HeldKey, Logger } from '@strandline/core';
 import { byReplay, replayHoldOf, replayHolds, type ReplayHold } from '../../delivery/state/replay-holds.js';
 import { errorFields } from '../../support/error-fields.js';
 import { isRetryable } from '../../support/errors.js';
-import { editHolds, heartbeats, noteOf, withAutomatic, type LivePipeline } from './hold-store.js';
-import type { ReplayOptions } from './options.js';
+import { editHolds, heartbeats, noteOf, withNote, type LivePipeline } from './hold-store.js';
+import type { ReplayOptions, ReplayRequest } from './options.js';
 
 /** Milliseconds between checks. */
 const CHECK = 5_000;
 /** Checks in a row that must find no process. It leaves time for the replay's own process to come back. */
 const MISSED = 3;
 
-/** Resolves when the replay runs. With `several`, its keys are those of its stored list. */
-type Resume = (options: ReplayOptions, several: boolean) => Promise<void>;
+/** Resolves when the replay runs. */
+type Resume = (options: ReplayOptions, more: Partial<ReplayRequest>) => Promise<void>;
 
 /**
  * Lets the pipeline's owner finish the replays whose process has disappeared, so that their keys do not wait for ever.
@@ -79,9 +79,10 @@ export class ReplayRecovery {
       allowIncomplete,
       fromTable,
     };
+    const more = { ...(several && { keys: 'stored' as const }), ...(note.strict && { isStrict: true }) };
     this.#log.warn({ replay }, 'The process of an unfinished replay is gone; finishing the replay here.');
     try {
-      await this.#resume({ ...options, ...(handler === undefined ? {} : { handler }) }, several);
+      await this.#resume({ ...options, ...(handler === undefined ? {} : { handler }) }, more);
     } catch (error) {
       if (isRetryable(error) || this.#closed) await this.#setAutomatic(replay, true);
       throw error;
@@ -94,7 +95,7 @@ export class ReplayRecovery {
     let changed = false;
     await editHolds(this.#live, (held) => {
       changed = held.some((entry) => isOwn(entry) && noteOf(entry)?.automatic !== automatic);
-      return changed ? held.map((entry) => (isOwn(entry) ? withAutomatic(entry, automatic) : entry)) : null;
+      return changed ? held.map((entry) => (isOwn(entry) ? withNote(entry, { automatic }) : entry)) : null;
     });
     return changed;
   }

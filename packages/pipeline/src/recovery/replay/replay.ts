@@ -60,6 +60,11 @@ export interface IncompleteKey {
 export interface ReplaySummary extends ReplayStatus {
   /** For a replay of several keys. */
   readonly incompleteKeys?: readonly IncompleteKey[];
+  /**
+   * Keys that a rebuild has ended at a parked or pending event, because that has failed. The live pipeline delivers it and the
+   * later ones. Absent if there are none.
+   */
+  readonly unsettledKeys?: readonly string[];
   /** Distinct keys, counted up to 100,000. */
   readonly keys: number;
   /** The ten keys with the most events. */
@@ -92,8 +97,6 @@ export interface RunningReplayOptions {
   /** The completed fraction; null if it is unknown. */
   readonly progress: () => number | null;
   readonly work: ReplayWork;
-  /** Runs the work. For the live handler it also maintains the hold on the live events. */
-  readonly run: (stopping: AbortSignal) => Promise<void>;
   readonly tally: Tally;
   readonly log: Logger;
 }
@@ -102,7 +105,6 @@ export class RunningReplay implements Replay {
   readonly finished: Promise<ReplaySummary>;
   readonly #options: RunningReplayOptions;
   readonly #startedAt = performance.now();
-  readonly #stopping = new AbortController();
   /** The fraction that earlier attempts have completed. */
   readonly #resumedAt: number | null;
   #state: ReplayState = 'running';
@@ -126,7 +128,6 @@ export class RunningReplay implements Replay {
   async stop(): Promise<void> {
     const { work } = this.#options;
     work.stop();
-    this.#stopping.abort();
     if (work.insideHandler) return;
     // `finished` reports the error.
     await this.finished.catch(() => undefined);
@@ -149,6 +150,8 @@ export class RunningReplay implements Replay {
       to: range.until,
       ...preview,
       ...(keyCounts && { keyCounts, complete: preview.complete && keyCounts.incomplete === 0 }),
+      // No live pipeline delivers the rest to another handler.
+      ...(!request.isLive && (work.leftKeys ?? []).length > 0 && { complete: false }),
       position: work.position,
       events: tally.events,
       skipped: work.skipped,
@@ -168,14 +171,15 @@ export class RunningReplay implements Replay {
     return {
       ...this.status(),
       ...counts,
+      ...((work.leftKeys ?? []).length > 0 && { unsettledKeys: work.leftKeys ?? [] }),
       ...(work.incompleteKeys && { incompleteKeys: [...work.incompleteKeys] }),
     };
   }
 
   async #run(): Promise<ReplaySummary> {
-    const { work, run, log } = this.#options;
+    const { work, log } = this.#options;
     try {
-      await run(this.#stopping.signal);
+      await work.run();
       if (work.isDone) await work.forget();
       this.#end(work.isDone ? 'completed' : 'interrupted');
       log.info({ state: this.#state, position: work.position }, 'the replay has ended');
@@ -222,8 +226,11 @@ export interface ReplayWork {
   readonly retries: number;
   /** Whether the caller is a replay's handler, before its first await. */
   readonly insideHandler: boolean;
-  readonly keyCounts?: KeyCounts;
-  readonly incompleteKeys?: readonly IncompleteKey[];
+  /** After `run`: whether the offset has every event that was delivered. */
+  readonly isSaved?: boolean;
+  readonly keyCounts?: KeyCounts | undefined;
+  readonly incompleteKeys?: readonly IncompleteKey[] | undefined;
+  readonly leftKeys?: readonly string[];
 }
 
 /** The facts about a replay's range that are known before its first event. */
@@ -236,6 +243,8 @@ export interface ReplayPreview {
   readonly tableOrder: string | null;
   /** Without a history, a replay reaches back only as far as the log does. */
   readonly hasHistory: boolean;
+  /** Sentences about a request that may not do what is meant. Absent if there are none. */
+  readonly warnings?: readonly string[];
 }
 
 /** The fraction of a range that lies before a position; null if it is unknown. */
@@ -253,6 +262,13 @@ export function shareOf(
 export function previewOf(
   { omissions, tableOrder }: Pick<ReplayPreview, 'omissions' | 'tableOrder'>,
   { history }: PipelineConfig,
+  warnings: readonly string[],
 ): ReplayPreview {
-  return { complete: omissions.length === 0, omissions, tableOrder, hasHistory: history !== undefined };
+  return {
+    complete: omissions.length === 0,
+    omissions,
+    tableOrder,
+    hasHistory: history !== undefined,
+    ...(warnings.length > 0 && { warnings }),
+  };
 }

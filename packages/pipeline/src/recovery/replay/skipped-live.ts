@@ -1,4 +1,10 @@
-import type { DeadLetterStoreClient, HandlerContext, Logger, OutboxEvent } from '@strandline/core';
+import {
+  isUndeliverable,
+  type DeadLetterStoreClient,
+  type HandlerContext,
+  type Logger,
+  type OutboxEvent,
+} from '@strandline/core';
 import { storedAs, type PipelineConfig } from '../../config/config.js';
 import { BatchCallContext } from '../../delivery/engine/batch-context.js';
 import { eventsIn, type AnyHandler } from '../../delivery/engine/handlers.js';
@@ -26,23 +32,14 @@ export class SkippedLive {
 
   /** Known only for an event that has failed in a watched handler. */
   has(event: OutboxEvent): boolean {
-    return this.#found.has(event);
+    // An event without a key holds up no other, live or here.
+    return this.#found.has(event) || (event.key === UNKNOWN_KEY && isUndeliverable(event));
   }
 
   /** Wraps the handler so that a call ends only after its failed events have been looked up. */
   watch(handle: AnyHandler): AnyHandler {
     if (this.#config.deadLetters === undefined) return handle;
-    return async (input, ctx) => {
-      let threw = true;
-      try {
-        const result = await handle(input, ctx);
-        threw = false;
-        return result;
-      } finally {
-        const failed = failedIn(input, ctx, threw);
-        if (failed.length > 0) await this.#lookUp(failed).catch(this.#cannotLookUp);
-      }
-    };
+    return afterFailures(handle, (failed) => this.#lookUp(failed).catch(this.#cannotLookUp));
   }
 
   async close(): Promise<void> {
@@ -66,9 +63,7 @@ export class SkippedLive {
 
   async #list(key: string): Promise<void> {
     this.#client ??= this.#config.deadLetters?.desk();
-    // An event without a key holds up no other, live or here.
-    const states = ['skipped', 'discarded', ...(key === UNKNOWN_KEY ? (['waiting'] as const) : [])] as const;
-    for (const state of states) {
+    for (const state of ['skipped', 'discarded'] as const) {
       for await (const page of pages((after) =>
         this.#client?.list(storedAs(this.#config), { key, state }, { after, limit: PAGE }),
       ))
@@ -81,6 +76,24 @@ export class SkippedLive {
       { err: errorFields(error) },
       'cannot find out whether a failed event was skipped live; the retry policy applies to it',
     );
+  };
+}
+
+/** Wraps a handler so that a call ends only after `lookUp` has seen the events that failed in it. */
+export function afterFailures(
+  handle: AnyHandler,
+  lookUp: (failed: readonly OutboxEvent[]) => Promise<void>,
+): AnyHandler {
+  return async (input, ctx) => {
+    let threw = true;
+    try {
+      const result = await handle(input, ctx);
+      threw = false;
+      return result;
+    } finally {
+      const failed = failedIn(input, ctx, threw);
+      if (failed.length > 0) await lookUp(failed);
+    }
   };
 }
 
@@ -98,6 +111,6 @@ function failedIn(
 }
 
 /** Positions cannot be matched, because a row that is replayed from the table has a different one. */
-function nameOf({ key, id }: OutboxEvent): string {
+export function nameOf({ key, id }: Pick<OutboxEvent, 'key' | 'id'>): string {
   return JSON.stringify([key, id]);
 }

@@ -163,12 +163,19 @@ describe.each(['the owner', 'another process'])('a replay through the live handl
     expect(cluster.of('a')).toEqual(['replay a1', 'replay a3']);
   });
 
-  it.for([{}, { handler: 'other' }])('waits for a key that an operator holds, with %o', async (options) => {
+  it.for([{ key: 'a' }, { handler: 'other' }])("ignores an operator's hold, with %o", async (options) => {
     const [owner, replayer] = await processes({ handlers: { other: (...call) => cluster.handle(...call) } });
     await owner.control.hold('a');
-    const dry = await replayOn(replayer, { ...options, dryRun: true });
+    expect((await replayOn(replayer, options)).status().state).toBe('completed');
+    expect(cluster.of('a')).toEqual(['replay a1', 'replay a3']);
+  });
+
+  it('waits for a key that an operator holds', async () => {
+    const [owner, replayer] = await processes();
+    await owner.control.hold('a');
+    const dry = await replayOn(replayer, { dryRun: true });
     expect(dry.status()).toMatchObject({ state: 'completed', events: 3 });
-    const replay = await replayOn(replayer, options);
+    const replay = await replayOn(replayer);
     expect(cluster.effects).toEqual(['replay b2']);
     expect(replay.status()).toMatchObject({ state: 'running', heldKeys: 1 });
     await owner.control.release('a');
@@ -180,14 +187,14 @@ describe.each(['the owner', 'another process'])('a replay through the live handl
   it('obeys a hold that is placed while it runs, and can be stopped meanwhile', async () => {
     const [owner, replayer] = await processes();
     const slow = cluster.block('replay a1');
-    const replay = await replayOn(replayer, { key: 'a' });
+    const replay = await replayOn(replayer);
     await owner.control.hold('a');
     await pass(2);
     slow.open();
     await pass(3);
     void replay.stop();
     await pass(2);
-    expect(cluster.effects).toEqual(['replay a1']);
+    expect(cluster.of('a')).toEqual(['replay a1']);
     expect(replay.status().state).toBe('interrupted');
   });
 

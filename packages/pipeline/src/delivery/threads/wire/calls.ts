@@ -8,6 +8,7 @@ export interface CallScope {
   readonly pipeline: string;
   readonly eventsOf: string;
   readonly sessionId?: string | undefined;
+  readonly replay?: boolean | undefined;
   readonly replayRun?: ReplayRun | null;
   readonly outboxServer?: string | null | undefined;
   /** It changes only with `sessionId`. */
@@ -31,6 +32,9 @@ export interface EncodedCall {
 /** The tag byte of each record in a message. */
 const SCOPE = 0;
 const CALL = 1;
+/** The bits that follow a replay's run. */
+const REBUILD = 1;
+const FIRST_DELIVERY = 2;
 
 /**
  * Encodes a message: the enabled log levels, then the calls. A scope is written before the first call and whenever it
@@ -42,6 +46,7 @@ export class CallWriter {
   #eventsOf = '';
   #sessionId: string | undefined;
   #outboxServer: CallScope['outboxServer'];
+  #replay: CallScope['replay'];
   #replayRun: ReplayRun | null = null;
   #settledBefore: string | null = null;
 
@@ -81,6 +86,7 @@ export class CallWriter {
     eventsOf,
     sessionId,
     outboxServer,
+    replay,
     replayRun = null,
     settledBefore,
   }: CallScope): boolean {
@@ -89,6 +95,7 @@ export class CallWriter {
       eventsOf !== this.#eventsOf ||
       sessionId !== this.#sessionId ||
       outboxServer !== this.#outboxServer ||
+      replay !== this.#replay ||
       replayRun !== this.#replayRun ||
       settledBefore !== this.#settledBefore
     );
@@ -100,6 +107,7 @@ export class CallWriter {
     sessionId,
     outboxServer,
     storeServers = null,
+    replay,
     replayRun = null,
     settledBefore,
   }: CallScope): void {
@@ -111,7 +119,11 @@ export class CallWriter {
     this.#to.nullableString(outboxServer ?? null);
     this.#to.nullableString(storeServers);
     this.#to.nullableString(replayRun?.id ?? null);
-    if (replayRun !== null) this.#to.nullableString(replayRun.rebuilds);
+    if (replayRun !== null) {
+      this.#to.nullableString(replayRun.rebuilds);
+      this.#to.byte((replayRun.isRebuild ? REBUILD : 0) | (replay === false ? FIRST_DELIVERY : 0));
+    }
+    this.#replay = replay;
     this.#replayRun = replayRun;
     this.#pipeline = pipeline;
     this.#eventsOf = eventsOf;
@@ -149,7 +161,11 @@ export class CallReader {
         storeServers: from.nullableString() ?? undefined,
       };
       const id = from.nullableString();
-      if (id !== null) this.#scope = { ...this.#scope, replayRun: { id, rebuilds: from.nullableString() } };
+      if (id !== null) {
+        const [rebuilds, bits] = [from.nullableString(), from.byte()];
+        const replayRun: ReplayRun = { id, rebuilds, ...((bits & REBUILD) !== 0 && { isRebuild: true }) };
+        this.#scope = { ...this.#scope, replayRun, ...((bits & FIRST_DELIVERY) !== 0 && { replay: false }) };
+      }
       from.byte();
     }
     const id = from.uint32();

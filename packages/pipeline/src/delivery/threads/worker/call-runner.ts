@@ -161,6 +161,7 @@ class WorkerScope implements HandlerScope {
   readonly pipeline: string;
   readonly eventsOf: string;
   readonly sessionId: string | undefined;
+  readonly replay: CallScope['replay'];
   readonly replayRun: CallScope['replayRun'];
   readonly outboxServer: CallScope['outboxServer'];
   readonly storeServers: CallScope['storeServers'];
@@ -170,12 +171,22 @@ class WorkerScope implements HandlerScope {
   readonly #logs: LogSender;
 
   constructor(
-    { pipeline, eventsOf, sessionId, replayRun, outboxServer, storeServers, settledBefore }: CallScope,
+    {
+      pipeline,
+      eventsOf,
+      sessionId,
+      replay,
+      replayRun,
+      outboxServer,
+      storeServers,
+      settledBefore,
+    }: CallScope,
     { isBatched, acrossKeys, logs }: CallRunnerOptions,
   ) {
     this.pipeline = pipeline;
     this.eventsOf = eventsOf;
     this.sessionId = sessionId;
+    this.replay = replay;
     this.replayRun = replayRun;
     this.outboxServer = outboxServer;
     this.storeServers = storeServers;

@@ -2,15 +2,13 @@ import { pause } from '@strandline/core/timing';
 import { Pin } from '../../delivery/history/pin.js';
 import { listsOf } from '../../delivery/history/notes.js';
 import { Timeline } from '../../delivery/history/timeline.js';
-import { replayHolds } from '../../delivery/state/replay-holds.js';
 import { PipelineError } from '../../support/errors.js';
-import { heartbeats, type LivePipeline } from '../replay/hold-store.js';
+import { heartbeats, keysLeftHeld, type LivePipeline } from '../replay/hold-store.js';
 import { inSnapshotError } from '../replay/incomplete.js';
-import { taken, type OpenReplayRequest } from '../replay/open-replay.js';
-import { previewOf, type RunningReplayOptions } from '../replay/replay.js';
-import { Tally } from '../replay/tally.js';
+import { taken } from '../replay/open-replay.js';
+import type { OpenedUnits, UnitsRequest } from '../replay/unit-loop.js';
 import { KeyRanges } from './key-ranges.js';
-import { KeyWork, type KeyWorkOptions } from './key-work.js';
+import { KeyUnits } from './key-units.js';
 import { openPlan } from './open-plan.js';
 
 /** Milliseconds. The report of a process that has crashed expires within this time. */
@@ -19,12 +17,12 @@ const POLL_INTERVAL = 250;
 
 const ABANDONED = 'Its handler failed, and an operator released it before it was rebuilt.';
 
-export interface KeyReplayRequest extends OpenReplayRequest, Pick<KeyWorkOptions, 'holdOf' | 'isDeployment'> {
+interface KeyReplayRequest extends UnitsRequest {
   readonly live: LivePipeline;
 }
 
-/** Opens a replay of several keys. Its work must be run, even if only to stop at once. */
-export async function openKeyReplay(replay: KeyReplayRequest): Promise<RunningReplayOptions> {
+/** Opens a replay of several keys. Its units must be closed. */
+export async function openKeyUnits(replay: KeyReplayRequest): Promise<OpenedUnits> {
   const { config, request, signal, log } = replay;
   const { history } = config;
   const lists = config.partitioned === undefined ? listsOf(config) : undefined;
@@ -34,7 +32,8 @@ export async function openKeyReplay(replay: KeyReplayRequest): Promise<RunningRe
       'A replay of several keys needs the history of a Postgres, MySQL or MariaDB source.',
       'Add history: {} beside deadLetters, or replay one key at a time with key (--key).',
     );
-  const inherited = replay.holdOf === null ? new Set<string>() : await keysLeftHeld(replay);
+  const holdsLiveEvents = request.isLive && !request.dryRun;
+  const inherited = holdsLiveEvents ? await inheritedKeys(replay) : new Set<string>();
   const pin = new Pin(history, config.name, log);
   const release = (): Promise<void> => pin.release();
   await pin.take();
@@ -47,28 +46,27 @@ export async function openKeyReplay(replay: KeyReplayRequest): Promise<RunningRe
     if (timeline.steps.length === 0)
       throw timeline.offset === null ? neverRan(config.name) : inSnapshotError();
     const plan = await openPlan(replay, timeline, lists);
-    for (const key of replay.holdOf === null ? [] : plan.failed) {
+    for (const key of holdsLiveEvents ? plan.failed : []) {
       if (inherited.has(key)) continue;
       plan.report(key, ABANDONED);
       plan.finish(key);
     }
     plan.include(inherited);
     const ranges = await KeyRanges.check(replay, timeline, plan.settings, plan.remaining());
-    const tally = new Tally();
-    const work = new KeyWork({ ...replay, plan, ranges, tally, inherited, release });
-    if (!request.dryRun) await work.claim();
+    // The owner knows an unfinished replay only by its hold, which does not say how its keys were chosen.
+    const isNamed = request.keys === 'stored' && !plan.settings.asked.includes('"keysChangedSince"');
+    const resumed = isNamed ? { ...request, keys: plan.keys } : request;
+    const units = new KeyUnits({ ...replay, request: resumed, plan, ranges, inherited, release });
+    if (!request.dryRun) await units.claim();
     const omissions = [...plan.settings.omissions, ...ranges.omissions];
     const total = plan.keys.length;
     log.info({ total, remaining: total - plan.finished, dryRun: request.dryRun }, 'replaying keys');
     return {
-      request,
-      work,
-      tally,
-      log,
-      preview: previewOf({ omissions, tableOrder: ranges.tableOrder }, config),
+      units,
+      omissions,
+      tableOrder: ranges.tableOrder,
       range: { after: plan.settings.start.after, until: timeline.state.head },
       progress: () => (total === 0 ? 1 : plan.finished / total),
-      run: () => work.run(),
     };
   } catch (error) {
     await release();
@@ -77,7 +75,7 @@ export async function openKeyReplay(replay: KeyReplayRequest): Promise<RunningRe
 }
 
 /** Throws `REPLAY_TAKEN` while the replay runs elsewhere: its keys change too fast to be taken over. */
-async function keysLeftHeld({ live, request, signal }: KeyReplayRequest): Promise<Set<string>> {
+async function inheritedKeys({ live, request, signal }: KeyReplayRequest): Promise<Set<string>> {
   if (!(await live.mayStoreKeys()))
     throw new PipelineError(
       'REPLAY_CONFIG',
@@ -90,8 +88,7 @@ async function keysLeftHeld({ live, request, signal }: KeyReplayRequest): Promis
     await pause(POLL_INTERVAL, signal);
     signal.throwIfAborted();
   }
-  const holds = replayHolds(await live.offsets.controls.load(live.name));
-  return new Set(holds.flatMap(({ replay, key }) => (replay === request.name ? (key ?? []) : [])));
+  return keysLeftHeld(live, request, (key) => key !== undefined);
 }
 
 function neverRan(pipeline: string): Error {

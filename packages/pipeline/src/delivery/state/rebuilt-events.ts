@@ -1,0 +1,111 @@
+import { hash, randomUUID } from 'node:crypto';
+import { callRecordOf, type IdListStore, type OutboxEvent, type Position } from '@strandline/core';
+import { isLogPosition } from '../../support/position.js';
+import { eventsIn, handleOnly, type AnyHandler } from '../engine/handlers.js';
+import { checksumOf } from '../history/entries.js';
+
+const LIST = 'rebuilt:';
+/** The most marks and characters in a stored page. */
+const PAGE_MARKS = 5_000;
+const PAGE_LENGTH = 256 * 1_024;
+
+interface Note {
+  readonly pages: number;
+  /** None of the events lies after this position. */
+  readonly until: Position;
+}
+
+/** By key. */
+export type Marks = ReadonlyMap<string, ReadonlySet<string>>;
+
+/** A position would not do: a dead letter can have another one than its event has in a replay, and a failover reuses them. */
+export function markOf(event: OutboxEvent): string {
+  return hash('sha256', `${String(checksumOf(event))} ${event.id}`, 'base64url').slice(0, 12);
+}
+
+/**
+ * The parked and pending events that rebuilds have delivered in place of the live pipeline, which settles them without a call.
+ * A rebuild stores them in an id list before it releases their keys, and the owner removes the list once none of them can come again.
+ */
+export class RebuiltEvents {
+  readonly #store: IdListStore;
+  readonly #pipeline: string;
+  readonly #compare: (a: Position, b: Position) => number;
+  readonly #lists = new Map<string, { readonly until: Position; readonly marks: Marks }>();
+
+  constructor(store: IdListStore, pipeline: string, compare: (a: Position, b: Position) => number) {
+    this.#store = store;
+    this.#pipeline = pipeline;
+    this.#compare = compare;
+  }
+
+  /** Reads the lists that are new. */
+  async load(): Promise<void> {
+    for (const [list, text] of await this.#store.notes(this.#pipeline)) {
+      if (!list.startsWith(LIST) || this.#lists.has(list)) continue;
+      const { pages, until } = JSON.parse(text) as Note;
+      const marks = new Map<string, Set<string>>();
+      for (let page = 0; page < pages; page += 1)
+        for (const line of (await this.#store.page(this.#pipeline, list, page)) ?? []) {
+          const [key, mark] = JSON.parse(line) as [string, string];
+          marks.set(key, (marks.get(key) ?? new Set<string>()).add(mark));
+        }
+      this.#lists.set(list, { until, marks });
+    }
+  }
+
+  /** The note comes last, so that a list is whole or absent. */
+  async add(marks: Marks, until: Position): Promise<void> {
+    const list = LIST + randomUUID();
+    let [page, length, pages]: [string[], number, number] = [[], 0, 0];
+    const flush = async (): Promise<void> => {
+      if (page.length > 0) await this.#store.setPage(this.#pipeline, list, pages++, page);
+      [page, length] = [[], 0];
+    };
+    for (const [key, ofKey] of marks)
+      for (const mark of ofKey) {
+        length += key.length;
+        if (page.push(JSON.stringify([key, mark])) === PAGE_MARKS || length > PAGE_LENGTH) await flush();
+      }
+    await flush();
+    if (pages > 0) await this.#store.setNote(this.#pipeline, list, JSON.stringify({ pages, until }));
+  }
+
+  has(event: OutboxEvent): boolean {
+    for (const { until, marks } of this.#lists.values())
+      if (marks.get(event.key)?.has(markOf(event)) === true && !this.#isBefore(until, event.position))
+        return true;
+    return false;
+  }
+
+  /** Wraps the live handler. */
+  guard(handle: AnyHandler): AnyHandler {
+    return (input, ctx) => {
+      if (this.#lists.size === 0) return handle(input, ctx);
+      const rest = eventsIn(input).filter((event) => {
+        const isRebuilt = this.has(event);
+        if (isRebuilt) callRecordOf(ctx)?.markIgnored(event);
+        return !isRebuilt;
+      });
+      return handleOnly(handle, rest, [input, ctx]);
+    };
+  }
+
+  /** @param confirmed where a restart would resume */
+  async removeSettled(confirmed: Position, hasDeadLetters: (key: string) => boolean): Promise<void> {
+    for (const [list, { until, marks }] of this.#lists) {
+      if (
+        !isLogPosition(confirmed) ||
+        this.#isBefore(confirmed, until) ||
+        [...marks.keys()].some(hasDeadLetters)
+      )
+        continue;
+      await this.#store.remove(this.#pipeline, list);
+      this.#lists.delete(list);
+    }
+  }
+
+  #isBefore(a: Position, b: Position): boolean {
+    return isLogPosition(a) && isLogPosition(b) && this.#compare(a, b) < 0;
+  }
+}

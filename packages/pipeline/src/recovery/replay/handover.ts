@@ -1,0 +1,207 @@
+import { isUndeliverable, type LogReader, type OutboxEvent, type Position } from '@strandline/core';
+import { pause } from '@strandline/core/timing';
+import type { PipelineConfig } from '../../config/config.js';
+import { succeededIn, type BatchCallContext } from '../../delivery/engine/batch-context.js';
+import type { CallContext } from '../../delivery/engine/handler-context.js';
+import { eventsIn, handleOnly, NOT_CALLED, type AnyHandler } from '../../delivery/engine/handlers.js';
+import { listsOf } from '../../delivery/history/notes.js';
+import { markOf, RebuiltEvents } from '../../delivery/state/rebuilt-events.js';
+import { errorFields } from '../../support/error-fields.js';
+import { LiveBacklog } from './live-backlog.js';
+import type { LiveHold } from './live-hold.js';
+import { readOptionsOf, type EventSelection } from './log-slice.js';
+import type { OpenReplayRequest } from './open-replay.js';
+import { isRebuild } from './options.js';
+import { afterFailures } from './skipped-live.js';
+
+/** The most milliseconds for which a unit waits for the owner's next commit. */
+const LONGEST_WAIT = 500;
+
+interface HandoverOptions extends OpenReplayRequest {
+  readonly reader: Pick<LogReader, 'compare'>;
+  readonly until: Position;
+  /** Undefined for all keys. */
+  readonly keys: readonly string[] | undefined;
+  readonly hold: LiveHold | null;
+}
+
+/**
+ * Divides the parked and pending events of a unit between its rebuild and the live pipeline, so that each takes effect once.
+ * The rebuild delivers them, and tells the live pipeline so. If one fails, it leaves that one and the key's later ones to the
+ * live pipeline, which can park them: the key is then exactly as far as it was before.
+ */
+export class Handover {
+  readonly backlog: LiveBacklog;
+  /** Keys that have ended at an event that the live pipeline has not handled either. */
+  readonly leftKeys = new Set<string>();
+  readonly #options: HandoverOptions;
+  readonly #rebuilt: RebuiltEvents;
+  readonly #marks = new Map<string, Set<string>>();
+  /** Failed events that the live pipeline is certain to deliver. */
+  readonly #leavable = new WeakMap<OutboxEvent, 'parked' | 'pending'>();
+  /** Keys whose live handler was still running when the backlog was read. */
+  readonly #busy: Set<string>;
+  readonly #openedAt = performance.now();
+  #first: Promise<void> | undefined;
+
+  /** Null unless the request is a rebuild of a pipeline with a history and a table. Call it once the hold is confirmed. */
+  static async open(options: HandoverOptions): Promise<Handover | null> {
+    const { config, request, reader, keys } = options;
+    const lists = isRebuild(request) && config.partitioned === undefined ? listsOf(config) : undefined;
+    if (lists === undefined || (await config.history?.store.state(config.name)) === null) return null;
+    const rebuilt = new RebuiltEvents(lists, config.name, (a, b) => reader.compare(a, b));
+    await rebuilt.load();
+    return new Handover(options, await LiveBacklog.read(config, reader, keys), rebuilt);
+  }
+
+  private constructor(options: HandoverOptions, backlog: LiveBacklog, rebuilt: RebuiltEvents) {
+    this.#options = options;
+    this.backlog = backlog;
+    this.#rebuilt = rebuilt;
+    this.#busy = new Set(options.keys?.filter((key) => options.hold?.isRunning(key)));
+  }
+
+  /** Wraps the handler itself. */
+  guard(handle: AnyHandler): AnyHandler {
+    return async (input, ctx) => {
+      const events = eventsIn(input);
+      const mayBeOwed = events.filter((event) => this.#isOwed(event));
+      if (mayBeOwed.length === 0) return handleOnly(handle, events.filter(this.#isWanted), [input, ctx]);
+      await this.#prepare(mayBeOwed);
+      const owed = new Set(mayBeOwed.filter((event) => this.#isOwed(event)));
+      let runs = runsOf(events.filter(this.#isWanted), (event) => owed.has(event));
+      for (let run = runs.shift(), isFirst = true; run !== undefined; run = runs.shift(), isFirst = false) {
+        const isOwed = run.some((event) => owed.has(event));
+        (ctx as CallContext).setReplay(!isOwed);
+        let cause: unknown = null;
+        try {
+          if ((await handleOnly(handle, run, [input, ctx])) === NOT_CALLED) cause = NOT_CALLED;
+        } catch (error) {
+          if (isFirst) throw error;
+          cause = error;
+        }
+        if (cause === NOT_CALLED && isFirst) return NOT_CALLED;
+        // The earlier part of a batch has had its effect, and must not be repeated.
+        if (cause !== null)
+          for (const event of [run, ...runs].flat())
+            (ctx as BatchCallContext).fail(
+              event,
+              cause === NOT_CALLED ? new Error('The call was interrupted') : cause,
+            );
+        const succeeded = new Set(succeededIn(input, ctx));
+        for (const event of isOwed ? run.filter((one) => succeeded.has(one)) : [])
+          this.#marks.set(event.key, (this.#marks.get(event.key) ?? new Set<string>()).add(markOf(event)));
+        runs = runs
+          .map((next) => next.filter((event) => succeeded.has(event)))
+          .filter(({ length }) => length > 0);
+      }
+      return undefined;
+    };
+  }
+
+  /** Wraps the whole call, so that `leave` and `isParked` can answer for an event that fails in it. */
+  watch(handle: AnyHandler): AnyHandler {
+    return afterFailures(handle, async (failed) => {
+      try {
+        const unknown = failed.filter((event) => this.#isOwed(event) && !this.#leavable.has(event));
+        if (unknown.length === 0) return;
+        await this.#prepare([]);
+        await this.#refresh(
+          [...new Set(unknown.map(({ key }) => key))],
+          2 * this.#options.config.commitInterval,
+        );
+        for (const event of unknown) {
+          const state = await this.backlog.willDeliver(event);
+          if (state !== null) this.#leavable.set(event, state);
+        }
+      } catch (error) {
+        this.#options.log.warn(
+          { err: errorFields(error) },
+          'Cannot find out whether a failed event is still pending.',
+        );
+      }
+    });
+  }
+
+  /** Such an event has failed before, and gets no retries. */
+  isParked(event: OutboxEvent): boolean {
+    return this.#leavable.get(event) === 'parked';
+  }
+
+  /** For an event that is out of retries. Returns whether its key ends here. */
+  leave(event: OutboxEvent): boolean {
+    const { request, log } = this.#options;
+    // Nothing delivers it to another handler later, but stopping would leave all keys half rebuilt.
+    if (!(request.isLive ? this.#leavable.has(event) : request.isStrict && isUndeliverable(event)))
+      return false;
+    if (!this.leftKeys.has(event.key))
+      log.warn(
+        { key: event.key, id: event.id },
+        'This key is rebuilt up to an event that the live pipeline has not handled either.',
+      );
+    this.leftKeys.add(event.key);
+    return true;
+  }
+
+  /** Tells the live pipeline which of its events are delivered. Call it before the finished keys are released. */
+  async save(isFinished: (key: string) => boolean = () => true): Promise<void> {
+    const marks = new Map([...this.#marks].filter(([key]) => isFinished(key)));
+    await this.#rebuilt.add(marks, this.#options.until);
+    for (const key of marks.keys()) this.#marks.delete(key);
+  }
+
+  /** Whether the live pipeline would call the same handler with the event. */
+  #isOwed(event: OutboxEvent): boolean {
+    return this.#options.request.isLive && this.backlog.has(event) && !this.#rebuilt.has(event);
+  }
+
+  /** A skipped dead letter that is retried waits behind events that were handled, and those still belong to the rebuild. */
+  readonly #isWanted = (event: OutboxEvent): boolean =>
+    !this.leftKeys.has(event.key) || (this.#options.request.isLive && !this.#isOwed(event));
+
+  /**
+   * The owner may have handled an event without having saved that yet, so the backlog is read again after its next commit.
+   * The marks and the left keys are only in memory, so an interrupted unit cannot resume from here on.
+   */
+  async #prepare(events: readonly OutboxEvent[]): Promise<void> {
+    const { config, request, keys, hold } = this.#options;
+    const wait = Math.min(LONGEST_WAIT, 2 * config.commitInterval);
+    const first = async (): Promise<void> => {
+      if (request.keys === undefined) await hold?.spoil();
+      await this.#refresh(keys, this.#openedAt + wait - performance.now());
+    };
+    await (this.#first ??= first().catch((error: unknown) => {
+      this.#first = undefined;
+      throw error;
+    }));
+    const busy = events.map(({ key }) => key).filter((key) => this.#busy.delete(key));
+    if (busy.length > 0) await this.#refresh(busy, wait);
+  }
+
+  async #refresh(keys: readonly string[] | undefined, delay: number): Promise<void> {
+    if (delay > 0) await pause(delay, this.#options.signal);
+    await this.backlog.refresh(keys);
+  }
+}
+
+/** What a unit reads. A rebuild leaves out discarded events, and must not stop at an undeliverable one after its hook. */
+export function selectionOf(config: PipelineConfig, handover: Handover | null): EventSelection {
+  const ofRebuild = handover && {
+    undeliverable: 'include' as const,
+    narrow: handover.backlog.withoutDiscarded,
+  };
+  return { ...readOptionsOf(config), pipelineFilter: config.filter, ...ofRebuild };
+}
+
+/** Divides a batch so that each part has one kind of events, and each key keeps its order. */
+function runsOf(events: readonly OutboxEvent[], isOdd: (event: OutboxEvent) => boolean): OutboxEvent[][] {
+  const runs: OutboxEvent[][] = [];
+  const reached = new Map<string, number>();
+  for (const event of events) {
+    const before = reached.get(event.key) ?? 0;
+    const index = before % 2 === Number(isOdd(event)) ? before : before + 1;
+    reached.set(event.key, index);
+    (runs[index] ??= []).push(event);
+  }
+  return runs.filter(({ length }) => length > 0);
+}
