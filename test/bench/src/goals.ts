@@ -47,4 +47,6 @@ export const GOALS = {
   withWaiters: { rule: '>=', bound: 0.9 },
   /** The other keys during a replay of a tenth of the keys, of their rate without. */
   duringKeyReplay: { rule: '>=', bound: 0.8 },
+  /** A rebuild of a tenth of the keys, of the rate of a replay of all. */
+  keyRebuild: { rule: '>=', bound: 0.5 },
 } as const satisfies Record<string, Goal>;

@@ -31,6 +31,8 @@ async function carryOut(order: Order): Promise<unknown> {
       return (await import('../writer/paced-writer.js')).writePaced(order.settings);
     case 'waitClient':
       return (await import('../projections/wait-client.js')).waitOverHttp(order.settings, ready);
+    case 'wholeReplay':
+      return (await import('../projections/key-replay.js')).replayAll(order.settings);
     case 'keyReplay':
       return (await import('../projections/key-replay.js')).replayKeys(order.settings, ready);
   }

@@ -20,6 +20,10 @@ export interface Jobs {
   readonly noting: { readonly settings: NotingSettings; readonly result: unknown };
   readonly writer: { readonly settings: WriterSettings; readonly result: Writing };
   readonly waitClient: { readonly settings: WaitSettings; readonly result: Responses };
+  readonly wholeReplay: {
+    readonly settings: ProjectionSettings;
+    readonly result: Pick<KeyReplayResult, 'events' | 'duration'>;
+  };
   readonly keyReplay: { readonly settings: ProjectionSettings; readonly result: KeyReplayResult };
 }
 

@@ -14,7 +14,7 @@ export interface KeyReplayResult {
 }
 
 /**
- * Replays every tenth key through the live handler, and calls `ready` when the first one begins. Throws unless each has one
+ * Rebuilds every tenth key through the live handler, and calls `ready` when the first one begins. Throws unless each has one
  * hook call and then its events in order.
  */
 export async function replayKeys(settings: ProjectionSettings, ready: () => void): Promise<KeyReplayResult> {
@@ -35,8 +35,25 @@ export async function replayKeys(settings: ProjectionSettings, ready: () => void
     },
   });
   const startedAt = performance.now();
-  const { events } = await (await pipeline.replay({ from: 'earliest', keys })).finished;
+  const { events } = await (await pipeline.rebuild({ keys })).finished;
   if (begun.size !== keys.length) faults.push(`${String(begun.size)} of ${String(keys.length)} keys began`);
   if (faults.length > 0) throw new FaultError(`The replay: ${faults.slice(0, 3).join('; ')}.`);
   return { begunAt: [...begun.values()], events, duration: performance.now() - startedAt, lastOrdinals };
+}
+
+/** Replays all keys through the same handler. */
+export async function replayAll(
+  settings: ProjectionSettings,
+): Promise<Pick<KeyReplayResult, 'events' | 'duration'>> {
+  const lastOrdinals = new Uint32Array(settings.keys);
+  let swaps = 0;
+  const see = (key: number, ordinal: number): void => {
+    if (ordinal !== (lastOrdinals[key] ?? 0) + 1) swaps += 1;
+    lastOrdinals[key] = ordinal;
+  };
+  await using pipeline = defineProjection(settings, see, { onReplayStart: () => undefined });
+  const startedAt = performance.now();
+  const { events } = await (await pipeline.replay({ from: 'earliest' })).finished;
+  if (swaps > 0) throw new FaultError(`The whole replay has ${String(swaps)} events out of order.`);
+  return { events, duration: performance.now() - startedAt };
 }

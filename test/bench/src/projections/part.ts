@@ -8,7 +8,7 @@ import { ReadingRecord } from '../readers/reading-record.js';
 import type { Figure } from '../report/figure.js';
 import { ClosedLoop } from './closed-loop.js';
 import { defineProjection } from './define.js';
-import { rateDuringReplay } from './replaying.js';
+import { rateDuringReplay, rebuildRate } from './replaying.js';
 import { rateWithWaiters, waitLatency } from './waiting.js';
 
 /** Keys, as a share of `--rows`. */
@@ -43,9 +43,10 @@ export async function projectionsPart(stage: Stage): Promise<Figure[]> {
       await loop.deliver(keys);
       stage.progress('projections: a replay of every tenth key');
       const replay = await rateDuringReplay(loop, settings);
+      const rebuild = await rebuildRate(settings);
       const waiters = await rateWithWaiters(stage, loop, route);
       stage.progress('projections: the latency of waitFor');
-      return [...(await waitLatency(loop, route)), ...waiters, ...replay];
+      return [...(await waitLatency(loop, route)), ...waiters, ...replay, ...rebuild];
     };
     const stopped = pipeline.finished.then(() => Promise.reject(new Error('The pipeline stopped early.')));
     const figures = await Promise.race([measure(), stopped]);

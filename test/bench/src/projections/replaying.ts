@@ -13,6 +13,7 @@ import { isReplayed, ordinalOfRow } from './rows.js';
 const BASELINE = 4_000;
 /** The longest measurement beside the replay, in milliseconds. The replay then finishes without writes, which is faster. */
 const WINDOW = 20_000;
+const ROUNDS = 2;
 
 /** The rate of the other keys while another process replays every tenth key, beside their rate before and after. */
 export async function rateDuringReplay(loop: ClosedLoop, settings: ProjectionSettings): Promise<Figure[]> {
@@ -47,5 +48,21 @@ export async function rateDuringReplay(loop: ClosedLoop, settings: ProjectionSet
     },
     { name: "  the whole replay's duration", unit: 'ms', rounds: [duration] },
     { name: "  the whole replay's events", unit: 'count', rounds: [events] },
+  ];
+}
+
+/** The rate of a rebuild of every tenth key, beside that of a replay of all keys. They take turns, and nothing is written. */
+export async function rebuildRate(settings: ProjectionSettings): Promise<Figure[]> {
+  const rates = { wholeReplay: [] as number[], keyReplay: [] as number[] };
+  for (let round = 0; round < ROUNDS; round += 1)
+    for (const job of ['wholeReplay', 'keyReplay'] as const) {
+      const { events, duration } = await startJob(job, settings).result;
+      rates[job].push((1_000 * events) / duration);
+    }
+  const ratios = rates.keyReplay.map((rate, round) => rate / (rates.wholeReplay[round] ?? NaN));
+  return [
+    { name: 'a replay of all keys', unit: 'events/s', rounds: rates.wholeReplay },
+    { name: 'a rebuild of every tenth key', unit: 'events/s', rounds: rates.keyReplay },
+    { name: '  of the rate of all keys', unit: 'ratio', rounds: ratios, goal: GOALS.keyRebuild },
   ];
 }

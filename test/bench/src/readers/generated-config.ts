@@ -4,6 +4,7 @@ import { deadLetters, type PipelineOptions } from 'strandline';
 export const GENERATED = {
   onUndeliverable: 'park',
   history: { retention: 7 * 24 * 3_600_000, payloads: false },
+  onPartialReplay: 'refuse',
   onGap: 'repair',
   handlerTimeout: 60_000,
 } as const;
