@@ -49,3 +49,29 @@ test.each(sourceKinds)('%s: each rebuild through an inbox applies every event on
   await waitUntil('it is settled', () => pipeline.status().unsettled === 0);
   expect(await count(), 'after the live event that the rebuild had applied').toBe(4);
 });
+
+test.each(sourceKinds)('%s: a rebuild applies the events of a named inbox again, once', async (kind) => {
+  await using outbox = await testOutbox(kind);
+  await using database = await InboxDatabase.create(kind);
+  await using pipelines = new Pipelines(outbox, 'orders');
+  const pipeline = await pipelines.start(
+    database.handler(increment(kind === 'postgres'), { name: 'counters' }),
+    {
+      deadLetters: deadLetters({ [kind === 'postgres' ? 'postgres' : 'mysql']: { url: database.url } }),
+      history: {},
+      onReplayStart: () => database.run('delete from counters'),
+    },
+  );
+  await outbox.insert([{ key: 'a' }, { key: 'a' }]);
+  await waitUntil('the events are applied', async () => (await database.counter('a')) === 2);
+  await pipeline.control.pause();
+  await outbox.insert([{ key: 'a' }]);
+  await waitUntil('the event waits', () => pipeline.status().unsettled === 1);
+  for (const options of [{}, { key: 'a' }]) {
+    expect(await (await pipeline.rebuild(options)).finished).toMatchObject({ complete: true, events: 3 });
+    expect(await database.counter('a')).toBe(3);
+  }
+  await pipeline.control.resume();
+  await waitUntil('it is settled', () => pipeline.status().unsettled === 0);
+  expect(await database.counter('a')).toBe(3);
+});

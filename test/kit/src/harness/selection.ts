@@ -139,6 +139,7 @@ export const PARTS: Readonly<Record<string, Part>> = {
       '*repair*',
       '*gap*',
       '*replay*',
+      'rebuild',
       '*history*',
       '*prune*',
       '*checkpoint*',

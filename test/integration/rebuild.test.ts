@@ -1,0 +1,193 @@
+import { sourceKinds, waitUntil, type DatabaseKind } from '@strandline/test-kit';
+import { readFileSync, writeFileSync } from 'node:fs';
+import type { Pipeline, ReplaySummary } from 'strandline';
+import { afterAll, describe, expect, test } from 'vitest';
+import { OwnMysqlServers } from './own-mysql-servers.js';
+import { VerifyProject } from './verify-project.js';
+
+const servers = new OwnMysqlServers();
+afterAll(() => servers[Symbol.asyncDispose]());
+
+const HANDLE = '  async handle(event';
+const HOOK = `  onReplayStart({ key = '*', handler }) { appendFileSync(FOLDER + 'handled', (handler ?? '') + key + ' 0\\n'); },
+  handlers: { second(event) {
+    if (readFileSync(FOLDER + 'fail', 'utf8').split(',').includes(event.id)) throw new PermanentError('fails');
+    appendFileSync(FOLDER + 'handled', 'second' + event.key + ' ' + event.id + '\\n');
+  } },\n`;
+
+/** The config of init with a handler that has no inbox. A call with `ctx.replay` false is also recorded under the key `first`. */
+async function project(kind: DatabaseKind): Promise<VerifyProject> {
+  const app = await VerifyProject.create(kind, servers);
+  await app.init();
+  app.edit(HANDLE, HOOK + HANDLE);
+  app.edit(
+    /appendFileSync\(FOLDER \+ 'handled', event\.key.*/,
+    "$& if (!ctx.replay) appendFileSync(FOLDER + 'handled', 'first ' + event.id + '\\n');",
+  );
+  return app;
+}
+
+/** The ids that a key has been given since it was last cleared. */
+function projection(app: VerifyProject, key: string, handler = ''): number[] {
+  const lines = readFileSync(app.folder.file('handled'), 'utf8').split('\n');
+  const cleared = lines.findLastIndex((line) => [`${handler}${key} 0`, `${handler}* 0`].includes(line));
+  const own = lines.slice(cleared + 1).filter((line) => line.startsWith(`${handler}${key} `));
+  return own.map((line) => Number(line.split(' ')[1]));
+}
+
+async function run(
+  app: VerifyProject,
+  line: string,
+): Promise<Partial<ReplaySummary> & { code: number; stderr: string }> {
+  const { code, stdout, stderr } = await app.command(`${line} --yes --json`);
+  return { ...(JSON.parse(stdout || '{}') as ReplaySummary), code, stderr };
+}
+
+async function untilWaiting(pipeline: Pipeline, count: number): Promise<void> {
+  await waitUntil(`${String(count)} dead letters wait`, () => pipeline.status().parkedEvents === count);
+}
+
+describe.each(sourceKinds)('on %s, a rebuild', (kind) => {
+  test.each(['', ' --keys-changed-since 1h'])(
+    'gives parked and pending events their effect once, and leaves discarded ones out:%s',
+    async (flags) => {
+      await using app = await project(kind);
+      const owner = await app.start();
+      app.fail(2, 5, 8);
+      await app.insert([1, 2, 3], 'mended');
+      await app.insert([4, 5, 6], 'broken');
+      await app.insert([7, 8], 'discarded');
+      await untilWaiting(owner, 5);
+      expect((await app.command('dead-letters discard --key discarded --yes')).code).toBe(0);
+      await app.insert([9], 'discarded');
+      await app.untilHandled(9);
+      await app.stop();
+      await app.insert([10], 'mended');
+      await app.insert([11], 'broken');
+      await app.insert([12], 'pending');
+      await app.sql("insert into outbox (id, payload) values (13, 'no key')");
+
+      app.fail(5);
+      const rebuilt = await run(app, `rebuild${flags}`);
+      expect(rebuilt).toMatchObject({ code: 0, complete: true, unsettledKeys: ['broken'] });
+      expect(rebuilt.stderr).toContain('Plan:');
+      const all = (): number[][] =>
+        ['mended', 'broken', 'discarded', 'pending'].map((key) => projection(app, key));
+      expect(all()).toEqual([[1, 2, 3, 10], [4], [7, 9], [12]]);
+
+      app.fail();
+      await app.start();
+      for (const key of ['mended', 'broken'])
+        expect((await app.command(`dead-letters retry --key ${key} --yes`)).code).toBe(0);
+      await app.command('dead-letters skip --key unordered:unknown --yes');
+      await app.insert([14], 'mended');
+      await app.insert([15], 'pending');
+      await app.untilHandled(11, 14, 15);
+      expect(all()).toEqual([
+        [1, 2, 3, 10, 14],
+        [4, 5, 6, 11],
+        [7, 9],
+        [12, 15],
+      ]);
+      expect(
+        app
+          .handled('first')
+          .map(Number)
+          .sort((a, b) => a - b),
+      ).toEqual([1, 2, 3, 4, 5, 6, 7, 9, 10, 11, 12, 14, 15]);
+    },
+  );
+});
+
+test('what would stop a rebuild is found before the hook runs', async () => {
+  await using app = await project('postgres');
+  const owner = await app.start();
+  await app.insert([1], 'a');
+  await owner.bookmark('deploy');
+  await app.insert([2], 'a');
+  await app.insert([3], 'b');
+  await app.untilHandled(2, 3);
+  await owner.control.hold('a');
+  writeFileSync(app.folder.file('keys'), ' \n');
+  const before = app.handled();
+  for (const [line, code, text] of [
+    ['replay --from deploy', 1, 'strandline rebuild'],
+    ['replay --from earliest --type paid --handler second', 1, 'REPLAY_INCOMPLETE'],
+    ['replay --from earliest --key A', 1, 'no event'],
+    ['rebuild --key A', 5, 'no event'],
+    ['rebuild', 1, 'holds the keys "a"'],
+    ['replay --from earliest', 1, 'holds the keys "a"'],
+    [`rebuild --keys-file ${app.folder.file('keys')}`, 1, 'empty'],
+    ['rebuild --handler third', 1, 'no handler named'],
+  ] as const) {
+    const refused = await run(app, line);
+    expect([line, refused.code, refused.stderr]).toEqual([line, code, expect.stringContaining(text)]);
+    expect(app.handled()).toEqual(before);
+  }
+  expect(await run(app, 'rebuild --keys-changed-since deploy')).toMatchObject({
+    code: 5,
+    incompleteKeys: [{ key: 'a' }],
+  });
+  expect(app.handled('a')).toEqual(['1', '2']);
+
+  expect((await run(app, 'rebuild --key a')).code).toBe(0);
+  expect((await run(app, 'rebuild --handler second')).code).toBe(0);
+  expect([app.handled('a'), projection(app, 'a', 'second')]).toEqual([
+    ['1', '2', '0', '1', '2'],
+    [1, 2],
+  ]);
+  expect((await run(app, 'replay --from deploy --key a --allow-incomplete')).code).toBe(0);
+  expect(projection(app, 'a')).toEqual([1, 2, 2]);
+});
+
+test('without onPartialReplay, a partial replay still calls the hook, and warns', async () => {
+  await using app = await project('postgres');
+  app.edit("onPartialReplay: 'refuse',", '');
+  const owner = await app.start();
+  await app.insert([1], 'a');
+  await owner.bookmark('deploy');
+  await app.insert([2], 'a');
+  await app.untilHandled(2);
+  const { code, stderr } = await run(app, 'replay --from deploy');
+  expect([code, stderr]).toEqual([0, expect.stringMatching(/Warning: .*onReplayStart runs/)]);
+  expect(projection(app, 'a')).toEqual([2]);
+});
+
+test.each(['', 'second'])(
+  'a replay that another has overtaken starts over, with the handler "%s"',
+  async (handler) => {
+    await using app = await project('postgres');
+    const flag = handler && ` --handler ${handler}`;
+    await app.start();
+    await app.insert([1, 2, 3], 'a');
+    await app.untilHandled(3);
+    await app.stop();
+    app.fail(3);
+    const all = `replay --from earliest${flag}`;
+    expect((await run(app, all)).code).toBe(1);
+    expect((await run(app, all)).code).toBe(1);
+    expect(app.handled(`${handler}*`)).toEqual(['0']);
+    app.fail();
+    if (handler === '')
+      expect((await run(app, 'rebuild --key a --restart')).stderr).toContain('holds other keys');
+    expect((await run(app, `rebuild --key a --as other${flag}`)).code).toBe(0);
+    expect((await run(app, all)).code).toBe(0);
+    expect(projection(app, 'a', handler)).toEqual([1, 2, 3]);
+  },
+);
+
+test('a rebuild that was killed starts over, and the owner then removes its marks', async () => {
+  await using app = await project('postgres');
+  await app.deliver([3, 6]);
+  await app.insert([9, 12]);
+  await app.folder.start(['rebuild', '--yes'], { env: { KILL_AT: '12' } }).exitCode();
+  expect(projection(app, 'k0')).toEqual([3, 6, 9]);
+  expect((await run(app, 'rebuild')).code).toBe(0);
+  const marks = `select 1 from ${app.table('id_lists')} where list_name like 'rebuilt:%'`;
+  expect(await app.sql(marks)).not.toEqual([]);
+  await app.start();
+  await app.insert([15]);
+  await waitUntil('the marks are removed', async () => (await app.sql(marks)).length === 0);
+  await app.untilHandled(15);
+  expect(projection(app, 'k0')).toEqual([3, 6, 9, 12, 15]);
+});
