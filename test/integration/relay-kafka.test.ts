@@ -304,7 +304,8 @@ describe('a relay to Kafka', () => {
         expect(await proxy.deliverLate()).toBeGreaterThan(0);
       });
       // The broker refuses the copies: they are of an epoch that is over.
-      expect(idsByKey(await kafka.records(topic))).toEqual({ 'key 0': [1, 3] });
+      // A request that was sent just before the abort may have reached the proxy after its change, ahead of the next event.
+      expect(idsByKey(await kafka.records(topic))['key 0']?.join()).toMatch(/^1,(2,)?3$/);
     });
   });
 
