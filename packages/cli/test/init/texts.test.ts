@@ -81,6 +81,8 @@ export default definePipeline({
   // Records each event in that database for 7 days, for replay and verify: at most 200 bytes an event, plus any payloads.
   // Without payloads a replay reads the outbox rows, so set payloads: true if rows are deleted or updated sooner.
   history: { retention: 7 * 24 * 3_600_000, payloads: false },
+  // If you add onReplayStart to clear a projection, it runs only when all events of the cleared keys will follow.
+  onPartialReplay: 'refuse',
   // The pipeline deletes no outbox rows. This deletes old ones that are settled; init --prune sets up its grant and index.
   // prune: { keep: '7d', createdAt: '<column with the creation time>' },
   // After this many milliseconds ctx.signal aborts, and the call no longer counts against the concurrency limit.

@@ -181,7 +181,7 @@ describe('the progress of a replay', () => {
     const { streams, wrote } = keptStreams();
     const done = replay(pipeline.asPipeline, all, streams, never);
     await pipeline.started;
-    await Promise.resolve();
+    await new Promise(setImmediate);
     vi.advanceTimersByTime(10_000);
     pipeline.completes();
     await done;

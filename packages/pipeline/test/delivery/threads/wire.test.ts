@@ -71,6 +71,25 @@ describe('a string survives encoding', () => {
 });
 
 describe('a call', () => {
+  it('of a rebuild says whether it replaces a live delivery', () => {
+    const run = {
+      pipeline: 'p-replay',
+      eventsOf: 'p',
+      settledBefore: null,
+      replayRun: { id: 'r', rebuilds: 'p', isRebuild: true as const },
+    };
+    const writer = new CallWriter();
+    for (const replay of [true, false, true])
+      writer.add(
+        { id: 1, scope: { ...run, replay }, handler: 0, attempt: 1, trace: null, events: [] },
+        () => 0,
+      );
+    const reader = new CallReader(writer.take());
+    const scopes = [1, 2, 3].map(() => reader.read(reader.next()).scope);
+    expect(scopes).toMatchObject([run, run, run]);
+    expect(scopes.map(({ replay }) => replay)).toEqual([undefined, false, undefined]);
+  });
+
   it('keeps its scope and all fields of its events, and can be skipped', () => {
     const calls = fc.array(
       fc.record({
