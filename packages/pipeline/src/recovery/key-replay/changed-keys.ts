@@ -1,4 +1,4 @@
-import type { LogStart } from '@strandline/core';
+import type { LogReader, LogStart, Position } from '@strandline/core';
 import { Restorer } from '../../delivery/history/restore.js';
 import { entriesOf, type Stretch } from '../../delivery/history/stretches.js';
 import { Timeline } from '../../delivery/history/timeline.js';
@@ -6,7 +6,8 @@ import { UNKNOWN_KEY } from '../../support/undeliverable.js';
 import { withCorrections } from '../replay/corrected-log.js';
 import { omissionError, type Omissions } from '../replay/incomplete.js';
 import { LogSlice } from '../replay/log-slice.js';
-import { isPlannedAgain, refuseDuringRepair, startIn } from '../replay/recorded-log.js';
+import { refuseDuringRepair, startIn } from '../replay/recorded-log.js';
+import { isReleased, keepLog, skippingTo } from '../replay/released-log.js';
 import { coverage } from '../coverage/coverage.js';
 
 /**
@@ -19,14 +20,13 @@ export async function* changedKeys(
   omissions: Omissions,
 ): AsyncGenerator<readonly string[]> {
   const { request } = timeline;
-  for (let current = timeline, attempt = 1; ; attempt += 1) {
-    try {
-      yield* keysAfter(current, from, omissions);
-      return;
-    } catch (error) {
-      if (!isPlannedAgain(error, attempt)) throw error;
-      current = await Timeline.read(request, await request.source.inspect(request.opening));
-    }
+  try {
+    yield* keysAfter(timeline, from, omissions, null);
+  } catch (error) {
+    if (!isReleased(error)) throw error;
+    await using kept = await keepLog(request);
+    const current = await Timeline.read(request, await request.source.inspect(request.opening));
+    yield* keysAfter(current, from, omissions, kept);
   }
 }
 
@@ -34,18 +34,19 @@ async function* keysAfter(
   timeline: Timeline,
   from: LogStart,
   omissions: Omissions,
+  kept: LogReader | null,
 ): AsyncGenerator<readonly string[]> {
   const { position: after } = await startIn(timeline, from);
   const { head: until } = timeline.state;
   refuseDuringRepair(timeline, after, until);
   const since = typeof from === 'object' && 'time' in from ? from.time : null;
   const covered = await coverage(timeline, { after, until, since });
+  // The log comes first, because its start may be released while the history is read.
+  const unrecorded = covered.stretches.find(({ step, after }) => step === null && timeline.isInLog(after));
+  if (unrecorded !== undefined) yield* inLog(timeline, unrecorded.after, kept);
   for (const omission of covered.omissions)
     if (omission.cause === 'gap') omissions.add(omissionError(omission));
-  for (const stretch of covered.stretches) {
-    if (stretch.step !== null) yield* inHistory(timeline, stretch);
-    else if (timeline.isInLog(stretch.after)) yield* inLog(timeline, stretch);
-  }
+  for (const stretch of covered.stretches) if (stretch.step !== null) yield* inHistory(timeline, stretch);
 }
 
 async function* inHistory(timeline: Timeline, stretch: Stretch): AsyncGenerator<readonly string[]> {
@@ -66,15 +67,16 @@ async function* inHistory(timeline: Timeline, stretch: Stretch): AsyncGenerator<
 
 async function* inLog(
   { request, state }: Timeline,
-  { after, through }: Stretch,
+  after: Position,
+  kept: LogReader | null,
 ): AsyncGenerator<readonly string[]> {
   const from = { after, identity: state.identity };
   const { source, opening } = request;
   await using reader = withCorrections(
-    await source.reader({ ...opening, from }),
+    kept === null ? await source.reader({ ...opening, from }) : skippingTo(after, kept),
     new Restorer(source, opening, ''),
   );
-  const slice = new LogSlice(reader, { undeliverable: 'include' }, { until: through, before: null });
+  const slice = new LogSlice(reader, { undeliverable: 'include' }, { until: state.head, before: null });
   for await (const { events } of slice.read()) yield withoutUnknown(events);
   opening.signal.throwIfAborted();
 }
