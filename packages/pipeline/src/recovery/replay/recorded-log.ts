@@ -1,11 +1,4 @@
-import {
-  StrandlineError,
-  type LogReader,
-  type LogReaderRequest,
-  type LogStart,
-  type LogState,
-  type Position,
-} from '@strandline/core';
+import type { LogReader, LogReaderRequest, LogStart, LogState, Position } from '@strandline/core';
 import { storedAs, type PipelineConfig } from '../../config/config.js';
 import { Pin } from '../../delivery/history/pin.js';
 import { Restorer } from '../../delivery/history/restore.js';
@@ -27,6 +20,7 @@ import {
 } from './incomplete.js';
 import { OlderRows } from './older-rows.js';
 import type { ReplayRequest } from './options.js';
+import { isReleased, keepLog, skippingTo } from './released-log.js';
 import { earliestOf, positionAt, timelinePosition } from './replay-start.js';
 import { RouteReader } from './route-reader.js';
 import { planRoute } from './route.js';
@@ -39,12 +33,6 @@ type Config = Pick<PipelineConfig, 'name' | 'partition' | 'source' | 'offsets' |
  * then.
  */
 const ATTEMPTS = 3;
-
-export function isPlannedAgain(error: unknown, attempt: number): boolean {
-  return (
-    attempt < ATTEMPTS && error instanceof StrandlineError && String(error.code).endsWith('_HISTORY_GONE')
-  );
-}
 
 export interface RangeRequest extends Pick<ReplayRequest, 'filter' | 'allowIncomplete' | 'fromTable'> {
   readonly from: LogStart;
@@ -95,15 +83,19 @@ export class RecordedLog {
     const pin = new Pin(request.history, storedAs(request), request.opening.log);
     await pin.take();
     for (let attempt = 1; ; attempt += 1) {
+      let kept: LogReader | null = null;
       try {
+        if (attempt > 1) kept = await keepLog(request);
         // Read again, because entries may have expired before the pin.
         const state = attempt === 1 ? this.timeline.state : await request.source.inspect(request.opening);
         return await openRange(await Timeline.read(request, state), range, {
           pin,
+          kept,
           prefersLog: attempt === 1,
         });
       } catch (error) {
-        if (isPlannedAgain(error, attempt)) continue;
+        await kept?.close();
+        if (attempt < ATTEMPTS && isReleased(error)) continue;
         await pin.release();
         throw error;
       }
@@ -131,7 +123,11 @@ export class RecordedLog {
 async function openRange(
   timeline: Timeline,
   range: RangeRequest,
-  { pin, prefersLog }: { readonly pin: Pin; readonly prefersLog: boolean },
+  {
+    pin,
+    kept,
+    prefersLog,
+  }: { readonly pin: Pin; readonly kept: LogReader | null; readonly prefersLog: boolean },
 ): Promise<OpenedRange> {
   const { source, opening } = timeline.request;
   const { from, until, before, allowIncomplete, filter, group } = range;
@@ -181,7 +177,9 @@ async function openRange(
         }),
     });
     const firstInLog = legs.find((leg) => leg.source === 'log');
-    const log = firstInLog === undefined ? null : await openLog(firstInLog.after);
+    let log: LogReader | null = null;
+    if (firstInLog === undefined) await kept?.close();
+    else log = kept === null ? await openLog(firstInLog.after) : skippingTo(firstInLog.after, kept);
     const release = (): Promise<unknown> => Promise.all([close(), pin.release()]);
     const reader = new RouteReader({
       ...route,
