@@ -138,8 +138,11 @@ describe.each(sourceKinds)('on %s, with the config that init writes', (kind) => 
     await app.untilHandled(1);
     await app.stop();
     await expire(app);
-    await using owner = await app.start();
+    await app.start();
     await app.insert([2], 'untouched');
+    await app.untilHandled(2);
+    await app.stop();
+    await using owner = await app.start();
     await app.insert([3], 'a');
     await app.insert([4], 'b');
     await owner.bookmark('deploy');

@@ -1,10 +1,13 @@
-import type { Bookmark, Finding, LogState } from '@strandline/core';
+import type { Bookmark, Finding, IdListStore, LogState } from '@strandline/core';
 import type { PipelineConfig } from '../config/config.js';
 import { isDiscarded } from '../delivery/history/generations.js';
+import { listsOf } from '../delivery/history/notes.js';
+import { removeBacklog, saveBacklog } from '../recovery/key-replay/backlog.js';
 import type { LogTarget } from '../recovery/replay/options.js';
 import { RecordedLog } from '../recovery/replay/recorded-log.js';
 import { resolveTarget, startOf, targetOf } from '../recovery/replay/targets.js';
 import { requireTime } from '../recovery/replay/time.js';
+import { errorFields } from '../support/error-fields.js';
 import { PipelineError, unlessStopped } from '../support/errors.js';
 import {
   diagnoseBookmarks,
@@ -40,7 +43,8 @@ type BookmarkConfig = Pick<PipelineConfig, 'history' | 'partitioned' | 'deadLett
  */
 export interface BookmarkClient {
   /**
-   * Names a position in the log. `now` is the current end, so later commits follow the bookmark. Throws
+   * Names a position in the log. `now` is the current end, so later commits follow the bookmark. With a history,
+   * it also notes the events that are not handled yet, so that `keysChangedSince` includes their keys. Throws
    * `PIPELINE_BOOKMARK` if the name is taken or is not 1 to 100 letters, digits, dots, hyphens or
    * underscores, `PIPELINE_POSITION` for a position outside the log, and the source's errors.
    */
@@ -67,18 +71,45 @@ export class BookmarkOperations implements BookmarkClient {
     if (!NAME.test(name) || RESERVED.test(name)) throw badName(name);
     const { name: pipeline, offsets } = this.#context;
     await this.#context.identity.check();
+    const point = withInstant(at);
     const { position, identity } = await unlessStopped(this.#context, async () => {
       const state = await inspect(this.#context);
-      return stamped(await this.#locate(at, state), state);
+      return stamped(await this.#locate(point, state), state);
     });
     const createdAt = new Date().toISOString();
     const bookmark = { name, position, identity, committedAt: null, createdAt };
-    if ((await offsets.bookmarks.create(pipeline, bookmark)) === 'created') return bookmark;
+    if ((await offsets.bookmarks.create(pipeline, bookmark)) === 'created') {
+      await this.#saveBacklog(bookmark, point);
+      return bookmark;
+    }
     throw new PipelineError(
       'PIPELINE_BOOKMARK',
       `The pipeline ${pipeline} already has a bookmark named ${name}. Nothing was changed.`,
       'Choose another name, or delete the existing bookmark first.',
     );
+  }
+
+  /** A deploy must be able to create its bookmark while the SQL store is down. */
+  async #saveBacklog(bookmark: Bookmark, at: LogTarget | 'earliest' | 'now'): Promise<void> {
+    const { name, source, offsets, signal, log } = this.#context;
+    const config = { name, source, offsets, deadLetters: this.#config.deadLetters };
+    try {
+      const lists = this.#lists();
+      if (lists !== undefined) await saveBacklog(config, lists, bookmark, at, signal);
+    } catch (error) {
+      log.warn(
+        { bookmark: bookmark.name, err: errorFields(error) },
+        'The bookmark was created, but the unhandled events could not be noted. The keys changed since it may lack those that are now held, retrying or parked.',
+      );
+    }
+  }
+
+  /** Undefined if the pipeline cannot replay changed keys. */
+  #lists(): IdListStore | undefined {
+    const { history, deadLetters, partitioned } = this.#config;
+    return partitioned === undefined
+      ? listsOf({ source: this.#context.source, history, deadLetters })
+      : undefined;
   }
 
   async list(): Promise<readonly BookmarkView[]> {
@@ -130,12 +161,9 @@ export class BookmarkOperations implements BookmarkClient {
     const recorded = at === 'now' ? null : await this.#recorded(state);
     if (recorded === null) return locate(at, state, this.#context);
     const found = typeof at === 'string' ? at : await resolveTarget(at, this.#context);
-    let start = startOf(found, state);
-    if (typeof start === 'object' && 'time' in start) {
-      const time = requireTime(start.time);
-      if ('problem' in time) return locate(at, state, this.#context);
-      start = { time: time.instant };
-    }
+    const start = startOf(found, state);
+    if (typeof start === 'object' && 'time' in start && 'problem' in requireTime(start.time))
+      return locate(at, state, this.#context);
     const { position } = await recorded.locate(start);
     return state.compare(position, state.head) > 0
       ? locate(at, state, this.#context)
@@ -175,8 +203,19 @@ export class BookmarkOperations implements BookmarkClient {
 
   async delete(name: string): Promise<boolean> {
     await this.#context.identity.check();
-    return NAME.test(name) && this.#context.offsets.bookmarks.delete(this.#context.name, name);
+    const { name: pipeline, offsets } = this.#context;
+    if (!NAME.test(name) || !(await offsets.bookmarks.delete(pipeline, name))) return false;
+    const lists = this.#lists();
+    // A note that is left behind is never used, because it names the time at which its bookmark was created.
+    if (lists !== undefined) await removeBacklog(lists, pipeline, name).catch(() => undefined);
+    return true;
   }
+}
+
+/** Fixes a relative time. An invalid one is left for `locate` to refuse. */
+function withInstant(at: LogTarget | 'earliest' | 'now'): LogTarget | 'earliest' | 'now' {
+  const time = typeof at === 'object' && 'time' in at ? requireTime(at.time) : null;
+  return time !== null && 'instant' in time ? { time: time.instant } : at;
 }
 
 function badName(name: string): Error {

@@ -8,6 +8,7 @@ import { rangeOf, savedRange } from '../replay/range.js';
 import { startIn, tableStart } from '../replay/recorded-log.js';
 import { resolveRange } from '../replay/requested-range.js';
 import { resolveTarget, startOf, targetText } from '../replay/targets.js';
+import { backlogAt } from './backlog.js';
 import { changedKeys } from './changed-keys.js';
 import { digestOf, KeyPlan } from './plan.js';
 
@@ -40,7 +41,7 @@ export async function openPlan(
     return KeyPlan.create(name, stored.keys, { ...stored.settings, server });
   }
   const omissions = new Omissions(request.allowIncomplete);
-  const keys = await listKeys(replay, timeline, omissions);
+  const keys = await listKeys(replay, timeline, lists, omissions);
   const { position: after, isOrigin } = await firstPosition(replay, timeline);
   const start = { after, identity: timeline.state.identity };
   const settings = { asked, start, isOrigin, server, omissions: omissions.sentences };
@@ -63,6 +64,7 @@ async function askedText({ config, request }: OpenReplayRequest): Promise<string
 async function listKeys(
   { config, request }: OpenReplayRequest,
   timeline: Timeline,
+  lists: IdListStore,
   omissions: Omissions,
 ): Promise<string[]> {
   const { keys = 'stored' } = request;
@@ -72,7 +74,14 @@ async function listKeys(
   }
   const pages =
     'since' in keys
-      ? changedKeys(timeline, startOf(await resolveTarget(keys.since, config), timeline.state), omissions)
+      ? changedKeys(
+          timeline,
+          {
+            from: startOf(await resolveTarget(keys.since, config), timeline.state),
+            backlog: await backlogAt(keys.since, config, lists),
+          },
+          omissions,
+        )
       : [keys];
   const distinct = new Set<string>();
   for await (const page of pages) {
