@@ -67,7 +67,8 @@ export interface OffsetClient {
   set(target: LogTarget | 'earliest' | 'now', review?: Review, options?: ReplaceOptions): Promise<OffsetMove>;
   /**
    * Removes the offset, so that the pipeline starts like a new one. Server resources such as the replication
-   * slot are kept. Throws `PIPELINE_NO_OFFSET`.
+   * slot are kept, and so are the records of an inbox, which therefore skips the events that it has recorded. To
+   * fill an emptied projection again, use `rebuild`. Throws `PIPELINE_NO_OFFSET`.
    */
   reset(review?: Review, options?: ReplaceOptions): Promise<OffsetMove>;
   /**

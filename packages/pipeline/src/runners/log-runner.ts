@@ -10,7 +10,7 @@ import { Pruning } from '../recovery/prune/pruning.js';
 import { startBaseline, type Baseline } from '../recovery/repair/baseline.js';
 import { Marker } from '../recovery/repair/marker.js';
 import { openStream } from '../recovery/repair/open-stream.js';
-import { planFirstStart } from '../recovery/start-from/first-start.js';
+import { planFirstStart, warnOfSecondBuild } from '../recovery/start-from/first-start.js';
 import { StartProgress } from '../recovery/start-from/start-progress.js';
 import { listsOf } from '../delivery/history/notes.js';
 import { Session } from '../delivery/session/session.js';
@@ -193,6 +193,7 @@ export class LogRunner implements Runner {
       this.#gaps.isNewServer = false;
       await this.#gaps.loadRecord(config);
       if (this.#start !== undefined) await this.#start.load();
+      await warnOfSecondBuild(config, stream.offset, log);
       this.#baseline = recording && (await startBaseline(config, stream.offset, recording.continues, log));
       return { ...ownership, storeServers: await this.#storeServers.look() };
     } catch (error) {

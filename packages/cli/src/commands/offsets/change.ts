@@ -13,6 +13,9 @@ export interface ChangeOptions extends PipelineOptions {
   readonly force?: true;
 }
 
+const INBOX =
+  'If its handler uses an inbox, that will skip the events it has recorded. To fill an emptied table again, run strandline rebuild.';
+
 /** Runs an offset change after the user confirms its effect, and prints the result. */
 export async function change(
   { pipeline, streams }: OffsetContext,
@@ -47,7 +50,7 @@ function effect({ from, to, direction, bytes }: OffsetMove): string {
     return 'The unfinished snapshot or repair is given up. Unhandled events up to the new position will be skipped.';
   if (direction === 'forward') return `Unhandled events between the two positions will be skipped${log}.`;
   if (direction === 'none') return 'No events will be redelivered or skipped.';
-  if (to === null) return 'The pipeline will start as if it had never run.';
+  if (to === null) return `The pipeline will start as if it had never run. ${INBOX}`;
   if (from === null) return 'Events after the new position will be delivered.';
   return 'The two positions cannot be compared, so events may be redelivered or skipped.';
 }

@@ -2,9 +2,11 @@ import {
   isUndeliverable,
   type HistoryEntry,
   type IdListStore,
+  type Logger,
   type LogReader,
   type LogReaderRequest,
   type LogRecovery,
+  type Offset,
   type OffsetSeed,
   type OutboxReader,
 } from '@strandline/core';
@@ -18,6 +20,7 @@ import { PipelineError } from '../../support/errors.js';
 import { StartPlan } from '../repair/start-plan.js';
 import { LogSlice } from '../replay/log-slice.js';
 import { repairPosition } from '../../support/position.js';
+import { decodeProgress } from '../../support/progress.js';
 import { Origin } from './origin.js';
 
 type Opening = Omit<LogReaderRequest, 'from'>;
@@ -33,6 +36,31 @@ interface FirstStart {
 export async function isNew(config: PipelineConfig): Promise<boolean> {
   const { offset, behind } = await loadProgress(config);
   return offset === null && behind === null;
+}
+
+/**
+ * Warns if a pipeline that was reset begins its snapshot or its `startFrom` events again. An inbox keeps its records through a reset,
+ * because nothing shows whether the handler's tables were emptied: if they were not, every effect would be doubled. Only a rebuild
+ * knows that, since it clears them itself. A handler can hide its inbox, so the warning does not depend on finding one.
+ *
+ * @param offset the one that was just claimed
+ */
+export async function warnOfSecondBuild(config: PipelineConfig, offset: Offset, log: Logger): Promise<void> {
+  const { at, isCommitted } = decodeProgress(offset);
+  if (
+    isCommitted ||
+    at.kind === 'log' ||
+    ((await config.offsets.replaced(config.name))?.offset ?? null) === null
+  )
+    return;
+  const lists = config.startFrom && listsOf(config);
+  if (at.kind === 'repair' && at.plan !== (lists && (await StartPlan.load(lists, config.name)))?.note.plan)
+    return;
+  log.warn(
+    {},
+    'The pipeline was reset, and delivers its events again. If the handler uses an inbox, that skips the events it has recorded, ' +
+      'so an emptied table is not filled again. To fill it, run strandline rebuild.',
+  );
 }
 
 /**
