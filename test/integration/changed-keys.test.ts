@@ -113,7 +113,7 @@ describe('on postgres, while the owner releases the log', () => {
     const ids: number[] = [];
     const replay = await other.replay({
       from: { bookmark: 'deploy' },
-      handler: ({ id }) => void ids.push(Number(id)),
+      handler: ({ id }: { id: string }) => void ids.push(Number(id)),
     });
     await replay.finished;
     expect(ids.sort((a, b) => a - b)).toEqual(range(1, 1_201));
