@@ -16,9 +16,9 @@ const HOOK = `  onReplayStart({ key = '*', handler }) { appendFileSync(FOLDER + 
   } },\n`;
 
 /** The config of init with a handler that has no inbox. A call with `ctx.replay` false is also recorded under the key `first`. */
-async function project(kind: DatabaseKind): Promise<VerifyProject> {
+async function project(kind: DatabaseKind, ...flags: string[]): Promise<VerifyProject> {
   const app = await VerifyProject.create(kind, servers);
-  await app.init();
+  await app.init(...flags);
   app.edit(HANDLE, HOOK + HANDLE);
   app.edit(
     /appendFileSync\(FOLDER \+ 'handled', event\.key.*/,
@@ -190,4 +190,18 @@ test('a rebuild that was killed starts over, and the owner then removes its mark
   await waitUntil('the marks are removed', async () => (await app.sql(marks)).length === 0);
   await app.untilHandled(15);
   expect(projection(app, 'k0')).toEqual([3, 6, 9, 12, 15]);
+});
+
+test('events that a second snapshot has repeated are rebuilt once', async () => {
+  await using app = await project('mysql', '--start', 'snapshot');
+  app.edit('firstStart:', 'start:');
+  await app.insert([3]);
+  await app.deliver([6]);
+  await app.command('offsets reset --yes');
+  await app.deliver([9]);
+  expect(projection(app, 'k0')).toEqual([3, 6, 3, 6, 9]);
+  for (const line of ['rebuild', 'rebuild --key k0', 'replay --from earliest']) {
+    const { code, stderr } = await run(app, line);
+    expect([line, code, projection(app, 'k0')], stderr).toEqual([line, 0, [3, 6, 9]]);
+  }
 });

@@ -12,6 +12,7 @@ import type { LiveHold } from './live-hold.js';
 import { readOptionsOf, type EventSelection } from './log-slice.js';
 import type { OpenReplayRequest } from './open-replay.js';
 import { isRebuild } from './options.js';
+import { Repeats } from './repeats.js';
 import { afterFailures } from './skipped-live.js';
 
 /** The most milliseconds for which a unit waits for the owner's next commit. */
@@ -31,11 +32,12 @@ interface HandoverOptions extends OpenReplayRequest {
  * live pipeline, which can park them: the key is then exactly as far as it was before.
  */
 export class Handover {
-  readonly backlog: LiveBacklog;
   /** Keys that have ended at an event that the live pipeline has not handled either. */
   readonly leftKeys = new Set<string>();
   readonly #options: HandoverOptions;
+  readonly #backlog: LiveBacklog;
   readonly #rebuilt: RebuiltEvents;
+  readonly #repeats: Repeats | null;
   readonly #marks = new Map<string, Set<string>>();
   /** Failed events that the live pipeline is certain to deliver. */
   readonly #leavable = new WeakMap<OutboxEvent, 'parked' | 'pending'>();
@@ -51,15 +53,28 @@ export class Handover {
     if (lists === undefined || (await config.history?.store.state(config.name)) === null) return null;
     const rebuilt = new RebuiltEvents(lists, config.name, (a, b) => reader.compare(a, b));
     await rebuilt.load();
-    return new Handover(options, await LiveBacklog.read(config, reader, keys), rebuilt);
+    const repeats = request.isStrict ? await Repeats.read(config, keys) : null;
+    // What it has seen is only in memory.
+    if (repeats?.arePossible === true && request.keys === undefined) await options.hold?.spoil();
+    return new Handover(options, await LiveBacklog.read(config, reader, keys), rebuilt, repeats);
   }
 
-  private constructor(options: HandoverOptions, backlog: LiveBacklog, rebuilt: RebuiltEvents) {
+  private constructor(
+    options: HandoverOptions,
+    backlog: LiveBacklog,
+    rebuilt: RebuiltEvents,
+    repeats: Repeats | null,
+  ) {
+    this.#repeats = repeats;
     this.#options = options;
-    this.backlog = backlog;
+    this.#backlog = backlog;
     this.#rebuilt = rebuilt;
     this.#busy = new Set(options.keys?.filter((key) => options.hold?.isRunning(key)));
   }
+
+  /** Leaves out the events that were discarded, and those that the rebuild has had. */
+  readonly narrow = async (events: readonly OutboxEvent[]): Promise<readonly OutboxEvent[]> =>
+    (await this.#backlog.withoutDiscarded(events)).filter((event) => this.#repeats?.isCopy(event) !== true);
 
   /** Wraps the handler itself. */
   guard(handle: AnyHandler): AnyHandler {
@@ -111,7 +126,7 @@ export class Handover {
           2 * this.#options.config.commitInterval,
         );
         for (const event of unknown) {
-          const state = await this.backlog.willDeliver(event);
+          const state = await this.#backlog.willDeliver(event);
           if (state !== null) this.#leavable.set(event, state);
         }
       } catch (error) {
@@ -152,7 +167,7 @@ export class Handover {
 
   /** Whether the live pipeline would call the same handler with the event. */
   #isOwed(event: OutboxEvent): boolean {
-    return this.#options.request.isLive && this.backlog.has(event) && !this.#rebuilt.has(event);
+    return this.#options.request.isLive && this.#backlog.has(event) && !this.#rebuilt.has(event);
   }
 
   /** A skipped dead letter that is retried waits behind events that were handled, and those still belong to the rebuild. */
@@ -180,7 +195,7 @@ export class Handover {
 
   async #refresh(keys: readonly string[] | undefined, delay: number): Promise<void> {
     if (delay > 0) await pause(delay, this.#options.signal);
-    await this.backlog.refresh(keys);
+    await this.#backlog.refresh(keys);
   }
 }
 
@@ -188,7 +203,7 @@ export class Handover {
 export function selectionOf(config: PipelineConfig, handover: Handover | null): EventSelection {
   const ofRebuild = handover && {
     undeliverable: 'include' as const,
-    narrow: handover.backlog.withoutDiscarded,
+    narrow: handover.narrow,
   };
   return { ...readOptionsOf(config), pipelineFilter: config.filter, ...ofRebuild };
 }
