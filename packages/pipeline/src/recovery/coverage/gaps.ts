@@ -24,7 +24,7 @@ import { decodeProgress } from '../../support/progress.js';
  *   planning on, and the spans show whether it came true.
  * - `doubtful`: a repair has found that the table may lack some of its events. That is final. An operator's acceptance quiets
  *   `verify`, but a replay still cannot have those events.
- * - `unrecorded`: its events were delivered, and cannot be replayed.
+ * - `unrecorded`: its events were delivered, and cannot be replayed. Until a baseline hides its rows, a repair treats it as open.
  */
 export type GapState = 'open' | 'planned' | 'repaired' | 'doubtful' | 'unrecorded';
 
@@ -126,7 +126,11 @@ export function openGaps(
     // Version 0.2.0 left no note, but recorded the existing rows again after running without a history.
     const wasDelivered = note === undefined && Date.parse(span.since ?? '') <= Date.parse(scannedAt);
     const isRepairing = !hasGap && note !== undefined && note.plan === repair?.plan;
-    if (followsGap && (state === 'open' || state === 'planned') && !wasDelivered && !isRepairing)
+    // The start that noted an unrecorded gap can fail before it records the existing rows. If the log is lost next, no baseline ever
+    // hides the rows of the gap, and the repair delivers them. A store that is restored during a start leads here.
+    const isUnscanned = hasGap && state === 'unrecorded' && (note?.at ?? '') > scannedAt;
+    const isOpen = state === 'open' || state === 'planned' || isUnscanned;
+    if (followsGap && isOpen && !wasDelivered && !isRepairing)
       found.push({ ...open(name, span.id, note, isAhead), span: oldestSpan(steps.slice(index)) });
   }
   const endsAt = movedPastHistory(timeline);

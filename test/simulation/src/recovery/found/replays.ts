@@ -623,4 +623,20 @@ export const replays: readonly Found[] = [
       },
     ),
   },
+  {
+    name: 'a gap that a restore made look unrecorded refused a replay, although a repair had delivered its rows',
+    scenario: scenario(
+      76000085,
+      { log: 'binlog' },
+      {
+        commits: [commit(330, 'b'), commit(1041, 'cBc'), commit(2454, 'A'), commit(3169, 'bcc')],
+        faults: [
+          { at: 1251, kind: 'lose log', down: 100 },
+          { at: 2885, kind: 'move', down: 600 },
+          { at: 3609, kind: 'restore store', down: 0, lag: 600 },
+        ],
+        commands: [{ at: 180, kind: 'verify' }],
+      },
+    ),
+  },
 ];
