@@ -6,6 +6,9 @@ import type { Step } from './sequence.js';
 import { entriesBetween } from './spans.js';
 import type { Timeline } from './timeline.js';
 
+/** The limit of `HistoryRead.keys`. */
+const MAX_KEYS = 10_000;
+
 /** Consecutive events of a range. Positions are those of `Timeline.positionIn`. */
 export interface Stretch {
   /** Null for a part that the history lacks. */
@@ -22,7 +25,8 @@ export async function* entriesOf(
   stretch: Stretch,
   { keys, content }: { readonly keys?: ReadonlySet<string> | undefined; readonly content: boolean },
 ): AsyncGenerator<readonly HistoryEntry[]> {
-  for await (const page of pagesOf(timeline, stretch, { keys: keys && [...keys], content })) {
+  const indexed = keys === undefined || keys.size > MAX_KEYS ? undefined : [...keys];
+  for await (const page of pagesOf(timeline, stretch, { keys: indexed, content })) {
     const entries = keys === undefined ? page : page.filter(({ key }) => keys.has(key));
     if (entries.length > 0) yield entries;
   }
