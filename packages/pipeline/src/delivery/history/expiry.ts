@@ -2,6 +2,8 @@ import { UNDELIVERABLE_CHECKSUM, type OutboxReader } from '@strandline/core';
 import { pause, within } from '@strandline/core/timing';
 import type { SessionContext } from '../engine/session-context.js';
 import { errorFields } from '../../support/error-fields.js';
+import { isUnexpired } from './expired-keys.js';
+import { ExpiredKeysWriter } from './expired-keys-writer.js';
 import { HistoryNotes, listsOf } from './notes.js';
 import type { OwnedHistory } from './owned-history.js';
 import { furthestSpan } from './spans.js';
@@ -17,21 +19,38 @@ const COMPACTIONS = 50;
 
 /**
  * Deletes entries that are past the retention. The id of a row that is still in the outbox is remembered until the row
- * is gone, so that pruning and `verify` can distinguish a row that was read long ago from one that was never read.
+ * is gone, so that pruning and `verify` can distinguish a row that was read long ago from one that was never read. The keys of
+ * the deleted entries are listed for good, so that a replay can tell which keys have lost none.
  */
 export class Expiry {
   readonly #context: SessionContext;
   readonly #owned: OwnedHistory;
+  /** Undefined for a source without a table. */
+  readonly #keys: ExpiredKeysWriter | undefined;
   readonly #stopping = new AbortController();
   #running: Promise<void> = Promise.resolve();
   /** Opened only in rounds that need it. */
   #outbox: OutboxReader | null | undefined;
   /** Where the sweep of remembered ids continues. */
   #sweptTo: string | null = null;
+  /** Whether the list of keys may lag behind the spans. An earlier release may have expired entries before this session. */
+  #isListDue: boolean;
 
   constructor(context: SessionContext, owned: OwnedHistory) {
     this.#context = context;
     this.#owned = owned;
+    const lists = listsOf(context.config);
+    this.#keys =
+      lists &&
+      new ExpiredKeysWriter({
+        ...owned.fence,
+        lists,
+        store: owned.store,
+        compare: (a, b) => context.stream.compare(a, b),
+        outbox: () => this.#openOutbox(),
+        signal: this.#stopping.signal,
+      });
+    this.#isListDue = !isUnexpired(owned.spans);
   }
 
   start(): void {
@@ -71,6 +90,8 @@ export class Expiry {
     let remembered = 0;
     while (!this.#isStopped()) {
       const segment = await store.expired(fence.pipeline);
+      if (segment !== null || this.#isListDue) await this.#keys?.update(segment);
+      this.#isListDue = segment !== null;
       if (segment === null) break;
       const existing = await this.#existing(segment.ids);
       if (new Set(existing).size < new Set(segment.ids).size || hasReusedId(segment.checksums ?? []))
@@ -112,14 +133,17 @@ export class Expiry {
   }
 
   async #existing(ids: readonly string[]): Promise<readonly string[]> {
-    if (ids.length === 0) return [];
+    return ids.length === 0 ? [] : ((await (await this.#openOutbox())?.existing(ids)) ?? []);
+  }
+
+  async #openOutbox(): Promise<OutboxReader | null> {
     const { config, log } = this.#context;
     this.#outbox ??= await config.source.outbox?.({
       pipeline: config.name,
       signal: this.#stopping.signal,
       log,
     });
-    return (await this.#outbox?.existing(ids)) ?? [];
+    return this.#outbox ?? null;
   }
 }
 

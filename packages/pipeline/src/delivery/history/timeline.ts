@@ -21,6 +21,7 @@ export interface TimelineRequest extends Pick<
   'name' | 'partition' | 'offsets' | 'source' | 'deadLetters'
 > {
   readonly history: HistoryConfig;
+  readonly prune?: PipelineConfig['prune'];
   readonly opening: Omit<LogReaderRequest, 'from'>;
 }
 
