@@ -46,6 +46,27 @@ describe.each(releases('yaml'))('release %s', (release) => {
       expect(await stopped.verify()).toMatchObject({ rows: 14, delivered: 13, preexisting: 1, missing: 0 });
     });
 
+    test('a new key is replayed whole although other events have expired', async () => {
+      const golden = await restored(kind, replaying);
+      await using pipeline = golden.define({ onReplayStart: () => undefined });
+      await pipeline.start();
+      await pipeline.control.resume();
+      await golden.insert({ 11: 'new', 12: 'new' });
+      await golden.untilHandled(11, 12);
+      const handler = (): void => undefined;
+      const options = { from: 'earliest', key: 'new', handler, as: 'new' } as const;
+      expect(await (await pipeline.replay(options)).finished).toMatchObject({ events: 2, complete: true });
+      await expect(pipeline.replay({ ...options, key: 'b' })).rejects.toMatchObject({
+        code: 'REPLAY_INCOMPLETE',
+      });
+
+      // That release noted no deletions. A table without its first row may have lost the rows of any key.
+      await golden.db.run('delete from outbox where id = 1');
+      expect(await (await pipeline.replay(options)).finished).toMatchObject({ events: 2, complete: false });
+      const rebuild = await pipeline.rebuild({ key: 'new', handler, as: 'new' });
+      expect(await rebuild.finished).toMatchObject({ events: 0, incompleteKeys: [{ key: 'new' }] });
+    });
+
     test('pruning deletes the rows that its history remembers, and no others', async () => {
       const golden = await restored(kind, replaying);
       await using pipeline = golden.define();

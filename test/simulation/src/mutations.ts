@@ -669,14 +669,14 @@ const recovery: readonly Mutation[] = [
   },
   {
     name: 'a replay from the oldest entry is always complete',
-    file: 'pipeline/recovery/coverage/coverage.js',
-    line: 'let older = isOrigin ?',
-    becomes: 'let older = true ?',
+    file: 'pipeline/recovery/coverage/older-events.js',
+    line: 'const expired = isOrigin ?',
+    becomes: 'const expired = true ?',
   },
   {
     name: 'a replay leaves out a deleted row silently',
     file: 'pipeline/recovery/replay/route.js',
-    line: 'omissions.add(unrestorableError(first, count - 1));',
+    line: 'omissions.add(unrestorableError(first, count - 1, request.isStrict));',
     becomes: ';',
   },
   {
@@ -787,9 +787,9 @@ const projections: readonly Mutation[] = [
   },
   {
     name: 'a key with expired events is rebuilt from the rest',
-    file: 'pipeline/recovery/coverage/coverage.js',
-    line: '!keys.has(row.key)',
-    becomes: 'true',
+    file: 'pipeline/recovery/coverage/older-events.js',
+    line: "isLeftOut && cause !== 'rows deleted'",
+    becomes: 'false',
   },
   {
     name: 'a second pipeline is caught up in spite of a parked key',

@@ -2,17 +2,29 @@ import type { LogReader, OutboxEvent, OutboxReader, Position } from '@strandline
 import { ROWS_PER_QUERY } from '../../delivery/history/restore.js';
 import type { Timeline } from '../../delivery/history/timeline.js';
 import { problemOf, type PipelineError } from '../../support/errors.js';
-import { inSnapshotError, sentenceOf } from '../replay/incomplete.js';
-import { isEvent, referencesAt, rowError } from '../replay/older-rows.js';
+import { inSnapshotError, LAST_RESORT, noTable, rowError, sentenceOf } from '../replay/incomplete.js';
+import { isEvent, referencesAt } from '../replay/older-rows.js';
 import type { OpenReplayRequest } from '../replay/open-replay.js';
-import { noTable, RecordedLog, refuseDuringRepair } from '../replay/recorded-log.js';
+import { RecordedLog, refuseDuringRepair } from '../replay/recorded-log.js';
 import { timelinePosition } from '../replay/replay-start.js';
 import { decodePosition } from '../../support/position.js';
-import { coverage, type Coverage } from '../coverage/coverage.js';
+import { coverage, isDoubt, type Omission } from '../coverage/coverage.js';
+import { judgeOlderEvents } from '../coverage/older-events.js';
 import type { PlanSettings } from './plan.js';
 
 const HAS_OLDER_ROWS =
   'The key has outbox rows that are older than the history. To replay them too, add --from-table.';
+
+/** What is known about the keys before their ranges are opened. */
+interface Checked {
+  /** Sentences that say what a key may lack, although nothing shows that it does. */
+  readonly doubts: readonly string[];
+  readonly olderRows: ReadonlyMap<string, readonly string[]>;
+  readonly tableOrder: string | null;
+  omissionsOf(key: string): readonly Omission[];
+}
+
+const NO_KEYS: Checked = { doubts: [], olderRows: new Map(), tableOrder: null, omissionsOf: () => [] };
 
 export interface GroupRange {
   readonly reader: LogReader;
@@ -26,8 +38,7 @@ export class KeyRanges {
   readonly tableOrder: string | null;
   readonly #replay: OpenReplayRequest;
   readonly #start: PlanSettings['start'];
-  /** Null if no key is left. */
-  readonly #covered: Coverage | null;
+  readonly #checked: Checked;
 
   /** @param keys those that are still to be replayed */
   static async check(
@@ -36,8 +47,8 @@ export class KeyRanges {
     { start, isOrigin }: PlanSettings,
     keys: ReadonlySet<string>,
   ): Promise<KeyRanges> {
-    if (keys.size === 0) return new KeyRanges(replay, start, null, null);
-    const { fromTable } = replay.request;
+    if (keys.size === 0) return new KeyRanges(replay, start, NO_KEYS);
+    const { fromTable, isStrict } = replay.request;
     const at = decodePosition(start.after);
     const after =
       at.kind === 'older row'
@@ -48,42 +59,51 @@ export class KeyRanges {
     const outbox = !isOrigin || fromTable ? await openOutbox(replay) : null;
     if (fromTable && outbox === null) throw noTable();
     try {
-      const covered = await coverage(timeline, { after, until, isOrigin, outbox, fromTable }, keys);
-      return new KeyRanges(replay, start, covered, fromTable ? (outbox?.order ?? null) : null);
+      const range = { after, isOrigin, outbox, fromTable, isStrict, keys, keptUntil: until };
+      const older = await judgeOlderEvents(timeline, range);
+      await older.rows?.join.close();
+      const { omissions } = await coverage(timeline, { after, until });
+      const doubts = new Map<string, Omission>();
+      for (const key of isStrict ? [] : keys)
+        for (const doubt of older.omissionsOf(key).filter(isDoubt)) doubts.set(doubt.cause, doubt);
+      const hasRows = fromTable && older.rows !== null && (!isStrict || older.rows.count > 0);
+      return new KeyRanges(replay, start, {
+        doubts: [...doubts.values()].map(sentenceOf),
+        olderRows: older.rows?.ofKeys ?? new Map<string, string[]>(),
+        tableOrder: hasRows ? (outbox?.order ?? null) : null,
+        omissionsOf: (key) => [...older.omissionsOf(key), ...omissions],
+      });
     } finally {
       await outbox?.close();
     }
   }
 
-  private constructor(
-    replay: OpenReplayRequest,
-    start: PlanSettings['start'],
-    covered: Coverage | null,
-    tableOrder: string | null,
-  ) {
+  private constructor(replay: OpenReplayRequest, start: PlanSettings['start'], checked: Checked) {
     this.#replay = replay;
     this.#start = start;
-    this.#covered = covered;
-    this.tableOrder = tableOrder;
+    this.#checked = checked;
+    this.tableOrder = checked.tableOrder;
   }
 
-  /** Sentences that say what every key may lack, although nothing shows that it does. */
+  /** Sentences that say what a key may lack, although nothing shows that it does. In strict mode, such a key has a problem instead. */
   get omissions(): readonly string[] {
-    return (this.#covered?.omissions ?? []).filter(({ cause }) => cause === 'rows unknown').map(sentenceOf);
+    return this.#checked.doubts;
   }
 
   /** Why the key is incomplete, as far as that is known before its range is opened. */
   problemOf(key: string): string | null {
-    if (this.#covered?.verdict(key) !== 'missing') return null;
-    const known = this.#covered.omissions.filter(({ cause }) => cause !== 'rows unknown');
-    return known.length === 0 ? HAS_OLDER_ROWS : known.map(sentenceOf).join(' ');
+    const { isStrict, allowIncomplete } = this.#replay.request;
+    const known = this.#checked.omissionsOf(key).filter((omission) => isStrict || !isDoubt(omission));
+    if (known.length === 0) return null;
+    if (known.every(({ cause }) => cause === 'rows left out')) return HAS_OLDER_ROWS;
+    return [...known.map(sentenceOf), ...(isStrict && !allowIncomplete ? [LAST_RESORT] : [])].join(' ');
   }
 
   /** Up to the present end of the log. Without `allowIncomplete`, the caller must leave out the incomplete keys. */
   async open(keys: readonly string[]): Promise<GroupRange> {
     const incomplete = new Map<string, string>();
     for await (const { key, id, row } of this.#olderRows(keys))
-      if (!isEvent(row) && !incomplete.has(key)) incomplete.set(key, problemOf(rowError(id)));
+      if (!isEvent(row) && !incomplete.has(key)) incomplete.set(key, problemOf(rowError(id, false)));
     const { config, request, signal, log } = this.#replay;
     const opening = { pipeline: config.name, signal, log };
     const state = await config.source.inspect(opening);
@@ -93,7 +113,8 @@ export class KeyRanges {
       if (!incomplete.has(key)) incomplete.set(key, problemOf(error));
       return request.allowIncomplete;
     };
-    const rows = request.fromTable ? { read: () => this.#read(keys, incomplete) } : null;
+    const hasRows = request.fromTable && keys.some((key) => this.#checked.olderRows.has(key));
+    const rows = hasRows ? (): AsyncIterable<readonly OutboxEvent[]> => this.#read(keys, incomplete) : null;
     const range = { ...request, from: this.#start, until: state.head, before: null };
     const { reader, omissions } = await recorded.open({ ...range, group: { keys, rows, onIncomplete } });
     if (omissions.length > 0) for (const key of keys) incomplete.set(key, omissions.join(' '));
@@ -104,12 +125,12 @@ export class KeyRanges {
     keys: readonly string[],
     incomplete: ReadonlyMap<string, string>,
   ): AsyncGenerator<readonly OutboxEvent[]> {
-    const { allowIncomplete } = this.#replay.request;
+    const { allowIncomplete, isStrict } = this.#replay.request;
     for await (const { id, row } of this.#olderRows(
-      keys.filter((key) => allowIncomplete || !incomplete.has(key)),
+      keys.filter((key) => allowIncomplete || (!incomplete.has(key) && this.problemOf(key) === null)),
     )) {
       if (isEvent(row)) yield [row];
-      else if (!allowIncomplete) throw rowError(id);
+      else if (!allowIncomplete) throw rowError(id, isStrict);
     }
   }
 
@@ -119,7 +140,7 @@ export class KeyRanges {
   ): AsyncGenerator<{ readonly key: string; readonly id: string; readonly row: OutboxEvent | null }> {
     const at = decodePosition(this.#start.after);
     const history = at.kind === 'older row' ? at.history : '';
-    const all = keys.flatMap((key) => (this.#covered?.olderRows.get(key) ?? []).map((id) => ({ key, id })));
+    const all = keys.flatMap((key) => (this.#checked.olderRows.get(key) ?? []).map((id) => ({ key, id })));
     const outbox = all.length === 0 ? null : await openOutbox(this.#replay);
     try {
       for (let from = 0; outbox !== null && from < all.length; from += ROWS_PER_QUERY) {

@@ -3,8 +3,13 @@ import { type Stretch } from '../../delivery/history/stretches.js';
 import { PipelineError, problemOf } from '../../support/errors.js';
 import { recordedPosition } from '../../support/position.js';
 import type { Omission } from '../coverage/coverage.js';
+import type { ReplayRequest } from './options.js';
 
 const ANYWAY = 'To replay what there is, add --allow-incomplete.';
+/** A strict replay may have been started as a rebuild, which has none of the flags. The advice also says what it costs. */
+export const LAST_RESORT =
+  'If nothing else helps, strandline replay --from earliest --from-table --allow-incomplete, with the same keys and handler, ' +
+  'clears the projection and rebuilds it from what there is. The effects of the other events are then lost.';
 
 /** Collects the omissions of a range. Unless the operator has allowed them, the first one refuses the replay. */
 export class Omissions {
@@ -23,36 +28,43 @@ export class Omissions {
 
 const OLDER_EVENTS = {
   'left out': 'Events from before the history are left out: they have expired, or it was turned on later.',
+  'rows left out': 'The key has events that are older than the history.',
   'rows deleted': 'Outbox rows that are older than the history have been deleted.',
   'rows unknown':
     'Outbox rows may have been deleted before the history was turned on, or replaced by others with their ids.',
+  'rows untracked':
+    'Outbox rows may have been deleted: version 0.2.0 has expired their events, and kept no record of deletions.',
 } as const;
 
-/** The omissions of events that precede the history. A range without them is still whole from its start on. */
-export function isOlder(omission: Omission): boolean {
-  return omission.cause in OLDER_EVENTS;
-}
-
-export function omissionError(omission: Omission): PipelineError {
-  if (omission.cause === 'gap') return gapError(omission.stretch);
-  const problem =
-    omission.cause === 'doubtful repair'
-      ? `A repair in the range is incomplete. ${omission.problem}`
-      : OLDER_EVENTS[omission.cause];
-  return new PipelineError('REPLAY_INCOMPLETE', problem, ANYWAY);
+export function omissionError(omission: Omission, isStrict = false): PipelineError {
+  if (omission.cause === 'gap') return gapError(omission.stretch, isStrict);
+  return new PipelineError('REPLAY_INCOMPLETE', sentenceOf(omission), isStrict ? LAST_RESORT : ANYWAY);
 }
 
 export function sentenceOf(omission: Omission): string {
-  return problemOf(omissionError(omission));
+  if (omission.cause === 'gap') return problemOf(gapError(omission.stretch));
+  if (omission.cause === 'doubtful repair') return `A repair in the range is incomplete. ${omission.problem}`;
+  if (omission.cause === 'order unknown')
+    return `The order of outbox rows that are older than the history is unknown. ${omission.problem}`;
+  return OLDER_EVENTS[omission.cause];
 }
 
-export function gapError({ after, through }: Stretch): PipelineError {
+export function gapError({ after, through }: Stretch, isStrict = false): PipelineError {
+  const otherwise = isStrict ? LAST_RESORT : `Use --to '${after}' or --from '${through}'. ${ANYWAY}`;
   return new PipelineError(
     'REPLAY_INCOMPLETE',
     `Neither the history nor the log has the events between ${recordedPosition(after)} and ${recordedPosition(through)}.`,
     'If the log was lost or the offset was moved forward, and no repair has followed, run strandline verify --repair. A range is also missing if it is ' +
-      `past history.retention, history was off, or its rows were deleted. Use --to '${after}' or --from '${through}'. ${ANYWAY}`,
+      `past history.retention, history was off, or its rows were deleted. ${otherwise}`,
     { position: after },
+  );
+}
+
+export function rowError(id: string, isStrict: boolean): PipelineError {
+  return new PipelineError(
+    'REPLAY_INCOMPLETE',
+    `The outbox row ${id} cannot be replayed: it is undeliverable, or was deleted just now.`,
+    `Correct the row. ${isStrict ? LAST_RESORT : 'To replay the other rows, add --allow-incomplete.'}`,
   );
 }
 
@@ -74,22 +86,26 @@ export function inSnapshotError(): PipelineError {
 }
 
 /** Changes the remedy of `REPLAY_INCOMPLETE` for a resumed replay, whose range is fixed. */
-export function adviseRestart(error: unknown): never {
+export function adviseRestart(error: unknown, isStrict = false): never {
   if (!(error instanceof PipelineError) || error.code !== 'REPLAY_INCOMPLETE') throw error;
   throw new PipelineError(
     'REPLAY_INCOMPLETE',
     `The interrupted replay cannot continue. ${problemOf(error)}`,
-    `Start it from the beginning with restart (--restart). ${ANYWAY}`,
+    `Start it from the beginning with restart (--restart). ${isStrict ? LAST_RESORT : ANYWAY}`,
     { cause: error, key: error.key, position: error.position },
   );
 }
 
 /** The error for a range that has no gap, but may not begin with the pipeline's first event. */
-export function partialRebuildError(omissions: readonly string[]): PipelineError {
+export function partialRebuildError(
+  omissions: readonly string[],
+  { isStrict, fromTable }: Pick<ReplayRequest, 'isStrict' | 'fromTable'>,
+): PipelineError {
+  const table = fromTable ? '' : 'To take the older events from the outbox, add --from-table. ';
   return new PipelineError(
     'REPLAY_INCOMPLETE',
     `${omissions.join(' ')} onReplayStart did not run, because the replay could not restore all that it clears.`,
-    `To take the older events from the outbox, add --from-table. ${ANYWAY}`,
+    table + (isStrict ? LAST_RESORT : ANYWAY),
   );
 }
 
@@ -103,12 +119,24 @@ const REASONS: Readonly<Record<Unrestorable['why'], string>> = {
 export function unrestorableError(
   { entry: { id, key, position }, why }: Unrestorable,
   others = 0,
+  isStrict = false,
 ): PipelineError {
+  const future = 'To replay such events in future, set history: { payloads: true }.';
   return new PipelineError(
     'REPLAY_INCOMPLETE',
     `Event ${id} cannot be replayed: ${REASONS[why]}, and neither the history nor the log has its payload.` +
       (others === 0 ? '' : ` Later events that cannot be replayed either: ${String(others)}.`),
-    `Choose a range without it. To replay such events in future, set history: { payloads: true }. ${ANYWAY}`,
+    isStrict
+      ? `Restore the row if you can. ${future} ${LAST_RESORT}`
+      : `Choose a range without it. ${future} ${ANYWAY}`,
     { key, position },
+  );
+}
+
+export function noTable(): Error {
+  return new PipelineError(
+    'REPLAY_CONFIG',
+    'fromTable (--from-table) needs an outbox table, and a pipeline that has run with history.',
+    "Replay without it. To deliver a whole table without a history, start a new pipeline with start: 'snapshot'.",
   );
 }

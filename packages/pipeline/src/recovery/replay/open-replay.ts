@@ -19,10 +19,10 @@ import { isLogPosition } from '../../support/position.js';
 import { decodeProgress } from '../../support/progress.js';
 import { withCorrections } from './corrected-log.js';
 import { endOf, invalidRange, resolveRange, withSameInstants } from './requested-range.js';
-import { adviseRestart, inSnapshotError, partialRebuildError } from './incomplete.js';
+import { adviseRestart, inSnapshotError, noTable, partialRebuildError } from './incomplete.js';
 import type { ReplayRequest } from './options.js';
 import { rangeOf, savedRange, withoutRange, withRange, type ReplayRange } from './range.js';
-import { noTable, RecordedLog, type OpenedRange, type RangeRequest } from './recorded-log.js';
+import { RecordedLog, type OpenedRange, type RangeRequest } from './recorded-log.js';
 import { timelinePosition } from './replay-start.js';
 import { checkTarget, startOf, withTakenAt } from './targets.js';
 
@@ -102,7 +102,7 @@ export async function openReplay(replay: OpenReplayRequest): Promise<OpenedRepla
       !request.allowIncomplete &&
       (request.isStrict || !request.dryRun)
     )
-      throw partialRebuildError(omissions);
+      throw partialRebuildError(omissions, request);
     if (request.dryRun)
       return { reader, range, omissions, tableOrder, offset: null, isNew: true, repeats: false };
     if (saved !== null && (await config.offsets.replace(offsetNameOf(replay), saved, null)) === 'changed')
@@ -123,7 +123,7 @@ async function resume(replay: OpenReplayRequest, saved: Offset, range: ReplayRan
     : range.until;
   const opened = await (
     recorded?.open({ ...request, from, until, before: range.before }) ?? openLog(replay, from, null)
-  ).catch(adviseRestart);
+  ).catch((error: unknown) => adviseRestart(error, request.isStrict));
   const omissions = [...new Set([...(range.omissions ?? []), ...opened.omissions])];
   return closeOnError(opened.reader, async () => {
     const found = await claimOffset(replay, { ...opened, omissions }, { ...range, until, omissions }, true);

@@ -5,28 +5,24 @@ import { Restorer } from '../../delivery/history/restore.js';
 import { hasFinished } from '../../delivery/history/spans.js';
 import type { Stretch } from '../../delivery/history/stretches.js';
 import { Timeline } from '../../delivery/history/timeline.js';
-import { PipelineError } from '../../support/errors.js';
+import type { PipelineError } from '../../support/errors.js';
 import { UNKNOWN_KEY } from '../../support/undeliverable.js';
 import { decodePosition, olderRowPosition, repairOf } from '../../support/position.js';
 import { coverage } from '../coverage/coverage.js';
 import { stretchesOf } from '../coverage/divide.js';
-import {
-  inSnapshotError,
-  isOlder,
-  omissionError,
-  Omissions,
-  sentenceOf,
-  unrestorableError,
-} from './incomplete.js';
-import { OlderRows } from './older-rows.js';
+import { inSnapshotError, omissionError, Omissions, unrestorableError } from './incomplete.js';
 import type { ReplayRequest } from './options.js';
 import { isReleased, keepLog, skippingTo } from './released-log.js';
 import { earliestOf, positionAt, timelinePosition } from './replay-start.js';
+import { openStart, type RangeStart } from './range-start.js';
 import { RouteReader } from './route-reader.js';
 import { planRoute } from './route.js';
 
 type Opening = Omit<LogReaderRequest, 'from'>;
-type Config = Pick<PipelineConfig, 'name' | 'partition' | 'source' | 'offsets' | 'history' | 'deadLetters'>;
+type Config = Pick<
+  PipelineConfig,
+  'name' | 'partition' | 'source' | 'offsets' | 'history' | 'deadLetters' | 'prune'
+>;
 
 /**
  * Attempts at planning. A running pipeline may release the part of the log that a plan has chosen; the history has it
@@ -35,6 +31,8 @@ type Config = Pick<PipelineConfig, 'name' | 'partition' | 'source' | 'offsets' |
 const ATTEMPTS = 3;
 
 export interface RangeRequest extends Pick<ReplayRequest, 'filter' | 'allowIncomplete' | 'fromTable'> {
+  /** Default false. */
+  readonly isStrict?: boolean;
   readonly from: LogStart;
   readonly until: Position;
   /** The time that the range ends at, if it has one. */
@@ -46,7 +44,7 @@ export interface RangeRequest extends Pick<ReplayRequest, 'filter' | 'allowIncom
 interface KeyGroupRange {
   readonly keys: readonly string[];
   /** Their rows that precede the history, with `fromTable`. */
-  readonly rows: Pick<OlderRows, 'read'> | null;
+  readonly rows: RangeStart['rows'];
   /** Returns whether the key is replayed all the same. */
   readonly onIncomplete: (key: string, error: PipelineError) => boolean;
 }
@@ -130,41 +128,39 @@ async function openRange(
   }: { readonly pin: Pin; readonly kept: LogReader | null; readonly prefersLog: boolean },
 ): Promise<OpenedRange> {
   const { source, opening } = timeline.request;
-  const { from, until, before, allowIncomplete, filter, group } = range;
+  const { from, until, before, allowIncomplete, filter, group, isStrict = false } = range;
   const wanted = group?.keys ?? (filter.key === undefined ? undefined : [filter.key]);
   // An event that was recorded without a key may have got one of these since.
   const keys = wanted && new Set([...wanted, UNKNOWN_KEY]);
-  const { position: start, isOrigin } =
+  const first =
     range.fromTable && from === 'earliest' ? await tableStart(timeline) : await startIn(timeline, from);
-  const at = decodePosition(start);
+  const at = decodePosition(first.position);
   const row = at.kind === 'older row' ? at : null;
-  const after = row?.history ?? start;
+  const after = row?.history ?? first.position;
   refuseDuringRepair(timeline, after, until);
+  // Rows may have been deleted while a replay of them was interrupted.
+  const { isOrigin } = isStrict && row !== null && row.row > 0 ? await tableStart(timeline) : first;
+  const omissions = new Omissions(allowIncomplete || group !== undefined);
+  const start: RangeStart =
+    group === undefined
+      ? await openStart(timeline, { row, after, isOrigin, key: filter.key, isStrict, omissions })
+      : {
+          position: first.position,
+          rows: group.rows,
+          omissions: [],
+          isPartialRebuild: false,
+          tableOrder: null,
+        };
   const restorer = new Restorer(source, opening, timeline.notes.keysChangedAt);
-  const readsTable = row !== null && group === undefined;
-  const outbox = readsTable ? await source.outbox?.(opening) : null;
-  if (readsTable && !outbox) throw noTable();
-  const rows = row && outbox ? new OlderRows(outbox, row) : null;
-  const close = (): Promise<unknown> => Promise.all([restorer.close(), rows?.close()]);
+  const close = (): Promise<unknown> => Promise.all([restorer.close(), start.close?.()]);
   try {
-    const omissions = new Omissions(allowIncomplete || group !== undefined);
     const { identity } = timeline.state;
     const openLog = (position: Position): Promise<LogReader> =>
       source.reader({ ...opening, from: { after: position, identity } });
     const since = typeof from === 'object' && 'time' in from ? from.time : null;
-    const route = { timeline, restorer, openLog, keys };
-    await rows?.find(timeline, omissions);
-    const covered = await coverage(timeline, {
-      after,
-      until,
-      since,
-      before,
-      isOrigin,
-      outbox,
-      fromTable: readsTable,
-    });
-    const older = covered.omissions.filter(isOlder);
-    for (const omission of covered.omissions) if (!isOlder(omission)) omissions.add(omissionError(omission));
+    const route = { timeline, restorer, openLog, keys, isStrict };
+    const covered = await coverage(timeline, { after, until, since, before });
+    for (const omission of covered.omissions) omissions.add(omissionError(omission, isStrict));
     const legs = await planRoute(covered.stretches, {
       ...route,
       omissions,
@@ -183,9 +179,9 @@ async function openRange(
     const release = (): Promise<unknown> => Promise.all([close(), pin.release()]);
     const reader = new RouteReader({
       ...route,
-      start,
+      start: start.position,
       until,
-      rows: group?.rows ?? rows,
+      rows: start.rows,
       legs,
       log,
       release,
@@ -193,10 +189,10 @@ async function openRange(
     });
     return {
       reader,
-      omissions: [...older.map(sentenceOf), ...omissions.sentences],
-      isPartialRebuild: older.some(({ cause }) => cause !== 'rows unknown'),
+      omissions: [...start.omissions, ...omissions.sentences],
+      isPartialRebuild: start.isPartialRebuild,
       isOrdered: reader.isOrdered,
-      tableOrder: rows?.order ?? null,
+      tableOrder: start.tableOrder,
     };
   } catch (error) {
     await close();
@@ -243,12 +239,4 @@ export function refuseDuringRepair(
   )
     return;
   if (compare(after, repair.log) <= 0 && compare(repair.log, until) <= 0) throw inSnapshotError();
-}
-
-export function noTable(): Error {
-  return new PipelineError(
-    'REPLAY_CONFIG',
-    'fromTable (--from-table) needs an outbox table, and a pipeline that has run with history.',
-    "Replay without it. To deliver a whole table without a history, start a new pipeline with start: 'snapshot'.",
-  );
 }

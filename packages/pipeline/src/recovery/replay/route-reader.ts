@@ -14,14 +14,16 @@ import { isLogPosition, recordedPosition } from '../../support/position.js';
 import { withCorrections } from './corrected-log.js';
 import { gapError, unrestorableError } from './incomplete.js';
 import { LogSlice } from './log-slice.js';
-import type { OlderRows } from './older-rows.js';
 import type { Leg, RouteRequest } from './route.js';
 
-interface RouteReaderOptions extends Pick<RouteRequest, 'timeline' | 'restorer' | 'openLog' | 'keys'> {
+interface RouteReaderOptions extends Pick<
+  RouteRequest,
+  'timeline' | 'restorer' | 'openLog' | 'keys' | 'isStrict'
+> {
   readonly start: Position;
   readonly until: Position;
   /** Table rows that are replayed before the legs. */
-  readonly rows: Pick<OlderRows, 'read'> | null;
+  readonly rows: (() => AsyncIterable<readonly OutboxEvent[]>) | null;
   readonly legs: readonly Leg[];
   /** Open at the first leg of the log, which could otherwise be released while the history is read. */
   readonly log: LogReader | null;
@@ -86,7 +88,7 @@ export class RouteReader implements LogReader {
 
   async *#batches(options: ReadOptions): AsyncGenerator<SourceBatch> {
     const { rows, legs, until } = this.#options;
-    for await (const events of rows?.read() ?? []) yield { events, passed: null };
+    for await (const events of rows?.() ?? []) yield { events, passed: null };
     for (const [index, leg] of legs.entries()) {
       yield* leg.source === 'log' ? this.#fromLog(leg, options) : this.#fromHistory(leg);
       // A log position does not show whether it is before or after a snapshot or repair at the same position.
@@ -97,14 +99,14 @@ export class RouteReader implements LogReader {
   }
 
   async *#fromHistory(leg: Leg): AsyncGenerator<SourceBatch> {
-    const { timeline, restorer, keys, isLenient } = this.#options;
+    const { timeline, restorer, keys, isLenient, isStrict } = this.#options;
     const { step } = leg;
     if (step === null) return;
     for await (const { events, failed } of restorer.restore(
       entriesOf(timeline, leg, { keys, content: true }),
     )) {
       await this.#checkNotExpired(leg, step);
-      if (failed[0] !== undefined && !isLenient) throw unrestorableError(failed[0]);
+      if (failed[0] !== undefined && !isLenient) throw unrestorableError(failed[0], 0, isStrict);
       yield {
         events: events.map((event) => at(event, timeline.positionIn(step, event.position))),
         passed: null,
@@ -139,7 +141,7 @@ export class RouteReader implements LogReader {
     const isKept =
       after === span.after ||
       (after !== undefined && !isTable && compare(after, recordedPosition(leg.after)) <= 0);
-    if (!isKept) throw gapError(leg);
+    if (!isKept) throw gapError(leg, this.#options.isStrict);
   }
 }
 

@@ -21,6 +21,7 @@ export interface RouteRequest {
   /** The log needs no outbox rows, but has no index. */
   readonly prefersLog: boolean;
   readonly omissions: Omissions;
+  readonly isStrict: boolean;
 }
 
 /**
@@ -100,7 +101,7 @@ async function legsOf(stretch: Stretch, request: RouteRequest): Promise<readonly
     if (await isReadable(rest, request, recordedIds(rest, request)))
       return isInLog ? [rest] : [{ ...stretch, through: earliest, source: 'history' }, rest];
   }
-  if (onUnrestorable === undefined) omissions.add(unrestorableError(first, count - 1));
+  if (onUnrestorable === undefined) omissions.add(unrestorableError(first, count - 1, request.isStrict));
   else for (const failed of ofKeys) onUnrestorable(failed);
   return [{ ...stretch, source: 'history' }];
 }

@@ -20,9 +20,7 @@ import type { OpenGap } from '../coverage/gaps.js';
 import type { Bound } from './bound.js';
 import type { CheckProgress, RowCounts } from './check-progress.js';
 import type { CheckedOffset, VerifyContext } from './context.js';
-
-/** The entries that are kept as evidence of the order of rows. */
-const RECENT = 5_000;
+import { RECENT } from './row-order.js';
 
 /** The facts about a log that does not continue the saved offset. */
 interface LostLog {

@@ -6,6 +6,11 @@ import type { MissingRow } from './report.js';
 /** Keys whose last row is remembered, at about 200 bytes each. */
 const MAX_KEYS = 1_000_000;
 
+/** The newest entries of the log that serve as evidence. */
+export const RECENT = 5_000;
+
+type OrderContext = Pick<VerifyContext, 'outbox' | 'history' | 'pipeline'>;
+
 const REMEDY = 'Set outbox.snapshotOrder if another column gives the order.';
 
 interface Row {
@@ -34,7 +39,9 @@ interface Evidence {
  * history may hold only the first two, which are in order, but the missing row 2 committed after them.
  */
 export class RowOrder {
-  readonly #context: VerifyContext;
+  /** Whether some key has two of the checked rows. Otherwise no order can be wrong. */
+  hasPair = false;
+  readonly #context: OrderContext;
   readonly #followsHistory: boolean;
   readonly #tables = new Map<string, Evidence>();
   readonly #lastIds = new Map<string, string>();
@@ -42,7 +49,7 @@ export class RowOrder {
   #problem: string | null = null;
 
   /** @param followsHistory whether a row that was never recorded has committed after all that were */
-  constructor(context: VerifyContext, followsHistory: boolean) {
+  constructor(context: OrderContext, followsHistory: boolean) {
     this.#context = context;
     this.#followsHistory = followsHistory;
   }
@@ -61,10 +68,12 @@ export class RowOrder {
   }
 
   /** Takes each page of the missing rows, in the order of the scan. */
-  async check(rows: readonly MissingRow[]): Promise<void> {
+  async check(rows: readonly Pick<MissingRow, 'id' | 'key'>[]): Promise<void> {
     const { outbox, history, pipeline } = this.#context;
     const successions: (RowSuccession & { readonly key: string })[] = [];
     for (const { id, key } of rows) {
+      // Beyond the limit, nothing shows that there is no pair.
+      this.hasPair ||= this.#lastIds.size > MAX_KEYS || (key !== null && this.#lastIds.has(key));
       // Such a row is unordered, or is not delivered.
       if (key === null || this.#lastIds.size > MAX_KEYS) continue;
       successions.push({ id, key, previous: this.#lastIds.get(key) ?? null });
@@ -100,8 +109,12 @@ export class RowOrder {
   get problem(): string | null {
     if (this.#lastIds.size > MAX_KEYS)
       return `The missing rows have more than ${String(MAX_KEYS)} keys, too many to check their order.`;
-    const problems = [...this.#tables].map(([table, evidence]) => problemOf(table, evidence));
-    return this.#problem ?? problems.find((problem) => problem !== null) ?? null;
+    return this.#problem ?? this.columnProblem;
+  }
+
+  /** The part of `problem` that concerns a whole column, and not the rows of one key. */
+  get columnProblem(): string | null {
+    return [...this.#tables].map(([table, evidence]) => problemOf(table, evidence)).find(Boolean) ?? null;
   }
 
   /**
