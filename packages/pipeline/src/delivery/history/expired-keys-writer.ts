@@ -1,9 +1,4 @@
-import type {
-  HistoryEntry,
-  HistorySegment,
-  HistorySpan,
-  OutboxReader,
-} from '@strandline/core';
+import type { HistoryEntry, HistorySegment, HistorySpan, OutboxReader } from '@strandline/core';
 import { rowsWithIds } from '../../support/current-rows.js';
 import { parkable, UNKNOWN_KEY } from '../../support/undeliverable.js';
 import { hasChecksum } from './entries.js';

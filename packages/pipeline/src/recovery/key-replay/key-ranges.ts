@@ -1,11 +1,11 @@
 import type { LogReader, OutboxEvent, OutboxReader, Position } from '@strandline/core';
 import { ROWS_PER_QUERY } from '../../delivery/history/restore.js';
-import type { Timeline } from '../../delivery/history/timeline.js';
+import type { Timeline, TimelineRequest } from '../../delivery/history/timeline.js';
 import { problemOf, type PipelineError } from '../../support/errors.js';
-import { inSnapshotError, LAST_RESORT, noTable, rowError, sentenceOf } from '../replay/incomplete.js';
+import { LAST_RESORT, noTable, rowError, sentenceOf } from '../replay/incomplete.js';
 import { isEvent, referencesAt } from '../replay/older-rows.js';
 import type { OpenReplayRequest } from '../replay/open-replay.js';
-import { RecordedLog, refuseDuringRepair } from '../replay/recorded-log.js';
+import { openPinned, refuseDuringRepair } from '../replay/recorded-log.js';
 import { timelinePosition } from '../replay/replay-start.js';
 import { decodePosition } from '../../support/position.js';
 import { coverage, isDoubt, type Omission } from '../coverage/coverage.js';
@@ -37,6 +37,7 @@ export interface GroupRange {
 export class KeyRanges {
   readonly tableOrder: string | null;
   readonly #replay: OpenReplayRequest;
+  readonly #history: TimelineRequest;
   readonly #start: PlanSettings['start'];
   readonly #checked: Checked;
 
@@ -47,7 +48,7 @@ export class KeyRanges {
     { start, isOrigin }: PlanSettings,
     keys: ReadonlySet<string>,
   ): Promise<KeyRanges> {
-    if (keys.size === 0) return new KeyRanges(replay, start, NO_KEYS);
+    if (keys.size === 0) return new KeyRanges(replay, timeline, start, NO_KEYS);
     const { fromTable, isStrict } = replay.request;
     const at = decodePosition(start.after);
     const after =
@@ -67,7 +68,7 @@ export class KeyRanges {
       for (const key of isStrict ? [] : keys)
         for (const doubt of older.omissionsOf(key).filter(isDoubt)) doubts.set(doubt.cause, doubt);
       const hasRows = fromTable && older.rows !== null && (!isStrict || older.rows.count > 0);
-      return new KeyRanges(replay, start, {
+      return new KeyRanges(replay, timeline, start, {
         doubts: [...doubts.values()].map(sentenceOf),
         olderRows: older.rows?.ofKeys ?? new Map<string, string[]>(),
         tableOrder: hasRows ? (outbox?.order ?? null) : null,
@@ -78,8 +79,14 @@ export class KeyRanges {
     }
   }
 
-  private constructor(replay: OpenReplayRequest, start: PlanSettings['start'], checked: Checked) {
+  private constructor(
+    replay: OpenReplayRequest,
+    timeline: Timeline,
+    start: PlanSettings['start'],
+    checked: Checked,
+  ) {
     this.#replay = replay;
+    this.#history = timeline.request;
     this.#start = start;
     this.#checked = checked;
     this.tableOrder = checked.tableOrder;
@@ -104,11 +111,8 @@ export class KeyRanges {
     const incomplete = new Map<string, string>();
     for await (const { key, id, row } of this.#olderRows(keys))
       if (!isEvent(row) && !incomplete.has(key)) incomplete.set(key, problemOf(rowError(id, false)));
-    const { config, request, signal, log } = this.#replay;
-    const opening = { pipeline: config.name, signal, log };
-    const state = await config.source.inspect(opening);
-    const recorded = await RecordedLog.of(config, opening, state);
-    if (recorded === null) throw inSnapshotError();
+    const { config, request } = this.#replay;
+    const state = await config.source.inspect(this.#history.opening);
     const onIncomplete = (key: string, error: PipelineError): boolean => {
       if (!incomplete.has(key)) incomplete.set(key, problemOf(error));
       return request.allowIncomplete;
@@ -116,7 +120,10 @@ export class KeyRanges {
     const hasRows = request.fromTable && keys.some((key) => this.#checked.olderRows.has(key));
     const rows = hasRows ? (): AsyncIterable<readonly OutboxEvent[]> => this.#read(keys, incomplete) : null;
     const range = { ...request, from: this.#start, until: state.head, before: null };
-    const { reader, omissions } = await recorded.open({ ...range, group: { keys, rows, onIncomplete } });
+    const { reader, omissions } = await openPinned(this.#history, state, {
+      ...range,
+      group: { keys, rows, onIncomplete },
+    });
     if (omissions.length > 0) for (const key of keys) incomplete.set(key, omissions.join(' '));
     return { reader, until: state.head, incomplete };
   }

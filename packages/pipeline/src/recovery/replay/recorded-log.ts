@@ -4,7 +4,7 @@ import { Pin } from '../../delivery/history/pin.js';
 import { Restorer } from '../../delivery/history/restore.js';
 import { hasFinished } from '../../delivery/history/spans.js';
 import type { Stretch } from '../../delivery/history/stretches.js';
-import { Timeline } from '../../delivery/history/timeline.js';
+import { Timeline, type TimelineRequest } from '../../delivery/history/timeline.js';
 import type { PipelineError } from '../../support/errors.js';
 import { UNKNOWN_KEY } from '../../support/undeliverable.js';
 import { decodePosition, olderRowPosition, repairOf } from '../../support/position.js';
@@ -29,6 +29,9 @@ type Config = Pick<
  * then.
  */
 const ATTEMPTS = 3;
+
+/** The events of a group of keys that are kept from the planning. Its keys are held while the history is read. */
+const KEPT_BYTES = 32 * 1_024 * 1_024;
 
 export interface RangeRequest extends Pick<ReplayRequest, 'filter' | 'allowIncomplete' | 'fromTable'> {
   /** Default false. */
@@ -76,28 +79,9 @@ export class RecordedLog {
   }
 
   /** Throws `REPLAY_INCOMPLETE` for a gap or a missing row, unless the request allows those. */
-  async open(range: RangeRequest): Promise<OpenedRange> {
-    const { request } = this.timeline;
-    const pin = new Pin(request.history, storedAs(request), request.opening.log);
-    await pin.take();
-    for (let attempt = 1; ; attempt += 1) {
-      let kept: LogReader | null = null;
-      try {
-        if (attempt > 1) kept = await keepLog(request);
-        // Read again, because entries may have expired before the pin.
-        const state = attempt === 1 ? this.timeline.state : await request.source.inspect(request.opening);
-        return await openRange(await Timeline.read(request, state), range, {
-          pin,
-          kept,
-          prefersLog: attempt === 1,
-        });
-      } catch (error) {
-        await kept?.close();
-        if (attempt < ATTEMPTS && isReleased(error)) continue;
-        await pin.release();
-        throw error;
-      }
-    }
+  open(range: RangeRequest): Promise<OpenedRange> {
+    // The timeline is read again, because entries may expire before the pin.
+    return openPinned(this.timeline.request, this.timeline.state, range);
   }
 
   /**
@@ -115,6 +99,33 @@ export class RecordedLog {
     const gap = omissions.find(({ cause }) => cause === 'gap');
     if (gap !== undefined) throw omissionError(gap);
     return { position, stretches };
+  }
+}
+
+/** `RecordedLog.open` for a caller that knows that there is a history, and needs no timeline of its own. */
+export async function openPinned(
+  request: TimelineRequest,
+  inspected: LogState,
+  range: RangeRequest,
+): Promise<OpenedRange> {
+  const pin = new Pin(request.history, storedAs(request), request.opening.log);
+  await pin.take();
+  for (let attempt = 1; ; attempt += 1) {
+    let kept: LogReader | null = null;
+    try {
+      if (attempt > 1) kept = await keepLog(request);
+      const state = attempt === 1 ? inspected : await request.source.inspect(request.opening);
+      return await openRange(await Timeline.read(request, state), range, {
+        pin,
+        kept,
+        prefersLog: attempt === 1,
+      });
+    } catch (error) {
+      await kept?.close();
+      if (attempt < ATTEMPTS && isReleased(error)) continue;
+      await pin.release();
+      throw error;
+    }
   }
 }
 
@@ -165,6 +176,7 @@ async function openRange(
       ...route,
       omissions,
       prefersLog: prefersLog && keys === undefined,
+      room: group && { bytes: KEPT_BYTES },
       onUnrestorable:
         group &&
         ((failed): void => {

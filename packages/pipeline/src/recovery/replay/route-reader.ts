@@ -102,17 +102,21 @@ export class RouteReader implements LogReader {
     const { timeline, restorer, keys, isLenient, isStrict } = this.#options;
     const { step } = leg;
     if (step === null) return;
-    for await (const { events, failed } of restorer.restore(
-      entriesOf(timeline, leg, { keys, content: true }),
-    )) {
-      await this.#checkNotExpired(leg, step);
+    const pages =
+      leg.restored?.map((events) => ({ events, failed: [] })) ??
+      restorer.restore(entriesOf(timeline, leg, { keys, content: true }));
+    // Kept events were all read before now, so one check covers them.
+    let isChecked = false;
+    for await (const { events, failed } of pages) {
+      if (!isChecked) await this.#checkNotExpired(leg, step);
+      isChecked = leg.restored !== undefined;
       if (failed[0] !== undefined && !isLenient) throw unrestorableError(failed[0], 0, isStrict);
       yield {
         events: events.map((event) => at(event, timeline.positionIn(step, event.position))),
         passed: null,
       };
     }
-    await this.#checkNotExpired(leg, step);
+    if (!isChecked) await this.#checkNotExpired(leg, step);
   }
 
   async *#fromLog({ after, through }: Leg, options: ReadOptions): AsyncGenerator<SourceBatch> {

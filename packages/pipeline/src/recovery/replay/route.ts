@@ -1,4 +1,10 @@
-import { isUndeliverable, StrandlineError, type LogReader, type Position } from '@strandline/core';
+import {
+  isUndeliverable,
+  StrandlineError,
+  type LogReader,
+  type OutboxEvent,
+  type Position,
+} from '@strandline/core';
 import type { Restorer, Unrestorable } from '../../delivery/history/restore.js';
 import { entriesOf, type Stretch } from '../../delivery/history/stretches.js';
 import type { Timeline } from '../../delivery/history/timeline.js';
@@ -8,7 +14,12 @@ import { LogSlice } from './log-slice.js';
 /** A stretch of a replay, and where its events come from. */
 export interface Leg extends Stretch {
   readonly source: 'history' | 'log';
+  /** Its events in pages, if the planning had room to keep them. */
+  readonly restored?: readonly (readonly OutboxEvent[])[] | undefined;
 }
+
+/** The memory that an event takes beside its content. */
+const EVENT_BYTES = 500;
 
 export interface RouteRequest {
   readonly timeline: Timeline;
@@ -18,6 +29,8 @@ export interface RouteRequest {
   readonly keys: ReadonlySet<string> | undefined;
   /** Receives the first event of each key that cannot be replayed, which is then no omission of the whole range. */
   readonly onUnrestorable?: ((first: Unrestorable) => void) | undefined;
+  /** The memory that is left for keeping restored events, which saves reading them again. The planning uses it up. */
+  readonly room?: { bytes: number } | undefined;
   /** The log needs no outbox rows, but has no index. */
   readonly prefersLog: boolean;
   readonly omissions: Omissions;
@@ -88,8 +101,8 @@ async function legsOf(stretch: Stretch, request: RouteRequest): Promise<readonly
   )
     return [{ ...stretch, source: 'log' }];
   if (step === null) return [];
-  const { first, count, ofKeys } = await unrestorableIn(stretch, request);
-  if (first === undefined) return [{ ...stretch, source: 'history' }];
+  const { first, count, ofKeys, restored } = await unrestorableIn(stretch, request);
+  if (first === undefined) return [{ ...stretch, source: 'history', restored }];
   const { earliest } = timeline.state;
   if (
     earliest !== null &&
@@ -108,21 +121,27 @@ async function legsOf(stretch: Stretch, request: RouteRequest): Promise<readonly
 
 async function unrestorableIn(
   stretch: Stretch,
-  { timeline, restorer, keys }: RouteRequest,
+  { timeline, restorer, keys, room = { bytes: -1 } }: RouteRequest,
 ): Promise<{
   readonly first: Unrestorable | undefined;
   readonly count: number;
   readonly ofKeys: Iterable<Unrestorable>;
+  readonly restored: Leg['restored'];
 }> {
   let first: Unrestorable | undefined;
   let count = 0;
   const ofKeys = new Map<string, Unrestorable>();
-  for await (const { failed } of restorer.restore(entriesOf(timeline, stretch, { keys, content: true }))) {
+  const pages: (readonly OutboxEvent[])[] = [];
+  for await (const { events, failed } of restorer.restore(
+    entriesOf(timeline, stretch, { keys, content: true }),
+  )) {
     timeline.request.opening.signal.throwIfAborted();
+    for (const { bytes } of events) room.bytes -= bytes + EVENT_BYTES;
+    if (room.bytes >= 0) pages.push(events);
     first ??= failed[0];
     count += failed.length;
     for (const one of keys === undefined ? [] : failed)
       if (!ofKeys.has(one.entry.key)) ofKeys.set(one.entry.key, one);
   }
-  return { first, count, ofKeys: ofKeys.values() };
+  return { first, count, ofKeys: ofKeys.values(), restored: room.bytes >= 0 ? pages : undefined };
 }
