@@ -74,7 +74,7 @@ export async function* pagesOf(
 ): AsyncGenerator<readonly string[] | null> {
   for (let page = last; page > 0;) {
     const items = await lists.page(pipeline, list, page);
-    yield items && items.slice(1);
+    yield items?.slice(1) ?? null;
     page = Number(items?.[0] ?? 0);
   }
 }
