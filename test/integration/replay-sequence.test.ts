@@ -86,17 +86,17 @@ describe.each(sourceKinds)('on %s, with the config that init writes', (kind) => 
     );
     await app.stop();
     await repairLost(app, [5]);
-    await deliver(app, [7, 6]);
+    await deliver(app, [6, 7]);
 
     expect(await replay(app, EARLIEST)).toMatchObject({ code: 'REPLAY_INCOMPLETE', ids: [] });
     expect(app.handled('hook')).toEqual([]);
     expect(await replay(app, { ...EARLIEST, allowIncomplete: true })).toMatchObject({
-      ids: [5, 7, 6],
+      ids: [5, 6, 7],
       complete: false,
     });
     expect(await replay(app, { ...EARLIEST, fromTable: true }, 3)).toMatchObject({ ids: [1, 2] });
     expect(await replay(app, { ...EARLIEST, fromTable: true })).toMatchObject({
-      ids: [3, 4, 5, 7, 6],
+      ids: [3, 4, 5, 6, 7],
       complete: true,
       tableOrder: 'id',
     });

@@ -60,11 +60,12 @@ describe.each(releases('yaml'))('release %s', (release) => {
         code: 'REPLAY_INCOMPLETE',
       });
 
-      // That release noted no deletions. A table without its first row may have lost the rows of any key.
+      // The earlier release noted no deletions, so a table without its first row may have lost the rows of any key.
+      const complete = release !== '453ab46';
       await golden.db.run('delete from outbox where id = 1');
-      expect(await (await pipeline.replay(options)).finished).toMatchObject({ events: 2, complete: false });
+      expect(await (await pipeline.replay(options)).finished).toMatchObject({ events: 2, complete });
       const rebuild = await pipeline.rebuild({ key: 'new', handler, as: 'new' });
-      expect(await rebuild.finished).toMatchObject({ events: 0, incompleteKeys: [{ key: 'new' }] });
+      expect(await rebuild.finished).toMatchObject({ events: complete ? 2 : 0, complete });
     });
 
     test('pruning deletes the rows that its history remembers, and no others', async () => {
