@@ -43,8 +43,8 @@ async function run(
   return { ...(JSON.parse(stdout || '{}') as ReplaySummary), code, stderr };
 }
 
-async function untilWaiting(pipeline: Pipeline, count: number): Promise<void> {
-  await waitUntil(`${String(count)} dead letters wait`, () => pipeline.status().parkedEvents === count);
+async function untilParked(pipeline: Pipeline, count: number): Promise<void> {
+  await waitUntil(`${String(count)} events were parked`, () => pipeline.status().parkedEvents === count);
 }
 
 describe.each(sourceKinds)('on %s, a rebuild', (kind) => {
@@ -57,7 +57,7 @@ describe.each(sourceKinds)('on %s, a rebuild', (kind) => {
       await app.insert([1, 2, 3], 'mended');
       await app.insert([4, 5, 6], 'broken');
       await app.insert([7, 8], 'discarded');
-      await untilWaiting(owner, 5);
+      await untilParked(owner, 5);
       expect((await app.command('dead-letters discard --key discarded --yes')).code).toBe(0);
       await app.insert([9], 'discarded');
       await app.untilHandled(9);
@@ -204,4 +204,21 @@ test('events that a second snapshot has repeated are rebuilt once', async () => 
     const { code, stderr } = await run(app, line);
     expect([line, code, projection(app, 'k0')], stderr).toEqual([line, 0, [3, 6, 9]]);
   }
+});
+
+test('a corrected row that was deleted after its delivery refuses the rebuild', async () => {
+  await using app = await project('postgres');
+  const owner = await app.start();
+  await app.sql("insert into outbox (id, payload) values (1, 'no key')");
+  await untilParked(owner, 1);
+  await app.sql("update outbox set k = 'a'");
+  await app.command('dead-letters retry --key unordered:unknown --yes');
+  await app.insert([2], 'a');
+  await app.untilHandled(1, 2);
+  await app.stop();
+  expect((await run(app, 'rebuild')).code).toBe(0);
+  expect(projection(app, 'a')).toEqual([1, 2]);
+  await app.sql('delete from outbox where id = 1');
+  expect([(await run(app, 'rebuild')).code, (await run(app, 'rebuild --key a')).code]).toEqual([1, 5]);
+  expect(projection(app, 'a')).toEqual([1, 2]);
 });

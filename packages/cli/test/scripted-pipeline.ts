@@ -79,6 +79,10 @@ export class ScriptedPipeline implements Pipeline {
     return Promise.reject(new Error('this test replays nothing'));
   }
 
+  rebuild(): Promise<never> {
+    return this.replay();
+  }
+
   replay(): Promise<never> {
     return Promise.reject(new Error('this test replays nothing'));
   }

@@ -65,7 +65,7 @@ async function* keysAfter(
   if (unrecorded !== undefined) yield* inLog(timeline, unrecorded, kept);
   for (const stretch of stretches) {
     if (stretch.step !== null) yield* inHistory(timeline, stretch);
-    else if (!timeline.isInLog(stretch.after)) omissions.add(gapError(stretch));
+    else if (!timeline.isInLog(stretch.after)) omissions.add(gapError(stretch, omissions.isStrict));
   }
 }
 

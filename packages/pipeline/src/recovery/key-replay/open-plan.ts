@@ -40,7 +40,7 @@ export async function openPlan(
     );
     return KeyPlan.create(name, stored.keys, { ...stored.settings, server });
   }
-  const omissions = new Omissions(request.allowIncomplete);
+  const omissions = new Omissions(request.allowIncomplete, request.isStrict);
   const keys = await listKeys(replay, timeline, lists, omissions);
   const { position: after, isOrigin } = await firstPosition(replay, timeline);
   const start = { after, identity: timeline.state.identity };

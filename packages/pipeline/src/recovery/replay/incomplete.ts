@@ -16,7 +16,11 @@ export class Omissions {
   readonly sentences: string[] = [];
   readonly #areAllowed: boolean;
 
-  constructor(areAllowed: boolean) {
+  /** @param isStrict for the advice of the errors that are added */
+  constructor(
+    areAllowed: boolean,
+    readonly isStrict = false,
+  ) {
     this.#areAllowed = areAllowed;
   }
 

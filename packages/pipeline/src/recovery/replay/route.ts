@@ -5,9 +5,11 @@ import {
   type OutboxEvent,
   type Position,
 } from '@strandline/core';
+import { entryOf } from '../../delivery/history/entries.js';
 import type { Restorer, Unrestorable } from '../../delivery/history/restore.js';
 import { entriesOf, type Stretch } from '../../delivery/history/stretches.js';
 import type { Timeline } from '../../delivery/history/timeline.js';
+import { UNKNOWN_KEY } from '../../support/undeliverable.js';
 import { unrestorableError, type Omissions } from './incomplete.js';
 import { LogSlice } from './log-slice.js';
 
@@ -121,7 +123,7 @@ async function legsOf(stretch: Stretch, request: RouteRequest): Promise<readonly
 
 async function unrestorableIn(
   stretch: Stretch,
-  { timeline, restorer, keys, room = { bytes: -1 } }: RouteRequest,
+  { timeline, restorer, keys, isStrict, omissions, room = { bytes: -1 } }: RouteRequest,
 ): Promise<{
   readonly first: Unrestorable | undefined;
   readonly count: number;
@@ -132,10 +134,18 @@ async function unrestorableIn(
   let count = 0;
   const ofKeys = new Map<string, Unrestorable>();
   const pages: (readonly OutboxEvent[])[] = [];
-  for await (const { events, failed } of restorer.restore(
+  for await (const { events, failed: gone } of restorer.restore(
     entriesOf(timeline, stretch, { keys, content: true }),
   )) {
     timeline.request.opening.signal.throwIfAborted();
+    const lost =
+      isStrict && timeline.request.partition === undefined
+        ? await handledAmong(events.filter(isUndeliverable), timeline)
+        : [];
+    // Nothing shows which key it was given.
+    const keyless = lost.find(({ entry }) => entry.key === UNKNOWN_KEY);
+    if (keyless !== undefined) omissions.add(unrestorableError(keyless, 0, isStrict));
+    const failed = [...gone, ...lost];
     for (const { bytes } of events) room.bytes -= bytes + EVENT_BYTES;
     if (room.bytes >= 0) pages.push(events);
     first ??= failed[0];
@@ -144,4 +154,32 @@ async function unrestorableIn(
       if (!ofKeys.has(one.entry.key)) ofKeys.set(one.entry.key, one);
   }
   return { first, count, ofKeys: ofKeys.values(), restored: room.bytes >= 0 ? pages : undefined };
+}
+
+/**
+ * Those of the undeliverable events that were corrected and handled, and whose row has been lost since. Each is looked for where
+ * it would go next: among the pending events, the dead letters and the discarded ones.
+ */
+async function handledAmong(
+  events: readonly OutboxEvent[],
+  { request: { history, deadLetters, name } }: Timeline,
+): Promise<Unrestorable[]> {
+  const client = events.length === 0 ? undefined : deadLetters?.desk();
+  try {
+    if (client?.outcomes === undefined) return [];
+    const recorded = await history.store.lookUp(
+      name,
+      events.map(({ id }) => id),
+    );
+    const waiting = new Set((await client.outcomes(name, events)).map(({ id }) => id));
+    const discarded = await history.store.discarded(name, events);
+    return events
+      .filter(
+        (event) =>
+          recorded.get(event.id)?.pending !== true && !waiting.has(event.id) && !discarded.includes(event),
+      )
+      .map((event) => ({ entry: entryOf(event, false), why: 'changed' }));
+  } finally {
+    await client?.close();
+  }
 }
