@@ -1,27 +1,21 @@
 import { PermanentError, type HandlerContext, type OutboxEvent } from '@strandline/core';
 import type { StartFromOptions } from '@strandline/pipeline';
-import { parsePipelineOptions, pipelineOf, type Pipeline } from '@strandline/pipeline/parsed';
+import { parsePipelineOptions, pipelineOf } from '@strandline/pipeline/parsed';
 import { rowNumberOf } from '../recovery/events.js';
 import { nameOf } from '../recovery/oracle.js';
-import type { Process } from '../recovery/process.js';
 import { RecoverySource } from '../recovery/source.js';
 import type { World } from '../recovery/world.js';
 import type { Projection } from './projection.js';
+import type { Instance } from './supervisor.js';
 
 /** Milliseconds. */
-const SHORT_RETENTION = 1_500;
-const LONG_RETENTION = 86_400_000;
-const RESTART = 40;
+export const SHORT_RETENTION = 1_500;
+export const LONG_RETENTION = 86_400_000;
 
 export interface Application {
   readonly name: string;
   readonly projection: Projection;
   readonly startFrom?: StartFromOptions;
-}
-
-export interface Instance {
-  readonly process: Process;
-  readonly pipeline: Pipeline;
 }
 
 /** A process that has defined the pipeline, to run it or for one command. */
@@ -63,47 +57,4 @@ export function define(world: World, role: string, { name, projection, startFrom
     }),
   );
   return { process, pipeline };
-}
-
-/** Keeps one process of an application running, until it fails for good. */
-export class Supervisor {
-  instance: Instance | null = null;
-  crashes = 0;
-  /** The code of the error that has stopped it. */
-  failure: string | null = null;
-  readonly #world: World;
-  readonly #application: Application;
-
-  constructor(world: World, application: Application) {
-    this.#world = world;
-    this.#application = application;
-    this.#startSoon();
-  }
-
-  crash(): void {
-    if (this.instance === null) return;
-    this.#world.say(() => `${this.#application.name} is killed`);
-    this.instance.process.isDead = true;
-    this.instance = null;
-    this.crashes += 1;
-    if (this.failure === null) this.#startSoon();
-  }
-
-  #startSoon(): void {
-    const world = this.#world;
-    world.clock.after(RESTART, () => {
-      const instance = define(world, this.#application.name, this.#application);
-      const failed = (error: unknown): void => {
-        if (this.instance !== instance || !world.isExpected(error)) return;
-        world.say(() => error.message);
-        if (!error.transient) this.failure = error.code;
-        this.crash();
-      };
-      this.instance = instance;
-      world.clock.answer(instance.process, 0, () => {
-        instance.pipeline.finished.catch(failed);
-        instance.pipeline.start().catch(failed);
-      });
-    });
-  }
 }

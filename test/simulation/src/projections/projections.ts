@@ -1,25 +1,37 @@
 import { tally } from '../figures.js';
 import { Simulation } from '../simulation.js';
+import { FOUND_REBUILDS } from './rebuilds/found.js';
+import { rebuildScenarioOf, type RebuildScenario } from './rebuilds/scenario.js';
+import { RebuildWorld } from './rebuilds/world.js';
 import { projectionScenarioOf, type ProjectionScenario } from './scenario.js';
 import { ProjectionWorld } from './world.js';
 
-/** `waitFor`, replays of several keys and `startFrom`, with crashes, parked keys and an expiring history. */
-export const projections = new Simulation<ProjectionScenario>({
+type Scenario = ProjectionScenario | RebuildScenario;
+
+/**
+ * Even seeds play `waitFor`, replays of several keys and `startFrom`, with crashes, parked keys and an expiring history. Odd seeds
+ * play rebuilds among other commands of an operator.
+ */
+export const projections = new Simulation<Scenario>({
   runs: { default: 2_000, mutant: 300 },
   found: [
-    { name: 'a row that was pending for longer than the retention was left out', seed: 625 },
-    { name: 'the same, with a history that has no payloads', seed: 789 },
-    { name: 'the owner released the log while the changed keys were listed', seed: 502 },
-    { name: 'a resumed start from a history moved the first dead letter of a key', seed: 66000584 },
-  ].map(({ name, seed }) => ({ name, scenario: projectionScenarioOf(seed) })),
-  scenarioOf: projectionScenarioOf,
-  worldOf: (scenario, trace) => new ProjectionWorld(scenario, trace),
+    ...[
+      { name: 'a row that was pending for longer than the retention was left out', seed: 625 },
+      { name: 'the same, with a history that has no payloads', seed: 789 },
+      { name: 'the owner released the log while the changed keys were listed', seed: 502 },
+      { name: 'a resumed start from a history moved the first dead letter of a key', seed: 66000584 },
+    ].map(({ name, seed }) => ({ name, scenario: projectionScenarioOf(seed) })),
+    ...FOUND_REBUILDS,
+  ],
+  scenarioOf: (seed) => (seed % 2 === 0 ? projectionScenarioOf(seed) : rebuildScenarioOf(seed)),
+  worldOf: (scenario, trace) =>
+    'handlers' in scenario ? new RebuildWorld(scenario, trace) : new ProjectionWorld(scenario, trace),
   figuresOf: ({ commits, steps }) => ({
     rows: commits.reduce((sum, { rows }) => sum + rows.length, 0),
     faults: tally(steps.map(({ kind }) => kind)),
   }),
   partsOf: ({ commits, steps }) => commits.length + steps.length,
-  without(scenario, kept) {
+  without<One extends Scenario>(scenario: One, kept: readonly boolean[]): One {
     let part = 0;
     const isKept = (): boolean => kept[part++] === true;
     return { ...scenario, steps: scenario.steps.filter(isKept), commits: scenario.commits.filter(isKept) };

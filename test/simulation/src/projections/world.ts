@@ -6,9 +6,10 @@ import { nameOf, PIPELINE } from '../recovery/oracle.js';
 import { positionOf } from '../recovery/positions.js';
 import { KEYS } from '../recovery/scenario.js';
 import { World } from '../recovery/world.js';
-import { define, Supervisor, type Application } from './application.js';
+import { define, type Application } from './application.js';
 import { Projection } from './projection.js';
 import type { ProjectionScenario, Step } from './scenario.js';
+import { Supervisor } from './supervisor.js';
 
 const FOLLOWER = 'orders-v2';
 
@@ -75,7 +76,7 @@ export class ProjectionWorld {
   async #run(): Promise<void> {
     const world = this.#world;
     const { commits, steps } = this.#scenario;
-    this.#owner = new Supervisor(world, this.#application);
+    this.#owner = new Supervisor(world, () => define(world, PIPELINE, this.#application));
     await world.sleep(FIRST_START);
     for (const { at, rows } of commits)
       this.clock.after(at, () => world.rows.push(...world.database.commit(rows, this.clock.wall)));
@@ -228,11 +229,9 @@ export class ProjectionWorld {
     const projection = new Projection(() => world.rows.slice(bookmark?.rows ?? 0), this.#broken);
     const at =
       bookmark === null ? { at: 'earliest' as const, fromTable } : { at: { bookmark: bookmark.name } };
-    const supervisor = new Supervisor(world, {
-      name: FOLLOWER,
-      projection,
-      startFrom: { pipeline: PIPELINE, ...at },
-    });
+    const supervisor = new Supervisor(world, () =>
+      define(world, FOLLOWER, { name: FOLLOWER, projection, startFrom: { pipeline: PIPELINE, ...at } }),
+    );
     this.#follower = { supervisor, projection, rowsBefore: world.rows.length };
     void this.#watchFollower(this.#follower);
   }

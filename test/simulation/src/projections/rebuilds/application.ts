@@ -1,0 +1,154 @@
+import { PermanentError, type BatchContext, type HandlerContext, type OutboxEvent } from '@strandline/core';
+import type { ReplayStart } from '@strandline/pipeline';
+import { parsePipelineOptions, pipelineOf } from '@strandline/pipeline/parsed';
+import type { Row } from '../../recovery/database.js';
+import { rowNumberOf } from '../../recovery/events.js';
+import { nameOf, PIPELINE } from '../../recovery/oracle.js';
+import type { Process } from '../../recovery/process.js';
+import { KEYS } from '../../recovery/scenario.js';
+import { RecoverySource } from '../../recovery/source.js';
+import type { World } from '../../recovery/world.js';
+import { LONG_RETENTION, SHORT_RETENTION } from '../application.js';
+import type { Instance } from '../supervisor.js';
+import type { Command, Handlers } from './scenario.js';
+import { Table, type Facts } from './table.js';
+
+type Target = Command['handler'];
+
+/** Lets a command see the calls in its process. */
+export interface Probe {
+  called(): void;
+  /** Whether the handler fails for a row that it could handle elsewhere. */
+  fails(row: Row): boolean;
+}
+
+const BATCHES = { key: { max: 3 }, across: { across: 'keys', max: 4 } } as const;
+
+/** Two projections: one behind the live handler, and one that only rebuilds through a named handler fill. */
+export class Application {
+  readonly tables: Readonly<Record<Target, Table>>;
+  /** The rows that the live handler has applied with `ctx.replay === false`. */
+  readonly deliveredLive = new Set<Row>();
+  /** How often a rebuild has done that. */
+  handedOver = 0;
+  readonly #world: World;
+  readonly #handlers: Handlers;
+  readonly #records = new Set<string>();
+
+  constructor(world: World, handlers: Handlers, facts: Facts) {
+    this.#world = world;
+    this.#handlers = handlers;
+    this.tables = { live: new Table(facts), named: new Table(facts) };
+  }
+
+  /** A process that has defined the pipeline, to run it or for one command. */
+  define(role: string, probe?: Probe): Instance {
+    const world = this.#world;
+    const { setup } = world.scenario;
+    const { batch } = this.#handlers;
+    const process = world.newProcess(role);
+    const store = world.store.store({ state: setup.stateTables });
+    const handlerOf =
+      (target: Target) =>
+      (input: OutboxEvent | readonly OutboxEvent[], ctx: HandlerContext): Promise<void> =>
+        this.#handle(target, 'key' in input ? [input] : input, ctx, process, probe);
+    const options = {
+      name: PIPELINE,
+      source: new RecoverySource(world, process),
+      offsets: process.remote({ code: 'OFFSETS_UNAVAILABLE', failing: () => 0 }, () => world.offsets.store),
+      deadLetters: process.remote({ code: 'LETTERS_UNAVAILABLE', failing: () => 0 }, () => store),
+      history: { retention: setup.expires ? SHORT_RETENTION : LONG_RETENTION, payloads: setup.payloads },
+      handle: handlerOf('live'),
+      handlers: { named: handlerOf('named') },
+      onReplayStart: (start: ReplayStart) => this.#clear(start, process, probe),
+      onPartialReplay: 'refuse',
+      // Groups of two keys.
+      concurrency: 2,
+      onFailure: 'park',
+      onUndeliverable: 'park',
+      breaker: false,
+      parking: { poll: 250 },
+      drainTimeout: 500,
+      log: world.loggerOf(process),
+    } as const;
+    const parsed = parsePipelineOptions(batch === 'none' ? options : { ...options, batch: BATCHES[batch] });
+    return { process, pipeline: pipelineOf(parsed) };
+  }
+
+  #clear({ key, isLive, replay }: ReplayStart, process: Process, probe?: Probe): Promise<void> {
+    const target = isLive ? 'live' : 'named';
+    const keys = key === undefined ? KEYS : [key];
+    probe?.called();
+    return this.tables[target].exclusively(keys, process, async () => {
+      await process.wait();
+      this.#world.say(() => `${process.name} CLEARS ${target} ${keys.join(', ')}`);
+      for (const one of keys) this.tables[target].clear(one, { process, replay });
+      await process.wait();
+    });
+  }
+
+  /** The effects and the inbox's records of a call are one transaction. */
+  #handle(
+    target: Target,
+    events: readonly OutboxEvent[],
+    ctx: HandlerContext,
+    process: Process,
+    probe?: Probe,
+  ): Promise<void> {
+    const world = this.#world;
+    const { inbox, batch, reportsFailures } = this.#handlers;
+    const keys = events.map(({ key }) => key);
+    probe?.called();
+    return this.tables[target].exclusively(keys, process, async () => {
+      await process.wait(process.between(0, world.scenario.setup.slowest));
+      const failedKeys = new Set<string>();
+      const fresh: Row[] = [];
+      for (const event of events) {
+        const row = this.#rowOf(event);
+        if (failedKeys.has(row.key) || this.#records.has(this.#recordsOf(target, row, ctx)[0] ?? ''))
+          continue;
+        if (!isBroken(row, world) && probe?.fails(row) !== true) {
+          fresh.push(row);
+          continue;
+        }
+        world.say(() => `${process.name} FAILS ${target} ${nameOf(row)}`);
+        const error = new PermanentError('The simulated handler has failed.');
+        if (batch === 'none' || !reportsFailures) throw error;
+        (ctx as BatchContext).fail(event, error);
+        failedKeys.add(row.key);
+      }
+      const replay = ctx.pipeline === PIPELINE ? null : ctx.pipeline;
+      for (const row of fresh) {
+        world.say(() => `${process.name} APPLIES ${target} ${nameOf(row)}, replay: ${String(ctx.replay)}`);
+        for (const record of this.#recordsOf(target, row, ctx)) this.#records.add(record);
+        this.tables[target].apply(row, { process, replay }, inbox === 'none');
+        if (target !== 'live' || ctx.replay) continue;
+        this.deliveredLive.add(row);
+        this.handedOver += Number(replay !== null);
+      }
+      await process.wait();
+    });
+  }
+
+  /** As the inbox of `@strandline/handlers`: the record that keeps the event out, and the live pipeline's that a rebuild adds. */
+  #recordsOf(target: Target, { n }: Row, { pipeline, replayRun = null }: HandlerContext): string[] {
+    if (this.#handlers.inbox === 'none') return [];
+    const name = this.#handlers.inbox === 'named' ? target : null;
+    const run = name === null || replayRun?.isRebuild === true ? replayRun : null;
+    const rebuilds = run === null ? null : (name ?? run.rebuilds);
+    const own = JSON.stringify([name ?? pipeline, run?.id ?? null, n]);
+    return rebuilds === null ? [own] : [own, JSON.stringify([rebuilds, null, n])];
+  }
+
+  #rowOf(event: OutboxEvent): Row {
+    const row = this.#world.rows[rowNumberOf(event)];
+    if (row === undefined) throw new RangeError(`no row has the type ${String(event.type)}`);
+    if (event.payloadText === null || event.key !== row.key)
+      this.#world.oracle.broken('a handler is given an undeliverable event', nameOf(row));
+    return row;
+  }
+}
+
+function isBroken({ fate, n }: Row, { healedBelow }: World): boolean {
+  return fate === 'poison' || (fate === 'flaky' && n >= healedBelow);
+}

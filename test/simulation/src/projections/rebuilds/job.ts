@@ -1,0 +1,247 @@
+import type { RebuildOptions, Replay, ReplaySummary } from '@strandline/pipeline';
+import type { Pipeline } from '@strandline/pipeline/parsed';
+import type { Row } from '../../recovery/database.js';
+import { nameOf } from '../../recovery/oracle.js';
+import { positionOf } from '../../recovery/positions.js';
+import type { Process } from '../../recovery/process.js';
+import { KEYS } from '../../recovery/scenario.js';
+import type { Outcome } from '../../recovery/world.js';
+import type { Command, Interruption, Selection } from './scenario.js';
+import { isOrdered, type Generation, type Table } from './table.js';
+import type { Bookmark, RebuildWorld } from './world.js';
+
+/** Milliseconds. */
+const COMMAND_TIMEOUT = 90_000;
+const OWNER_FINISHES = 30_000;
+const RETRY_DELAY = 1_500;
+const ATTEMPTS = 25;
+
+/** The errors that promise to have changed nothing. */
+const REFUSALS: ReadonlySet<string> = new Set([
+  'REPLAY_BUSY',
+  'REPLAY_CONFIG',
+  'REPLAY_INCOMPLETE',
+  'REPLAY_UNFINISHED',
+]);
+
+type Failure = Extract<Outcome<unknown>, { kind: 'failed' }>;
+
+/** One rebuild or replay. The operator repeats it, or follows the advice of its errors, until it has completed or is refused. */
+export class Job {
+  readonly #stage: RebuildWorld;
+  readonly #command: Command;
+  readonly #table: Table;
+  readonly #bookmark: Bookmark | null;
+  /** The state of the world at the first attempt. */
+  readonly #rows: readonly Row[];
+  readonly #discarded: ReadonlySet<Row>;
+  #kind: Command['kind'];
+  #selection: Selection;
+  #restart = false;
+
+  constructor(stage: RebuildWorld, command: Command) {
+    this.#stage = stage;
+    this.#command = command;
+    this.#table = stage.application.tables[command.handler];
+    this.#bookmark = stage.bookmark;
+    this.#rows = [...stage.rows];
+    this.#discarded = new Set(stage.discarded);
+    this.#kind = command.kind;
+    this.#selection = command.selection;
+  }
+
+  async run(): Promise<void> {
+    const stage = this.#stage;
+    for (let attempt = 0; attempt < ATTEMPTS; attempt += 1) {
+      const interruption = attempt === 0 ? this.#command.interruption : null;
+      const { outcome, process } = await this.#attempt(interruption);
+      if (outcome.kind === 'done' && outcome.value?.state === 'completed') {
+        stage.seen.resumed += Number(attempt > 0);
+        this.#judge(outcome.value, process);
+        return;
+      }
+      if (outcome.kind === 'failed' && !(await this.#followAdvice(outcome, process))) return;
+      if (interruption !== null && !(await this.#react(interruption))) return;
+    }
+    stage.broken('a rebuild does not finish', this.#command.name);
+  }
+
+  /** The value is null if Ctrl-C came while the replay was opening. */
+  async #attempt(
+    interruption: Interruption | null,
+  ): Promise<{ outcome: Outcome<ReplaySummary | null>; process: Process }> {
+    const { world, application } = this.#stage;
+    const state: { calls: number; replay?: Replay; failing?: Row; isStopped?: true; isKilled?: true } = {
+      calls: 0,
+    };
+    let kill = (): void => undefined;
+    const killed = new Promise<Outcome<null>>((resolve) => {
+      kill = () => {
+        resolve({ kind: 'killed' });
+      };
+    });
+    const interrupt = (): void => {
+      if (interruption?.calls !== state.calls || interruption.by === 'failure') return;
+      world.clock.answer(process, interruption.delay, () => {
+        world.say(() => `${process.name} gets ${interruption.by}`);
+        if (interruption.by === 'stop') {
+          state.isStopped = true;
+          void (state.replay ?? pipeline).stop();
+          return;
+        }
+        process.isDead = true;
+        state.isKilled = true;
+        world.clock.after(0, kill);
+      });
+    };
+    const { process, pipeline } = application.define(this.#command.name, {
+      called: () => {
+        state.calls += 1;
+        interrupt();
+      },
+      fails: (row) =>
+        interruption?.by === 'failure' &&
+        state.calls >= interruption.calls &&
+        (state.failing ??= row) === row,
+    });
+    interrupt();
+    const running = world.runIn({ process, pipeline }, COMMAND_TIMEOUT, async () => {
+      try {
+        state.replay = await this.#start(pipeline, process);
+      } catch (error) {
+        if (state.isStopped === true) return null;
+        throw error;
+      }
+      return state.replay.finished;
+    });
+    const outcome = await Promise.race([running, killed]);
+    if (outcome.kind === 'killed' && state.isKilled !== true)
+      this.#stage.broken('a command hangs', process.name);
+    return { outcome, process };
+  }
+
+  #start(pipeline: Pipeline, process: Process): Promise<Replay> {
+    const { world } = this.#stage;
+    const { name, handler, partial } = this.#command;
+    const options = {
+      ...this.#keyOptions(),
+      ...(handler === 'named' && { handler }),
+      as: name,
+      restart: this.#restart,
+    };
+    world.say(() => `${process.name} RUNS ${this.#kind} ${JSON.stringify({ ...options, partial })}`);
+    if (this.#kind === 'rebuild') return pipeline.rebuild(options);
+    const point = { position: positionOf(this.#rows[0]?.point ?? world.database.end) };
+    const range = partial === 'type' ? { type: 'row-0' } : partial && { [partial]: point };
+    return pipeline.replay({ from: 'earliest', ...range, ...options });
+  }
+
+  #keyOptions(): RebuildOptions {
+    const selection = this.#selection;
+    if (typeof selection !== 'string') return selection;
+    if (selection === 'all' || this.#bookmark === null) return {};
+    return { keysChangedSince: { bookmark: this.#bookmark.name } };
+  }
+
+  /** The keys that a completed command must have rebuilt or reported. */
+  #wantedKeys(): readonly string[] {
+    const { key, keys, keysChangedSince } = this.#keyOptions();
+    if (keysChangedSince === undefined) return keys ?? (key === undefined ? KEYS : [key]);
+    const changed = this.#rows.slice(this.#bookmark?.rows).filter(isOrdered);
+    return KEYS.filter((one) => changed.some((row) => row.key === one));
+  }
+
+  /** Returns whether the operator tries again. */
+  async #followAdvice({ code, message }: Failure, process: Process): Promise<boolean> {
+    const stage = this.#stage;
+    if (REFUSALS.has(code)) {
+      stage.seen.refusals += 1;
+      if (this.#table.writers.has(process)) stage.broken('a refused command changes the projection', message);
+      if (this.#command.partial !== null) return false;
+    }
+    if (code === 'REPLAY_FAILED') await stage.mend();
+    else if (code === 'REPLAY_UNFINISHED' && message.includes('--restart')) {
+      stage.seen.advised += 1;
+      this.#restart = true;
+      if (message.includes('rebuild all keys')) [this.#kind, this.#selection] = ['rebuild', 'all'];
+      return true;
+    } else if (code === 'REPLAY_INCOMPLETE') {
+      if (!this.#wantedKeys().some((key) => this.#mayBeIncomplete(key)))
+        stage.broken('a rebuild is refused needlessly', message);
+      if (!(await stage.isHeldBy(this.#command.name))) return false;
+      // An earlier attempt is unfinished. A rebuild takes the expired events from the table.
+      [this.#kind, this.#selection, this.#restart] = ['rebuild', 'all', true];
+      await stage.mend();
+    } else if (code !== 'REPLAY_BUSY' && code !== 'REPLAY_TAKEN') stage.broken('a rebuild fails', message);
+    await stage.world.sleep(RETRY_DELAY);
+    return true;
+  }
+
+  /** Returns whether the operator tries again. */
+  async #react({ by, pause, next }: Interruption): Promise<boolean> {
+    const stage = this.#stage;
+    const { name, handler } = this.#command;
+    await stage.world.sleep(pause);
+    if (next === 'restart') this.#restart = true;
+    else if (typeof next === 'object') this.#selection = next.selection;
+    else if (next === 'leave' && by === 'kill' && handler === 'live') {
+      for (let waited = 0; waited < OWNER_FINISHES; waited += RETRY_DELAY) {
+        if (!(await stage.isHeldBy(name))) return false;
+        await stage.world.sleep(RETRY_DELAY);
+      }
+    }
+    return true;
+  }
+
+  /** Whether the key can lack events: they have expired, cannot be delivered, or do not exist. */
+  #mayBeIncomplete(key: string): boolean {
+    const { rows, discarded, world } = this.#stage;
+    return (
+      world.scenario.setup.expires ||
+      rows.some((row) => row.key === key && row.fate === 'unreadable') ||
+      !this.#rows.some((row) => row.key === key && isOrdered(row) && !discarded.has(row))
+    );
+  }
+
+  #judge({ complete, incompleteKeys = [], unsettledKeys = [] }: ReplaySummary, process: Process): void {
+    const stage = this.#stage;
+    const { name, partial } = this.#command;
+    const wanted = this.#wantedKeys();
+    if (partial !== null) stage.broken('a partial replay is not refused', name);
+    if (complete && incompleteKeys.length > 0) stage.broken('an incomplete rebuild says complete', name);
+    for (const key of KEYS) {
+      const generation = this.#table.generations(key).findLast(({ clearedBy }) => clearedBy?.replay === name);
+      const isClearedNow = generation?.clearedBy?.process === process;
+      const reason = incompleteKeys.find((one) => one.key === key)?.reason;
+      if (reason !== undefined) {
+        stage.seen.incomplete += 1;
+        if (isClearedNow) stage.broken('an incomplete key is cleared', `key ${key}`);
+        if (!this.#mayBeIncomplete(key) && !(reason.includes('holds this key') && stage.everHeld.has(key)))
+          stage.broken('a complete key is listed as incomplete', `key ${key}: ${reason}`);
+      } else if (generation === undefined) {
+        if (wanted.includes(key)) stage.broken('a key is left out', `key ${key} by ${name}`);
+      } else if (isClearedNow || wanted.includes(key))
+        this.#judgeKey(key, generation, unsettledKeys.includes(key));
+    }
+  }
+
+  /** Another command may have cleared the key since it was released, so this judges what the key held until then. */
+  #judgeKey(key: string, generation: Generation, isUnsettled: boolean): void {
+    const stage = this.#stage;
+    const { name } = this.#command;
+    // A row without a key belongs to the key once the handler has had it.
+    const missing = this.#table
+      .missing(key, generation, this.#rows.length)
+      .filter((row) => isOrdered(row) || generation.earlier.has(row));
+    const lost = missing.find((row) => !isUnsettled || generation.earlier.has(row));
+    const discarded = generation.entries.find(({ row }) => this.#discarded.has(row));
+    if (lost !== undefined)
+      stage.broken(
+        isUnsettled ? 'an unsettled key has lost an event' : 'a completed rebuild lacks an event',
+        `${nameOf(lost)} in ${name}`,
+      );
+    if (discarded !== undefined)
+      stage.broken('a rebuild applies a discarded event', `${nameOf(discarded.row)} in ${name}`);
+    stage.seen[isUnsettled ? 'unsettled' : 'rebuilt'] += 1;
+  }
+}

@@ -1,0 +1,159 @@
+import { Random } from '@strandline/test-kit/random';
+import {
+  KEYS,
+  PLAIN_SETUP,
+  type Fate,
+  type PlannedRow,
+  type RecoveryScenario,
+  type Scheduled,
+} from '../../recovery/scenario.js';
+
+/** `changed` are the keys with events after the last bookmark, or all keys if there is none. */
+export type Selection = 'all' | 'changed' | { readonly key: string } | { readonly keys: readonly string[] };
+
+/** What ends the first attempt at a command: SIGKILL, Ctrl-C, or a handler that fails for one event. */
+export interface Interruption {
+  readonly by: 'kill' | 'stop' | 'failure';
+  /** Calls of the hook and the handler that begin before it. */
+  readonly calls: number;
+  /** Milliseconds after the last of those, or after the start. */
+  readonly delay: number;
+  /** Milliseconds until the operator reacts. */
+  readonly pause: number;
+  /** `leave` gives the owner time to finish it. A selection is another request under the same name. */
+  readonly next: 'repeat' | 'restart' | 'leave' | { readonly selection: Selection };
+}
+
+export interface Command {
+  readonly kind: 'rebuild' | 'replay';
+  /** Its `as`. */
+  readonly name: string;
+  readonly selection: Selection;
+  readonly handler: 'live' | 'named';
+  /** For a replay: the option that leaves out events. */
+  readonly partial: 'from' | 'to' | 'type' | null;
+  readonly interruption: Interruption | null;
+}
+
+export type Step =
+  /** `heal` mends the handler and the rows, and leaves the dead letters parked. */
+  | { readonly kind: 'heal' | 'retry' | 'bookmark' }
+  | { readonly kind: 'crash' | 'stop'; readonly down: number }
+  | { readonly kind: 'skip' | 'discard'; readonly key: string | null }
+  | { readonly kind: 'hold'; readonly key: string; readonly lasts: number }
+  | Command;
+
+export interface Handlers {
+  readonly inbox: 'none' | 'unnamed' | 'named';
+  readonly batch: 'none' | 'key' | 'across';
+  /** A batch reports a failed event with `ctx.fail`. Otherwise it throws, and applies nothing. */
+  readonly reportsFailures: boolean;
+}
+
+export interface RebuildScenario extends RecoveryScenario {
+  readonly handlers: Handlers;
+  readonly steps: readonly Scheduled<Step>[];
+}
+
+/** Milliseconds in which the steps happen. */
+const SPAN = 6_000;
+
+export function rebuildScenarioOf(seed: number): RebuildScenario {
+  const random = new Random(seed ^ 0x4eb1d);
+  const setup = {
+    ...PLAIN_SETUP,
+    log: random.pick(['slot', 'binlog'] as const),
+    stateTables: random.chance(0.5),
+    payloads: random.chance(0.3),
+    expires: random.chance(0.15),
+    slowest: random.pick([2, 40, 400]),
+  };
+  const handlers: Handlers = {
+    inbox: random.pick(['none', 'none', 'unnamed', 'named'] as const),
+    batch: random.pick(['none', 'none', 'key', 'across'] as const),
+    reportsFailures: random.chance(0.5),
+  };
+  const failing = random.pick([0, 0.1, 0.25]);
+  const fates: Fate[] = ['flaky', 'flaky', 'poison'];
+  if (random.chance(0.3)) fates.push('keyless', 'keyless', 'unreadable');
+  const drawRow = (): PlannedRow => ({
+    key: random.pick(KEYS),
+    fate: random.chance(failing) ? random.pick(fates) : 'ok',
+  });
+  const commits = Array.from({ length: random.between(3, 12) }, () => ({
+    at: random.between(0, SPAN),
+    rows: Array.from({ length: random.pick([1, 1, 2, 3]) }, drawRow),
+  }));
+  const commands = Array.from({ length: random.between(1, 3) }, (_, index) => ({
+    at: random.between(SPAN / 6, SPAN),
+    ...drawCommand(random, `job-${String(index + 1)}`),
+  }));
+  // Half of the other steps happen around a command.
+  const steps = Array.from({ length: random.between(1, 7) }, () => ({
+    at: random.chance(0.5) ? random.between(0, SPAN) : random.pick(commands).at + random.between(-500, 2_000),
+    ...drawStep(random),
+  }));
+  return {
+    seed,
+    setup,
+    handlers,
+    commits: inOrder(commits),
+    faults: [],
+    commands: [],
+    steps: inOrder([...commands, ...steps]),
+  };
+}
+
+function drawCommand(random: Random, name: string): Command {
+  const kind = random.chance(0.7) ? 'rebuild' : 'replay';
+  return {
+    kind,
+    name,
+    selection: drawSelection(random),
+    handler: random.chance(0.75) ? 'live' : 'named',
+    partial: kind === 'replay' && random.chance(0.25) ? random.pick(['from', 'to', 'type'] as const) : null,
+    interruption: random.chance(0.55) ? drawInterruption(random) : null,
+  };
+}
+
+function drawSelection(random: Random): Selection {
+  const kind = random.weighted({ all: 3, changed: 1, key: 2, keys: 2 });
+  if (kind === 'key') return { key: random.pick(KEYS) };
+  if (kind !== 'keys') return kind;
+  const left = random.pick([...KEYS, null]);
+  return { keys: KEYS.filter((key) => key !== left) };
+}
+
+function drawInterruption(random: Random): Interruption {
+  const by = random.pick(['kill', 'kill', 'stop', 'stop', 'failure'] as const);
+  const calls = random.between(by === 'failure' ? 1 : 0, 6);
+  const next = random.weighted({ repeat: 6, restart: 1, leave: 1, other: 2 });
+  return {
+    by,
+    calls,
+    delay: random.between(0, calls === 0 ? 2_000 : random.pick([5, 60, 600])),
+    pause: random.pick([0, 500, 3_000]),
+    next: next === 'other' ? { selection: drawSelection(random) } : next,
+  };
+}
+
+function drawStep(random: Random): Step {
+  const kind = random.weighted({
+    heal: 3,
+    retry: 2,
+    bookmark: 1,
+    crash: 2,
+    stop: 2,
+    skip: 1,
+    discard: 1,
+    hold: 2,
+  });
+  if (kind === 'crash' || kind === 'stop') return { kind, down: random.pick([40, 40, 1_500, 4_000]) };
+  if (kind === 'skip' || kind === 'discard') return { kind, key: random.pick([...KEYS, ...KEYS, null]) };
+  if (kind === 'hold') return { kind, key: random.pick(KEYS), lasts: random.between(200, 5_000) };
+  return { kind };
+}
+
+function inOrder<T>(items: readonly Scheduled<T>[]): Scheduled<T>[] {
+  return items.toSorted((a, b) => a.at - b.at);
+}

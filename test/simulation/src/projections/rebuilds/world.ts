@@ -1,0 +1,245 @@
+import type { Clock } from '../../clock.js';
+import type { Row } from '../../recovery/database.js';
+import { rowNumberOf } from '../../recovery/events.js';
+import { nameOf, PIPELINE } from '../../recovery/oracle.js';
+import { pointOf, positionOf } from '../../recovery/positions.js';
+import { COMMAND_TIMEOUT, type Process } from '../../recovery/process.js';
+import { KEYS } from '../../recovery/scenario.js';
+import { World } from '../../recovery/world.js';
+import { Supervisor } from '../supervisor.js';
+import { Application } from './application.js';
+import { Job } from './job.js';
+import type { RebuildScenario, Step } from './scenario.js';
+import type { Facts } from './table.js';
+
+/** Milliseconds. */
+const FIRST_START = 400;
+const SETTLING = 40_000;
+const POLL_INTERVAL = 300;
+
+/** The key of the dead letters whose row has none. */
+const UNKNOWN_KEY = 'unordered:unknown';
+
+export interface Bookmark {
+  readonly name: string;
+  /** The number of rows before it. */
+  readonly rows: number;
+}
+
+/** One schedule of rebuilds, on the servers of the recovery simulation. */
+export class RebuildWorld implements Facts {
+  readonly clock: Clock;
+  readonly chance: () => number;
+  readonly seen = {
+    rebuilt: 0,
+    incomplete: 0,
+    resumed: 0,
+    unsettled: 0,
+    handedOver: 0,
+    refusals: 0,
+    advised: 0,
+  };
+  readonly world: World;
+  readonly application: Application;
+  readonly skipped = new Set<Row>();
+  readonly discarded = new Set<Row>();
+  readonly everHeld = new Set<string>();
+  bookmark: Bookmark | null = null;
+  readonly #scenario: RebuildScenario;
+  readonly #tasks: Promise<unknown>[] = [];
+  #owner: Supervisor | null = null;
+
+  constructor(scenario: RebuildScenario, trace?: (line: string) => void) {
+    this.world = new World(scenario, trace, () => this.#run());
+    this.#scenario = scenario;
+    this.clock = this.world.clock;
+    this.chance = this.world.chance;
+    this.application = new Application(this.world, scenario.handlers, this);
+  }
+
+  get rows(): readonly Row[] {
+    return this.world.rows;
+  }
+
+  play(): Promise<void> {
+    return this.world.play();
+  }
+
+  fail(error: Error): void {
+    this.world.fail(error);
+  }
+
+  broken(rule: string, detail: string): void {
+    this.world.oracle.broken(rule, detail);
+  }
+
+  hasCrashed(process: Process): boolean {
+    return this.#owner?.crashed.has(process) === true;
+  }
+
+  /** Mends the handler and the rows, skips the poison events, and retries the others. */
+  async mend(): Promise<void> {
+    this.world.healedBelow = this.rows.length;
+    for (const key of KEYS) if (this.#headOf(key)?.fate === 'poison') await this.#skip(key);
+    await this.#retry();
+  }
+
+  /** Whether a replay of this name holds keys, for either handler. */
+  async isHeldBy(replay: string): Promise<boolean> {
+    return (await this.#holds()).some((key) => key.split(':')[1] === replay);
+  }
+
+  async #holds(): Promise<string[]> {
+    const { store, offsets } = this.world;
+    const all = [PIPELINE, `${PIPELINE}#replay`].map(async (name) =>
+      this.#scenario.setup.stateTables
+        ? store.state().loadControls(name, null)
+        : offsets.store.controls.load(name),
+    );
+    return (await Promise.all(all)).flatMap((controls) => controls?.held.map(({ key }) => key) ?? []);
+  }
+
+  async #run(): Promise<void> {
+    const { world } = this;
+    const { commits, steps } = this.#scenario;
+    const owner = new Supervisor(world, () => this.application.define(PIPELINE));
+    this.#owner = owner;
+    await world.sleep(FIRST_START);
+    for (const { at, rows } of commits)
+      this.clock.after(at, () => {
+        for (const row of world.database.commit(rows, this.clock.wall)) {
+          world.say(() => `COMMIT ${nameOf(row)}, ${row.fate}, at ${String(row.point)}`);
+          world.rows.push(row);
+        }
+      });
+    for (const step of steps)
+      this.clock.after(step.at, () => {
+        world.say(() => `STEP ${JSON.stringify(step)}`);
+        this.#tasks.push(this.#take(step, owner));
+      });
+    await world.sleep(1 + Math.max(0, ...[...commits, ...steps].map(({ at }) => at)));
+    await Promise.all(this.#tasks);
+    await this.#settle(owner);
+    this.seen.handedOver = this.application.handedOver;
+  }
+
+  async #take(step: Step, owner: Supervisor): Promise<void> {
+    switch (step.kind) {
+      case 'rebuild':
+      case 'replay':
+        return new Job(this, step).run();
+      case 'crash':
+        owner.crash(step.down);
+        return;
+      case 'stop':
+        return owner.stop(step.down);
+      case 'heal':
+        this.world.healedBelow = this.rows.length;
+        return;
+      case 'retry':
+        return this.#retry();
+      case 'skip':
+        return this.#skip(step.key ?? UNKNOWN_KEY);
+      case 'discard':
+        return this.#discard(step.key ?? UNKNOWN_KEY);
+      case 'hold':
+        return this.#hold(step.key, step.lasts);
+      case 'bookmark':
+        return this.#setBookmark();
+    }
+  }
+
+  async #setBookmark(): Promise<void> {
+    const { offsets, database } = this.world;
+    const name = `deploy-${String(this.#tasks.length)}`;
+    const { identity, end } = database;
+    this.bookmark = { name, rows: this.rows.length };
+    const bookmark = { name, position: positionOf(end), identity, committedAt: null, createdAt: '' };
+    await offsets.store.bookmarks.create(PIPELINE, bookmark);
+  }
+
+  async #hold(key: string, lasts: number): Promise<void> {
+    const { world, application } = this;
+    this.everHeld.add(key);
+    await world.runIn(application.define('hold'), COMMAND_TIMEOUT, ({ control }) => control.hold(key));
+    await world.sleep(lasts);
+    await world.runIn(application.define('release'), COMMAND_TIMEOUT, ({ control }) => control.release(key));
+  }
+
+  async #retry(): Promise<void> {
+    await this.world.store.letters.desk().retry(PIPELINE, { state: 'waiting' });
+  }
+
+  async #skip(key: string): Promise<void> {
+    const head = this.#headOf(key);
+    if (head === undefined) return;
+    this.world.say(() => `SKIP ${nameOf(head)}`);
+    this.skipped.add(head);
+    await this.world.store.letters.desk().skipHead(PIPELINE, key);
+  }
+
+  async #discard(key: string): Promise<void> {
+    for (const row of [...this.#lettersOf(key, 'waiting'), ...this.#lettersOf(key, 'skipped')]) {
+      this.world.say(() => `DISCARD ${nameOf(row)}`);
+      this.discarded.add(row);
+    }
+    await this.world.store.letters.desk().discard(PIPELINE, key);
+  }
+
+  #headOf(key: string): Row | undefined {
+    return this.#lettersOf(key, 'waiting')[0];
+  }
+
+  #lettersOf(key: string, state: 'waiting' | 'skipped'): Row[] {
+    return this.world.store.letters
+      .all(PIPELINE)
+      .filter((letter) => letter.state === state && letter.event.key === key)
+      .sort((a, b) => a.place - b.place)
+      .flatMap(({ event }) => this.rows[rowNumberOf(event)] ?? []);
+  }
+
+  async #settle(owner: Supervisor): Promise<void> {
+    const deadline = this.clock.now + SETTLING;
+    for (;;) {
+      await this.mend();
+      await this.world.sleep(POLL_INTERVAL);
+      const problem = await this.#unsettled(owner);
+      if (problem === null) break;
+      if (this.clock.now < deadline) continue;
+      this.broken(...problem);
+      return;
+    }
+    const { deliveredLive } = this.application;
+    const unseen = this.rows.find(
+      (row) => !deliveredLive.has(row) && !this.skipped.has(row) && !this.discarded.has(row),
+    );
+    if (unseen !== undefined) this.broken('an event is delivered only as a replay', nameOf(unseen));
+  }
+
+  /** The rule that is broken if things stay as they are. */
+  async #unsettled(owner: Supervisor): Promise<[rule: string, detail: string] | null> {
+    const { store, offsets, database } = this.world;
+    const { live, named } = this.application.tables;
+    if (owner.failure !== null) return ['the pipeline stops', owner.failure];
+    const [hold] = await this.#holds();
+    if (hold !== undefined) return ['a hold is left', hold];
+    for (const key of KEYS) {
+      const [missing] = live.missing(key, live.current(key));
+      if (missing !== undefined) return ['a projection is never whole', nameOf(missing)];
+      // Nothing keeps it up to date, but it must have got back all that was cleared.
+      const { earlier } = named.current(key);
+      const lost = named.missing(key, named.current(key)).find((row) => earlier.has(row));
+      if (lost !== undefined) return ['the second projection is never whole', nameOf(lost)];
+    }
+    // An event that the owner has yet to settle could still take effect twice.
+    if (store.letters.all(PIPELINE).some(({ state }) => state === 'waiting'))
+      return ['the pipeline does not settle', 'a dead letter waits'];
+    if (
+      pointOf(offsets.saved(PIPELINE)?.watermark ?? positionOf(database.end)) < (this.rows.at(-1)?.point ?? 0)
+    )
+      return ['the pipeline does not settle', 'its offset stays behind'];
+    const lists = await store.store({ state: false }).idLists?.().notes(PIPELINE);
+    const list = [...(lists?.keys() ?? [])].find((name) => name.startsWith('rebuilt:'));
+    return list === undefined ? null : ['a list of rebuilt events is left', 'after everything has settled'];
+  }
+}
