@@ -28,6 +28,8 @@ interface KeyUnitsOptions extends UnitsRequest, Pick<KeyGroupOptions, 'inherited
 export class KeyUnits implements Units {
   readonly start: Position;
   readonly #options: KeyUnitsOptions;
+  /** The inherited keys that have had their turn, which comes before that in the plan. */
+  readonly #takenEarly = new Set<string>();
   #group: KeyGroup | null = null;
   #size = 0;
   #isSaved = false;
@@ -54,7 +56,9 @@ export class KeyUnits implements Units {
       Math.min(MAX_GROUP, GROWTH * this.#size, fitting),
     );
     const isOver = plan.isDone || stopping.aborted;
-    const keys = isOver ? [] : plan.take(this.#size).filter((key) => !this.#isLeftOut(key));
+    const keys = isOver
+      ? []
+      : plan.take(this.#size).filter((key) => !this.#isRepeated(key) && !this.#isLeftOut(key));
     await this.#save();
     if (isOver) return null;
     const hold = keys.length === 0 ? null : (holdOf?.(keys, AbortSignal.any([signal, stopping])) ?? null);
@@ -96,6 +100,15 @@ export class KeyUnits implements Units {
 
   get incompleteKeys(): readonly IncompleteKey[] {
     return [...this.#options.plan.incomplete.values()];
+  }
+
+  /** Two groups in a row must not share a key: they would share its hold, which ends with the first. */
+  #isRepeated(key: string): boolean {
+    const { plan, inherited } = this.#options;
+    const isRepeated = this.#takenEarly.has(key);
+    if (isRepeated) plan.finish(key);
+    else if (inherited.has(key)) this.#takenEarly.add(key);
+    return isRepeated;
   }
 
   /** Reports a key that is known to be incomplete. It is not held, unless an earlier attempt has left it so. */

@@ -1,6 +1,8 @@
 import { rebuildScenarioOf, type RebuildScenario } from './scenario.js';
 
-const SEEDS: Readonly<Record<string, number>> = {};
+const SEEDS: Readonly<Record<string, number>> = {
+  'a restart took an inherited key twice, and waited for a hold that it had released': 15,
+};
 
 /** Schedules of rebuilds that have failed before. */
 export const FOUND_REBUILDS: readonly { readonly name: string; readonly scenario: RebuildScenario }[] =
