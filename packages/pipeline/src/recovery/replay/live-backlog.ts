@@ -64,12 +64,12 @@ export class LiveBacklog {
     return this.#isUnread(event.position) || isAmong(this.#waiting, event);
   }
 
-  /** Whether the event is certain to come again. A dead letter of a released key may be handled, and not yet marked. */
+  /** Whether the event comes again. Call it after the owner has had time to save what it has handled. */
   async willDeliver(event: OutboxEvent): Promise<'parked' | 'pending' | null> {
     const outcomes = await this.#withClient(async (client) => client.outcomes?.(this.#config.name, [event]));
     const outcome = outcomes?.find((one) => nameOf(one) === nameOf(event))?.outcome;
     if (outcome === 'parked') return outcome;
-    return this.#isUnread(event.position) ? 'pending' : null;
+    return outcome === 'released' || this.#isUnread(event.position) ? 'pending' : null;
   }
 
   /** The history marks a discarded event before its dead letter is deleted. */

@@ -2,6 +2,7 @@ import { rebuildScenarioOf, type RebuildScenario } from './scenario.js';
 
 const SEEDS: Readonly<Record<string, number>> = {
   'a restart took an inherited key twice, and waited for a hold that it had released': 15,
+  'a poison event among retried dead letters stopped every attempt at a rebuild': 1,
 };
 
 /** Schedules of rebuilds that have failed before. */
