@@ -13,6 +13,8 @@ interface Note {
   readonly pages: number;
   /** None of the events lies after this position. */
   readonly until: Position;
+  /** Nor was any committed after this time. A dead letter that gets its key moves to a later position, and keeps its time. */
+  readonly committedBy: string;
 }
 
 /** By key. */
@@ -31,7 +33,7 @@ export class RebuiltEvents {
   readonly #store: IdListStore;
   readonly #pipeline: string;
   readonly #compare: (a: Position, b: Position) => number;
-  readonly #lists = new Map<string, { readonly until: Position; readonly marks: Marks }>();
+  readonly #lists = new Map<string, Note & { readonly marks: Marks }>();
 
   constructor(store: IdListStore, pipeline: string, compare: (a: Position, b: Position) => number) {
     this.#store = store;
@@ -43,19 +45,19 @@ export class RebuiltEvents {
   async load(): Promise<void> {
     for (const [list, text] of await this.#store.notes(this.#pipeline)) {
       if (!list.startsWith(LIST) || this.#lists.has(list)) continue;
-      const { pages, until } = JSON.parse(text) as Note;
+      const note = JSON.parse(text) as Note;
       const marks = new Map<string, Set<string>>();
-      for (let page = 0; page < pages; page += 1)
+      for (let page = 0; page < note.pages; page += 1)
         for (const line of (await this.#store.page(this.#pipeline, list, page)) ?? []) {
           const [key, mark] = JSON.parse(line) as [string, string];
           marks.set(key, (marks.get(key) ?? new Set<string>()).add(mark));
         }
-      this.#lists.set(list, { until, marks });
+      this.#lists.set(list, { ...note, marks });
     }
   }
 
   /** The note comes last, so that a list is whole or absent. */
-  async add(marks: Marks, until: Position): Promise<void> {
+  async add(marks: Marks, end: Omit<Note, 'pages'>): Promise<void> {
     const list = LIST + randomUUID();
     let [page, length, pages]: [string[], number, number] = [[], 0, 0];
     const flush = async (): Promise<void> => {
@@ -68,12 +70,15 @@ export class RebuiltEvents {
         if (page.push(JSON.stringify([key, mark])) === PAGE_MARKS || length > PAGE_LENGTH) await flush();
       }
     await flush();
-    if (pages > 0) await this.#store.setNote(this.#pipeline, list, JSON.stringify({ pages, until }));
+    if (pages > 0) await this.#store.setNote(this.#pipeline, list, JSON.stringify({ pages, ...end }));
   }
 
   has(event: OutboxEvent): boolean {
-    for (const { until, marks } of this.#lists.values())
-      if (marks.get(event.key)?.has(markOf(event)) === true && !this.#isBefore(until, event.position))
+    for (const { until, committedBy, marks } of this.#lists.values())
+      if (
+        marks.get(event.key)?.has(markOf(event)) === true &&
+        (!this.#isBefore(until, event.position) || event.transaction.commitTime <= committedBy)
+      )
         return true;
     return false;
   }

@@ -44,6 +44,8 @@ export class Handover {
   /** Keys whose live handler was still running when the backlog was read. */
   readonly #busy: Set<string>;
   readonly #openedAt = performance.now();
+  /** The latest commit time of a marked event. */
+  #committedBy = '';
   #first: Promise<void> | undefined;
 
   /** Null unless the request is a rebuild of a pipeline with a history and a table. Call it once the hold is confirmed. */
@@ -104,8 +106,7 @@ export class Handover {
               cause === NOT_CALLED ? new Error('The call was interrupted') : cause,
             );
         const succeeded = new Set(succeededIn(input, ctx));
-        for (const event of isOwed ? run.filter((one) => succeeded.has(one)) : [])
-          this.#marks.set(event.key, (this.#marks.get(event.key) ?? new Set<string>()).add(markOf(event)));
+        for (const event of isOwed ? run.filter((one) => succeeded.has(one)) : []) this.#mark(event);
         runs = runs
           .map((next) => next.filter((event) => succeeded.has(event)))
           .filter(({ length }) => length > 0);
@@ -161,8 +162,14 @@ export class Handover {
   /** Tells the live pipeline which of its events are delivered. Call it before the finished keys are released. */
   async save(isFinished: (key: string) => boolean = () => true): Promise<void> {
     const marks = new Map([...this.#marks].filter(([key]) => isFinished(key)));
-    await this.#rebuilt.add(marks, this.#options.until);
+    await this.#rebuilt.add(marks, { until: this.#options.until, committedBy: this.#committedBy });
     for (const key of marks.keys()) this.#marks.delete(key);
+  }
+
+  #mark(event: OutboxEvent): void {
+    const { key, transaction } = event;
+    this.#marks.set(key, (this.#marks.get(key) ?? new Set<string>()).add(markOf(event)));
+    if (transaction.commitTime > this.#committedBy) this.#committedBy = transaction.commitTime;
   }
 
   /** Whether the live pipeline would call the same handler with the event. */

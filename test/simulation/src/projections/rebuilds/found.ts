@@ -3,6 +3,7 @@ import { rebuildScenarioOf, type RebuildScenario } from './scenario.js';
 const SEEDS: Readonly<Record<string, number>> = {
   'a restart took an inherited key twice, and waited for a hold that it had released': 15,
   'a poison event among retried dead letters stopped every attempt at a rebuild': 1,
+  'a dead letter that got its key after a rebuild took effect twice': 239,
 };
 
 /** Schedules of rebuilds that have failed before. */
