@@ -19,7 +19,7 @@ import { afterFailures } from './skipped-live.js';
 const LONGEST_WAIT = 500;
 
 interface HandoverOptions extends OpenReplayRequest {
-  readonly reader: Pick<LogReader, 'compare'>;
+  readonly reader: Pick<LogReader, 'compare' | 'start'>;
   readonly until: Position;
   /** Undefined for all keys. */
   readonly keys: readonly string[] | undefined;
@@ -58,7 +58,7 @@ export class Handover {
     const repeats = request.isStrict ? await Repeats.read(config, keys) : null;
     // What it has seen is only in memory.
     if (repeats?.arePossible === true && request.keys === undefined) await options.hold?.spoil();
-    return new Handover(options, await LiveBacklog.read(config, reader, keys), rebuilt, repeats);
+    return new Handover(options, await LiveBacklog.read(options, reader, keys), rebuilt, repeats);
   }
 
   private constructor(

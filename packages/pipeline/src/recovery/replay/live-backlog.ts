@@ -1,10 +1,13 @@
-import type { DeadLetterStoreClient, LogReader, OutboxEvent } from '@strandline/core';
+import type { DeadLetterStoreClient, LogReader, OutboxEvent, Position } from '@strandline/core';
 import type { PipelineConfig } from '../../config/config.js';
 import { loadProgress } from '../../delivery/checkpoint/progress.js';
 import { AlreadySettled } from '../../delivery/session/already-settled.js';
 import { pages } from '../../support/pages.js';
-import { inLog, isLogPosition } from '../../support/position.js';
+import { decodePosition, inLog, isLogPosition } from '../../support/position.js';
 import { UNKNOWN_KEY } from '../../support/undeliverable.js';
+import { LogSlice } from './log-slice.js';
+import type { OpenReplayRequest } from './open-replay.js';
+import { isPlannedAgain } from './recorded-log.js';
 import { nameOf } from './skipped-live.js';
 
 const PAGE = 1_000;
@@ -17,15 +20,20 @@ export class LiveBacklog {
   readonly #reader: Pick<LogReader, 'compare'>;
   readonly #waiting = new Set<string>();
   readonly #discarded = new Set<string>();
+  /** By name, the positions in the log of events that may be pending, and that the rebuild takes from the table. */
+  readonly #positions = new Map<string, Position>();
   #isUnread: (position: string) => boolean = () => false;
 
   /** @param keys undefined for all */
   static async read(
-    config: PipelineConfig,
-    reader: Pick<LogReader, 'compare'>,
+    replay: OpenReplayRequest,
+    reader: Pick<LogReader, 'compare' | 'start'>,
     keys: readonly string[] | undefined,
   ): Promise<LiveBacklog> {
-    const backlog = new LiveBacklog(config, reader);
+    const backlog = new LiveBacklog(replay.config, reader);
+    const start = decodePosition(reader.start);
+    if (start.kind === 'older row' && isLogPosition(start.history))
+      await backlog.#locate(replay, start.history, keys);
     await backlog.refresh(keys);
     return backlog;
   }
@@ -61,7 +69,7 @@ export class LiveBacklog {
 
   /** Whether the event is parked or pending. It may also have been handled just before the stores were read. */
   has(event: OutboxEvent): boolean {
-    return this.#isUnread(event.position) || isAmong(this.#waiting, event);
+    return this.#isPending(event) || isAmong(this.#waiting, event);
   }
 
   /** Whether the event comes again. Call it after the owner has had time to save what it has handled. */
@@ -69,7 +77,7 @@ export class LiveBacklog {
     const outcomes = await this.#withClient(async (client) => client.outcomes?.(this.#config.name, [event]));
     const outcome = outcomes?.find((one) => nameOf(one) === nameOf(event))?.outcome;
     if (outcome === 'parked') return outcome;
-    return outcome === 'released' || this.#isUnread(event.position) ? 'pending' : null;
+    return outcome === 'released' || this.#isPending(event) ? 'pending' : null;
   }
 
   /** The history marks a discarded event before its dead letter is deleted. */
@@ -78,6 +86,45 @@ export class LiveBacklog {
     const marked = new Set(events.length === 0 ? [] : await history?.store.discarded(name, events));
     return events.filter((event) => !marked.has(event) && !isAmong(this.#discarded, event));
   };
+
+  #isPending(event: OutboxEvent): boolean {
+    const located =
+      this.#positions.size === 0 ? [] : namesOf(event).flatMap((name) => this.#positions.get(name) ?? []);
+    return this.#isUnread(event.position) || located.some(this.#isUnread);
+  }
+
+  /** An event can be pending for longer than the history keeps it. The log then still has it, before the history's start. */
+  async #locate(
+    { config, signal, log }: OpenReplayRequest,
+    until: Position,
+    keys: readonly string[] | undefined,
+  ): Promise<void> {
+    const wanted = keys && new Set([...keys, UNKNOWN_KEY]);
+    const selection = {
+      undeliverable: 'include',
+      hasKey: (key: string) => wanted?.has(key) ?? true,
+    } as const;
+    for (let attempt = 1; ; attempt += 1) {
+      const { offset } = await loadProgress(config);
+      if (offset === null) return;
+      const { watermark: after, identity } = inLog(offset);
+      if (!isLogPosition(after) || this.#reader.compare(after, until) >= 0) return;
+      try {
+        await using reader = await config.source.reader({
+          pipeline: config.name,
+          signal,
+          log,
+          from: { after, identity },
+        });
+        for await (const { events } of new LogSlice(reader, selection, { until, before: null }).read())
+          for (const event of events) this.#positions.set(nameOf(event), event.position);
+        return;
+      } catch (error) {
+        // The owner may have released that part of the log just now.
+        if (!isPlannedAgain(error, attempt)) throw error;
+      }
+    }
+  }
 
   async #withClient<T>(work: (client: DeadLetterStoreClient) => Promise<T>): Promise<T | undefined> {
     const client = this.#config.deadLetters?.desk();
@@ -89,10 +136,11 @@ export class LiveBacklog {
   }
 }
 
-/** The row of a dead letter without a key may have been corrected. */
 function isAmong(letters: ReadonlySet<string>, event: OutboxEvent): boolean {
-  return (
-    letters.size > 0 &&
-    (letters.has(nameOf(event)) || letters.has(nameOf({ key: UNKNOWN_KEY, id: event.id })))
-  );
+  return letters.size > 0 && namesOf(event).some((name) => letters.has(name));
+}
+
+/** The live pipeline may have read the row before it was corrected, when it had no key. */
+function namesOf(event: OutboxEvent): string[] {
+  return [nameOf(event), nameOf({ key: UNKNOWN_KEY, id: event.id })];
 }

@@ -4,6 +4,7 @@ const SEEDS: Readonly<Record<string, number>> = {
   'a restart took an inherited key twice, and waited for a hold that it had released': 15,
   'a poison event among retried dead letters stopped every attempt at a rebuild': 1,
   'a dead letter that got its key after a rebuild took effect twice': 239,
+  'an event that was pending for longer than the retention was rebuilt, and took effect again': 189,
 };
 
 /** Schedules of rebuilds that have failed before. */
