@@ -10,6 +10,7 @@ import {
   type DeadLetterFilter,
   type DeadLetterLimits,
   type DeadLetterResult,
+  type DeadLetterStore,
   type DeadLetterState,
   type NewDeadLetter,
   type OutboxEvent,
@@ -177,12 +178,17 @@ export class DeadLetterRows {
     return 'stored';
   }
 
-  prune(fence: DeadLetterFence, isSettled: (position: string) => boolean, limit: number): number {
-    const pruned = this.write(fence, (entry) => {
-      const finished = [...entry.letters].filter(
+  async prune(
+    ...[fence, isSettled, limit, recordDiscarded]: Parameters<DeadLetterStore['prune']>
+  ): Promise<number> {
+    const deleted = [...(this.pipelines.get(fence.pipeline)?.letters ?? [])]
+      .filter(
         ([, { state, event }]) => (state === 'handled' || state === 'discarded') && isSettled(event.position),
-      );
-      const deleted = finished.slice(0, limit);
+      )
+      .slice(0, limit);
+    const discarded = deleted.flatMap(([, { state, event }]) => (state === 'discarded' ? [event] : []));
+    if (discarded.length > 0 && (await recordDiscarded?.(discarded)) === 'fenced') return 0;
+    const pruned = this.write(fence, (entry) => {
       for (const [identity] of deleted) entry.letters.delete(identity);
       return deleted.length;
     });

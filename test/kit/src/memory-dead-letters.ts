@@ -102,7 +102,7 @@ export class MemoryDeadLetters {
             .slice(0, limit)
             .map(([key]) => key);
         }),
-      prune: (fence, isSettled, limit) => done(() => this.#table.prune(fence, isSettled, limit)),
+      prune: (...args) => this.#table.prune(...args),
       suspect: (fence, identity) =>
         done(() =>
           this.#table.write(fence, (entry) => {
