@@ -242,6 +242,7 @@ export class Job {
       );
     if (discarded !== undefined)
       stage.broken('a rebuild applies a discarded event', `${nameOf(discarded.row)} in ${name}`);
+    if (isUnsettled) stage.reportedUnsettled.add(generation);
     stage.seen[isUnsettled ? 'unsettled' : 'rebuilt'] += 1;
   }
 }

@@ -10,7 +10,7 @@ import { Supervisor } from '../supervisor.js';
 import { Application } from './application.js';
 import { Job } from './job.js';
 import type { RebuildScenario, Step } from './scenario.js';
-import type { Facts } from './table.js';
+import { isOrdered, type Facts, type Generation } from './table.js';
 
 /** Milliseconds. */
 const FIRST_START = 400;
@@ -44,7 +44,11 @@ export class RebuildWorld implements Facts {
   readonly skipped = new Set<Row>();
   readonly discarded = new Set<Row>();
   readonly everHeld = new Set<string>();
+  /** What the keys in `unsettledKeys` held. */
+  readonly reportedUnsettled = new Set<Generation>();
   bookmark: Bookmark | null = null;
+  /** By the name of a command, the number of rows at its start. */
+  readonly #rowsBefore = new Map<string | null, number>();
   readonly #scenario: RebuildScenario;
   readonly #tasks: Promise<unknown>[] = [];
   #owner: Supervisor | null = null;
@@ -127,6 +131,7 @@ export class RebuildWorld implements Facts {
     switch (step.kind) {
       case 'rebuild':
       case 'replay':
+        this.#rowsBefore.set(step.name, this.rows.length);
         return new Job(this, step).run();
       case 'crash':
         owner.crash(step.down);
@@ -226,10 +231,12 @@ export class RebuildWorld implements Facts {
     for (const key of KEYS) {
       const [missing] = live.missing(key, live.current(key));
       if (missing !== undefined) return ['a projection is never whole', nameOf(missing)];
-      // Nothing keeps it up to date, but it must have got back all that was cleared.
-      const { earlier } = named.current(key);
-      const lost = named.missing(key, named.current(key)).find((row) => earlier.has(row));
-      if (lost !== undefined) return ['the second projection is never whole', nameOf(lost)];
+      // Nothing keeps it up to date, so it reaches only as far as the last command that has cleared the key.
+      const generation = named.current(key);
+      const below = this.#rowsBefore.get(generation.clearedBy?.replay ?? null) ?? 0;
+      const lost = named.missing(key, generation, below).find(isOrdered);
+      if (lost !== undefined && !this.reportedUnsettled.has(generation))
+        return ['the second projection is never whole', nameOf(lost)];
     }
     // An event that the owner has yet to settle could still take effect twice.
     if (store.letters.all(PIPELINE).some(({ state }) => state === 'waiting'))
