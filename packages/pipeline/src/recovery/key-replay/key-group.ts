@@ -193,7 +193,7 @@ export class KeyGroup implements Unit {
     // Without its hold, live events of a key may have come between the replayed ones.
     if (this.#interruption !== null) return;
     for (const key of plan.pending)
-      if (!this.#wanted.has(key) || (this.starts.isIntact(key) && work.hasFinished(key))) plan.finish(key);
+      if (!this.#wanted.has(key) || (this.starts.isIntact(key) && work.hasFinished(key))) this.#finish(key);
   }
 
   /** The keys for which no handler was called. If the filter drops all events of a key, its projection must be empty. */
@@ -206,8 +206,14 @@ export class KeyGroup implements Unit {
         if (!this.starts.isIntact(key)) continue;
       }
       if (!this.#seen.has(key) && request.from === 'earliest') plan.report(key, NO_EVENTS);
-      plan.finish(key);
+      this.#finish(key);
     }
+  }
+
+  #finish(key: string): void {
+    const { plan } = this.#options;
+    if (this.starts.isIntact(key)) plan.setUnsettled(key, this.handover?.leftKeys.has(key) === true);
+    plan.finish(key);
   }
 
   #interrupt(error: unknown): void {

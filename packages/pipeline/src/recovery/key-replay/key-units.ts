@@ -102,6 +102,10 @@ export class KeyUnits implements Units {
     return [...this.#options.plan.incomplete.values()];
   }
 
+  get leftKeys(): readonly string[] {
+    return [...this.#options.plan.unsettled];
+  }
+
   /** Two groups in a row must not share a key: they would share its hold, which ends with the first. */
   #isRepeated(key: string): boolean {
     const { plan, inherited } = this.#options;

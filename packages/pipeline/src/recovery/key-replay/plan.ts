@@ -36,6 +36,9 @@ interface Note extends PlanSettings, Progress {
 
 const NOT_BEGUN: Progress = { next: 0, pending: [], failed: [], reportPages: 0 };
 
+/** A line of the stored report. */
+type Finding = IncompleteKey | { readonly key: string; readonly isUnsettled: boolean };
+
 /** Where a plan is stored. A dry run has no store. */
 export interface PlanName {
   readonly lists: IdListStore | null;
@@ -48,13 +51,15 @@ export class KeyPlan {
   readonly keys: readonly string[];
   readonly settings: PlanSettings;
   readonly incomplete = new Map<string, IncompleteKey>();
+  /** As `ReplaySummary.unsettledKeys`. */
+  readonly unsettled = new Set<string>();
   /** Keys that were taken from the list and are not finished. */
   readonly pending: Set<string>;
   readonly failed: Set<string>;
   readonly #name: PlanName;
   #note: Note;
   #next: number;
-  #unsaved: IncompleteKey[] = [];
+  #unsaved: Finding[] = [];
 
   /** Replaces an earlier plan of the replay. */
   static async create(name: PlanName, keys: readonly string[], settings: PlanSettings): Promise<KeyPlan> {
@@ -83,8 +88,9 @@ export class KeyPlan {
     if (digestOf(keys) !== note.digest) return null;
     const plan = new KeyPlan(name, keys, note);
     for (const line of await read(reportList(name), note.reportPages)) {
-      const found = JSON.parse(line) as IncompleteKey;
-      plan.incomplete.set(found.key, found);
+      const found = JSON.parse(line) as Finding;
+      if ('reason' in found) plan.incomplete.set(found.key, found);
+      else plan.unsettled[found.isUnsettled ? 'add' : 'delete'](found.key);
     }
     return plan;
   }
@@ -139,6 +145,13 @@ export class KeyPlan {
     if (this.incomplete.has(key)) return;
     this.incomplete.set(key, { key, reason });
     this.#unsaved.push({ key, reason });
+  }
+
+  /** Call it for each key that has been rebuilt. One can be rebuilt again after an interruption. */
+  setUnsettled(key: string, isUnsettled: boolean): void {
+    if (this.unsettled.has(key) === isUnsettled) return;
+    this.unsettled[isUnsettled ? 'add' : 'delete'](key);
+    this.#unsaved.push({ key, isUnsettled });
   }
 
   /** Make one call at a time. A call that fails can be repeated. */

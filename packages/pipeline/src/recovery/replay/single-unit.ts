@@ -65,7 +65,7 @@ export async function openSingleUnit(replay: RangeRequest): Promise<OpenedUnits>
   }
 }
 
-type Parts = Pick<Unit, 'hold' | 'handover'> & { readonly work: ReplayWork };
+type Parts = Pick<Unit, 'hold'> & { readonly work: ReplayWork; readonly handover: Handover | null };
 
 class SingleUnit implements Units {
   isDone = false;
@@ -97,6 +97,10 @@ class SingleUnit implements Units {
     const isFirst = !this.#isTaken;
     this.#isTaken = true;
     return Promise.resolve(isFirst ? unit : null);
+  }
+
+  get leftKeys(): readonly string[] {
+    return [...(this.#parts.handover?.leftKeys ?? [])];
   }
 
   close(): Promise<void> {

@@ -1,6 +1,5 @@
 import type { Position } from '@strandline/core';
 import { PipelineError } from '../../support/errors.js';
-import type { Handover } from './handover.js';
 import type { LiveHold } from './live-hold.js';
 import type { OpenReplayRequest } from './open-replay.js';
 import type { IncompleteKey, KeyCounts, ReplayPreview, ReplayWork, RunningReplayOptions } from './replay.js';
@@ -11,7 +10,6 @@ export interface Unit {
   readonly hold: LiveHold | null;
   /** Null until it has begun. */
   readonly work: ReplayWork | null;
-  readonly handover: Handover | null;
   /** Places and owns the hold. The previous one is released only then, so that a crash always leaves a hold to find. */
   prepare(releasePrevious: () => Promise<void>): Promise<void>;
   /** @param lost aborts when the hold is lost. Live events may come between the replayed ones from then on. */
@@ -29,6 +27,8 @@ export interface Units {
   close(): Promise<void>;
   /** Removes the progress of a finished replay. */
   forget(): Promise<void>;
+  /** As `ReplaySummary.unsettledKeys`, with those of earlier attempts. */
+  readonly leftKeys: readonly string[];
   readonly keyCounts?: KeyCounts;
   readonly incompleteKeys?: readonly IncompleteKey[];
 }
@@ -57,7 +57,6 @@ export class UnitLoop implements ReplayWork {
   readonly #stopping = new AbortController();
   /** Of the units that have ended. */
   readonly #counts = { skipped: 0, passedOver: 0, retries: 0 };
-  readonly #leftKeys: string[] = [];
   #position: Position;
   #unit: Unit | null = null;
 
@@ -118,7 +117,7 @@ export class UnitLoop implements ReplayWork {
   }
 
   get leftKeys(): readonly string[] {
-    return [...this.#leftKeys, ...(this.#unit?.handover?.leftKeys ?? [])];
+    return this.#units.leftKeys;
   }
 
   get keyCounts(): KeyCounts | undefined {
@@ -136,7 +135,6 @@ export class UnitLoop implements ReplayWork {
   async #run(unit: Unit): Promise<void> {
     const previous = this.#unit?.hold;
     for (const name of COUNTS) this.#counts[name] = this.#count(name);
-    for (const key of this.#unit?.handover?.leftKeys ?? []) this.#leftKeys.push(key);
     this.#position = this.position;
     this.#unit = unit;
     if (this.#stopping.signal.aborted) this.#stopUnit();
