@@ -2,7 +2,7 @@ import type { Offset } from '@strandline/core';
 import { pause } from '@strandline/core/timing';
 import type { AnyHandler } from '../../delivery/engine/handlers.js';
 import { errorFields } from '../../support/error-fields.js';
-import { isRetryable } from '../../support/errors.js';
+import { isRetryable, PipelineError } from '../../support/errors.js';
 import { DryRunWork } from '../replay/dry-run-work.js';
 import { HandlerWork } from '../replay/handler-work.js';
 import { Handover, selectionOf } from '../replay/handover.js';
@@ -107,7 +107,7 @@ export class KeyGroup implements Unit {
     this.work?.stop();
   }
 
-  /** Reports the keys whose whole sequence would not follow. */
+  /** Reports the keys whose whole sequence would not follow. A strict replay throws `REPLAY_INCOMPLETE` if one may be half rebuilt. */
   async #leaveOut({ incomplete }: GroupRange): Promise<void> {
     const { config, request, plan, ranges, keys, inherited } = this.#options;
     const held = obeysHolds(request) ? (await keysHeldIn(config)).filter((key) => this.#wanted.has(key)) : [];
@@ -118,6 +118,13 @@ export class KeyGroup implements Unit {
       const reason = refused.has(key) ? HELD : (ranges.problemOf(key) ?? incomplete.get(key));
       if (reason === undefined) continue;
       const isLeftOut = !request.allowIncomplete || refused.has(key);
+      if (isLeftOut && inherited.has(key) && request.isStrict)
+        throw new PipelineError(
+          'REPLAY_INCOMPLETE',
+          `The replay ${request.name} cannot finish one of its keys, which stays held. ${reason} ${HALF_REBUILT}`,
+          'Run strandline rebuild --restart with the same keys and name. To give the key up as it is, see strandline keys list, then strandline keys release.',
+          { key },
+        );
       plan.report(key, isLeftOut && inherited.has(key) ? `${reason} ${HALF_REBUILT}` : reason);
       if (isLeftOut) this.#wanted.delete(key);
     }

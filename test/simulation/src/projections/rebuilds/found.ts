@@ -6,6 +6,7 @@ const SEEDS: Readonly<Record<string, number>> = {
   'a dead letter that got its key after a rebuild took effect twice': 239,
   'an event that was pending for longer than the retention was rebuilt, and took effect again': 189,
   'a resumed rebuild of several keys forgot that one had ended early': 1885,
+  'a half rebuilt key was released when its events had expired before the restart': 1925,
 };
 
 /** Schedules of rebuilds that have failed before. */
