@@ -33,7 +33,10 @@ export async function openKeyUnits(replay: KeyReplayRequest): Promise<OpenedUnit
       'Add history: {} beside deadLetters, or replay one key at a time with key (--key).',
     );
   const holdsLiveEvents = request.isLive && !request.dryRun;
-  const inherited = holdsLiveEvents ? await inheritedKeys(replay) : new Set<string>();
+  // The holds of a named handler also say which keys are half rebuilt.
+  const inherits =
+    holdsLiveEvents || (request.isStrict && replay.holdOf !== null && (await replay.live.mayStoreKeys()));
+  const inherited = inherits ? await inheritedKeys(replay) : new Set<string>();
   const pin = new Pin(history, config.name, log);
   const release = (): Promise<void> => pin.release();
   await pin.take();

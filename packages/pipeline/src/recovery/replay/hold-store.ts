@@ -2,7 +2,7 @@ import type { Controls, HeldKey, InstanceReport, OffsetStore } from '@strandline
 import { z } from 'zod';
 import { editControls } from '../../delivery/state/change-controls.js';
 import type { Session } from '../../delivery/session/session.js';
-import { replayHolds } from '../../delivery/state/replay-holds.js';
+import { replayHolds, type ReplayHold } from '../../delivery/state/replay-holds.js';
 import { PipelineError } from '../../support/errors.js';
 import { endSchema, startSchema, type ReplayRequest } from './options.js';
 
@@ -96,13 +96,15 @@ export async function heartbeats(live: LivePipeline): Promise<readonly Heartbeat
  */
 export async function keysLeftHeld(
   live: LivePipeline,
-  { name, isStrict }: ReplayRequest,
+  { name, isStrict, isLive, handlerName }: ReplayRequest,
   covers: (key: string | undefined) => boolean,
 ): Promise<Set<string>> {
-  const holds = replayHolds(await live.offsets.controls.load(live.name)).filter(
+  const holds = replayHolds(await live.offsets.controls.load((isLive ? live : apartFrom(live)).name)).filter(
     ({ replay }) => replay === name,
   );
-  if (isStrict && !holds.every(({ key }) => covers(key)))
+  const isCovered = ({ key, entry }: ReplayHold): boolean =>
+    covers(key) && (isLive || noteOf(entry)?.handler === handlerName);
+  if (isStrict && !holds.every(isCovered))
     throw new PipelineError(
       'REPLAY_UNFINISHED',
       `The unfinished replay ${name} holds other keys, which may be half rebuilt.`,

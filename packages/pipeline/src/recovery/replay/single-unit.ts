@@ -123,7 +123,7 @@ async function keyToHold({ config, request, live, log }: RangeRequest): Promise<
       'This replay leaves out events that the live handler may have handled, so older state can win.',
     );
   const key = (await live.mayStoreKeys()) ? filter.key : undefined;
-  if (request.isStrict && request.isLive)
+  if (request.isStrict)
     await keysLeftHeld(live, request, (held) => held === (filter.key ?? held) || held === key);
   return key;
 }

@@ -7,6 +7,7 @@ const SEEDS: Readonly<Record<string, number>> = {
   'an event that was pending for longer than the retention was rebuilt, and took effect again': 189,
   'a resumed rebuild of several keys forgot that one had ended early': 1885,
   'a half rebuilt key was released when its events had expired before the restart': 1925,
+  'a restart with other keys left those of a named handler half rebuilt': 10377,
 };
 
 /** Schedules of rebuilds that have failed before. */
