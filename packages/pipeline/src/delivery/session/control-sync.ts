@@ -1,4 +1,5 @@
 import { NO_CONTROLS, type Controls, type ControlStore, type HeldKey, type Position } from '@strandline/core';
+import type { ClaimedTable } from '../dead-letters/table.js';
 import type { SessionContext } from '../engine/session-context.js';
 import { changeControls, type Edit } from '../state/change-controls.js';
 import { withEntries } from '../state/control-merge.js';
@@ -13,9 +14,12 @@ import type { Backpressure } from './backpressure.js';
 const POLL_INTERVAL = 1_000;
 /** A replay of many keys waits for each of its holds to be noticed, so these polls follow a change of them. */
 const QUICK_POLLS = { count: 40, interval: 75 };
+/** With this many released keys, the marks of rebuilds stay until a later poll. */
+const MAX_RELEASED = 1_000;
 
 interface Parts {
   readonly backpressure: Backpressure;
+  readonly claimed: ClaimedTable | null;
   readonly rebuilt: RebuiltEvents | undefined;
   readonly onReplayHold: (() => void) | undefined;
   readonly confirmed: () => Position;
@@ -127,13 +131,16 @@ export class ControlSync {
       );
   }
 
-  /** A corrected row may still wait as a dead letter without a key. */
+  /** A corrected row may still wait as a dead letter without a key, or have moved to its key before the session has polled that. */
   async #removeSettledMarks(): Promise<void> {
     const { parked } = this.#context.executor;
-    await this.#parts.rebuilt?.removeSettled(
-      this.#parts.confirmed(),
-      (key) => parked.has(key) || parked.has(UNKNOWN_KEY),
-    );
+    await this.#parts.rebuilt?.removeSettled(this.#parts.confirmed(), async (keys) => {
+      const all = [...keys, UNKNOWN_KEY];
+      if (all.some((key) => parked.has(key))) return true;
+      const { claimed } = this.#parts;
+      const released = new Set(await claimed?.store.released(claimed.fence, MAX_RELEASED));
+      return released.size >= MAX_RELEASED || all.some((key) => released.has(key));
+    });
   }
 
   async #update(controls: Controls): Promise<void> {

@@ -122,7 +122,7 @@ export class Session implements SessionView {
       exhausted,
       deadLetters?.crashes.mayCall,
     );
-    const parts = { backpressure, rebuilt, onReplayHold, confirmed: (): Position => this.confirmed };
+    const parts = { backpressure, claimed, rebuilt, onReplayHold, confirmed: (): Position => this.confirmed };
     this.controls = controls === undefined ? null : new ControlSync(context, controls, parts);
     this.keeper = options.replayOf === undefined ? new OffsetKeeper(context, this.committer) : null;
     this.interventions = new Interventions(context, this.deadLetters, this.controls);

@@ -97,12 +97,15 @@ export class RebuiltEvents {
   }
 
   /** @param confirmed where a restart would resume */
-  async removeSettled(confirmed: Position, hasDeadLetters: (key: string) => boolean): Promise<void> {
+  async removeSettled(
+    confirmed: Position,
+    haveDeadLetters: (keys: readonly string[]) => Promise<boolean>,
+  ): Promise<void> {
     for (const [list, { until, marks }] of this.#lists) {
       if (
         !isLogPosition(confirmed) ||
         this.#isBefore(confirmed, until) ||
-        [...marks.keys()].some(hasDeadLetters)
+        (await haveDeadLetters([...marks.keys()]))
       )
         continue;
       await this.#store.remove(this.#pipeline, list);
