@@ -119,6 +119,8 @@ export class Handover {
   watch(handle: AnyHandler): AnyHandler {
     return afterFailures(handle, async (failed) => {
       try {
+        // `leave` ends the key there, which a resumed attempt would not know.
+        if (!this.#options.request.isLive && failed.some(isUndeliverable)) await this.#prepare([]);
         const unknown = failed.filter((event) => this.#isOwed(event) && !this.#leavable.has(event));
         if (unknown.length === 0) return;
         await this.#prepare([]);

@@ -9,6 +9,7 @@ const SEEDS: Readonly<Record<string, number>> = {
   'a half rebuilt key was released when its events had expired before the restart': 1925,
   'a restart with other keys left those of a named handler half rebuilt': 10377,
   'the marks of a rebuild were removed while a dead letter was moving to its key': 10759,
+  'a resumed rebuild through a named handler continued a key that had ended early': 10679,
 };
 
 /** Schedules of rebuilds that have failed before. */
