@@ -307,7 +307,7 @@ const delivery: readonly Mutation[] = [
   {
     name: 'what is ordered elsewhere is not looked at',
     file: 'pipeline/delivery/session/control-sync.js',
-    line: 'if (found === null || this.#closed)',
+    line: 'if (found === null)',
     becomes: 'if (true)',
   },
   {
@@ -760,8 +760,8 @@ const recovery: readonly Mutation[] = [
   {
     name: 'a skipped event stops a replay',
     file: 'pipeline/recovery/replay/skipped-live.js',
-    line: 'return this.#found.has(event);',
-    becomes: 'return false;',
+    line: 'return this.#found.has(event) ||',
+    becomes: 'return false ||',
   },
   {
     name: 'pruning ignores the pipelines of other offset stores',
@@ -796,6 +796,30 @@ const projections: readonly Mutation[] = [
     file: 'pipeline/recovery/start-from/start-progress.js',
     line: 'const { committer, executor, stream } = session;',
     becomes: 'const { committer, stream } = session, executor = { ...session.executor, parked: new Set() };',
+  },
+  {
+    name: 'the owner delivers again what a rebuild has delivered',
+    file: 'pipeline/delivery/state/rebuilt-events.js',
+    line: 'return !isRebuilt;',
+    becomes: 'return true;',
+  },
+  {
+    name: 'a rebuild does not make an overtaken one start over',
+    file: 'pipeline/recovery/replay/live-hold.js',
+    line: 'return hold !== null && this.#overlaps(hold) ?',
+    becomes: 'return false ?',
+  },
+  {
+    name: 'a rebuild applies discarded events',
+    file: 'pipeline/recovery/replay/live-backlog.js',
+    line: '!marked.has(event) && !isAmong(this.#discarded, event)',
+    becomes: 'true',
+  },
+  {
+    name: 'a rebuild delivers a parked event as a replay',
+    file: 'pipeline/recovery/replay/handover.js',
+    line: 'ctx.setReplay(!isOwed);',
+    becomes: '',
   },
 ];
 

@@ -5,12 +5,22 @@ import { SHORT_RUN, simulate, violations } from './simulate.js';
 const RUNS = SHORT_RUN.projections;
 
 test(
-  'waits, replays of keys and second pipelines keep their projections whole',
+  'waits, rebuilds, replays of keys and second pipelines keep their projections whole',
   { timeout: 240_000 },
   async () => {
     const figures = await simulate('projections', '--seed', String(testSeed), '--runs', String(RUNS));
     expect(violations('projections', figures)).toEqual([]);
-    for (const count of ['delivered', 'parked', 'skipped', 'rebuilt', 'incomplete', 'resumed', 'caughtUp'])
+    for (const count of [
+      'delivered',
+      'parked',
+      'skipped',
+      'rebuilt',
+      'incomplete',
+      'resumed',
+      'caughtUp',
+      'handedOver',
+      'refusals',
+    ])
       expect(figures.seen[count], count).toBeGreaterThan(0);
   },
 );

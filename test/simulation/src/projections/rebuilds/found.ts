@@ -10,6 +10,7 @@ const SEEDS: Readonly<Record<string, number>> = {
   'a restart with other keys left those of a named handler half rebuilt': 10377,
   'the marks of a rebuild were removed while a dead letter was moving to its key': 10759,
   'a resumed rebuild through a named handler continued a key that had ended early': 10679,
+  'the memory store deleted discarded dead letters without a mark': 741,
 };
 
 /** Schedules of rebuilds that have failed before. */
