@@ -83,7 +83,12 @@ export class LiveBacklog {
   /** The history marks a discarded event before its dead letter is deleted. */
   readonly withoutDiscarded = async (events: readonly OutboxEvent[]): Promise<readonly OutboxEvent[]> => {
     const { history, name } = this.#config;
-    const marked = new Set(events.length === 0 ? [] : await history?.store.discarded(name, events));
+    // A row may have been corrected after it was discarded without a key.
+    const asked = events.flatMap((event) =>
+      [event.key, UNKNOWN_KEY].map((key) => ({ id: event.id, key, event })),
+    );
+    const found = events.length === 0 ? [] : await history?.store.discarded(name, asked);
+    const marked = new Set(found?.map(({ event }) => event));
     return events.filter((event) => !marked.has(event) && !isAmong(this.#discarded, event));
   };
 

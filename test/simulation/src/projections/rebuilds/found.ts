@@ -1,3 +1,4 @@
+import { PLAIN_SETUP } from '../../recovery/scenario.js';
 import { rebuildScenarioOf, type RebuildScenario } from './scenario.js';
 
 const SEEDS: Readonly<Record<string, number>> = {
@@ -13,6 +14,42 @@ const SEEDS: Readonly<Record<string, number>> = {
   'the memory store deleted discarded dead letters without a mark': 741,
 };
 
+const DISCARDED_WITHOUT_KEY: RebuildScenario = {
+  seed: 1,
+  setup: { ...PLAIN_SETUP, log: 'slot' },
+  handlers: { inbox: 'none', batch: 'none', reportsFailures: false },
+  commits: [
+    {
+      at: 100,
+      rows: [
+        { key: 'a', fate: 'ok' },
+        { key: 'a', fate: 'keyless' },
+      ],
+    },
+  ],
+  faults: [],
+  commands: [],
+  steps: [
+    { at: 500, kind: 'discard', key: null },
+    { at: 600, kind: 'heal' },
+    // By then the owner has deleted the dead letter.
+    {
+      at: 15_000,
+      kind: 'rebuild',
+      name: 'job-1',
+      selection: 'all',
+      handler: 'live',
+      partial: null,
+      interruption: null,
+    },
+  ],
+};
+
 /** Schedules of rebuilds that have failed before. */
-export const FOUND_REBUILDS: readonly { readonly name: string; readonly scenario: RebuildScenario }[] =
-  Object.entries(SEEDS).map(([name, seed]) => ({ name, scenario: rebuildScenarioOf(seed) }));
+export const FOUND_REBUILDS: readonly { readonly name: string; readonly scenario: RebuildScenario }[] = [
+  ...Object.entries(SEEDS).map(([name, seed]) => ({ name, scenario: rebuildScenarioOf(seed) })),
+  {
+    name: 'a row that was discarded without a key came back once it was corrected',
+    scenario: DISCARDED_WITHOUT_KEY,
+  },
+];
