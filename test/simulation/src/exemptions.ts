@@ -182,6 +182,13 @@ export const EXEMPTIONS = {
     sentence:
       '**A missing row, or a gap that neither the log nor a [repair](verify.md) covers,** gives `REPLAY_INCOMPLETE`.',
   },
+
+  // Rebuilds
+  ranMeanwhile: {
+    page: 'docs/runbooks/stuck-key.md',
+    sentence:
+      'If the key is being delivered, a skip or discard takes up to two seconds to stop it. Events that ran meanwhile count as handled.',
+  },
 } as const;
 
 /** Marks the place in an oracle at which an exemption applies. */

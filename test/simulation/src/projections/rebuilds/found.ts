@@ -12,6 +12,7 @@ const SEEDS: Readonly<Record<string, number>> = {
   'the marks of a rebuild were removed while a dead letter was moving to its key': 10759,
   'a resumed rebuild through a named handler continued a key that had ended early': 10679,
   'the memory store deleted discarded dead letters without a mark': 741,
+  'a discard came while the owner was handling the event': 21027,
 };
 
 const DISCARDED_WITHOUT_KEY: RebuildScenario = {

@@ -1,5 +1,6 @@
 import type { RebuildOptions, Replay, ReplaySummary } from '@strandline/pipeline';
 import type { Pipeline } from '@strandline/pipeline/parsed';
+import { exempt } from '../../exemptions.js';
 import type { Row } from '../../recovery/database.js';
 import { nameOf } from '../../recovery/oracle.js';
 import { positionOf } from '../../recovery/positions.js';
@@ -234,7 +235,12 @@ export class Job {
       .missing(key, generation, this.#rows.length)
       .filter((row) => isOrdered(row) || generation.earlier.has(row));
     const lost = missing.find((row) => !isUnsettled || generation.earlier.has(row));
-    const discarded = generation.entries.find(({ row }) => this.#discarded.has(row));
+    const byOwner = stage.application.tables.live
+      .generations(key)
+      .flatMap(({ entries }) => entries.flatMap(({ row, by }) => (by.replay === null ? [row] : [])));
+    const discarded = generation.entries.find(
+      ({ row }) => this.#discarded.has(row) && !exempt('ranMeanwhile', byOwner.includes(row)),
+    );
     if (lost !== undefined)
       stage.broken(
         isUnsettled ? 'an unsettled key has lost an event' : 'a completed rebuild lacks an event',
