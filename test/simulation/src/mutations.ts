@@ -819,7 +819,7 @@ const projections: readonly Mutation[] = [
     name: 'a rebuild delivers a parked event as a replay',
     file: 'pipeline/recovery/replay/handover.js',
     line: 'ctx.setReplay(!isOwed);',
-    becomes: '',
+    becomes: 'ctx.setReplay(true);',
   },
 ];
 

@@ -1,8 +1,8 @@
 import { isUndeliverable, type LogReader, type OutboxEvent, type Position } from '@strandline/core';
 import { pause } from '@strandline/core/timing';
 import type { PipelineConfig } from '../../config/config.js';
-import { succeededIn, type BatchCallContext } from '../../delivery/engine/batch-context.js';
-import type { CallContext } from '../../delivery/engine/handler-context.js';
+import { BatchCallContext, succeededIn } from '../../delivery/engine/batch-context.js';
+import { CallContext } from '../../delivery/engine/handler-context.js';
 import { eventsIn, handleOnly, NOT_CALLED, type AnyHandler } from '../../delivery/engine/handlers.js';
 import { listsOf } from '../../delivery/history/notes.js';
 import { markOf, RebuiltEvents } from '../../delivery/state/rebuilt-events.js';
@@ -89,7 +89,7 @@ export class Handover {
       let runs = runsOf(events.filter(this.#isWanted), (event) => owed.has(event));
       for (let run = runs.shift(), isFirst = true; run !== undefined; run = runs.shift(), isFirst = false) {
         const isOwed = run.some((event) => owed.has(event));
-        (ctx as CallContext).setReplay(!isOwed);
+        if (ctx instanceof CallContext) ctx.setReplay(!isOwed);
         let cause: unknown = null;
         try {
           if ((await handleOnly(handle, run, [input, ctx])) === NOT_CALLED) cause = NOT_CALLED;
@@ -99,12 +99,9 @@ export class Handover {
         }
         if (cause === NOT_CALLED && isFirst) return NOT_CALLED;
         // The earlier part of a batch has had its effect, and must not be repeated.
-        if (cause !== null)
+        if (cause !== null && ctx instanceof BatchCallContext)
           for (const event of [run, ...runs].flat())
-            (ctx as BatchCallContext).fail(
-              event,
-              cause === NOT_CALLED ? new Error('The call was interrupted') : cause,
-            );
+            ctx.fail(event, cause === NOT_CALLED ? new Error('The call was interrupted') : cause);
         const succeeded = new Set(succeededIn(input, ctx));
         for (const event of isOwed ? run.filter((one) => succeeded.has(one)) : []) this.#mark(event);
         runs = runs
