@@ -7,10 +7,11 @@ import { decodePosition, inLog, isLogPosition } from '../../support/position.js'
 import { UNKNOWN_KEY } from '../../support/undeliverable.js';
 import { LogSlice } from './log-slice.js';
 import type { OpenReplayRequest } from './open-replay.js';
-import { isPlannedAgain } from './recorded-log.js';
+import { isReleased } from './released-log.js';
 import { nameOf } from './skipped-live.js';
 
 const PAGE = 1_000;
+const ATTEMPTS = 3;
 /** With more dead letters than this for each key, they are listed key by key. */
 const LETTERS_PER_QUERY = 20;
 
@@ -126,7 +127,7 @@ export class LiveBacklog {
         return;
       } catch (error) {
         // The owner may have released that part of the log just now.
-        if (!isPlannedAgain(error, attempt)) throw error;
+        if (attempt === ATTEMPTS || !isReleased(error)) throw error;
       }
     }
   }
