@@ -43,6 +43,7 @@ export async function projectionsPart(stage: Stage): Promise<Figure[]> {
       await loop.deliver(keys);
       stage.progress('projections: a replay of every tenth key');
       const replay = await rateDuringReplay(loop, settings);
+      stage.progress('projections: that rebuild beside a replay of all keys');
       const rebuild = await rebuildRate(settings);
       const waiters = await rateWithWaiters(stage, loop, route);
       stage.progress('projections: the latency of waitFor');
