@@ -98,12 +98,16 @@ export class Handover {
           cause = error;
         }
         if (cause === NOT_CALLED && isFirst) return NOT_CALLED;
-        // The earlier part of a batch has had its effect, and must not be repeated.
-        if (cause !== null && ctx instanceof BatchCallContext)
-          for (const event of [run, ...runs].flat())
-            ctx.fail(event, cause === NOT_CALLED ? new Error('The call was interrupted') : cause);
+        // The earlier part of a batch has had its effect, so the call must not throw. The rest is split here instead of by the engine.
+        const isInterrupted = cause === NOT_CALLED || ctx.signal.aborted;
+        const isSplit = cause !== null && !isInterrupted && run.length > 1;
+        if (isSplit) runs.unshift(run.slice(0, run.length >> 1), run.slice(run.length >> 1));
+        else if (cause !== null && ctx instanceof BatchCallContext)
+          for (const event of isInterrupted ? [run, ...runs].flat() : run)
+            ctx.fail(event, isInterrupted ? new Error('The call was interrupted') : cause);
         const succeeded = new Set(succeededIn(input, ctx));
-        for (const event of isOwed ? run.filter((one) => succeeded.has(one)) : []) this.#mark(event);
+        for (const event of isOwed && !isSplit ? run.filter((one) => succeeded.has(one)) : [])
+          this.#mark(event);
         runs = runs
           .map((next) => next.filter((event) => succeeded.has(event)))
           .filter(({ length }) => length > 0);

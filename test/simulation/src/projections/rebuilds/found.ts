@@ -13,6 +13,7 @@ const SEEDS: Readonly<Record<string, number>> = {
   'a resumed rebuild through a named handler continued a key that had ended early': 10679,
   'the memory store deleted discarded dead letters without a mark': 741,
   'a discard came while the owner was handling the event': 21027,
+  'a poison event in the later part of a batch ended the other keys of that part': 47183,
 };
 
 const DISCARDED_WITHOUT_KEY: RebuildScenario = {
