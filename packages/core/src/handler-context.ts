@@ -24,7 +24,7 @@ export interface HandlerContext {
    * of the live pipeline, and for those it is false.
    */
   readonly replay: boolean;
-  /** Null outside a replay, and in one that an older release began. */
+  /** Null outside a replay, and in one that an older release began. Events that a rebuild has left to the live pipeline have its run. */
   readonly replayRun?: ReplayRun | null;
   /**
    * Identifies the ownership session, or the attempt at a replay, that makes this call. A new one begins from the saved

@@ -101,7 +101,7 @@ export class HistoryTable {
 
   expire(segment: HistorySegment, remember: readonly string[], open: number | undefined, now: number): void {
     const current = this.segments.find(({ id }) => id === segment.id);
-    if (current?.last !== segment.last) return;
+    if (current?.last !== segment.last || current.writtenAt >= this.cutoff(now)) return;
     const checksums = new Map(current.entries.map(({ id, checksum }) => [id, checksum]));
     for (const id of remember) this.remembered.set(id, checksums.get(id) ?? null);
     for (const id of checksums.keys()) if (!remember.includes(id)) this.discarded.delete(id);

@@ -128,7 +128,11 @@ export class Inbox<Tx> {
     const rebuilds = run ? (this.#name ?? run.rebuilds) : null;
     const live =
       rebuilds === null ? undefined : recordsOf(rebuilds, withOrigins(events, digestsOf(events), server));
-    const records = recordsOf(this.#name ?? ctx.pipeline, digests);
+    // The live pipeline can continue the run of a rebuild, so its records are under that pipeline's name.
+    const records = recordsOf(
+      (run?.isRebuild === true ? rebuilds : null) ?? this.#name ?? ctx.pipeline,
+      digests,
+    );
     const { existing, related } = await connection.record(records, live);
     return existing.length === 0 && !records.hasRepeats
       ? events

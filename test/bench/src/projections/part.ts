@@ -8,6 +8,7 @@ import { ReadingRecord } from '../readers/reading-record.js';
 import type { Figure } from '../report/figure.js';
 import { ClosedLoop } from './closed-loop.js';
 import { defineProjection } from './define.js';
+import { OwnerEvents } from './owner-events.js';
 import { rateDuringReplay, rebuildRate } from './replaying.js';
 import { rateWithWaiters, waitLatency } from './waiting.js';
 
@@ -24,10 +25,11 @@ export async function projectionsPart(stage: Stage): Promise<Figure[]> {
     const settings = { ...readerOf(stage, backlog, reader), offsets: stage.offsets };
     const record = new ReadingRecord(settings);
     const loop = new ClosedLoop(sql, backlog.url, keys);
-    await using pipeline = defineProjection(settings, (key, ordinal) => {
+    const owner = new OwnerEvents(keys, (key, ordinal) => {
       record.see(key, ordinal);
       loop.see(key, ordinal);
     });
+    await using pipeline = defineProjection(settings, owner.see);
     const token = randomUUID();
     await using admin = await startAdmin({
       pipelines: [pipeline],
@@ -42,7 +44,7 @@ export async function projectionsPart(stage: Stage): Promise<Figure[]> {
       stage.progress('projections: an event for each key');
       await loop.deliver(keys);
       stage.progress('projections: a replay of every tenth key');
-      const replay = await rateDuringReplay(loop, settings);
+      const replay = await rateDuringReplay(loop, owner, settings);
       stage.progress('projections: that rebuild beside a replay of all keys');
       const rebuild = await rebuildRate(settings);
       const waiters = await rateWithWaiters(stage, loop, route);

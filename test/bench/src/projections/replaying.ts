@@ -7,6 +7,7 @@ import type { Figure } from '../report/figure.js';
 import { grouped } from '../report/format.js';
 import type { ClosedLoop } from './closed-loop.js';
 import type { ProjectionSettings } from './define.js';
+import type { OwnerEvents } from './owner-events.js';
 import { isReplayed, ordinalOfRow } from './rows.js';
 
 /** Milliseconds for which the rate is measured before the replay, and again after it. */
@@ -16,7 +17,11 @@ const WINDOW = 20_000;
 const ROUNDS = 2;
 
 /** The rate of the other keys while another process replays every tenth key, beside their rate before and after. */
-export async function rateDuringReplay(loop: ClosedLoop, settings: ProjectionSettings): Promise<Figure[]> {
+export async function rateDuringReplay(
+  loop: ClosedLoop,
+  owner: OwnerEvents,
+  settings: ProjectionSettings,
+): Promise<Figure[]> {
   const before = await loop.rateDuring(sleep(BASELINE));
   const writtenBefore = loop.written.all;
   const replay = startJob('keyReplay', settings);
@@ -24,6 +29,7 @@ export async function rateDuringReplay(loop: ClosedLoop, settings: ProjectionSet
   const during = await loop.rateDuring(Promise.race([replay.result, sleep(WINDOW)]));
   const windowEnd = now();
   const { begunAt, events, duration, lastOrdinals } = await replay.result;
+  owner.rebuilt(lastOrdinals);
   await loop.drain();
   const after = await loop.rateDuring(sleep(BASELINE));
   await loop.drain();

@@ -91,6 +91,7 @@ export class CallContext implements HandlerContext, CallRecord {
   #aborted: ((reason: unknown) => void) | null = null;
   #mark: 'ignored' | 'handled' | null = null;
   #replay: boolean | undefined;
+  #replayRun: ReplayRun | undefined;
   /** The least delay of the next attempt, in milliseconds. */
   notBefore = 0;
   rateLimited: RateLimited = null;
@@ -160,7 +161,11 @@ export class CallContext implements HandlerContext, CallRecord {
   }
 
   get replayRun(): ReplayRun | null {
-    return this.#scope.replayRun ?? null;
+    return this.#replayRun ?? this.#scope.replayRun ?? null;
+  }
+
+  setReplayRun(run: ReplayRun | undefined): void {
+    this.#replayRun = run;
   }
 
   get settledBefore(): string | null {

@@ -1,6 +1,8 @@
 import { hash, randomUUID } from 'node:crypto';
 import { callRecordOf, type IdListStore, type OutboxEvent, type Position } from '@strandline/core';
 import { isLogPosition } from '../../support/position.js';
+import { callInParts } from '../engine/call-in-parts.js';
+import { CallContext } from '../engine/handler-context.js';
 import { eventsIn, handleOnly, type AnyHandler } from '../engine/handlers.js';
 import { checksumOf } from '../history/entries.js';
 
@@ -15,7 +17,17 @@ interface Note {
   readonly until: Position;
   /** Nor was any committed after this time. A dead letter that gets its key moves to a later position, and keeps its time. */
   readonly committedBy: string;
+  /** The run of the rebuild, if it has left keys. */
+  readonly run?: string | undefined;
+  /** Higher than that of the lists that existed before. */
+  readonly order: number;
 }
+
+/**
+ * The mark of a key whose rebuild has ended at a failed event. An inbox may have a live record of that event or a later one, from
+ * before the key was cleared. The live pipeline therefore delivers the key as part of the rebuild's run, whose records count instead.
+ */
+export const LEFT = '';
 
 /** By key. */
 export type Marks = ReadonlyMap<string, ReadonlySet<string>>;
@@ -57,7 +69,7 @@ export class RebuiltEvents {
   }
 
   /** The note comes last, so that a list is whole or absent. */
-  async add(marks: Marks, end: Omit<Note, 'pages'>): Promise<void> {
+  async add(marks: Marks, end: Omit<Note, 'pages' | 'order'>): Promise<void> {
     const list = LIST + randomUUID();
     let [page, length, pages]: [string[], number, number] = [[], 0, 0];
     const flush = async (): Promise<void> => {
@@ -70,7 +82,8 @@ export class RebuiltEvents {
         if (page.push(JSON.stringify([key, mark])) === PAGE_MARKS || length > PAGE_LENGTH) await flush();
       }
     await flush();
-    if (pages > 0) await this.#store.setNote(this.#pipeline, list, JSON.stringify({ pages, ...end }));
+    const order = 1 + Math.max(0, ...[...this.#lists.values()].map((known) => known.order));
+    if (pages > 0) await this.#store.setNote(this.#pipeline, list, JSON.stringify({ pages, order, ...end }));
   }
 
   has(event: OutboxEvent): boolean {
@@ -92,7 +105,18 @@ export class RebuiltEvents {
         if (isRebuilt) callRecordOf(ctx)?.markIgnored(event);
         return !isRebuilt;
       });
-      return handleOnly(handle, rest, [input, ctx]);
+      if (rest.every((event) => this.#runOf(event) === undefined))
+        return handleOnly(handle, rest, [input, ctx]);
+      return callInParts(handle, [input, ctx], {
+        events: rest,
+        kindOf: this.#runOf,
+        begin: (id) => {
+          if (ctx instanceof CallContext)
+            ctx.setReplayRun(
+              id === undefined ? undefined : { id, rebuilds: this.#pipeline, isRebuild: true },
+            );
+        },
+      });
     };
   }
 
@@ -112,6 +136,14 @@ export class RebuiltEvents {
       this.#lists.delete(list);
     }
   }
+
+  /** Of the latest rebuild that has left the event's key. */
+  readonly #runOf = ({ key }: OutboxEvent): string | undefined => {
+    let latest: Note | undefined;
+    for (const list of this.#lists.values())
+      if (list.marks.get(key)?.has(LEFT) === true && list.order >= (latest?.order ?? 0)) latest = list;
+    return latest?.run;
+  };
 
   #isBefore(a: Position, b: Position): boolean {
     return isLogPosition(a) && isLogPosition(b) && this.#compare(a, b) < 0;

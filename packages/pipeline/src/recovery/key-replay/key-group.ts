@@ -122,7 +122,10 @@ export class KeyGroup implements Unit {
         throw new PipelineError(
           'REPLAY_INCOMPLETE',
           `The replay ${request.name} cannot finish one of its keys, which stays held. ${reason} ${HALF_REBUILT}`,
-          'Run strandline rebuild --restart with the same keys and name. To give the key up as it is, see strandline keys list, then strandline keys release.',
+          'Run strandline rebuild --restart with the same keys and name. To give the key up as it is, ' +
+            (request.isLive
+              ? 'see strandline keys list, then strandline keys release.'
+              : 'use another name (--as) from now on.'),
           { key },
         );
       plan.report(key, isLeftOut && inherited.has(key) ? `${reason} ${HALF_REBUILT}` : reason);

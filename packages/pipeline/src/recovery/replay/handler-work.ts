@@ -74,7 +74,7 @@ export class HandlerWork implements ReplayWork {
         const { event } = strand.head;
         if (this.#skippedLive.has(event) || (request.allowIncomplete && isUndeliverable(event)))
           return this.#passOver(strand, error);
-        if (handover?.leave(event) === true) return 'skip';
+        if (handover?.leave(event, run) === true) return 'skip';
         if (group === undefined) return this.#failed(strand, error);
         group.failed(strand.key, this.#failed(strand, error));
         return 'skip';

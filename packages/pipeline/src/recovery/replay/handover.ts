@@ -1,11 +1,11 @@
 import { isUndeliverable, type LogReader, type OutboxEvent, type Position } from '@strandline/core';
 import { pause } from '@strandline/core/timing';
 import type { PipelineConfig } from '../../config/config.js';
-import { BatchCallContext, succeededIn } from '../../delivery/engine/batch-context.js';
+import { callInParts } from '../../delivery/engine/call-in-parts.js';
 import { CallContext } from '../../delivery/engine/handler-context.js';
-import { eventsIn, handleOnly, NOT_CALLED, type AnyHandler } from '../../delivery/engine/handlers.js';
+import { eventsIn, handleOnly, type AnyHandler } from '../../delivery/engine/handlers.js';
 import { listsOf } from '../../delivery/history/notes.js';
-import { markOf, RebuiltEvents } from '../../delivery/state/rebuilt-events.js';
+import { LEFT, markOf, RebuiltEvents } from '../../delivery/state/rebuilt-events.js';
 import { errorFields } from '../../support/error-fields.js';
 import { LiveBacklog } from './live-backlog.js';
 import type { LiveHold } from './live-hold.js';
@@ -17,6 +17,8 @@ import { afterFailures } from './skipped-live.js';
 
 /** The most milliseconds for which a unit waits for the owner's next commit. */
 const LONGEST_WAIT = 500;
+/** Milliseconds within which an owner has marked the dead letters that it handled before the hold. */
+const LETTERS_SAVED = 1_000;
 
 interface HandoverOptions extends OpenReplayRequest {
   readonly reader: Pick<LogReader, 'compare' | 'start'>;
@@ -46,6 +48,7 @@ export class Handover {
   readonly #openedAt = performance.now();
   /** The latest commit time of a marked event. */
   #committedBy = '';
+  #run: string | undefined;
   #first: Promise<void> | undefined;
 
   /** Null unless the request is a rebuild of a pipeline with a history and a table. Call it once the hold is confirmed. */
@@ -86,38 +89,25 @@ export class Handover {
       if (mayBeOwed.length === 0) return handleOnly(handle, events.filter(this.#isWanted), [input, ctx]);
       await this.#prepare(mayBeOwed);
       const owed = new Set(mayBeOwed.filter((event) => this.#isOwed(event)));
-      let runs = runsOf(events.filter(this.#isWanted), (event) => owed.has(event));
-      for (let run = runs.shift(), isFirst = true; run !== undefined; run = runs.shift(), isFirst = false) {
-        const isOwed = run.some((event) => owed.has(event));
-        if (ctx instanceof CallContext) ctx.setReplay(!isOwed);
-        let cause: unknown = null;
-        try {
-          if ((await handleOnly(handle, run, [input, ctx])) === NOT_CALLED) cause = NOT_CALLED;
-        } catch (error) {
-          if (isFirst) throw error;
-          cause = error;
-        }
-        if (cause === NOT_CALLED && isFirst) return NOT_CALLED;
-        // The earlier part of a batch has had its effect, so the call must not throw. The rest is split here instead of by the engine.
-        const isInterrupted = cause === NOT_CALLED || ctx.signal.aborted;
-        const isSplit = cause !== null && !isInterrupted && run.length > 1;
-        if (isSplit) runs.unshift(run.slice(0, run.length >> 1), run.slice(run.length >> 1));
-        else if (cause !== null && ctx instanceof BatchCallContext)
-          for (const event of isInterrupted ? [run, ...runs].flat() : run)
-            ctx.fail(event, isInterrupted ? new Error('The call was interrupted') : cause);
-        const succeeded = new Set(succeededIn(input, ctx));
-        for (const event of isOwed && !isSplit ? run.filter((one) => succeeded.has(one)) : [])
-          this.#mark(event);
-        runs = runs
-          .map((next) => next.filter((event) => succeeded.has(event)))
-          .filter(({ length }) => length > 0);
-      }
-      return undefined;
+      return callInParts(handle, [input, ctx], {
+        events: events.filter(this.#isWanted),
+        kindOf: (event) => owed.has(event),
+        begin: (isOwed) => {
+          if (ctx instanceof CallContext) ctx.setReplay(!isOwed);
+        },
+        succeeded: (event, isOwed) => {
+          if (isOwed) this.#mark(event);
+        },
+      });
     };
   }
 
-  /** Wraps the whole call, so that `leave` and `isParked` can answer for an event that fails in it. */
+  /**
+   * Wraps the whole call, so that `leave` and `isParked` can answer for an event that fails in it. Only a strict replay leaves
+   * events, because only its records can be continued by the live pipeline's inbox.
+   */
   watch(handle: AnyHandler): AnyHandler {
+    if (!this.#options.request.isStrict) return handle;
     return afterFailures(handle, async (failed) => {
       try {
         // `leave` ends the key there, which a resumed attempt would not know.
@@ -127,7 +117,10 @@ export class Handover {
         await this.#prepare([]);
         await this.#refresh(
           [...new Set(unknown.map(({ key }) => key))],
-          2 * this.#options.config.commitInterval,
+          Math.max(
+            2 * this.#options.config.commitInterval,
+            this.#openedAt + LETTERS_SAVED - performance.now(),
+          ),
         );
         for (const event of unknown) {
           const state = await this.#backlog.willDeliver(event);
@@ -148,7 +141,7 @@ export class Handover {
   }
 
   /** For an event that is out of retries. Returns whether its key ends here. */
-  leave(event: OutboxEvent): boolean {
+  leave(event: OutboxEvent, run: string | undefined): boolean {
     const { request, log } = this.#options;
     // Nothing delivers it to another handler later, but stopping would leave all keys half rebuilt.
     if (!(request.isLive ? this.#leavable.has(event) : request.isStrict && isUndeliverable(event)))
@@ -159,13 +152,20 @@ export class Handover {
         'This key is rebuilt up to an event that the live pipeline has not handled either.',
       );
     this.leftKeys.add(event.key);
+    this.#run = run;
+    if (request.isLive)
+      this.#marks.set(event.key, (this.#marks.get(event.key) ?? new Set<string>()).add(LEFT));
     return true;
   }
 
   /** Tells the live pipeline which of its events are delivered. Call it before the finished keys are released. */
   async save(isFinished: (key: string) => boolean = () => true): Promise<void> {
     const marks = new Map([...this.#marks].filter(([key]) => isFinished(key)));
-    await this.#rebuilt.add(marks, { until: this.#options.until, committedBy: this.#committedBy });
+    await this.#rebuilt.add(marks, {
+      until: this.#options.until,
+      committedBy: this.#committedBy,
+      run: this.#run,
+    });
     for (const key of marks.keys()) this.#marks.delete(key);
   }
 
@@ -216,17 +216,4 @@ export function selectionOf(config: PipelineConfig, handover: Handover | null): 
     narrow: handover.narrow,
   };
   return { ...readOptionsOf(config), pipelineFilter: config.filter, ...ofRebuild };
-}
-
-/** Divides a batch so that each part has one kind of events, and each key keeps its order. */
-function runsOf(events: readonly OutboxEvent[], isOdd: (event: OutboxEvent) => boolean): OutboxEvent[][] {
-  const runs: OutboxEvent[][] = [];
-  const reached = new Map<string, number>();
-  for (const event of events) {
-    const before = reached.get(event.key) ?? 0;
-    const index = before % 2 === Number(isOdd(event)) ? before : before + 1;
-    reached.set(event.key, index);
-    (runs[index] ??= []).push(event);
-  }
-  return runs.filter(({ length }) => length > 0);
 }

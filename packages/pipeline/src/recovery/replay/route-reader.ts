@@ -137,7 +137,7 @@ export class RouteReader implements LogReader {
     if (!slice.isOver) await this.close();
   }
 
-  /** The pin lapses if the store is unreachable for long, and comes too late for a deletion that had begun. */
+  /** The pin lapses if the store is unreachable for long, and an owner of an earlier release may overlook a new one. */
   async #checkNotExpired(leg: Leg, { span, isTable }: Step): Promise<void> {
     const { request, compare } = this.#options.timeline;
     const spans = (await request.history.store.state(storedAs(request)))?.spans ?? [];

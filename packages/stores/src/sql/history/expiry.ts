@@ -27,7 +27,8 @@ export async function expire(
 ): Promise<void> {
   const { session, pipeline } = scope;
   const [current] = await findSegments(scope, 'id = ?', [segment.id]);
-  if (current?.last !== segment.last) return;
+  // A replay may have pinned the history since the segment was found.
+  if (current?.last !== segment.last || current.writtenAt >= (await cutoffOf(scope))) return;
   const entries = await entriesIn(scope, [current], undefined, false);
   // Segments expire in order, so of the entries with one id the latest supplies the checksum.
   const checksums = new Map(entries.map(({ id, checksum }) => [id, checksum]));

@@ -153,7 +153,8 @@ export class SqlHistory implements HistoryStore {
   async hold(pipeline: string, hold: HistoryHold): Promise<void> {
     if ((await this.#scope(pipeline)) === null) return;
     await this.#reader.run(async (session) => {
-      const scope = await Scope.of(session, this.#reader.namespace, pipeline, false);
+      // The lock waits for a deletion that is under way, which would otherwise follow the hold.
+      const scope = await Scope.of(session, this.#reader.namespace, pipeline, hold.lapsesAt > Date.now());
       if (scope !== null) await saveHold(scope, hold);
     });
   }

@@ -136,7 +136,11 @@ export class Application {
     const name = this.#handlers.inbox === 'named' ? target : null;
     const run = name === null || replayRun?.isRebuild === true ? replayRun : null;
     const rebuilds = run === null ? null : (name ?? run.rebuilds);
-    const own = JSON.stringify([name ?? pipeline, run?.id ?? null, n]);
+    const own = JSON.stringify([
+      (run?.isRebuild === true ? rebuilds : null) ?? name ?? pipeline,
+      run?.id ?? null,
+      n,
+    ]);
     return rebuilds === null ? [own] : [own, JSON.stringify([rebuilds, null, n])];
   }
 

@@ -14,6 +14,9 @@ const SEEDS: Readonly<Record<string, number>> = {
   'the memory store deleted discarded dead letters without a mark': 741,
   'a discard came while the owner was handling the event': 21027,
   'a poison event in the later part of a batch ended the other keys of that part': 47183,
+  'an inbox skipped an event that a rebuild had left, because a crashed owner had recorded it': 46693,
+  'the same, after a rebuild that was killed': 46095,
+  'a segment that was about to expire was deleted although a rebuild had pinned it': 24605,
 };
 
 const DISCARDED_WITHOUT_KEY: RebuildScenario = {
