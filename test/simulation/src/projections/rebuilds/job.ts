@@ -234,7 +234,9 @@ export class Job {
     const missing = this.#table
       .missing(key, generation, this.#rows.length)
       .filter((row) => isOrdered(row) || generation.earlier.has(row));
-    const lost = missing.find((row) => !isUnsettled || generation.earlier.has(row));
+    // The live pipeline delivers the rest of an unsettled key, which the end of the schedule checks. Nothing does for a named handler.
+    const isLive = this.#command.handler === 'live';
+    const lost = missing.find((row) => !isUnsettled || (!isLive && generation.earlier.has(row)));
     const byOwner = stage.application.tables.live
       .generations(key)
       .flatMap(({ entries }) => entries.flatMap(({ row, by }) => (by.replay === null ? [row] : [])));
