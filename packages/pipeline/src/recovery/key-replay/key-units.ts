@@ -12,7 +12,7 @@ import { KeyGroup, type KeyGroupOptions } from './key-group.js';
 /** Milliseconds for which a group should run. */
 const GROUP_DURATION = 2_000;
 const FIRST_GROUP = 32;
-const GROWTH = 4;
+const GROWTH = 8;
 /** Each held key adds to the controls and to the owner's status report. */
 const MAX_GROUP = 2_000;
 

@@ -31,7 +31,7 @@ interface HandoverOptions extends OpenReplayRequest {
 /**
  * Divides the parked and pending events of a unit between its rebuild and the live pipeline, so that each takes effect once.
  * The rebuild delivers them, and tells the live pipeline so. If one fails, it leaves that one and the key's later ones to the
- * live pipeline, which can park them: the key is then exactly as far as it was before.
+ * live pipeline, which can park them.
  */
 export class Handover {
   /** Keys that have ended at an event that the live pipeline has not handled either. */

@@ -42,9 +42,13 @@ const noteSchema = z.object({
 /** The note of a replay hold, as JSON: with the entry's name and key, all that is needed to resume the replay. */
 type HoldNote = z.infer<typeof noteSchema>;
 
+/** The thousands of entries of a group have the same note. */
+let lastNote: { readonly text: string; readonly parsed: HoldNote } | undefined;
+
 export function noteOf({ note }: HeldKey): HoldNote | null {
   try {
-    return noteSchema.parse(JSON.parse(note));
+    if (lastNote?.text !== note) lastNote = { text: note, parsed: noteSchema.parse(JSON.parse(note)) };
+    return lastNote.parsed;
   } catch {
     return null;
   }
