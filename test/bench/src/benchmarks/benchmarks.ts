@@ -99,6 +99,7 @@ const PARTS = {
     about: 'the latency of waitFor, and delivery beside 1,000 waiters and a replay of many keys',
     commits: 'durable',
     rounds: 3,
+    seconds: 540,
     run: projectionsPart,
   },
   startup: {

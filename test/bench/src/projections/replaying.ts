@@ -14,7 +14,6 @@ import { isReplayed, ordinalOfRow } from './rows.js';
 const BASELINE = 4_000;
 /** The longest measurement beside the replay, in milliseconds. The replay then finishes without writes, which is faster. */
 const WINDOW = 20_000;
-const ROUNDS = 2;
 
 /** The rate of the other keys while another process replays every tenth key, beside their rate before and after. */
 export async function rateDuringReplay(
@@ -57,18 +56,23 @@ export async function rateDuringReplay(
   ];
 }
 
-/** The rate of a rebuild of every tenth key, beside that of a replay of all keys. They take turns, and nothing is written. */
+/** The rate of a rebuild of every tenth key, beside that of a replay of all keys. Nothing is written meanwhile. */
 export async function rebuildRate(settings: ProjectionSettings): Promise<Figure[]> {
-  const rates = { wholeReplay: [] as number[], keyReplay: [] as number[] };
-  for (let round = 0; round < ROUNDS; round += 1)
-    for (const job of ['wholeReplay', 'keyReplay'] as const) {
-      const { events, duration } = await startJob(job, settings).result;
-      rates[job].push((1_000 * events) / duration);
-    }
-  const ratios = rates.keyReplay.map((rate, round) => rate / (rates.wholeReplay[round] ?? NaN));
+  const rateOf = async (job: 'wholeReplay' | 'keyReplay'): Promise<number> => {
+    const { events, duration } = await startJob(job, settings).result;
+    return (1_000 * events) / duration;
+  };
+  const rates = [await rateOf('keyReplay')];
+  const whole = await rateOf('wholeReplay');
+  rates.push(await rateOf('keyReplay'));
   return [
-    { name: 'a replay of all keys', unit: 'events/s', rounds: rates.wholeReplay },
-    { name: 'a rebuild of every tenth key', unit: 'events/s', rounds: rates.keyReplay },
-    { name: '  of the rate of all keys', unit: 'ratio', rounds: ratios, goal: GOALS.keyRebuild },
+    { name: 'a replay of all keys', unit: 'events/s', rounds: [whole] },
+    { name: 'a rebuild of every tenth key', unit: 'events/s', rounds: rates },
+    {
+      name: '  of the rate of all keys',
+      unit: 'ratio',
+      rounds: rates.map((rate) => rate / whole),
+      goal: GOALS.keyRebuild,
+    },
   ];
 }
