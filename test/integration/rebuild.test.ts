@@ -222,3 +222,60 @@ test('a corrected row that was deleted after its delivery refuses the rebuild', 
   expect([(await run(app, 'rebuild')).code, (await run(app, 'rebuild --key a')).code]).toEqual([1, 5]);
   expect(projection(app, 'a')).toEqual([1, 2]);
 });
+
+test('older rows are refused if now() and the transactions disagree about their order', async () => {
+  const columns =
+    'id uuid primary key default gen_random_uuid(), k text, payload text, created_at timestamptz default now()';
+  await using app = await VerifyProject.create('postgres', servers, columns);
+  await using slow = await app.session();
+  await slow.query('begin');
+  for (const key of ['raced', 'plain', 'plain'])
+    await app.sql(`insert into outbox (k, payload) values ('${key}', 'p')`);
+  await slow.query("insert into outbox (k, payload) values ('raced', 'p')");
+  await slow.query('commit');
+  await app.init();
+  app.edit(HANDLE, HOOK + HANDLE);
+  await app.start();
+  await app.sql("insert into outbox (k, payload) values ('new', 'p')");
+  await waitUntil('it is handled', () => app.handled('new').length === 1);
+  await app.stop();
+  expect((await run(app, 'rebuild')).stderr).toContain('snapshotOrder');
+  expect([
+    (await run(app, 'rebuild --key raced')).code,
+    (await run(app, 'rebuild --key plain')).code,
+  ]).toEqual([5, 0]);
+  expect([app.handled('raced').length, app.handled('plain').length]).toEqual([0, 3]);
+});
+
+test('a half rebuilt key that has lost a row stays held, and the others are finished', async () => {
+  await using app = await project('postgres');
+  await app.deliver([1, 4, 2, 5]);
+  writeFileSync(app.folder.file('keys'), 'k1\nk2\n');
+  const line = `rebuild --keys-file ${app.folder.file('keys')}`;
+  app.fail(4, 5);
+  expect((await run(app, line)).code).toBe(1);
+  app.fail();
+  await app.sql('delete from outbox where id = 5');
+  for (const flag of ['', ' --restart']) {
+    const { code, stderr } = await run(app, line + flag);
+    expect([code, projection(app, 'k1')]).toEqual([1, [1, 4]]);
+    expect(stderr.includes('continues it')).toBe(flag === '');
+  }
+  expect((await app.command(`keys release replay:${app.name}-replay:k2`)).code).toBe(0);
+  expect(await run(app, line)).toMatchObject({ code: 5, incompleteKeys: [{ key: 'k2' }] });
+});
+
+test('a rebuild that starts over repeats a pending event only as a replay', async () => {
+  await using app = await project('postgres');
+  await app.deliver([3]);
+  await app.insert([6, 9]);
+  const interrupt =
+    "await new Promise((resolve) => { process.once('SIGINT', () => setImmediate(resolve)); process.kill(process.pid, 'SIGINT'); });";
+  app.edit('if (event.id === process.env.KILL_AT)', `if (event.id === '6' && !ctx.replay) ${interrupt}\n$&`);
+  expect(await app.folder.start(['rebuild', '--yes']).exitCode()).toBe(3);
+  expect(await app.folder.start(['rebuild', '--yes']).exitCode()).toBe(0);
+  expect([projection(app, 'k0'), app.handled('first')]).toEqual([
+    [3, 6, 9],
+    ['3', '6', '9'],
+  ]);
+});

@@ -96,8 +96,12 @@ export interface OutboxReader {
   /**
    * Why `order` may not be the order in which these rows were inserted, and what would give it; null if it is. The text
    * has ids, but no other values. A reader without this method vouches for the order of all rows.
+   *
+   * @param isStrict also reports a doubt that a repair accepts, because a repair has no other way to deliver the rows
    */
-  readonly orderProblem?: ((rows: readonly RowSuccession[]) => Promise<string | null>) | undefined;
+  readonly orderProblem?:
+    | ((rows: readonly RowSuccession[], isStrict?: boolean) => Promise<string | null>)
+    | undefined;
   /** One result for each table that the ids belong to. */
   orderValues?(ids: readonly string[]): Promise<readonly OrderedRows[]>;
   /** From now on, `order` does without this column. */

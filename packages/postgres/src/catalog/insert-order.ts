@@ -77,3 +77,18 @@ export async function readActivity(sql: pg.Client): Promise<ServerActivity> {
   const row = await selectRow<{ server: string; clock: string; running: string[] }>(sql, ACTIVITY);
   return { ...row, clock: orderValue(row.clock) ?? 0n, reason: null };
 }
+
+/** Whether a column's default is the start of the transaction, which precedes the lock of a key. */
+export async function isTransactionStart(
+  sql: pg.Client,
+  table: number | string,
+  column: string,
+): Promise<boolean> {
+  const { rowCount } = await sql.query(
+    `select from pg_attrdef join pg_attribute on attrelid = adrelid and attnum = adnum
+     where adrelid = $1 and attname = $2
+       and pg_get_expr(adbin, adrelid) ~* 'now\\(\\)|transaction_timestamp|current_timestamp|localtimestamp'`,
+    [table, column],
+  );
+  return rowCount === 1;
+}

@@ -28,7 +28,12 @@ import {
 import { codeOf, endClient, mayPass, postgresErrorKind, postgresLiteral, quoteName } from '@strandline/sql';
 import type pg from 'pg';
 import { checkUnchanged, type MappedTable, type TableFacts } from '../catalog/table.js';
-import { readActivity, readColumnSupport, sequenceProblem } from '../catalog/insert-order.js';
+import {
+  readActivity,
+  isTransactionStart,
+  readColumnSupport,
+  sequenceProblem,
+} from '../catalog/insert-order.js';
 import { readStatistics } from '../catalog/statistics.js';
 import { publicationMissing, readPublishedTables } from '../catalog/publication.js';
 import { checkRowsVisible } from '../catalog/row-security.js';
@@ -37,7 +42,14 @@ import { LargeObjectMapper } from '../protocol/large-objects.js';
 import { BASE_TYPES } from '../protocol/row-mapper.js';
 import { logEnd } from '../prune/log-end.js';
 import { PostgresSourceError } from '../config/errors.js';
-import { storedRow, SYSTEM_COLUMNS, tieBreakersOf, wasStoredFirst, type StoredRow } from './stored-order.js';
+import {
+  storedRow,
+  SYSTEM_COLUMNS,
+  tieBreakersOf,
+  wasStoredFirst,
+  wroteLater,
+  type StoredRow,
+} from './stored-order.js';
 import type { SessionRequest } from '../continuity/session-request.js';
 
 /** Rows in one fetch: of ids, and of the larger JSON documents that contain them. */
@@ -84,7 +96,7 @@ export class PostgresOutboxSession implements OutboxSession {
     const tieBreakers = canTie ? tieBreakersOf(outbox) : [];
     this.order = [...columns, ...tieBreakers.map(({ name }) => name)].join(', ');
     this.#orderBy = [...columns.map(quoteName), ...tieBreakers.map(({ sql: term }) => term)].join(', ');
-    if (canTie) this.orderProblem = (rows) => this.#orderProblem(columns, rows);
+    if (canTie) this.orderProblem = (rows, isStrict = false) => this.#orderProblem(columns, rows, isStrict);
   }
 
   async rows(ids: readonly string[]): Promise<Map<string, (reference: RowReference) => OutboxEvent>> {
@@ -180,7 +192,11 @@ export class PostgresOutboxSession implements OutboxSession {
     return endClient(this.#sql);
   }
 
-  async #orderProblem(columns: readonly string[], rows: readonly RowSuccession[]): Promise<string | null> {
+  async #orderProblem(
+    columns: readonly string[],
+    rows: readonly RowSuccession[],
+    isStrict: boolean,
+  ): Promise<string | null> {
     // A row does not show that it was updated. The statistics show whether any row was, on this server.
     const { rowCount: updatedTables } = await this.#sql.query(
       `select from (select $1::regclass union select relid from pg_partition_tree($1::regclass)) as t (id)
@@ -192,7 +208,14 @@ export class PostgresOutboxSession implements OutboxSession {
       return new Map(found.map(([id, ...cells]) => [this.#idOf(id) ?? '', storedRow(cells)]));
     };
     const storage = updatedTables === 0 ? { breaksTie: wasStoredFirst } : {};
-    return orderProblem({ table: this.table, columns, read, ...storage }, rows);
+    const isDoubted =
+      isStrict &&
+      this.#outbox.snapshotOrder === undefined &&
+      (await isTransactionStart(this.#sql, this.#facts.oid, columns[0] ?? ''));
+    return orderProblem(
+      { table: this.table, columns, read, ...storage, ...(isDoubted && { disputes: wroteLater }) },
+      rows,
+    );
   }
 
   async #ordered(): Promise<OrderedTable> {

@@ -99,7 +99,7 @@ export class CombinedSession implements OutboxSession {
   }
 
   /** A scan reads one table after another, so the order of a key whose rows are in several tables is unknown. */
-  async orderProblem(rows: readonly RowSuccession[]): Promise<string | null> {
+  async orderProblem(rows: readonly RowSuccession[], isStrict?: boolean): Promise<string | null> {
     const tables = await this.#options.tables();
     const groups = new Map<string, RowSuccession[]>();
     for (const { id, previous } of rows) {
@@ -111,7 +111,7 @@ export class CombinedSession implements OutboxSession {
       group.push({ id: id.slice(prefix.length), previous: previous?.slice(prefix.length) ?? null });
     }
     for (const [prefix, group] of groups) {
-      const problem = (await tables.get(prefix)?.().orderProblem?.(group)) ?? null;
+      const problem = (await tables.get(prefix)?.().orderProblem?.(group, isStrict)) ?? null;
       if (problem !== null) return problem;
     }
     return null;

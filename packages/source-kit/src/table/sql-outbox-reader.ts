@@ -93,8 +93,8 @@ export class SqlOutboxReader implements OutboxReader {
     return ids.filter((id) => found.has(id));
   }
 
-  orderProblem(rows: readonly RowSuccession[]): Promise<string | null> {
-    return this.#query(async (session) => (await session.orderProblem?.(rows)) ?? null);
+  orderProblem(rows: readonly RowSuccession[], isStrict?: boolean): Promise<string | null> {
+    return this.#query(async (session) => (await session.orderProblem?.(rows, isStrict)) ?? null);
   }
 
   orderValues(ids: readonly string[]): Promise<readonly OrderedRows[]> {

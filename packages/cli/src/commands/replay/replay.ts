@@ -78,6 +78,11 @@ export async function rebuild(
     const plan = await dryRun?.finished;
     if (plan?.state !== 'completed') return interrupted(options, streams);
     streams.stderr.write(planText(plan, options.handler));
+    if (options.restart !== true && (await pipeline.offsets.load(plan.name)) !== null)
+      streams.stderr.write(
+        `Warning: ${plan.name} is unfinished. This command continues it, and may not clear or deliver again what it has finished. ` +
+          'If the handler has changed since, add --restart.\n',
+      );
     await confirm(`Rebuild the projection of ${pipeline.name}?`, options.yes, streams);
   }
   const running = await start(pipeline, () => pipeline.rebuild(asked), { streams, stop });

@@ -27,7 +27,7 @@ export interface RowSearch {
   readonly keys: ReadonlySet<string> | undefined;
   /** The rows are to be replayed. Otherwise it only matters which keys have one. */
   readonly fromTable: boolean;
-  /** Leaves out the rows that `outbox.snapshotWhere` has kept from the start snapshot. */
+  /** Leaves out the rows that `outbox.snapshotWhere` has kept from the start snapshot, and doubts their order sooner. */
   readonly isStrict: boolean;
 }
 
@@ -52,7 +52,10 @@ export async function findOlderRows(timeline: Timeline, search: RowSearch): Prom
   for (;;) {
     const join = new IdJoin();
     try {
-      const order = new RowOrder({ outbox, history: history.store, pipeline }, false);
+      const order = new RowOrder(
+        { outbox, history: history.store, pipeline, isStrict: search.isStrict },
+        false,
+      );
       const recent = await joinRows(timeline, search, join);
       const found = await readRows(timeline, search, join, order, fromTable ? recent : []);
       if (order.replaceable.length === 0 || outbox.avoid === undefined) return found;
@@ -67,7 +70,7 @@ export async function findOlderRows(timeline: Timeline, search: RowSearch): Prom
 
 /** Why the order of the rows is unknown, for each key with several rows. Without keys, the answer for all is under `undefined`. */
 export async function orderProblems(
-  { outbox, keys }: RowSearch,
+  { outbox, keys, isStrict }: RowSearch,
   { order, ofKeys }: FoundRows,
 ): Promise<ReadonlyMap<string | undefined, string>> {
   const problems = new Map<string | undefined, string>();
@@ -79,7 +82,7 @@ export async function orderProblems(
     const pairs = ids.slice(1).map((id, index) => ({ id, previous: ids[index] ?? null }));
     let found = pairs.length === 0 ? null : columnProblem;
     for (let from = 0; found === null && from < pairs.length; from += ROWS_PER_QUERY)
-      found = (await outbox.orderProblem?.(pairs.slice(from, from + ROWS_PER_QUERY))) ?? null;
+      found = (await outbox.orderProblem?.(pairs.slice(from, from + ROWS_PER_QUERY), isStrict)) ?? null;
     if (found !== null) problems.set(key, found);
   }
   return problems;

@@ -53,6 +53,8 @@ export class KeyGroup implements Unit {
   handover: Handover | null = null;
   readonly #options: KeyGroupOptions;
   readonly #wanted: Set<string>;
+  /** Keys that may be half rebuilt, and cannot be finished. A strict replay keeps them held, and fails after the others. */
+  readonly #stuck = new Map<string, Error>();
   /** Keys that have an event in the range. */
   readonly #seen = new Set<string>();
   /** Ends the session. The request's signal would also close its reader. */
@@ -98,7 +100,8 @@ export class KeyGroup implements Unit {
     } finally {
       await reader.close();
     }
-    if (this.starts.failure !== null) throw this.starts.failure;
+    const failure = this.starts.failure ?? this.#stuck.values().next().value;
+    if (failure !== undefined) throw failure;
   }
 
   stop(): void {
@@ -107,7 +110,7 @@ export class KeyGroup implements Unit {
     this.work?.stop();
   }
 
-  /** Reports the keys whose whole sequence would not follow. A strict replay throws `REPLAY_INCOMPLETE` if one may be half rebuilt. */
+  /** Reports the keys whose whole sequence would not follow. */
   async #leaveOut({ incomplete }: GroupRange): Promise<void> {
     const { config, request, plan, ranges, keys, inherited } = this.#options;
     const held = obeysHolds(request) ? (await keysHeldIn(config)).filter((key) => this.#wanted.has(key)) : [];
@@ -118,18 +121,21 @@ export class KeyGroup implements Unit {
       const reason = refused.has(key) ? HELD : (ranges.problemOf(key) ?? incomplete.get(key));
       if (reason === undefined) continue;
       const isLeftOut = !request.allowIncomplete || refused.has(key);
-      if (isLeftOut && inherited.has(key) && request.isStrict)
-        throw new PipelineError(
-          'REPLAY_INCOMPLETE',
-          `The replay ${request.name} cannot finish one of its keys, which stays held. ${reason} ${HALF_REBUILT}`,
-          'Run strandline rebuild --restart with the same keys and name. To give the key up as it is, ' +
-            (request.isLive
-              ? 'see strandline keys list, then strandline keys release.'
-              : 'use another name (--as) from now on.'),
-          { key },
-        );
-      plan.report(key, isLeftOut && inherited.has(key) ? `${reason} ${HALF_REBUILT}` : reason);
       if (isLeftOut) this.#wanted.delete(key);
+      if (isLeftOut && inherited.has(key) && request.isStrict)
+        this.#stuck.set(
+          key,
+          new PipelineError(
+            'REPLAY_INCOMPLETE',
+            `The replay ${request.name} cannot finish one of its keys, which stays held. ${reason} ${HALF_REBUILT}`,
+            'Restore what the key lacks, and run strandline rebuild --restart with the same keys and name. To give the key up as it is, ' +
+              (request.isLive
+                ? 'see strandline keys list, then strandline keys release.'
+                : 'use another name (--as) from now on.'),
+            { key },
+          ),
+        );
+      else plan.report(key, isLeftOut && inherited.has(key) ? `${reason} ${HALF_REBUILT}` : reason);
     }
   }
 
@@ -203,13 +209,15 @@ export class KeyGroup implements Unit {
     // Without its hold, live events of a key may have come between the replayed ones.
     if (this.#interruption !== null) return;
     for (const key of plan.pending)
-      if (!this.#wanted.has(key) || (this.starts.isIntact(key) && work.hasFinished(key))) this.#finish(key);
+      if (this.#wanted.has(key) ? this.starts.isIntact(key) && work.hasFinished(key) : !this.#stuck.has(key))
+        this.#finish(key);
   }
 
   /** The keys for which no handler was called. If the filter drops all events of a key, its projection must be empty. */
   async #finishRest(): Promise<void> {
     const { request, plan, hold } = this.#options;
     for (const key of plan.pending) {
+      if (this.#stuck.has(key)) continue;
       if (this.#seen.has(key) && !request.dryRun) {
         if (this.#stopping.signal.aborted || !(await (hold?.keyEnded(key) ?? true))) return;
         await this.starts.begin([key]);

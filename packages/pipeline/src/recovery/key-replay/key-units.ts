@@ -28,8 +28,6 @@ interface KeyUnitsOptions extends UnitsRequest, Pick<KeyGroupOptions, 'inherited
 export class KeyUnits implements Units {
   readonly start: Position;
   readonly #options: KeyUnitsOptions;
-  /** The inherited keys that have had their turn, which comes before that in the plan. */
-  readonly #takenEarly = new Set<string>();
   #group: KeyGroup | null = null;
   #size = 0;
   #isSaved = false;
@@ -56,9 +54,11 @@ export class KeyUnits implements Units {
       Math.min(MAX_GROUP, GROWTH * this.#size, fitting),
     );
     const isOver = plan.isDone || stopping.aborted;
-    const keys = isOver
-      ? []
-      : plan.take(this.#size).filter((key) => !this.#isRepeated(key) && !this.#isLeftOut(key));
+    // An inherited key has its turn before its place in the plan. Two groups in a row would share its hold, which ends with the first.
+    const previous = new Set(this.#group?.keys.filter((key) => !plan.pending.has(key)));
+    const taken = isOver ? [] : plan.take(this.#size);
+    for (const key of taken) if (previous.has(key)) plan.finish(key);
+    const keys = taken.filter((key) => !previous.has(key) && !this.#isLeftOut(key));
     await this.#save();
     if (isOver) return null;
     const hold = keys.length === 0 ? null : (holdOf?.(keys, AbortSignal.any([signal, stopping])) ?? null);
@@ -70,6 +70,7 @@ export class KeyUnits implements Units {
   async close(): Promise<void> {
     const { plan, inherited, request, isDeployment, release } = this.#options;
     const group = this.#group;
+    await group?.handover?.save().catch(() => undefined);
     if (!plan.isDone || !this.#isSaved) await this.#save().catch(() => undefined);
     const mustStay = (key: string): boolean =>
       (plan.pending.has(key) || !this.#isSaved) &&
@@ -104,15 +105,6 @@ export class KeyUnits implements Units {
 
   get leftKeys(): readonly string[] {
     return [...this.#options.plan.unsettled];
-  }
-
-  /** Two groups in a row must not share a key: they would share its hold, which ends with the first. */
-  #isRepeated(key: string): boolean {
-    const { plan, inherited } = this.#options;
-    const isRepeated = this.#takenEarly.has(key);
-    if (isRepeated) plan.finish(key);
-    else if (inherited.has(key)) this.#takenEarly.add(key);
-    return isRepeated;
   }
 
   /** Reports a key that is known to be incomplete. It is not held, unless an earlier attempt has left it so. */

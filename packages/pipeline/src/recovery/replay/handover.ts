@@ -158,7 +158,10 @@ export class Handover {
     return true;
   }
 
-  /** Tells the live pipeline which of its events are delivered. Call it before the finished keys are released. */
+  /**
+   * Tells the live pipeline which of its events are delivered. Call it before the finished keys are released, and
+   * after an interruption, so that the next attempt repeats those events as a replay.
+   */
   async save(isFinished: (key: string) => boolean = () => true): Promise<void> {
     const marks = new Map([...this.#marks].filter(([key]) => isFinished(key)));
     await this.#rebuilt.add(marks, {

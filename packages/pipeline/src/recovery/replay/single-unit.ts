@@ -103,8 +103,9 @@ class SingleUnit implements Units {
     return [...(this.#parts.handover?.leftKeys ?? [])];
   }
 
-  close(): Promise<void> {
-    return this.#reader.close().catch(() => undefined);
+  async close(): Promise<void> {
+    await this.#parts.handover?.save().catch(() => undefined);
+    await this.#reader.close().catch(() => undefined);
   }
 
   forget(): Promise<void> {

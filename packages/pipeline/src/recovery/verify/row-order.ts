@@ -9,7 +9,7 @@ const MAX_KEYS = 1_000_000;
 /** The newest entries of the log that serve as evidence. */
 export const RECENT = 5_000;
 
-type OrderContext = Pick<VerifyContext, 'outbox' | 'history' | 'pipeline'>;
+type OrderContext = Pick<VerifyContext, 'outbox' | 'history' | 'pipeline'> & { readonly isStrict?: boolean };
 
 const REMEDY = 'Set outbox.snapshotOrder if another column gives the order.';
 
@@ -69,7 +69,7 @@ export class RowOrder {
 
   /** Takes each page of the missing rows, in the order of the scan. */
   async check(rows: readonly Pick<MissingRow, 'id' | 'key'>[]): Promise<void> {
-    const { outbox, history, pipeline } = this.#context;
+    const { outbox, history, pipeline, isStrict } = this.#context;
     const successions: (RowSuccession & { readonly key: string })[] = [];
     for (const { id, key } of rows) {
       // Beyond the limit, nothing shows that there is no pair.
@@ -80,7 +80,7 @@ export class RowOrder {
       this.#lastIds.set(key, id);
     }
     if (successions.length === 0) return;
-    this.#problem ??= (await outbox.orderProblem?.(successions)) ?? null;
+    this.#problem ??= (await outbox.orderProblem?.(successions, isStrict)) ?? null;
     const ids = [...new Set(successions.flatMap(({ id, previous }) => [previous ?? id, id]))];
     const tables = (await outbox.orderValues?.(ids)) ?? [];
     const recorded = this.#followsHistory && tables.length > 0 ? await history.lookUp(pipeline, ids) : null;
