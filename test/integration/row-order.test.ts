@@ -10,7 +10,7 @@ import { mysql, postgres } from 'strandline';
 import { v7 } from 'uuid';
 import { describe, expect, it } from 'vitest';
 import type { VerifyContext } from '../../packages/pipeline/src/recovery/verify/context.js';
-import { RowOrder } from '../../packages/pipeline/src/recovery/verify/row-order.js';
+import { RowOrder } from '../../packages/pipeline/src/recovery/coverage/row-order.js';
 
 interface Case {
   readonly columns: string;

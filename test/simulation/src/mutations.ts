@@ -799,7 +799,7 @@ const projections: readonly Mutation[] = [
   },
   {
     name: 'the owner delivers again what a rebuild has delivered',
-    file: 'pipeline/delivery/state/rebuilt-events.js',
+    file: 'pipeline/delivery/history/rebuilt-events.js',
     line: 'return !isRebuilt;',
     becomes: 'return true;',
   },
@@ -817,7 +817,7 @@ const projections: readonly Mutation[] = [
   },
   {
     name: 'the owner does not continue the run of a rebuild that has left a key',
-    file: 'pipeline/delivery/state/rebuilt-events.js',
+    file: 'pipeline/delivery/history/rebuilt-events.js',
     line: 'return latest?.run;',
     becomes: 'return undefined;',
   },

@@ -19,7 +19,7 @@ import { HistoryNotes, listsOf } from '../delivery/history/notes.js';
 import { openHistory } from '../delivery/history/open-history.js';
 import { isSameLog } from '../delivery/history/spans.js';
 import type { SessionOptions } from '../delivery/session/session.js';
-import { RebuiltEvents } from '../delivery/state/rebuilt-events.js';
+import { RebuiltEvents } from '../delivery/history/rebuilt-events.js';
 import { StartPlan } from '../recovery/repair/start-plan.js';
 import { inLog, isLogPosition, repairOf } from '../support/position.js';
 import { decodeProgress, recordsOf } from '../support/progress.js';

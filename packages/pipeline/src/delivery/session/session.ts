@@ -18,7 +18,7 @@ import type { OnExhausted } from '../engine/outcomes.js';
 import { SessionContext, type ContextOptions } from '../engine/session-context.js';
 import type { OpenedHistory } from '../history/open-history.js';
 import { Recorder } from '../history/recorder.js';
-import type { RebuiltEvents } from '../state/rebuilt-events.js';
+import type { RebuiltEvents } from '../history/rebuilt-events.js';
 import type { Counters } from '../../telemetry/counters.js';
 import { Admission } from './admission.js';
 import { AlreadySettled } from './already-settled.js';

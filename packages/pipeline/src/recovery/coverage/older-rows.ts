@@ -13,7 +13,7 @@ import { PipelineError } from '../../support/errors.js';
 import { IdJoin } from '../../support/id-join.js';
 import { isLogPosition } from '../../support/position.js';
 import { readUnreadIds } from '../repair/unread-ids.js';
-import { RECENT, RowOrder } from '../verify/row-order.js';
+import { RECENT, RowOrder } from './row-order.js';
 import { stretchesOf } from './divide.js';
 import { excludedIds } from './first-rows.js';
 

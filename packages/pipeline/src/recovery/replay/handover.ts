@@ -5,7 +5,7 @@ import { callInParts } from '../../delivery/engine/call-in-parts.js';
 import { CallContext } from '../../delivery/engine/handler-context.js';
 import { eventsIn, handleOnly, type AnyHandler } from '../../delivery/engine/handlers.js';
 import { listsOf } from '../../delivery/history/notes.js';
-import { LEFT, markOf, RebuiltEvents } from '../../delivery/state/rebuilt-events.js';
+import { LEFT, markOf, RebuiltEvents } from '../../delivery/history/rebuilt-events.js';
 import { errorFields } from '../../support/error-fields.js';
 import { LiveBacklog } from './live-backlog.js';
 import type { LiveHold } from './live-hold.js';

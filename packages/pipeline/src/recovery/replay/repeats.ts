@@ -1,7 +1,7 @@
 import type { OutboxEvent } from '@strandline/core';
 import type { PipelineConfig } from '../../config/config.js';
 import { isLogSpan } from '../../delivery/history/spans.js';
-import { markOf } from '../../delivery/state/rebuilt-events.js';
+import { markOf } from '../../delivery/history/rebuilt-events.js';
 import { isLogPosition } from '../../support/position.js';
 import { nameOf } from './skipped-live.js';
 

@@ -24,7 +24,7 @@ import { waitingLetters } from './parked-keys.js';
 import { readAfter, readRemainingLog, type RemainingLog } from './remaining-log.js';
 import type { MissingRow, VerifyOptions, VerifyReport } from './report.js';
 import { RowCheck } from './row-check.js';
-import { RowOrder } from './row-order.js';
+import { RowOrder } from '../coverage/row-order.js';
 
 const REPORTED_ROWS = 100;
 /** Milliseconds between the log lines of a long comparison. */

@@ -20,7 +20,7 @@ import type { OpenGap } from '../coverage/gaps.js';
 import type { Bound } from './bound.js';
 import type { CheckProgress, RowCounts } from './check-progress.js';
 import type { CheckedOffset, VerifyContext } from './context.js';
-import { RECENT } from './row-order.js';
+import { RECENT } from '../coverage/row-order.js';
 
 /** The facts about a log that does not continue the saved offset. */
 interface LostLog {

@@ -1,7 +1,5 @@
-import type { HistoryEntry, OrderedRows, RowSuccession } from '@strandline/core';
+import type { HistoryEntry, HistoryStore, OrderedRows, OutboxReader, RowSuccession } from '@strandline/core';
 import { UNKNOWN_KEY } from '../../support/undeliverable.js';
-import type { VerifyContext } from './context.js';
-import type { MissingRow } from './report.js';
 
 /** Keys whose last row is remembered, at about 200 bytes each. */
 const MAX_KEYS = 1_000_000;
@@ -9,7 +7,12 @@ const MAX_KEYS = 1_000_000;
 /** The newest entries of the log that serve as evidence. */
 export const RECENT = 5_000;
 
-type OrderContext = Pick<VerifyContext, 'outbox' | 'history' | 'pipeline'> & { readonly isStrict?: boolean };
+interface OrderContext {
+  readonly outbox: OutboxReader;
+  readonly history: HistoryStore;
+  readonly pipeline: string;
+  readonly isStrict?: boolean;
+}
 
 const REMEDY = 'Set outbox.snapshotOrder if another column gives the order.';
 
@@ -68,7 +71,7 @@ export class RowOrder {
   }
 
   /** Takes each page of the missing rows, in the order of the scan. */
-  async check(rows: readonly Pick<MissingRow, 'id' | 'key'>[]): Promise<void> {
+  async check(rows: readonly { readonly id: string; readonly key: string | null }[]): Promise<void> {
     const { outbox, history, pipeline, isStrict } = this.#context;
     const successions: (RowSuccession & { readonly key: string })[] = [];
     for (const { id, key } of rows) {

@@ -4,7 +4,7 @@ import { isLogPosition } from '../../support/position.js';
 import { callInParts } from '../engine/call-in-parts.js';
 import { CallContext } from '../engine/handler-context.js';
 import { eventsIn, handleOnly, type AnyHandler } from '../engine/handlers.js';
-import { checksumOf } from '../history/entries.js';
+import { checksumOf } from './entries.js';
 
 const LIST = 'rebuilt:';
 /** The most marks and characters in a stored page. */
