@@ -195,6 +195,7 @@ test('a rebuild that was killed starts over, and the owner then removes its mark
 test('events that a second snapshot has repeated are rebuilt once', async () => {
   await using app = await project('mysql', '--start', 'snapshot');
   app.edit('firstStart:', 'start:');
+  app.edit("key: 'k',", "$& snapshotOrder: ['id'],");
   await app.insert([3]);
   await app.deliver([6]);
   await app.command('offsets reset --yes');

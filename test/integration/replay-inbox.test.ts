@@ -75,3 +75,40 @@ test.each(sourceKinds)('%s: a rebuild applies the events of a named inbox again,
   await waitUntil('it is settled', () => pipeline.status().unsettled === 0);
   expect(await database.counter('a')).toBe(3);
 });
+
+test.each([
+  ['before', undefined],
+  ['after', undefined],
+  ['before', 'counters'],
+])(
+  'an event that fails in a rebuild %s its effect, inbox %s, takes effect once when it is retried',
+  async (when, name) => {
+    await using outbox = await testOutbox('postgres');
+    await using database = await InboxDatabase.create('postgres');
+    await using pipelines = new Pipelines(outbox, 'orders');
+    const apply = database.handler(increment(true), name === undefined ? {} : { name });
+    // The first failure leaves a live record of an event that is parked.
+    let fails = 'after';
+    const handle: Handler = async (event, ctx) => {
+      if (fails === 'before') throw new PermanentError('broken');
+      await apply(event, ctx);
+      if (fails === 'after') throw new PermanentError('lost the answer');
+    };
+    const pipeline = await pipelines.start(handle, {
+      deadLetters: deadLetters({ postgres: { url: database.url } }),
+      history: {},
+      onReplayStart: () => database.run('delete from counters'),
+    });
+    const [, last = ''] = await outbox.insert([{ key: 'a' }, { key: 'a' }]);
+    await waitUntil('both are parked', () => pipeline.status().parkedEvents === 2);
+    fails = when;
+    expect(await (await pipeline.rebuild()).finished).toMatchObject({ unsettledKeys: ['a'] });
+    fails = '';
+    await pipeline.retryAll();
+    await waitUntil(
+      'they are delivered',
+      async () => (await pipeline.waitFor({ key: 'a', id: last })).state === 'delivered',
+    );
+    expect(await database.counter('a')).toBe(2);
+  },
+);
