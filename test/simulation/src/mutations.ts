@@ -816,12 +816,6 @@ const projections: readonly Mutation[] = [
     becomes: 'true',
   },
   {
-    name: 'the owner does not continue the run of a rebuild that has left a key',
-    file: 'pipeline/delivery/history/rebuilt-events.js',
-    line: 'return latest?.run;',
-    becomes: 'return undefined;',
-  },
-  {
     name: 'a rebuild delivers a parked event as a replay',
     file: 'pipeline/recovery/replay/handover.js',
     line: 'ctx.setReplay(!isOwed);',

@@ -118,6 +118,11 @@ export class KeyGroup implements Unit {
     const refused = new Set(held.filter((key) => request.isStrict && request.clears && !inherited.has(key)));
     if (!request.isStrict && !request.dryRun) announceHolds(this.#options, held);
     for (const key of keys) {
+      // An earlier attempt has reported it as left alone, and has ended before it could release it.
+      if (plan.incomplete.has(key) && !request.allowIncomplete) {
+        this.#wanted.delete(key);
+        continue;
+      }
       const reason = refused.has(key) ? HELD : (ranges.problemOf(key) ?? incomplete.get(key));
       if (reason === undefined) continue;
       const isLeftOut = !request.allowIncomplete || refused.has(key);

@@ -17,6 +17,7 @@ const SEEDS: Readonly<Record<string, number>> = {
   'an inbox skipped an event that a rebuild had left, because a crashed owner had recorded it': 46693,
   'the same, after a rebuild that was killed': 46095,
   'a segment that was about to expire was deleted although a rebuild had pinned it': 24605,
+  'a key that a killed attempt had listed as incomplete was rebuilt, and still listed': 142371,
 };
 
 const DISCARDED_WITHOUT_KEY: RebuildScenario = {
