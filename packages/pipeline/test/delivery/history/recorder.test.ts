@@ -9,7 +9,7 @@ function recorderOverNothing(): Recorder {
     executor: { progress: { watermark: '0:0', unsettledEvents: () => [] } },
   };
   const done = () => Promise.resolve();
-  const opened = { owned: { seen: () => undefined, saveSettled: done }, writer: { write: done } };
+  const opened = { owned: { spans: [], seen: () => undefined, saveSettled: done }, writer: { write: done } };
   return new Recorder(context as never, opened as never);
 }
 
