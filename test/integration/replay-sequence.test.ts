@@ -96,11 +96,11 @@ describe.each(sourceKinds)('on %s, with the config that init writes', (kind) => 
     });
     expect(await replay(app, { ...EARLIEST, fromTable: true }, 3)).toMatchObject({ ids: [1, 2] });
     expect(await replay(app, { ...EARLIEST, fromTable: true })).toMatchObject({
-      ids: [3, 4, 5, 6, 7],
+      ids: range(1, 7),
       complete: true,
       tableOrder: 'id',
     });
-    expect(app.handled('hook')).toEqual(['false', 'true']);
+    expect(app.handled('hook')).toEqual(['false', 'true', 'true']);
 
     await app.sql('delete from outbox where id = 2');
     expect(await replay(app, { ...EARLIEST, fromTable: true })).toMatchObject({ code: 'REPLAY_INCOMPLETE' });

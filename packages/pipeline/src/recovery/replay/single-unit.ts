@@ -38,7 +38,9 @@ export async function openSingleUnit(replay: RangeRequest): Promise<OpenedUnits>
     for (let spoiler: string | undefined; clears && !request.dryRun;) {
       await hold?.quiet();
       spoiler = await hold?.begin(spoiler);
-      if (!isRebuild(request) || (spoiler === undefined && !(request.isStrict && opened.repeats))) break;
+      // A handler that is given as a function has no hold, which alone shows that the last attempt ended cleanly.
+      const mayRepeat = opened.repeats || (hold === null && !opened.isNew);
+      if (!isRebuild(request) || (spoiler === undefined && !(request.isStrict && mayRepeat))) break;
       if (!opened.isNew) log.warn({}, 'Resuming could repeat events, so the replay starts over.');
       await opened.reader.close();
       opened = await replay.openWork({ ...replay, request: { ...request, handle, restart: true } });
