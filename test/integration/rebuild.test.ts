@@ -224,7 +224,7 @@ test('a corrected row that was deleted after its delivery refuses the rebuild', 
   expect(projection(app, 'a')).toEqual([1, 2]);
 });
 
-test('older rows are refused if now() and the transactions disagree about their order', async () => {
+test('older rows that only now() orders are refused, unless snapshotOrder names the column', async () => {
   const columns =
     'id uuid primary key default gen_random_uuid(), k text, payload text, created_at timestamptz default now()';
   await using app = await VerifyProject.create('postgres', servers, columns);
@@ -241,11 +241,10 @@ test('older rows are refused if now() and the transactions disagree about their 
   await waitUntil('it is handled', () => app.handled('new').length === 1);
   await app.stop();
   expect((await run(app, 'rebuild')).stderr).toContain('snapshotOrder');
-  expect([
-    (await run(app, 'rebuild --key raced')).code,
-    (await run(app, 'rebuild --key plain')).code,
-  ]).toEqual([5, 0]);
-  expect([app.handled('raced').length, app.handled('plain').length]).toEqual([0, 3]);
+  for (const key of ['raced', 'plain'])
+    expect([(await run(app, `rebuild --key ${key}`)).code, app.handled(key)]).toEqual([5, []]);
+  app.edit("key: 'k',", "$& snapshotOrder: ['created_at'],");
+  expect([(await run(app, 'rebuild --key plain')).code, app.handled('plain').length]).toEqual([0, 3]);
 });
 
 test('a half rebuilt key that has lost a row stays held, and the others are finished', async () => {

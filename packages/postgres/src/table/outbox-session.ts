@@ -42,14 +42,7 @@ import { LargeObjectMapper } from '../protocol/large-objects.js';
 import { BASE_TYPES } from '../protocol/row-mapper.js';
 import { logEnd } from '../prune/log-end.js';
 import { PostgresSourceError } from '../config/errors.js';
-import {
-  storedRow,
-  SYSTEM_COLUMNS,
-  tieBreakersOf,
-  wasStoredFirst,
-  wroteLater,
-  type StoredRow,
-} from './stored-order.js';
+import { storedRow, SYSTEM_COLUMNS, tieBreakersOf, wasStoredFirst, type StoredRow } from './stored-order.js';
 import type { SessionRequest } from '../continuity/session-request.js';
 
 /** Rows in one fetch: of ids, and of the larger JSON documents that contain them. */
@@ -213,7 +206,7 @@ export class PostgresOutboxSession implements OutboxSession {
       this.#outbox.snapshotOrder === undefined &&
       (await isTransactionStart(this.#sql, this.#facts.oid, columns[0] ?? ''));
     return orderProblem(
-      { table: this.table, columns, read, ...storage, ...(isDoubted && { disputes: wroteLater }) },
+      { table: this.table, columns, read, ...storage, isTransactionStart: isDoubted },
       rows,
     );
   }

@@ -48,15 +48,11 @@ export function wasStoredFirst(first: StoredRow, second: StoredRow): boolean {
     return first.statement === second.statement
       ? isSamePage && first.item < second.item
       : first.statement < second.statement;
-  if (wroteLater(first, second)) return false;
+  // Transaction ids wrap around at 32 bits.
+  if (((second.transaction - first.transaction) | 0) < 0) return false;
   // Rows written after a savepoint have a later transaction id than rows written after its release. Equal timestamps,
   // to the microsecond, show that both belong to one transaction.
   if (first.values.some((value) => /:\d\d\.\d{4}/.test(value ?? '')))
     return first.statement < second.statement;
   return !(isSamePage && second.item < first.item);
-}
-
-/** Whether the first row's transaction got its id after the second's. Transaction ids wrap around at 32 bits. */
-export function wroteLater(first: StoredRow, second: StoredRow): boolean {
-  return ((second.transaction - first.transaction) | 0) < 0;
 }

@@ -12,8 +12,8 @@ interface SortedTable<Row extends SortedRow> {
   read(ids: readonly string[]): Promise<ReadonlyMap<string, Row>>;
   /** Whether the server's own data shows that the first of two tied rows was inserted first. */
   breaksTie?(first: Row, second: Row): boolean;
-  /** Whether that data has two rows the other way round than the columns. */
-  disputes?(first: Row, second: Row): boolean;
+  /** The columns have the start of each row's transaction, which precedes the lock of its key. Only a tie then has a known order. */
+  readonly isTransactionStart?: boolean;
 }
 
 const REMEDY =
@@ -40,8 +40,8 @@ export async function orderProblem<Row extends SortedRow>(
     const isTie = first.values.every((value, index) => value === second.values[index]);
     if (isTie && !areSequentialUuids(firstId, secondId) && sorted.breaksTie?.(first, second) !== true)
       return `${subject} and the same ${columns.join(', ')}, so their order is unknown. ${REMEDY}`;
-    if (!isTie && sorted.disputes?.(first, second) === true)
-      return `${subject}. ${columns.join(', ')} is the start of their transactions, which began to write in the other order. ${REMEDY}`;
+    if (!isTie && sorted.isTransactionStart === true)
+      return `${subject}. ${columns.join(', ')} is only the start of their transactions, so their order is unknown. If a key's transactions never overlap, name it in outbox.snapshotOrder.`;
   }
   return null;
 }
