@@ -18,7 +18,7 @@ const LAYERS: Readonly<Record<string, string>> = {
 
   'packages/cli/src': 'main.ts commands admin init inspect command-kit config process output errors.ts',
 
-  'packages/conformance/src': 'dead-letter-store offset-store log-reader source *',
+  'packages/conformance/src': 'dead-letter-store history-store offset-store log-reader source *',
 
   'packages/handlers/src': 'inbox webhook relay *',
   'packages/handlers/src/relay': 'aws nats rabbitmq shared *',

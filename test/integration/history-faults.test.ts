@@ -36,25 +36,15 @@ test('writes that fail before or after their commit record each event once', asy
   expect(byKey(await stage.replay(EARLIEST, { source }))).toEqual(byKey(stage.handled));
 });
 
-test('a former owner cannot write, and neither can a write that is based on an old revision', async () => {
+test("removing a pipeline's rows removes its history", async () => {
   await using stage = await HistoryStage.create('mysql');
   const deadLetters = stage.store();
   await using _store = { [Symbol.asyncDispose]: () => deadLetters.close() };
   const store = deadLetters.history?.('required') ?? expect.unreachable();
-  const settings = { retention: 60_000, payloads: false };
-  const [former, current] = [
-    { pipeline: 'p', epoch: 1 },
-    { pipeline: 'p', epoch: 2 },
-  ];
-  const change = { revision: 0, spans: [], append: null, pending: ['1'], settled: [] };
-  await store.claim(former, settings);
-  await store.claim(current, settings);
+  const fence = { pipeline: 'p', epoch: 1 };
+  await store.claim(fence, { retention: 60_000, payloads: false });
+  await store.write(fence, { revision: 0, spans: [], append: null, pending: ['1'], settled: [] });
 
-  expect(await store.claim(former, settings)).toBe('fenced');
-  expect(await store.write(former, change)).toBe('fenced');
-  expect(await store.write(current, change)).toBe('stored');
-  expect(await store.write(current, { ...change, pending: ['2'] })).toBe('changed');
-  expect(await store.pendingIds('p')).toEqual(['1']);
   await deadLetters.pipelineRows?.(['p'], { remove: true });
   expect(await store.state('p')).toBeNull();
 });

@@ -70,6 +70,7 @@ export type { HandlerDiagnosisRequest, HandlerParts } from './handler-parts.js';
 export type {
   DiscardedEvent,
   EventContent,
+  ExpiredSegment,
   HistoryEntry,
   HistoryFence,
   HistoryHold,

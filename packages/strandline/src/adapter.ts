@@ -3,11 +3,14 @@ import './bundle-require.js';
 
 export {
   deadLetterStoreSuite,
+  historyStoreSuite,
   logReaderSuite,
   offsetStoreSuite,
   sourceSuite,
   type ConformanceCase,
   type DeadLetterBackend,
+  type HistoryBackend,
+  type HistorySuiteOptions,
   type LogDriver,
   type LogOrder,
   type LogReaderDriver,

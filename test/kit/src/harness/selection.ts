@@ -35,6 +35,8 @@ export const CI = {
     'integration/replay-sequence',
     'integration/checkpoints',
     'integration/prepared-failover',
+    // The history's port, on which replay, verify and pruning rely
+    'conformance/history-store',
     // The automatic repair, and a failover of each source
     'integration/on-gap',
     'integration/failover-postgres',
