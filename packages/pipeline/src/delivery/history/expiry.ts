@@ -14,8 +14,6 @@ const INTERVAL = 60_000;
 const GRACE = 2_000;
 /** Remembered ids that are checked at once, and at least in each round. */
 const SWEEP_PAGE = 2_000;
-/** Steps of the store's `compact` in each round. Saving the offset waits for at most one of them. */
-const COMPACTIONS = 50;
 
 /**
  * Deletes entries that are past the retention. The id of a row that is still in the outbox is remembered until the row
@@ -73,7 +71,7 @@ export class Expiry {
       try {
         // Sweeping twice as many ids as were added keeps those of deleted rows from piling up.
         await this.#sweep(2 * (await this.#expire()));
-        await this.#compact();
+        await this.#compact(performance.now() + interval);
       } catch (error) {
         if (!this.#isStopped())
           log.warn({ err: errorFields(error) }, 'cannot delete expired history; will retry');
@@ -119,10 +117,13 @@ export class Expiry {
     }
   }
 
-  async #compact(): Promise<void> {
+  /** Converts what an earlier release stored, until a time. Saving the offset waits for at most one step, and gets half of the time. */
+  async #compact(until: number): Promise<void> {
     const { store, fence } = this.#owned;
-    for (let step = 0; step < COMPACTIONS && !this.#isStopped(); step += 1)
-      if ((await store.compact?.(fence)) !== true) return;
+    for (let began = performance.now(); !this.#isStopped(); began = performance.now()) {
+      if ((await store.compact?.(fence)) !== true || began >= until) return;
+      await pause(performance.now() - began, this.#stopping.signal);
+    }
   }
 
   /** Call it before the ids are dropped. From then on, the table and the history together no longer have every event. */
