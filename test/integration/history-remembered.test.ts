@@ -120,10 +120,6 @@ class Remembering implements AsyncDisposable {
     return { rows: Number(row?.['n']), bytes: Number(row?.['b']) };
   }
 
-  async version(): Promise<number> {
-    return Number((await this.db.run('select version from strandline_history_owners'))[0]?.['version']);
-  }
-
   /** Pages through the ids as the sweep does. */
   async sweep(visit: (ids: readonly string[]) => unknown, limit = 700): Promise<void> {
     for (let after: string | null | undefined = null; after !== undefined;) {
@@ -190,24 +186,22 @@ describe.each(databaseKinds)('remembered ids on %s', (kind) => {
     }
   });
 
-  test('that an earlier release wrote are packed, and it refuses the history from then on', async () => {
+  test('that an earlier release wrote are packed, and a later version is refused', async () => {
     await using one = await Remembering.on(kind);
     const ids = range(1, 2_500).map(String);
     await one.rememberLoosely(ids);
     await one.forget(['1']);
     expect(await one.history.compact?.({ ...fence, epoch: 0 })).toBe(false);
-    expect(await one.version()).toBe(1);
 
     while ((await one.history.compact?.(fence)) === true) await one.expectAnswers(ids);
     expect((await one.size()).rows).toBeLessThan(25);
-    expect(await one.version()).toBe(2);
     expect((await one.store.migrate?.({ apply: false }))?.groups).toContainEqual(
       expect.objectContaining({ name: 'history', sql: '' }),
     );
 
-    await one.db.run('update strandline_history_owners set version = 3');
+    await one.db.run('update strandline_history_owners set version = 5');
     await expect(one.history.lookUp('shop', ids)).rejects.toMatchObject({ code: 'LETTERS_SCHEMA' });
-    await one.db.run('update strandline_history_owners set version = 2');
+    await one.db.run('update strandline_history_owners set version = 4');
     await one.store.pipelineRows?.(['shop'], { remove: true });
     expect((await one.size()).rows).toBe(0);
   });

@@ -61,11 +61,11 @@ test('the history keeps the payloads that fit a packet, and records the other ev
   await outbox.insertInOneTransaction(
     shares.map((share) => ({ key: 'a', payload: JSON.stringify({ text: 'x'.repeat(share * PACKET) }) })),
   );
-  await db.waitFor('all are recorded', 'select count(*) = 5 from strandline_history');
-  const [rows] = await db.pool.query(
-    'select content is null as bare from strandline_history order by segment, ordinal',
-  );
-  expect(rows).toEqual(shares.map((share) => ({ bare: Number(share > 1) })));
+  await db.waitFor('all are recorded', 'select sum(entries) = 5 from strandline_history_segments');
+  const kept: boolean[] = [];
+  for await (const page of store.history?.('required').read('shop', { span: 1, content: true }) ?? [])
+    kept.push(...page.map(({ content }) => content !== null));
+  expect(kept).toEqual(shares.map((share) => share < 1));
 });
 
 test('on a read-only server, a command still sees the owner and the controls', async () => {

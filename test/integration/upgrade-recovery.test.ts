@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { loadConfig } from '../../packages/cli/src/config/load-config.js';
-import { fixture, releases } from '../upgrade/fixtures.js';
+import { fixture, PIPELINE, releases } from '../upgrade/fixtures.js';
 import { untilParked } from '../upgrade/recovery-pipeline.js';
 import { expectWhole, restorer } from './upgrade-stage.js';
 
@@ -78,6 +78,27 @@ describe.each(releases('yaml'))('release %s', (release) => {
       await pipeline.prune({ keep: 0, patience: 60_000 });
       const rows = await golden.db.run('select id from outbox order by id');
       expect(rows.map(({ id }) => Number(id))).toEqual([1, 4, 5, 6, 7, 8, 9, 10]);
+    });
+
+    test('a start converts its history to chunks, with the same entries', async () => {
+      const golden = await restored(kind, replaying);
+      const entries = async (): Promise<unknown[]> => {
+        const store = golden.store();
+        onTestFinished(() => store.close());
+        const history = store.history?.('required') ?? expect.fail('The store has no history.');
+        const found: unknown[] = [];
+        for (const { id: span } of (await history.state(PIPELINE))?.spans ?? [])
+          for await (const page of history.read(PIPELINE, { span, content: true })) found.push(...page);
+        return found;
+      };
+      const before = await entries();
+      const old = 'select 1 from strandline_history where ordinal between 0 and 4095';
+      expect(await golden.db.run(old)).toHaveLength(before.length);
+      await using pipeline = golden.define();
+      await pipeline.start();
+      await waitUntil('it is converted', async () => (await golden.db.run(old)).length === 0);
+      expect(before).not.toEqual([]);
+      expect(await entries()).toEqual(before);
     });
 
     test('its unfinished repair continues before the log', async () => {

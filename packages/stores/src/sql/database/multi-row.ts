@@ -59,7 +59,10 @@ export async function updateRows(
   }
 }
 
-/** The total length of a row's strings. */
+/** The total length of a row's strings and buffers. */
 export function sizeOf(row: Values): number {
-  return row.reduce<number>((sum, value) => sum + (typeof value === 'string' ? value.length : 0), 0);
+  return row.reduce<number>(
+    (sum, value) => sum + (value === null || typeof value === 'number' ? 0 : value.length),
+    0,
+  );
 }

@@ -3,46 +3,88 @@ import type { Value } from '../database/dialect.js';
 import { marks } from '../database/insert.js';
 import { integerOf } from '../database/row.js';
 import { toStored } from '../database/text.js';
-import { baseOf } from './entry-codec.js';
-import { EntryRows } from './entry-rows.js';
+import { ChunkRows } from './chunk-rows.js';
+import { Base } from './chunk.js';
+import { HashIndex } from './hash-index.js';
+import { SegmentHashes } from './postings.js';
+import { ordinalsOf, rowsOf } from './rows.js';
+import { ORDINALS } from './schema.js';
 import type { Scope } from './scope.js';
-import { lastSegment, type Segment } from './segments.js';
+import { lastSegment, segmentsById, type Segment } from './segments.js';
 
-/** A segment is read with one statement and deleted with one, which limits its size. */
+/** A segment is read with one statement and deleted with one, and every search reads the open one. That limits its size. */
 const SEGMENT_ENTRIES = 4_096;
+const SEGMENT_CHUNKS = 512;
 const SEGMENT_CONTENT_BYTES = 1_024 * 1_024;
 /** A segment expires as a whole, so it accepts entries for only this share of the retention. */
 const SEGMENT_AGE = 1 / 16;
 
 type Append = NonNullable<HistoryWrite['append']>;
 
+/** The segment that is not in the index yet. */
+interface OpenSegment extends Segment {
+  readonly chunks: number;
+}
+
 export async function append(scope: Scope, appended: Append): Promise<void> {
   const { span, after } = appended;
-  const tail = await lastSegment(scope, span);
-  let open = tail !== undefined && isOpen(tail, scope) ? tail : undefined;
-  let [last, latest] = [after, tail?.latest ?? ''];
+  const index = new HashIndex(scope);
+  let open = await openSegment(scope, index);
+  if (open !== undefined && !accepts(open, span, scope)) {
+    await index.add(open.id, await withStored(scope, open, new SegmentHashes()));
+    open = undefined;
+  }
+  let [last, latest] = [after, (open ?? (await lastSegment(scope, span)))?.latest ?? ''];
   const entries = (appended.lazyEntries ?? appended.entries)[Symbol.iterator]();
   for (let next = entries.next(); next.done !== true; open = undefined) {
-    const before = open ?? { base: baseOf(next.value), entries: 0, contentBytes: 0, after: last };
-    const rows = new EntryRows(scope, before);
-    for (; next.done !== true && !isFull(rows.entries, rows.contentBytes); next = entries.next()) {
+    const before = open ?? { base: Base.of(next.value), entries: 0, chunks: 0, contentBytes: 0, after: last };
+    const rows = new ChunkRows(scope, before.base, before.chunks);
+    const isFull = (): boolean =>
+      before.entries + rows.entries >= SEGMENT_ENTRIES ||
+      before.contentBytes + rows.bytes >= SEGMENT_CONTENT_BYTES;
+    for (; next.done !== true && !isFull(); next = entries.next()) {
       const entry = next.value;
       rows.add(entry);
       last = entry.position;
       if (entry.transaction.commitTime > latest) latest = entry.transaction.commitTime;
     }
-    const totals = [rows.entries, rows.contentBytes, toStored(last), latest, Date.now()];
+    const totals = [
+      before.entries + rows.entries,
+      before.contentBytes + rows.bytes,
+      toStored(last),
+      latest,
+      Date.now(),
+    ];
+    // Ending the segment with a large write saves reading those entries back for the index.
+    const ends = isFull() || rows.entries >= SEGMENT_ENTRIES / 2;
     if (open !== undefined) await updateSegment(scope, open.id, totals);
-    await rows.insert(open?.id ?? (await insertSegment(scope, span, before, totals)));
+    if (open !== undefined && ends) await withStored(scope, open, rows.hashes);
+    const id = open?.id ?? (await insertSegment(scope, span, before, totals));
+    if (open === undefined && !ends) await index.markOpen(id);
+    await rows.insert(id);
+    if (ends) await index.add(id, rows.hashes);
   }
 }
 
-function isFull(entries: number, contentBytes: number): boolean {
-  return entries >= SEGMENT_ENTRIES || contentBytes >= SEGMENT_CONTENT_BYTES;
+async function openSegment(scope: Scope, index: HashIndex): Promise<OpenSegment | undefined> {
+  const [segment] = (await segmentsById(scope, await index.open())).values();
+  return segment && { ...segment, chunks: (await ordinalsOf(scope, segment.id))[1] + 1 - ORDINALS.chunks };
 }
 
-function isOpen({ entries, contentBytes, openedAt }: Segment, { retention }: Scope): boolean {
-  return !isFull(entries, contentBytes) && Date.now() - openedAt < retention * SEGMENT_AGE;
+function accepts(open: OpenSegment, span: number, { retention }: Scope): boolean {
+  return (
+    open.span === span && open.chunks < SEGMENT_CHUNKS && Date.now() - open.openedAt < retention * SEGMENT_AGE
+  );
+}
+
+/** Adds the hashes of the chunks that the segment has so far. */
+async function withStored(scope: Scope, segment: Segment, hashes: SegmentHashes): Promise<SegmentHashes> {
+  for (const row of await rowsOf(scope, segment, false)) {
+    row.forEach((stored) => {
+      hashes.add(row.ordinal - ORDINALS.chunks, stored);
+    });
+  }
+  return hashes;
 }
 
 async function updateSegment(

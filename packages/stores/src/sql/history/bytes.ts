@@ -12,7 +12,7 @@ export function isCompact(text: string): boolean {
 /** Appends numbers and texts to a buffer that grows. */
 export class ByteWriter {
   length = 0;
-  #buffer = Buffer.allocUnsafe(4_096);
+  #buffer = Buffer.allocUnsafe(2_048);
 
   get bytes(): Buffer {
     return this.#buffer.subarray(0, this.length);
@@ -31,6 +31,17 @@ export class ByteWriter {
     this.length = this.#buffer.writeUInt32BE(value, this.length);
   }
 
+  /** Replaces a byte that was written. */
+  set(at: number, byte: number): void {
+    this.#buffer[at] = byte;
+  }
+
+  /** 32 hexadecimal digits, with or without hyphens. */
+  block(text: string): void {
+    this.#reserve(16);
+    this.length += this.#buffer.write(text.replaceAll('-', ''), this.length, 'hex');
+  }
+
   /** Like `text`, but a UUID takes 16 bytes instead of 36. */
   identifier(text: string): void {
     if (text.length === 36 && UUID.test(text)) this.#encoded(KIND.uuid, text.replaceAll('-', ''), 16, 'hex');
@@ -39,15 +50,15 @@ export class ByteWriter {
   }
 
   /** UTF-16 is the fallback because it preserves unpaired surrogates. */
-  text(text: string, from = 0, to = text.length): void {
+  text(text: string): void {
     const start = this.length;
-    this.varint((to - from) * 4 + KIND.ascii);
-    this.#reserve(to - from);
-    for (let at = from; at < to; at += 1) {
+    this.varint(text.length * 4 + KIND.ascii);
+    this.#reserve(text.length);
+    for (let at = 0; at < text.length; at += 1) {
       const code = text.charCodeAt(at);
       if (code > 127) {
         this.length = start;
-        this.#encoded(KIND.utf16, text.slice(from, to), (to - from) * 2, 'utf16le');
+        this.#encoded(KIND.utf16, text, text.length * 2, 'utf16le');
         return;
       }
       this.#buffer[this.length++] = code;
@@ -81,10 +92,15 @@ export class ByteReader {
     return this.#at >= this.#buffer.length;
   }
 
+  byte(): number {
+    // `readUInt8` is slower, and throws beyond the end.
+    return this.#buffer[this.#at++] ?? this.#buffer.readUInt8(this.#at);
+  }
+
   varint(): number {
     for (let value = 0, scale = 1; ; scale *= 128) {
-      const byte = this.#buffer.readUInt8(this.#at++);
-      value += (byte % 128) * scale;
+      const byte = this.byte();
+      value += (byte & 127) * scale;
       if (byte < 128) return value;
     }
   }
@@ -101,8 +117,17 @@ export class ByteReader {
     this.#at += (prefix - kind) / 4;
     if (kind === KIND.ascii) return this.#buffer.toString('latin1', from, this.#at);
     if (kind === KIND.utf16) return this.#buffer.toString('utf16le', from, this.#at);
-    const hex = this.#buffer.toString('hex', from, this.#at);
-    if (kind === KIND.binary) return `0x${hex}`;
+    return kind === KIND.binary ? `0x${this.blockAt(from, false)}` : this.blockAt(from, true);
+  }
+
+  /** Returns the offset for `blockAt`. */
+  skipBlock(): number {
+    return (this.#at += 16) - 16;
+  }
+
+  blockAt(from: number, hasHyphens: boolean): string {
+    const hex = this.#buffer.toString('hex', from, from + 16);
+    if (!hasHyphens) return hex;
     return `${hex.slice(0, 8)}-${hex.slice(8, 12)}-${hex.slice(12, 16)}-${hex.slice(16, 20)}-${hex.slice(20)}`;
   }
 }

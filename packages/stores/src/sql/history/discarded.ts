@@ -13,9 +13,7 @@ export async function discardedAmong<Event extends DiscardedEvent>(
   scope: Scope,
   events: readonly Event[],
 ): Promise<Event[]> {
-  const all = new IdMarks(scope, 'discarded');
-  // A rebuild asks for every event, and most pipelines have discarded none.
-  const marks = (await all.isEmpty()) ? [] : await all.among(idsOf(events));
+  const marks = await new IdMarks(scope, 'discarded').among(idsOf(events));
   const checksums = new Map(marks.map(({ id, checksum }) => [id, checksum]));
   return events.filter(({ id, key }) => checksums.get(id) === crc32(key));
 }

@@ -1,20 +1,20 @@
 import type { HistorySegment, HistoryStore } from '@strandline/core';
 import { toStored } from '../database/text.js';
+import { justAfter } from './commit-time.js';
 import { unmarkDiscarded } from './discarded.js';
-import { justAfter } from './entry-codec.js';
 import { cutoffOf } from './holds.js';
 import { idsOf } from './id-marks.js';
-import { entriesIn } from './read.js';
 import { RememberedIds } from './remembered-ids.js';
+import { marksIn } from './rows.js';
 import type { Scope } from './scope.js';
-import { findSegments } from './segments.js';
+import { findSegments, nextSegment } from './segments.js';
 import { deleteExpiredSpans } from './spans.js';
 
 /** Only the first segment qualifies, so that a clock that steps back cannot open a hole inside a span. */
 export async function expiredSegment(scope: Scope): ReturnType<HistoryStore['expired']> {
-  const [first] = await findSegments(scope, 'id > 0 order by id limit 1', []);
+  const first = await nextSegment(scope, undefined, 0);
   if (first === undefined || first.writtenAt >= (await cutoffOf(scope))) return null;
-  const entries = await entriesIn(scope, [first], undefined, false);
+  const entries = await marksIn(scope, first);
   const ids = idsOf(entries);
   return { ...first, ids, checksums: [...entries, ...(await new RememberedIds(scope).among(ids))] };
 }
@@ -29,7 +29,7 @@ export async function expire(
   const [current] = await findSegments(scope, 'id = ?', [segment.id]);
   // A replay may have pinned the history since the segment was found.
   if (current?.last !== segment.last || current.writtenAt >= (await cutoffOf(scope))) return;
-  const entries = await entriesIn(scope, [current], undefined, false);
+  const entries = await marksIn(scope, current);
   // Segments expire in order, so of the entries with one id the latest supplies the checksum.
   const checksums = new Map(entries.map(({ id, checksum }) => [id, checksum]));
   await new RememberedIds(scope).add(remember.map((id) => ({ id, checksum: checksums.get(id) ?? null })));

@@ -6,6 +6,8 @@ import type { Scope } from './scope.js';
 
 /** Ids for each statement. */
 export const ID_CHUNK = 1_000;
+/** Seeking this many costs about as much as finding out that the set is empty. */
+const FEW_IDS = 20;
 
 /** The column `event_id`: the id, and then optionally a checksum, which earlier releases ignore. */
 export interface IdMark {
@@ -56,6 +58,7 @@ export class IdMarks {
   /** Returns the marks of the ids that are in the set. */
   async among(ids: readonly string[]): Promise<IdMark[]> {
     const found: IdMark[] = [];
+    if (ids.length > FEW_IDS && (await this.isEmpty())) return found;
     for (const chunk of chunksOf(ids, ID_CHUNK))
       found.push(...(await this.#select(`id_hash in (${marks(chunk.length)})`, chunk.map(wideHash))));
     return found;

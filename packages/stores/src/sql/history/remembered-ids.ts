@@ -5,7 +5,6 @@ import { runForList } from '../database/multi-row.js';
 import { integerOf } from '../database/row.js';
 import { ID_CHUNK, ID_COLUMNS, IdMarks, idsOf, KINDS, type IdMark } from './id-marks.js';
 import { bySlot, LAST_SLOT, PAGE_BYTES, pagesOf, readPage, slotOf, type Page } from './id-pages.js';
-import { PACKED_VERSION } from './schema.js';
 import type { Scope } from './scope.js';
 
 /** Pages that one statement reads. */
@@ -32,8 +31,7 @@ export class RememberedIds {
 
   /** Returns the marks of the ids that are remembered. */
   async among(ids: readonly string[]): Promise<IdMark[]> {
-    const loose = (await this.#loose.isEmpty()) ? [] : await this.#loose.among(ids);
-    const found = new Map(loose.map((mark) => [mark.id, mark]));
+    const found = new Map((await this.#loose.among(ids)).map((mark) => [mark.id, mark]));
     for await (const pages of this.#find(ids)) {
       for (const { data, wanted } of pages)
         for (const mark of readPage(data)) if (wanted.has(mark.id)) found.set(mark.id, mark);
@@ -100,7 +98,7 @@ export class RememberedIds {
   }
 
   async #write(pages: readonly Page[], deleted: readonly number[]): Promise<void> {
-    const { session, pipeline, ids: table, owners, isMysql } = this.#scope;
+    const { session, pipeline, ids: table, isMysql } = this.#scope;
     await runForList(
       session,
       (count) => `delete ${this.#from} and id_hash in (${placeholders(count)})`,
@@ -113,9 +111,6 @@ export class RememberedIds {
         chunk.flatMap(({ bound, data }) => [pipeline, KINDS.page, bound, data]),
       );
     }
-    // An earlier release would overlook the pages, and take their rows for missed. It refuses this version.
-    if (pages.length > 0 && this.#scope.version < PACKED_VERSION)
-      await session.run(`update ${owners} set version = ? where id = ?`, [PACKED_VERSION, pipeline]);
   }
 
   /** The pages in which these ids belong, in order and each once. The caller may rewrite them before it takes the next ones. */

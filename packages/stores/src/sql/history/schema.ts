@@ -9,10 +9,25 @@ export const HOLDS = 'history_holds';
 export const OWNERS = 'history_owners';
 
 /**
- * The version of a pipeline's history from its first page of remembered ids. The tables stay as they are, because the MySQL user of
- * an earlier `init` can neither alter them nor create others. Until then the version is 1, and earlier releases can still use them.
+ * The versions of a pipeline's history, which differ in their rows. The tables stay as they are, because the MySQL user of an earlier
+ * `init` can neither alter them nor create others. Releases up to 0.3.0 know only version 1, and refuse the others.
  */
-export const PACKED_VERSION = 2;
+export const VERSIONS = { packedIds: 2, converting: 3, converted: 4 } as const;
+
+export const ENTRY_COLUMNS = ['segment', 'ordinal', 'key_hash', 'id_hash', 'data', 'content'];
+
+/**
+ * What a row of `ENTRIES` is follows from its ordinal. This is also the order in which they are written, so InnoDB fills its pages.
+ * From 0 come the single entries of version 1.
+ */
+export const ORDINALS = {
+  /** Marks a segment that is not in the index yet. */
+  open: -1,
+  /** Plus the number of a chunk. Both hashes are 0. */
+  chunks: 4_096,
+  /** Plus the number of a node of `HashIndex`. `key_hash` finds the node's rows, and `id_hash` is the pipeline. */
+  nodes: 2 ** 20,
+} as const;
 
 const ofOwner = (namespace: Namespace): string =>
   `pipeline = (select id from ${tableName(namespace, OWNERS)} where pipeline_hash = ?)`;
@@ -36,17 +51,15 @@ export const HISTORY_GROUP: FeatureGroup = {
   ],
   migrations: (namespace) => [
     createTables(HISTORY_GROUP, namespace, ddlOf(namespace)),
-    { version: PACKED_VERSION, description: 'pack the remembered ids', pending: () => [] },
+    // The owner converts the rows while it delivers.
+    ...Object.values(VERSIONS).map((version) => ({ version, description: 'convert', pending: () => [] })),
   ],
 };
 
 /** Columns, and secondary indexes by name. */
 type Definition = readonly [name: string, columns: readonly string[], indexes?: Record<string, string>];
 
-/**
- * An entry has four 32-bit columns, so that each index tuple has the smallest size that Postgres allows. Everything that
- * many entries share is in their segment. The hashes can collide: readers compare the decoded key or id.
- */
+/** Everything that many entries share is in their segment. */
 function ddlOf(namespace: Namespace): readonly string[] {
   const isMysql = namespace.dialect.kind === 'mysql';
   const text = namespace.dialect.textType;

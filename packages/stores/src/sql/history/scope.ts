@@ -1,11 +1,10 @@
-import { crc32 } from 'node:zlib';
-import { NEWER_FORMAT_REMEDY, newerFormatProblem, type HistorySettings } from '@strandline/core';
+import { integerText, NEWER_FORMAT_REMEDY, newerFormatProblem, type HistorySettings } from '@strandline/core';
 import type { Row, SqlSession } from '../database/dialect.js';
 import { LettersError } from '../database/errors.js';
 import { integerOf } from '../database/row.js';
 import { tableName, type Namespace } from '../database/table-group.js';
 import { hashOf } from '../database/text.js';
-import { ENTRIES, HOLDS, IDS, OWNERS, PACKED_VERSION, SEGMENTS, SPANS } from './schema.js';
+import { ENTRIES, HOLDS, IDS, OWNERS, SEGMENTS, SPANS, VERSIONS } from './schema.js';
 
 /** One pipeline's history, and the session through which to reach it. */
 export class Scope implements HistorySettings {
@@ -45,12 +44,12 @@ export class Scope implements HistorySettings {
 
   private constructor(session: SqlSession, namespace: Namespace, row: Row) {
     const version = integerOf(row, 'version');
-    if (version > PACKED_VERSION) {
+    if (version > VERSIONS.converted) {
       const what = `the history at ${namespace.name}`;
       const problem = newerFormatProblem(
         what,
         `version ${String(version)}`,
-        `version ${String(PACKED_VERSION)}`,
+        `version ${String(VERSIONS.converted)}`,
       );
       throw new LettersError('LETTERS_SCHEMA', problem, NEWER_FORMAT_REMEDY);
     }
@@ -80,8 +79,14 @@ export class Scope implements HistorySettings {
     return this.isMysql ? 'on duplicate key update' : `on conflict (${primaryKey}) do update set`;
   }
 
-  /** The index value of a key or id. The seed keeps pipelines on the same outbox apart. */
-  hash(text: string): number {
-    return crc32(text, this.pipeline) | 0;
+  /**
+   * The `from` and `where` that select rows of the entries table by the index of a hash. Statistics that are missing or skewed make both
+   * servers scan the table for a long list. Postgres cannot see the length of a subquery's.
+   */
+  fromHashes(field: 'id' | 'key', hashes: readonly number[]): string {
+    const list = hashes.map(integerText).join();
+    return this.isMysql
+      ? `from ${this.entries} force index (${this.namespace.prefix}${ENTRIES}_${field}) where ${field}_hash in (${list})`
+      : `from ${this.entries} where ${field}_hash = any ((select '{${list}}'::int[])::int[])`;
   }
 }

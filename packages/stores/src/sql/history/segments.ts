@@ -2,7 +2,7 @@ import type { HistorySegment } from '@strandline/core';
 import type { Row, Value } from '../database/dialect.js';
 import { marks } from '../database/insert.js';
 import { integerOf, textOf } from '../database/row.js';
-import type { Base } from './entry-codec.js';
+import { Base } from './chunk.js';
 import type { Scope } from './scope.js';
 
 export interface Segment extends HistorySegment {
@@ -30,31 +30,39 @@ export async function segmentsById(scope: Scope, ids: readonly number[]): Promis
   return new Map(found.map((segment) => [segment.id, segment]));
 }
 
-export async function lastSegment(scope: Scope, span: number): Promise<Segment | undefined> {
-  return (await findSegments(scope, 'span = ? order by id desc limit 1', [span]))[0];
+/** Here and below, an undefined span stands for all. */
+export async function lastSegment(scope: Scope, span: number | undefined): Promise<Segment | undefined> {
+  return (await findSegments(scope, `${inSpan(span)}id > 0 order by id desc limit 1`, []))[0];
 }
 
-export async function nextSegment(scope: Scope, span: number, after: number): Promise<Segment | undefined> {
-  return (await findSegments(scope, 'span = ? and id > ? order by id limit 1', [span, after]))[0];
-}
-
-/** The id of the last segment to skip, or 0. Binary search over ids, which have gaps. */
-export async function lastSkipped(
+export async function nextSegment(
   scope: Scope,
-  span: number,
-  skip: (segment: HistorySegment) => boolean,
-): Promise<number> {
-  const first = await nextSegment(scope, span, 0);
-  if (first === undefined || !skip(first)) return 0;
-  let low = first.id;
-  let high = (await lastSegment(scope, span))?.id ?? low;
-  while (low < high) {
-    const middle = Math.floor((low + high) / 2);
+  span: number | undefined,
+  after: number,
+): Promise<Segment | undefined> {
+  return (await findSegments(scope, `${inSpan(span)}id > ? order by id limit 1`, [after]))[0];
+}
+
+/** The last of the leading segments for which the test is true. Binary search over ids, which have gaps. */
+export async function lastWhere(
+  scope: Scope,
+  span: number | undefined,
+  test: (segment: HistorySegment) => boolean | Promise<boolean>,
+): Promise<Segment | undefined> {
+  let low = await nextSegment(scope, span, 0);
+  if (low === undefined || !(await test(low))) return undefined;
+  let high = (await lastSegment(scope, span))?.id ?? low.id;
+  while (low.id < high) {
+    const middle = Math.floor((low.id + high) / 2);
     const segment = await nextSegment(scope, span, middle);
-    if (segment !== undefined && skip(segment)) low = segment.id;
+    if (segment !== undefined && (await test(segment))) low = segment;
     else high = middle;
   }
   return low;
+}
+
+function inSpan(span: number | undefined): string {
+  return span === undefined ? '' : `span = ${String(span)} and `;
 }
 
 function segmentOf(row: Row): Segment {
@@ -64,7 +72,7 @@ function segmentOf(row: Row): Segment {
     after: textOf(row, 'after_position'),
     last: textOf(row, 'last_position'),
     latest: textOf(row, 'latest_commit'),
-    base: { coordinates: textOf(row, 'base'), time: integerOf(row, 'base_time') },
+    base: new Base(textOf(row, 'base'), integerOf(row, 'base_time')),
     entries: integerOf(row, 'entries'),
     contentBytes: integerOf(row, 'content_bytes'),
     openedAt: integerOf(row, 'opened_at'),

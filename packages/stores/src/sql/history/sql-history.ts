@@ -16,13 +16,15 @@ import { LettersError } from '../database/errors.js';
 import type { GroupAccess } from '../database/group-access.js';
 import { hashOf, toStored } from '../database/text.js';
 import { append } from './append.js';
+import { convertSegment } from './convert.js';
 import { discardedAmong, markDiscarded, unmarkDiscarded } from './discarded.js';
 import { expire, expiredSegment } from './expiry.js';
 import { saveHold } from './holds.js';
 import { IdMarks, idsOf, type IdMark } from './id-marks.js';
-import { idsIn, lookUp, newestOfKey, readSpan } from './read.js';
+import { lookUp, newestOfKey, readSpan } from './read.js';
 import { RememberedIds } from './remembered-ids.js';
-import { OWNERS } from './schema.js';
+import { marksIn } from './rows.js';
+import { OWNERS, VERSIONS } from './schema.js';
 import { Scope } from './scope.js';
 import { nextSegment } from './segments.js';
 import { readState, saveSpan } from './spans.js';
@@ -122,7 +124,7 @@ export class SqlHistory implements HistoryStore {
     for (const { id: span } of (await readState(scope)).spans) {
       let segment = await nextSegment(scope, span, 0);
       for (; segment !== undefined; segment = await nextSegment(scope, span, segment.id))
-        yield (await idsIn(scope, segment.id)).filter(isSettled);
+        yield idsOf(await marksIn(scope, segment)).filter(isSettled);
     }
     // Read last, because expiry moves ids from the entries to the marks.
     for await (const page of new RememberedIds(scope).all()) yield idsOf(page).filter(isSettled);
@@ -179,7 +181,12 @@ export class SqlHistory implements HistoryStore {
   compact(fence: HistoryFence): Promise<boolean> {
     return this.#writer.run(async (session) => {
       const scope = await this.#lock(session, fence);
-      return scope !== 'fenced' && new RememberedIds(scope).pack();
+      if (scope === 'fenced') return false;
+      if (scope.version < VERSIONS.converted) {
+        if (await convertSegment(scope)) return true;
+        await setVersion(scope, VERSIONS.converted);
+      }
+      return new RememberedIds(scope).pack();
     });
   }
 
@@ -213,11 +220,20 @@ export class SqlHistory implements HistoryStore {
   async #lock(session: SqlSession, { pipeline, epoch }: HistoryFence): Promise<Scope | 'fenced'> {
     const { namespace } = this.#writer;
     const scope = await Scope.of(session, namespace, pipeline, true);
-    if (scope !== null) return scope.epoch > epoch ? 'fenced' : scope;
-    throw new LettersError(
-      'LETTERS_SCHEMA',
-      `The history of the pipeline ${JSON.stringify(pipeline)} at ${namespace.name} was deleted while it was in use.`,
-      'Restart the pipeline. The history then begins at the saved offset.',
-    );
+    if (scope === null) {
+      throw new LettersError(
+        'LETTERS_SCHEMA',
+        `The history of the pipeline ${JSON.stringify(pipeline)} at ${namespace.name} was deleted while it was in use.`,
+        'Restart the pipeline. The history then begins at the saved offset.',
+      );
+    }
+    if (scope.epoch > epoch) return 'fenced';
+    // An earlier release would misread what this one writes. It refuses this version.
+    if (scope.version < VERSIONS.converting) await setVersion(scope, VERSIONS.converting);
+    return scope;
   }
+}
+
+async function setVersion({ session, owners, pipeline }: Scope, version: number): Promise<void> {
+  await session.run(`update ${owners} set version = ? where id = ?`, [version, pipeline]);
 }

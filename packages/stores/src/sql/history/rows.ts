@@ -1,0 +1,103 @@
+import { inflateRawSync } from 'node:zlib';
+import type { EventContent, HistoryEntry } from '@strandline/core';
+import type { Row } from '../database/dialect.js';
+import { integerOf } from '../database/row.js';
+import { ChunkReader, type StoredEntry } from './chunk.js';
+import { readOldRow } from './old-rows.js';
+import type { Ordinals } from './places.js';
+import { ORDINALS } from './schema.js';
+import type { Scope } from './scope.js';
+import type { Segment } from './segments.js';
+
+/** A row of entries: a chunk, or a single entry of an earlier release. */
+export class EntryRow {
+  readonly segment: Segment;
+  readonly ordinal: number;
+  readonly #row: Row;
+
+  constructor(segment: Segment, row: Row) {
+    this.segment = segment;
+    this.ordinal = integerOf(row, 'ordinal');
+    this.#row = row;
+  }
+
+  forEach(visit: (stored: StoredEntry) => void): void {
+    const [data, { base }] = [this.#row['data'] as Buffer, this.segment];
+    if (this.ordinal < ORDINALS.chunks) visit(readOldRow(data, integerOf(this.#row, 'bare') === 0, base));
+    else for (const reader = new ChunkReader(data, base); reader.next();) visit(reader);
+  }
+
+  /** They have content if it was selected. */
+  entries(keys?: ReadonlySet<string>): HistoryEntry[] {
+    const found: HistoryEntry[] = [];
+    let contents: readonly string[] | undefined;
+    let earlier = 0;
+    this.forEach((stored) => {
+      if (keys?.has(stored.key) !== false) {
+        const json = stored.hasContent ? (contents ??= this.#contents())[earlier] : undefined;
+        found.push(stored.entry(json === undefined ? null : (JSON.parse(json) as EventContent)));
+      }
+      if (stored.hasContent) earlier += 1;
+    });
+    return found;
+  }
+
+  #contents(): readonly string[] {
+    const content = this.#row['content'] as Buffer | null;
+    if (content === null) return [];
+    return (this.ordinal < ORDINALS.chunks ? content : inflateRawSync(content)).toString().split('\n');
+  }
+}
+
+export type Part = readonly [segment: Segment, ordinals: Ordinals];
+
+/** The rows in the order of segments and entries. A segment that has expired has none. */
+export async function readRows(scope: Scope, parts: readonly Part[], content: boolean): Promise<EntryRow[]> {
+  if (parts.length === 0) return [];
+  const conditions = parts.map(([{ id }, ordinals]) => {
+    const among =
+      ordinals === 'whole' ? `between 0 and ${String(ORDINALS.nodes)}` : `in (${[...ordinals].join()})`;
+    return `(segment = ${String(id)} and ordinal ${among})`;
+  });
+  const { rows } = await scope.session.run(
+    `select segment, ordinal, data, case when content is null then 1 else 0 end as bare, ${content ? '' : 'null as '}content
+      from ${scope.entries} where ${conditions.join(' or ')}`,
+  );
+  const bySegment = new Map(parts.map(([{ id }]): [number, Row[]] => [id, []]));
+  for (const row of rows) bySegment.get(integerOf(row, 'segment'))?.push(row);
+  const found: EntryRow[][] = [];
+  for (const [segment, ordinals] of parts.toSorted(([a], [b]) => a.id - b.id)) {
+    const own = (bySegment.get(segment.id) ?? []).map((row) => new EntryRow(segment, row));
+    // Rows that were located may have been converted to chunks since.
+    const hasMoved = ordinals !== 'whole' && own.length < ordinals.size;
+    found.push(hasMoved ? await rowsOf(scope, segment, content) : own.sort((a, b) => a.ordinal - b.ordinal));
+  }
+  return found.flat();
+}
+
+export function rowsOf(scope: Scope, segment: Segment, content: boolean): Promise<EntryRow[]> {
+  return readRows(scope, [[segment, 'whole']], content);
+}
+
+export async function entriesIn(scope: Scope, segment: Segment, content: boolean): Promise<HistoryEntry[]> {
+  return (await rowsOf(scope, segment, content)).flatMap((row) => row.entries());
+}
+
+/** The ids of a segment's entries with their checksums, which is cheaper than whole entries. */
+export async function marksIn(scope: Scope, segment: Segment): Promise<{ id: string; checksum: number }[]> {
+  const marks: { id: string; checksum: number }[] = [];
+  for (const row of await rowsOf(scope, segment, false))
+    row.forEach(({ id, checksum }) => marks.push({ id, checksum }));
+  return marks;
+}
+
+/** The lowest and highest ordinal among a segment's rows, of any kind. */
+export async function ordinalsOf(
+  { session, entries }: Scope,
+  segment: number,
+): Promise<readonly [number, number]> {
+  const edge = (order: string): string =>
+    `(select ordinal from ${entries} where segment = ${String(segment)} order by ordinal ${order} limit 1)`;
+  const [row = {}] = (await session.run(`select ${edge('asc')} as lowest, ${edge('desc')} as highest`)).rows;
+  return [integerOf(row, 'lowest'), integerOf(row, 'highest')];
+}
