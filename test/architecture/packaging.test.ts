@@ -32,7 +32,6 @@ test('dependency ranges merge to the narrowest, and conflicting ones are refused
 test.each([
   ["import { a } from '@strandline/core';", "import { a } from '../../core/dist/index.js';"],
   ['type A = import("@strandline/core").A;', "type A = import('../../core/dist/index.js').A;"],
-  ["require.resolve('@strandline/cli')", "require.resolve('./index.js')"],
   ["getTracer('@strandline/core')", "getTracer('@strandline/core')"],
 ])('linking %s', (text, linked) => {
   expect(link(strandline, 'packages/cli/dist/a.js', text)).toBe(linked);

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { createServer, type AddressInfo } from 'node:net';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { binOf, CommandFolder, type StrandlineCommand } from './strandline-command.js';
+import { BIN, CommandFolder, type StrandlineCommand } from './strandline-command.js';
 
 /** In every connection string that must not work, and in no output. */
 const PASSWORD = 'hunter2-and-more';
@@ -203,7 +203,7 @@ describe('strandline run', () => {
     await using db = await orders();
     write('strandline.config.ts', config(pipeline(db)));
     // As npm runs it: in a shell of its own, which gets the SIGTERM, dies of it, and does not pass it on.
-    const shell = ['sh', '-c', `'${process.execPath}' '${binOf('cli')}' run; exit $?`] as const;
+    const shell = ['sh', '-c', `'${process.execPath}' '${BIN}' run; exit $?`] as const;
     const command = folder.start([], { env: { npm_lifecycle_event: 'npx' }, program: shell });
     await command.says('ready:');
 
@@ -290,7 +290,7 @@ describe('what can not start', () => {
   });
 
   test('an unknown command, by the bin of the package strandline: 2', async () => {
-    const command = folder.start(['rnu'], { program: [process.execPath, binOf('strandline')] });
+    const command = folder.start(['rnu'], { program: [process.execPath, BIN] });
     expect(await command.exitCode()).toBe(2);
     expect(command.stderr).toContain("unknown command 'rnu'");
   });

@@ -4,7 +4,7 @@ import path from 'node:path';
 import { waitUntil } from '@strandline/test-kit';
 import { describe, expect, test } from 'vitest';
 import { foreignTable, shop } from './foreign-outbox.js';
-import { binOf, StrandlineCommand } from './strandline-command.js';
+import { BIN, StrandlineCommand } from './strandline-command.js';
 import { receiverCommand } from './webhook-receiver.js';
 
 /** Milliseconds that delivery may take on a busy machine. */
@@ -18,7 +18,7 @@ class Folder implements AsyncDisposable {
 
   start(args: readonly string[], env: Readonly<Record<string, string>> = {}): StrandlineCommand {
     const command = new StrandlineCommand(this.path, args, {
-      program: [process.execPath, binOf('strandline')],
+      program: [process.execPath, BIN],
       env,
     });
     this.#started.push(command);

@@ -13,10 +13,8 @@ const PROCESS_EVENTS = ['SIGTERM', 'SIGINT', 'uncaughtException'] as const;
 
 const listenersOf = (name: string): (() => void)[] => process.rawListeners(name) as (() => void)[];
 
-/** The command as it was built, with the packages that it was built on. */
-export function binOf(name: 'cli' | 'strandline'): string {
-  return path.join(root, 'packages', name, 'bin', 'strandline.js');
-}
+/** The command as it was built. */
+export const BIN = path.join(root, 'packages', 'strandline', 'bin', 'strandline.js');
 
 /**
  * The config of suites that start the command dozens of times, in JavaScript: to load and run the compiler of TypeScript
@@ -117,7 +115,7 @@ export class StrandlineCommand {
   constructor(
     folder: string,
     args: readonly string[],
-    { env = {}, program: [program, ...before] = [process.execPath, binOf('cli')] }: CommandOptions,
+    { env = {}, program: [program, ...before] = [process.execPath, BIN] }: CommandOptions,
   ) {
     this.child = spawn(program, [...before, ...args], {
       cwd: folder,

@@ -13,20 +13,24 @@ export async function assemble(root: string, distribution: Distribution, target:
     mkdirSync(path.dirname(path.join(target, file)), { recursive: true });
     writeFileSync(path.join(target, file), content);
   };
-  for (const { folder, manifest } of distribution.workspaces) {
-    const modules: string[] = [];
+  const { main, workspaces } = distribution;
+  const modules: string[] = [];
+  for (const { folder } of workspaces) {
     for (const file of builtFiles(root, folder)) {
+      // The build of the main workspace contains the code of the others.
+      if (folder !== main.folder && !file.endsWith('.d.ts')) continue;
       const content = readFileSync(path.join(root, file));
       const linked = COMPILED.test(file) ? link(distribution, file, content.toString()) : content;
       if (file.endsWith('.js')) modules.push(linked.toString());
       write(file, linked);
     }
+  }
+  for (const { folder, manifest } of workspaces) {
     for (const library of Object.keys(manifest.dependencies ?? {}).filter((name) => name in EMBEDDED)) {
-      const file = embeddedFile(folder, library);
+      const file = embeddedFile(main.folder, library);
       write(file, await embed(path.join(root, folder), library, importedNames(modules, file)));
     }
   }
-  const { main } = distribution;
   await buildCommonJs(main, target);
   for (const { stem } of entryPoints(main)) {
     const module = `./${path.basename(stem)}.js`;

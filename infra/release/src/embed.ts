@@ -29,7 +29,7 @@ export const EMBEDDED: Readonly<Record<string, EmbeddedLibrary>> = {
   uuid: {},
 };
 
-/** The path of an embedded library's module, for the workspace in `folder` that imports it. */
+/** The path of an embedded library's module, for the build in `folder` that imports it. */
 export function embeddedFile(folder: string, library: string): string {
   return `${folder}/dist/embedded/${library.replace('@', '').replace('/', '-')}.js`;
 }

@@ -2,9 +2,9 @@ import path from 'node:path';
 import { EMBEDDED, embeddedFile } from './embed.js';
 import { entryPoints, type Distribution } from './workspaces.js';
 
-/** tsc prints each import and export on one line. `resolve` is how a worker thread's module is located. */
+/** tsc prints each import and export on one line. */
 const WORKSPACE_SPECIFIER =
-  /(^(?:import|export)\b[^'"\n]*\bfrom |^import |\bimport\(|\.resolve\()['"](@strandline\/[^'"]+)['"]/gm;
+  /(^(?:import|export)\b[^'"\n]*\bfrom |^import |\bimport\()['"](@strandline\/[^'"]+)['"]/gm;
 const IMPORT_LINE = /^import\b(.*) from ['"]([^'"]+)['"];/gm;
 
 /** Rewrites a built module or declaration file, given by its path from the root, to work without workspaces. */

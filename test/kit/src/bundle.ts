@@ -1,5 +1,4 @@
 import { mkdir, mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
-import { createRequire } from 'node:module';
 import path from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { build, transformWithOxc, type Plugin } from 'vite';
@@ -12,7 +11,7 @@ const leftoverAgeMs = 24 * 3_600_000;
 const INLINED = ['zod', 'commander', 'hono', /^@hono\//, '@asteasolutions/zod-to-openapi', 'openapi3-ts'];
 
 /** The entry point of worker threads. It must share the bundle's classes with the handlers that it loads. */
-const THREAD = '@strandline/pipeline/thread';
+const THREAD = './thread.js';
 
 /** A folder that is removed on disposal. */
 export interface Bundle extends AsyncDisposable {
@@ -20,8 +19,8 @@ export interface Bundle extends AsyncDisposable {
 }
 
 /**
- * Bundles the built packages into a few files. Loading their thousand modules is about half of the start of a process,
- * and a run starts hundreds of processes. The folder is a package named `strandline`, so a config below it imports the
+ * Bundles the built library with the kit's programs and the libraries of many modules, because a run starts hundreds of
+ * processes. The folder is a package named `strandline`, so a config below it imports the
  * same copy as the bundled command.
  */
 export async function createBundle(): Promise<Bundle> {
@@ -46,7 +45,7 @@ async function writeBundle(directory: string): Promise<void> {
   };
   const input: Record<string, string> = {
     ...BUILT_PROGRAMS,
-    thread: createRequire(import.meta.url).resolve(THREAD),
+    thread: path.join(library, 'dist', THREAD),
   };
   const exports: Record<string, string> = {};
   for (const [subpath, { default: file }] of Object.entries(manifest.exports)) {
@@ -82,7 +81,7 @@ function fileLocations(directory: string): Plugin {
       'import.meta.filename': JSON.stringify(file),
       'import.meta.dirname': JSON.stringify(path.dirname(file)),
     };
-    const linked = code.replaceAll(`'${THREAD}'`, () => JSON.stringify(path.join(directory, 'thread.js')));
+    const linked = code.replaceAll(`"${THREAD}"`, () => JSON.stringify(path.join(directory, 'thread.js')));
     return (await transformWithOxc(linked, file, { define, sourcemap: false })).code;
   };
   return {

@@ -8,7 +8,7 @@ export const bundleVariable = 'STRANDLINE_TEST_BUNDLE';
 
 /** The programs that tests start with plain Node. They are compiled files, even when the tests import the sources. */
 export const BUILT_PROGRAMS = {
-  command: path.join(ROOT, 'packages', 'cli', 'bin', 'strandline.js'),
+  command: path.join(ROOT, 'packages', 'strandline', 'bin', 'strandline.js'),
   'pipeline-process': path.join(ROOT, 'test', 'kit', 'dist', 'pipeline-process-main.js'),
 } as const;
 
