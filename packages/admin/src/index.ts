@@ -1,4 +1,4 @@
-export { parseAddress, urlOf, type Address } from './address.js';
+export { parseAddress, type Address } from './address.js';
 export { AdminServer, type AdminOptions } from './admin-server.js';
 export type {
   AuditResponse,

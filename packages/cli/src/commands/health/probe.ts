@@ -1,4 +1,4 @@
-import { parseAddress, urlOf } from '@strandline/admin';
+import { parseAddress, urlOf } from '@strandline/admin/address';
 import { CliError } from '../../errors.js';
 
 /** Milliseconds. A process that takes longer to answer a probe counts as unhealthy. */

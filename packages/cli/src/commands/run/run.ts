@@ -1,4 +1,4 @@
-import { parseAddress, type Address } from '@strandline/admin';
+import { parseAddress, type Address } from '@strandline/admin/address';
 import type { Logger } from '@strandline/core';
 import type { Pipeline } from '@strandline/pipeline';
 import { exitOnCrash } from '../../process/crashes.js';
