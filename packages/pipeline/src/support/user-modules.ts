@@ -1,11 +1,13 @@
 import { createRequire } from 'node:module';
+import type * as Jiti from 'jiti';
 
 /**
  * Imports a config or a handler module, by path or URL, in TypeScript or JavaScript. If the module cannot resolve
  * `strandline`, as in the container image or with a global installation, it gets the running copy.
  */
 export async function importUserModule(file: string): Promise<unknown> {
-  const { createJiti } = await import('jiti');
+  // `import()` would first scan the whole library for its exports, which takes longer than loading it.
+  const { createJiti } = createRequire(import.meta.url)('jiti') as typeof Jiti;
   const jiti = createJiti(file, {
     // The cache is in a temporary folder that other users can read and write, and a config may contain a password.
     fsCache: false,
