@@ -1,15 +1,19 @@
 import { execFile } from 'node:child_process';
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { promisify } from 'node:util';
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test } from 'vitest';
 
 const root = path.resolve(import.meta.dirname, '..', '..');
-/** Each takes as long to load as all of ours, and a pipeline uses one or two of them; ajv is Kafka's. */
+const command = path.join(root, 'packages', 'strandline', 'bin', 'strandline.js');
+
+/** Each takes as long to load as all of ours, and a pipeline uses one or two of them; ajv is Kafka's, and hono the admin server's. */
 const LIBRARIES = [
   '@aws-sdk',
   '@nats-io',
   'amqplib',
   'ajv',
+  'hono',
   'ioredis',
   'mysql2',
   'pg',
@@ -18,19 +22,62 @@ const LIBRARIES = [
   'undici',
 ];
 
-/** What a process has loaded when it has imported the package as it was built; zongji is seen by its mysql2. */
-test('who imports strandline loads no client library before it is used', async () => {
-  const script = `
-    import { createRequire } from 'node:module';
-    await import('strandline');
-    console.log(JSON.stringify(Object.keys(createRequire(import.meta.url).cache)));`;
+/** Unbundled, a start loads about 700 files of ours, at more than a millisecond each. */
+const MAX_OWN_FILES = 80;
+
+/** Prints the scripts that V8 has compiled. Unlike `require.cache`, they include the ES modules. */
+const PRINT_SCRIPTS = `
+  import { writeSync } from 'node:fs';
+  import { Session } from 'node:inspector';
+  process.on('exit', () => {
+    const session = new Session();
+    session.connect();
+    session.on('Debugger.scriptParsed', ({ params }) => writeSync(1, params.url + '\\n'));
+    session.post('Debugger.enable');
+  });`;
+
+const FILES = {
+  // Otherwise the folder would belong to the root package, which is also named strandline.
+  'package.json': '{}',
+  'print-scripts.mjs': PRINT_SCRIPTS,
+  'program.mjs': "import 'strandline';",
+  'strandline.config.mjs': `
+    import { definePipeline, memoryOffsets } from 'strandline';
+    import { memorySource } from 'strandline/testing';
+    const source = memorySource();
+    source.append({ key: 'a' });
+    export default definePipeline({ name: 'orders', source, offsets: memoryOffsets(), handle: () => process.exit(0) });`,
+};
+
+/** The URLs of the files that a process has loaded from the build when it exits. */
+async function loadedBy(args: readonly string[]): Promise<string[]> {
+  mkdirSync(path.join(root, '.cache'), { recursive: true });
+  const cwd = mkdtempSync(path.join(root, '.cache', 'loading-'));
+  onTestFinished(() => {
+    rmSync(cwd, { recursive: true });
+  });
+  for (const [file, text] of Object.entries(FILES)) writeFileSync(path.join(cwd, file), text);
   const { stdout } = await promisify(execFile)(
     process.execPath,
-    ['--input-type=module', '--eval', script],
-    { cwd: path.join(root, 'test', 'kit') }, // where `strandline` is a dependency
+    ['--import', './print-scripts.mjs', ...args],
+    { cwd },
   );
-  const loaded = JSON.parse(stdout) as string[];
-  expect(loaded.length).toBeGreaterThan(0);
-  const folders = LIBRARIES.map((name) => path.join('node_modules', name) + path.sep);
-  expect(loaded.filter((file) => folders.some((folder) => file.includes(folder)))).toEqual([]);
+  return stdout.split('\n').filter((url) => url.startsWith('file:'));
+}
+
+// zongji is seen by its mysql2.
+test.each([
+  ['importing strandline', ['program.mjs']],
+  ['`strandline run`, up to its first event,', [command, 'run']],
+])('%s loads a few bundled files and no unused library', async (_, args) => {
+  const loaded = await loadedBy(args);
+  expect(loaded.filter((url) => LIBRARIES.some((name) => url.includes(`/node_modules/${name}/`)))).toEqual(
+    [],
+  );
+  const own = loaded.filter(
+    (url) => /\/packages\/[^/]+\/dist\//.test(url) && !url.includes('/node_modules/'),
+  );
+  expect(own.filter((url) => !url.includes('/packages/strandline/dist/'))).toEqual([]);
+  expect(own.length).toBeGreaterThan(0);
+  expect(own.length).toBeLessThanOrEqual(MAX_OWN_FILES);
 });
