@@ -118,7 +118,7 @@ function pipelineFor({ offsets }: Stage, settings: ReaderSettings, record: Readi
     name: settings.reader,
     source: DRIVERS[settings.database].source(settings),
     offsets: offsetsFor(offsets),
-    ...generatedOptions(settings.url),
+    ...generatedOptions(settings.pipelineUrl),
     log: QUIET,
     handle({ key, payloadText }) {
       record.see(Number(key), ordinalOf(payloadText ?? ''));

@@ -47,7 +47,7 @@ async function measure(stage: Stage, type: 'integer' | 'UUID'): Promise<Figure[]
         name: reader,
         source: DRIVERS[settings.database].source(settings),
         offsets: offsetsFor(stage.offsets),
-        ...generatedOptions(backlog.url),
+        ...generatedOptions(backlog.pipelineUrl),
         log: QUIET,
         handle({ key, payloadText }) {
           record.see(keyNumbers.get(key) ?? NaN, ordinalOf(payloadText ?? ''));

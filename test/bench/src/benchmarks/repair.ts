@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { definePipeline, mysql, postgres, type Pipeline, type Source } from 'strandline';
 import { connectAdmin, type AdminSession } from '../databases/admin-session.js';
+import { createInitRole } from '../databases/init-role.js';
 import { GOALS } from '../goals.js';
 import { FaultError } from '../readers/check.js';
 import { generatedOptions } from '../readers/generated-config.js';
@@ -74,8 +75,9 @@ class Shop implements AsyncDisposable {
     await using server = await connectAdmin(stage.database.url);
     await server.query(`create database ${name}`);
     const url = Object.assign(new URL(stage.database.url), { pathname: name }).href;
-    const shop = new Shop(stage, name, url, await connectAdmin(url), rows);
-    for (const statement of ddlOf(shop.#isPostgres, ids)) await shop.#admin.query(statement);
+    const admin = await connectAdmin(url);
+    for (const statement of ddlOf(stage.database.name === 'postgres', ids)) await admin.query(statement);
+    const shop = new Shop(stage, name, await createInitRole(url, { name, start: 'now' }), admin, rows);
     stage.progress(`${name}: delivering the rows`);
     await using pipeline = shop.#define(shop.#source());
     await pipeline.start();
@@ -192,12 +194,7 @@ function ddlOf(isPostgres: boolean, ids: Ids): readonly string[] {
         UUID: 'id char(36) primary key default (uuid()), created_at datetime(6) not null default (utc_timestamp(6))',
       };
   const index = ids === 'UUID' ? ['create index outbox_created_at on outbox (created_at)'] : [];
-  const schema = isPostgres ? ['create schema strandline'] : [];
-  return [
-    `create table outbox (${columns[ids]}, k varchar(20) not null, payload text not null)`,
-    ...index,
-    ...schema,
-  ];
+  return [`create table outbox (${columns[ids]}, k varchar(20) not null, payload text not null)`, ...index];
 }
 
 /** The source as it answers after a failover that the server does not vouch for. */

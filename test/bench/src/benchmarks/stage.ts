@@ -14,9 +14,21 @@ export interface Stage {
 }
 
 /** What a reader of a backlog is told first. */
-export function readerOf({ database }: Stage, { url, options }: Backlog, reader: string): ReaderSettings {
+export function readerOf(
+  { database }: Stage,
+  { url, pipelineUrl, options }: Backlog,
+  reader: string,
+): ReaderSettings {
   const { rows, keys, skew } = options;
-  return { database: database.name, url, reader, rows, keys, ...(skew === undefined ? {} : { skew }) };
+  return {
+    database: database.name,
+    url,
+    pipelineUrl,
+    reader,
+    rows,
+    keys,
+    ...(skew === undefined ? {} : { skew }),
+  };
 }
 
 /** Writes a backlog, and says so. */

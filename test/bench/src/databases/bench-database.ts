@@ -29,7 +29,10 @@ export interface BenchDatabase extends AsyncDisposable {
 /** Rows that were committed before anybody reads, at the start of the log. */
 export interface Backlog extends AsyncDisposable {
   readonly options: BacklogOptions;
+  /** Of the superuser. */
   readonly url: string;
+  /** Of the role that `strandline init` creates. */
+  readonly pipelineUrl: string;
   readonly rowsPerKey: RowsPerKey;
   /** Runs `work` for a reader that is called `reader`, a name never used before, and that begins before the first row. */
   withReader<T>(work: (reader: string) => Promise<T>): Promise<T>;

@@ -19,7 +19,7 @@ export function defineProjection(
     name: settings.reader,
     source: DRIVERS[settings.database].source(settings),
     offsets: offsetsFor(settings.offsets),
-    ...generatedOptions(settings.url),
+    ...generatedOptions(settings.pipelineUrl),
     ...hooks,
     log: QUIET,
     handle({ key, payloadText }) {

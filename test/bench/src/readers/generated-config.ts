@@ -9,7 +9,7 @@ export const GENERATED = {
   handlerTimeout: 60_000,
 } as const;
 
-export const STORE_SCHEMA = 'strandline';
+const STORE_SCHEMA = 'strandline';
 
 /** The argument of `deadLetters()` that `init` writes: the tables are in the source database. */
 export function generatedStore(url: string): Parameters<typeof deadLetters>[0] {

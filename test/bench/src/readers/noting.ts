@@ -19,7 +19,7 @@ export async function readNoting(settings: NotingSettings, ready: () => void): P
     name: settings.reader,
     source: DRIVERS[settings.database].source(settings),
     offsets: offsetsFor(settings.offsets),
-    ...generatedOptions(settings.url),
+    ...generatedOptions(settings.pipelineUrl),
     log: QUIET,
     handle(event) {
       file.note(Number(event.key), ordinalOf(event.payloadText ?? ''));

@@ -1,12 +1,4 @@
-import {
-  deadLetters,
-  fileOffsets,
-  memoryOffsets,
-  redisOffsets,
-  type DeadLetterStore,
-  type Logger,
-  type OffsetStore,
-} from 'strandline';
+import { fileOffsets, memoryOffsets, redisOffsets, type Logger, type OffsetStore } from 'strandline';
 
 export const OFFSETS = ['redis', 'file', 'memory'] as const;
 export type OffsetsKind = (typeof OFFSETS)[number];
@@ -37,8 +29,3 @@ export const QUIET: Logger = {
   error: (fields, message) => process.stderr.write(`${message} ${JSON.stringify(fields)}\n`),
   child: () => QUIET,
 };
-
-/** A dead-letter table beside the outbox. */
-export function lettersAt(url: string): DeadLetterStore {
-  return deadLetters(url.startsWith('postgres') ? { postgres: { url } } : { mysql: { url } });
-}

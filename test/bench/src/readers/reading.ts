@@ -5,7 +5,10 @@ import type { DatabaseName } from '../databases/names.js';
 /** What a reader was asked to read. */
 export interface ReaderSettings extends KeyChoice {
   readonly database: DatabaseName;
+  /** Of the superuser, for the application's effects and for the peers. */
   readonly url: string;
+  /** Of the role that `strandline init` creates, for a pipeline's source and store. */
+  readonly pipelineUrl: string;
   /** The reader's name, which no other reader of the server has or had. */
   readonly reader: string;
   readonly rows: number;

@@ -1,4 +1,5 @@
 import {
+  deadLetters,
   definePipeline,
   relayKafka,
   relayNats,
@@ -13,8 +14,8 @@ import {
 } from 'strandline';
 import { DRIVERS } from '../databases/drivers.js';
 import { ordinalOf } from '../databases/payload.js';
-import { GENERATED, generatedOptions } from '../readers/generated-config.js';
-import { lettersAt, offsetsFor, QUIET } from '../readers/pipeline-parts.js';
+import { GENERATED, generatedOptions, generatedStore } from '../readers/generated-config.js';
+import { offsetsFor, QUIET } from '../readers/pipeline-parts.js';
 import { now, type Reading } from '../readers/reading.js';
 import type { ReadingRecord } from '../readers/reading-record.js';
 import type { EffectsDatabase, Handle } from './effects-database.js';
@@ -56,14 +57,14 @@ function commonOptions(
     source: DRIVERS[settings.database].source(settings),
     offsets: offsetsFor(settings.offsets),
     log: QUIET,
-    ...optionsOf(config, settings.url),
+    ...optionsOf(config, settings.pipelineUrl),
   };
 }
 
 type ConfigOptions = Partial<ReturnType<typeof generatedOptions>>;
 
 function optionsOf(config: Config | undefined, url: string): ConfigOptions {
-  if (config === undefined) return { deadLetters: lettersAt(url) };
+  if (config === undefined) return { deadLetters: deadLetters(generatedStore(url)) };
   return config === 'generated' ? generatedOptions(url) : { handlerTimeout: GENERATED.handlerTimeout };
 }
 

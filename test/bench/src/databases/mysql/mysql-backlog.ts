@@ -1,6 +1,7 @@
 import type { MysqlServer } from '@strandline/servers';
 import mysql from 'mysql2/promise';
 import { rowsPerKeyOf, type Backlog, type BacklogOptions, type RowsPerKey } from '../bench-database.js';
+import { createInitRole } from '../init-role.js';
 import { emptyBinlog } from './empty-binlog.js';
 import { createOutbox, KEY, payloadSql } from './outbox.js';
 import { stage } from './stage-rows.js';
@@ -13,6 +14,7 @@ export class MysqlBacklog implements Backlog {
   readonly #sql: mysql.Connection;
   #readers = 0;
   #rowsPerKey: RowsPerKey;
+  #pipelineUrl = '';
 
   static async create(server: MysqlServer, options: BacklogOptions): Promise<MysqlBacklog> {
     const url = await server.createDatabase(options.name);
@@ -33,6 +35,10 @@ export class MysqlBacklog implements Backlog {
     this.url = url;
     this.#sql = sql;
     this.#rowsPerKey = new Uint32Array(options.keys);
+  }
+
+  get pipelineUrl(): string {
+    return this.#pipelineUrl;
   }
 
   get rowsPerKey(): RowsPerKey {
@@ -61,6 +67,7 @@ export class MysqlBacklog implements Backlog {
     const { rows, perTransaction, payload, hasUuids = false } = this.options;
     await this.#sql.query(createOutbox(payload));
     if (hasUuids) await this.#sql.query('alter table outbox add uuid char(36), add key_uuid char(36)');
+    this.#pipelineUrl = await createInitRole(this.url, { name: this.options.name, start: 'earliest' });
     await stage(this.#sql, rows, this.options);
     await this.#sql.query(fill(this.options));
     await emptyBinlog(this.#sql, this.#server.kind);

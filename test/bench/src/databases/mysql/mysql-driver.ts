@@ -5,7 +5,7 @@ import { outboxMapping } from '../outbox-mapping.js';
 export const mysqlDriver: Driver = {
   source: (settings) =>
     mysql({
-      url: settings.url,
+      url: settings.pipelineUrl,
       outbox: outboxMapping(settings),
       start: 'earliest',
     }),

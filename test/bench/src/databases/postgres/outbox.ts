@@ -1,23 +1,21 @@
-import { STORE_SCHEMA } from '../../readers/generated-config.js';
 import { PAYLOAD_END, PAYLOAD_START, type PayloadType } from '../payload.js';
 
-export const PUBLICATION = 'bench';
+/** The name that the set-up is run for. All readers of a backlog share its publication. */
+export const SETUP_NAME = 'bench';
+export const PUBLICATION = `strandline_${SETUP_NAME}`;
 
 const COLUMN_TYPES: Readonly<Record<PayloadType, string>> = { text: 'text', json: 'jsonb' };
 
 /** Stored as it is: of a payload that compresses well the log would have little, and no reader could show how it bears a large one. */
 export function createOutbox(payload: PayloadType): string {
   return `
-    create schema ${STORE_SCHEMA};
     create table outbox (
       id bigint generated always as identity primary key,
       key bigint not null,
       type text not null,
       payload ${COLUMN_TYPES[payload]} not null
     );
-    alter table outbox alter payload set storage external;
-    create publication ${PUBLICATION} for table outbox
-      with (publish = 'insert', publish_via_partition_root = true)`;
+    alter table outbox alter payload set storage external`;
 }
 
 /** The payload as an SQL expression. */

@@ -1,8 +1,9 @@
 import type { PostgresServer } from '@strandline/servers';
 import pg from 'pg';
 import { rowsPerKeyOf, type Backlog, type BacklogOptions, type RowsPerKey } from '../bench-database.js';
+import { createInitRole } from '../init-role.js';
 import { stagedRows } from '../staged-rows.js';
-import { createOutbox, payloadSql } from './outbox.js';
+import { createOutbox, payloadSql, SETUP_NAME } from './outbox.js';
 import { copySlot, dropSlot } from './slots.js';
 
 const ROWS_A_STATEMENT = 50_000;
@@ -15,6 +16,7 @@ export class PostgresBacklog implements Backlog {
   readonly #sql: pg.Client;
   #slots = 0;
   #rowsPerKey: RowsPerKey;
+  #pipelineUrl = '';
 
   static async create(server: PostgresServer, options: BacklogOptions): Promise<PostgresBacklog> {
     const url = await server.createDatabase(options.name);
@@ -36,6 +38,10 @@ export class PostgresBacklog implements Backlog {
     this.url = url;
     this.#sql = sql;
     this.#rowsPerKey = new Uint32Array(options.keys);
+  }
+
+  get pipelineUrl(): string {
+    return this.#pipelineUrl;
   }
 
   get rowsPerKey(): RowsPerKey {
@@ -76,6 +82,7 @@ export class PostgresBacklog implements Backlog {
     const { rows, perTransaction, payload, hasUuids = false } = this.options;
     await this.#sql.query(createOutbox(payload));
     if (hasUuids) await this.#sql.query('alter table outbox add uuid uuid, add key_uuid uuid');
+    this.#pipelineUrl = await createInitRole(this.url, { name: SETUP_NAME, start: 'now' });
     await this.#stage();
     await this.#sql.query(fill(this.options));
     await this.#sql.query("select pg_create_logical_replication_slot($1, 'pgoutput')", [this.#template]);

@@ -7,7 +7,7 @@ export const postgresDriver: Driver = {
   source: (settings) =>
     withoutFinalRelease(
       postgres({
-        url: settings.url,
+        url: settings.pipelineUrl,
         outbox: outboxMapping(settings),
         slot: settings.reader,
         publication: PUBLICATION,
