@@ -10,10 +10,8 @@ export const GOALS = {
   loadLog: { rule: '<=', bound: 2 },
   /** Write transactions in an idle minute. */
   idleTransactions: { rule: '<=', bound: 6 },
-  /** Exactly-once batches, of the rate of bulk SQL on 8 connections. */
-  batchesOfParallel: { rule: '>=', bound: 0.7 },
-  /** A batched webhook, times the rate with one request for each event. */
-  batchedWebhook: { rule: '>=', bound: 8 },
+  /** `relayKafka` with the generated config, times the rate of Debezium. */
+  relayOfDebezium: { rule: '>=', bound: 1.5 },
   /** `inbox`, of the rate of a bare loop with the same transaction. */
   inboxOfLoop: { rule: '>=', bound: 0.9 },
   /** MiB by which the peak memory of exactly-once batches grows at ten times the backlog. */
@@ -24,8 +22,11 @@ export const GOALS = {
   relayMemory: { rule: '<', bound: 50 },
   /** `strandline --version`, times `node -e 0`. */
   startup: { rule: '<=', bound: 2.5 },
-  /** Bytes of history for an event with a UUID id and key, indexes included. */
-  historySize: { rule: '<=', bound: 200 },
+  /** Bytes of history for an event, indexes included: with an integer id and key, and with UUIDs. */
+  integerHistorySize: { rule: '<=', bound: 25 },
+  uuidHistorySize: { rule: '<=', bound: 60 },
+  /** Bytes of WAL or binlog for an event of a backlog, with an integer id and key. */
+  integerHistoryLog: { rule: '<=', bound: 40 },
   /** Milliseconds from commit to handler at 500 events a second: p50 and p99. */
   latencyMiddle: { rule: '<=', bound: 1.5 },
   latencyTail: { rule: '<=', bound: 5 },

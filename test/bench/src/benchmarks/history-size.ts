@@ -71,9 +71,14 @@ async function measure(stage: Stage, type: 'integer' | 'UUID'): Promise<Figure[]
         name: `${type} id and key: stored history for each event`,
         unit: 'bytes',
         rounds: [(await admin.historyBytes()) / rows],
-        goal: hasUuids ? GOALS.historySize : undefined,
+        goal: hasUuids ? GOALS.uuidHistorySize : GOALS.integerHistorySize,
       },
-      { name: '  WAL or binlog for each event', unit: 'bytes', rounds: [load.logBytes / rows] },
+      {
+        name: '  WAL or binlog for each event',
+        unit: 'bytes',
+        rounds: [load.logBytes / rows],
+        goal: hasUuids ? undefined : GOALS.integerHistoryLog,
+      },
       {
         name: '  write transactions for 1,000 events',
         unit: 'ratio',

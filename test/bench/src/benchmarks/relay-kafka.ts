@@ -2,6 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { startKafka } from '@strandline/servers';
 import { testKafka, waitUntil, type TestKafka } from '@strandline/test-kit';
 import type { Backlog } from '../databases/bench-database.js';
+import { GOALS } from '../goals.js';
 import { ConnectWorker } from '../peers/debezium/connect-worker.js';
 import { outboxConnector } from '../peers/debezium/connector.js';
 import { debeziumJars } from '../peers/debezium/jars.js';
@@ -71,7 +72,14 @@ export async function relayKafka(stage: Stage): Promise<Figure[]> {
     { name: `${lane.name}, ${grouped(rows)} events`, unit: 'events/s', rounds: lane.rates },
     ...(peer === null || lane === peer
       ? []
-      : [{ name: '  times Debezium', unit: 'ratio', rounds: ratios(lane.rates, peer.rates) } as const]),
+      : [
+          {
+            name: '  times Debezium',
+            unit: 'ratio',
+            rounds: ratios(lane.rates, peer.rates),
+            goal: GOALS.relayOfDebezium,
+          } as const,
+        ]),
   ]);
 }
 

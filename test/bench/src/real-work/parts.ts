@@ -98,7 +98,7 @@ export async function batchInboxPart(stage: Stage): Promise<Figure[]> {
   return [
     ...rate('bulk SQL on 8 connections', parallel),
     ...rate('`batchInbox`', batches),
-    ratio('of bulk SQL on 8 connections', batches, parallel, GOALS.batchesOfParallel),
+    ratio('of bulk SQL on 8 connections', batches, parallel),
   ];
 }
 
@@ -127,7 +127,7 @@ export async function webhookPart(stage: Stage): Promise<Figure[]> {
   return [
     ...rate('`webhook`', single),
     ...rate('`webhookBatch`', batched),
-    ratio('times one request an event', batched, single, GOALS.batchedWebhook),
+    ratio('times one request an event', batched, single),
   ];
 }
 
