@@ -27,6 +27,8 @@ export const GOALS = {
   uuidHistorySize: { rule: '<=', bound: 60 },
   /** Bytes of WAL or binlog for an event of a backlog, with an integer id and key. */
   integerHistoryLog: { rule: '<=', bound: 40 },
+  /** Milliseconds for `history.ofKey`, and for `waitFor` on an old event, with 10 million events recorded. */
+  historySearch: { rule: '<=', bound: 100 },
   /** Milliseconds from commit to handler at 500 events a second: p50 and p99. */
   latencyMiddle: { rule: '<=', bound: 1.5 },
   latencyTail: { rule: '<=', bound: 5 },

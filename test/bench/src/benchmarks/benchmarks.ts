@@ -1,3 +1,4 @@
+import { historySearchPart } from '../history-search/part.js';
 import { projectionsPart } from '../projections/part.js';
 import {
   batchInboxPart,
@@ -125,6 +126,13 @@ const PARTS = {
     rounds: 3,
     seconds: 3_600,
     run: repair,
+  },
+  'history-search': {
+    about: 'searches in a history of fifty times the rows, and the time of verify and pruning',
+    commits: 'fast',
+    rounds: 3,
+    seconds: 3_600,
+    run: historySearchPart,
   },
   takeover: {
     about: 'the time until a standby delivers',

@@ -1,6 +1,7 @@
 import { definePipeline, type Pipeline } from 'strandline';
 import { connectAdmin } from '../databases/admin-session.js';
 import { DRIVERS } from '../databases/drivers.js';
+import { keyNumbersOf } from '../databases/key-numbers.js';
 import { ordinalOf } from '../databases/payload.js';
 import { GOALS } from '../goals.js';
 import { check, FaultError } from '../readers/check.js';
@@ -34,11 +35,7 @@ async function measure(stage: Stage, type: 'integer' | 'UUID'): Promise<Figure[]
     hasUuids,
   });
   await using admin = await connectAdmin(backlog.url);
-  const keyNumbers = new Map<string, number>();
-  for (const row of await admin.query(
-    `select o.key as number, o.${hasUuids ? 'key_uuid' : 'key'} as name from outbox o`,
-  ))
-    keyNumbers.set(String(row['name']), Number(row['number']));
+  const keyNumbers = await keyNumbersOf(admin, hasUuids);
   return await backlog.withReader(async (reader) => {
     const settings = { ...readerOf(stage, backlog, reader), hasUuids };
     const record = new ReadingRecord(settings);

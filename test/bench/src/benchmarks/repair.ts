@@ -2,6 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { definePipeline, mysql, postgres, type Pipeline, type Source } from 'strandline';
 import { connectAdmin, type AdminSession } from '../databases/admin-session.js';
 import { createInitRole } from '../databases/init-role.js';
+import { allowLargeTables } from '../databases/large-tables.js';
 import { GOALS } from '../goals.js';
 import { FaultError } from '../readers/check.js';
 import { generatedOptions } from '../readers/generated-config.js';
@@ -15,7 +16,6 @@ type Ids = 'serial' | 'UUID';
 const SHARES = { small: 0.5, large: 50 };
 const MISSED = 1_000;
 const KEYS = 1_000;
-const BUFFER_POOL = 4 * 2 ** 30;
 /** Rows of one insert, and the most that are undelivered while the table is filled. */
 const CHUNK = 10_000;
 const BACKLOG = 200_000;
@@ -24,13 +24,7 @@ const MARKING = 5_000;
 
 /** The time until delivery resumes after a lost log or a change of server, with a small table and a large one. */
 export async function repair(stage: Stage): Promise<Figure[]> {
-  if (stage.database.name !== 'postgres') {
-    // With the test servers' 64 MiB, filling the history takes hours.
-    await using server = await connectAdmin(stage.database.url);
-    await server.query(`set global innodb_buffer_pool_size = ${String(BUFFER_POOL)}`);
-    if (stage.database.name === 'mysql')
-      await server.query(`set global innodb_redo_log_capacity = ${String(BUFFER_POOL / 2)}`);
-  }
+  await allowLargeTables(stage.database);
   return [...(await measure(stage, 'serial')), ...(await measure(stage, 'UUID'))];
 }
 

@@ -10,6 +10,8 @@ export interface BacklogOptions extends KeyChoice {
   readonly payload: PayloadType;
   /** The outbox also has the columns `uuid`, which is random, and `key_uuid`, a UUID for each key. */
   readonly hasUuids?: boolean;
+  /** The outbox also has `created_at` and an index on any `uuid`, and is set up as `init --prune` does it. */
+  readonly isPruned?: boolean;
 }
 
 /** How many rows each key has: what a complete reading has seen. */

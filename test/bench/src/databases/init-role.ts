@@ -2,6 +2,9 @@ import { MysqlDatabase } from '@strandline/mysql/setup';
 import { PostgresDatabase } from '@strandline/postgres/setup';
 import type { Choice } from '@strandline/source-kit/setup';
 
+/** The choice of `init --prune 0`. */
+export const PRUNE = { keep: '0', createdAt: 'created_at' } as const;
+
 const ROLE = 'strandline';
 /** The role belongs to the server, so the first database of a part creates it and the others reuse it. */
 const PASSWORD = 'bench';

@@ -1,7 +1,7 @@
 import type { MysqlServer } from '@strandline/servers';
 import mysql from 'mysql2/promise';
 import { rowsPerKeyOf, type Backlog, type BacklogOptions, type RowsPerKey } from '../bench-database.js';
-import { createInitRole } from '../init-role.js';
+import { createInitRole, PRUNE } from '../init-role.js';
 import { emptyBinlog } from './empty-binlog.js';
 import { createOutbox, KEY, payloadSql } from './outbox.js';
 import { stage } from './stage-rows.js';
@@ -64,10 +64,16 @@ export class MysqlBacklog implements Backlog {
   }
 
   async #fill(): Promise<void> {
-    const { rows, perTransaction, payload, hasUuids = false } = this.options;
+    const { rows, perTransaction, payload, hasUuids = false, isPruned = false } = this.options;
     await this.#sql.query(createOutbox(payload));
     if (hasUuids) await this.#sql.query('alter table outbox add uuid char(36), add key_uuid char(36)');
-    this.#pipelineUrl = await createInitRole(this.url, { name: this.options.name, start: 'earliest' });
+    if (isPruned)
+      await this.#sql.query(
+        'alter table outbox add created_at datetime(6) not null default (utc_timestamp(6))',
+      );
+    if (isPruned && hasUuids) await this.#sql.query('create unique index outbox_uuid on outbox (uuid)');
+    const prune = isPruned ? PRUNE : undefined;
+    this.#pipelineUrl = await createInitRole(this.url, { name: this.options.name, start: 'earliest', prune });
     await stage(this.#sql, rows, this.options);
     await this.#sql.query(fill(this.options));
     await emptyBinlog(this.#sql, this.#server.kind);

@@ -1,7 +1,7 @@
 import type { PostgresServer } from '@strandline/servers';
 import pg from 'pg';
 import { rowsPerKeyOf, type Backlog, type BacklogOptions, type RowsPerKey } from '../bench-database.js';
-import { createInitRole } from '../init-role.js';
+import { createInitRole, PRUNE } from '../init-role.js';
 import { stagedRows } from '../staged-rows.js';
 import { createOutbox, payloadSql, SETUP_NAME } from './outbox.js';
 import { copySlot, dropSlot } from './slots.js';
@@ -79,10 +79,14 @@ export class PostgresBacklog implements Backlog {
   }
 
   async #fill(): Promise<void> {
-    const { rows, perTransaction, payload, hasUuids = false } = this.options;
+    const { rows, perTransaction, payload, hasUuids = false, isPruned = false } = this.options;
     await this.#sql.query(createOutbox(payload));
     if (hasUuids) await this.#sql.query('alter table outbox add uuid uuid, add key_uuid uuid');
-    this.#pipelineUrl = await createInitRole(this.url, { name: SETUP_NAME, start: 'now' });
+    if (isPruned)
+      await this.#sql.query('alter table outbox add created_at timestamptz not null default now()');
+    if (isPruned && hasUuids) await this.#sql.query('create unique index outbox_uuid on outbox (uuid)');
+    const prune = isPruned ? PRUNE : undefined;
+    this.#pipelineUrl = await createInitRole(this.url, { name: SETUP_NAME, start: 'now', prune });
     await this.#stage();
     await this.#sql.query(fill(this.options));
     await this.#sql.query("select pg_create_logical_replication_slot($1, 'pgoutput')", [this.#template]);
