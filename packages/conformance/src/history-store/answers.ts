@@ -55,7 +55,7 @@ async function assertIds({ store, pipeline, log }: Owner, ids: ReadonlySet<strin
       const own = wanted.get(id) ?? [];
       assert.deepEqual([pending, needsRow], [false, own.some(({ entry }) => entry.content === null)]);
       assert.deepEqual(new Set(spans), new Set(own.map(({ span }) => span)));
-      const recorded = own.map(({ span, entry: { id: _, table: _t, content: _c, ...rest } }) => ({
+      const recorded = own.map(({ span, entry: { id: _id, table: _table, content: _content, ...rest } }) => ({
         span,
         ...rest,
       }));
