@@ -61,7 +61,7 @@ export interface HistorySpan {
 export interface HistoryState extends HistorySettings {
   /** The epoch of the last owner that recorded. */
   readonly epoch: number;
-  /** Grows with every change of the spans. */
+  /** Grows by one with each `write`, and not with expiry. */
   readonly revision: number;
   /** Ordered by id. */
   readonly spans: readonly HistorySpan[];

@@ -32,8 +32,8 @@ export class HistoryTable {
   pending = new Set<string>();
   /** The checksum of each id's latest expired entry. */
   remembered = new Map<string, number | null>();
-  /** The key of each discarded id. */
-  discarded = new Map<string, string>();
+  /** The keys of each discarded id. */
+  discarded = new Map<string, readonly string[]>();
   holds = new Map<string, HistoryHold>();
   #spans = new Map<number, { readonly span: HistorySpan; readonly writtenAt: number }>();
   #lastSegment = 0;
@@ -104,8 +104,8 @@ export class HistoryTable {
     if (current?.last !== segment.last || current.writtenAt >= this.cutoff(now)) return;
     const checksums = new Map(current.entries.map(({ id, checksum }) => [id, checksum]));
     for (const id of remember) this.remembered.set(id, checksums.get(id) ?? null);
-    for (const id of checksums.keys()) if (!remember.includes(id)) this.discarded.delete(id);
     this.segments = this.segments.filter(({ id }) => id !== segment.id);
+    for (const id of checksums.keys()) if (!remember.includes(id)) this.unmark(id);
     const stored = this.#spans.get(segment.span);
     if (stored !== undefined) {
       const span = { ...stored.span, after: segment.last, since: justAfter(segment.latest) };
@@ -116,6 +116,14 @@ export class HistoryTable {
       const isKept = id === newest || id === open || writtenAt >= now - this.retention;
       if (!isKept && !this.segments.some(({ span }) => span === id)) this.#spans.delete(id);
     }
+  }
+
+  /** Unless a marked event with this id still has its entry. */
+  unmark(id: string): void {
+    const keys = this.discarded.get(id);
+    if (keys === undefined) return;
+    const isMarked = (entry: HistoryEntry): boolean => entry.id === id && keys.includes(entry.key);
+    if (!this.segments.some(({ entries }) => entries.some(isMarked))) this.discarded.delete(id);
   }
 
   #append({ span, after, entries }: NonNullable<HistoryWrite['append']>, now: number): void {

@@ -113,7 +113,10 @@ export class MemoryHistory {
         }),
       forget: (fence, ids) =>
         this.#change(fence, (table) => {
-          for (const id of ids) for (const marks of [table.remembered, table.discarded]) marks.delete(id);
+          for (const id of ids) {
+            table.remembered.delete(id);
+            table.unmark(id);
+          }
           return 'stored';
         }),
       async *rememberedChecksums(pipeline) {
@@ -122,11 +125,12 @@ export class MemoryHistory {
       },
       markDiscarded: (fence, events) =>
         this.#change(fence, (table) => {
-          for (const { id, key } of events) if (!table.discarded.has(id)) table.discarded.set(id, key);
+          for (const { id, key } of events)
+            table.discarded.set(id, [...(table.discarded.get(id) ?? []), key]);
           return 'stored';
         }),
       discarded: (pipeline, events) =>
-        done(() => events.filter(({ id, key }) => tableOf(pipeline)?.discarded.get(id) === key)),
+        done(() => events.filter(({ id, key }) => tableOf(pipeline)?.discarded.get(id)?.includes(key))),
     };
   }
 

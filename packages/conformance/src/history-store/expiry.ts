@@ -124,4 +124,19 @@ export function expiryCases(each: Each): void {
       assert.deepEqual(await marked(), []);
     },
   );
+
+  each('events that share an id each keep their discard mark', async (owner) => {
+    const { store, pipeline, fence } = owner;
+    const events = [entry(1, { key: 'a' }), entry(2, { id: '1', key: 'b' }), entry(3, { id: '1', key: 'c' })];
+    for (const [span, event] of events.entries()) {
+      await owner.append(span + 1, [event]);
+      if (span > 0) await store.markDiscarded(fence, [event]);
+    }
+    await owner.age();
+    await owner.expire(() => false);
+    await store.forget(fence, ['1']);
+    assert.deepEqual(await store.discarded(pipeline, events), events.slice(1));
+    await owner.expireAll(() => false);
+    assert.deepEqual(await store.discarded(pipeline, events), []);
+  });
 }

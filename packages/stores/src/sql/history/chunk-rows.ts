@@ -53,7 +53,8 @@ export class ChunkRows {
     const contentBytes = size > maxValueBytes ? 0 : size;
     const { writer, contentBytes: before } = this.#open;
     const hasNoRoom = before > 0 && before + contentBytes > Math.min(CONTENT_BYTES, maxValueBytes);
-    if (hasNoRoom || writer.out.length >= CHUNK_BYTES[this.#scope.namespace.dialect.kind]) this.#open = this.#begin();
+    if (hasNoRoom || writer.out.length >= CHUNK_BYTES[this.#scope.namespace.dialect.kind])
+      this.#open = this.#begin();
     const chunk = this.#open;
     const from = chunk.writer.out.length;
     chunk.writer.add(entry, contentBytes > 0);

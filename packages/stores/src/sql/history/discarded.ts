@@ -1,24 +1,34 @@
 import { crc32 } from 'node:zlib';
 import type { DiscardedEvent } from '@strandline/core';
 import { IdMarks, idsOf } from './id-marks.js';
+import { lookUp } from './read.js';
 import type { Scope } from './scope.js';
 
-/** Marks events as discarded. Each mark carries the checksum of the event's key. */
-export function markDiscarded(scope: Scope, events: readonly DiscardedEvent[]): Promise<void> {
-  const checksums = new Map(events.map(({ id, key }) => [id, crc32(key)]));
-  return new IdMarks(scope, 'discarded').add([...checksums.keys()], checksums);
+/* The mark of a discarded id has the checksum of its event's key, or of several keys if the id was reused. */
+
+export async function markDiscarded(scope: Scope, events: readonly DiscardedEvent[]): Promise<void> {
+  const marks = new IdMarks(scope, 'discarded');
+  const keys = await marks.checksums(idsOf(events));
+  await marks.remove([...keys.keys()]);
+  for (const { id, key } of events) keys.set(id, [...new Set(keys.get(id)).add(crc32(key))]);
+  await marks.add([...keys.keys()], keys);
 }
 
 export async function discardedAmong<Event extends DiscardedEvent>(
   scope: Scope,
   events: readonly Event[],
 ): Promise<Event[]> {
-  const marks = await new IdMarks(scope, 'discarded').among(idsOf(events));
-  const checksums = new Map(marks.map(({ id, checksum }) => [id, checksum]));
-  return events.filter(({ id, key }) => checksums.get(id) === crc32(key));
+  const keys = await new IdMarks(scope, 'discarded').checksums(idsOf(events));
+  return events.filter(({ id, key }) => keys.get(id)?.includes(crc32(key)));
 }
 
+/** Keeps the mark of an event that has reused one of the ids, and still has its entry. */
 export async function unmarkDiscarded(scope: Scope, ids: readonly string[]): Promise<void> {
   const marks = new IdMarks(scope, 'discarded');
-  if (ids.length > 0 && !(await marks.isEmpty())) await marks.remove(ids);
+  const keys = await marks.checksums(ids);
+  if (keys.size === 0) return;
+  const recorded = await lookUp(scope, [...keys.keys()], true);
+  const isNeeded = (id: string): boolean =>
+    recorded.get(id)?.entries?.some(({ key }) => keys.get(id)?.includes(crc32(key))) === true;
+  await marks.remove([...keys.keys()].filter((id) => !isNeeded(id)));
 }

@@ -33,13 +33,13 @@ export async function expire(
   // Segments expire in order, so of the entries with one id the latest supplies the checksum.
   const checksums = new Map(entries.map(({ id, checksum }) => [id, checksum]));
   await new RememberedIds(scope).add(remember.map((id) => ({ id, checksum: checksums.get(id) ?? null })));
+  await session.run(`delete from ${scope.entries} where segment = ?`, [segment.id]);
   // A row that still exists can be replayed from the table, so it keeps its mark until its id is forgotten.
   const kept = new Set(remember);
   await unmarkDiscarded(
     scope,
     idsOf(entries).filter((id) => !kept.has(id)),
   );
-  await session.run(`delete from ${scope.entries} where segment = ?`, [segment.id]);
   await session.run(`delete from ${scope.segments} where id = ?`, [segment.id]);
   await session.run(`update ${scope.spans} set after_position = ?, since = ? where pipeline = ? and id = ?`, [
     toStored(segment.last),

@@ -9,11 +9,13 @@ export const ID_CHUNK = 1_000;
 /** Seeking this many costs about as much as finding out that the set is empty. */
 const FEW_IDS = 20;
 
-/** The column `event_id`: the id, and then optionally a checksum, which earlier releases ignore. */
+/** The column `event_id`: the id, and then any checksums. Only a discarded id can have several. */
 export interface IdMark {
   readonly id: string;
   readonly checksum: number | null;
 }
+
+type Stored = [id: string, checksums: number[]];
 
 export const ID_COLUMNS = ['pipeline', 'pending', 'id_hash', 'event_id'];
 
@@ -31,16 +33,15 @@ export class IdMarks {
     this.#set = [scope.pipeline, KINDS[kind]];
   }
 
-  /** An id that is in the set already keeps its checksum. */
-  async add(ids: readonly string[], checksums?: ReadonlyMap<string, number>): Promise<void> {
+  /** An id that is in the set already keeps its checksums. */
+  async add(ids: readonly string[], checksums?: ReadonlyMap<string, readonly number[]>): Promise<void> {
     const { session, namespace, ids: table } = this.#scope;
     for (const chunk of chunksOf(ids, ID_CHUNK)) {
       const out = new ByteWriter();
       const values = chunk.flatMap((id) => {
         const from = out.length;
         out.identifier(id);
-        const checksum = checksums?.get(id);
-        if (checksum !== undefined) out.uint32(checksum);
+        for (const checksum of checksums?.get(id) ?? []) out.uint32(checksum);
         return [...this.#set, wideHash(id), out.bytes.subarray(from)];
       });
       await session.run(namespace.dialect.insertNew(table, ID_COLUMNS, chunk.length), values);
@@ -57,11 +58,16 @@ export class IdMarks {
 
   /** Returns the marks of the ids that are in the set. */
   async among(ids: readonly string[]): Promise<IdMark[]> {
-    const found: IdMark[] = [];
-    if (ids.length > FEW_IDS && (await this.isEmpty())) return found;
+    return [...(await this.checksums(ids))].map(markOf);
+  }
+
+  /** The same with all their checksums. */
+  async checksums(ids: readonly string[]): Promise<Map<string, number[]>> {
+    const found: Stored[] = [];
+    if (ids.length > FEW_IDS && (await this.isEmpty())) return new Map();
     for (const chunk of chunksOf(ids, ID_CHUNK))
       found.push(...(await this.#select(`id_hash in (${marks(chunk.length)})`, chunk.map(wideHash))));
-    return found;
+    return new Map(found);
   }
 
   /** Most sets are empty, and one read is cheaper than seeking thousands of ids that are not there. */
@@ -69,11 +75,9 @@ export class IdMarks {
     return (await this.page(null, 1)).length === 0;
   }
 
-  page(after: string | null, limit: number): Promise<IdMark[]> {
-    return this.#select('id_hash > ? order by id_hash limit ?', [
-      after === null ? '-1' : wideHash(after),
-      limit,
-    ]);
+  async page(after: string | null, limit: number): Promise<IdMark[]> {
+    const from = after === null ? '-1' : wideHash(after);
+    return (await this.#select('id_hash > ? order by id_hash limit ?', [from, limit])).map(markOf);
   }
 
   async *pages(): AsyncGenerator<IdMark[]> {
@@ -85,18 +89,24 @@ export class IdMarks {
     }
   }
 
-  async #select(condition: string, values: readonly (string | number)[]): Promise<IdMark[]> {
+  async #select(condition: string, values: readonly (string | number)[]): Promise<Stored[]> {
     const sql = `select event_id ${this.#where(condition)}`;
     const { rows } = await this.#scope.session.run(sql, [...this.#set, ...values]);
     return rows.map((row) => {
       const input = new ByteReader(row['event_id'] as Buffer);
-      return { id: input.text(), checksum: input.isDone ? null : input.uint32() };
+      const stored: Stored = [input.text(), []];
+      while (!input.isDone) stored[1].push(input.uint32());
+      return stored;
     });
   }
 
   #where(condition: string): string {
     return `from ${this.#scope.ids} where pipeline = ? and pending = ? and ${condition}`;
   }
+}
+
+function markOf([id, checksums]: Stored): IdMark {
+  return { id, checksum: checksums[0] ?? null };
 }
 
 export function idsOf(page: readonly { readonly id: string }[]): string[] {
