@@ -19,6 +19,8 @@ import { withHistory } from './with-history.js';
 const SHARE = 50;
 /** About what a pipeline records with each offset while it works off a backlog. */
 const ENTRIES_A_WRITE = 2_500;
+/** Autovacuum is off, and could not keep pace with this fill. With stock settings it runs whenever a table has grown by a fifth. */
+const VACUUM_GROWTH = 1.2;
 /** Searches of each kind in a round. */
 const SEARCHES = 11;
 
@@ -37,8 +39,11 @@ export async function searchFigures(stage: Stage, type: IdType): Promise<Figure[
     return own;
   });
   stage.progress(`${name}: recording ${grouped(events)} events`);
-  await withHistory(backlog.pipelineUrl, (history) => fill(history, settings.reader, log));
-  if (stage.database.name === 'postgres') await admin.query('vacuum analyze');
+  const vacuum = async (): Promise<void> => {
+    if (stage.database.name === 'postgres') await admin.query('vacuum analyze');
+  };
+  await withHistory(backlog.pipelineUrl, (history) => fill(history, settings.reader, log, vacuum));
+  await vacuum();
   const bytes = await admin.historyBytes();
 
   await using pipeline = defineRecorder(stage, settings);
@@ -68,18 +73,28 @@ export async function searchFigures(stage: Stage, type: IdType): Promise<Figure[
 }
 
 /** Records the whole log in a new span, as the pipeline's next owner. */
-async function fill(history: HistoryStore, pipeline: string, log: SyntheticLog): Promise<void> {
+async function fill(
+  history: HistoryStore,
+  pipeline: string,
+  log: SyntheticLog,
+  vacuum: () => Promise<void>,
+): Promise<void> {
   const fence = { pipeline, epoch: ((await history.state(pipeline))?.epoch ?? 0) + 1 };
   const state = await history.claim(fence, GENERATED.history);
   if (state === 'fenced') throw new FaultError(`${pipeline}: the history has another owner.`);
   const { id = 0, identity = {}, through: start = '' } = state.spans.at(-1) ?? {};
   let span = { id: id + 1, identity, after: start, through: start, since: null, obsolete: false };
   let entries = log.take(ENTRIES_A_WRITE);
+  let [writes, vacuumed] = [0, 0];
   for (let { revision } = state; entries.length > 0; revision += 1) {
     const append = { span: span.id, after: span.through, entries };
     span = { ...span, through: entries.at(-1)?.position ?? span.through };
     const result = await history.write(fence, { revision, spans: [span], append, pending: [], settled: [] });
     if (result !== 'stored') throw new FaultError(`${pipeline}: a write of the history was ${result}.`);
+    if ((writes += 1) > vacuumed * VACUUM_GROWTH) {
+      await vacuum();
+      vacuumed = writes;
+    }
     entries = log.take(ENTRIES_A_WRITE);
   }
 }
