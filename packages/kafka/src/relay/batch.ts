@@ -1,9 +1,9 @@
 import { invariant, type OutboxEvent } from '@strandline/core';
-import { measuredRecord } from './layout.js';
+import { encodedRecord } from './layout.js';
 import type { ValidOptions } from './options.js';
 import type { Producer } from './producer/producer.js';
-import type { CallContext } from './producer/submission.js';
-import type { MeasuredRecord } from './wire/record.js';
+import type { CallContext, OnFailure } from './producer/submission.js';
+import type { EncodedRecord } from './wire/record.js';
 
 /** The first event of a key that was not published. The key's earlier events were, and its later ones were not sent. */
 export interface Failure {
@@ -16,7 +16,8 @@ interface Batch {
   readonly options: ValidOptions;
   readonly context: CallContext;
   readonly events: readonly OutboxEvent[];
-  readonly keyEnded: (failure?: Failure) => void;
+  readonly keyEnded: () => void;
+  readonly keyFailed: OnFailure;
 }
 
 /**
@@ -34,12 +35,15 @@ export function publishBatch(
     const failures: Failure[] = [];
     // One more than the keys, because a key can fail before the next one has started.
     let open = 1;
-    const keyEnded = (failure?: Failure): void => {
-      if (failure !== undefined) failures.push(failure);
+    const keyEnded = (): void => {
       open -= 1;
       if (open === 0) resolve(failures);
     };
-    const batch = { producer, options, context, events, keyEnded };
+    const keyFailed: OnFailure = (error, unwritten) => {
+      failures.push({ event: eventAt(events, unwritten), error });
+      keyEnded();
+    };
+    const batch = { producer, options, context, events, keyEnded, keyFailed };
     for (let start = 0, end = 1; start < events.length; end += 1) {
       if (events[end]?.key === events[start]?.key) continue;
       open += 1;
@@ -55,41 +59,44 @@ export function publishBatch(
  * sent together; the next event waits for them. This uses callbacks, because most keys have only one event in a batch.
  */
 function publishKey(batch: Batch, start: number, end: number): void {
-  const { producer, options, context, events, keyEnded } = batch;
-  const records: MeasuredRecord[] = [];
+  const { producer, options, context, events, keyEnded, keyFailed } = batch;
+  let records: EncodedRecord[] | null = null;
   let topic = '';
   for (let index = start; index < end; index += 1) {
     const event = eventAt(events, index);
     try {
       const ownTopic = options.topicOf(event);
-      const record = measuredRecord(event, options);
-      if (index > start && (ownTopic !== topic || record.key !== records[0]?.key)) break;
+      const record = encodedRecord(event, options);
+      if (records !== null && (ownTopic !== topic || record.key !== records[0]?.key)) break;
       topic = ownTopic;
-      records.push(record);
+      // The first `push` would reserve 17 elements.
+      if (records === null) records = [record];
+      else records.push(record);
     } catch (error) {
       // Publish the earlier events first. This event then comes first in the next call, and fails there.
-      if (index > start) break;
-      keyEnded({ event, error });
-      return;
+      if (records === null) keyFailed(error, start);
+      break;
     }
   }
+  if (records === null) return;
   const next = start + records.length;
   producer.submit(
     topic,
     records,
     context,
-    next === end
-      ? keyEnded
-      : () => {
-          // Deferred, because the producer is still settling the batch that held these records.
-          queueMicrotask(() => {
-            publishKey(batch, next, end);
-          });
-        },
-    (error, written) => {
-      keyEnded({ event: eventAt(events, start + written), error });
-    },
+    next === end ? keyEnded : continuing(batch, next, end),
+    keyFailed,
+    start,
   );
+}
+
+/** Deferred, because the producer is still settling the batch that held the key's earlier records. */
+function continuing(batch: Batch, start: number, end: number): () => void {
+  return () => {
+    queueMicrotask(() => {
+      publishKey(batch, start, end);
+    });
+  };
 }
 
 function eventAt(events: readonly OutboxEvent[], index: number): OutboxEvent {

@@ -2,7 +2,7 @@ import type { OutboxEvent } from '@strandline/core';
 import { RelayRefusedError } from './errors.js';
 import type { ValidOptions } from './options.js';
 import { traceOf } from './trace-context.js';
-import { type Bytes, type RecordFields, measure, type MeasuredRecord } from './wire/record.js';
+import { type Bytes, type RecordFields, encodeRecord, type EncodedRecord } from './wire/record.js';
 
 type LayoutOptions = Pick<
   ValidOptions,
@@ -102,8 +102,8 @@ function invalidRecord({ id }: OutboxEvent, problem: string): RelayRefusedError 
 }
 
 /** @throws RelayRefusedError `RELAY_RECORD`, `RELAY_TOO_LARGE`. */
-export function measuredRecord(event: OutboxEvent, options: ValidOptions): MeasuredRecord {
-  const record = measure(recordOf(event, options));
+export function encodedRecord(event: OutboxEvent, options: ValidOptions): EncodedRecord {
+  const record = encodeRecord(recordOf(event, options));
   if (record.size <= options.maxRequestBytes) return record;
   throw new RelayRefusedError(
     'RELAY_TOO_LARGE',

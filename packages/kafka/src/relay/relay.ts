@@ -1,7 +1,7 @@
 import type { BatchContext, HandlerContext, HandlerParts, OutboxEvent } from '@strandline/core';
 import { loadTracing, shouldLoadTracing } from './active-trace.js';
 import { publishBatch } from './batch.js';
-import { measuredRecord } from './layout.js';
+import { encodedRecord } from './layout.js';
 import { validate, type RelayKafkaOptions } from './options.js';
 import type { Producer } from './producer/producer.js';
 import type { ProducerStatus } from './producer/status.js';
@@ -89,7 +89,7 @@ export function relayKafka(options: RelayKafkaOptions): KafkaRelay {
     const producer = producerFor(ctx, library);
     if (isBatch(given)) return handleBatch(producer, given, ctx);
     return new Promise((resolve, reject) => {
-      producer.submit(valid.topicOf(given), [measuredRecord(given, valid)], ctx, resolve, reject);
+      producer.submit(valid.topicOf(given), [encodedRecord(given, valid)], ctx, resolve, reject);
     });
   };
 

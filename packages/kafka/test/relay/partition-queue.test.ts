@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest';
 import { PartitionQueue } from '../../src/relay/producer/partition-queue.js';
 import { Submission } from '../../src/relay/producer/submission.js';
 import { verdictOf, type Verdict } from '../../src/relay/producer/verdict.js';
-import { measure } from '../../src/relay/wire/record.js';
+import { encodeRecord } from '../../src/relay/wire/record.js';
 import { testLog } from './fixtures.js';
 import { PartitionLog, sequencesOf } from './partition-log.js';
 
@@ -23,7 +23,7 @@ interface Outcome {
 
 /** Submits records with these names, as one handler call would. */
 function add(queue: PartitionQueue, ...names: string[]): Submission & Outcome {
-  const records = names.map((name) => measure({ key: 'k', value: name, headers: [], timestamp: 0 }));
+  const records = names.map((name) => encodeRecord({ key: 'k', value: name, headers: [], timestamp: 0 }));
   const outcome: Outcome = { end: 'open' };
   const written = (): void => {
     outcome.end = 'written';
@@ -31,8 +31,8 @@ function add(queue: PartitionQueue, ...names: string[]): Submission & Outcome {
   const failed = (error: unknown): void => {
     outcome.end = (error as Error).message;
   };
-  const submission = new Submission(records, context, 0, { size: 0 }, written, failed);
-  queue.add(submission);
+  const submission = new Submission(0, records.length, context, 0, { size: 0 }, written, failed);
+  queue.add(submission, records);
   return Object.defineProperty(submission, 'end', { get: () => outcome.end }) as Submission & Outcome;
 }
 
@@ -87,14 +87,15 @@ describe('a batch whose outcome is unknown', () => {
 });
 
 describe('a sweep', () => {
+  const record = encodeRecord({ key: 'k', value: 'v', headers: [], timestamp: 0 });
   const waits = (since: number, signal: AbortSignal, pending = { size: 0 }): Submission & Outcome => {
     const outcome: Outcome = { end: 'open' };
-    const record = measure({ key: 'k', value: 'v', headers: [], timestamp: 0 });
     const end = (what: string) => (): void => {
       outcome.end = what;
     };
     const submission = new Submission(
-      [record],
+      0,
+      1,
       { signal, log: testLog() },
       since,
       pending,
@@ -108,7 +109,7 @@ describe('a sweep', () => {
     const queue = queueOf({ events: 1, bytes: 1_000_000 });
     const gone = AbortSignal.abort(new Error('stopped'));
     const submissions = [waits(0, gone), waits(1, context.signal), waits(1, gone), waits(2, gone)];
-    for (const submission of submissions) queue.add(submission);
+    for (const submission of submissions) queue.add(submission, [record]);
     next(queue);
     expect(queue.oldest).toBe(submissions[0]);
     queue.sweep(1);
@@ -120,7 +121,7 @@ describe('a sweep', () => {
     const pending = { size: 0 };
     const queue = queueOf();
     const submissions = [waits(0, AbortSignal.abort(), pending), waits(0, context.signal, pending)];
-    for (const submission of submissions) queue.add(submission);
+    for (const submission of submissions) queue.add(submission, [record]);
     next(queue);
     expect(pending.size).toBe(2);
     queue.sweep(0);

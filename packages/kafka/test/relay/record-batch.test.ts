@@ -2,7 +2,7 @@ import { createRecordsBatch, Reader, readRecordsBatch } from '@platformatic/kafk
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { encodeBatch, type Compression } from '../../src/relay/wire/record-batch.js';
-import { measure, type Bytes, type RecordFields } from '../../src/relay/wire/record.js';
+import { encodeRecord, type Bytes, type RecordFields } from '../../src/relay/wire/record.js';
 import { sizeOfVarint, writeVarint } from '../../src/relay/wire/varint.js';
 
 const IDENTITY = { producerId: 4_000_000_000_123n, epoch: 7, sequence: 1_000_000 };
@@ -41,7 +41,7 @@ describe('a batch', () => {
   test.each<Compression>(['none', 'gzip', 'snappy', 'lz4'])('survives a round trip (%s)', (compression) => {
     fc.assert(
       fc.property(fc.array(parts, { minLength: 1, maxLength: 20 }), (records) => {
-        const batch = read(encodeBatch(records.map(measure), IDENTITY, compression));
+        const batch = read(encodeBatch(records.map(encodeRecord), IDENTITY, compression));
         expect(batch).toMatchObject({
           producerId: IDENTITY.producerId,
           producerEpoch: IDENTITY.epoch,
@@ -72,11 +72,27 @@ describe('a batch', () => {
     );
   });
 
+  test('keeps texts of every width and length, also in records that share a buffer or outgrow it', () => {
+    // Around the lengths at which a varint grows, a text is written natively, and a record gets its own buffer.
+    const lengths = [0, 1, 21, 22, 31, 32, 33, 63, 64, 680, 1_024, 1_025, 2_730, 2_731, 8_191, 8_192, 40_000];
+    const texts = ['a', 'é', '€', '😀', '\uD800'].flatMap((unit) =>
+      lengths.flatMap((length) => [unit.repeat(length), 'a'.repeat(length) + unit]),
+    );
+    const records = texts.map((text) =>
+      encodeRecord({ key: 'k', value: text, headers: [text, 'h'], timestamp: 0 }),
+    );
+    const found = read(encodeBatch(records, IDENTITY, 'none')).records;
+    const hex = (content: Bytes | null | undefined): string => asBuffer(content ?? '')?.toString('hex') ?? '';
+    expect(found.map(({ value, headers }) => [value, ...headers.flat()].map(hex))).toEqual(
+      texts.map((text) => [text, text, 'h'].map(hex)),
+    );
+  });
+
   test("equals the output of the library's encoder, byte for byte", () => {
     const text = { key: 'order-1', value: '{"cents": 1}', headers: { id: '42', type: 'Placed' } };
     const ours = encodeBatch(
       [0, 5, -3].map((since) =>
-        measure({
+        encodeRecord({
           key: text.key,
           value: text.value,
           headers: Object.entries(text.headers).flat(),

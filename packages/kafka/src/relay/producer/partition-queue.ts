@@ -1,6 +1,6 @@
 import { invariant } from '@strandline/core';
 import { BATCH_OVERHEAD, encodeBatch, type Compression } from '../wire/record-batch.js';
-import { RECORD_OVERHEAD, type MeasuredRecord } from '../wire/record.js';
+import { RECORD_OVERHEAD, type EncodedRecord } from '../wire/record.js';
 import type { Submission } from './submission.js';
 import type { Verdict } from './verdict.js';
 
@@ -15,9 +15,12 @@ export interface BatchLimits {
   readonly bytes: number;
 }
 
-interface Item {
-  readonly record: MeasuredRecord;
-  readonly submission: Submission;
+/** As a literal, V8 could allocate it in the old generation, where it would retain its handler call until a full collection. */
+class Item {
+  constructor(
+    readonly record: EncodedRecord,
+    readonly submission: Submission,
+  ) {}
 }
 
 /** Records that are sent together. The bytes do not change until the batch's outcome is known. */
@@ -118,8 +121,8 @@ export class PartitionQueue {
     }
   }
 
-  add(submission: Submission): void {
-    for (const record of submission.records) this.#items.push({ record, submission });
+  add(submission: Submission, records: readonly EncodedRecord[]): void {
+    for (const record of records) this.#items.push(new Item(record, submission));
   }
 
   dropEnded(): void {

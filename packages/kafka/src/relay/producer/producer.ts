@@ -3,7 +3,7 @@ import type { ClusterConfig } from '../../client/cluster-options.js';
 import { Cluster } from '../../client/cluster.js';
 import { partitionOf } from '../wire/murmur2.js';
 import { PRODUCE } from '../wire/produce.js';
-import type { MeasuredRecord } from '../wire/record.js';
+import type { EncodedRecord } from '../wire/record.js';
 import { resultsOf, verdictOf, type PartitionResult } from './verdict.js';
 import { backoff } from './backoff.js';
 import { MetadataLoader } from './metadata-loader.js';
@@ -83,27 +83,20 @@ export class Producer {
   /**
    * Writes records that have one key, in order. `resolve` is called when all in-sync replicas have them. `reject` gets
    * a RelayError, a RelayRefusedError, or the reason of the call's signal.
+   *
+   * @param first the index of the first record among the caller's events, so that many submissions can share `reject`
    */
   submit(
     topic: string,
-    records: readonly MeasuredRecord[],
+    records: readonly EncodedRecord[],
     context: CallContext,
     resolve: () => void,
     reject: OnFailure,
+    first = 0,
   ): void {
-    const known = this.#topics.of(topic);
-    if (known !== null) {
-      this.#enqueue(known, records, context, resolve, reject);
-      return;
-    }
-    this.#loadTopic(topic, records.length, context)
-      .then((queues) => {
-        context.signal.throwIfAborted();
-        this.#enqueue(queues, records, context, resolve, reject);
-      })
-      .catch((error: unknown) => {
-        reject(error, 0);
-      });
+    const queues = this.#topics.of(topic);
+    if (queues === null) this.#enqueueWhenLoaded(topic, records, context, resolve, reject, first);
+    else this.#enqueue(queues, records, context, resolve, reject, first);
   }
 
   /** True if no submission is pending. */
@@ -135,16 +128,40 @@ export class Producer {
 
   #enqueue(
     queues: TopicQueues,
-    records: readonly MeasuredRecord[],
+    records: readonly EncodedRecord[],
     context: CallContext,
     resolve: () => void,
     reject: OnFailure,
+    first: number,
   ): void {
     const queue = queues[partitionOf(records[0]?.key ?? '', queues.length)];
     invariant(queue !== undefined, 'A known topic has partitions.');
-    queue.add(new Submission(records, context, this.#sweeper.sweeps, this.#pending, resolve, reject));
+    const { sweeps } = this.#sweeper;
+    queue.add(
+      new Submission(first, records.length, context, sweeps, this.#pending, resolve, reject),
+      records,
+    );
     this.#sweeper.start();
     this.#proceed(queue);
+  }
+
+  /** Apart from `submit`, which would otherwise allocate the scope of these closures for every event. */
+  #enqueueWhenLoaded(
+    topic: string,
+    records: readonly EncodedRecord[],
+    context: CallContext,
+    resolve: () => void,
+    reject: OnFailure,
+    first: number,
+  ): void {
+    this.#loadTopic(topic, records.length, context)
+      .then((queues) => {
+        context.signal.throwIfAborted();
+        this.#enqueue(queues, records, context, resolve, reject, first);
+      })
+      .catch((error: unknown) => {
+        reject(error, first);
+      });
   }
 
   async #loadTopic(topic: string, records: number, context: CallContext): Promise<TopicQueues> {
@@ -167,15 +184,12 @@ export class Producer {
   #schedule(): void {
     if (this.#isScheduled) return;
     this.#isScheduled = true;
-    const flush = (): void => {
-      this.#isScheduled = false;
-      this.#flush();
-    };
-    if (this.#options.linger > 0) this.#timers.after(this.#options.linger, flush);
-    else setImmediate(flush);
+    if (this.#options.linger > 0) this.#timers.after(this.#options.linger, this.#flush);
+    else setImmediate(this.#flush);
   }
 
-  #flush(): void {
+  readonly #flush = (): void => {
+    this.#isScheduled = false;
     // A flush that was scheduled before `close` must not reconnect.
     if (this.#isClosed) return;
     for (const queue of this.#ready) this.#prepare(queue);
@@ -184,7 +198,7 @@ export class Producer {
     const now = performance.now();
     this.#metadata.refreshWhenOld(now);
     if (this.#identity !== null && now - this.#identifiedAt > EPOCH_LIFETIME) this.#identify();
-  }
+  };
 
   #prepare(queue: PartitionQueue): void {
     if (queue.failedAttempts > 0) queue.dropEnded();

@@ -1,5 +1,4 @@
 import type { Logger } from '@strandline/core';
-import type { MeasuredRecord } from '../wire/record.js';
 
 /** The fields of a handler's context that the producer uses. The context creates both lazily, on first access. */
 export interface CallContext {
@@ -11,39 +10,42 @@ export interface PendingCount {
   size: number;
 }
 
-/** @param written the number of leading records that were written before the failure */
-export type OnFailure = (error: unknown, written: number) => void;
+/** @param unwritten the index, among the caller's events, of the first record that was not written */
+export type OnFailure = (error: unknown, unwritten: number) => void;
 
 /**
  * Consecutive records of one key for one partition, from one handler call. They are written in order. The first record
  * that fails ends the submission, and no later record is sent.
  */
 export class Submission {
-  readonly records: readonly MeasuredRecord[];
   readonly context: CallContext;
   /** The sweep count at which the submission began. */
   readonly since: number;
   readonly #pending: PendingCount;
   readonly #resolve: () => void;
   readonly #reject: OnFailure;
-  #left: number;
+  readonly #end: number;
+  #next: number;
   #hasEnded = false;
 
   /**
    * Takes the promise's callbacks directly. There is one submission per event, so a wrapping closure would be costly.
+   *
+   * @param first the index of the first record among the caller's events
    */
   constructor(
-    records: readonly MeasuredRecord[],
+    first: number,
+    count: number,
     context: CallContext,
     since: number,
     pending: PendingCount,
     resolve: () => void,
     reject: OnFailure,
   ) {
-    this.records = records;
     this.context = context;
     this.since = since;
-    this.#left = records.length;
+    this.#next = first;
+    this.#end = first + count;
     this.#pending = pending;
     this.#resolve = resolve;
     this.#reject = reject;
@@ -56,19 +58,19 @@ export class Submission {
   }
 
   written(): void {
-    this.#left -= 1;
-    if (this.#left > 0 || this.#hasEnded) return;
-    this.#end();
+    this.#next += 1;
+    if (this.#next < this.#end || this.#hasEnded) return;
+    this.#finish();
     this.#resolve();
   }
 
   fail(error: unknown): void {
     if (this.#hasEnded) return;
-    this.#end();
-    this.#reject(error, this.records.length - this.#left);
+    this.#finish();
+    this.#reject(error, this.#next);
   }
 
-  #end(): void {
+  #finish(): void {
     this.#hasEnded = true;
     this.#pending.size -= 1;
   }

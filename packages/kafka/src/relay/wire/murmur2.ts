@@ -1,4 +1,4 @@
-import { byteLengthOf, writeText } from './text.js';
+import { maxByteLength, writeText } from './text.js';
 
 const SEED = 0x9747b28c;
 const M = 0x5bd1e995;
@@ -33,9 +33,9 @@ let scratch = Buffer.alloc(256);
 
 /** Chooses the same partition as the Java client's default partitioner, so that both producers agree. */
 export function partitionOf(key: string, partitions: number): number {
-  const length = byteLengthOf(key);
-  if (length > scratch.length) scratch = Buffer.alloc(length * 2);
-  writeText(scratch, 0, key, length);
+  const capacity = maxByteLength(key);
+  if (capacity > scratch.length) scratch = Buffer.alloc(capacity * 2);
+  const length = writeText(scratch, 0, key);
   return (murmur2(scratch, length) & 0x7fff_ffff) % partitions;
 }
 

@@ -1,5 +1,5 @@
 import { compressionsAlgorithms, crc32c } from '@platformatic/kafka';
-import { RECORD_OVERHEAD, writeBody, type MeasuredRecord } from './record.js';
+import { RECORD_OVERHEAD, type EncodedRecord } from './record.js';
 import { sizeOfVarint, writeVarint } from './varint.js';
 
 export type Compression = 'none' | 'gzip' | 'snappy' | 'lz4' | 'zstd';
@@ -34,7 +34,7 @@ const COUNT = 57;
  * times as long for 80 records.
  */
 export function encodeBatch(
-  records: readonly MeasuredRecord[],
+  records: readonly EncodedRecord[],
   { producerId, epoch, sequence }: BatchIdentity,
   compression: Compression,
 ): Buffer {
@@ -64,7 +64,7 @@ export function encodeBatch(
   return batch;
 }
 
-function writeRecords(into: Buffer, records: readonly MeasuredRecord[], first: number): number {
+function writeRecords(into: Buffer, records: readonly EncodedRecord[], first: number): number {
   let at = BATCH_OVERHEAD;
   let offset = 0;
   for (const record of records) {
@@ -73,7 +73,7 @@ function writeRecords(into: Buffer, records: readonly MeasuredRecord[], first: n
     into[at] = 0;
     at = writeVarint(into, at + 1, since);
     at = writeVarint(into, at, offset);
-    at = writeBody(into, at, record);
+    at += record.slab.copy(into, at, record.start, record.start + record.size);
     offset += 1;
   }
   return at;

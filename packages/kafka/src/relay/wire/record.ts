@@ -1,4 +1,4 @@
-import { byteLengthOf, writeText } from './text.js';
+import { maxByteLength, writeText } from './text.js';
 import { sizeOfVarint, writeVarint } from './varint.js';
 
 /** Text is written as UTF-8. */
@@ -14,50 +14,71 @@ export interface RecordFields {
   readonly timestamp: number;
 }
 
-/** A record with its encoded size. It is encoded directly into its batch at sealing, to avoid a buffer per record. */
-export interface MeasuredRecord extends RecordFields {
-  readonly keyLength: number;
-  /** -1 for a tombstone. */
-  readonly valueLength: number;
-  /** Bytes of key, value and headers with their lengths. */
-  readonly size: number;
+/**
+ * A record whose key, value and headers are the `size` bytes at `start` of `slab`. The rest depends on its batch.
+ * As a literal, V8 could allocate it in the old generation, where it would retain its slab until a full collection.
+ */
+export class EncodedRecord {
+  constructor(
+    readonly key: string,
+    readonly timestamp: number,
+    readonly slab: Buffer,
+    readonly start: number,
+    readonly size: number,
+  ) {}
 }
 
+const LONGEST_VARINT = 5;
 /** The most bytes that a record needs beyond `size`: its length, attributes, timestamp delta and offset delta. */
-export const RECORD_OVERHEAD = 5 + 1 + 10 + 5;
+export const RECORD_OVERHEAD = LONGEST_VARINT + 1 + 10 + LONGEST_VARINT;
 
-export function measure({ key, value, headers, timestamp }: RecordFields): MeasuredRecord {
-  const keyLength = byteLengthOf(key);
-  const valueLength = value === null ? -1 : lengthOf(value);
-  let size = sizeOfVarint(keyLength) + keyLength + sizeOfVarint(valueLength) + Math.max(valueLength, 0);
-  size += sizeOfVarint(headers.length / 2);
-  for (const part of headers) {
-    const length = lengthOf(part);
-    size += sizeOfVarint(length) + length;
+/** Small records share a buffer of this size. It is small, because one record that waits retains all of it. */
+const SLAB = 32 * 1024;
+const LARGEST_SHARED = SLAB / 8;
+
+let slab = Buffer.alloc(0);
+let used = 0;
+
+/** Encodes at once, so that each text is read only once and the headers need not be kept until the batch is sealed. */
+export function encodeRecord(fields: RecordFields): EncodedRecord {
+  let capacity = capacityFor(fields.key) + capacityFor(fields.value ?? '') + LONGEST_VARINT;
+  for (const part of fields.headers) capacity += capacityFor(part);
+  if (capacity > LARGEST_SHARED) return writeRecord(Buffer.allocUnsafeSlow(capacity), 0, fields);
+  if (used + capacity > slab.length) {
+    slab = Buffer.allocUnsafeSlow(SLAB);
+    used = 0;
   }
-  return { key, value, headers, timestamp, keyLength, valueLength, size };
+  const record = writeRecord(slab, used, fields);
+  used += record.size;
+  return record;
 }
 
-/** Writes key, value and headers. Returns the end offset. */
-export function writeBody(into: Buffer, at: number, record: MeasuredRecord): number {
-  const { key, value, headers, keyLength, valueLength } = record;
-  let end = writeText(into, writeVarint(into, at, keyLength), key, keyLength);
-  end = writeVarint(into, end, valueLength);
-  if (value !== null) end = writeBytes(into, end, value, valueLength);
+function capacityFor(bytes: Bytes): number {
+  return LONGEST_VARINT + (typeof bytes === 'string' ? maxByteLength(bytes) : bytes.length);
+}
+
+function writeRecord(
+  into: Buffer,
+  at: number,
+  { key, value, headers, timestamp }: RecordFields,
+): EncodedRecord {
+  let end = writeField(into, at, key);
+  end = value === null ? writeVarint(into, end, -1) : writeField(into, end, value);
   end = writeVarint(into, end, headers.length / 2);
-  for (const part of headers) {
-    const length = lengthOf(part);
-    end = writeBytes(into, writeVarint(into, end, length), part, length);
+  for (const part of headers) end = writeField(into, end, part);
+  return new EncodedRecord(key, timestamp, into, at, end - at);
+}
+
+/** Writes the length and the bytes, and returns the end offset. */
+function writeField(into: Buffer, at: number, bytes: Bytes): number {
+  const start = writeVarint(into, at, bytes.length);
+  if (typeof bytes !== 'string') {
+    into.set(bytes, start);
+    return start + bytes.length;
   }
-  return end;
-}
-
-function lengthOf(bytes: Bytes): number {
-  return typeof bytes === 'string' ? byteLengthOf(bytes) : bytes.length;
-}
-
-function writeBytes(into: Buffer, at: number, bytes: Bytes, length: number): number {
-  if (typeof bytes === 'string') return writeText(into, at, bytes, length);
-  into.set(bytes, at);
-  return at + length;
+  const length = writeText(into, start, bytes);
+  if (length === bytes.length) return start + length;
+  // The text is not ASCII, so the length that was written is too small, and the true one may need more room.
+  into.copyWithin(at + sizeOfVarint(length), start, start + length);
+  return writeVarint(into, at, length) + length;
 }
