@@ -1,4 +1,5 @@
 import type { OutboxEvent } from '@strandline/core';
+import { timeOf } from './commit-time.js';
 import { RelayRefusedError } from './errors.js';
 import type { ValidOptions } from './options.js';
 import { traceOf } from './trace-context.js';
@@ -25,18 +26,6 @@ export function recordOf(event: OutboxEvent, options: LayoutOptions): RecordFiel
     headers: headersOf(event, options),
     timestamp: options.timestamp === 'commit' ? timeOf(event.transaction.commitTime) : Date.now(),
   };
-}
-
-let lastText = '';
-let lastTime = 0;
-
-/** Caches the last result, because the events of a transaction are consecutive and share a commit time. */
-function timeOf(commitTime: string): number {
-  if (commitTime !== lastText) {
-    lastText = commitTime;
-    lastTime = Date.parse(commitTime);
-  }
-  return lastTime;
 }
 
 function keyOf(event: OutboxEvent, { keyOf: rule, keyConverter }: LayoutOptions): string {
