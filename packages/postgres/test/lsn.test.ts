@@ -37,6 +37,7 @@ describe('LSN text', () => {
 
   it.each([
     [0n, '0/0'],
+    [0x100_000a_0005n, '100/A0005'],
     [0x1_0000_0000n, '1/0'],
     [0x16_00b3_74d8n, '16/B374D8'],
     [0xffff_ffff_ffff_ffffn, 'FFFFFFFF/FFFFFFFF'],
