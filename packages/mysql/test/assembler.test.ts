@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { Assembler, type AssemblerOptions, type PassedPoint } from '../src/protocol/assembler.js';
-import { BeginEvent, XidEvent, type BinlogEvent, type RotateEvent } from '../src/protocol/binlog-events.js';
+import { BoundaryEvent, type BinlogEvent, type RotateEvent } from '../src/protocol/binlog-events.js';
 import { WHOLE } from '../src/position/position.js';
 
 const SERVER = 'a-server';
@@ -59,9 +59,9 @@ describe('without GTIDs', () => {
   it('the end of a transaction is where reading resumes', () => {
     const { assembler, passed, read } = assemble();
     assembler.event(rotate('log.1'));
-    assembler.event(new BeginEvent(0, 200, 0));
+    assembler.event(new BoundaryEvent('Begin', 0, 200, 0));
     read(800);
-    assembler.event(new XidEvent(0, 1_004, 0));
+    assembler.event(new BoundaryEvent('Xid', 0, 1_004, 0));
     expect(passed).toEqual([`${SERVER};log.1:1004;0;;;`]);
   });
 
@@ -70,16 +70,16 @@ describe('without GTIDs', () => {
     (bytes) => {
       const { assembler, passed, read } = assemble();
       assembler.event(rotate('log.1'));
-      assembler.event(new BeginEvent(0, 200, 0));
+      assembler.event(new BoundaryEvent('Begin', 0, 200, 0));
       read(bytes);
-      assembler.event(new XidEvent(0, (4 + bytes) % 2 ** 32, 0));
+      assembler.event(new BoundaryEvent('Xid', 0, (4 + bytes) % 2 ** 32, 0));
       assembler.event(heartbeat((4 + bytes) % 2 ** 32));
       assembler.event(heartbeat(((4 + bytes) % 2 ** 32) + 60));
       expect(passed).toEqual([`${SERVER};log.1:4;${String(WHOLE)};;;`]);
       assembler.event(rotate('log.2'));
-      assembler.event(new BeginEvent(0, 200, 0));
+      assembler.event(new BoundaryEvent('Begin', 0, 200, 0));
       read(300);
-      assembler.event(new XidEvent(0, 400, 0));
+      assembler.event(new BoundaryEvent('Xid', 0, 400, 0));
       expect(passed.at(-1)).toBe(`${SERVER};log.2:400;0;;;`);
     },
   );

@@ -138,7 +138,7 @@ function reading(
       checksum,
       tableMap: {},
       filter: { drops: () => false },
-      held: false,
+      isHeld: () => false,
       isMariadb: false,
       ...library,
       read: (packet) => {

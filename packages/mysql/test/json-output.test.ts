@@ -16,3 +16,16 @@ it('writes any bytes as JSON.stringify writes their text, also beyond its first 
     }),
   );
 });
+
+it('finds each byte that needs an escape, wherever it lies in a word of a long string', () => {
+  const output = new JsonOutput();
+  for (const filler of [0x21, 0x7f, 0xff])
+    for (let byte = 0; byte <= 0xff; byte += 1)
+      for (const at of [0, 1, 2, 3, 19, 20, 22]) {
+        const bytes = Buffer.alloc(24, filler).subarray(1);
+        bytes[at] = byte;
+        output.clear();
+        output.string(bytes, 0, bytes.length);
+        expect(output.toString()).toBe(JSON.stringify(bytes.toString()));
+      }
+});

@@ -53,6 +53,9 @@ function insert(type: number, rows: { c0: number; c1: string | null; c3: Buffer 
   ]);
 }
 
+/** The third column is unused. */
+const byIndex = ({ c0, c1, c3 }: Record<string, unknown>): unknown[] => [c0, c1, undefined, c3];
+
 const read = (type: number, bytes: Buffer, table = outbox(), end = bytes.length) =>
   new PlainRows({ [TABLE_ID]: table }).read(type, bytes, 0, end);
 
@@ -62,7 +65,7 @@ describe('plain rows', () => {
   it('have the values that were written, in both formats', () => {
     fc.assert(
       fc.property(fc.constantFrom(23, 30), fc.array(row, { minLength: 1 }), (type, rows) => {
-        expect(read(type, insert(type, rows))?.rows).toEqual(rows);
+        expect(read(type, insert(type, rows))?.rows).toEqual(rows.map(byIndex));
       }),
     );
   });
@@ -70,12 +73,12 @@ describe('plain rows', () => {
   it('take the previous text only for the same bytes', () => {
     // The UTF-8 of the last text has the character codes of the one before it.
     const rows = ['paid', 'paid', 'pain', 'pai', '', 'paid', 'Ã©', 'é'].map((c1) => ({ ...one, c1 }));
-    expect(read(23, insert(23, rows))?.rows).toEqual(rows);
+    expect(read(23, insert(23, rows))?.rows).toEqual(rows.map(byIndex));
   });
 
   it('keep the bytes of a text that may not be valid UTF-8', () => {
-    expect(read(23, insert(23, [{ ...one, c1: '\uFFFD' }]))?.rows).toMatchObject([
-      { c1: Buffer.from('\uFFFD') },
+    expect(read(23, insert(23, [{ ...one, c1: '\uFFFD' }]))?.rows).toEqual([
+      byIndex({ ...one, c1: Buffer.from('\uFFFD') }),
     ]);
   });
 

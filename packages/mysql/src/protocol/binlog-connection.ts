@@ -302,15 +302,12 @@ export class BinlogConnection {
 
   #readerOf(raw: RawZongji, filter: EventFilter, handle: (packet: RawPacket) => void): DumpReader {
     const { connection } = raw;
-    const isHeld = (): boolean => this.#isHeld(connection);
     const library: PacketLibrary = {
       checksum: raw.useChecksum ? CHECKSUM_LENGTH : 0,
       isMariadb: raw.isMariaDb,
       tableMap: raw.tableMap,
       filter,
-      get held() {
-        return isHeld();
-      },
+      isHeld: () => this.#isHeld(connection),
       read: (packet) => {
         if (packet.buffer[headerOf(packet) + HEADER.type] !== EVENT_TYPES.tableMap) handle(packet);
         else

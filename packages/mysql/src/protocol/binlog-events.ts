@@ -53,7 +53,7 @@ export interface TableMapEvent extends EventBase {
 
 export interface RowsEvent extends EventBase {
   readonly tableId: number;
-  readonly rows: readonly Readonly<Record<string, unknown>>[];
+  readonly rows: readonly Readonly<Record<number, unknown>>[];
   /** One bit per column, least significant first: set when the row image has it. */
   readonly columns_present_bitmap: Buffer;
 }
@@ -75,42 +75,32 @@ export interface TransactionStart extends GtidEvent {
   readonly start: number;
 }
 
-/** The base of the events that are decoded without zongji. Their type names match zongji's where it has such a class. */
-abstract class FramingEvent implements EventBase {
+/**
+ * The statement BEGIN, or the commit of a transaction. This class and the next two are decoded without zongji, and have its
+ * type names where it has such a class. They share no base class, whose constructor V8 would not inline.
+ */
+export class BoundaryEvent implements EventBase {
   constructor(
+    readonly typeName: 'Begin' | 'Xid',
     readonly timestamp: number,
     readonly nextPosition: number,
     readonly size: number,
   ) {}
 
-  abstract getTypeName(): string;
-}
-
-/** The commit of a transaction. */
-export class XidEvent extends FramingEvent {
   getTypeName(): string {
-    return 'Xid';
+    return this.typeName;
   }
 }
 
-/** The statement BEGIN. */
-export class BeginEvent extends FramingEvent {
-  getTypeName(): string {
-    return 'Begin';
-  }
-}
-
-export class FramingGtidEvent extends FramingEvent implements TransactionStart {
+export class FramingGtidEvent implements TransactionStart {
   constructor(
-    timestamp: number,
-    nextPosition: number,
-    size: number,
+    readonly timestamp: number,
+    readonly nextPosition: number,
+    readonly size: number,
     readonly split: SplitGtid,
     readonly isBegin: boolean,
     readonly start: number,
-  ) {
-    super(timestamp, nextPosition, size);
-  }
+  ) {}
 
   get gtid(): string {
     return this.split.text;
@@ -122,17 +112,15 @@ export class FramingGtidEvent extends FramingEvent implements TransactionStart {
 }
 
 /** Inserted rows that `PlainRows` has read. */
-export class InsertEvent extends FramingEvent implements RowsEvent {
+export class InsertEvent implements RowsEvent {
   constructor(
-    timestamp: number,
-    nextPosition: number,
-    size: number,
+    readonly timestamp: number,
+    readonly nextPosition: number,
+    readonly size: number,
     readonly tableId: number,
     readonly rows: RowsEvent['rows'],
     readonly columns_present_bitmap: Buffer,
-  ) {
-    super(timestamp, nextPosition, size);
-  }
+  ) {}
 
   getTypeName(): string {
     return 'WriteRows';

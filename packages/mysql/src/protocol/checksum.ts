@@ -1,4 +1,5 @@
 import { crc32 } from 'node:zlib';
+import { viewAround } from './bytes.js';
 
 export const CHECKSUM_LENGTH = 4;
 
@@ -19,18 +20,13 @@ export class ChecksumMismatch extends RangeError {}
 /** Whether the event in `bytes[start, end)` matches the CRC32 in its last four bytes. */
 export function hasValidChecksum(bytes: Buffer, start: number, end: number): boolean {
   const stop = end - CHECKSUM_LENGTH;
+  const view = viewAround(bytes);
+  const base = bytes.byteOffset;
   const crc =
-    stop - start < NATIVE_FROM ? shortCrc(viewOf(bytes), start, stop) : crc32(bytes.subarray(start, stop));
-  return (crc | 0) === bytes.readInt32LE(stop);
-}
-
-/** Consecutive events share one chunk of the socket, so its view is reused. */
-let latest: { readonly bytes: Buffer; readonly view: DataView } | null = null;
-
-function viewOf(bytes: Buffer): DataView {
-  if (latest?.bytes !== bytes)
-    latest = { bytes, view: new DataView(bytes.buffer, bytes.byteOffset, bytes.length) };
-  return latest.view;
+    stop - start < NATIVE_FROM
+      ? shortCrc(view, base + start, base + stop)
+      : crc32(bytes.subarray(start, stop));
+  return (crc | 0) === view.getInt32(base + stop, true);
 }
 
 function shortCrc(view: DataView, start: number, stop: number): number {

@@ -1,5 +1,6 @@
 import { MysqlSourceError } from '../config/errors.js';
 import { EVENT_TYPES, HEADER, HEADER_LENGTH, isUnknown, type BinlogEvent } from './binlog-events.js';
+import { uint16At, uint32At, uint8At } from './bytes.js';
 import { CHECKSUM_LENGTH, ChecksumMismatch, hasValidChecksum } from './checksum.js';
 import type { EventFilter } from './event-filter.js';
 import { Framing } from './framing.js';
@@ -18,8 +19,8 @@ export interface PacketLibrary {
   readonly tableMap: Readonly<Record<number, unknown>>;
   readonly filter: Pick<EventFilter, 'drops'>;
   read(packet: RawPacket): void;
-  /** Reading is paused or has ended. */
-  readonly held: boolean;
+  /** Reading is paused or has ended. A getter would make V8 store this object, which each event reads, as a dictionary. */
+  isHeld(): boolean;
 }
 
 interface DumpSink {
@@ -74,7 +75,7 @@ export class DumpReader {
   read(packet: RawPacket): void {
     this.#bytes += packet.end - packet.offset;
     const header = headerOf(packet);
-    const type = packet.buffer.readUInt8(header + HEADER.type);
+    const type = uint8At(packet.buffer, header + HEADER.type);
     this.#verify(packet, type);
     if (type === EVENT_TYPES.transactionPayload) {
       const kept = packet.clone();
@@ -89,11 +90,11 @@ export class DumpReader {
       return;
     }
     const isRaw = type === EVENT_TYPES.incident || type === EVENT_TYPES.loadQuery;
-    if (isRaw || isUnknown(type, packet.buffer.readUInt16LE(header + HEADER.flags)))
+    if (isRaw || isUnknown(type, uint16At(packet.buffer, header + HEADER.flags)))
       this.#sink.raw(
         type,
         bodyOf(packet, this.#checksum),
-        packet.buffer.readUInt32LE(header + HEADER.nextPosition),
+        uint32At(packet.buffer, header + HEADER.nextPosition),
       );
     this.#decode(packet, type, this.#checksum);
   }
@@ -112,7 +113,7 @@ export class DumpReader {
 
   /** Continues with the events of a compressed transaction, one packet each, until reading is paused. */
   resume(): void {
-    while (this.#inner !== null && !this.#library.held) {
+    while (this.#inner !== null && !this.#library.isHeld()) {
       const { packet, events } = this.#inner;
       const next = events.next();
       if (next.done === true) {

@@ -1,22 +1,21 @@
 import { integerText } from '@strandline/core';
 import { SplitGtid } from '../position/gtids.js';
 import {
-  BeginEvent,
+  BoundaryEvent,
   EVENT_TYPES,
   FramingGtidEvent,
   HEADER,
   HEADER_LENGTH,
-  XidEvent,
   type BinlogEvent,
   type QueryEvent,
 } from './binlog-events.js';
-import { hasBytesAt } from './bytes.js';
+import { hasBytesAt, patternOf, uint16At, uint32At, uint8At } from './bytes.js';
 
 /** A flag of MariaDB's GTID event: the group is one statement without a commit (FL_STANDALONE, sql/log_event.h). */
 const STANDALONE = 1;
 /** The fixed header of a query event, and the offsets of the two lengths in it. */
 const QUERY_HEAD = { length: 13, schemaLength: 8, variablesLength: 11 } as const;
-const BEGIN = Buffer.from('BEGIN');
+const BEGIN = patternOf(Buffer.from('BEGIN'));
 const SOURCE_LENGTH = 16;
 /** The minimum body lengths. A shorter event is damaged, and is left to zongji to report. */
 const SHORTEST = { mysqlGtid: 1 + SOURCE_LENGTH + 8, mariadbGtid: 8 + 4 + 1, xid: 8 } as const;
@@ -29,7 +28,7 @@ const EXACT_HIGH = 0x20_0000;
  * events, and unusual forms of these, are left to zongji.
  */
 export class Framing {
-  readonly #source = Buffer.alloc(SOURCE_LENGTH);
+  #source: DataView | null = null;
   /** The text of the UUID that was read last, with a colon. */
   #sourceText = '';
 
@@ -39,14 +38,14 @@ export class Framing {
     switch (buffer[at + HEADER.type]) {
       case EVENT_TYPES.xid:
         if (end - body < SHORTEST.xid) return null;
-        return new XidEvent(timestampOf(buffer, at), nextPositionOf(buffer, at), end - body);
+        return new BoundaryEvent('Xid', timestampOf(buffer, at), nextPositionOf(buffer, at), end - body);
       case EVENT_TYPES.gtid:
         return this.#mysqlGtid(buffer, at, end - body);
       case EVENT_TYPES.mariadbGtid:
         return mariadbGtid(buffer, at, end - body);
       case EVENT_TYPES.query:
         return isBegin(buffer, body, end)
-          ? new BeginEvent(timestampOf(buffer, at), nextPositionOf(buffer, at), end - body)
+          ? new BoundaryEvent('Begin', timestampOf(buffer, at), nextPositionOf(buffer, at), end - body)
           : null;
       default:
         return null;
@@ -59,9 +58,9 @@ export class Framing {
     const source = at + HEADER_LENGTH + 1;
     const number = exactNumber(buffer, source + SOURCE_LENGTH);
     if (number === null) return null;
-    if (this.#sourceText === '' || !hasBytesAt(buffer, source, this.#source)) {
-      buffer.copy(this.#source, 0, source, source + SOURCE_LENGTH);
-      this.#sourceText = `${uuidText(this.#source)}:`;
+    if (this.#source === null || !hasBytesAt(buffer, source, this.#source)) {
+      this.#source = patternOf(buffer, source, source + SOURCE_LENGTH);
+      this.#sourceText = `${uuidText(buffer.subarray(source, source + SOURCE_LENGTH))}:`;
     }
     const gtid = new SplitGtid(this.#sourceText, number);
     return new FramingGtidEvent(
@@ -81,12 +80,9 @@ function mariadbGtid(buffer: Buffer, at: number, size: number): BinlogEvent | nu
   const body = at + HEADER_LENGTH;
   const number = exactNumber(buffer, body);
   if (number === null) return null;
-  const domain = buffer.readUInt32LE(body + 8);
-  const isStandalone = (buffer.readUInt8(body + 12) & STANDALONE) !== 0;
-  const gtid = new SplitGtid(
-    `${String(domain)}-${String(buffer.readUInt32LE(at + HEADER.serverId))}-`,
-    number,
-  );
+  const domain = uint32At(buffer, body + 8);
+  const isStandalone = (uint8At(buffer, body + 12) & STANDALONE) !== 0;
+  const gtid = new SplitGtid(`${String(domain)}-${String(uint32At(buffer, at + HEADER.serverId))}-`, number);
   // MariaDB's GTID event also serves as BEGIN.
   return new FramingGtidEvent(
     timestampOf(buffer, at),
@@ -100,27 +96,27 @@ function mariadbGtid(buffer: Buffer, at: number, size: number): BinlogEvent | nu
 
 function isBegin(buffer: Buffer, body: number, end: number): boolean {
   if (end - body < QUERY_HEAD.length) return false;
-  const variables = buffer.readUInt16LE(body + QUERY_HEAD.variablesLength);
-  const schema = buffer.readUInt8(body + QUERY_HEAD.schemaLength);
+  const variables = uint16At(buffer, body + QUERY_HEAD.variablesLength);
+  const schema = uint8At(buffer, body + QUERY_HEAD.schemaLength);
   const text = body + QUERY_HEAD.length + variables + schema + 1;
-  return end - text === BEGIN.length && hasBytesAt(buffer, text, BEGIN);
+  return end - text === BEGIN.byteLength && hasBytesAt(buffer, text, BEGIN);
 }
 
 function exactNumber(buffer: Buffer, at: number): string | null {
-  const high = buffer.readUInt32LE(at + 4);
-  return high < EXACT_HIGH ? integerText(high * 0x1_0000_0000 + buffer.readUInt32LE(at)) : null;
+  const high = uint32At(buffer, at + 4);
+  return high < EXACT_HIGH ? integerText(high * 0x1_0000_0000 + uint32At(buffer, at)) : null;
 }
 
 function timestampOf(buffer: Buffer, at: number): number {
-  return buffer.readUInt32LE(at) * 1_000;
+  return uint32At(buffer, at) * 1_000;
 }
 
 function nextPositionOf(buffer: Buffer, at: number): number {
-  return buffer.readUInt32LE(at + HEADER.nextPosition);
+  return uint32At(buffer, at + HEADER.nextPosition);
 }
 
 function startOf(buffer: Buffer, at: number): number {
-  return nextPositionOf(buffer, at) - buffer.readUInt32LE(at + HEADER.length);
+  return nextPositionOf(buffer, at) - uint32At(buffer, at + HEADER.length);
 }
 
 /** The statement in the body of a LOAD DATA event: a query event with 13 more fixed bytes. */

@@ -1,4 +1,5 @@
 import { integerText } from '@strandline/core';
+import { uint16At, uint32At, uint8At } from './bytes.js';
 import { JsonOutput } from './json-output.js';
 import { doubleText } from './number-text.js';
 
@@ -39,7 +40,7 @@ export function jsonText(bytes: Buffer): string {
   // The server reads a value without bytes as null.
   if (bytes.length === 0) return 'null';
   try {
-    writeValue(OUTPUT, bytes.readUInt8(0), bytes, 1);
+    writeValue(OUTPUT, uint8At(bytes, 0), bytes, 1);
     return OUTPUT.toString();
   } finally {
     OUTPUT.clear();
@@ -64,15 +65,15 @@ function writeValue(output: JsonOutput, type: number, bytes: Buffer, at: number)
 function scalarText(type: number, bytes: Buffer, at: number): string {
   switch (type) {
     case LITERAL:
-      return LITERALS[bytes.readUInt8(at)] ?? unknown('literal', bytes.readUInt8(at));
+      return LITERALS[uint8At(bytes, at)] ?? unknown('literal', uint8At(bytes, at));
     case INT16:
       return integerText(bytes.readInt16LE(at));
     case UINT16:
-      return integerText(bytes.readUInt16LE(at));
+      return integerText(uint16At(bytes, at));
     case INT32:
       return integerText(bytes.readInt32LE(at));
     case UINT32:
-      return integerText(bytes.readUInt32LE(at));
+      return integerText(uint32At(bytes, at));
     case INT64:
       return String(bytes.readBigInt64LE(at));
     case UINT64:
@@ -82,7 +83,7 @@ function scalarText(type: number, bytes: Buffer, at: number): string {
     case OPAQUE: {
       const start = afterLength(bytes, at + 1);
       const end = endOf(bytes, start, lengthOf(bytes, at + 1, start));
-      return opaqueText(bytes.readUInt8(at), bytes.subarray(start, end));
+      return opaqueText(uint8At(bytes, at), bytes.subarray(start, end));
     }
     default:
       return unknown('type', type);
@@ -96,7 +97,7 @@ function jsonDouble(value: number): string {
 
 /** @param width bytes of each count and offset: small values have 2, large ones 4 */
 function writeArray(output: JsonOutput, bytes: Buffer, base: number, width: 2 | 4): void {
-  const count = bytes.readUIntLE(base, width);
+  const count = sizeAt(bytes, base, width);
   const first = base + 2 * width;
   output.ascii('[');
   for (let index = 0; index < count; index += 1) {
@@ -107,15 +108,15 @@ function writeArray(output: JsonOutput, bytes: Buffer, base: number, width: 2 | 
 }
 
 function writeObject(output: JsonOutput, bytes: Buffer, base: number, width: 2 | 4): void {
-  const count = bytes.readUIntLE(base, width);
+  const count = sizeAt(bytes, base, width);
   const keys = base + 2 * width;
   const values = keys + count * (width + 2);
   output.ascii('{');
   for (let index = 0; index < count; index += 1) {
     const key = keys + index * (width + 2);
-    const start = base + bytes.readUIntLE(key, width);
+    const start = base + sizeAt(bytes, key, width);
     if (index > 0) output.ascii(', ');
-    output.string(bytes, start, endOf(bytes, start, bytes.readUInt16LE(key + width)));
+    output.string(bytes, start, endOf(bytes, start, uint16At(bytes, key + width)));
     output.ascii(': ');
     writeEntry(output, bytes, base, values + index * (1 + width), width);
   }
@@ -124,13 +125,18 @@ function writeObject(output: JsonOutput, bytes: Buffer, base: number, width: 2 |
 
 /** A member: its type, and then the value itself when it is short enough, else its offset from `base`. */
 function writeEntry(output: JsonOutput, bytes: Buffer, base: number, at: number, width: 2 | 4): void {
-  const type = bytes.readUInt8(at);
+  const type = uint8At(bytes, at);
   const inline =
     type === LITERAL ||
     type === INT16 ||
     type === UINT16 ||
     (width === 4 && (type === INT32 || type === UINT32));
-  writeValue(output, type, bytes, inline ? at + 1 : base + bytes.readUIntLE(at + 1, width));
+  writeValue(output, type, bytes, inline ? at + 1 : base + sizeAt(bytes, at + 1, width));
+}
+
+/** A count or an offset. */
+function sizeAt(bytes: Buffer, at: number, width: 2 | 4): number {
+  return width === 2 ? uint16At(bytes, at) : uint32At(bytes, at);
 }
 
 /** Throws if the range exceeds the buffer, whose methods would silently truncate the value. */
@@ -141,14 +147,14 @@ function endOf(bytes: Buffer, start: number, length: number): number {
 
 /** The offset that follows a length. It has up to five bytes, whose high bit means that another follows. */
 function afterLength(bytes: Buffer, at: number): number {
-  for (let last = at; last < at + 5; last += 1) if (bytes.readUInt8(last) < 0x80) return last + 1;
+  for (let last = at; last < at + 5; last += 1) if (uint8At(bytes, last) < 0x80) return last + 1;
   return unknown('length', lengthOf(bytes, at, at + 5));
 }
 
 /** Seven bits a byte, least significant first. */
 function lengthOf(bytes: Buffer, from: number, to: number): number {
   let length = 0;
-  for (let at = to - 1; at >= from; at -= 1) length = length * 0x80 + (bytes.readUInt8(at) & 0x7f);
+  for (let at = to - 1; at >= from; at -= 1) length = length * 0x80 + (uint8At(bytes, at) & 0x7f);
   return length;
 }
 
@@ -170,8 +176,8 @@ const WIDTHS = [0, 1, 1, 2, 2, 3, 3, 4, 4, 4];
 
 /** Prints a packed decimal. The first two bytes are its precision and scale. */
 function decimalText(bytes: Buffer): string {
-  const precision = bytes.readUInt8(0);
-  const scale = bytes.readUInt8(1);
+  const precision = uint8At(bytes, 0);
+  const scale = uint8At(bytes, 1);
   const packed = Buffer.from(bytes.subarray(2));
   const negative = (packed.readUInt8(0) & 0x80) === 0;
   packed[0] = packed.readUInt8(0) ^ 0x80;

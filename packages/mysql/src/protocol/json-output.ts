@@ -1,6 +1,11 @@
+import { viewAround } from './bytes.js';
+
 const QUOTE = 0x22;
 const BACKSLASH = 0x5c;
 const SPACE = 0x20;
+const EACH_BYTE = 0x0101_0101;
+/** A shorter string does not repay the search for its view. */
+const WORDS_FROM = 16;
 
 /** Bytes. Most documents fit. A larger one gets a buffer of its own, which is not kept. */
 const CAPACITY = 16 * 1024;
@@ -12,6 +17,7 @@ const CAPACITY = 16 * 1024;
 export class JsonOutput {
   readonly #initial = Buffer.allocUnsafeSlow(CAPACITY);
   #bytes = this.#initial;
+  #view = new DataView(this.#initial.buffer);
   #length = 0;
 
   /** Appends text that has only ASCII characters. */
@@ -38,7 +44,7 @@ export class JsonOutput {
 
   /** Begins the next document. */
   clear(): void {
-    this.#bytes = this.#initial;
+    if (this.#bytes !== this.#initial) this.#use(this.#initial);
     this.#length = 0;
   }
 
@@ -46,7 +52,7 @@ export class JsonOutput {
   #copyPlain(source: Buffer, start: number, end: number): number {
     const bytes = this.#reserve(end - start);
     const shift = this.#length - start;
-    let at = start;
+    let at = end - start < WORDS_FROM ? start : this.#copyPlainWords(source, start, end);
     for (; at < end; at += 1) {
       const byte = source[at] ?? 0;
       if (byte < SPACE || byte === QUOTE || byte === BACKSLASH) break;
@@ -56,13 +62,45 @@ export class JsonOutput {
     return at;
   }
 
+  /** Copies four bytes at a time while none needs an escape. Returns the offset of the first byte that it has left. */
+  #copyPlainWords(source: Buffer, start: number, end: number): number {
+    const from = viewAround(source);
+    const { byteOffset } = source;
+    const to = this.#view;
+    const shift = this.#length - start;
+    let at = start;
+    for (; at + 4 <= end; at += 4) {
+      const word = from.getInt32(byteOffset + at, true);
+      if (needsEscape(word)) break;
+      to.setInt32(at + shift, word, true);
+    }
+    return at;
+  }
+
   #reserve(count: number): Buffer {
     const needed = this.#length + count;
     if (needed > this.#bytes.length) {
       const larger = Buffer.allocUnsafeSlow(Math.ceil(needed * 1.5));
       this.#bytes.copy(larger, 0, 0, this.#length);
-      this.#bytes = larger;
+      this.#use(larger);
     }
     return this.#bytes;
   }
+
+  #use(bytes: Buffer<ArrayBuffer>): void {
+    this.#bytes = bytes;
+    this.#view = new DataView(bytes.buffer);
+  }
+}
+
+/**
+ * Whether one of four bytes is a control character, a quote or a backslash. Subtracting n from each byte sets the high bit
+ * of one that is below n, and XOR turns a wanted byte into 0, which is below 1. Bytes whose high bit was set are masked out.
+ */
+function needsEscape(word: number): boolean {
+  const borrows =
+    (word - SPACE * EACH_BYTE) |
+    ((word ^ (QUOTE * EACH_BYTE)) - EACH_BYTE) |
+    ((word ^ (BACKSLASH * EACH_BYTE)) - EACH_BYTE);
+  return (borrows & ~word & (EACH_BYTE << 7)) !== 0;
 }

@@ -1,10 +1,10 @@
 import { HEADER, HEADER_LENGTH, InsertEvent, type RowsEvent } from './binlog-events.js';
+import { uint16At, uint32At } from './bytes.js';
 import type { DecodedColumn, DecodedSchema, DecodedTable } from './internals.js';
 import { tableIdOf } from './table-maps.js';
 
 /** How a column is stored in a row, and how its value is decoded. */
 interface Cell {
-  readonly field: string;
   readonly kind: 'number' | 'text' | 'bytes' | 'unused';
   /** The size in bytes of the value's length prefix; 0 for a fixed `width`. */
   readonly prefix: number;
@@ -57,13 +57,13 @@ export class PlainRows {
     const cells = this.#layoutOf(tableId);
     if (cells === null) return null;
     let at = body + TABLE_ID_AND_FLAGS;
-    if (type === WRITE_ROWS_V2) at += bytes.readUInt16LE(at);
+    if (type === WRITE_ROWS_V2) at += uint16At(bytes, at);
     if (bytes[at] !== cells.length) return null;
     for (let index = 0; index < cells.length; index += 1) if (!isSet(bytes, at + 1, index)) return null;
     const rows = readRows(bytes, at + 1 + ((cells.length + 7) >> 3), end, cells);
     if (rows === null) return null;
-    const timestamp = bytes.readUInt32LE(header) * 1_000;
-    const nextPosition = bytes.readUInt32LE(header + HEADER.nextPosition);
+    const timestamp = uint32At(bytes, header) * 1_000;
+    const nextPosition = uint32At(bytes, header + HEADER.nextPosition);
     return new InsertEvent(timestamp, nextPosition, end - body, tableId, rows, ALL_PRESENT);
   }
 
@@ -82,7 +82,7 @@ export class PlainRows {
 }
 
 function cellOf(column: DecodedColumn, schema: DecodedSchema | undefined): Cell | null {
-  const { name: field, type, charset, isUnused, metadata = {} } = column;
+  const { type, charset, isUnused, metadata = {} } = column;
   const integer = INTEGERS[type];
   const temporal = TEMPORALS[type];
   const prefix = prefixOf(column);
@@ -90,13 +90,13 @@ function cellOf(column: DecodedColumn, schema: DecodedSchema | undefined): Cell 
     const fixed =
       type === ENUM ? metadata.size : temporal && temporal + (((metadata.decimals ?? 0) + 1) >> 1);
     const width = integer ?? fixed ?? 0;
-    return prefix + width === 0 ? null : { field, kind: 'unused', prefix, width, last: '' };
+    return prefix + width === 0 ? null : { kind: 'unused', prefix, width, last: '' };
   }
-  if (integer !== undefined) return { field, kind: 'number', prefix: 0, width: integer, last: '' };
+  if (integer !== undefined) return { kind: 'number', prefix: 0, width: integer, last: '' };
   if (prefix === 0) return null;
   const isBytes = type === BLOB ? charset === null : schema?.COLUMN_TYPE.startsWith('varbinary') === true;
   const kind = column.isUtf8 === true ? 'text' : 'bytes';
-  return isBytes ? { field, kind, prefix, width: 0, last: '' } : null;
+  return isBytes ? { kind, prefix, width: 0, last: '' } : null;
 }
 
 function prefixOf({ type, metadata = {} }: DecodedColumn): number {
@@ -111,29 +111,30 @@ function readRows(
   end: number,
   cells: readonly Cell[],
 ): RowsEvent['rows'] | null {
-  let rows: Record<string, unknown>[] | null = null;
+  let rows: unknown[][] | null = null;
   let at = from;
   while (at < end) {
-    const row: Record<string, unknown> = {};
+    const row = new Array<unknown>(cells.length);
     const nulls = at;
     at += (cells.length + 7) >> 3;
-    let index = 0;
+    let index = -1;
     for (const cell of cells) {
-      const { field, kind, prefix, width } = cell;
-      if (isSet(bytes, nulls, index++)) {
-        row[field] = null;
+      index += 1;
+      const { kind, prefix, width } = cell;
+      if (isSet(bytes, nulls, index)) {
+        row[index] = null;
         continue;
       }
       const start = at + prefix;
       if (start > end) return null;
       at = start + (prefix === 0 ? width : bytes.readUIntLE(at, prefix));
       if (at > end) return null;
-      if (kind === 'text') row[field] = textOf(cell, bytes, start, at);
-      else if (kind === 'bytes') row[field] = bytes.subarray(start, at);
+      if (kind === 'text') row[index] = textOf(cell, bytes, start, at);
+      else if (kind === 'bytes') row[index] = bytes.subarray(start, at);
       else if (kind === 'number') {
         const number = smallNumber(bytes, start, width);
         if (number < 0) return null;
-        row[field] = number;
+        row[index] = number;
       }
     }
     // The first `push` would reserve 17 elements.
@@ -164,8 +165,8 @@ function isAsciiOf(text: string, bytes: Buffer, start: number, end: number): boo
 /** Reads an integer that is exact, and the same whether signed or unsigned. Returns a negative number for any other. */
 function smallNumber(bytes: Buffer, at: number, width: number): number {
   if (width < 8) return bytes.readIntLE(at, width);
-  const high = bytes.readUInt32LE(at + 4);
-  return high < EXACT_HIGH ? high * 0x1_0000_0000 + bytes.readUInt32LE(at) : -1;
+  const high = uint32At(bytes, at + 4);
+  return high < EXACT_HIGH ? high * 0x1_0000_0000 + uint32At(bytes, at) : -1;
 }
 
 function isSet(bytes: Buffer, bitmap: number, index: number): boolean {

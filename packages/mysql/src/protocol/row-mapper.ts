@@ -30,20 +30,14 @@ export interface MappedColumn {
   /** As the table spells it. */
   readonly name: string;
   readonly index: number;
-  /** The property name that zongji uses for it. A column's own name could be anything, such as `__proto__`. */
-  readonly field: string;
   readonly codec: Codec;
-}
-
-export function fieldOf(index: number): string {
-  return `c${String(index)}`;
 }
 
 /** Gives the text of a column in one row; null for NULL. */
 type Read<Row> = (column: MappedColumn, row: Row) => string | null;
 
-/** A row as zongji decodes it from the log, with the property names that `tune` gives the columns. */
-export type LogRow = Readonly<Record<string, unknown>>;
+/** A row from the log, by column index: an array from `PlainRows`, or an object from zongji. */
+export type LogRow = Readonly<Record<number, unknown>>;
 
 /** A row of a query: the cells of the columns that are mapped. */
 type QueryRow = ReadonlyMap<number, Buffer | null>;
@@ -239,7 +233,7 @@ export class RowMapper {
   /** The text of MySQL's binary JSON is always valid. MariaDB stores JSON as text, and its check can be turned off. */
   #hasBinaryJson(row: LogRow): boolean {
     const column = this.#payload;
-    return this.fields.isJsonColumn && column?.codec === JSON_TEXT && Buffer.isBuffer(row[column.field]);
+    return this.fields.isJsonColumn && column?.codec === JSON_TEXT && Buffer.isBuffer(row[column.index]);
   }
 
   #keyOf<Row>(read: Read<Row>, row: Row): FieldValue {
@@ -279,8 +273,8 @@ class UnreadableColumn extends Error {
   }
 }
 
-function fromLog({ name, field, codec }: MappedColumn, row: LogRow): string | null {
-  const value = row[field];
+function fromLog({ name, index, codec }: MappedColumn, row: LogRow): string | null {
+  const value = row[index];
   if (value === null) return null;
   try {
     return codec.fromLog(value);
@@ -344,7 +338,7 @@ function mappedColumn(
     };
   }
   try {
-    return { name: column.name, index, field: fieldOf(index), codec: codecOf(column, charsets) };
+    return { name: column.name, index, codec: codecOf(column, charsets) };
   } catch (cause) {
     if (cause instanceof MysqlSourceError) throw cause;
     const problem = `has the column ${column.name}, which cannot be read: ${messageOf(cause)}.`;

@@ -1,5 +1,5 @@
 import type { BinlogEvent, TableMapEvent } from './binlog-events.js';
-import { hasBytesAt } from './bytes.js';
+import { hasBytesAt, patternOf, uint16At, uint32At } from './bytes.js';
 
 /** zongji's table maps by table id, with which it decodes rows. */
 type LibraryMaps = Readonly<Record<number, unknown>>;
@@ -29,8 +29,8 @@ export function spatialAsBlob(bytes: Buffer, body: number, end: number): void {
 
 /** The table id with which the body of a table map or row event starts. */
 export function tableIdOf(bytes: Buffer, body: number): number {
-  const high = bytes.readUInt16LE(body + 4);
-  const low = bytes.readUInt32LE(body);
+  const high = uint16At(bytes, body + 4);
+  const low = uint32At(bytes, body);
   // Without the multiplication, V8 keeps the usual id a small integer, which is a faster key.
   return high === 0 ? low : high * 0x1_0000_0000 + low;
 }
@@ -42,7 +42,7 @@ interface TableName {
   readonly schema: string;
   readonly table: string;
   /** Both names with their lengths, as the table map has them. */
-  readonly bytes: Uint8Array;
+  readonly bytes: DataView;
 }
 
 /** Reads the names in table maps. They are cached by table id, because decoding them costs as much as a row. */
@@ -59,7 +59,7 @@ export class TableNames {
     const name = {
       schema: bytes.toString('utf8', from + 1, schemaEnd),
       table: bytes.toString('utf8', schemaEnd + 2, end),
-      bytes: new Uint8Array(bytes.subarray(from, end)),
+      bytes: patternOf(bytes, from, end),
     };
     if (this.#cached.size >= CACHED) this.#cached.clear();
     this.#cached.set(id, name);
@@ -68,7 +68,7 @@ export class TableNames {
 }
 
 interface CachedMap {
-  readonly bytes: Buffer;
+  readonly bytes: DataView;
   readonly event: TableMapEvent;
   /** zongji's entry for the table id after it had decoded the event. */
   readonly entry: unknown;
@@ -81,12 +81,12 @@ interface CachedMap {
  */
 export class TableMaps {
   readonly #cached = new Map<number, CachedMap>();
-  #expected: Buffer | null = null;
+  #expected: { readonly tableId: number; readonly bytes: DataView } | null = null;
 
   /** The event that zongji decoded from the same bytes before; null if it must decode them. */
   find(bytes: Buffer, from: number, to: number, maps: LibraryMaps): BinlogEvent | null {
     const cached = this.#cached.get(tableIdOf(bytes, from));
-    if (cached?.bytes.length !== to - from || !hasBytesAt(bytes, from, cached.bytes)) return null;
+    if (cached?.bytes.byteLength !== to - from || !hasBytesAt(bytes, from, cached.bytes)) return null;
     // A map of another table may have reused the id meanwhile.
     return maps[cached.event.tableId] === cached.entry ? cached.event : null;
   }
@@ -98,7 +98,7 @@ export class TableMaps {
 
   /** Records the bytes of the table map that zongji is about to decode. */
   expect(bytes: Buffer, from: number, to: number): void {
-    this.#expected = Buffer.from(bytes.subarray(from, to));
+    this.#expected = { tableId: tableIdOf(bytes, from), bytes: patternOf(bytes, from, to) };
   }
 
   /** Caches an event that zongji has decoded, if it is the expected table map. */
@@ -107,8 +107,8 @@ export class TableMaps {
     if (expected === null || event.getTypeName() !== 'TableMap') return;
     this.#expected = null;
     const map = event as TableMapEvent;
-    if (tableIdOf(expected, 0) !== map.tableId) return;
+    if (expected.tableId !== map.tableId) return;
     if (this.#cached.size >= CACHED) this.#cached.clear();
-    this.#cached.set(map.tableId, { bytes: expected, event: map, entry: maps[map.tableId] });
+    this.#cached.set(map.tableId, { bytes: expected.bytes, event: map, entry: maps[map.tableId] });
   }
 }

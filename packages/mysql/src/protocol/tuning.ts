@@ -4,7 +4,7 @@ import { MysqlSourceError } from '../config/errors.js';
 import type { TableMapEvent } from './binlog-events.js';
 import { OLD_TEMPORALS } from './hidden-types.js';
 import { layoutOf, type DecodedColumn, type DecodedSchema } from './internals.js';
-import { fieldOf, type MappedColumn } from './row-mapper.js';
+import type { MappedColumn } from './row-mapper.js';
 import { baseType } from './values.js';
 
 /**
@@ -56,7 +56,7 @@ export function sameColumns(a: readonly ColumnType[], b: readonly ColumnType[]):
 }
 
 /**
- * Makes zongji decode the values of a layout without loss, under safe property names. Runs for each table map that
+ * Makes zongji decode the values of a layout without loss, under their indexes. Runs for each table map that
  * zongji has decoded, before its rows.
  */
 export function tune(
@@ -70,7 +70,8 @@ export function tune(
     const schema = columnSchemas[index];
     const type = types[index];
     if (schema === undefined || type === undefined) return;
-    column.name = fieldOf(index);
+    // A column's own name could be anything, such as `__proto__`.
+    column.name = String(index);
     const codec = mapped.get(index)?.codec;
     column.isUnused = codec === undefined;
     column.isUtf8 = codec?.isUtf8 === true;
