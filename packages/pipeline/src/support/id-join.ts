@@ -1,4 +1,4 @@
-import { invariant } from '@strandline/core';
+import { integerText, invariant } from '@strandline/core';
 import { Spool, SpoolFile } from './spool.js';
 
 /** Why a row is not missing. If several apply, the first counts. */
@@ -8,7 +8,7 @@ export type Reason = (typeof REASONS)[number];
 interface JoinLimits {
   /** Lines of one partition that are joined in memory. A larger one is partitioned again. */
   readonly lines: number;
-  /** Characters that a partition buffers. */
+  /** Bytes that a partition buffers. */
   readonly buffer: number;
 }
 
@@ -44,7 +44,7 @@ export class IdJoin {
   async addRows(ids: readonly string[]): Promise<void> {
     for (const id of ids) {
       const json = JSON.stringify(id);
-      partitionOf(this.#partitions, json, 0).push(`${String(this.#rows.count)} ${json}`);
+      partitionOf(this.#partitions, json, 0).push(`${integerText(this.#rows.count)} ${json}`);
       this.#rows.push(json);
     }
     await spill([this.#rows, ...this.#partitions]);

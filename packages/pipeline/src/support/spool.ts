@@ -6,6 +6,7 @@ import { PipelineError } from '../support/errors.js';
 
 /** Extents that are read at once. */
 const READ_AHEAD = 8;
+const LINE_FEED = 10;
 
 /** A range of bytes in the file. */
 type Extent = readonly [position: number, length: number];
@@ -19,8 +20,7 @@ export class SpoolFile {
   length = 0;
   #handle: Promise<FileHandle> | null = null;
 
-  async append(text: string): Promise<Extent> {
-    const bytes = Buffer.from(text);
+  async append(bytes: Buffer): Promise<Extent> {
     const position = this.length;
     this.length += bytes.length;
     const handle = await this.#opened();
@@ -61,28 +61,30 @@ export class Spool {
   readonly #limit: number;
   /** Each has whole lines. */
   readonly #extents: Extent[] = [];
-  #lines: string[] = [];
-  #characters = 0;
+  /** The latest lines, each with a line feed. As strings they would wait long enough to reach V8's old generation. */
+  #buffer = Buffer.alloc(0);
+  #length = 0;
 
-  /** @param limit characters that `spill` leaves in memory */
+  /** @param limit bytes that `spill` leaves in memory */
   constructor(file: SpoolFile, limit: number) {
     this.#file = file;
     this.#limit = limit;
   }
 
   push(line: string): void {
-    this.#lines.push(line);
-    this.#characters += line.length;
+    const most = this.#length + 3 * line.length + 1;
+    if (most > this.#buffer.length) this.#buffer = Buffer.concat([this.#buffer], 2 * most);
+    this.#length += this.#buffer.write(line, this.#length);
+    this.#buffer[this.#length++] = LINE_FEED;
     this.count += 1;
   }
 
   async spill(): Promise<void> {
-    if (this.#characters <= this.#limit) return;
-    const text = this.#lines.join('\n');
-    this.#lines = [];
-    this.#characters = 0;
+    if (this.#length <= this.#limit) return;
+    const lines = Buffer.from(this.#buffer.subarray(0, this.#length - 1));
+    this.#length = 0;
     try {
-      this.#extents.push(await this.#file.append(text));
+      this.#extents.push(await this.#file.append(lines));
     } catch (cause) {
       throw new PipelineError(
         'VERIFY_TEMPORARY_FILES',
@@ -100,6 +102,6 @@ export class Spool {
       for (const text of await Promise.all(extents.map((extent) => this.#file.read(extent))))
         yield text.split('\n');
     }
-    yield this.#lines;
+    if (this.#length > 0) yield this.#buffer.toString('utf8', 0, this.#length - 1).split('\n');
   }
 }
