@@ -168,7 +168,7 @@ class Range implements EntryList {
 
   idsAmong(ids: ReadonlySet<string>): string[] {
     const found: string[] = [];
-    for (let index = 0; index < this.length; index += 1) {
+    for (let index = 0; index < this.length && ids.size > 0; index += 1) {
       const id = this.#queue.idOf(this.#from + index);
       if (ids.has(id)) found.push(id);
     }

@@ -76,7 +76,8 @@ export class ChunkWriter {
     { id, key, position, table, transaction, checksum, filtered }: HistoryEntry,
     hasContent: boolean,
   ): void {
-    const [out, columns] = [this.out, this.#columns];
+    const { out } = this;
+    const columns = this.#columns;
     const headAt = out.length;
     out.varint(0);
     const flags = (filtered === true ? FLAG.filtered : 0) + (hasContent ? FLAG.content : 0);
@@ -122,7 +123,8 @@ export class ChunkReader implements StoredEntry {
 
   /** Moves to the next entry. False at the end. */
   next(): boolean {
-    const [input, columns] = [this.#input, this.#columns];
+    const input = this.#input;
+    const columns = this.#columns;
     if (input.isDone) return false;
     const head = input.byte();
     columns.id.read(input, (head & DEVIATES.id) !== 0);

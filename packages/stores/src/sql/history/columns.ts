@@ -75,9 +75,7 @@ export class TextColumn {
   write(out: ByteWriter, text: string): boolean {
     const previous = this.#current;
     if (previous.isStill && text === previous.text) return false;
-    const track = previous.pattern.match(text, FOUND)
-      ? previous
-      : this.#tracks.findLast((other) => other !== previous && other.pattern.match(text, FOUND));
+    const track = previous.pattern.match(text, FOUND) ? previous : this.#otherTrack(text);
     if (track === undefined) {
       out.varint(SWITCH);
       out.identifier(text);
@@ -90,7 +88,8 @@ export class TextColumn {
     let instruction = track === previous ? -1 : 4 * (this.#tracks.indexOf(track) + 1) + SWITCH;
     let hasBlocks = false;
     for (let slot = 0; slot < steps.length; slot += 1) {
-      const [value = 0, last] = [FOUND[slot], values[slot]];
+      const value = FOUND[slot] ?? 0;
+      const last = values[slot];
       const step = typeof value === 'number' ? value - (last as number) : Number(value !== last);
       hasBlocks ||= step === 1 && typeof value === 'string';
       values[slot] = value;
@@ -142,6 +141,11 @@ export class TextColumn {
       else text += slot.before + numberText(value, slot);
     }
     return (track.text = text + track.pattern.end);
+  }
+
+  /** Apart from `write`, which would otherwise allocate the closure's scope for every text. */
+  #otherTrack(text: string): Track | undefined {
+    return this.#tracks.findLast((track) => track !== this.#current && track.pattern.match(text, FOUND));
   }
 
   #add(text: string): void {

@@ -41,7 +41,8 @@ export class Pattern {
 
   /** Whether the text has this pattern. If so, `found` has the number or block of each slot. */
   match(text: string, found: (number | string)[]): boolean {
-    let [at, index] = [0, 0];
+    let at = 0;
+    let index = 0;
     for (const { before, radix, width } of this.slots) {
       if (before !== '' && !text.startsWith(before, at)) return false;
       const from = (at += before.length);
