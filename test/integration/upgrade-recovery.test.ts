@@ -1,4 +1,4 @@
-import { databaseKinds, waitUntil } from '@strandline/test-kit';
+import { databaseKinds, TestLog, waitUntil } from '@strandline/test-kit';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
@@ -94,9 +94,11 @@ describe.each(releases('yaml'))('release %s', (release) => {
       const before = await entries();
       const old = 'select 1 from strandline_history where ordinal between 0 and 4095';
       expect(await golden.db.run(old)).toHaveLength(before.length);
-      await using pipeline = golden.define();
+      const log = new TestLog();
+      await using pipeline = golden.define({ log });
       await pipeline.start();
-      await waitUntil('it is converted', async () => (await golden.db.run(old)).length === 0);
+      await waitUntil('it is converted', () => log.has('converted the history of an earlier release'));
+      expect(await golden.db.run(old)).toEqual([]);
       expect(before).not.toEqual([]);
       expect(await entries()).toEqual(before);
     });

@@ -33,6 +33,7 @@ export class Expiry {
   #sweptTo: string | null = null;
   /** Whether the list of keys may lag behind the spans. An earlier release may have expired entries before this session. */
   #isListDue: boolean;
+  #isConverting = false;
 
   constructor(context: SessionContext, owned: OwnedHistory) {
     this.#context = context;
@@ -121,7 +122,14 @@ export class Expiry {
   async #compact(until: number): Promise<void> {
     const { store, fence } = this.#owned;
     for (let began = performance.now(); !this.#isStopped(); began = performance.now()) {
-      if ((await store.compact?.(fence)) !== true || began >= until) return;
+      const isConverting = (await store.compact?.(fence)) === true;
+      if (isConverting !== this.#isConverting)
+        this.#context.log.info(
+          {},
+          `${isConverting ? 'converting' : 'converted'} the history of an earlier release`,
+        );
+      this.#isConverting = isConverting;
+      if (!isConverting || began >= until) return;
       await pause(performance.now() - began, this.#stopping.signal);
     }
   }
