@@ -51,7 +51,7 @@ describe.each(databaseKinds)('on %s, with the config that init writes', (kind) =
         .toSorted((a, b) => a - b),
     ).toEqual(range(1, 31));
     expect(await app.verify()).toMatchObject({ code: 0, verdict: 'complete' });
-    const [stored] = await app.sql(`select count(*) as n from ${app.table('history')}`);
+    const [stored] = await app.sql(`select sum(entries) as n from ${app.table('history_segments')}`);
     expect(Number(stored?.['n'])).toBe(31);
   });
 });
