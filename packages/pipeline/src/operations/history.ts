@@ -80,17 +80,14 @@ export class HistoryOperations implements HistoryClient {
     for (const name of await this.#context.runner.storedNames()) {
       const entries = await store.newest(name, key, limit + 1);
       if (entries.length === 0) continue;
-      const known = await store.lookUp(
-        name,
-        entries.map(({ id }) => id),
-      );
       // Read in the order in which an event moves: from pending to the dead-letter table, and from there to a mark.
+      const pending = new Set(await store.pendingIds(name));
       const stored = await this.#deadLetterStates(key);
       const discarded = new Set(await store.discarded(name, entries));
       const stateOf = (entry: HistoryEntry): RecordedEvent['state'] => {
         if (entry.filtered === true) return 'filtered';
         if (discarded.has(entry)) return 'skipped';
-        return stored.get(entry.id) ?? (known.get(entry.id)?.pending === true ? 'pending' : 'delivered');
+        return stored.get(entry.id) ?? (pending.has(entry.id) ? 'pending' : 'delivered');
       };
       found = found.concat(
         entries.map((entry) => ({
