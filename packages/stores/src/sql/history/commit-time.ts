@@ -1,9 +1,11 @@
+const CANONICAL = /^.{10}T.{8}\.\d{6}Z$/;
+
 /** Consecutive events mostly share their second, and parsing it costs more than the rest of an entry. */
 let parsed = { second: 'none', micros: NaN };
 
 /** Microseconds since 1970. NaN unless the text has the form `2026-01-31T12:00:00.000000Z`. */
 export function microsOf(time: string): number {
-  if (time.length !== 27) return NaN;
+  if (!CANONICAL.test(time)) return NaN;
   if (!time.startsWith(parsed.second)) {
     const second = time.slice(0, 19);
     parsed = { second, micros: Date.parse(`${second}Z`) * 1_000 };
