@@ -50,7 +50,7 @@ async function crashed(golden: RecoveryPipeline): Promise<StoredPipeline> {
   await waitUntil('the offset names a checkpoint after 1', async () => {
     const checkpoint = (await deadLetters.checkpoints?.load(PIPELINE))?.checkpoint;
     const { checkpoint: named, ahead } = storage.get(PIPELINE)?.identity ?? {};
-    const recorded = await db.run('select 1 from strandline_history');
+    const recorded = await db.run('select 1 from strandline_history_segments having sum(entries) = 1');
     return (
       recorded.length === 1 &&
       named === checkpoint?.id &&
