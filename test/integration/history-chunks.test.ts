@@ -222,3 +222,13 @@ describe.each(databaseKinds)('history chunks on %s', (kind) => {
     await one.expectAnswers();
   });
 });
+
+test('Postgres still seeks rows of version 1 by their index when chunks fill the table', async () => {
+  await using one = await Recording.on('postgres', -1_000);
+  for (let write = 0; write < 150; write += 1) await one.append(one.entries(300));
+  await one.db.run('analyze strandline_history');
+  const plan = await one.db.run(
+    "explain select segment from strandline_history where id_hash = any ((select '{-5}'::int[])::int[])",
+  );
+  expect(JSON.stringify(plan)).toContain('strandline_history_id');
+});

@@ -68,7 +68,7 @@ export class ChunkRows {
   async insert(segment: number): Promise<void> {
     const rows = this.#chunks.map(async ({ writer, contents }, index): Promise<Value[]> => {
       const content = contents.length === 0 ? null : await deflate(contents.join('\n'), { level: 1 });
-      return [segment, ORDINALS.chunks + this.#earlier + index, 0, 0, writer.out.bytes, content];
+      return [segment, ORDINALS.chunks + this.#earlier + index, 0, segment, writer.out.bytes, content];
     });
     await insertRows(this.#scope.session, this.#scope.entries, ENTRY_COLUMNS, await Promise.all(rows));
   }
