@@ -51,7 +51,10 @@ export async function upkeepFigures(stage: Stage, type: IdType): Promise<Figure[
       });
 
     stage.progress(`${name}: delivering, verifying and pruning`);
-    await whileRunning((owner) => Promise.race([record.allSeen, owner.finished]));
+    await whileRunning(async (owner) => {
+      await Promise.race([record.allSeen, owner.finished]);
+      await untilVerifiable(owner);
+    });
     const times = { verify: [] as number[], needed: [] as number[] };
     await whileRunning(async (owner) => {
       for (let round = 0; round < stage.rounds; round += 1) {
@@ -78,6 +81,19 @@ async function otherSlots(admin: AdminSession, { database, reader }: ReaderSetti
   const slots =
     database === 'postgres' ? await admin.query('select slot_name from pg_replication_slots') : [];
   return slots.map((slot) => String(slot['slot_name'])).filter((slot) => slot !== reader);
+}
+
+/** A first start lists the table's rows, which on a slow machine takes longer than delivering them. */
+async function untilVerifiable(pipeline: Pipeline): Promise<void> {
+  for (;;) {
+    try {
+      await pipeline.verify();
+      return;
+    } catch (error) {
+      if ((error as { code?: string }).code !== 'VERIFY_UNAVAILABLE') throw error;
+      await sleep(SHORT_RETENTION);
+    }
+  }
 }
 
 async function isComplete(pipeline: Pipeline): Promise<boolean> {
