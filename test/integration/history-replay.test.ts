@@ -22,7 +22,7 @@ async function initialize(folder: CommandFolder, outbox: TestOutbox, role: strin
   const args = ['init', '--url', outbox.url, '--table', 'outbox', '--key', 'key', '--role', role, '--apply'];
   const init = await folder.ask(args);
   expect(init.code, init.stderr).toBe(0);
-  expect(init.stdout).toContain('70 bytes an event');
+  expect(init.stdout).toContain('75 bytes an event');
   const config = readFileSync(folder.file('strandline.config.ts'), 'utf8').replace(
     /ctx\.log\.info\(.*\);/,
     "appendFileSync('events', JSON.stringify({ ...event.toJSON(), replay: ctx.pipeline.endsWith('-replay') }) + '\\n');",

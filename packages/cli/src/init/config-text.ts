@@ -142,7 +142,7 @@ function letterLines({ choice, deletesRows = false }: ConfigRequest, source: 'po
   deadLetters: deadLetters({ ${source}: { url }${schema} }),
   // A row that cannot be mapped, such as one without a key, is stored there too. 'stop' would stop all keys at it.
   onUndeliverable: 'park',
-  // Records each event in that database for 7 days, for replay and verify: 25 to 70 bytes an event, plus any payloads.
+  // Records each event in that database for 7 days, for replay and verify: about 25 to 75 bytes an event, plus any payloads.
   // Without payloads a replay reads the outbox rows, so set payloads: true if rows are deleted or updated sooner.
   history: { retention: 7 * 24 * 3_600_000, payloads: ${String(deletesRows)} },
   // If you add onReplayStart to clear a projection, it runs only when all events of the cleared keys will follow.
