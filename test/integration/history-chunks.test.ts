@@ -165,6 +165,11 @@ describe.each(databaseKinds)('history chunks on %s', (kind) => {
     expect(
       await one.number(`max(n) from (select count(*) as n ${NODE_ROWS} group by ordinal) nodes`),
     ).toBeLessThan(32);
+    // One at a time: a search for many reads nearly every chunk, and so finds even what the index has lost.
+    for (const { id, key, position } of one.expected.filter((_, index) => index % 161 === 0)) {
+      expect((await one.history.lookUp('shop', [id])).has(id)).toBe(true);
+      if (key !== 'hot') expect((await one.read({ key })).map((entry) => entry.position)).toContain(position);
+    }
     await one.expire(200);
     for (let write = 1; write <= 20; write += 1) await one.append(one.entries(60));
     await one.expectAnswers();
