@@ -30,6 +30,7 @@ export class IdJoin {
   readonly #rows: Spool;
   readonly #counts = REASONS.map(() => 0);
   #unmatched = new Uint8Array(0);
+  #joinedLines = 0;
 
   constructor(limits: JoinLimits = LIMITS) {
     this.#limits = limits;
@@ -59,16 +60,22 @@ export class IdJoin {
     await spill(this.#partitions);
   }
 
-  /** Call it once, after all input. Resolves with the number of rows for each reason. */
+  /** Resolves with the number of rows for each reason. It costs nothing if there was no input since the last call. */
   async join(signal: AbortSignal): Promise<Record<Reason, number>> {
-    this.#unmatched = new Uint8Array(Math.ceil(this.rows / 8));
-    for (const partition of this.#partitions) await this.#join(partition, 1, signal);
+    const lines = this.#partitions.reduce((sum, { count }) => sum + count, 0);
+    if (lines !== this.#joinedLines) {
+      this.#unmatched = new Uint8Array(Math.ceil(this.rows / 8));
+      this.#counts.fill(0);
+      for (const partition of this.#partitions) await this.#join(partition, 1, signal);
+      this.#joinedLines = lines;
+    }
     const [delivered = 0, deadLetters = 0, pending = 0, preexisting = 0] = this.#counts;
     return { delivered, deadLetters, pending, preexisting };
   }
 
   /** After `join`: the ids without a match, in the order in which they were added. */
   async *unmatched(pageSize: number): AsyncGenerator<readonly string[]> {
+    if (this.#unmatched.every((byte) => byte === 0)) return;
     let index = 0;
     let page: string[] = [];
     for await (const lines of this.#rows.read()) {

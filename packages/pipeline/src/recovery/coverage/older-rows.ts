@@ -100,7 +100,9 @@ async function joinRows(
   // A held or slow key can keep the offset behind the start of the history. The range lacks the events in between.
   const precedesRange = (position: Position): boolean =>
     isLogPosition(after) && compare(position, after) <= 0;
-  await readUnreadIds(request, opening, end, (ids) => join.addKnown('pending', ids), precedesRange);
+  await readUnreadIds(request, opening, end, (ids) => join.addKnown('pending', ids), {
+    skips: precedesRange,
+  });
   const timeline = await Timeline.read(request, state);
   let recent: readonly HistoryEntry[] = [];
   for (const stretch of stretchesOf(timeline, { after, until: end })) {

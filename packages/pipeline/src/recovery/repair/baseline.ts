@@ -218,9 +218,17 @@ export class Baseline {
     const { config, pipeline, log } = this.#request;
     const { signal } = this.#stopping;
     const end = await outbox.logEnd();
-    for await (const page of this.#start?.ids() ?? []) await join.addKnown('pending', page);
+    let unread = 0;
+    const add = (ids: readonly string[]): Promise<void> => {
+      unread += ids.length;
+      return join.addKnown('pending', ids);
+    };
+    // In a new outbox every row waits in the log. What other tables wrote after the last one need not be decoded.
+    const isEnough = async (): Promise<boolean> =>
+      unread === join.rows && (await join.join(signal)).pending === join.rows;
+    for await (const page of this.#start?.ids() ?? []) await add(page);
     try {
-      await readUnreadIds(config, { pipeline, signal, log }, end, (ids) => join.addKnown('pending', ids));
+      await readUnreadIds(config, { pipeline, signal, log }, end, add, { isEnough });
       return true;
     } catch (error) {
       signal.throwIfAborted();

@@ -22,14 +22,14 @@ type UnreadConfig = ProgressConfig & Pick<PipelineConfig, 'source'>;
 
 /**
  * Passes on the ids of the events between where a start would resume and `end`. Earlier events are in the history
- * afterwards. Events whose position `skips` accepts are left out.
+ * afterwards.
  */
 export async function readUnreadIds(
   config: UnreadConfig,
   request: Omit<LogReaderRequest, 'from'>,
   end: Position,
   onIds: OnIds,
-  skips?: (position: Position) => boolean,
+  options: ReadOptions,
 ): Promise<void> {
   const load = async (): Promise<Offset | null> => (await loadProgress(config)).offset;
   for (let offset = await load(), attempt = 1; offset !== null; attempt += 1) {
@@ -40,7 +40,7 @@ export async function readUnreadIds(
         end,
         onIds,
         request.signal,
-        { skips },
+        options,
       );
       return;
     } catch (error) {
@@ -60,7 +60,10 @@ export async function readUnreadIds(
 
 interface ReadOptions {
   readonly completed?: readonly PositionRange[] | undefined;
+  /** Leaves out the events at such positions. */
   readonly skips?: ((position: Position) => boolean) | undefined;
+  /** Asked after each batch of events. True ends the reading. */
+  readonly isEnough?: () => Promise<boolean>;
 }
 
 /** Reads up to `end`, and closes the reader. */
@@ -69,7 +72,7 @@ export async function readIds(
   end: Position,
   onIds: OnIds,
   signal: AbortSignal,
-  { completed = [], skips }: ReadOptions = {},
+  { completed = [], skips, isEnough }: ReadOptions = {},
 ): Promise<void> {
   const settled = new AlreadySettled({ watermark: reader.start, completed }, (a, b) => reader.compare(a, b));
   try {
@@ -81,6 +84,7 @@ export async function readIds(
         );
       for (const state of ['pending', 'delivered'] as const)
         if (ids[state].length > 0) await onIds(ids[state], state);
+      if (events.length > 0 && (await isEnough?.()) === true) return;
     }
   } finally {
     await reader.close();
