@@ -1,4 +1,4 @@
-import type { HistoryWrite } from '@strandline/core';
+import type { HistoryEntry, HistoryWrite, Position } from '@strandline/core';
 import type { Value } from '../database/dialect.js';
 import { marks } from '../database/insert.js';
 import { integerOf } from '../database/row.js';
@@ -26,44 +26,68 @@ interface OpenSegment extends Segment {
   readonly chunks: number;
 }
 
+/** The entries of a write, with the position and the latest commit time of those before `next`. */
+interface Cursor {
+  readonly entries: Iterator<HistoryEntry>;
+  next: IteratorResult<HistoryEntry>;
+  last: Position;
+  latest: string;
+}
+
 export async function append(scope: Scope, appended: Append): Promise<void> {
   const { span, after } = appended;
   const index = new HashIndex(scope);
   let open = await openSegment(scope, index);
   if (open !== undefined && !accepts(open, span, scope)) {
-    await index.add(open.id, await withStored(scope, open, new SegmentHashes()));
+    await index.add(open.id, await withStored(scope, open, new SegmentHashes()), true);
     open = undefined;
   }
-  let [last, latest] = [after, (open ?? (await lastSegment(scope, span)))?.latest ?? ''];
   const entries = (appended.lazyEntries ?? appended.entries)[Symbol.iterator]();
-  for (let next = entries.next(); next.done !== true; open = undefined) {
-    const before = open ?? { base: Base.of(next.value), entries: 0, chunks: 0, contentBytes: 0, after: last };
+  const latest = (open ?? (await lastSegment(scope, span)))?.latest ?? '';
+  const cursor: Cursor = { entries, next: entries.next(), last: after, latest };
+  for (; cursor.next.done !== true; open = undefined) {
+    const before = open ?? {
+      base: Base.of(cursor.next.value),
+      entries: 0,
+      chunks: 0,
+      contentBytes: 0,
+      after: cursor.last,
+    };
     const rows = new ChunkRows(scope, before.base, before.chunks);
-    const isFull = (): boolean =>
-      before.entries + rows.entries >= SEGMENT_ENTRIES ||
-      before.contentBytes + rows.bytes >= SEGMENT_CONTENT_BYTES;
-    for (; next.done !== true && !isFull(); next = entries.next()) {
-      const entry = next.value;
-      rows.add(entry);
-      last = entry.position;
-      if (entry.transaction.commitTime > latest) latest = entry.transaction.commitTime;
-    }
+    const isFull = fill(
+      rows,
+      cursor,
+      SEGMENT_ENTRIES - before.entries,
+      SEGMENT_CONTENT_BYTES - before.contentBytes,
+    );
     const totals = [
       before.entries + rows.entries,
       before.contentBytes + rows.bytes,
-      toStored(last),
-      latest,
+      toStored(cursor.last),
+      cursor.latest,
       Date.now(),
     ];
     // Ending the segment with a large write saves reading those entries back for the index.
-    const ends = isFull() || rows.entries >= SEGMENT_ENTRIES / 2;
+    const ends = isFull || rows.entries >= SEGMENT_ENTRIES / 2;
     if (open !== undefined) await updateSegment(scope, open.id, totals);
     if (open !== undefined && ends) await withStored(scope, open, rows.hashes);
     const id = open?.id ?? (await insertSegment(scope, span, before, totals));
     if (open === undefined && !ends) await index.markOpen(id);
     await rows.insert(id);
-    if (ends) await index.add(id, rows.hashes);
+    if (ends) await index.add(id, rows.hashes, open !== undefined);
   }
+}
+
+/** Moves entries into the rows until these have that many entries or bytes, and returns whether they have. */
+function fill(rows: ChunkRows, cursor: Cursor, entries: number, bytes: number): boolean {
+  for (; rows.entries < entries && rows.bytes < bytes; cursor.next = cursor.entries.next()) {
+    if (cursor.next.done === true) return false;
+    const entry = cursor.next.value;
+    rows.add(entry);
+    cursor.last = entry.position;
+    if (entry.transaction.commitTime > cursor.latest) cursor.latest = entry.transaction.commitTime;
+  }
+  return true;
 }
 
 async function openSegment(scope: Scope, index: HashIndex): Promise<OpenSegment | undefined> {

@@ -15,6 +15,6 @@ export async function convertSegment(scope: Scope): Promise<boolean> {
   for (const entry of await entriesIn(scope, segment, true)) chunks.add(entry);
   await scope.session.run(`delete from ${scope.entries} where segment = ?`, [segment.id]);
   await chunks.insert(segment.id);
-  await new HashIndex(scope).add(segment.id, chunks.hashes);
+  await new HashIndex(scope).add(segment.id, chunks.hashes, false);
   return true;
 }

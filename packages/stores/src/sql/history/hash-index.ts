@@ -84,8 +84,8 @@ export class HashIndex {
   }
 
   /** Adds the postings of a complete segment, and passes on those of at most one node on each level, which keeps up with them. */
-  async add(segment: number, hashes: SegmentHashes): Promise<void> {
-    await this.#delete([{ node: OPEN, segment }]);
+  async add(segment: number, hashes: SegmentHashes, wasOpen: boolean): Promise<void> {
+    if (wasOpen) await this.#delete([{ node: OPEN, segment }]);
     let batches: Batch[] = (['key', 'id'] as const).map((field) => ({
       node: ROOTS[field],
       segment,

@@ -44,7 +44,7 @@ export class Pattern {
     let at = 0;
     let index = 0;
     for (const { before, radix, width } of this.slots) {
-      if (before !== '' && !text.startsWith(before, at)) return false;
+      if (!hasAt(text, before, at)) return false;
       const from = (at += before.length);
       if (radix === 0) {
         BLOCK.lastIndex = from;
@@ -61,7 +61,7 @@ export class Pattern {
       if (at - from < width || (at - from > width && text[from] === '0')) return false;
       found[index++] = value;
     }
-    return at + this.#end.length === text.length && text.endsWith(this.#end);
+    return at + this.#end.length === text.length && hasAt(text, this.#end, at);
   }
 
   #parse(): Slot[] {
@@ -83,6 +83,13 @@ export class Pattern {
 export function numberText(value: number, { radix, width }: Slot): string {
   const digits = radix === 10 ? integerText(value) : value.toString(16).toUpperCase();
   return digits.length < width ? digits.padStart(width, '0') : digits;
+}
+
+/** For the one or two characters between slots, `startsWith` costs several times as much. */
+function hasAt(text: string, part: string, at: number): boolean {
+  for (let index = 0; index < part.length; index += 1)
+    if (text.charCodeAt(at + index) !== part.charCodeAt(index)) return false;
+  return true;
 }
 
 /** 16 if it is no digit. */
