@@ -1,3 +1,4 @@
+import { stderrQueue } from '@strandline/pipeline/stderr';
 import pino from 'pino';
 import { InvalidArgumentError } from 'commander';
 
@@ -27,7 +28,7 @@ export function setDefaultLevel(level: LogLevel): void {
   if (asked === '') process.env['LOG_LEVEL'] = level;
 }
 
-/** Logs JSON lines to stderr. Writes are synchronous, so that the last lines before an exit are not lost. */
+/** Logs JSON lines to stderr. */
 export function createLog(level: LogLevel): pino.Logger {
-  return pino({ name: 'strandline', level }, pino.destination({ fd: 2, sync: true }));
+  return pino({ name: 'strandline', level }, stderrQueue());
 }

@@ -1,3 +1,4 @@
+import { stderrQueue } from '@strandline/pipeline/stderr';
 import { exitCodes } from './exit-codes.js';
 import { describeError } from '../output/print-error.js';
 
@@ -9,7 +10,7 @@ import { describeError } from '../output/print-error.js';
 export function exitOnCrash(): void {
   // Unhandled rejections also arrive here.
   process.on('uncaughtException', (error: unknown) => {
-    process.stderr.write(describeError(error, { verbose: true }));
+    stderrQueue().write(describeError(error, { verbose: true }));
     process.exit(exitCodes.fault);
   });
 }

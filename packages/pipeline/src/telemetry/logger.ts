@@ -4,6 +4,7 @@ import pino from 'pino';
 import type { LogKeys } from '../config/options.js';
 import { shortKey } from '../support/short-key.js';
 import { GroupingLog, LineGroups } from './grouping-log.js';
+import { stderrQueue } from './stderr.js';
 
 /** With 16 hexadecimal digits, the chance of any collision among a million keys is one in 37 million. */
 const DIGITS = 16;
@@ -167,7 +168,7 @@ export function defaultLogger(): Logger {
   const configured = process.env['LOG_LEVEL']?.toLowerCase() ?? '';
   const level =
     configured === 'silent' || Object.hasOwn(pino.levels.values, configured) ? configured : 'info';
-  return pino({ name: 'strandline', level }, pino.destination({ fd: 2, sync: true }));
+  return pino({ name: 'strandline', level }, stderrQueue());
 }
 
 const ignore = (): void => undefined;

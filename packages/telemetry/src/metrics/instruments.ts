@@ -1,4 +1,5 @@
 import type { PipelineState } from '@strandline/pipeline';
+import { stderrQueue } from '@strandline/pipeline/stderr';
 import { DELIVERY } from './delivery.js';
 import { each, flag, isOwner, one, owned, type Instrument } from './instrument.js';
 import type { MetricsSnapshot } from './snapshots.js';
@@ -153,6 +154,14 @@ const COUNTERS: readonly Instrument[] = [
     labels: [],
     help: 'Times the source reconnected to its server',
     read: ({ totals }) => one(totals.reconnects),
+  },
+  {
+    name: 'strandline_log_lines_dropped_total',
+    kind: 'counter',
+    unit: '{line}',
+    labels: [],
+    help: 'Log lines that the process dropped because stderr was full or not read; the same for all its pipelines',
+    read: () => one(stderrQueue().dropped),
   },
 ];
 

@@ -1,6 +1,7 @@
 import { parseAddress, type Address } from '@strandline/admin/address';
 import type { Logger } from '@strandline/core';
 import type { Pipeline } from '@strandline/pipeline';
+import { stderrQueue } from '@strandline/pipeline/stderr';
 import { exitOnCrash } from '../../process/crashes.js';
 import { exitCodes } from '../../process/exit-codes.js';
 import { createLog, isVerbose, type LogLevel } from '../../output/log.js';
@@ -30,7 +31,7 @@ export async function run(options: RunOptions): Promise<number> {
   process.env['LOG_LEVEL'] = level;
   const verbose = isVerbose(level);
   const report: Report = (error, where) => {
-    process.stderr.write(describeError(error, { where, verbose }));
+    stderrQueue().write(describeError(error, { where, verbose }));
   };
   exitOnCrash();
 
