@@ -17,7 +17,12 @@ interface Help {
 /** The help of the deepest command that `words` name. */
 async function helpOf(words: readonly string[]): Promise<Help> {
   let text = '';
-  const output = { write: (chunk: string): void => void (text += chunk) };
+  const output = {
+    write(chunk: string, done?: () => void): void {
+      text += chunk;
+      done?.();
+    },
+  };
   await main([...words, '--help'], { stdin: Readable.from([]), stdout: output, stderr: output });
   const usage = /^Usage: strandline(.*)/m.exec(text)?.[1] ?? '';
   return {

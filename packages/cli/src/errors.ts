@@ -21,6 +21,8 @@ export type CliErrorCode =
   | 'CLI_TIME'
   /** A file given as an argument cannot be read. */
   | 'CLI_FILE'
+  /** The result cannot be written to stdout. */
+  | 'CLI_OUTPUT'
   /** The admin server does not respond. */
   | 'CLI_NO_ANSWER'
   /** `init` cannot infer a value, and neither a flag nor a terminal can supply it. */

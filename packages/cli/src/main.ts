@@ -2,13 +2,14 @@ import { readFileSync } from 'node:fs';
 import { Command, CommanderError } from 'commander';
 import type { CommandRunner } from './command-kit/runner.js';
 import { exitCodes, exitCodesHelp } from './process/exit-codes.js';
+import { processStreams } from './output/process-streams.js';
 import type { Streams } from './output/streams.js';
 
 type AddCommands = (program: Command, runner: CommandRunner) => void;
 
 /**
  * Each module with the commands that it adds, in the order of `--help`. Loading all of them takes several times as long as
- * starting Node, so this file imports none of them, nor another package of ours, until it is needed.
+ * starting Node, so this file imports none of them, nor the main entry of another package of ours, until it is needed.
  */
 const COMMANDS: readonly (readonly [names: readonly string[], load: () => Promise<AddCommands>])[] = [
   [['init'], async () => (await import('./commands/init.js')).addInit],
@@ -34,8 +35,10 @@ const COMMANDS: readonly (readonly [names: readonly string[], load: () => Promis
 ];
 
 /** Runs the command with the arguments after its name; resolves with the exit code. */
-export async function main(args: readonly string[], streams: Streams = process): Promise<number> {
-  const program = createProgram(streams);
+export async function main(args: readonly string[], streams: Streams = processStreams()): Promise<number> {
+  // Commander does not wait for its writes, so the help and the version are printed afterwards.
+  let answer = '';
+  const program = createProgram(streams, (text) => (answer += text));
   const [first] = args;
   const runner =
     first === '--version' || first === '-V' ? undefined : await addCommands(program, streams, first);
@@ -44,7 +47,20 @@ export async function main(args: readonly string[], streams: Streams = process):
     return runner?.exitCode ?? exitCodes.stopped;
   } catch (error) {
     if (!(error instanceof CommanderError)) throw error;
-    return error.exitCode === 0 ? exitCodes.stopped : exitCodes.usage;
+    return error.exitCode === 0 ? print(answer, streams) : exitCodes.usage;
+  }
+}
+
+/** Resolves with the exit code. */
+async function print(text: string, { stdout, stderr }: Streams): Promise<number> {
+  const { written } = await import('./output/streams.js');
+  try {
+    await written(stdout, text);
+    return exitCodes.stopped;
+  } catch (error) {
+    const { describeError } = await import('./output/print-error.js');
+    stderr.write(describeError(error, { verbose: false }));
+    return exitCodes.fault;
   }
 }
 
@@ -61,8 +77,7 @@ export async function addCommands(program: Command, streams: Streams, name = '')
 }
 
 /** The program with its global options, and without commands. */
-export function createProgram(streams: Streams): Command {
-  const { stdout, stderr } = streams;
+export function createProgram(streams: Streams, writeOut: (text: string) => void): Command {
   const program = new Command('strandline')
     .description('Delivers outbox events in commit order: one at a time per key, with keys in parallel.')
     .version(version(), '-V, --version', 'print the version')
@@ -71,8 +86,8 @@ export function createProgram(streams: Streams): Command {
     // Subcommands inherit these settings.
     .exitOverride()
     .configureOutput({
-      writeOut: (text) => stdout.write(text),
-      writeErr: (text) => stderr.write(text),
+      writeOut,
+      writeErr: (text) => streams.stderr.write(text),
     })
     .showHelpAfterError('(run with --help for usage)')
     .option('--dotenv <file>', 'load environment variables from a file; existing variables take precedence')

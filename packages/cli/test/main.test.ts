@@ -7,7 +7,12 @@ async function strandline(...args: string[]) {
   const written = { stdout: '', stderr: '' };
   const exitCode = await main(args, {
     stdin: Readable.from([]),
-    stdout: { write: (text) => (written.stdout += text) },
+    stdout: {
+      write(text, done) {
+        written.stdout += text;
+        done?.();
+      },
+    },
     stderr: { write: (text) => (written.stderr += text) },
   });
   return { exitCode, ...written };
@@ -26,7 +31,7 @@ describe('the command', () => {
 
   test('loads only the module of the command that is named', async () => {
     const namesFor = async (name?: string): Promise<string[]> => {
-      const program = createProgram(process);
+      const program = createProgram(process, () => undefined);
       await addCommands(program, process, name);
       return program.commands.map((command) => command.name());
     };

@@ -18,6 +18,10 @@ Every command takes \`-h, --help\` and \`--dotenv <file>\`. Commands marked _Loa
 Results go to stdout. Errors, prompts and logs go to stderr. Without a terminal, a command that needs confirmation fails unless you
 pass \`--yes\`. Scripts should rely on exit codes, error codes and \`--json\`, because the wording of messages can change.
 
+A command that cannot write its whole result, as on a full disk, exits with 1 and \`CLI_OUTPUT\`. A reader that closes the pipe, as
+\`head\` does, is no failure: \`dead-letters export\` and the commands that repeat stop there, and the others finish with their usual exit
+code. A failure of stderr [never stops a command](observing.md#a-full-or-unread-log).
+
 ## Points in the log
 
 \`\`\`text
@@ -54,7 +58,7 @@ function* sections(command: Command, path: string): Generator<string> {
 }
 
 test('docs/reference/cli.md has the help of every command', async () => {
-  const program = createProgram(process);
+  const program = createProgram(process, () => undefined);
   await addCommands(program, process);
   const page = [INTRODUCTION, ...sections(program, program.name())].join('\n');
   await expect(page).toMatchFileSnapshot('../../../docs/reference/cli.md');

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { writeUnlessClosed, type Output } from '../src/output/streams.js';
+import { written, writtenToReader, type Output } from '../src/output/streams.js';
 
 function failing(code: string): Output {
   return {
@@ -9,7 +9,14 @@ function failing(code: string): Output {
   };
 }
 
-test('writeUnlessClosed ignores a closed pipe, and rejects with other errors', async () => {
-  await expect(writeUnlessClosed(failing('EPIPE'), 'text')).resolves.toBeUndefined();
-  await expect(writeUnlessClosed(failing('ENOSPC'), 'text')).rejects.toMatchObject({ code: 'ENOSPC' });
+test('a closed pipe is no error', async () => {
+  await expect(written(failing('EPIPE'), 'text')).resolves.toBeUndefined();
+  await expect(writtenToReader(failing('EPIPE'), 'text')).resolves.toBe(false);
+});
+
+test('any other failure names its cause', async () => {
+  await expect(written(failing('ENOSPC'), 'text')).rejects.toMatchObject({
+    code: 'CLI_OUTPUT',
+    message: expect.stringContaining('ENOSPC') as string,
+  });
 });

@@ -6,7 +6,7 @@ import { setDefaultLevel } from '../output/log.js';
 import type { PipelineOptions } from './options.js';
 import { describeError } from '../output/print-error.js';
 import { choosePipeline, readConfig, type ReadConfig, type Report } from '../config/read-config.js';
-import { isBrokenPipe, type Streams } from '../output/streams.js';
+import type { Streams } from '../output/streams.js';
 
 /** How a command uses the config. If a requirement is not met, the command exits with the usage code. */
 interface CommandSpec<K extends Capability> {
@@ -75,14 +75,12 @@ export class CommandRunner {
       return;
     }
 
-    // Every write is awaited and rejects on failure, so the stream's error event must not also crash the process.
-    streams.stdout.on?.('error', () => undefined);
     try {
       this.exitCode =
         (await action({ pipeline: pipelines[0].name, client, streams }, pipelines)) ?? exitCodes.stopped;
     } catch (error) {
-      this.exitCode = isBrokenPipe(error) ? exitCodes.stopped : exitCodes.fault;
-      if (!isBrokenPipe(error)) report(error, `pipeline ${pipelines.map(({ name }) => name).join(', ')}`);
+      this.exitCode = exitCodes.fault;
+      report(error, `pipeline ${pipelines.map(({ name }) => name).join(', ')}`);
     } finally {
       // Closes the connections that the action opened. A failure to close does not change the result.
       await Promise.all(pipelines.map((pipeline) => pipeline.stop().catch(() => undefined)));

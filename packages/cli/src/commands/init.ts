@@ -39,8 +39,6 @@ export function addInit(program: Command, runner: CommandRunner): void {
     .description('find the outbox, write a config and set up the database')
     .addHelpText('after', HELP)
     .action(async (options: InitOptions) => {
-      // Every write is awaited and rejects on failure, so the stream's error event must not also crash the process.
-      streams.stdout.on?.('error', () => undefined);
       try {
         await init(options, streams);
       } catch (error) {

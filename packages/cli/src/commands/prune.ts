@@ -6,7 +6,7 @@ import { exitCodes } from '../process/exit-codes.js';
 import { parseDuration, withJson, withPipeline, type PipelineOptions } from '../command-kit/options.js';
 import type { CommandRunner } from '../command-kit/runner.js';
 import { untilStopped } from '../process/signals.js';
-import { written, type Streams } from '../output/streams.js';
+import { writtenToReader, type Streams } from '../output/streams.js';
 import { amount, printable, json } from '../output/text.js';
 
 interface PruneCommandOptions extends PipelineOptions {
@@ -72,7 +72,7 @@ async function prune(
         options.json === true
           ? json({ pipeline: pipeline.name, ...report })
           : pruneText(pipeline.name, report);
-      await written(stdout, text);
+      if (!(await writtenToReader(stdout, text)) && !once) return true;
     }
     if (once) return done;
     await sleep(ROUND_INTERVAL, undefined, { signal: stop }).catch(() => undefined);

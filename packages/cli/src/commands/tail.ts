@@ -12,7 +12,7 @@ import {
 import { resolveLogTarget, parseLogTarget, LOG_TARGET_HELP } from '../command-kit/log-target.js';
 import type { CommandRunner } from '../command-kit/runner.js';
 import { untilStopped } from '../process/signals.js';
-import { written, type Streams } from '../output/streams.js';
+import { writtenToReader, type Streams } from '../output/streams.js';
 import { json, printable } from '../output/text.js';
 
 const HELP = `
@@ -70,7 +70,7 @@ export async function tail(
   const line = options.json === true ? jsonLine : textLine;
   let count = 0;
   for await (const event of events) {
-    await written(streams.stdout, line(event, options.payload === true));
+    if (!(await writtenToReader(streams.stdout, line(event, options.payload === true)))) return;
     count += 1;
     if (count >= limit) return;
   }

@@ -11,7 +11,7 @@ import {
 } from '@strandline/source-kit/setup';
 import { CliError } from '../errors.js';
 import type { Component } from '../inspect/examine.js';
-import { colorsFor, writeUnlessClosed, type Streams } from '../output/streams.js';
+import { colorsFor, written, type Streams } from '../output/streams.js';
 import { json } from '../output/text.js';
 import { askTarget } from './ask-target.js';
 import { configText } from './config-text.js';
@@ -63,7 +63,7 @@ export async function init(
   const steps = await stepsFor(database, decision, connection);
   const colors = colorsFor(streams.stdout);
   const print = (text: string): Promise<void> =>
-    options.json === true ? Promise.resolve() : writeUnlessClosed(streams.stdout, text);
+    options.json === true ? Promise.resolve() : written(streams.stdout, text);
 
   const planned = reportOf({ options, connection, survey, decision, steps: steps.map(undone) });
   await print(foundText(planned, colors));
@@ -86,7 +86,7 @@ export async function init(
     return finished({ planned, files, variables, options, steps: reported, checks, relay: decision.relay });
   };
   const show = async (report: InitReport): Promise<void> => {
-    if (options.json === true) await writeUnlessClosed(streams.stdout, json(report));
+    if (options.json === true) await written(streams.stdout, json(report));
     const shown = runs ? report.steps.filter(({ by, done }) => by !== null || done) : report.steps;
     if (runs || runnable.length === 0) await print(stepsText(shown, colors));
     await print(filesText(report, colors) + passwordText(report, variables.password !== null));

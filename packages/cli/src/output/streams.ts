@@ -1,7 +1,8 @@
 import type { Readable } from 'node:stream';
 import { Ansis } from 'ansis';
+import { CliError } from '../errors.js';
 
-/** The command's standard streams. `process` satisfies this interface. */
+/** The command's standard streams. */
 export interface Streams {
   /** Read only for prompts, and only if it is a terminal. */
   readonly stdin: Readable & { readonly isTTY?: boolean };
@@ -16,36 +17,29 @@ export interface Output {
   readonly rows?: number;
   /** @param done called when the text is flushed, or with the error of the write */
   write(text: string, done?: (error?: Error | null) => void): unknown;
-  /** A failed write also emits its error here. */
-  on?(event: 'error', listener: (error: Error) => void): unknown;
-}
-
-/** Whether the reader has closed the pipe, as `head` does. */
-export function isBrokenPipe(error: unknown): boolean {
-  return (error as { readonly code?: unknown }).code === 'EPIPE';
-}
-
-/**
- * Like `written`, but ignores a closed pipe. For commands with side effects, which must finish even without a reader.
- */
-export async function writeUnlessClosed(output: Output, text: string): Promise<void> {
-  try {
-    await written(output, text);
-  } catch (error) {
-    if (!isBrokenPipe(error)) throw error;
-  }
 }
 
 /**
  * Resolves when the text is flushed. This applies the reader's backpressure, and keeps an exit from truncating output.
+ * A reader that has closed the pipe, as `head` does, neither stops the command nor changes its exit code. Throws `CLI_OUTPUT`.
  */
-export function written(output: Output, text: string): Promise<void> {
-  return new Promise((resolve, reject) => {
-    output.write(text, (error) => {
-      if (error === undefined || error === null) resolve();
-      else reject(error);
-    });
+export async function written(output: Output, text: string): Promise<void> {
+  await writtenToReader(output, text);
+}
+
+/** Like `written`, but resolves with false if the reader has closed the pipe. For commands that then have nothing left to do. */
+export async function writtenToReader(output: Output, text: string): Promise<boolean> {
+  const cause = await new Promise<NodeJS.ErrnoException | null | undefined>((resolve) => {
+    output.write(text, resolve);
   });
+  if (cause === undefined || cause === null) return true;
+  if (cause.code === 'EPIPE') return false;
+  throw new CliError(
+    'CLI_OUTPUT',
+    `Cannot write to stdout (${cause.code ?? 'unknown error'}), so the output is incomplete. Changes that the command has made remain.`,
+    'Free space on the disk, or send the output elsewhere.',
+    { cause },
+  );
 }
 
 /** Enables colors only on a terminal, and not in files, pipes or build logs. */

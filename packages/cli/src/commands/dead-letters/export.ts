@@ -1,5 +1,5 @@
 import type { PipelineOptions } from '../../command-kit/options.js';
-import { written } from '../../output/streams.js';
+import { writtenToReader } from '../../output/streams.js';
 import { amount, json } from '../../output/text.js';
 import { letterRecord, countsLine } from './letter-record.js';
 import { filterOf, HELD, type DeadLetterContext, type FilterOptions, type StateOption } from './options.js';
@@ -21,7 +21,7 @@ export async function exportLetters(
   for await (const letter of client.export(query)) {
     if (state === 'held' && !HELD.includes(letter.state)) continue;
     if (count >= limit) break;
-    await written(streams.stdout, json(letterRecord(letter)));
+    if (!(await writtenToReader(streams.stdout, json(letterRecord(letter))))) return;
     count += 1;
   }
   streams.stderr.write(

@@ -112,8 +112,6 @@ function run<Options extends RebuildCommandOptions>(
   ) => Promise<ReplayOutcome>,
 ): Promise<void> {
   exitOnCrash();
-  // The reader of the progress lines may exit before the replay ends.
-  runner.streams.stderr.on?.('error', () => undefined);
   const confirms = options.dryRun === true ? undefined : `A ${name}`;
   return runner.run(options, { needs: name, confirms }, async ({ streams }, [pipeline]) => {
     const outcome = await action(pipeline, options, streams, untilStopped());

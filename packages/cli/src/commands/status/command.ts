@@ -56,11 +56,15 @@ async function status(
     // Imported lazily, because the terminal library would double the command's load time.
     const { createDisplay, watch } = await import('./watch.js');
     const display = createDisplay(stdout, isTerminal && options.json !== true);
-    reports = await watch(async () => {
-      const found = await refresh();
-      await display.show(text(found), found);
-      return found;
-    }, untilStopped());
+    const closed = new AbortController();
+    reports = await watch(
+      async () => {
+        const found = await refresh();
+        if (!(await display.show(text(found), found))) closed.abort();
+        return found;
+      },
+      AbortSignal.any([untilStopped(), closed.signal]),
+    );
     display.done();
   } else {
     reports = await refresh();

@@ -1,13 +1,14 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { createLogUpdate } from 'log-update';
-import { written, type Output } from '../../output/streams.js';
+import { writtenToReader, type Output } from '../../output/streams.js';
 import type { StatusReport } from '../../inspect/report.js';
 
 /** Milliseconds between refreshes. */
 const REFRESH_INTERVAL = 1_000;
 
 interface Display {
-  show(text: string, reports: readonly StatusReport[]): Promise<void>;
+  /** Resolves with false if the reader has closed the pipe. */
+  show(text: string, reports: readonly StatusReport[]): Promise<boolean>;
   /** Leaves the last frame on the screen. */
   done(): void;
 }
@@ -23,7 +24,7 @@ function terminalDisplay(output: Output): Display {
   return {
     show(text) {
       redraw(firstLines(text, output.rows ?? Infinity));
-      return Promise.resolve();
+      return Promise.resolve(true);
     },
     done: () => {
       redraw.done();
@@ -42,9 +43,9 @@ function appendingDisplay(output: Output): Display {
   return {
     async show(text, reports) {
       const now = JSON.stringify(reports.map(withoutTime));
-      if (now === last) return;
+      if (now === last) return true;
       last = now;
-      await written(output, text);
+      return writtenToReader(output, text);
     },
     done: () => undefined,
   };

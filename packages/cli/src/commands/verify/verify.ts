@@ -3,7 +3,7 @@ import { confirm, mustBeConfirmable } from '../../command-kit/confirm.js';
 import { CliError } from '../../errors.js';
 import { exitCodes } from '../../process/exit-codes.js';
 import type { PipelineOptions } from '../../command-kit/options.js';
-import { writeUnlessClosed, type Streams } from '../../output/streams.js';
+import { written, type Streams } from '../../output/streams.js';
 import { adviceText, repairText, reportText, risksText, rowText } from './text.js';
 
 const EXIT_CODES: Readonly<Record<VerifyReport['verdict'], number>> = {
@@ -121,6 +121,6 @@ class VerifyOutput {
 
   /** A closed pipe, as after `head`, must neither stop a repair nor change the exit code. */
   #write(text: string): Promise<void> {
-    return writeUnlessClosed(this.#streams.stdout, text);
+    return written(this.#streams.stdout, text);
   }
 }
