@@ -330,6 +330,60 @@ test.each([
   expect(parseField(text, table('t', 'a json; a.b json'))).toEqual(field);
 });
 
+describe('the keys that are offered', () => {
+  /** Thirty events: three for each of ten orders. */
+  const offered = (columns: string, row: (n: number) => SampleRow): string[] => {
+    const sample = Array.from({ length: 30 }, (_, n) => ({
+      id: String(1_000 + n),
+      event_type: ['OrderPlaced', 'OrderPaid', 'OrderShipped'][Math.floor(n / 10)] ?? '',
+      payload: '{}',
+      ...row(n),
+    }));
+    const { key } = readAsOutbox(
+      table('outbox', `id bigint; event_type text; payload jsonb; ${columns}`, { sample }),
+    );
+    return key === null ? [] : [key, ...key.alternatives].map((choice) => keyLabel(choice.columns));
+  };
+  const order = (n: number): string => `o${String(n % 10)}`;
+  const step = (n: number): string => String(Math.floor(n / 10));
+  const own = (n: number): string => `u${String(n)}`;
+
+  test.each(['aggregate_version', 'streamPosition', 'sequence_no', 'revision', 'retry_count', 'status'])(
+    'do not include %s, whose values repeat among unrelated events',
+    (name) => {
+      const row = (n: number): SampleRow => ({
+        aggregate_id: order(n),
+        [name]: step(n),
+        payload: JSON.stringify({ [name]: step(n) }),
+      });
+      expect(offered(`aggregate_id text; ${name} bigint`, row)).toEqual(['aggregate_id']);
+    },
+  );
+
+  test.each(['correlation_id', 'command_id', 'receipt_uuid'])(
+    'do not include %s, if no two events share it',
+    (name) => {
+      const row = (n: number): SampleRow => ({
+        [name]: own(n),
+        payload: JSON.stringify({ orderId: order(n) }),
+      });
+      expect(offered(`${name} text null`, row)).toEqual(['payload.orderId']);
+    },
+  );
+
+  test('include a correlation id only if events share it', () => {
+    expect(offered('correlation_id text', (n) => ({ correlation_id: order(n) }))).toEqual(['correlation_id']);
+    expect(offered('correlation_id text', (n) => ({ correlation_id: own(n) }))).toEqual([]);
+  });
+
+  test('include the id of an object that has one event so far', () => {
+    expect(offered('invoice_id text', (n) => ({ invoice_id: own(n) }))).toEqual(['invoice_id']);
+    expect(
+      offered('order_id text; customer_id text', (n) => ({ order_id: own(n), customer_id: order(n) })),
+    ).toEqual(['customer_id', 'order_id']);
+  });
+});
+
 describe('a field with one value in every row', () => {
   const COLUMNS = 'id uuid; aggregate_id text; destination text; payload jsonb; headers jsonb';
   const typeOf = (columns: string, row: SampleRow): string | null => {

@@ -1,7 +1,8 @@
 import { isDeepStrictEqual } from 'node:util';
 import { plain, type Kind, type TableFacts } from '@strandline/source-kit/setup';
 import { isVersioned, namesEvents, spreadOf, weightIn, type SampledField } from './guessed.js';
-import { DEDUPLICATION, ID, KEY, NO_KEY, RARELY_KEY, TENANT } from './vocabulary.js';
+import { DEDUPLICATION, FLOW_ID, ID, KEY, MEASURE, NO_KEY, RARELY_KEY, TENANT } from './vocabulary.js';
+import { wordsOf } from './words.js';
 
 interface KeyCandidate {
   readonly seen: SampledField;
@@ -27,10 +28,14 @@ const WEAK_ID = /.(number|key|ref|reference|code)$|^(id|uuid|sku)$/;
 /** Fewer sample rows say nothing about how values repeat. */
 const MIN_SAMPLE_ROWS = 3;
 const SURE_WEIGHT = 70;
+/** In fewer sample rows, even a good key may have no value twice. */
+const TELLING_SAMPLE_ROWS = 10;
+/** Above the weight of an actor's or a tenant's id. */
+const OBJECT_WEIGHT = 50;
 
 /**
- * The fields that could be the key, the likeliest first. Unique columns are excluded, because they would order
- * nothing.
+ * The fields that could be the key, the likeliest first. Unique columns, counters and ids of single requests are
+ * excluded, because they would order nothing.
  */
 export function keyCandidates(fields: readonly SampledField[], evidence: KeyEvidence): KeyCandidate[] {
   const usable = fields.filter((seen) => isUsable(seen, evidence));
@@ -45,7 +50,41 @@ export function keyCandidates(fields: readonly SampledField[], evidence: KeyEvid
       weight: isSure ? named : Math.min(SURE_WEIGHT - 1, Math.min(named, 65) + sampleWeight(seen, evidence)),
     };
   });
-  return candidates.filter(({ weight }) => weight > 0).toSorted((a, b) => b.weight - a.weight);
+  const likely = candidates.filter(({ seen, weight, isSure }) => isSure || (weight > 0 && !isMeasure(seen)));
+  const hasRelatedRows = likely.some(({ seen, weight }) => weight >= OBJECT_WEIGHT && repeats(seen));
+  return likely
+    .filter(({ seen, isSure }) => isSure || !differsByEvent(seen, hasRelatedRows, evidence))
+    .toSorted((a, b) => b.weight - a.weight);
+}
+
+/** `sequence_no` is one, and `order_no` is not. */
+function isMeasure({ name }: SampledField): boolean {
+  return MEASURE.test(wordsOf(name).findLast((word) => !/^(number|num|no|nr)$/.test(word)) ?? '');
+}
+
+/**
+ * Whether each event has a value of its own. Different values alone do not show that: a sample of OrderPlaced events has
+ * no order twice.
+ *
+ * @param hasRelatedRows the sample has several events of one object
+ */
+function differsByEvent(seen: SampledField, hasRelatedRows: boolean, { type }: KeyEvidence): boolean {
+  const { filled, distinct } = spreadOf(seen);
+  if (distinct < filled || filled < MIN_SAMPLE_ROWS) return false;
+  return (
+    FLOW_ID.test(seen.plain) || (hasRelatedRows && filled >= TELLING_SAMPLE_ROWS && !isInTypes(seen, type))
+  );
+}
+
+function repeats(seen: SampledField): boolean {
+  const { filled, distinct } = spreadOf(seen);
+  return distinct > 1 && distinct < filled;
+}
+
+/** `orderId` beside the type `OrderPlaced`. */
+function isInTypes(seen: SampledField, type: SampledField | undefined): boolean {
+  const noun = seen.plain.replace(/(id|uuid|guid|identifier|number)$/, '');
+  return noun.length > 2 && type?.values.some((name) => plain(name ?? '').includes(noun)) === true;
 }
 
 export function isTenant({ plain: name }: SampledField): boolean {
@@ -131,12 +170,11 @@ function sampleWeight(seen: SampledField, { type }: KeyEvidence): number {
   const { rows, filled, distinct } = spreadOf(seen);
   if (rows === 0) return 0;
   if (variesWithType(seen, type)) return -25;
-  const repeats = distinct > 1 && distinct < filled;
   const isExtreme = (distinct === 1 || distinct === filled) && filled >= MIN_SAMPLE_ROWS;
-  // `orderId` beside the type `OrderPlaced`.
-  const noun = seen.plain.replace(/(id|uuid|guid|identifier|number)$/, '');
-  const isInTypes = noun.length > 2 && type?.values.some((name) => plain(name ?? '').includes(noun)) === true;
   return (
-    (repeats ? 6 : 0) + (isInTypes ? 10 : 0) - (isExtreme ? 10 : 0) - Math.round(30 * (1 - filled / rows))
+    (repeats(seen) ? 6 : 0) +
+    (isInTypes(seen, type) ? 10 : 0) -
+    (isExtreme ? 10 : 0) -
+    Math.round(30 * (1 - filled / rows))
   );
 }

@@ -142,6 +142,14 @@ export const NO_KEY: readonly string[] = [
 export const RARELY_KEY =
   /^(user|actor|author|sender|recipient|operator|creator|createdby|client)|(message|event|type|status|state|schema|topic|destination|producer|publisher|service|app|application|lease|claim|lock|tx|parent|worker|process|server|host|shard|queue|channel|endpoint|subscriber|subscription|command|operation|run|relay|dispatcher)(id|uuid|guid|identifier)$/;
 
+/** Ids of one request or message. They are a key only where the sample shows that events share them. */
+export const FLOW_ID =
+  /^x?(correlation|conversation|causation|request|trace|span|command|operation|message|event|transaction|tx|job|run)(id|uuid|guid|identifier|key|ref|reference)?$/;
+
+/** Last words of counters, amounts and states. Their values repeat among unrelated events, and differ among related ones. */
+export const MEASURE =
+  /^(version|revision|rev|seq|sequence|playhead|position|offset|index|count|attempts?|retries|tries|priority|status|state|amount|total|price|quantity|qty|size|at|time|timestamp)$/;
+
 /** Compound names that `TYPE` and `PAYLOAD` do not list, such as `EventTypeName` and `serialized_body`. */
 export const COMPOUND_TYPE = /(event|message|msg|notification)(type|class|name|kind)(name)?$/;
 export const COMPOUND_PAYLOAD =
