@@ -2,6 +2,7 @@ import path from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { configNames, findConfig } from '../src/config/find-config.js';
 import { loadConfig } from '../src/config/load-config.js';
+import { SAVED_AS } from './saved-as.js';
 import { tempFolder } from './temp-folder.js';
 
 /** The minimal shape of an exported pipeline, without importing strandline. */
@@ -42,6 +43,18 @@ describe('finding the config', () => {
         }),
       );
     }
+  });
+});
+
+describe.each(SAVED_AS)('a config and its import, saved with %s,', (_, encode) => {
+  test.each(['ts', 'mjs', 'js'])('load as .%s', async (extension) => {
+    using temp = tempFolder({
+      [`name.${extension}`]: encode("// A comment\nexport const name = 'café';\n"),
+      [`c.${extension}`]: encode(
+        `import { name } from './name.${extension}';\nexport default { ...${PIPELINE}, name };\n`,
+      ),
+    });
+    expect(names(await loadConfig(temp.file(`c.${extension}`)))).toEqual(['café']);
   });
 });
 

@@ -8,7 +8,7 @@ interface TempFolder extends Disposable {
   file(name: string): string;
 }
 
-export function tempFolder(files: Readonly<Record<string, string>>): TempFolder {
+export function tempFolder(files: Readonly<Record<string, string | Buffer>>): TempFolder {
   const folder = mkdtempSync(path.join(tmpdir(), 'strandline-cli-'));
   const file = (name: string): string => path.join(folder, name);
   for (const [name, text] of Object.entries(files)) {

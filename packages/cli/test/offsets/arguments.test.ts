@@ -1,6 +1,7 @@
 import { Readable } from 'node:stream';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { main } from '../../src/main.js';
+import { SAVED_AS } from '../saved-as.js';
 import { tempFolder } from '../temp-folder.js';
 
 // The commands set LOG_LEVEL for the loggers that a config creates.
@@ -28,6 +29,7 @@ const CONFIGS = {
   'one.mjs': `export default ${PIPELINE};`,
   'older.mjs': `const { offset, bookmarks, ...older } = ${PIPELINE}; export default older;`,
   'offset.json': 'the text',
+  ...Object.fromEntries(SAVED_AS.map(([name, encode]) => [name, encode('the\ntext')])),
 };
 
 async function strandline(
@@ -97,6 +99,11 @@ describe('the arguments of offsets and bookmark', () => {
     const missing = await strandline('one.mjs', 'offsets', 'import', '/nowhere', '--yes');
     expect(missing.exitCode).toBe(1);
     expect(missing.stderr).toMatch(/^strandline: CLI_FILE \(pipeline orders\)\n/);
+  });
+
+  test.each(SAVED_AS)('import reads a file saved with %s', async (name) => {
+    const { stdout } = await strandline('one.mjs', 'offsets', 'import', `@${name}`, '--yes', '--json');
+    expect(JSON.parse(stdout)).toMatchObject({ to: 'the\ntext' });
   });
 
   test('a refusal or a missing bookmark exits with 1, and prints its code and remedy', async () => {

@@ -1,4 +1,6 @@
+import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
+import { decodeTextFile } from '@strandline/core';
 import type * as Jiti from 'jiti';
 
 /**
@@ -8,14 +10,23 @@ import type * as Jiti from 'jiti';
 export async function importUserModule(file: string): Promise<unknown> {
   // `import()` would first scan the whole library for its exports, which takes longer than loading it.
   const { createJiti } = createRequire(import.meta.url)('jiti') as typeof Jiti;
+  const { transform } = createJiti(file, { fsCache: false }).options as Required<Jiti.JitiOptions>;
   const jiti = createJiti(file, {
     // The cache is in a temporary folder that other users can read and write, and a config may contain a password.
     fsCache: false,
     // Interop makes a module look like its default export, so an exported promise would be awaited implicitly.
     interopDefault: false,
+    transform: (module) => transform({ ...module, source: sourceOf(module) }),
     alias: resolvedFrom(file, 'strandline') === undefined ? ownEntryPoints() : {},
   });
   return jiti.import(file);
+}
+
+/** Node and jiti read UTF-8, in which the byte order mark of UTF-16 is invalid. jiti compiles every module that Node rejects. */
+function sourceOf({ source, filename }: Jiti.TransformOptions): string {
+  return source.startsWith('\uFFFD') && filename !== undefined
+    ? decodeTextFile(readFileSync(filename))
+    : source;
 }
 
 function ownEntryPoints(): Record<string, string> {

@@ -1,4 +1,5 @@
 import { readFile } from 'node:fs/promises';
+import { decodeTextFile } from '@strandline/core';
 import type { OffsetClient } from '@strandline/pipeline';
 import type { Command } from 'commander';
 import { CliError } from '../../errors.js';
@@ -97,7 +98,7 @@ function withForce(command: Command): Command {
 
 async function textOf(file: string): Promise<string> {
   try {
-    return await readFile(file, 'utf8');
+    return decodeTextFile(await readFile(file));
   } catch (cause) {
     const { code = 'unknown' } = cause as NodeJS.ErrnoException;
     throw new CliError(
