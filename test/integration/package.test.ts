@@ -1,14 +1,14 @@
 import { cpSync } from 'node:fs';
 import path from 'node:path';
 import { nodeProgram, nodeVersions } from '@strandline/servers';
-import { NpmPackages, testDatabase } from '@strandline/test-kit';
+import { testDatabase } from '@strandline/test-kit';
 import semver from 'semver';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { expectApplicationWorks, writeApplication } from './package/application.js';
 import { expectFirstPipeline } from './package/first-pipeline.js';
 import { installTarballs } from './package/getting-started.js';
 import { writeJestProject } from './package/jest.js';
-import { INSTALL_TIMEOUT, Project, root } from './package/project.js';
+import { INSTALL_TIMEOUT, Project, root, tools } from './package/project.js';
 
 /** Compiles only while the types are real: an unresolved import would turn them into `any`. */
 const PROGRAM = `
@@ -63,10 +63,6 @@ const WITHOUT_INSTALLATION = {
     export const reason = 'rejected by ' + testEvent.name;`,
 };
 
-const tools = new NpmPackages({
-  source: path.join(import.meta.dirname, 'package', 'tools'),
-  cache: path.join(root, '.cache', 'package-tools'),
-});
 const tool = async (name: string): Promise<string> =>
   path.join(await tools.directory(), 'node_modules', '.bin', name);
 

@@ -12,18 +12,22 @@ const THREAD_HANDLER = `
  * Runs `init --apply` and `run` with the installed command. A second run moves the handler to worker threads and must resume
  * from the offset that the first saved in Redis.
  */
-export async function expectFirstPipeline(project: Project): Promise<void> {
+export async function expectFirstPipeline(
+  project: Project,
+  [program, ...before]: readonly [string, ...string[]] = [project.strandline],
+): Promise<void> {
   await using db = await shop('postgres');
   await using redis = await testRedis();
   const { table, inserts } = foreignTable('Rails', 'postgres');
   await db.run(table);
-  await project.run(project.strandline, [
+  await project.run(program, [
+    ...before,
     ...['init', '--apply', '--url', db.url, '--redis', redis.url],
     ...['--name', db.name, '--role', db.role, '--variables', '.env'],
   ]);
-  const args = ['run', '--dotenv', '.env', '--admin', '127.0.0.1:0'];
+  const args = [...before, 'run', '--dotenv', '.env', '--admin', '127.0.0.1:0'];
 
-  const first = project.start(project.strandline, args);
+  const first = project.start(program, args);
   await first.says('ready: running');
   await expectConsole(/http:\/\/127\.0\.0\.1:\d+/.exec(first.stderr)?.[0] ?? '');
   for (const insert of inserts) await db.run(insert);
@@ -43,7 +47,7 @@ export async function expectFirstPipeline(project: Project): Promise<void> {
   expect(threaded).not.toBe(generated);
   project.write('handler.mjs', THREAD_HANDLER);
   project.write('strandline.config.ts', threaded);
-  const second = project.start(project.strandline, args);
+  const second = project.start(program, args);
   await second.says('ready: running');
   expect(await handledByKey(second, inserts.length)).toEqual([
     [7, 9, 11],

@@ -1,6 +1,7 @@
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
+import { NpmPackages } from '@strandline/test-kit';
 import { StrandlineCommand } from '../strandline-command.js';
 
 export const root = path.resolve(import.meta.dirname, '..', '..', '..');
@@ -9,6 +10,12 @@ export const { version } = JSON.parse(readFileSync(path.join(root, 'package.json
 };
 /** Milliseconds for a test that installs packages. */
 export const INSTALL_TIMEOUT = 600_000;
+
+/** Package managers, compilers and bundlers, as a user has them. */
+export const tools = new NpmPackages({
+  source: path.join(import.meta.dirname, 'tools'),
+  cache: path.join(root, '.cache', 'package-tools'),
+});
 
 type Environment = Readonly<Record<string, string>>;
 

@@ -3,6 +3,14 @@ import { shellText, type Variable } from './env-text.js';
 import { DEFAULT_CONFIG_FILE, DEFAULT_ROLE, type InitOptions } from './options.js';
 import { BROKER_NAMES, BROKERS } from './relay.js';
 
+/** Yarn's Plug'n'Play has no node_modules, so npx would look for the name in the registry, where we publish nothing. */
+const IS_PNP = process.versions['pnp'] !== undefined;
+const STRANDLINE = IS_PNP ? 'yarn strandline' : 'npx strandline';
+
+export function installCommand(packages: string): string {
+  return `${IS_PNP ? 'yarn add' : 'npm install'} ${packages}`;
+}
+
 /** The commands that check and run a config that has been written. */
 export function nextCommands(
   out: string,
@@ -13,8 +21,8 @@ export function nextCommands(
   const where = envFile === null ? config : `${config} --dotenv ${shellText(envFile)}`;
   return [
     ...variables.map(({ name, value }) => `export ${name}=${quoted(value)}`),
-    `npx strandline doctor${where}`,
-    `npx strandline run${where}`,
+    `${STRANDLINE} doctor${where}`,
+    `${STRANDLINE} run${where}`,
   ];
 }
 
@@ -61,7 +69,7 @@ export function applyCommand(options: InitOptions, shown: readonly Variable[]): 
     if (typeof value === 'boolean') return value ? [`--${flag}`] : [];
     return [value].flat().map((one) => `--${flag} ${shellText(one)}`);
   });
-  return `npx strandline init ${words.join(' ')}`;
+  return `${STRANDLINE} init ${words.join(' ')}`;
 }
 
 /** Always quotes, because placeholders contain shell metacharacters. */

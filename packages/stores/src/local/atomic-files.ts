@@ -1,8 +1,13 @@
 import { randomUUID } from 'node:crypto';
-import type { Dirent } from 'node:fs';
+import { fsync, type Dirent } from 'node:fs';
 import { link, mkdir, open, readdir, readFile, rename, unlink } from 'node:fs/promises';
 import path from 'node:path';
+import { promisify } from 'node:util';
+import { decodeTextFile } from '@strandline/core';
 import { fileError } from './errors.js';
+
+/** Yarn's Plug'n'Play replaces file handles by its own, whose `sync` throws. */
+const sync = promisify(fsync);
 
 /** Lists a directory. A missing directory counts as empty. */
 export async function namesIn(directory: string): Promise<string[]> {
@@ -26,7 +31,7 @@ async function entriesIn(directory: string): Promise<Dirent[]> {
 /** Returns undefined if the file does not exist. */
 export async function readText(file: string): Promise<string | undefined> {
   try {
-    return await readFile(file, 'utf8');
+    return decodeTextFile(await readFile(file));
   } catch (error) {
     if (hasCode(error, 'ENOENT')) return undefined;
     throw fileError(error, file);
@@ -78,7 +83,7 @@ export async function syncDirectory(directory: string): Promise<void> {
   if (process.platform === 'win32') return;
   const handle = await open(directory, 'r');
   try {
-    await handle.sync();
+    await sync(handle.fd);
   } finally {
     await handle.close();
   }
@@ -110,7 +115,7 @@ async function writeAndSync(file: string, text: string): Promise<void> {
   const handle = await open(file, 'wx');
   try {
     await handle.writeFile(text);
-    await handle.sync();
+    await sync(handle.fd);
   } finally {
     await handle.close();
   }
