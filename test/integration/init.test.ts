@@ -5,7 +5,7 @@ import { waitUntil } from '@strandline/test-kit';
 import { afterEach, describe, expect, test, vi } from 'vitest';
 import { loadConfig } from '../../packages/cli/src/config/load-config.js';
 import { foreignTable, shop } from './foreign-outbox.js';
-import { runCommand, type Answered } from './strandline-command.js';
+import { BIN, runCommand, StrandlineCommand, type Answered } from './strandline-command.js';
 
 afterEach(() => {
   vi.unstubAllEnvs();
@@ -92,7 +92,7 @@ describe.each(CASES)('strandline init on %s, with a table as of %s', (kind, layo
     expect(first.stdout).toContain('npx strandline run');
     const env = folder.read('.env.strandline');
     expect(statSync('.env.strandline').mode & 0o777).toBe(0o600);
-    expect(folder.read('.gitignore')).toBe('.env.strandline\n');
+    expect(folder.read('.gitignore')).toBe('.env.strandline\n/offsets/\n');
 
     const second = await strandline(...args, '--apply', '--json');
     expect(second).toMatchObject({ code: 0, stderr: '' });
@@ -162,7 +162,7 @@ describe('strandline init', () => {
     ]);
     const plain = JSON.parse((await strandline(...args)).stdout) as Report;
     expect(plain.steps).toEqual(dry.steps);
-    expect(readdirSync('.')).toEqual(['strandline.config.ts']);
+    expect(readdirSync('.')).toEqual(['.gitignore', 'strandline.config.ts']);
 
     // And a config of somebody's own is left alone.
     writeFileSync('strandline.config.ts', '// mine');
@@ -170,6 +170,46 @@ describe('strandline init', () => {
     expect([kept.config.result, folder.read('strandline.config.ts')]).toEqual(['kept', '// mine']);
     const forced = JSON.parse((await strandline(...args, '--force')).stdout) as Report;
     expect(forced.config.result).toBe('overwritten');
+  });
+
+  test.each([
+    [[], '.env.strandline'],
+    [['--variables', '.env'], '.env'],
+  ])('asks for no password in a dry run with %j, because --apply generates it', async (flags, file) => {
+    await using db = await shop('postgres');
+    using folder = new Folder();
+    await db.run(foreignTable('Rails', 'postgres').table);
+    const args = ['init', '--url', db.url, '--role', db.role, ...flags];
+    const { stdout } = await strandline(...args, '--dry-run');
+    expect(stdout).toContain(`--apply generates <password> and saves it in ${file}.\n`);
+    expect(stdout).not.toContain('Replace');
+    await strandline(...args, '--apply');
+    expect(urlIn(folder.read(file)).password).not.toBe('');
+  });
+
+  // The limit on a file's size lets the shorter files through.
+  test.runIf(process.platform === 'linux').each([
+    ['.gitignore', 100],
+    ['.env.strandline', 300],
+    ['strandline.config.ts', 600],
+  ])('leaves %s intact, and runs no statement, if the disk has no room for it', async (name, room) => {
+    await using db = await shop('postgres');
+    using folder = new Folder();
+    await db.run(foreignTable('Rails', 'postgres').table);
+    const mine = `# ${'mine '.repeat(room / 5)}\n`;
+    writeFileSync(name, mine);
+    const init = new StrandlineCommand(
+      '.',
+      ['init', '--url', db.url, '--role', db.role, '--apply', '--force'],
+      {
+        program: ['prlimit', `--fsize=${String(room)}`, process.execPath, BIN],
+      },
+    );
+    expect(await init.exitCode()).toBe(1);
+    expect(init.stderr).toContain(`${name} (EFBIG)`);
+    expect(init.stdout).not.toContain('Statements that were run');
+    expect(folder.read(name)).toBe(mine);
+    expect(readdirSync('.').filter((file) => file.endsWith('.tmp'))).toEqual([]);
   });
 
   test('does its work to the end when nobody reads what it prints', async () => {

@@ -55,15 +55,19 @@ export function shellText(value: string): string {
   return PLAIN.test(value) ? value : `'${value.replaceAll("'", `'\\''`)}'`;
 }
 
-/** Adds the file to the text of a .gitignore. Null if it is already ignored; git applies the last matching line. */
+/** Adds a file, or a `/directory/`, to the text of a .gitignore. Null if it is already ignored; git applies the last matching line. */
 export function withIgnored(text: string, file: string): string | null {
   const lines = text.split(/\r?\n/).map((line) => line.trim());
-  const ignoring = lines.findLastIndex(
-    (line) => line === file || line === `/${file}` || (line === '.env*' && file.startsWith('.env')),
-  );
+  const name = file.replaceAll(/^\/|\/$/g, '');
+  const names = [
+    name,
+    ...(file.endsWith('/') ? [`${name}/`] : []),
+    ...(file.startsWith('.env') ? ['.env*'] : []),
+  ];
+  const ignoring = lines.findLastIndex((line) => names.includes(line.replace(/^\//, '')));
   // Assume that any negated pattern matches. A redundant line is harmless.
   const including = lines.findLastIndex(
-    (line) => line.startsWith('!') && (line.includes(file) || /[*?[]/.test(line)),
+    (line) => line.startsWith('!') && (line.includes(name) || /[*?[]/.test(line)),
   );
   if (ignoring > including) return null;
   return `${text === '' || text.endsWith('\n') ? text : `${text}\n`}${file}\n`;

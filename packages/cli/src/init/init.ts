@@ -21,7 +21,7 @@ import { decide, type Decision } from './decide.js';
 import { valueIn } from './env-text.js';
 import { outboxesAmong, withSamples } from './guess/guess.js';
 import { chooseOnGap } from './guess/on-gap.js';
-import { applyCommand, nextCommands } from './next-commands.js';
+import { applyCommand, installCommand, nextCommands } from './next-commands.js';
 import { openDatabase } from './open-database.js';
 import { DEFAULT_ENV_FILE, type InitOptions } from './options.js';
 import { previewOf } from './preview.js';
@@ -39,7 +39,7 @@ import { tableText } from './table-text.js';
 import { terminalAsker, type Asker } from './asker.js';
 import { checksText, filesText, foundText, nextText, passwordText, stepsText } from './text.js';
 import { isLoginOf, isUrlOf, textOf, variablesOf, type Variables } from './variables.js';
-import { writeConfig, writeEnvFile } from './write-files.js';
+import { ignoreOffsets, writeConfig, writeEnvFile } from './write-files.js';
 
 /**
  * Inspects the database, decides the config, writes the files, runs the approved statements and checks the result.
@@ -79,6 +79,7 @@ export async function init(
   const force = options.force === true;
   const variables = variablesOf({ connection, decision, user: survey.user, roleExists, file, force });
   const files = writeFiles(options, planned.config.text, envName, variables);
+  const ignored = ignoredOffsets(decision, files);
 
   const done = new Set<Step>();
   const reportWith = (checks: Checks | null): InitReport => {
@@ -89,7 +90,9 @@ export async function init(
     if (options.json === true) await written(streams.stdout, json(report));
     const shown = runs ? report.steps.filter(({ by, done }) => by !== null || done) : report.steps;
     if (runs || runnable.length === 0) await print(stepsText(shown, colors));
-    await print(filesText(report, colors) + passwordText(report, variables.password !== null));
+    await print(
+      filesText(report, ignored, colors) + passwordText(report, variables.password !== null, envName),
+    );
   };
   try {
     if (runs) await database.run(steps, variables.password, (step) => done.add(step));
@@ -200,6 +203,12 @@ function writeFiles(
   return { config: writeConfig(path.resolve(out), text, force === true), envFile };
 }
 
+/** The directory that was listed in .gitignore, or null. A config that was kept may save its offsets elsewhere. */
+function ignoredOffsets({ offsets }: Decision, { config }: Files): string | null {
+  if ('redis' in offsets || config === 'dry run' || config === 'kept') return null;
+  return ignoreOffsets(process.cwd(), offsets.directory) ? offsets.directory : null;
+}
+
 interface Planned {
   readonly options: InitOptions;
   readonly connection: ConnectionTarget;
@@ -285,7 +294,7 @@ function finished({ planned, files, variables, options, steps, checks, relay }: 
     checks,
     complete: isProved(checks) && !steps.some(isOutstanding),
     next: [
-      ...(relay === null || hasClient(checks) ? [] : [`npm install ${relay.packages}`]),
+      ...(relay === null || hasClient(checks) ? [] : [installCommand(relay.packages)]),
       ...(needsApply
         ? [applyCommand(options, variables.shown)]
         : [

@@ -2,6 +2,7 @@ import { hasPassword, PASSWORD } from '@strandline/source-kit/setup';
 import type { Ansis } from 'ansis';
 import { examinationText, summaryText } from '../inspect/examination-text.js';
 import { amount, printable, printableLines, table } from '../output/text.js';
+import { DEFAULT_ENV_FILE } from './options.js';
 import type { Preview } from './preview.js';
 import { failuresOf, isOutstanding, type InitReport, type ReportedStep } from './report.js';
 
@@ -145,19 +146,39 @@ function envResultText(result: InitReport['config']['result']): string {
     : 'holds the secrets. It has mode 0600 and is listed in .gitignore.';
 }
 
-export function filesText({ config, envFile }: InitReport, colors: Ansis): string {
+/** @param offsets their directory, if .gitignore lists it */
+export function filesText({ config, envFile }: InitReport, offsets: string | null, colors: Ansis): string {
   const dry = config.result === 'dry run' ? `\n${config.text}` : '';
   const env =
     envFile === null ? '' : `${colors.bold(printable(envFile.file))} ${envResultText(envFile.result)}\n`;
-  return `\n${colors.bold(printable(config.file))} ${RESULTS[config.result]}\n${dry}${env}`;
+  const ignored =
+    offsets === null
+      ? ''
+      : `${colors.bold(printable(offsets))} is for the offsets, and is listed in .gitignore.\n`;
+  return `\n${colors.bold(printable(config.file))} ${RESULTS[config.result]}\n${dry}${env}${ignored}`;
 }
 
-/** Explains how to fill in the password, if a statement that needs one has not run. */
-export function passwordText({ steps, envFile }: InitReport, isWritten: boolean): string {
-  if (!steps.some((step) => !step.done && hasPassword(step))) return '';
-  return isWritten && envFile !== null
-    ? `Replace ${PASSWORD} with the password in DATABASE_URL of ${printable(envFile.file)}.\n`
-    : `Replace ${PASSWORD} with a password of your choice, in the statement and in DATABASE_URL.\n`;
+/**
+ * Says where the password comes from, if a statement that needs one has not run.
+ *
+ * @param isGenerated this run has a password for the role, which a dry run does not save
+ * @param envName the env file of this run
+ */
+export function passwordText(
+  { steps, envFile, config }: InitReport,
+  isGenerated: boolean,
+  envName: string | null,
+): string {
+  const waiting = steps.filter((step) => !step.done && hasPassword(step));
+  if (waiting.length === 0) return '';
+  if (isGenerated && envFile !== null)
+    return `Replace ${PASSWORD} with the password in DATABASE_URL of ${printable(envFile.file)}.\n`;
+  const choose = `${PASSWORD} with a password of your choice, in the statement and in DATABASE_URL.\n`;
+  if (!isGenerated && waiting.every(({ by }) => by !== null)) return `Replace ${choose}`;
+  const generated = `--apply generates ${PASSWORD} and saves it in ${printable(envName ?? DEFAULT_ENV_FILE)}.\n`;
+  return config.result === 'dry run'
+    ? generated
+    : `${generated}To run the statements yourself, replace ${choose}`;
 }
 
 /** Lists the checks that did not pass. */

@@ -1,5 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import { readFileSync } from 'node:fs';
+import { decodeTextFile } from '@strandline/core';
 import type { ConnectionTarget } from '@strandline/source-kit/setup';
 import { CliError } from '../errors.js';
 import { loginOf, relationTo, shownUrl, urlOf } from './connection-url.js';
@@ -144,10 +145,14 @@ function passwordOf(url: string | null): string | null {
 
 /** The text of a file; empty when there is none. Throws `CLI_INIT_FILE`. */
 export function textOf(file: string): string {
+  return decodeTextFile(bytesOf(file));
+}
+
+export function bytesOf(file: string): Buffer {
   try {
-    return readFileSync(file, 'utf8');
+    return readFileSync(file);
   } catch (cause) {
-    if ((cause as { code?: unknown }).code === 'ENOENT') return '';
+    if ((cause as { code?: unknown }).code === 'ENOENT') return Buffer.alloc(0);
     throw new CliError(
       'CLI_INIT_FILE',
       `Cannot read ${file}.`,

@@ -1,10 +1,8 @@
 import path from 'node:path';
-import { randomUUID } from 'node:crypto';
-import { existsSync, realpathSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { commentOut } from '../config/dotenv.js';
-import { CliError } from '../errors.js';
 import { withIgnored, withVariables, type Variable } from './env-text.js';
-import { textOf } from './variables.js';
+import { replaceFile } from './replace-file.js';
+import { bytesOf, textOf } from './variables.js';
 
 export type Written = 'written' | 'overwritten' | 'same' | 'kept';
 
@@ -13,7 +11,7 @@ export function writeConfig(file: string, text: string, force: boolean): Written
   const before = textOf(file);
   if (before === text) return 'same';
   if (before !== '' && !force) return 'kept';
-  write(file, text, 0o666);
+  replaceFile(file, edited(file, text));
   return before === '' ? 'written' : 'overwritten';
 }
 
@@ -31,49 +29,42 @@ export function writeEnvFile(
   const before = textOf(file);
   const text = withVariables(commentOut(before, replaced), variables);
   if (text === '') return 'same';
-  const ignore = path.join(path.dirname(file), '.gitignore');
-  const ignored = withIgnored(textOf(ignore), path.basename(file));
   // Ignore the file before it exists, so that git never picks it up.
-  if (ignored !== null) write(ignore, ignored, 0o666);
+  ignore(path.dirname(file), path.basename(file));
   if (text === before) return 'same';
-  replace(file, text);
+  replaceFile(file, edited(file, text), true);
   return replaced.length === 0 ? 'written' : 'overwritten';
 }
 
 /**
- * Replaces the file atomically: a crash leaves the old text or the new, and other users can never read the new text.
+ * Lists the directory of offsets in the project's .gitignore, because a checkout would move committed offsets. Returns
+ * false if it is not below the project's folder. Throws `CLI_INIT_FILE`.
  */
-function replace(file: string, text: string): void {
-  // Keep a symbolic link, and replace its target.
-  const target = existsSync(file) ? realpathSync(file) : file;
-  const next = `${target}.${randomUUID()}.tmp`;
-  try {
-    write(next, text, 0o600, file);
-    trying(file, () => {
-      renameSync(next, target);
-    });
-  } finally {
-    rmSync(next, { force: true });
-  }
+export function ignoreOffsets(project: string, directory: string): boolean {
+  const relative = path.relative(project, path.resolve(project, directory));
+  const names = relative.split(path.sep);
+  if (relative === '' || names[0] === '..' || path.isAbsolute(relative)) return false;
+  // The leading slash spares source folders of the same name.
+  ignore(project, `/${names.join('/').replaceAll(/[*?[\\]/g, '\\$&')}/`);
+  return true;
 }
 
-function write(file: string, text: string, mode: number, shown = file): void {
-  trying(shown, () => {
-    writeFileSync(file, text, { mode, flush: true });
-  });
+function ignore(folder: string, pattern: string): void {
+  const file = path.join(folder, '.gitignore');
+  const before = textOf(file);
+  const content = edited(file, withIgnored(before, pattern) ?? before);
+  if (!content.equals(bytesOf(file))) replaceFile(file, content);
 }
 
-function trying(file: string, work: () => void): void {
-  try {
-    work();
-  } catch (cause) {
-    throw new CliError(
-      'CLI_INIT_FILE',
-      `Cannot write ${file}.`,
-      'Check that the directory exists and is writable, or name another file.',
-      {
-        cause,
-      },
-    );
-  }
+/**
+ * The bytes for a file's new text, with the file's line endings. If lines are only added, the old bytes stay as they are.
+ * UTF-16 and lone carriage returns become UTF-8 and line feeds, because git, Docker and Node read neither.
+ */
+function edited(file: string, text: string): Buffer {
+  const bytes = bytesOf(file);
+  if (bytes.includes(0) || /\r(?!\n)/.test(bytes.toString())) return Buffer.from(text);
+  const encode = (lines: string): Buffer =>
+    Buffer.from(bytes.includes('\r\n') ? lines.replaceAll('\n', '\r\n') : lines);
+  const before = textOf(file);
+  return text.startsWith(before) ? Buffer.concat([bytes, encode(text.slice(before.length))]) : encode(text);
 }

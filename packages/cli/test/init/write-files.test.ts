@@ -1,3 +1,4 @@
+import { execFileSync } from 'node:child_process';
 import {
   chmodSync,
   lstatSync,
@@ -8,8 +9,10 @@ import {
   writeFileSync,
 } from 'node:fs';
 import path from 'node:path';
-import { expect, test } from 'vitest';
-import { writeEnvFile } from '../../src/init/write-files.js';
+import { describe, expect, test } from 'vitest';
+import { textOf } from '../../src/init/variables.js';
+import { ignoreOffsets, writeConfig, writeEnvFile } from '../../src/init/write-files.js';
+import { SAVED_AS } from '../saved-as.js';
 import { tempFolder } from '../temp-folder.js';
 
 const URL = [{ name: 'DATABASE_URL', value: 'postgres://r:secret@db/shop' }];
@@ -58,4 +61,67 @@ test('a failed write leaves no temporary file, and its error names the file', ()
   const file = path.join(folder.folder, 'none', '.env');
   expect(() => writeEnvFile(file, URL)).toThrow(expect.objectContaining({ code: 'CLI_INIT_FILE' }) as Error);
   expect(readdirSync(folder.folder)).toEqual([]);
+});
+
+test('an overwritten config keeps its mode', () => {
+  using folder = tempFolder({ 'c.ts': 'old\n' });
+  chmodSync(folder.file('c.ts'), 0o640);
+  expect(writeConfig(folder.file('c.ts'), 'new\n', true)).toBe('overwritten');
+  expect(readFileSync(folder.file('c.ts'), 'utf8')).toBe('new\n');
+  expect(statSync(folder.file('c.ts')).mode & 0o777).toBe(0o640);
+});
+
+/** Those of the paths that git ignores in the folder. */
+function ignoredByGit(cwd: string, paths: readonly string[]): string[] {
+  execFileSync('git', ['init', '--quiet'], { cwd });
+  return execFileSync('git', ['check-ignore', ...paths], { cwd, encoding: 'utf8' })
+    .trimEnd()
+    .split('\n');
+}
+
+describe.each(SAVED_AS)('files saved with %s', (_, encode) => {
+  test('are recognized as up to date', () => {
+    using folder = tempFolder({ 'c.ts': encode('a\nb\n'), '.env': encode('DATABASE_URL=mine\n') });
+    expect(writeConfig(folder.file('c.ts'), 'a\nb\n', false)).toBe('same');
+    expect(writeEnvFile(folder.file('.env'), URL)).toBe('same');
+  });
+
+  test.each(['dist\n', '.env\ndist\n'])('keep their lines, and git ignores the secrets after %j', (rules) => {
+    using folder = tempFolder({ '.env': encode('A=é\n'), '.gitignore': encode(rules) });
+    writeEnvFile(folder.file('.env'), URL);
+    expect(textOf(folder.file('.env'))).toBe('A=é\nDATABASE_URL=postgres://r:secret@db/shop\n');
+    expect(ignoredByGit(folder.folder, ['.env', 'dist', 'src'])).toEqual(['.env', 'dist']);
+  });
+});
+
+test('an added line changes no other byte, and ends like the others', () => {
+  const rules = '# café\r\ndist\r\n';
+  using folder = tempFolder({ '.gitignore': Buffer.from(rules, 'latin1') });
+  writeEnvFile(folder.file('.env'), URL);
+  expect(readFileSync(folder.file('.gitignore'), 'latin1')).toBe(`${rules}.env\r\n`);
+});
+
+describe('the directory of offsets', () => {
+  test.each(['./offsets', 'var/offsets/', 'state[1]'])(
+    '%s is ignored once, and no source folder',
+    (directory) => {
+      using folder = tempFolder({});
+      for (const given of [directory, folder.file(directory)])
+        expect(ignoreOffsets(folder.folder, given)).toBe(true);
+      const saved = path.join(directory, 'orders', '1.json');
+      expect(ignoredByGit(folder.folder, [saved, 'src/offsets/index.ts'])).toEqual([saved]);
+      expect(textOf(folder.file('.gitignore')).split('\n')).toHaveLength(2);
+    },
+  );
+
+  test.each(['offsets', 'offsets/', '/offsets'])('is not listed again after %s', (line) => {
+    using folder = tempFolder({ '.gitignore': line });
+    ignoreOffsets(folder.folder, './offsets');
+    expect(textOf(folder.file('.gitignore'))).toBe(line);
+  });
+
+  test.each(['.', '../offsets', '/var/lib/strandline'])('%s is not listed', (directory) => {
+    using folder = tempFolder({});
+    expect([ignoreOffsets(folder.folder, directory), readdirSync(folder.folder)]).toEqual([false, []]);
+  });
 });
