@@ -112,3 +112,32 @@ test.each([
     expect(await database.counter('a')).toBe(2);
   },
 );
+
+test.each(sourceKinds)(
+  '%s: a retry, the history and a replay have the row, whatever handlers change',
+  async (kind) => {
+    await using outbox = await testOutbox(kind);
+    await using database = await InboxDatabase.create(kind);
+    await using pipelines = new Pipelines(outbox, 'orders');
+    const seen: string[] = [];
+    const handle: Handler = (event, { attempt }) => {
+      seen.push([event.key, event.type, event.payloadText].join());
+      Object.assign(event, { key: 'changed', type: 'changed', payloadText: 'changed' });
+      if (attempt === 1) throw new Error('try again');
+    };
+    const pipeline = await pipelines.start(handle, {
+      deadLetters: deadLetters({ [kind === 'postgres' ? 'postgres' : 'mysql']: { url: database.url } }),
+      history: { payloads: true },
+      handlers: { named: handle },
+      retry: { initialDelay: 0 },
+    });
+    await pipeline.bookmark('start');
+    await outbox.insert([{ key: 'a', payload: 'row' }]);
+    await waitUntil('the event is retried', () => seen.length === 2);
+    for (const handler of ['named', (...args: Parameters<Handler>) => handle(...args)])
+      await (
+        await pipeline.replay({ from: { bookmark: 'start' }, handler })
+      ).finished;
+    expect(seen).toEqual(Array.from({ length: 6 }, () => 'a,,row'));
+  },
+);

@@ -13,7 +13,10 @@ export interface Transaction {
 /** How `event.payload` is decoded: parsed as JSON, as a Buffer, or left as text. */
 export type PayloadFormat = 'json' | 'bytes' | 'text';
 
-/** One committed insert of an outbox table, or one message of a tableless outbox. */
+/**
+ * One committed insert of an outbox table, or one message of a tableless outbox. Each call of a handler or filter gets its
+ * own copy, so changing it affects no other call and nothing that is stored.
+ */
 export interface OutboxEvent {
   /** The outbox row's id, as text. It is the same on every redelivery, so handlers can deduplicate on it. */
   readonly id: string;

@@ -64,6 +64,8 @@ export {
 } from './finding.js';
 export { timedBy, withAttempt, type FailedAttempts, type FailureHistory } from './failure-history.js';
 export type { KeyMapping, KeyMappingStore } from './key-mapping.js';
+export { causesOf, cut, cutChain, MAX_CAUSES, withCauses } from './causes.js';
+export { copyEvent, originalOf } from './event-copy.js';
 export { EVENT_OVERHEAD, LazyEvent, NO_COLUMNS, type EventTexts } from './lazy-event.js';
 export type { BatchContext, HandlerContext, ReplayRun, RetryAfterOptions } from './handler-context.js';
 export type { HandlerDiagnosisRequest, HandlerParts } from './handler-parts.js';

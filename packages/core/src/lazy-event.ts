@@ -25,6 +25,8 @@ export const NO_COLUMNS: Readonly<Record<string, string | null>> = Object.freeze
 
 const NO_HEADERS: Readonly<Record<string, unknown>> = Object.freeze({});
 
+export type DecodedPart = 'payload' | 'headers';
+
 /**
  * An outbox event whose payload and headers are made at the first access: most handlers read one of them, and
  * parsing is the dearest part of a small event. A source adds where the event lies.
@@ -42,7 +44,7 @@ export abstract class LazyEvent implements OutboxEvent {
   #headers: Readonly<Record<string, unknown>> | undefined = undefined;
 
   constructor(
-    texts: EventTexts,
+    texts: EventTexts | OutboxEvent,
     readonly table: string,
     readonly payloadFormat: PayloadFormat,
   ) {
@@ -52,12 +54,19 @@ export abstract class LazyEvent implements OutboxEvent {
     this.columns = texts.columns;
     this.bytes = texts.bytes;
     this.headersText = texts.headersText;
-    this.#validJson = texts.isValidJson === true ? texts.payloadText : null;
+    if (#validJson in texts) this.#validJson = texts.#validJson;
+    else this.#validJson = (texts as EventTexts).isValidJson === true ? texts.payloadText : null;
   }
 
-  /** Whether the database has validated the event's `payloadText` as JSON. False for a copy of an event. */
+  /** Whether the database has validated the event's `payloadText` as JSON. False for an event that was spread or stored. */
   static hasValidJson(event: OutboxEvent): boolean {
     return #validJson in event && event.#validJson !== null && event.#validJson === event.payloadText;
+  }
+
+  /** Whether this part of the event exists only as text so far. */
+  static isUndecoded(event: OutboxEvent, part: DecodedPart): boolean {
+    if (!(#payload in event) || Object.hasOwn(event, part)) return false;
+    return (part === 'payload' ? event.#payload : event.#headers) === undefined;
   }
 
   abstract readonly key: string;
@@ -65,13 +74,17 @@ export abstract class LazyEvent implements OutboxEvent {
   abstract readonly transaction: Transaction;
 
   get payload(): unknown {
-    if (this.#payload === undefined) this.#payload = decodePayload(this);
+    if (this.#payload === undefined) this.#payload = this.decode('payload');
     return this.#payload;
   }
 
   get headers(): Readonly<Record<string, unknown>> {
-    this.#headers ??= parseHeaders(this);
+    this.#headers ??= this.decode('headers') as OutboxEvent['headers'];
     return this.#headers;
+  }
+
+  protected decode(part: DecodedPart): unknown {
+    return part === 'payload' ? decodePayload(this) : parseHeaders(this);
   }
 
   /** Getters are not own properties: without this, JSON and loggers would miss them. */

@@ -1,4 +1,10 @@
-import type { BatchContext, HandlerContext, OutboxEvent } from '@strandline/core';
+import {
+  copyEvent,
+  originalOf,
+  type BatchContext,
+  type HandlerContext,
+  type OutboxEvent,
+} from '@strandline/core';
 import type { Inbox } from './inbox.js';
 
 /** Thrown to roll back a transaction whose effect has reported a failed event. It is caught in this file. */
@@ -19,8 +25,8 @@ export async function runBatch<Tx>(
   const observed = observingFailures(ctx, failed);
   let remaining = events;
   const apply = async (tx: Tx, fresh: readonly OutboxEvent[]): Promise<void> => {
-    // A copy, because an effect may sort or empty its array, and `remaining` must keep each key's order.
-    await effect(tx, [...fresh], observed);
+    // Copies, because an effect may change its events or sort its array, and may have to run again.
+    await effect(tx, fresh.map(copyEvent), observed);
     const healthy = withoutFailed(remaining, failed);
     if (healthy.length === remaining.length) return;
     remaining = healthy;
@@ -37,7 +43,8 @@ export async function runBatch<Tx>(
 }
 
 /** Identifies an event by value, because `ctx.fail` also accepts a copy of it. */
-function nameOf({ position, id }: OutboxEvent): string {
+function nameOf(event: OutboxEvent): string {
+  const { position, id } = originalOf(event);
   return JSON.stringify([position, id]);
 }
 

@@ -1,6 +1,7 @@
 import {
   callRecordOf,
   DeferError,
+  originalOf,
   type BatchContext,
   type HandlerContext,
   type OutboxEvent,
@@ -62,11 +63,11 @@ export class BatchDelivery {
       // Every request ends before the call does, so that a retry never overlaps one.
       await Promise.all(round.slice(0, PARALLEL_REQUESTS).map(work));
       if (this.#thrown.length === 0) continue;
-      for (const event of sent) accepted.add(event);
+      for (const event of sent) accepted.add(originalOf(event));
       throw this.#thrown[0];
     }
     for (const { event, error } of this.#invalid.values()) this.#fail(event, error);
-    for (const event of events) accepted.delete(event);
+    for (const event of events) accepted.delete(originalOf(event));
   }
 
   /**
@@ -89,7 +90,7 @@ export class BatchDelivery {
     const { options, accepted } = this.#shared;
     const items: BatchItem[] = [];
     for (const event of events) {
-      if (accepted.has(event) || this.#invalid.has(event.key)) continue;
+      if (accepted.has(originalOf(event)) || this.#invalid.has(event.key)) continue;
       try {
         items.push(itemOf(event, options, this.#ctx));
       } catch (error) {

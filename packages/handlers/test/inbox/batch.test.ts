@@ -1,4 +1,5 @@
 import type { BatchContext, OutboxEvent } from '@strandline/core';
+import { testContext, testEvent } from 'strandline/testing';
 import { expect, it } from 'vitest';
 import { runBatch } from '../../src/inbox/batch.js';
 import type { Database, InboxConnection } from '../../src/inbox/database.js';
@@ -44,4 +45,16 @@ it.each<[string, (events: OutboxEvent[]) => OutboxEvent[]]>([
     }
   });
   expect(committed.toSorted()).toEqual(['a1', 'b1']);
+});
+
+it('an effect that runs again after ctx.fail gets its events unchanged', async () => {
+  const events = ['a', 'b'].map((id) => testEvent({ id, key: id, payload: [`${id}1`, `${id}2`] }));
+  const committed: string[] = [];
+  await runBatch(memoryInbox(committed), events, testContext(), (tx, given, ctx) => {
+    for (const event of given) {
+      tx.push(...(event.payload as string[]).splice(0));
+      if (event.id === 'b') ctx.fail(Object.assign(event, { id: 'other' }), new Error('poison'));
+    }
+  });
+  expect(committed).toEqual(['a1', 'a2']);
 });

@@ -1,4 +1,10 @@
-import type { BatchContext, HandlerContext, HandlerParts, OutboxEvent } from '@strandline/core';
+import {
+  originalOf,
+  type BatchContext,
+  type HandlerContext,
+  type HandlerParts,
+  type OutboxEvent,
+} from '@strandline/core';
 import { loadTracing, shouldLoadTracing } from './active-trace.js';
 import { publishBatch } from './batch.js';
 import { encodedRecord } from './layout.js';
@@ -68,14 +74,14 @@ export function relayKafka(options: RelayKafkaOptions): KafkaRelay {
       for (const { event, error } of failures) ctx.fail(event, error);
       return;
     }
-    const left = batch.filter((event) => !written.has(event));
+    const left = batch.filter((event) => !written.has(originalOf(event)));
     const failures = await publishBatch(producer, valid, ctx, left);
     const [failure] = failures.toSorted((a, b) => left.indexOf(a.event) - left.indexOf(b.event));
     if (failure !== undefined) {
-      for (const event of left.slice(0, left.indexOf(failure.event))) written.add(event);
+      for (const event of left.slice(0, left.indexOf(failure.event))) written.add(originalOf(event));
       throw failure.error;
     }
-    for (const event of batch) written.delete(event);
+    for (const event of batch) written.delete(originalOf(event));
   };
 
   const load = async (): Promise<void> => {

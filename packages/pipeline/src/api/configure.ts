@@ -5,6 +5,7 @@ import type { AnyPipelineOptions, Handler } from '../config/options.js';
 import { isPartitioned, parseOptions } from '../config/schema.js';
 import { AggregateLog } from '../delivery/partitions/aggregate-log.js';
 import { ThreadPool } from '../delivery/threads/pool.js';
+import { withOwnEvents } from '../support/own-events.js';
 
 /** Parses the options, then builds their adapters: a thread pool for handler modules, one log for a partitioned source. */
 export function configure(options: AnyPipelineOptions): PipelineConfig {
@@ -20,6 +21,10 @@ export function configure(options: AnyPipelineOptions): PipelineConfig {
     Object.entries(parsed.handlers).map(([name, given]) => [name, callable(given)]),
   );
   const handle = callable(parsed.handle);
+  // Bound, so that `this` works in it. A bound function has no properties, so the parts come from the originals.
+  const bound = handle.bind(options);
+  // A thread decodes its own events.
+  const isolated = parsed.handle instanceof URL ? bound : withOwnEvents(bound);
   const filter = parsed.filter && new PipelineFilter(parsed.filter);
   const store = parsed.history && deadLetters?.history?.('required');
   // Declares the table, so that `migrate` and `doctor` cover it.
@@ -32,8 +37,7 @@ export function configure(options: AnyPipelineOptions): PipelineConfig {
     threads: pool,
     dispatchSlice: 10,
     rateLimiter: parsed.rateLimit === undefined ? undefined : new RateLimiter(parsed.rateLimit),
-    // Bound, so that `this` works in them. A bound function has no properties, so the parts come from the originals.
-    handle: filter?.guard(handle.bind(options)) ?? handle.bind(options),
+    handle: filter?.guard(isolated) ?? isolated,
     filter,
     liveHandler: handle,
     onReplayStart: options.onReplayStart?.bind(options),

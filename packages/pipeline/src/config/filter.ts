@@ -1,26 +1,36 @@
 import { types } from 'node:util';
-import { callRecordOf, isUndeliverable, type HandlerContext, type OutboxEvent } from '@strandline/core';
+import {
+  callRecordOf,
+  copyEvent,
+  isUndeliverable,
+  type HandlerContext,
+  type OutboxEvent,
+} from '@strandline/core';
 import { z } from 'zod';
 import { PipelineError } from '../support/errors.js';
 
 /** Selects the events that a pipeline handles: a synchronous function, or a list of event types. */
 export type FilterOption = ((event: OutboxEvent) => boolean) | { readonly types: readonly string[] };
 
-type Predicate = (event: OutboxEvent) => unknown;
+/** Limits what a filter can read of an event. */
+type View = (event: OutboxEvent) => OutboxEvent;
+type Predicate = (event: OutboxEvent, view: View) => unknown;
 type Handle = (input: OutboxEvent | readonly OutboxEvent[], ctx: HandlerContext) => unknown;
 
 export const filterSchema: z.ZodType<Predicate> = z
   .union(
     [
-      z.custom<Predicate>((value) => typeof value === 'function' && !types.isAsyncFunction(value)),
+      z.custom<(event: OutboxEvent) => unknown>(
+        (value) => typeof value === 'function' && !types.isAsyncFunction(value),
+      ),
       z.strictObject({ types: z.array(z.string()).min(1, 'must name at least one event type') }),
     ],
     'must be a synchronous function or { types: [ … ] }',
   )
   .transform((given): Predicate => {
-    if (typeof given === 'function') return given;
+    if (typeof given === 'function') return (event, view) => given(view(copyEvent(event)));
     const wanted = new Set<string | null>(given.types);
-    return ({ type }) => wanted.has(type);
+    return (event, view) => wanted.has(view(event).type);
   });
 
 /**
@@ -40,7 +50,7 @@ export class PipelineFilter {
   /** Never throws. An undeliverable event is rejected only on account of its table, or of a type that could be read. */
   rejects(event: OutboxEvent): boolean {
     try {
-      return !this.#accepts(isUndeliverable(event) ? reliablePartOf(event) : event);
+      return !this.#accepts(event);
     } catch {
       return false;
     }
@@ -65,7 +75,7 @@ export class PipelineFilter {
 
   #accepts(event: OutboxEvent): boolean {
     if (this.#accepted.has(event)) return true;
-    const result = this.#predicate(event);
+    const result = this.#predicate(event, isUndeliverable(event) ? reliablePartOf : whole);
     if (result === true) this.#accepted.add(event);
     if (typeof result === 'boolean') return result;
     // The promise is not awaited, so its rejection would end the process.
@@ -77,6 +87,10 @@ export class PipelineFilter {
       'Make the filter return true or false, then retry the event.',
     );
   }
+}
+
+function whole(event: OutboxEvent): OutboxEvent {
+  return event;
 }
 
 /** A view that throws for each field that may be wrong or incomplete. */

@@ -2,6 +2,7 @@ import {
   callRecordOf,
   DeferError,
   deferralOf,
+  originalOf,
   withoutEventText,
   type BatchContext,
   type CallRecord,
@@ -46,11 +47,11 @@ export class BatchRouting {
     const stoppedKeys = new Set<string>();
     const stopKey = (event: OutboxEvent, error: unknown): void => {
       ctx.fail?.(event, error);
-      stoppedKeys.add(event.key);
+      stoppedKeys.add(originalOf(event).key);
     };
     let isRateLimited = this.#record?.hasHitRateLimit === true;
     for (const event of this.#events) {
-      if (stoppedKeys.has(event.key)) continue;
+      if (stoppedKeys.has(originalOf(event).key)) continue;
       // Without progress the call must fail, or it could be repeated for ever.
       if (ctx.fail === undefined || !this.#hasSpentTime(0)) ctx.signal.throwIfAborted();
       if (isRateLimited || ctx.signal.aborted) {

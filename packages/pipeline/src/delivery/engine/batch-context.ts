@@ -1,5 +1,6 @@
 import {
   isPermanent,
+  originalOf,
   readThrown,
   withoutEventText,
   type BatchContext,
@@ -23,7 +24,7 @@ export interface ReportedFailure extends RetryDelay {
 
 /** The context of one call of a batch handler. It collects the failures that the handler reports. */
 export class BatchCallContext extends CallContext implements BatchContext {
-  /** A copy, because a handler may sort or empty its array. */
+  /** A copy, because a handler in a thread may sort or empty its array. */
   readonly events: readonly OutboxEvent[];
   /** Called when the first event has been handled. */
   onProgress: (() => void) | null = null;
@@ -172,10 +173,11 @@ export class BatchCallContext extends CallContext implements BatchContext {
     return this.#replacements.get(message) ?? error;
   }
 
-  /** A wrapper may have given the handler copies of the events. */
+  /** The handler has copies of the events, and a wrapper may have made further ones in its own way. */
   #memberFor(event: OutboxEvent | undefined): OutboxEvent | undefined {
     this.#members ??= new Set(this.events);
-    if (event !== undefined && this.#members.has(event)) return event;
+    const original = event && originalOf(event);
+    if (original !== undefined && this.#members.has(original)) return original;
     this.#membersByName ??= new Map(this.events.map((member) => [nameOf(member), member]));
     return this.#membersByName.get(nameOf(event));
   }

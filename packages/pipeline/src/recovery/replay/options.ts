@@ -6,6 +6,7 @@ import { pipelineName } from '../../config/schema.js';
 import { validated } from '../../config/validation.js';
 import { listsOf } from '../../delivery/history/notes.js';
 import { PipelineError } from '../../support/errors.js';
+import { withOwnEvents } from '../../support/own-events.js';
 import { requireTime } from './time.js';
 
 /** A point in a pipeline's log. */
@@ -256,9 +257,9 @@ function handlerFor(
   chosen: string | Handler | undefined,
 ): Handler | BatchHandler {
   if (chosen === undefined) return handle;
-  if (typeof chosen === 'function') return chosen;
+  if (typeof chosen === 'function') return withOwnEvents(chosen);
   const handler = Object.hasOwn(handlers, chosen) ? handlers[chosen] : undefined;
-  if (handler !== undefined) return handler.bind(handlers);
+  if (handler !== undefined) return withOwnEvents(handler.bind(handlers));
   const names = Object.keys(handlers);
   throw new PipelineError(
     'REPLAY_CONFIG',
