@@ -12,6 +12,7 @@ import type { Hazard } from './source.js';
 /** The stored part of a handler's error. It contains no payload. */
 export interface DeadLetterError {
   readonly name: string;
+  /** Its first line ends with the error's causes. */
   readonly message: string;
   readonly code: string | null;
   /** Stack of the error and of its causes. */

@@ -148,7 +148,7 @@ export {
   type FailureCharge,
   type RetryPolicy,
 } from './retry-policy.js';
-export { cut, isSameError, shortError, type ShortError } from './short-error.js';
+export { isSameError, shortError, type ShortError } from './short-error.js';
 export type { SourceBatch } from './source-batch.js';
 export { isRenumbered, RENUMBERED_FIELD, type SourceIdentity } from './source-identity.js';
 export type { OpenRequest, RetentionStatus, Source, SourceStatus, Hazard, SourceStream } from './source.js';
@@ -165,7 +165,7 @@ export {
   type Size,
 } from './units.js';
 export { Mark, Watermark } from './watermark.js';
-export { withoutCredentials } from './without-credentials.js';
+export { redactedFailure, withoutCredentials } from './without-credentials.js';
 export { NEWER_FORMAT_REMEDY, newerFormatProblem } from './newer-format.js';
 export {
   isUndeliverable,

@@ -1,3 +1,4 @@
+import { cut, cutChain, withCauses } from './causes.js';
 import { readThrown } from './thrown.js';
 import { withoutCredentials } from './without-credentials.js';
 
@@ -14,19 +15,14 @@ export interface ShortError {
   readonly message: string;
 }
 
-/** The text, or its beginning and an ellipsis. */
-export function cut(text: string, longest: number): string {
-  return text.length <= longest ? text : `${text.slice(0, longest)}…`;
-}
-
-/** Name, code and the beginning of the message of what was thrown: the lines after the first may quote anything. */
+/** Name, code and the beginning of the message of what was thrown, with its causes: the lines after the first may quote anything. */
 export function shortError(thrown: unknown): ShortError {
   const { name, code, message } = readThrown(thrown);
-  const [line = ''] = withoutCredentials(message.slice(0, READ_OF_MESSAGE)).split('\n', 1);
+  const line = withoutCredentials(cutChain(withCauses(message, thrown), READ_OF_MESSAGE));
   return {
     name: cut(name, LONGEST_NAME),
     code: code === null ? null : cut(code, LONGEST_NAME),
-    message: cut(line, LONGEST_MESSAGE),
+    message: cutChain(line, LONGEST_MESSAGE),
   };
 }
 

@@ -9,7 +9,11 @@ export interface Thrown {
   readonly stack: string | null;
   /** As it is: undefined when there is none. */
   readonly cause: unknown;
+  /** The first members of an `AggregateError`, with which Node reports that every address of a host has failed. */
+  readonly errors: readonly unknown[];
 }
+
+const MAX_MEMBERS = 8;
 
 /**
  * Reads what was thrown, and never throws. Whoever throws chooses what it is: clients fill errors with what a server has
@@ -17,7 +21,15 @@ export interface Thrown {
  */
 export function readThrown(thrown: unknown): Thrown {
   if (!isError(thrown))
-    return { isError: false, name: typeof thrown, message: '', code: null, stack: null, cause: undefined };
+    return {
+      isError: false,
+      name: typeof thrown,
+      message: '',
+      code: null,
+      stack: null,
+      cause: undefined,
+      errors: [],
+    };
   const [code, stack] = [fieldOf(thrown, 'code'), fieldOf(thrown, 'stack')];
   return {
     isError: true,
@@ -26,7 +38,18 @@ export function readThrown(thrown: unknown): Thrown {
     code: typeof code === 'number' ? String(code) : textOf(code),
     stack: textOf(stack),
     cause: fieldOf(thrown, 'cause'),
+    errors: membersOf(thrown),
   };
+}
+
+/** Only errors count, because validators keep the offending values in a field of the same name. */
+function membersOf(error: Error): unknown[] {
+  try {
+    const errors = fieldOf(error, 'errors');
+    return Array.isArray(errors) ? errors.slice(0, MAX_MEMBERS).filter(isError) : [];
+  } catch {
+    return [];
+  }
 }
 
 function isError(thrown: unknown): thrown is Error {

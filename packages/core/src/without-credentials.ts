@@ -13,3 +13,12 @@ const ASSIGNED = /(\bpassword["']?\s*[=:]\s*)("[^"]*"|'[^']*'|[^\s,;&}]+)/gi;
 export function withoutCredentials(text: string): string {
   return text.replaceAll(CREDENTIALS, '$1***@').replaceAll(ASSIGNED, '$1***');
 }
+
+/** Removes credentials from a handler's stored error, because drivers put connection strings in their messages. */
+export function redactedFailure<
+  Failure extends { readonly error: Readonly<Record<'message' | 'stack', string>> },
+>(failure: Failure): Failure {
+  const { error } = failure;
+  const [message, stack] = [withoutCredentials(error.message), withoutCredentials(error.stack)];
+  return { ...failure, error: { ...error, message, stack } };
+}

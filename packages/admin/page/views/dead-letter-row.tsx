@@ -10,6 +10,7 @@ import { Payload } from '../components/payload.tsx';
 import { UntrustedText, KeyText } from '../components/text.tsx';
 import { href } from '../routing/route.ts';
 import { now } from '../state/live.ts';
+import { briefErrorText } from '../text/errors.ts';
 import { count } from '../text/numbers.ts';
 import { ago, clock } from '../text/times.ts';
 import { visible } from '../text/visible.ts';
@@ -57,9 +58,7 @@ export function DeadLetterRow({
         <td class="error">
           {failure !== null && (
             <span class="why">
-              <UntrustedText
-                text={`${failure.error.code ?? failure.error.name}: ${failure.error.message.slice(0, 120)}`}
-              />
+              <UntrustedText text={briefErrorText(failure.error)} />
             </span>
           )}{' '}
           <Button

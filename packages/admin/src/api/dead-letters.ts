@@ -1,4 +1,4 @@
-import { millisecondsOf, type DeadLetter } from '@strandline/core';
+import { millisecondsOf, redactedFailure, type DeadLetter } from '@strandline/core';
 import type { Pipeline, DeadLetterClient } from '@strandline/pipeline';
 import { AdminError } from '../errors.js';
 import { addChange, keyText, addRead, z, type Api, type ApiDependencies } from './route-helpers.js';
@@ -178,6 +178,6 @@ function viewOf({ event, failure, ...rest }: DeadLetter): z.infer<typeof deadLet
   return {
     ...rest,
     event: { id, key, type, position, table, committedAt: transaction.commitTime },
-    failure: failure === null ? null : { ...failure, error: { ...failure.error } },
+    failure: failure === null ? null : redactedFailure(failure),
   };
 }

@@ -1,4 +1,10 @@
-import { readThrown, shortError, type DeadLetterOverview, type ShortError } from '@strandline/core';
+import {
+  readThrown,
+  shortError,
+  withCauses,
+  type DeadLetterOverview,
+  type ShortError,
+} from '@strandline/core';
 import type { SessionView } from '../delivery/session/view.js';
 import { yieldToEventLoop } from '../support/promises.js';
 import { shortKey } from '../support/short-key.js';
@@ -51,7 +57,7 @@ export async function errorGroups(
       if (strand.length === 0 || Number.isNaN(strand.firstFailedAt)) continue;
       const { key, id } = strand.head.event;
       const { name, code } = shortError(strand.lastError);
-      const { message } = readThrown(strand.lastError);
+      const message = withCauses(readThrown(strand.lastError).message, strand.lastError);
       tally.add(strand.state === 'halted' ? 'halted' : 'retrying', key, id, { name, code, message });
     }
   }

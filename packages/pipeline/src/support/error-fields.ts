@@ -1,4 +1,4 @@
-import { readThrown, StrandlineError } from '@strandline/core';
+import { MAX_CAUSES, readThrown, StrandlineError, withoutCredentials } from '@strandline/core';
 
 export interface ErrorFields {
   readonly type: string;
@@ -8,29 +8,37 @@ export interface ErrorFields {
   readonly key?: string;
   readonly stack?: string;
   readonly cause?: ErrorFields;
+  /** The members of an `AggregateError`. */
+  readonly errors?: readonly ErrorFields[];
 }
-
-/** Deep enough to reach the root cause. It also ends a cycle of causes. */
-const MAX_CAUSE_DEPTH = 4;
 
 /**
  * Returns only the name, message, code, stack and causes. A logger's own serializer prints every field of an error, and
  * client libraries keep requests, parameters and credentials in those.
  */
-export function errorFields(error: unknown, depth = 0): ErrorFields {
-  const { isError, name, message, code, stack, cause } = readThrown(error);
+export function errorFields(error: unknown, seen = new Set<unknown>()): ErrorFields {
+  const { isError, name, message, code, stack, cause, errors } = readThrown(error);
+  seen.add(error);
   if (!isError) {
     return {
       type: name,
-      message: typeof error === 'string' ? error : 'the thrown value is not an Error',
+      message: typeof error === 'string' ? withoutCredentials(error) : 'the thrown value is not an Error',
     };
   }
+  const follow = (next: unknown): ErrorFields[] =>
+    next === undefined || seen.has(next) || seen.size > MAX_CAUSES ? [] : [errorFields(next, seen)];
+  const members = errors.flatMap(follow);
+  const [caused] = follow(cause);
+  // Our own errors have no credentials, and their remedies show how to write one.
+  const clean = (text: string): string =>
+    error instanceof StrandlineError ? text : withoutCredentials(text);
   return {
     type: name,
-    message,
+    message: clean(message),
     ...(code === null ? {} : { code }),
     ...(error instanceof StrandlineError && error.key !== undefined ? { key: error.key } : {}),
-    ...(stack === null ? {} : { stack }),
-    ...(cause === undefined || depth >= MAX_CAUSE_DEPTH ? {} : { cause: errorFields(cause, depth + 1) }),
+    ...(stack === null ? {} : { stack: clean(stack) }),
+    ...(caused === undefined ? {} : { cause: caused }),
+    ...(members.length === 0 ? {} : { errors: members }),
   };
 }

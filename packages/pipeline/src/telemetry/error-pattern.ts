@@ -1,4 +1,4 @@
-import { cut, withoutCredentials } from '@strandline/core';
+import { cutChain, withoutCredentials } from '@strandline/core';
 
 /** Characters of a message that are compared. */
 const COMPARED_LENGTH = 200;
@@ -22,12 +22,12 @@ const MASK = '*';
  */
 export function errorPattern(message: string, identifiers: readonly unknown[]): string {
   const masked = identifiers.reduce<string>(maskIdentifier, message);
-  const [line = ''] = withoutCredentials(masked.slice(0, SEARCHED_LENGTH)).split('\n', 1);
+  const line = withoutCredentials(cutChain(masked, SEARCHED_LENGTH));
   const pattern = line.replaceAll(TOKENS, (word, status: string | undefined) =>
     status === undefined && (word.length > MAX_WORD_LENGTH || /[\d@]/.test(word)) ? MASK : word,
   );
   // "order-*" (a masked key) and "*" (a word with a digit) can stand for the same text.
-  return cut(pattern.replaceAll(/[^\s"'/:=(),*]*\*[^\s"'/:=(),]*/g, MASK), COMPARED_LENGTH);
+  return cutChain(pattern.replaceAll(/[^\s"'/:=(),;*]*\*[^\s"'/:=(),;]*/g, MASK), COMPARED_LENGTH);
 }
 
 function maskIdentifier(message: string, identifier: unknown): string {

@@ -1,4 +1,4 @@
-import type { Logger } from '@strandline/core';
+import { MAX_CAUSES, type Logger } from '@strandline/core';
 import type { ErrorFields } from '../support/error-fields.js';
 import { errorPattern } from './error-pattern.js';
 
@@ -154,22 +154,36 @@ export class GroupingLog implements Logger {
 
 function signatureOf({ key, id, position, err }: Fields): string {
   if (typeof err?.message !== 'string') return '';
-  return JSON.stringify([
-    err.type,
-    err.code,
-    err.cause?.code,
-    errorPattern(err.message, [key, id, position]),
-  ]);
+  const chain = chainOf(err, new Set());
+  return JSON.stringify(
+    chain.map(({ type, code, message }) => [
+      type,
+      code,
+      typeof message === 'string' && errorPattern(message, [key, id, position]),
+    ]),
+  );
 }
 
-/** Without the stack and the causes, which the group's first line has. */
+/** The error and its causes. An application's own line can have anything in their place. */
+function chainOf(err: Fields['err'], seen: Set<unknown>): Partial<ErrorFields>[] {
+  if (typeof err !== 'object' || err === null || seen.has(err) || seen.size > MAX_CAUSES) return [];
+  seen.add(err);
+  return [err, ...[err.errors, err.cause].flat().flatMap((next) => chainOf(next, seen))];
+}
+
+/** With only the root cause and no stack. The group's first line has the rest. */
 function brief(fields: Fields): Fields {
   const { key, id, position, err } = fields;
   if (typeof err?.message !== 'string' || err instanceof Error) return fields;
-  const { stack: _stack, cause: _cause, ...rest } = err;
-  const isLong = err.message.length > MAX_REPEATED_LENGTH;
-  return {
-    ...fields,
-    err: isLong ? { ...rest, message: errorPattern(err.message, [key, id, position]) } : rest,
-  };
+  const shorten = ({
+    stack: _stack,
+    cause: _cause,
+    errors: _errors,
+    ...rest
+  }: Partial<ErrorFields>): Partial<ErrorFields> =>
+    typeof rest.message === 'string' && rest.message.length > MAX_REPEATED_LENGTH
+      ? { ...rest, message: errorPattern(rest.message, [key, id, position]) }
+      : rest;
+  const root = chainOf(err, new Set()).slice(1).at(-1);
+  return { ...fields, err: { ...shorten(err), ...(root && { cause: shorten(root) as ErrorFields }) } };
 }

@@ -1,5 +1,5 @@
 import type { Attributes } from '@opentelemetry/api';
-import { readThrown, withoutCredentials } from '@strandline/core';
+import { cutChain, readThrown, withCauses, withoutCredentials } from '@strandline/core';
 import type { HandlerCall } from '@strandline/pipeline';
 
 /** OpenTelemetry's messaging attributes, plus `strandline.*` for concepts that have no conventional name. */
@@ -43,11 +43,11 @@ export function errorTypeOf(error: unknown): string {
 export function exceptionOf(error: unknown): Attributes {
   const { isError, name, message, stack } = readThrown(error);
   if (!isError) return { 'exception.type': name };
-  const [line = ''] = withoutCredentials(message.slice(0, SCANNED_LENGTH)).split('\n', 1);
+  const line = withoutCredentials(cutChain(withCauses(message, error), SCANNED_LENGTH));
   const frames = (stack ?? '').split('\n').filter((text) => /^\s+at /.test(text));
   return {
     'exception.type': errorTypeOf(error),
-    'exception.message': line.length <= MAX_MESSAGE_LENGTH ? line : `${line.slice(0, MAX_MESSAGE_LENGTH)}…`,
+    'exception.message': cutChain(line, MAX_MESSAGE_LENGTH),
     'exception.stacktrace': [name, ...frames].join('\n'),
   };
 }

@@ -1,5 +1,6 @@
 import {
   recordOf,
+  redactedFailure,
   withoutCredentials,
   type DeadLetterCounts,
   type DeadLetter,
@@ -30,7 +31,7 @@ export function letterRecord({
     state,
     reason,
     parkedAt,
-    failure: failure && redacted(failure),
+    failure: failure && redactedFailure(failure),
     event: recordOf(event),
   };
 }
@@ -63,15 +64,6 @@ export function letterSummary(letter: DeadLetter): LetterSummary {
     lastFailedAt: failure?.lastFailedAt ?? null,
     error:
       name === undefined ? null : { name, code: code ?? null, message: withoutCredentials(message ?? '') },
-  };
-}
-
-/** Removes credentials from a handler's error, because drivers put connection strings in their messages. */
-function redacted({ error, ...failure }: Failure): Failure {
-  const { message, stack } = error;
-  return {
-    ...failure,
-    error: { ...error, message: withoutCredentials(message), stack: withoutCredentials(stack) },
   };
 }
 

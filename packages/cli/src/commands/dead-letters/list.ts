@@ -1,4 +1,4 @@
-import type { DeadLetter, DeadLetterFilter } from '@strandline/core';
+import { cutChain, type DeadLetter, type DeadLetterFilter } from '@strandline/core';
 import type { DeadLetterClient } from '@strandline/pipeline';
 import type { PipelineOptions } from '../../command-kit/options.js';
 import { written } from '../../output/streams.js';
@@ -74,7 +74,6 @@ function row(letter: LetterSummary): string[] {
 
 function line(error: LetterSummary['error']): string {
   if (error === null) return '';
-  const [message = ''] = error.message.split('\n', 1);
-  const text = `${error.name}${error.code === null ? '' : ` ${error.code}`}: ${message}`;
-  return text.length <= MAX_ERROR_LENGTH ? text : `${text.slice(0, MAX_ERROR_LENGTH)}…`;
+  const text = `${error.name}${error.code === null ? '' : ` ${error.code}`}: ${error.message}`;
+  return cutChain(text, MAX_ERROR_LENGTH);
 }

@@ -23,7 +23,7 @@ export function withFilter(command: Command): Command {
   return command
     .option('-k, --key <key>', 'only this key')
     .option('--type <type>', 'only this event type')
-    .option('--error <text>', 'only errors whose name, code or message contains this text')
+    .option('--error <text>', 'only errors whose name, code, message or causes contain this text')
     .addOption(
       new Option(
         '--older-than <time>',

@@ -1,10 +1,12 @@
 import {
+  causesOf,
   cut,
   isUndeliverable,
   shortError,
   readThrown,
   timedBy,
   withAttempt,
+  withCauses,
   type Failure,
   type DeadLetterError,
   type NewDeadLetter,
@@ -19,14 +21,13 @@ import type { StoredKey } from './stored-keys.js';
 /** Stored errors are truncated, because the errors of some libraries contain whole documents. */
 const MAX_MESSAGE_LENGTH = 4_096;
 const MAX_STACK_LENGTH = 16_384;
-const MAX_CAUSE_DEPTH = 5;
 
 export function deadLetterError(thrown: unknown): DeadLetterError {
   const { isError, name, message, code } = readThrown(thrown);
   const text = isError ? message : textOf(thrown);
   return {
     name: isError ? name : 'Error',
-    message: cut(text, MAX_MESSAGE_LENGTH),
+    message: withCauses(cut(text, MAX_MESSAGE_LENGTH), thrown),
     code,
     stack: cut(stacks(thrown, text).join('\ncaused by '), MAX_STACK_LENGTH),
   };
@@ -42,9 +43,8 @@ function textOf(thrown: unknown): string {
 }
 
 function stacks(thrown: unknown, text: string): string[] {
-  const all: string[] = [];
-  for (let at = readThrown(thrown); at.isError && all.length < MAX_CAUSE_DEPTH; at = readThrown(at.cause))
-    all.push(at.stack ?? `${at.name}: ${at.message}`);
+  const errors = [thrown, ...causesOf(thrown)].map(readThrown).filter(({ isError }) => isError);
+  const all = errors.map(({ stack, name, message }) => stack ?? `${name}: ${message}`);
   return all.length === 0 ? [`Error: ${text}`] : all;
 }
 

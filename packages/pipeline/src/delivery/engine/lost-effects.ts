@@ -1,19 +1,13 @@
-import { OwnershipLostError, readThrown } from '@strandline/core';
+import { causesOf, OwnershipLostError, readThrown } from '@strandline/core';
 import { BatchCallContext } from './batch-context.js';
 import type { CallContext } from './handler-context.js';
 import type { SessionContext } from './session-context.js';
 
-/** A handler may wrap the error of its inbox, and causes can form a cycle. */
-const MAX_CAUSE_DEPTH = 8;
-
 /** Whether an inbox has found that earlier effects may be gone. By its code, because an error from a thread is a copy. */
 export function reportsLostEffects(error: unknown): boolean {
-  for (let depth = 0, next = error; depth < MAX_CAUSE_DEPTH && next !== undefined; depth += 1) {
-    const { code, cause } = readThrown(next);
-    if (code === 'INBOX_SERVER_CHANGED') return true;
-    next = cause;
-  }
-  return false;
+  if (error === undefined) return false;
+  // A handler may wrap the error of its inbox.
+  return [error, ...causesOf(error)].some((one) => readThrown(one).code === 'INBOX_SERVER_CHANGED');
 }
 
 /**

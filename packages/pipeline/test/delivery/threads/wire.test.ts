@@ -215,6 +215,11 @@ describe('a thrown value', () => {
     expect(back).not.toHaveProperty('response');
   });
 
+  it('keeps the members of an AggregateError', () => {
+    const back = crossing(new Error('fetch failed', { cause: new AggregateError([new Error('refused')]) }));
+    expect(back).toMatchObject({ cause: { name: 'AggregateError', errors: [{ message: 'refused' }] } });
+  });
+
   it('stays a PermanentError', () => {
     class GoneError extends PermanentError {}
     const back = crossing(new GoneError('gone', { cause: 'why' }));

@@ -4,6 +4,7 @@ import {
   inboxWait,
   isInboxWait,
   isPermanent,
+  MAX_CAUSES,
   PermanentError,
   readThrown,
 } from '@strandline/core';
@@ -22,10 +23,9 @@ type ThrownRecord =
       /** Other string, number and boolean fields, which `retry.retryable` may examine. */
       readonly fields: Readonly<Record<string, string | number | boolean>>;
       readonly cause: ThrownRecord | null;
+      readonly errors: readonly ThrownRecord[];
     };
 
-/** The same depth as in the log. */
-const MAX_CAUSE_DEPTH = 4;
 /** Client libraries put whole server responses into errors. */
 const MAX_TEXT_LENGTH = 65_536;
 const MAX_FIELDS = 32;
@@ -34,7 +34,7 @@ const STANDARD_FIELDS = new Set(['name', 'message', 'stack', 'code', 'cause']);
 
 /** Never throws. */
 export function encodeThrown(thrown: unknown): string {
-  return JSON.stringify(recordOf(thrown, 0));
+  return JSON.stringify(recordOf(thrown, { causes: MAX_CAUSES }));
 }
 
 /**
@@ -45,11 +45,13 @@ export function decodeThrown(text: string): unknown {
   return fromRecord(JSON.parse(text) as ThrownRecord);
 }
 
-function recordOf(thrown: unknown, depth: number): ThrownRecord {
+function recordOf(thrown: unknown, left: { causes: number }): ThrownRecord {
   const delay = deferralOf(thrown);
   if (delay !== null) return { kind: 'deferral', delay, ...(isInboxWait(thrown) && { isInbox: true }) };
-  const { isError, name, message, stack, cause } = readThrown(thrown);
+  const { isError, name, message, stack, cause, errors } = readThrown(thrown);
   if (!isError) return { kind: 'value', value: plain(thrown) };
+  const follow = (next: unknown): ThrownRecord[] =>
+    next === undefined || (left.causes -= 1) < 0 ? [] : [recordOf(next, left)];
   return {
     kind: 'error',
     permanent: isPermanent(thrown),
@@ -58,7 +60,8 @@ function recordOf(thrown: unknown, depth: number): ThrownRecord {
     code: codeOf(thrown as object),
     stack: stack?.slice(0, MAX_TEXT_LENGTH) ?? null,
     fields: fieldsOf(thrown as object),
-    cause: cause === undefined || depth >= MAX_CAUSE_DEPTH ? null : recordOf(cause, depth + 1),
+    errors: errors.flatMap(follow),
+    cause: follow(cause)[0] ?? null,
   };
 }
 
@@ -66,7 +69,7 @@ function fromRecord(record: ThrownRecord): unknown {
   if (record.kind === 'value') return record.value;
   if (record.kind === 'deferral')
     return record.isInbox ? inboxWait(record.delay) : new DeferError(record.delay);
-  const { permanent, name, message, code, stack, fields, cause } = record;
+  const { permanent, name, message, code, stack, fields, cause, errors } = record;
   const options = cause === null ? undefined : { cause: fromRecord(cause) };
   const error = permanent ? new PermanentError(message, options) : new Error(message, options);
   const set = (field: string, value: unknown, enumerable: boolean): void => {
@@ -74,6 +77,7 @@ function fromRecord(record: ThrownRecord): unknown {
   };
   for (const [field, value] of Object.entries(fields)) set(field, value, true);
   set('name', name, false);
+  if (errors.length > 0) set('errors', errors.map(fromRecord), false);
   if (code !== null) set('code', code, true);
   set('stack', stack ?? `${name}: ${message}`, false);
   return error;
