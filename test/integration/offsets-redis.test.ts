@@ -2,7 +2,7 @@ import { inspect } from 'node:util';
 import type { Offset, OffsetSeed } from '@strandline/core';
 import { redisOffsets, type RedisOffsetsOptions } from '@strandline/stores/redis';
 import { startRedis, type RedisServer } from '@strandline/servers';
-import { testRedis, waitUntil, providedUrl } from '@strandline/test-kit';
+import { TcpProxy, testRedis, waitUntil, providedUrl } from '@strandline/test-kit';
 import { Redis } from 'ioredis';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 
@@ -116,6 +116,21 @@ describe('a Redis that can not write', () => {
     await admin.config('SET', 'maxmemory', '0');
     expect(await store.load('shop')).toEqual(claimed);
     expect(await store.commit('shop', next(claimed))).toBe('saved');
+  });
+
+  it('refuses writes after its address has moved: the next call reaches the new server', async () => {
+    await using address = await TcpProxy.start(server.url);
+    await using current = await startRedis({ exclusive: true });
+    const other = new Redis(current.url);
+    await other.config('SET', 'requirepass', decodeURIComponent(new URL(server.url).password));
+    other.disconnect();
+    await using store = redisOffsets({ url: address.url });
+    await store.claim('shop', seed);
+    address.redirect(current.url);
+    await admin.config('SET', 'maxmemory', '1');
+    expect((await failure(store.claim('shop', seed))).message).toContain('maxmemory');
+    expect(await store.claim('shop', seed)).toMatchObject({ epoch: 1 });
+    await admin.config('SET', 'maxmemory', '0');
   });
 
   it('is busy with a long script', async () => {

@@ -67,3 +67,37 @@ export function unlessAborted<T>(work: Promise<T>, signal: AbortSignal): Promise
     });
   });
 }
+
+/** Milliseconds between renewals after failures. One poison event must not cost a handshake for each of its attempts. */
+const LEAST_INTERVAL = 5_000;
+
+/**
+ * Says when to replace a destination's connections. An open connection stays with its address when the DNS name moves, and
+ * a former host that still answers, such as a drained load balancer, would keep it for ever.
+ */
+export class Renewal {
+  readonly #maxAge: number;
+  /** On the monotonic clock. */
+  #dueAt: number;
+  #renewedAt = -Infinity;
+
+  /** @param maxAge milliseconds after which connections are replaced although nothing has failed */
+  constructor(maxAge = Infinity) {
+    this.#maxAge = maxAge;
+    this.#dueAt = performance.now() + maxAge;
+  }
+
+  failed(): void {
+    this.#dueAt = Math.min(this.#dueAt, this.#renewedAt + LEAST_INTERVAL);
+  }
+
+  /** Whether the caller must replace the connections now. */
+  take(): boolean {
+    if (this.#dueAt === Infinity) return false;
+    const now = performance.now();
+    if (now < this.#dueAt) return false;
+    this.#renewedAt = now;
+    this.#dueAt = now + this.#maxAge;
+    return true;
+  }
+}

@@ -1,7 +1,10 @@
 import { relayNats, relayRabbitmq, relaySns, relaySqs, type BrokerRelay } from 'strandline';
 import { testContext, testEvent } from 'strandline/testing';
 import { expect, test } from 'vitest';
+import type { Message } from '../src/relay/shared/message.js';
 import { loadPeer } from '../src/relay/shared/peers.js';
+import { ReconnectingPublisher, type Connection } from '../src/relay/shared/reconnecting-publisher.js';
+import { TestReceiver } from './webhook/test-receiver.js';
 
 const queueUrl = 'http://127.0.0.1:1/0/orders.fifo';
 
@@ -91,4 +94,54 @@ test('an aborted batch sends nothing more, and defers the rest', async () => {
   const ctx = testContext({ signal: controller.signal });
   await relay(events, ctx);
   expect(ctx.failures).toMatchObject([{ event: { id: events[1]?.id }, error: { name: 'DeferError' } }]);
+});
+
+test('a broker that rejects a message gets a new connection, once no message is unanswered', async () => {
+  const answers: ((error?: Error) => void)[] = [];
+  const connections: Connection[] = [];
+  const publisher = new ReconnectingPublisher('broker', 60_000, () => {
+    const connection = {
+      isOpen: true,
+      send: () =>
+        new Promise<void>((resolve, reject) =>
+          answers.push((error) => {
+            if (error) reject(error);
+            else resolve();
+          }),
+        ),
+      close: () => void (connection.isOpen = false),
+    };
+    connections.push(connection);
+    return Promise.resolve(connection);
+  });
+  const publish = (): Promise<void> => publisher.publish({} as Message, testContext());
+  const [rejected, slow] = [publish(), publish()];
+  await expect.poll(() => answers.length).toBe(2);
+  answers[0]?.(new Error('no queue'));
+  await expect(rejected).rejects.toThrow('no queue');
+  const beside = publish();
+  for (const answer of answers.slice(1)) answer();
+  await Promise.all([slow, beside]);
+  expect(connections).toMatchObject([{ isOpen: true }]);
+  const next = publish();
+  await expect.poll(() => answers.length).toBe(4);
+  answers[3]?.();
+  await next;
+  expect(connections).toMatchObject([{ isOpen: false }, { isOpen: true }]);
+});
+
+test('SQS gets a new connection after a failure', async () => {
+  await using receiver = await TestReceiver.listen();
+  receiver.react = (_, response) => response.writeHead(503).end('{}');
+  const credentials = { accessKeyId: 'test', secretAccessKey: 'test' };
+  const endpoint = receiver.url('');
+  const relay = relaySqs({
+    queueUrl: `${endpoint}/0/orders.fifo`,
+    endpoint,
+    region: 'eu-west-1',
+    credentials,
+  });
+  for (const _ of [1, 2]) await expect(relay(testEvent(), testContext())).rejects.toThrow('HTTP 503');
+  await relay.close();
+  expect(receiver.received.map(({ connection }) => connection)).toEqual([0, 1]);
 });

@@ -1,3 +1,4 @@
+import { Renewal } from '@strandline/core/timing';
 import type * as Undici from 'undici';
 import { publicLookup, refusingPrivateAddresses, type TlsSettings } from './connector.js';
 import type { ProxySettings } from './proxy-options.js';
@@ -5,6 +6,8 @@ import { proxyAgent } from './proxy.js';
 
 /** The number of origins whose connections are kept. A `url` function may return any number of origins. */
 const MAX_ORIGINS = 100;
+/** Milliseconds after which an origin's name is resolved again, even if its former host still accepts requests. */
+const MAX_AGE = 60_000;
 
 interface PoolOptions {
   /** The limit for each origin; null for one connection for each concurrent request. */
@@ -17,7 +20,8 @@ interface PoolOptions {
 }
 
 interface PoolEntry {
-  readonly pool: Undici.Dispatcher;
+  pool: Undici.Dispatcher;
+  readonly renewal: Renewal;
   /** Requests that use the pool, including queued ones. */
   users: number;
 }
@@ -41,7 +45,16 @@ export class Pools {
   /** Runs `work` with the origin's pool, which stays open meanwhile. */
   async use<T>(origin: string, work: (pool: Undici.Dispatcher) => Promise<T>): Promise<T> {
     const undici = this.#undici ?? (await this.load());
-    const entry = this.#pools.get(origin) ?? { pool: this.#open(undici, origin), users: 0 };
+    const entry = this.#pools.get(origin) ?? {
+      pool: this.#open(undici, origin),
+      renewal: new Renewal(MAX_AGE),
+      users: 0,
+    };
+    // The old pool finishes its requests beside the new one, which would exceed a limit on connections.
+    if ((this.#options.connections === null || entry.users === 0) && entry.renewal.take()) {
+      entry.pool.close().catch(() => undefined);
+      entry.pool = this.#open(undici, origin);
+    }
     if (this.#pools.size > 1) this.#pools.delete(origin);
     this.#pools.set(origin, entry);
     entry.users += 1;
@@ -52,6 +65,11 @@ export class Pools {
       entry.users -= 1;
       this.#closeOldest();
     }
+  }
+
+  /** The receiver has refused a request, so later ones get new connections. One without a response has lost its own. */
+  failed(origin: string): void {
+    this.#pools.get(origin)?.renewal.failed();
   }
 
   /**

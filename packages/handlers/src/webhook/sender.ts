@@ -55,6 +55,7 @@ export class Sender {
     const details = { position: head.position, key: head.key };
     const response = await this.#attempt(message, details, ctx);
     const outcome = outcomeOf(response, { permanent, maxRetryAfter }, Date.now());
+    if (outcome.kind !== 'settled') this.#pools.failed(message.url.origin);
     const hasReport = response.report !== undefined;
     const delay =
       hasReport || outcome.kind === 'retry' ? delayOf(response.retryAfter, maxRetryAfter, Date.now()) : null;

@@ -1,4 +1,4 @@
-import { withDeadline } from '@strandline/core/timing';
+import { Renewal, withDeadline } from '@strandline/core/timing';
 import { OffsetsError } from '../offsets-error.js';
 import type { RedisClient } from './client.js';
 import { Connection } from './connection.js';
@@ -35,6 +35,8 @@ export class Calls {
   readonly name: string;
   readonly #options: ValidOptions;
   readonly #connection: Connection;
+  readonly #renewal = new Renewal();
+  #running = 0;
 
   constructor(endpoint: Endpoint, options: ValidOptions) {
     this.name = endpoint.name;
@@ -119,6 +121,7 @@ export class Calls {
   }
 
   async #withDeadline<T>(client: RedisClient, work: (signal: AbortSignal) => Promise<T>): Promise<T> {
+    this.#running += 1;
     try {
       return await withDeadline(replyTimeout(this.#options), work, () => {
         this.#connection.abandon(client);
@@ -128,9 +131,18 @@ export class Calls {
       if (this.#connection.isClosed) throw closedError(this.name);
       const explained = this.#connection.explain(error);
       // A demoted node keeps its connections open. Only a new connection finds the new primary.
-      if (explained.code === 'OFFSETS_READONLY') this.#connection.abandon(client);
+      if (explained.code === 'OFFSETS_READONLY' || this.#renewsAfter(error)) this.#connection.abandon(client);
       throw explained;
+    } finally {
+      this.#running -= 1;
     }
+  }
+
+  /** A server that refuses commands may have lost its DNS name to another. Closing would also fail any other running command. */
+  #renewsAfter(error: unknown): boolean {
+    if (!(error instanceof Error) || error.name !== 'ReplyError' || this.#running > 1) return false;
+    this.#renewal.failed();
+    return this.#renewal.take();
   }
 
   #timedOut(): OffsetsError {

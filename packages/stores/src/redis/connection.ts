@@ -21,7 +21,7 @@ interface Waiter {
  *     none ──ready()──► connecting ──► ready ◄──► disconnected (ioredis reconnects in the background)
  *       ▲                   │            │
  *       ├── refused, or the first connection timed out: a failed start leaves nothing running
- *       └────────────────────────────────┴── abandon(): a command timed out, or reached a replica
+ *       └────────────────────────────────┴── abandon(): a command timed out, or was refused
  *
  *     any ──close()──► closed
  */
@@ -103,7 +103,7 @@ export class Connection {
   }
 
   /**
-   * Discards a client that timed out or reached a replica. Its connection may be half open, which TCP takes many
+   * Discards a client that timed out or was refused. Its connection may be half open, which TCP takes many
    * minutes to detect, and later commands would wait behind the lost one.
    */
   abandon(client: RedisClient): void {

@@ -1,3 +1,4 @@
+import { Renewal } from '@strandline/core/timing';
 import { withDeadline } from '../shared/deadline.js';
 import { BrokerError } from '../shared/errors.js';
 import { loadPeer } from '../shared/peers.js';
@@ -24,7 +25,9 @@ export class AwsService {
   readonly #destination: Destination;
   readonly #options: ValidAwsOptions;
   readonly #client: Client;
+  readonly #renewal = new Renewal();
   #sdk: Sdk | null = null;
+  #running = 0;
 
   /** @throws BrokerError `BROKER_CONFIG` for a destination that is not FIFO, `BROKER_CLIENT` */
   constructor(destination: Destination, options: ValidAwsOptions) {
@@ -52,17 +55,23 @@ export class AwsService {
   /** @throws BrokerError, or BrokerRefusedError `BROKER_TOO_LARGE` */
   call<Output>(operation: string, input: object): Promise<Output> {
     return withDeadline(this.#destination.label, this.#options.timeout, async (abortSignal) => {
+      if (this.#running === 0 && this.#renewal.take()) this.close();
+      this.#running += 1;
       const method = this.#client[operation.charAt(0).toLowerCase() + operation.slice(1)];
       try {
         return (await (method === undefined
           ? this.#client.send(this.#create(`${operation}Command`, input) as object, { abortSignal })
           : method.call(this.#client, input, { abortSignal }))) as Output;
       } catch (error) {
+        this.#renewal.failed();
         throw requestError(this.#destination.label, operation, error);
+      } finally {
+        this.#running -= 1;
       }
     });
   }
 
+  /** Closes the connections of our own client. A later call opens new ones. */
   close(): void {
     if (this.#options.client === undefined) this.#client.destroy();
   }

@@ -1,4 +1,5 @@
 import type { HandlerContext } from '@strandline/core';
+import { Renewal } from '@strandline/core/timing';
 import { withDeadline } from './deadline.js';
 import { timedOut } from './errors.js';
 import type { Message } from './message.js';
@@ -38,9 +39,12 @@ export class ReconnectingPublisher implements Publisher {
   readonly #broker: string;
   readonly #timeout: number;
   readonly #connect: Connect;
+  readonly #renewal = new Renewal();
   #connection: Connection | null = null;
   #connecting: Promise<Connection> | null = null;
   #acknowledged = 0;
+  /** Messages that the current connection has neither acknowledged nor failed, including those that have timed out. */
+  #unanswered = 0;
 
   constructor(broker: string, timeout: number, connect: Connect) {
     this.#broker = broker;
@@ -49,9 +53,14 @@ export class ReconnectingPublisher implements Publisher {
   }
 
   publish(message: Message, ctx: HandlerContext): Promise<void> {
+    // Closing would fail the unanswered messages, and the broker could still store one behind its key's next event.
+    if (this.#unanswered === 0 && this.#renewal.take()) this.close();
     if (this.#connection?.isOpen === true) return this.#send(this.#connection, message);
     this.#connecting ??= connectWithin(this.#broker, this.#timeout, this.#connect)
-      .then((connection) => (this.#connection = connection))
+      .then((connection) => {
+        this.#unanswered = 0;
+        return (this.#connection = connection);
+      })
       .finally(() => (this.#connecting = null));
     return this.#connecting.then((connection) => {
       // Ownership may have been lost meanwhile.
@@ -67,19 +76,27 @@ export class ReconnectingPublisher implements Publisher {
   #send(connection: Connection, message: Message): Promise<void> {
     return new Promise((resolve, reject) => {
       const sent = connection.send(message);
+      this.#unanswered += 1;
       const before = this.#acknowledged;
       const timer = setTimeout(() => {
         reject(timedOut(this.#broker, this.#timeout));
         // A connection can die without an error. If other messages were acknowledged, only this one's queue is stuck.
         if (this.#acknowledged === before && connection.isBlocked !== true) connection.close();
       }, this.#timeout);
-      const stopTimer = (): void => {
+      const answered = (): void => {
         clearTimeout(timer);
+        if (connection === this.#connection) this.#unanswered -= 1;
       };
-      sent.then(() => {
-        stopTimer();
-        this.#acknowledged += 1;
-      }, stopTimer);
+      sent.then(
+        () => {
+          answered();
+          this.#acknowledged += 1;
+        },
+        () => {
+          answered();
+          if (connection.isOpen) this.#renewal.failed();
+        },
+      );
       sent.then(resolve, reject);
     });
   }
