@@ -42,6 +42,11 @@ export class AbortWatch {
     });
   }
 
+  /** Calls the listener at an abort, in place of ending a wait. Null removes it. */
+  listen(listener: ((reason: unknown) => void) | null): void {
+    this.#reject = listener;
+  }
+
   close(): void {
     this.#signal?.removeEventListener('abort', this.#onSignal);
   }

@@ -62,6 +62,8 @@ function observingFailures(ctx: HandlerContext & Partial<BatchContext>, failed: 
   const fail = (event: OutboxEvent, error: unknown): void => {
     // A context that a test has built by hand may lack it.
     if (ctx.fail === undefined) throw error;
+    // The abort has closed the connection, so the error is not the event's. The call fails with the reason instead.
+    if (ctx.signal.aborted) return;
     ctx.fail(event, error);
     failed.add(nameOf(event));
   };

@@ -35,7 +35,7 @@ export const NONE_FOUND: Found = { existing: [], related: [] };
  * One pooled connection, for one transaction at a time:
  *
  *     idle ──record──► in a transaction ──commit or rollback──► idle ──restore, release──► back in the pool
- *     any state, when the connection's state is unknown ──destroy──► closed
+ *     any state, when the connection's state is unknown ──destroy or abandon──► closed
  */
 export interface InboxConnection<Tx> {
   /** The connection that the effect receives. */
@@ -61,12 +61,18 @@ export interface InboxConnection<Tx> {
   rollback(): Promise<void>;
   /** Asks the server whether this connection refuses writes. */
   isReadOnly(): Promise<boolean>;
+  /** Names this connection's server, outside a transaction. Null if that is unknown. */
+  askServer(): Promise<string | null>;
+  /** Names the server that a new connection of the pool would reach, within `SIDE_TIMEOUT`. Null if that is unknown. */
+  askAddress(): Promise<string | null>;
   /** Restores the settings that the connection had when it left the pool. */
   restore(): Promise<void>;
   /** Deletes the oldest expired records, and returns their number. */
   prune(pruning: Pruning): Promise<number>;
   release(): void;
   destroy(): void;
+  /** Closes the connection while a statement may be running. That fails at once, and is ended on the server too. */
+  abandon(): void;
 }
 
 /** The database that holds the effects and the inbox table. */
@@ -77,10 +83,24 @@ export interface Database<Tx> {
    */
   prepare(): Promise<void>;
   open(): Promise<InboxConnection<Tx>>;
+  /** The most connections of the pool. Infinity if it is unknown. */
+  readonly size: number;
   /** The number of callers that wait for a connection of the pool. Infinity if it is unknown. */
   readonly waiting: number;
   /** Reads the state of the table and this user's privileges on it. Changes nothing. */
   inspect(): Promise<InboxFacts>;
+}
+
+/** Milliseconds for a question or a cancellation beside the transactions. Its server may be gone. */
+export const SIDE_TIMEOUT = 5_000;
+
+export function sideTimedOut(): Error {
+  return new Error('The server did not answer in time.');
+}
+
+/** For error events, and for failures of a clean-up. The next query of a broken connection fails with the same error. */
+export function ignore(): void {
+  // Nothing to do.
 }
 
 /** Only errors that come from the server have `severity` in pg, and `sqlState` in mysql2. */

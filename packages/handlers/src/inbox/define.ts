@@ -25,7 +25,8 @@ export type BatchEffect<Tx, Context extends HandlerContext = HandlerContext> = (
  * A handler whose SQL effect happens exactly once for each event: the effect and a record of the event commit in one
  * transaction. A recorded event is skipped. If another process is handling the event, this one waits for the outcome.
  *
- * The effect must not run COMMIT, ROLLBACK or DDL on `tx`, nor use `tx` after it returns.
+ * The effect must not run COMMIT, ROLLBACK or DDL on `tx`, nor use `tx` after it returns. If `ctx.signal` aborts
+ * during the effect, the transaction is rolled back and `tx` is closed.
  *
  * @param pool a pg or mysql2/promise pool. The inbox does not close it.
  * @throws InboxError `INBOX_CONFIG`. The handler rejects with errors of the effect or the server, and with `INBOX_…`.
@@ -98,6 +99,6 @@ function open<Tx>(pool: unknown, effect: unknown, options: InboxOptions): Inbox<
     : null;
   // The overloads tie the type of the connection to the type of the pool.
   return (isPostgresPool(known)
-    ? new Inbox(new PostgresDatabase(known, valid), valid, watch)
-    : new Inbox(new MysqlDatabase(known, valid), valid, watch)) as unknown as Inbox<Tx>;
+    ? new Inbox(new PostgresDatabase(known, valid), valid, watch, known)
+    : new Inbox(new MysqlDatabase(known, valid), valid, watch, known)) as unknown as Inbox<Tx>;
 }

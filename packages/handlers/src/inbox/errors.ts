@@ -7,6 +7,7 @@ import { PermanentError, StrandlineError, type ErrorDetails } from '@strandline/
  * - `INBOX_SCHEMA`: the table is missing and cannot be created, or has the wrong definition. The message has the DDL.
  * - `INBOX_COMMIT`: the connection was lost during COMMIT, so the outcome is unknown. The retry finds the record or not.
  * - `INBOX_ROLLED_BACK`: the server rolled the transaction back, and the effect caught the error and continued.
+ * - `INBOX_POOL_EXHAUSTED`: the effect timed out while others waited for a connection of the pool, perhaps the effect itself.
  * - `INBOX_SERVER_CHANGED`: the database failed over or restarted, so earlier effects may be gone. The pipeline ends its
  *   session without counting an attempt.
  * - `INBOX_ENDED`: the effect ended the transaction itself, so part of its work may be committed. This is a
@@ -17,11 +18,13 @@ export type InboxErrorCode =
   | 'INBOX_SCHEMA'
   | 'INBOX_COMMIT'
   | 'INBOX_ROLLED_BACK'
+  | 'INBOX_POOL_EXHAUSTED'
   | 'INBOX_SERVER_CHANGED';
 
 const TRANSIENT: ReadonlySet<InboxErrorCode> = new Set([
   'INBOX_COMMIT',
   'INBOX_ROLLED_BACK',
+  'INBOX_POOL_EXHAUSTED',
   'INBOX_SERVER_CHANGED',
 ]);
 
@@ -65,6 +68,14 @@ export function commitError(cause: unknown): InboxError {
     'The connection was lost during COMMIT of an inbox transaction.',
     'No action is needed: the retry runs the effect only if the transaction did not commit.',
     { cause },
+  );
+}
+
+export function poolExhaustedError(): InboxError {
+  return new InboxError(
+    'INBOX_POOL_EXHAUSTED',
+    'The inbox effect timed out while its pool had no free connection. An effect that also calls pool.query waits for a connection while it holds one.',
+    'Run its queries on tx, or on a second pool. If it already does, enlarge the pool.',
   );
 }
 

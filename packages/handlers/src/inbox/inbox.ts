@@ -1,20 +1,29 @@
-import { callRecordOf, type Finding, type HandlerContext, type OutboxEvent } from '@strandline/core';
+import {
+  callRecordOf,
+  readThrown,
+  type Finding,
+  type HandlerContext,
+  type OutboxEvent,
+} from '@strandline/core';
 import { AbortWatch } from './abort-watch.js';
 import { errorKind, type Database, type InboxConnection, type Records } from './database.js';
 import { DatabaseBackoff } from './database-backoff.js';
 import { diagnoseInbox } from './diagnose.js';
 import { digestsOf, sortedDistinct } from './digests.js';
+import { poolExhaustedError } from './errors.js';
 import type { ValidOptions } from './options.js';
 import { unrecorded, withOrigins, type EventDigests } from './origins.js';
 import { Pruner } from './pruner.js';
 import type { ServerWatch } from './server-watch.js';
 import { Leases, type Lease } from './leases.js';
+import { Turns, type Turn } from './turns.js';
 
 /** Commits an effect and the records of its events in one transaction. */
 export class Inbox<Tx> {
   readonly #database: Database<Tx>;
   readonly #name: string | null;
   readonly #leases: Leases<Tx>;
+  readonly #turns: Turns;
   readonly #pruner: Pruner;
   readonly #watch: ServerWatch | null;
   readonly #backoff = new DatabaseBackoff();
@@ -23,11 +32,12 @@ export class Inbox<Tx> {
   /** The last replay run that skipped a recorded event. */
   #warnedRunId: string | null = null;
 
-  constructor(database: Database<Tx>, { name, keep }: ValidOptions, watch: ServerWatch | null) {
+  constructor(database: Database<Tx>, { name, keep }: ValidOptions, watch: ServerWatch | null, pool: object) {
     this.#watch = watch;
     this.#database = database;
     this.#name = name;
     this.#leases = new Leases(database);
+    this.#turns = Turns.of(pool, database.size);
     this.#pruner = new Pruner(keep);
   }
 
@@ -41,20 +51,25 @@ export class Inbox<Tx> {
     ctx: HandlerContext,
     effect: (tx: Tx, events: readonly OutboxEvent[]) => unknown,
   ): Promise<void> {
-    const leases = this.#leases;
-    const { lease, fresh } = await this.#begin(events, ctx);
-    const { connection } = lease;
+    this.#watch?.check(ctx, null);
+    this.#backoff.check();
+    const abort = new AbortWatch(ctx);
+    const turn = this.#turns.take();
     try {
-      if (fresh.length > 0) await effect(connection.tx, fresh);
-      await connection.commit();
-    } catch (error) {
-      throw await this.#rollBack(connection, error, ctx);
-    }
-    this.#backoff.committed();
-    if (!this.#pruner.isDue(ctx)) leases.done(lease);
-    else {
-      const inbox = this.#name ?? ctx.pipeline;
-      await leases.release(connection, () => this.#pruner.prune(connection, inbox, events.length, ctx));
+      const { lease, fresh } = await this.#begin(events, ctx, abort, turn);
+      const { connection } = lease;
+      await this.#apply(connection, () => fresh.length > 0 && effect(connection.tx, fresh), ctx, abort, turn);
+      this.#backoff.committed();
+      if (!this.#pruner.isDue(ctx)) this.#leases.done(lease);
+      else {
+        const inbox = this.#name ?? ctx.pipeline;
+        await this.#leases.release(connection, () =>
+          this.#pruner.prune(connection, inbox, events.length, ctx),
+        );
+      }
+    } finally {
+      turn.end();
+      abort.close();
     }
   }
 
@@ -63,18 +78,18 @@ export class Inbox<Tx> {
     return diagnoseInbox(await this.#database.inspect());
   }
 
-  /** Takes a connection and records the events. An abort ends these waits, but not the effect or the commit. */
+  /** Takes a connection and records the events. An abort ends these waits. */
   async #begin(
     events: readonly OutboxEvent[],
     ctx: HandlerContext,
+    abort: AbortWatch,
+    { ready }: Turn,
   ): Promise<{ lease: Lease<Tx>; fresh: readonly OutboxEvent[] }> {
-    this.#watch?.check(ctx, null);
-    this.#backoff.check();
-    const abort = new AbortWatch(ctx);
     try {
+      if (ready !== null) await abort.wait(() => ready);
       if (this.#prepared !== true) await abort.wait(() => this.#prepare());
       const lease = await abort.wait(
-        () => this.#leases.open((candidate) => this.#watch?.isStale(ctx, candidate) === true),
+        () => this.#leases.open((candidate) => this.#watch?.isStale(ctx, candidate) ?? false),
         (late) => void this.#leases.release(late.connection),
       );
       return { lease, fresh: await this.#record(lease.connection, events, ctx, abort) };
@@ -82,9 +97,51 @@ export class Inbox<Tx> {
       throw !abort.isAborted && this.#backoff.waitsOut(error, ctx)
         ? this.#backoff.refused(error, ctx)
         : error;
-    } finally {
-      abort.close();
     }
+  }
+
+  /**
+   * Runs the effect and commits. An abort during the effect frees the transaction and its connection at once, since the effect
+   * may be waiting for just that. The call still lasts until the effect ends, so that its key gets no second call. The
+   * connection is closed, because after a ROLLBACK each further statement of the effect would commit by itself.
+   *
+   * An abort does not end the commit: Postgres would stop waiting for its synchronous standbys, and keep the effect.
+   */
+  async #apply(
+    connection: InboxConnection<Tx>,
+    effect: () => unknown,
+    ctx: HandlerContext,
+    abort: AbortWatch,
+    turn: Turn,
+  ): Promise<void> {
+    const outcome: { abandoned?: { readonly reason: unknown } } = {};
+    abort.listen((reason) => {
+      outcome.abandoned = { reason: this.#explain(reason, ctx, turn) };
+      connection.abandon();
+      turn.end();
+    });
+    try {
+      abort.throwIfAborted();
+      await effect();
+      abort.listen(null);
+      if (outcome.abandoned === undefined) await connection.commit();
+    } catch (error) {
+      abort.listen(null);
+      if (outcome.abandoned === undefined) throw await this.#rollBack(connection, error, ctx);
+    }
+    // Whatever the effect has made of its closed connection would hide the cause.
+    if (outcome.abandoned !== undefined) throw outcome.abandoned.reason;
+  }
+
+  /** The error of an aborted effect. A full pool is logged now, because the effect may never end. */
+  #explain(reason: unknown, ctx: HandlerContext, turn: Turn): unknown {
+    const { waiting, size } = this.#database;
+    const isExhausted = waiting > 0 && waiting < Infinity;
+    if (!isExhausted || readThrown(reason).code !== 'HANDLER_TIMEOUT') return reason;
+    turn.leaveMore();
+    const error = poolExhaustedError();
+    ctx.log.warn({ code: error.code, connections: size, waiting }, error.message);
+    return error;
   }
 
   /** @returns the events that were not recorded before, in order */
@@ -104,7 +161,7 @@ export class Inbox<Tx> {
       if (errorKind(error) === 'table-missing') this.#prepared = null;
       // The insert may still be waiting for another transaction, and a ROLLBACK would queue behind it.
       if (!abort.isAborted) throw await this.#rollBack(connection, error, ctx);
-      connection.destroy();
+      connection.abandon();
       throw error;
     }
   }

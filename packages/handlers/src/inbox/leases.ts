@@ -26,13 +26,14 @@ export class Leases<Tx> {
   }
 
   /** @param isStale whether a connection must be closed instead of used */
-  async open(isStale: (driverConnection: object) => boolean): Promise<Lease<Tx>> {
+  async open(isStale: (connection: InboxConnection<Tx>) => boolean | Promise<boolean>): Promise<Lease<Tx>> {
     for (;;) {
       const lease = this.#idle.pop() ?? {
         connection: await this.#database.open(),
         expiresAt: performance.now() + LONGEST_LEASE,
       };
-      if (!isStale(lease.connection.driverConnection)) return lease;
+      const stale = isStale(lease.connection);
+      if (stale === false || !(await stale)) return lease;
       lease.connection.destroy();
     }
   }

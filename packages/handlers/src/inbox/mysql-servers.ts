@@ -1,8 +1,14 @@
+import type { Socket } from 'node:net';
+import { withDeadline } from '@strandline/core/timing';
 import { MYSQL_INSTANCE } from '@strandline/sql';
+import type { Connection } from 'mysql2';
 import type { PoolConnection, RowDataPacket } from 'mysql2/promise';
-import { errorField } from './database.js';
+import { errorField, ignore, SIDE_TIMEOUT, sideTimedOut } from './database.js';
 
 const SELECT_SERVER = `SELECT ${MYSQL_INSTANCE}`;
+
+type Queryable = Pick<PoolConnection, 'query'>;
+type PooledClass = new (pool: null, options: { config: unknown }) => Connection;
 
 /** Identifies the server of each connection, with one query in the connection's lifetime. */
 export class MysqlServers {
@@ -17,7 +23,42 @@ export class MysqlServers {
   }
 }
 
-async function selectServer(tx: PoolConnection): Promise<string | null> {
+/** The server that a new connection with the settings of this one reaches. */
+export function serverAtAddress(connection: Connection): Promise<string | null> {
+  return beside(connection, selectServer);
+}
+
+/** Ends a connection's statement and transaction on its server. Its id may be somebody else's on another, or behind a proxy. */
+export function kill(connection: Connection, server: string): Promise<void> {
+  return beside(connection, async (side, own) => {
+    const [[row]] = await side.query<RowDataPacket[][]>({ sql: 'SELECT CONNECTION_ID()', rowsAsArray: true });
+    if (Number(row?.[0]) === own.threadId && (await selectServer(side)) === server)
+      await side.query(`KILL CONNECTION ${String(connection.threadId)}`);
+  });
+}
+
+/** Fails the pending statements too. After `destroy` alone, mysql2 leaves them waiting for the server, possibly for ever. */
+export function breakOff(connection: Connection): void {
+  connection.on('error', ignore).destroy();
+  (connection as { stream?: Socket }).stream?.destroy(new Error('The inbox has closed this connection.'));
+}
+
+/** Opens a connection outside the pool, which may be full. It uses the application's own copy of the driver. */
+async function beside<T>(
+  connection: Connection,
+  work: (side: Queryable, own: Connection) => Promise<T>,
+): Promise<T> {
+  // The driver changes the settings of a connection, so each has its own.
+  const config: unknown = Object.assign(Object.create(connection.config), connection.config);
+  const side = new (connection.constructor as PooledClass)(null, { config }).on('error', ignore);
+  try {
+    return await withDeadline(SIDE_TIMEOUT, work(side.promise(), side), sideTimedOut);
+  } finally {
+    breakOff(side);
+  }
+}
+
+async function selectServer(tx: Queryable): Promise<string | null> {
   try {
     const [rows] = await tx.query<RowDataPacket[][]>({ sql: SELECT_SERVER, rowsAsArray: true });
     return rows.map(String)[0] ?? null;

@@ -2,6 +2,7 @@ import { backquoteTable, isContention, mysqlErrorKind } from '@strandline/sql';
 import type { Connection } from 'mysql2';
 import type { Pool, PoolConnection, ResultSetHeader, RowDataPacket } from 'mysql2/promise';
 import {
+  ignore,
   without,
   type Database,
   type Found,
@@ -14,20 +15,19 @@ import { commitError, InboxEndedError, rolledBackError } from './errors.js';
 import { insertRecords, selectExisting } from './mysql-records.js';
 import { MysqlSavepoint, type DriverAccess } from './mysql-savepoint.js';
 import { driverOf, send } from './mysql-send.js';
-import { MysqlServers } from './mysql-servers.js';
+import { breakOff, kill, MysqlServers, serverAtAddress } from './mysql-servers.js';
 import { inspectMysql, mysqlDdl, prepareMysql } from './mysql-table.js';
 import type { ValidOptions } from './options.js';
 
 export class MysqlDatabase implements Database<PoolConnection> {
   readonly #pool: Pool;
   readonly #options: ValidOptions;
-  readonly #servers: MysqlServers | null;
+  readonly #servers = new MysqlServers();
   readonly #access: DriverAccess = { isExposed: false };
 
   constructor(pool: Pool, options: ValidOptions) {
     this.#pool = pool;
     this.#options = options;
-    this.#servers = options.detectFailover ? new MysqlServers() : null;
   }
 
   prepare(): Promise<void> {
@@ -41,6 +41,11 @@ export class MysqlDatabase implements Database<PoolConnection> {
       this.#servers,
       this.#access,
     );
+  }
+
+  get size(): number {
+    const { connectionLimit = 0 } = (this.#pool.pool as Partial<Pool['pool']>).config ?? {};
+    return connectionLimit > 0 ? connectionLimit : Infinity;
   }
 
   get waiting(): number {
@@ -63,7 +68,7 @@ class MysqlInboxConnection implements InboxConnection<PoolConnection> {
   server: string | null = null;
   /** The pool creates a new wrapper for each checkout, so this is the connection inside it. */
   readonly driverConnection: Connection;
-  readonly #servers: MysqlServers | null;
+  readonly #servers: MysqlServers;
   readonly #table: string;
   readonly #savepoint: MysqlSavepoint;
   #inserted = NO_RECORDS;
@@ -71,7 +76,7 @@ class MysqlInboxConnection implements InboxConnection<PoolConnection> {
   constructor(
     readonly tx: PoolConnection,
     table: string,
-    servers: MysqlServers | null,
+    servers: MysqlServers,
     access: DriverAccess,
   ) {
     this.driverConnection = driverOf(tx);
@@ -81,7 +86,7 @@ class MysqlInboxConnection implements InboxConnection<PoolConnection> {
   }
 
   async record(records: Records, also?: Records): Promise<Found> {
-    this.server ??= (await this.#servers?.of(this.tx)) ?? null;
+    this.server ??= await this.askServer();
     // Not START TRANSACTION: a deadlock ends that transaction, and if the effect catches the error and continues, each
     // further statement would commit by itself, without the record.
     if (!this.needsRestore)
@@ -123,6 +128,14 @@ class MysqlInboxConnection implements InboxConnection<PoolConnection> {
     return rows.map(String).some((row) => !row.endsWith(',OFF'));
   }
 
+  askServer(): Promise<string | null> {
+    return this.#servers.of(this.tx);
+  }
+
+  askAddress(): Promise<string | null> {
+    return serverAtAddress(this.driverConnection);
+  }
+
   async restore(): Promise<void> {
     if (!this.needsRestore) return;
     await send(
@@ -152,5 +165,11 @@ class MysqlInboxConnection implements InboxConnection<PoolConnection> {
   destroy(): void {
     this.#savepoint.cancel();
     this.tx.destroy();
+  }
+
+  abandon(): void {
+    this.destroy();
+    breakOff(this.driverConnection);
+    if (this.server !== null) kill(this.driverConnection, this.server).catch(ignore);
   }
 }

@@ -3,6 +3,7 @@ import { codeOf, postgresErrorKind, quoteTable } from '@strandline/sql';
 import type { Pool, PoolClient } from 'pg';
 import {
   errorField,
+  ignore,
   type Database,
   type Found,
   type Pruning,
@@ -13,6 +14,7 @@ import type { InboxFacts } from './diagnose.js';
 import { commitError, InboxEndedError, rolledBackError } from './errors.js';
 import type { ValidOptions } from './options.js';
 import { PostgresRecords } from './postgres-records.js';
+import { cancelStatement, selectServer, serverAtAddress } from './postgres-servers.js';
 import { inspectPostgres, postgresDdl, preparePostgres } from './postgres-table.js';
 
 const IN_FAILED_TRANSACTION = '25P02';
@@ -39,7 +41,11 @@ export class PostgresDatabase implements Database<PoolClient> {
   }
 
   async open(): Promise<InboxConnection<PoolClient>> {
-    return new PostgresInboxConnection(await this.#pool.connect(), this.#table, this.#records);
+    return new PostgresInboxConnection(await this.#pool.connect(), this.#pool, this.#table, this.#records);
+  }
+
+  get size(): number {
+    return (this.#pool as Partial<Pool>).options?.max ?? Infinity;
   }
 
   get waiting(): number {
@@ -56,14 +62,17 @@ export class PostgresDatabase implements Database<PoolClient> {
 class PostgresInboxConnection implements InboxConnection<PoolClient> {
   readonly needsRestore = false;
   server: string | null = null;
+  readonly #pool: Pool;
   readonly #table: string;
   readonly #records: PostgresRecords;
 
   constructor(
     readonly tx: PoolClient,
+    pool: Pool,
     table: string,
     records: PostgresRecords,
   ) {
+    this.#pool = pool;
     this.#table = table;
     this.#records = records;
     // The pool has no error listener on a client that is checked out, and an unhandled error event ends the process.
@@ -105,6 +114,14 @@ class PostgresInboxConnection implements InboxConnection<PoolClient> {
     return rows[0]?.transaction_read_only === 'on';
   }
 
+  askServer(): Promise<string | null> {
+    return selectServer(this.tx);
+  }
+
+  askAddress(): Promise<string | null> {
+    return serverAtAddress(this.#pool, this.tx);
+  }
+
   restore(): Promise<void> {
     return Promise.resolve();
   }
@@ -133,6 +150,15 @@ class PostgresInboxConnection implements InboxConnection<PoolClient> {
     this.tx.release(true);
   }
 
+  abandon(): void {
+    cancelStatement(this.tx);
+    try {
+      this.destroy();
+    } catch {
+      // The effect has released the client itself. A throw from an abort listener would end the process.
+    }
+  }
+
   /** Waits for the next event loop iteration, because a broken client may emit its error until then. */
   #removeErrorListener(): void {
     const { tx } = this;
@@ -150,8 +176,4 @@ function hearErrors(pool: Pool): void {
     client.on('error', ignore);
     setImmediate(() => client.off('error', ignore));
   });
-}
-
-function ignore(): void {
-  // The next query fails with the same error.
 }

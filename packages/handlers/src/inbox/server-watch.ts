@@ -1,5 +1,7 @@
 import { callRecordOf, type HandlerContext } from '@strandline/core';
+import { withDeadline } from '@strandline/core/timing';
 import type { EventEmitter } from 'node:events';
+import { SIDE_TIMEOUT, sideTimedOut, type InboxConnection } from './database.js';
 import { serverChangedError } from './errors.js';
 
 /** The number of sessions to remember. The end of a session is not announced, and a process has one for each partition. */
@@ -18,6 +20,15 @@ interface WatchedSession {
   readonly since: number;
 }
 
+/** Where a new connection of the pool leads. It holds for the sessions that had begun by then. */
+interface Address {
+  /** A sequence number. */
+  readonly askedAt: number;
+  server: Promise<string | null>;
+}
+
+type Pooled = Pick<InboxConnection<unknown>, 'driverConnection' | 'askServer' | 'askAddress'>;
+
 /** There is one watch for each pool, because a key's events can go to several inboxes. */
 const watches = new WeakMap<object, ServerWatch>();
 
@@ -27,10 +38,11 @@ const watches = new WeakMap<object, ServerWatch>();
  */
 export class ServerWatch {
   readonly #sessions = new Map<string, WatchedSession>();
-  /** The sequence number that was current when a connection was opened. Each session increases it. */
+  /** The sequence number that was current when a connection was opened, or found to lead to the right server. Each session increases it. */
   readonly #openedAt = new WeakMap<object, number>();
   /** The pipelines whose SQL store has been on the same server as this pool. */
   readonly #besideStore = new Set<string>();
+  #address: Address | null = null;
   #sequence = 0;
   #unannounced = 0;
 
@@ -47,17 +59,35 @@ export class ServerWatch {
   }
 
   /**
-   * Whether a connection is older than the call's session. The session may have begun with a switchover, and a former
-   * primary that stays up would accept the effects.
+   * Whether a connection leads to a former server. The session may have begun with a switchover, and a former primary that
+   * stays up would accept the effects. So a connection that is older than the session is compared with a new one. Closing
+   * it unasked would lose what the application has set on it, such as a `search_path`. Never rejects.
    */
-  isStale({ sessionId }: HandlerContext, connection: object): boolean {
+  isStale({ sessionId }: HandlerContext, connection: Pooled): boolean | Promise<boolean> {
     if (sessionId === undefined) return false;
     const { since } = this.#session(sessionId);
-    const openedAt = this.#openedAt.get(connection);
-    if (openedAt !== undefined) return openedAt < since;
-    this.#unannounced += 1;
-    if (this.#unannounced <= OLDER_CONNECTIONS) return true;
-    this.#openedAt.set(connection, this.#sequence);
+    const openedAt = this.#openedAt.get(connection.driverConnection);
+    if (openedAt !== undefined && openedAt >= since) return false;
+    if (this.#address === null || this.#address.askedAt < since)
+      this.#address = { askedAt: this.#sequence, server: connection.askAddress().catch(() => null) };
+    return this.#isElsewhere(connection, this.#address);
+  }
+
+  /** A connection that cannot be compared counts as stale. */
+  async #isElsewhere(connection: Pooled, address: Address): Promise<boolean> {
+    const { driverConnection } = connection;
+    const current = await address.server;
+    const expired = (): Error => {
+      // A former server that has gone silent must not delay every one of its connections.
+      address.server = Promise.resolve(null);
+      return sideTimedOut();
+    };
+    const isCurrent =
+      current !== null &&
+      (await withDeadline(SIDE_TIMEOUT, connection.askServer(), expired).catch(() => null)) === current;
+    if (!isCurrent && (this.#openedAt.has(driverConnection) || (this.#unannounced += 1) <= OLDER_CONNECTIONS))
+      return true;
+    this.#openedAt.set(driverConnection, address.askedAt);
     return false;
   }
 

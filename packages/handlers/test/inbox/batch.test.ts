@@ -20,7 +20,7 @@ function memoryInbox(committed: string[]): Inbox<string[]> {
       release: () => undefined,
     });
   };
-  return new Inbox({ prepare: done, open } as Database<string[]>, validate({}), null);
+  return new Inbox({ prepare: done, open, size: 1 } as Database<string[]>, validate({}), null, {});
 }
 
 it.each<[string, (events: OutboxEvent[]) => OutboxEvent[]]>([
