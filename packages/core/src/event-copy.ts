@@ -12,7 +12,9 @@ import type { Position } from './position.js';
 export function copyEvent(event: OutboxEvent): OutboxEvent {
   const hasLazyPlace = event instanceof LazyEvent && !Object.hasOwn(event, 'position');
   const copy = hasLazyPlace ? new LazyCopy(event) : new RecordCopy(event);
-  // Nothing is left for our sources' events. A custom source or a wrapping handler may have made or extended this one.
+  // The loop costs more than the copy, and has nothing to find in an event that our sources have read from a log.
+  if (hasLazyPlace && !(event instanceof EventCopy)) return copy;
+  // A custom source or a wrapping handler may have made or extended this one.
   for (const name in event) if (!Object.hasOwn(copy, name)) adopt(copy, event, name);
   return copy;
 }
