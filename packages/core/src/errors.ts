@@ -8,6 +8,8 @@ export interface ErrorDetails {
   readonly key?: string | undefined;
   /** Whether the same call may succeed later. Default false. */
   readonly transient?: boolean | undefined;
+  /** Whether a statement has waited in vain on a server that accepted the login, as for a lock. Default false. */
+  readonly blocked?: boolean | undefined;
 }
 
 /**
@@ -30,6 +32,8 @@ export class StrandlineError<Code extends string = string> extends Error {
    * afterwards.
    */
   readonly transient: boolean;
+  /** Present if a statement has waited in vain, as for a backup's lock. Even a start retries such an error. */
+  declare readonly blocked?: true;
 
   constructor(code: Code, problem: string, remedy: string, details: ErrorDetails = {}) {
     super(`${problem} ${remedy}`, details.cause === undefined ? undefined : { cause: details.cause });
@@ -38,6 +42,7 @@ export class StrandlineError<Code extends string = string> extends Error {
     this.position = details.position;
     this.key = details.key;
     this.transient = details.transient ?? false;
+    if (details.blocked === true) this.blocked = true;
   }
 }
 

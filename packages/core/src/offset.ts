@@ -66,6 +66,8 @@ export interface RegisteredPipeline {
 export interface OffsetStore {
   /** A short name for logs, without credentials. */
   readonly name: string;
+  /** Its offsets end with the process, so a missing one was not lost by accident. */
+  readonly isVolatile?: boolean;
   /** The saved offset, or null when there is none. */
   load(pipeline: string): Promise<Offset | null>;
   /**

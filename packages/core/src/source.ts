@@ -133,6 +133,8 @@ export interface Source {
    * the source once more for that, without a new epoch. Ask after `open` was called.
    */
   needsFinalRelease?(): Promise<boolean>;
+  /** Whether a start without an offset would deliver the existing rows again, although the pipeline has run before. */
+  repeatsSnapshot?(request: Pick<OpenRequest, 'pipeline' | 'signal' | 'log'>): Promise<boolean>;
   /**
    * Checks the server, creates what is missing, waits for ownership of the log, claims the offset and seeks
    * to it. Throws a StrandlineError for a permanent failure.

@@ -35,7 +35,7 @@ import { inspectServer, isAddressBalanced, readFacts, type ServerFacts } from '.
 import { anchorOf, findSourceTables, ownerServerId, tablesOf } from './catalog/source-tables.js';
 import type { MysqlConfig } from './config/config.js';
 import { MysqlSourceError } from './config/errors.js';
-import { connectError, isTransient } from './connection/connect-errors.js';
+import { isTransient, statementError } from './connection/connect-errors.js';
 import { createConnector, randomServerId, withSession, type Connector } from './connection/connection.js';
 import { lockHolder, lockName, Ownership } from './connection/lock.js';
 import { compareIdentity } from './continuity/compare-identity.js';
@@ -83,6 +83,11 @@ export class MysqlSource implements Source {
     this.#config = config;
   }
 
+  /** `firstStart` applies only once. */
+  repeatsSnapshot(): Promise<boolean> {
+    return Promise.resolve(this.#config.start === 'snapshot');
+  }
+
   async open(open: OpenRequest): Promise<SourceStream> {
     const connector = createConnector(this.#config.connection, this.#config, open.signal);
     let changes = 0;
@@ -97,6 +102,7 @@ export class MysqlSource implements Source {
       try {
         return await this.#open(connector, { ...open, standby });
       } catch (error) {
+        await this.#config.connection.killed();
         if (open.signal.aborted) throw explain(error, connector);
         if (!(error instanceof StartOverError))
           throw await this.#unlessBalanced(explain(error, connector), connector);
@@ -351,5 +357,5 @@ function explain(
   refusal = (refused: Error): Error => streamError(refused, ''),
 ): unknown {
   if (error instanceof StrandlineError || !(error instanceof Error)) return error;
-  return isTransient(error) ? connectError(error, connector.target) : refusal(error);
+  return isTransient(error) ? statementError(error, connector.target) : refusal(error);
 }

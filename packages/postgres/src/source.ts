@@ -33,7 +33,7 @@ import {
   type StartRequest,
 } from '@strandline/source-kit';
 import { codeOf, endClient } from '@strandline/sql';
-import { connectError, isTransient } from './connection/connect-errors.js';
+import { isTransient, statementError } from './connection/connect-errors.js';
 import { serverNameOf, type PostgresConfig } from './config/config.js';
 import { createConnector, withSession } from './connection/connection.js';
 import { diagnose } from './diagnose/index.js';
@@ -53,7 +53,7 @@ import { inSnapshot, snapshotIdentityOf, SnapshotPhase } from './snapshot/snapsh
 import { startingPoint, type StartingPoint } from './stream/starting-point.js';
 import { PostgresStream } from './stream/stream.js';
 import { explainStreamFailure } from './stream/stream-errors.js';
-import { slotAdvanced } from './catalog/slot.js';
+import { readSlot, slotAdvanced } from './catalog/slot.js';
 import { refuseMissingStandby } from './catalog/settings.js';
 import { compareIdentity } from './continuity/compare-identity.js';
 import { checkContinuity } from './continuity/continuity.js';
@@ -85,6 +85,19 @@ export class PostgresSource implements Source {
    */
   needsFinalRelease(): Promise<boolean> {
     return Promise.resolve(this.#version >= UPGRADE_KEEPS_SLOTS_SINCE && this.#config.retention === null);
+  }
+
+  /** A snapshot needs a new slot. The old one may hold events whose rows are gone, so it is not replaced. */
+  async repeatsSnapshot(open: Pick<OpenRequest, 'pipeline' | 'signal' | 'log'>): Promise<boolean> {
+    if (this.#config.start !== 'snapshot') return false;
+    return this.#asObserver(open, async ({ connector, slot }) => {
+      if ((await withSession(connector, (sql) => readSlot(sql, slot))) === null) return true;
+      open.log.warn(
+        { slot },
+        "start: 'snapshot' does not deliver the existing rows again, because the slot exists. Drop the slot before each start that needs them.",
+      );
+      return false;
+    });
   }
 
   async open(open: StartRequest): Promise<SourceStream> {
@@ -137,7 +150,7 @@ export class PostgresSource implements Source {
         connect: (avoided) => connectOutbox(request, avoided),
         explain: (error) => {
           if (error instanceof StrandlineError || !(error instanceof Error)) return error;
-          if (isTransient(error)) return connectError(error, request.connector.target);
+          if (isTransient(error)) return statementError(error, request.connector.target);
           return queryError(error, names.join(', '), this.#config.outboxes.length > 0);
         },
         signal: open.signal,

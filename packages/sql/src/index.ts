@@ -29,6 +29,7 @@ export {
   watchAddress,
   type ReachedServer,
 } from './connect/address-watch.js';
+export { BLOCKED_REMEDY, lockSeconds, lockTimeout, watchSocket } from './connect/abandoned.js';
 export { MysqlClient, type MysqlClientSettings } from './connect/mysql-client.js';
 export { MysqlEndpoint } from './connect/mysql-endpoint.js';
 export { endClient, isRelayed, PostgresEndpoint, type SessionSettings } from './connect/postgres-endpoint.js';

@@ -1,4 +1,5 @@
 import {
+  BLOCKED_REMEDY,
   codeOf,
   ConnectionError,
   connectionLimitRemedy,
@@ -56,6 +57,17 @@ export function connectError(cause: unknown, target: string): MysqlSourceError {
         { cause, transient: kind !== 'tls' },
       );
   }
+}
+
+/** Explains a transient error of a statement in an open session. */
+export function statementError(cause: unknown, target: string): MysqlSourceError {
+  if (mysqlErrorKind(cause) !== 'locked') return connectError(cause, target);
+  return new MysqlSourceError(
+    'MYSQL_UNREACHABLE',
+    `The server at ${target} did not grant a lock in time (${messageOf(cause)}).`,
+    BLOCKED_REMEDY,
+    { cause, transient: true, blocked: true },
+  );
 }
 
 export function isTransient(error: unknown): boolean {

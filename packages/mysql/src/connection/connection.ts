@@ -1,6 +1,12 @@
 import { createHash, randomInt } from 'node:crypto';
 import { invariant } from '@strandline/core';
-import { MysqlClient, mysqlLiteral, type MysqlClientSettings, type MysqlEndpoint } from '@strandline/sql';
+import {
+  lockSeconds,
+  MysqlClient,
+  mysqlLiteral,
+  type MysqlClientSettings,
+  type MysqlEndpoint,
+} from '@strandline/sql';
 import type { ConnectionOptions } from 'mysql2';
 import { connectError } from './connect-errors.js';
 
@@ -25,6 +31,12 @@ const SESSION_SETTINGS = [
   'set session wait_timeout = 31536000',
   'set session net_write_timeout = 3600',
 ] as const;
+
+/** The default for a table's lock is a year on MySQL. */
+export function lockWaits(queryTimeout: number): string {
+  const seconds = lockSeconds(queryTimeout);
+  return `set session lock_wait_timeout = ${seconds}, innodb_lock_wait_timeout = ${seconds}`;
+}
 
 export interface Connector {
   /** `host:port`, without credentials. */
@@ -56,7 +68,8 @@ export function createConnector(
     signal,
     prepare: async (client) => {
       await client.loggedIn();
-      for (const sql of SESSION_SETTINGS) await client.run(sql, connectTimeout);
+      for (const sql of [...SESSION_SETTINGS, lockWaits(silenceTimeout)])
+        await client.run(sql, connectTimeout);
       resolved = client.options;
     },
   };

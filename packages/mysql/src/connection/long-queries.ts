@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { MysqlClient } from '@strandline/sql';
+import { mysqlErrorKind, type MysqlClient } from '@strandline/sql';
 import { queryBytes, queryRows, withSession, type Connector } from './connection.js';
 
 /** The process list state of a session that is blocked sending its result, in MySQL and in MariaDB. */
@@ -28,18 +28,17 @@ export class LongQueries {
   /** Returns the rows as the bytes that the server sends. If the connection is lost, destroys it and rejects. */
   async bytes(sql: string): Promise<(Buffer | null)[][]> {
     await this.#identify();
-    return this.#unlessLost(queryBytes(this.#session, sql, Infinity));
+    return whileLocked(() => this.#unlessLost(queryBytes(this.#session, sql, Infinity)));
   }
 
   /** Like `bytes`, but in pages, for a result of any size. A caller that stops early must destroy the client. */
   async *pages(sql: string): AsyncGenerator<(Buffer | null)[][]> {
     await this.#identify();
-    const pages = this.#session.pages(sql, PAGE_ROWS);
-    for (;;) {
-      const next = await this.#unlessLost(pages.next());
-      if (next.done === true) return;
-      yield next.value;
-    }
+    const { pages, first } = await whileLocked(async () => {
+      const started = this.#session.pages(sql, PAGE_ROWS);
+      return { pages: started, first: await this.#unlessLost(started.next()) };
+    });
+    for (let next = first; next.done !== true; next = await this.#unlessLost(pages.next())) yield next.value;
   }
 
   /** Asks the server for the session's id. Behind a proxy, the id in the handshake is the proxy's own. */
@@ -88,6 +87,17 @@ export class LongQueries {
       // The server is unreachable for new connections too.
       this.#session.destroy();
       throw error;
+    }
+  }
+}
+
+/** A long query also outlasts a lock. The session's limit on each wait ends only the statement, and not its transaction. */
+async function whileLocked<T>(query: () => Promise<T>): Promise<T> {
+  for (;;) {
+    try {
+      return await query();
+    } catch (error) {
+      if (mysqlErrorKind(error) !== 'locked') throw error;
     }
   }
 }

@@ -5,6 +5,7 @@ import {
   type ConnectionTarget,
 } from '@strandline/source-kit/setup';
 import { isRefusedLogin, MysqlClient, MysqlEndpoint, mysqlErrorKind } from '@strandline/sql';
+import { lockWaits } from '../connection/connection.js';
 
 type Work<T> = (sql: MysqlClient) => Promise<T>;
 
@@ -29,7 +30,8 @@ async function withClient<T>(
       // The types of the catalog's columns differ between servers, so every value is read as text.
       options: { charset: 'utf8mb4', connectTimeout: QUERY_TIMEOUT, typeCast: (field) => field.string() },
       queryTimeout,
-      prepare: (client) => client.run("set session sql_mode = 'NO_BACKSLASH_ESCAPES'", QUERY_TIMEOUT),
+      prepare: (client) =>
+        client.run(`${lockWaits(queryTimeout)}, sql_mode = 'NO_BACKSLASH_ESCAPES'`, QUERY_TIMEOUT),
     });
   } catch (cause) {
     throw connectError(cause, target);

@@ -135,7 +135,7 @@ export class MysqlStream implements SourceStream {
     this.#log.close();
     this.#options.snapshot?.close();
     this.#options.ownership.release();
-    return Promise.resolve();
+    await this.#options.live.config.connection.killed();
   }
 
   async *#readSnapshot(rows: AsyncGenerator<SourceBatch>): AsyncGenerator<SourceBatch> {

@@ -52,7 +52,7 @@ export async function connectOutbox(
       logEnd: async () => formatPoint(facts.server, await logEnd(sql, facts)),
       close: () => {
         sql.destroy();
-        return Promise.resolve();
+        return config.connection.killed();
       },
     });
   } catch (error) {

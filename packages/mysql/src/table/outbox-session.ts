@@ -65,6 +65,7 @@ export class MysqlOutboxSession implements OutboxSession {
   readonly order: string;
   readonly orderProblem: OutboxSession['orderProblem'];
   readonly #connected: ConnectedTable;
+  readonly #endpoint: MysqlConfig['connection'];
   readonly #mapper: RowMapper;
   readonly #id: MappedColumn;
   readonly #orderBy: string;
@@ -73,6 +74,7 @@ export class MysqlOutboxSession implements OutboxSession {
   constructor(connected: ConnectedTable, config: MysqlConfig, avoided?: Avoided) {
     const { table, outbox } = connected;
     this.table = table.label;
+    this.#endpoint = config.connection;
     this.#connected = connected;
     this.#mapper = new RowMapper(outbox, table.label, table.columns, config.nullKey, table.charsets);
     this.#id = this.#mapper.id;
@@ -156,7 +158,7 @@ export class MysqlOutboxSession implements OutboxSession {
 
   close(): Promise<void> {
     this.#connected.sql.destroy();
-    return Promise.resolve();
+    return this.#endpoint.killed();
   }
 
   #describe(avoided: readonly string[]): OrderedTable {

@@ -3,6 +3,7 @@ import { pause } from '@strandline/core/timing';
 import { ControlMemory } from '../delivery/checkpoint/control-memory.js';
 import { OffsetClaim } from '../delivery/checkpoint/offset-claim.js';
 import { checkpointsOf } from '../delivery/checkpoint/progress.js';
+import { resetForSnapshot } from '../delivery/checkpoint/volatile-offsets.js';
 import { storedAs } from '../config/config.js';
 import { openHandlers } from '../delivery/engine/handlers.js';
 import type { SharedLimits } from '../delivery/engine/session-context.js';
@@ -142,7 +143,10 @@ export class LogRunner implements Runner {
     return startFrom === undefined ? {} : { startFrom };
   }
 
-  /** On first start every error is reported at once. A pipeline that has worked before retries transient errors. */
+  /**
+   * A pipeline that has worked before retries transient errors. A first start reports them at once, because its config may be
+   * wrong. It waits only for a database that is blocked.
+   */
   async #acquireWithRetries(): Promise<Ownership | null> {
     const { lifecycle, parent, log } = this.#options;
     for (let attempt = 0; ; attempt += 1) {
@@ -151,7 +155,7 @@ export class LogRunner implements Runner {
       } catch (error) {
         if (lifecycle.signal.aborted) return null;
         const hasWorked = lifecycle.hasWorked || parent?.hasWorked === true;
-        if (!(hasWorked && isTransient(error))) throw error;
+        if (!isTransient(error) || !(hasWorked || error.blocked === true)) throw error;
         this.#notOpened = error.code;
         const delay = Math.min(MAX_REOPEN_DELAY, 100 * 2 ** attempt);
         log.warn({ err: errorFields(error), delay }, 'cannot open the pipeline; retrying');
@@ -174,6 +178,8 @@ export class LogRunner implements Runner {
       });
       await this.#start?.load();
     }
+    if (!lifecycle.hasWorked)
+      await resetForSnapshot(config, { pipeline: config.name, signal: lifecycle.signal, log });
     const claim = new OffsetClaim(config, this.#gaps.isNewServer);
     const stream = await this.#openStream(claim).catch((error: unknown) =>
       error instanceof OwnershipLostError ? undefined : this.#gaps.recover(error, claim.progress.saved),

@@ -1,5 +1,6 @@
 import { StrandlineError } from '@strandline/core';
 import {
+  BLOCKED_REMEDY,
   codeOf,
   ConnectionError,
   connectionLimitRemedy,
@@ -67,6 +68,22 @@ export function connectError(cause: unknown, target: string, grant?: string): Po
         { cause, transient: kind !== 'tls' },
       );
   }
+}
+
+/** Whether pg's `query_timeout` has expired. */
+export function isOverdue(error: unknown): boolean {
+  return error instanceof Error && error.message === 'Query read timeout';
+}
+
+/** Explains a transient error of a statement in an open session. These have no `lock_timeout`, so a lock shows as silence. */
+export function statementError(cause: unknown, target: string): PostgresSourceError {
+  if (!isOverdue(cause)) return connectError(cause, target);
+  return new PostgresSourceError(
+    'PG_UNREACHABLE',
+    `Postgres at ${target} did not finish a statement in time (${messageOf(cause)}).`,
+    BLOCKED_REMEDY,
+    { cause, transient: true, blocked: true },
+  );
 }
 
 /**

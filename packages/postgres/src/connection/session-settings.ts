@@ -7,6 +7,7 @@ import {
   endClient,
   isRelayed,
   postgresLiteral,
+  watchSocket,
   type PostgresEndpoint,
   type SessionSettings,
 } from '@strandline/sql';
@@ -54,9 +55,11 @@ export async function connectToApplication(
   try {
     const [{ pid, path, hasOptions, timeouts }] = (await client.query(DESCRIBE)).rows as [Description];
     // A server process that has our startup options was started for us, whatever lies in between.
-    if (isRelayed(client, pid) && !hasOptions) pooled.set(client, setInEachTransaction(client));
+    const mayBePooled = isRelayed(client, pid) && !hasOptions;
+    const watch = await watchSocket(client, mayBePooled ? 'probe' : 'session');
+    if (mayBePooled) pooled.set(client, setInEachTransaction(client));
     await setForSession(client, {
-      ...(isPooled(client) && startup),
+      ...(mayBePooled && { ...startup, ...watch }),
       ...Object.fromEntries(timeouts.map((name) => [name, '0'])),
       ...(schemas.length > 0 && { search_path: [...schemas, ...namesIn(path)] }),
     });

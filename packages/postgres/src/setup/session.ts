@@ -1,4 +1,11 @@
-import { endClient, isRefusedLogin, PostgresEndpoint, postgresErrorKind } from '@strandline/sql';
+import {
+  endClient,
+  isRefusedLogin,
+  isRelayed,
+  PostgresEndpoint,
+  postgresErrorKind,
+  watchSocket,
+} from '@strandline/sql';
 import type pg from 'pg';
 import {
   connectionFailure,
@@ -7,6 +14,7 @@ import {
   STATEMENT_TIMEOUT,
   type ConnectionTarget,
 } from '@strandline/source-kit/setup';
+import { readBackendPid } from '../connection/connection.js';
 import { connectToApplication } from '../connection/session-settings.js';
 
 type Work<T> = (sql: pg.Client) => Promise<T>;
@@ -27,7 +35,10 @@ export function withReadSession<T>(database: ConnectionTarget, read: Work<T>): P
 
 /** Opens a connection for the statements of a plan. The server commits each one separately, and they name their schemas. */
 export function withWriteSession<T>(database: ConnectionTarget, write: Work<T>): Promise<T> {
-  return withClient(database, 'write', write);
+  return withClient(database, 'write', async (sql) => {
+    if (!isRelayed(sql, await readBackendPid(sql))) await watchSocket(sql, 'session');
+    return write(sql);
+  });
 }
 
 async function withClient<T>(

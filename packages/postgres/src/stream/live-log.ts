@@ -3,7 +3,7 @@ import { StartOverError } from '@strandline/source-kit';
 import type pg from 'pg';
 import { balancedAddress, endClient } from '@strandline/sql';
 import { findSlot, readSlot } from '../catalog/slot.js';
-import { isTransient, isWaitedOut } from '../connection/connect-errors.js';
+import { isOverdue, isTransient, isWaitedOut } from '../connection/connect-errors.js';
 import { poolerHazard } from '../connection/pooler.js';
 import { isPooled } from '../connection/session-settings.js';
 import { socketOf } from '../connection/connection.js';
@@ -411,9 +411,4 @@ export class LiveLog {
     if (reader === null && this.#failure === null)
       throw new Error('Connection terminated: the stream does not come from the server that was checked');
   }
-}
-
-/** Whether pg's `query_timeout` has expired. */
-function isOverdue(error: unknown): boolean {
-  return error instanceof Error && error.message === 'Query read timeout';
 }

@@ -13,6 +13,7 @@ export function sourceOnDemand(name: string, load: () => Promise<LoadedSource>):
     name,
     open: async (request) => (await loaded()).open(request),
     needsFinalRelease: async () => (await (await loaded()).needsFinalRelease?.()) ?? false,
+    repeatsSnapshot: async (request) => (await loaded()).repeatsSnapshot(request),
     reader: async (request) => (await loaded()).reader(request),
     inspect: async (request) => (await loaded()).inspect(request),
     resources: async (request) => (await loaded()).resources(request),

@@ -15,6 +15,11 @@ export interface MysqlClientSettings {
   readonly prepare: (client: MysqlClient) => Promise<void>;
 }
 
+/** Milliseconds allowed for killing an abandoned statement. */
+const KILL_TIMEOUT = 2_000;
+/** The characters by which a statement is recognized in the process list. */
+const KILL_PREFIX = 64;
+
 /**
  * One connection to MySQL or MariaDB. Queries have a timeout, because a connection can die silently at any time, and a
  * proxy accepts connections even when it has no server.
@@ -23,6 +28,10 @@ export class MysqlClient {
   readonly #connection: Connection;
   /** Rejects the pending calls. mysql2 never calls their callbacks once the connection is destroyed. */
   readonly #pending = new Set<(error: Error) => void>();
+  /** The statements without a result, oldest first. The server runs one at a time. */
+  readonly #sent = new Set<{ readonly sql: string }>();
+  /** Null until the session is set up, so that a failed attempt to connect leads to no further one. */
+  #endpoint: MysqlEndpoint | null = null;
 
   private constructor(
     connection: Connection,
@@ -50,6 +59,7 @@ export class MysqlClient {
       signal?.addEventListener('abort', abort, { once: true });
       try {
         await prepare(client);
+        client.#endpoint = endpoint;
         return client;
       } catch (error) {
         client.destroy();
@@ -106,9 +116,14 @@ export class MysqlClient {
     options: QueryOptions,
     timeout = this.queryTimeout,
   ): Promise<{ readonly rows: unknown[]; readonly changed: number }> {
+    const query = { values: null, ...options };
+    this.#sent.add(query);
     const pending = this.#call<QueryResult>((done) => {
       // Without null, mysql2 searches the whole text for placeholders.
-      this.#connection.query({ values: null, ...options }, done);
+      this.#connection.query(query, (error, result) => {
+        this.#sent.delete(query);
+        done(error, result);
+      });
     });
     // mysql2's own timer outlives a destroyed connection, and keeps the process alive until it fires.
     const result = await withDeadline(timeout, pending, () => {
@@ -133,6 +148,8 @@ export class MysqlClient {
     // mysql2 reports a broken connection on the connection, not on the stream of rows.
     this.#connection.on('error', fail);
     this.#pending.add(fail);
+    const query = { sql };
+    this.#sent.add(query);
     try {
       let page: (Buffer | null)[][] = [];
       for await (const row of rows) {
@@ -144,6 +161,7 @@ export class MysqlClient {
     } finally {
       this.#connection.off('error', fail);
       this.#pending.delete(fail);
+      this.#sent.delete(query);
     }
   }
 
@@ -164,13 +182,40 @@ export class MysqlClient {
     this.destroy();
   }
 
-  /** Closes the socket at once, and rejects the pending calls with `reason`. */
+  /** Closes the socket at once, rejects the pending calls with `reason`, and ends their statement on the server. */
   destroy(reason = new Error('Connection closed')): void {
+    const [running] = this.#sent;
+    this.#sent.clear();
+    // On MariaDB, a killed commit would no longer wait for a semi-synchronous replica.
+    if (running !== undefined && running.sql !== 'commit')
+      this.#endpoint?.track(this.#kill(this.#endpoint, running.sql));
     this.#connection.destroy();
     // mysql2 only half-closes the socket. On a dead network it would stay open and keep the process alive.
     this.#socket.destroy();
     for (const reject of this.#pending) reject(reason);
     this.#pending.clear();
+  }
+
+  /**
+   * The address may lead to another server by now, and a proxy has ids of its own. So the session is killed only if it runs
+   * this very statement. A user needs no privilege for its own sessions.
+   */
+  async #kill(endpoint: MysqlEndpoint, sql: string): Promise<void> {
+    const id = String(this.#connection.threadId);
+    // The process list has only the three-byte characters.
+    const prefix = Buffer.from(/^[\t\n -~]*/.exec(sql.trim().slice(0, KILL_PREFIX))?.[0] ?? '').toString(
+      'hex',
+    );
+    const find = `select 1 from information_schema.processlist where id = ${id} and instr(cast(info as binary), x'${prefix}') = 1`;
+    const killer = await MysqlClient.connect(endpoint, {
+      options: { connectTimeout: KILL_TIMEOUT },
+      queryTimeout: Infinity,
+      signal: AbortSignal.timeout(KILL_TIMEOUT),
+      prepare: async (client) => {
+        if ((await client.query({ sql: find })).length > 0) await client.run(`kill ${id}`);
+      },
+    });
+    await killer.end();
   }
 
   get #socket(): Socket {

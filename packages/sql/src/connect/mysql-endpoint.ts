@@ -17,6 +17,8 @@ export class MysqlEndpoint extends Endpoint<MysqlSettings> {
     handshake: 'Check ssl-cert, ssl-key, sslpassword and tls-version against what the server accepts.',
   };
 
+  readonly #kills = new Set<Promise<unknown>>();
+
   /** Throws `SQL_URL`. */
   constructor(given: string | ConnectionOptions) {
     super(typeof given === 'string' ? given : given.uri, (uri) => {
@@ -29,6 +31,17 @@ export class MysqlEndpoint extends Endpoint<MysqlSettings> {
   get address(): string {
     const { socketPath, host = 'localhost', port = 3306 } = this.settings.options;
     return socketPath ?? `${host}:${String(port)}`;
+  }
+
+  /** Notes an attempt to kill an abandoned statement. If it fails, the server's own timeouts remain. */
+  track(kill: Promise<void>): void {
+    const ended: Promise<unknown> = kill.catch(() => undefined).then(() => this.#kills.delete(ended));
+    this.#kills.add(ended);
+  }
+
+  /** Waits for those attempts, before the process may exit. */
+  async killed(): Promise<void> {
+    await Promise.all(this.#kills);
   }
 
   /**

@@ -39,6 +39,7 @@ export function memoryOffsets(options: MemoryOffsetsOptions = {}): OffsetStore &
 
 class MemoryOffsets implements OffsetStore {
   readonly name = 'memory';
+  readonly isVolatile = true;
   readonly bookmarks: BookmarkStore;
   readonly instances: InstanceStore;
   readonly controls: ControlStore;

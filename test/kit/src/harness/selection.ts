@@ -153,6 +153,11 @@ export const PARTS: Readonly<Record<string, Part>> = {
     ],
     concerns: ['packages/cli/', ...SOURCES, ...RECOVERY],
   },
+  maintenance: {
+    about: "the DBA's routine: locks, dumps, and where init puts our tables",
+    files: ['maintenance-*'],
+    concerns: ['packages/cli/', 'packages/stores/', ...SOURCES],
+  },
   postgres: {
     about: 'the Postgres source',
     files: ['postgres-*'],

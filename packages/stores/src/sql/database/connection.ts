@@ -1,7 +1,7 @@
 import { unlessAborted, withDeadline, within } from '@strandline/core/timing';
 import { ConnectionError, errnoOf } from '@strandline/sql';
 import type { Dialect, Link, SqlSession } from './dialect.js';
-import { closedError, LettersError, unavailable } from './errors.js';
+import { blocked, closedError, LettersError } from './errors.js';
 import { explain, isUnavailable } from './failures.js';
 import { PACKET_TOO_LARGE } from './mysql-statements.js';
 import type { Timeouts } from './options.js';
@@ -118,7 +118,7 @@ export class Connection {
 
   #withTimeout<T>(work: Promise<T>, milliseconds: number): Promise<T> {
     return withDeadline(milliseconds, unlessAborted(work, this.#closing.signal), () =>
-      unavailable(this.name, `no response within ${String(milliseconds)} ms`),
+      blocked(this.name, `no response within ${String(milliseconds)} ms`),
     );
   }
 

@@ -77,6 +77,7 @@ export class Database {
     const closed = [this.transactions, ...this.#dedicated].map((transactions) => transactions.close());
     this.primary.close();
     await Promise.all(closed);
+    if (this.#options.endpoint instanceof MysqlEndpoint) await this.#options.endpoint.killed();
   }
 
   #connect(): Transactions {

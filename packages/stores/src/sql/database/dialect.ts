@@ -24,6 +24,8 @@ export interface SqlSession {
 
 /** One connection of a driver. Its statements have no timeout, and reject with the driver's errors. */
 export interface Link extends SqlSession {
+  /** Begins the transaction that even a single statement needs, if its session cannot keep the server's timeouts. */
+  readonly beginSingle?: string;
   /** Calls the listener when the connection ends for any reason. */
   onLost(listener: () => void): void;
   /** Logs out. Does not reject. */

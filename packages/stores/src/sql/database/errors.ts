@@ -1,5 +1,5 @@
 import { StrandlineError, type ErrorDetails } from '@strandline/core';
-import { connectionLimitRemedy } from '@strandline/sql';
+import { BLOCKED_REMEDY, connectionLimitRemedy } from '@strandline/sql';
 
 /**
  * The error codes of the SQL store.
@@ -51,6 +51,16 @@ export function unavailable(name: string, problem: string, cause?: unknown): Let
     `The dead-letter table at ${name} is unavailable: ${problem}.`,
     `${connectionLimitRemedy(cause) ?? 'Check that the database is running and reachable from this machine.'} ${RETRIES}`,
     cause === undefined ? {} : { cause },
+  );
+}
+
+/** A statement has waited in vain on an open connection. */
+export function blocked(name: string, problem: string, cause?: unknown): LettersError {
+  return new LettersError(
+    'LETTERS_UNAVAILABLE',
+    `The dead-letter table at ${name} is unavailable: ${problem}.`,
+    BLOCKED_REMEDY,
+    { cause, blocked: true },
   );
 }
 

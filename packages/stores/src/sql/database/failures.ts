@@ -1,5 +1,5 @@
 import { isRefusedLogin, mayPass, type SqlErrorKind } from '@strandline/sql';
-import { LettersError, notPrimary, unavailable } from './errors.js';
+import { blocked, LettersError, notPrimary, unavailable } from './errors.js';
 
 /** Whether the store waits for the database. A time limit or an unknown error is no reason to reject a dead letter either. */
 export function isUnavailable(kind: SqlErrorKind): boolean {
@@ -18,6 +18,7 @@ export function explain(
   const reason = cause.message.replace(/\.$/, '');
   const details = { cause, transient: mayPass(kind) };
   if (kind === 'read-only') return notPrimary(name, reason, cause);
+  if (!isConnecting && (kind === 'locked' || kind === 'canceled')) return blocked(name, reason, cause);
   // These two are retried as well, but under codes that do not claim an outage.
   if (isUnavailable(kind) && kind !== 'unlisted' && kind !== 'locked-out')
     return unavailable(name, reason, cause);

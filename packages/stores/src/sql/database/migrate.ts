@@ -9,7 +9,7 @@ import {
   type VersionedSchema,
 } from '@strandline/sql';
 import type { SqlSession } from './dialect.js';
-import { LettersError, unavailable } from './errors.js';
+import { blocked, LettersError } from './errors.js';
 import { integerOf } from './row.js';
 import { tableName, type GroupTable, type Namespace, type TableGroup } from './table-group.js';
 import type { Transactions } from './transactions.js';
@@ -90,7 +90,7 @@ function schemaOf(namespace: Namespace, group: TableGroup): VersionedSchema {
     storedVersions: (session, catalog) => storedVersions(session, namespace, marker, catalog),
     newerError: (version) =>
       newerError(`the ${group.name} tables at ${namespace.name}`, version, migrations.length),
-    busyError: () => unavailable(namespace.name, 'another process is still migrating it'),
+    busyError: () => blocked(namespace.name, 'another process is still migrating it'),
   };
 }
 

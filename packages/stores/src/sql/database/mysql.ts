@@ -2,6 +2,7 @@ import { withDeadline } from '@strandline/core/timing';
 import {
   backquoteName,
   errnoOf,
+  lockSeconds,
   MYSQL_INSTANCE,
   MYSQL_START_TIME,
   MysqlClient,
@@ -53,13 +54,14 @@ export class Mysql implements Dialect {
     };
     this.name = `mysql://${endpoint.address}/${endpoint.settings.options.database ?? ''}`;
     const seconds = Math.ceil(statementTimeout / 1_000);
+    const lockWait = lockSeconds(statementTimeout);
     this.#session = [
       // Repeatable read would take gap locks, which block the inserts of other sessions.
       'set session transaction isolation level read committed',
       // The timeouts release the locks of a client that has vanished. The sql_mode must allow backslash escapes, which
       // the driver uses.
       `set session autocommit = 1, sql_mode = 'STRICT_ALL_TABLES,NO_ENGINE_SUBSTITUTION',
-        innodb_lock_wait_timeout = ${String(seconds)}, wait_timeout = ${String(3 * seconds)}`,
+        lock_wait_timeout = ${lockWait}, innodb_lock_wait_timeout = ${lockWait}, wait_timeout = ${String(3 * seconds)}`,
       // From 200 values on, a list is planned by statistics. After a burst those are stale, and the table is scanned.
       'set session eq_range_index_dive_limit = 0',
     ];

@@ -1,10 +1,12 @@
 import { unlessAborted, withDeadline } from '@strandline/core/timing';
 import {
   isRelayed,
+  lockTimeout,
   POSTGRES_INSTANCE,
   POSTGRES_RECOVERY_IF_KNOWN,
   postgresErrorKind,
   quoteName,
+  watchSocket,
   type PostgresEndpoint,
   type SessionSettings,
 } from '@strandline/sql';
@@ -31,6 +33,8 @@ export class Postgres implements Dialect {
   mayBePooled = false;
   readonly #endpoint: PostgresEndpoint;
   readonly #session: SessionSettings;
+  /** The server's timeouts, as assignments. */
+  readonly #limits: readonly string[];
 
   constructor(endpoint: PostgresEndpoint, { connectTimeout, statementTimeout }: Timeouts) {
     const { application_name = 'strandline dead-letters', database = '' } = endpoint.options;
@@ -38,11 +42,14 @@ export class Postgres implements Dialect {
     this.#session = { application_name, connectionTimeoutMillis: connectTimeout, keepAlive: true };
     this.name = `postgres://${endpoint.address}/${database}`;
     const limit = String(statementTimeout);
+    this.#limits = [
+      `statement_timeout = ${limit}`,
+      `lock_timeout = ${String(lockTimeout(statementTimeout))}`,
+      `idle_in_transaction_session_timeout = ${limit}`,
+    ];
     // A stored event counts as settled and its log may be released, so the commit must be synchronous. The timeouts
     // release the locks of a client that has vanished.
-    this.begin = `begin isolation level read committed read write;
-      set local statement_timeout = ${limit}; set local lock_timeout = ${limit};
-      set local idle_in_transaction_session_timeout = ${limit};
+    this.begin = `begin isolation level read committed read write; ${this.#setLimits('local')}
       select set_config('synchronous_commit', case current_setting('synchronous_commit')
         when 'off' then 'on' else current_setting('synchronous_commit') end, true)`;
   }
@@ -52,17 +59,29 @@ export class Postgres implements Dialect {
     const link = linkOf(client);
     try {
       const timeout = this.#session.connectionTimeoutMillis;
-      const { rows } = await withDeadline(
-        timeout,
-        unlessAborted(link.run('select pg_backend_pid() as pid'), signal),
-        () => unavailable(this.name, `no response within ${String(timeout)} ms`),
+      return await withDeadline(timeout, unlessAborted(this.#setUp(client, link), signal), () =>
+        unavailable(this.name, `no response within ${String(timeout)} ms`),
       );
-      this.mayBePooled ||= isRelayed(client, Number(rows[0]?.['pid']));
-      return link;
     } catch (error) {
       link.destroy();
       throw error;
     }
+  }
+
+  /** A session that may be pooled gets no settings, because they would pass to other clients. */
+  async #setUp(client: pg.Client, link: Link): Promise<Link> {
+    const { rows } = await link.run('select pg_backend_pid() as pid');
+    if (isRelayed(client, Number(rows[0]?.['pid']))) {
+      this.mayBePooled = true;
+      return { ...link, beginSingle: `begin; ${this.#setLimits('local')}` };
+    }
+    await link.run(this.#setLimits('session'));
+    await watchSocket(client, 'session');
+    return link;
+  }
+
+  #setLimits(scope: 'local' | 'session'): string {
+    return this.#limits.map((limit) => `set ${scope} ${limit};`).join(' ');
   }
 
   insertNew(table: string, columns: readonly string[], rows: number): string {
@@ -89,7 +108,6 @@ export class Postgres implements Dialect {
   }
 }
 
-/** The connection needs no session settings, so it works through a transaction pooler. */
 function linkOf(client: pg.Client): Link {
   return {
     async run(sql, values = []) {

@@ -29,7 +29,9 @@ export class Transactions {
   /** Runs queries, each outside a transaction. A read-only server refuses to begin one with `run`. */
   read<T>(work: (session: SqlSession) => Promise<T>): Promise<T> {
     return this.#exclusively(() =>
-      work({ run: async (sql, values) => (await this.#first((session) => session.run(sql, values))).result }),
+      work({
+        run: async (sql, values) => (await this.#first((link) => this.#single(link, sql, values))).result,
+      }),
     );
   }
 
@@ -64,7 +66,18 @@ export class Transactions {
   }
 
   async #attempt<T>(work: (session: SqlSession) => Promise<T>): Promise<T> {
-    const { link } = await this.#first((session) => session.run(this.#dialect.begin));
+    const { link } = await this.#first((one) => this.#connection.session(one).run(this.#dialect.begin));
+    return this.#commitAfter(link, work);
+  }
+
+  async #single(link: Link, sql: string, values?: readonly Value[]): Promise<Result> {
+    const session = this.#connection.session(link);
+    if (link.beginSingle === undefined) return session.run(sql, values);
+    await session.run(link.beginSingle);
+    return this.#commitAfter(link, () => session.run(sql, values));
+  }
+
+  async #commitAfter<T>(link: Link, work: (session: SqlSession) => Promise<T>): Promise<T> {
     const session = this.#connection.session(link);
     try {
       const result = await work(session);
@@ -77,15 +90,15 @@ export class Transactions {
   }
 
   /** Runs the first statement of a call. If the connection has died while idle, retries it once on a new one. */
-  async #first(statement: (session: SqlSession) => Promise<Result>): Promise<{ link: Link; result: Result }> {
+  async #first(statement: (link: Link) => Promise<Result>): Promise<{ link: Link; result: Result }> {
     const { link, isReused } = await this.#connection.link();
     try {
-      return { link, result: await statement(this.#connection.session(link)) };
+      return { link, result: await statement(link) };
     } catch (error) {
       if (!isReused || this.#connection.isOpen(link)) throw error;
     }
     const fresh = (await this.#connection.link()).link;
-    return { link: fresh, result: await statement(this.#connection.session(fresh)) };
+    return { link: fresh, result: await statement(fresh) };
   }
 
   /** If the rollback fails, the connection is dropped, which also ends the transaction. */
