@@ -29,6 +29,11 @@ export class Services implements AsyncDisposable {
     return new Services(kind, db);
   }
 
+  /** The schema or database of the SQL store. */
+  get store(): string {
+    return this.kind === 'postgres' ? 'strandline' : `strandline_${this.db.name}`;
+  }
+
   /** A service with its own folder, role, pipeline name and offset files. */
   async add({ tables = ['outbox'], admin = this.db.url } = {}): Promise<Service> {
     const suffix = String(this.#services.length);

@@ -1,4 +1,4 @@
-import { sourceKinds, waitUntil } from '@strandline/test-kit';
+import { runSql, sourceKinds, waitUntil } from '@strandline/test-kit';
 import { fileOffsets, type PruneReport } from 'strandline';
 import { describe, expect, test } from 'vitest';
 import { OUTBOX_COLUMNS, Services, type Service } from './init-services.js';
@@ -39,8 +39,14 @@ async function expectHeldBy(pruner: Service, { name }: Service, why: RegExp): Pr
   expect(rowsDeleted).toBe(0);
 }
 
-const ownersOf = (shop: Services): string =>
-  `${shop.kind === 'postgres' ? 'strandline.' : ''}strandline_letter_owners`;
+const ownersOf = (shop: Services): string => `${shop.store}.strandline_letter_owners`;
+
+/** Leaves the store as version 0.2.0 does without a history. */
+async function runAsOlderRelease(shop: Services, service: Service): Promise<void> {
+  service.edit(HISTORY, '');
+  await (await service.start()).stop();
+  await shop.db.run(`update ${ownersOf(shop)} set watermark = '0' where pipeline_name = '${service.name}'`);
+}
 
 describe.each(sourceKinds)('pruning with a shared SQL store on %s', (kind) => {
   test('waits for a pipeline in another offset store, until it has caught up or is destroyed', async () => {
@@ -87,6 +93,50 @@ describe.each(sourceKinds)('pruning beside other pipelines on %s', (kind) => {
     await (await billing.define()).destroy();
     expect(await prune(mails, 'settled')).toMatchObject({ rowsDeleted: 1, heldBack: [] });
   });
+
+  test('without a checkpoint or a history, waits only for the pipeline whose key mapping names the outbox', async () => {
+    await using shop = await Services.create(kind);
+    const mails = await pruning(shop);
+    await shop.db.run(`create table other ${OUTBOX_COLUMNS}`);
+    const [billing, stranger] = [await shop.add(), await shop.add({ tables: ['other'] })];
+    for (const service of [billing, stranger]) {
+      await runAsOlderRelease(shop, service);
+      await dropSlot(shop, service);
+    }
+    await shop.insert([1]);
+    await mails.untilHandled(1);
+    await expectHeldBy(mails, billing, /no checkpoint.*this release/);
+    await (await billing.define()).destroy();
+    expect(await prune(mails, 'settled')).toMatchObject({ rowsDeleted: 1, heldBack: [] });
+
+    // As version 0.1.0 leaves it.
+    await shop.db.run(`delete from ${shop.store}.strandline_key_mappings`);
+    await shop.insert([2]);
+    await mails.untilHandled(2);
+    await expectHeldBy(mails, stranger, /no checkpoint/);
+  });
+
+  if (kind === 'postgres')
+    test('waits for the slot of a pipeline that has recorded nothing but its name', async () => {
+      await using shop = await Services.create(kind);
+      const mails = await pruning(shop);
+      const billing = await shop.add();
+      await runAsOlderRelease(shop, billing);
+      await shop.db.run(`delete from ${shop.store}.strandline_key_mappings`);
+      await shop.insert([1]);
+      await mails.untilHandled(1);
+      const slot = `strandline_${billing.name}`;
+      expect((await prune(mails, 'briefly')).heldBack).toContainEqual(
+        expect.objectContaining({ who: `slot ${slot}` }),
+      );
+      const pruned = prune(mails, 'settled');
+      const advance = `select pg_replication_slot_advance('${slot}', pg_current_wal_lsn())`;
+      await waitUntil('the row is deleted', async () => {
+        await shop.db.run(advance).catch(() => undefined);
+        return (await runSql(shop.db.url, 'select 1 from outbox')).length === 0;
+      });
+      expect(await pruned).toMatchObject({ rowsDeleted: 1, heldBack: [] });
+    });
 
   test('does not wait for a stopped pipeline on another outbox', async () => {
     await using shop = await Services.create(kind);

@@ -85,6 +85,13 @@ export interface OutboxPruner extends AsyncDisposable {
   /** Decides from an offset's source identity whether its pipeline reads this outbox. */
   relationOf(identity: SourceIdentity): Relation;
   /**
+   * For a pipeline of a release without checkpoints, whose offset is elsewhere: whether it is known to read other tables, or
+   * `heldBack` waits for it anyway.
+   *
+   * @param keyMapping the description that it has recorded; null if its release records none
+   */
+  isAccountedFor?(pipeline: string, keyMapping: string | null): Promise<boolean>;
+  /**
    * Scans rows in key order, or by age if an index allows it.
    *
    * @param withIds also return event ids, so that the caller can keep some old rows and scan past them. An

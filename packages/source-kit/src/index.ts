@@ -16,7 +16,7 @@ export { isPhpSerialized } from './mapping/php-serialized.js';
 export { computeKey, NULL_KEY, type RowFault } from './mapping/row-fault.js';
 export { fieldFault, fieldText, joinKey, RowFields } from './mapping/row-fields.js';
 export { formatJsonPath, parseJsonPath, type JsonPath } from './options/json-path.js';
-export { tableKeyMapping } from './options/key-mapping.js';
+export { mapsOtherTables, tableKeyMapping } from './options/key-mapping.js';
 export {
   describeField,
   eitherSchema,

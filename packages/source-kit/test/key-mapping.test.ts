@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { tableKeyMapping } from '../src/options/key-mapping.js';
+import { mapsOtherTables, tableKeyMapping } from '../src/options/key-mapping.js';
 import type { OutboxKey } from '../src/options/outbox-options.js';
 
 const describeKey = (key: OutboxKey, table = 'outbox'): string => tableKeyMapping({ table, key }).description;
@@ -39,4 +39,18 @@ it.each<[OutboxKey, string, string, boolean]>([
   [['a', 'b', 'c'], 'public.outbox', '["t","42"]', false],
 ])('a folded key %j could produce an event of %s with the key %s: %s', (key, table, text, could) => {
   expect(tableKeyMapping({ table: 'outbox', key }, lower).couldProduce({ table, key: text })).toBe(could);
+});
+
+it.each([
+  ['column k of other', true],
+  ['column k of crm.outbox, folded', true],
+  ['columns (a, b) of my_outbox and function 0123456789ab of crm_*.outbox', true],
+  ['column k of outbox', false],
+  ['column k of SHOP.Outbox, folded', false],
+  ['column k of other and field payload.id of s*.out*', false],
+  ['column k of out* and column k of other', false],
+  ['column date of birth of "outbox"', false],
+  ['', false],
+])('beside shop.outbox, the description "%s" maps only other tables: %s', (description, expected) => {
+  expect(mapsOtherTables(description, ['shop.outbox'])).toBe(expected);
 });

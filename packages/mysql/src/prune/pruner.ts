@@ -13,6 +13,7 @@ import type {
 import {
   combinePruning,
   listTables,
+  mapsOtherTables,
   SqlPruner,
   type PrunableTable,
   type PrunedTable,
@@ -118,6 +119,10 @@ class MysqlPruner extends SqlPruner implements OutboxPruner {
 
   relationOf(identity: SourceIdentity): Relation {
     return relationOf(identity, this.#identity);
+  }
+
+  isAccountedFor(_pipeline: string, keyMapping: string | null): Promise<boolean> {
+    return Promise.resolve(keyMapping !== null && mapsOtherTables(keyMapping, this.#options.labels));
   }
 
   async end(): Promise<Position> {

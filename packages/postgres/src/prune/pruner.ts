@@ -12,6 +12,7 @@ import {
   combinePruning,
   listTables,
   mappingsOf,
+  mapsOtherTables,
   SqlPruner,
   type PrunableTable,
   type PrunedTable,
@@ -20,6 +21,7 @@ import type pg from 'pg';
 import { endClient } from '@strandline/sql';
 import { skipsDeletes } from '../catalog/row-security.js';
 import { socketOf } from '../connection/connection.js';
+import { serverNameOf } from '../config/config.js';
 import { PostgresSourceError } from '../config/errors.js';
 import { parseLsn } from '../position/lsn.js';
 import type { MappedTable, TableFacts } from '../catalog/table.js';
@@ -141,6 +143,12 @@ class PostgresPruner extends SqlPruner implements OutboxPruner {
 
   relationOf(identity: SourceIdentity): Relation {
     return relationOf(identity, this.#options.identity);
+  }
+
+  /** A slot is confirmed only up to its pipeline's offset, and `heldBack` waits for every slot that it does not know. */
+  async isAccountedFor(pipeline: string, keyMapping: string | null): Promise<boolean> {
+    if (keyMapping !== null) return mapsOtherTables(keyMapping, [...this.#options.identity.tables.names]);
+    return (await otherSlots(this.#sql, [])).some(({ name }) => name === serverNameOf(pipeline));
   }
 
   end(): Promise<Position> {

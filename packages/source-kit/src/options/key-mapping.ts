@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto';
 import type { KeyMapping } from '@strandline/core';
 import { describeField } from './outbox-field.js';
 import { keyFields, type OutboxTable } from './outbox-options.js';
+import { TablePattern } from './table-pattern.js';
 
 /** @param fold given if the source normalizes each part of a key */
 export function tableKeyMapping(
@@ -28,6 +29,23 @@ export function tableKeyMapping(
     couldProduce: (event) =>
       `.${event.table}`.toLowerCase().endsWith(`.${table}`.toLowerCase()) && hasForm(event.key),
   };
+}
+
+/**
+ * Whether a recorded description names only tables other than these. It has the names as they were configured, so one without a
+ * schema stands for every schema. Whatever follows an " of " counts as a name, since a column may have that word too.
+ *
+ * @param labels `schema.table`
+ */
+export function mapsOtherTables(description: string, labels: readonly string[]): boolean {
+  const names = [
+    ...description.matchAll(/ of (?=(.+?)(?:, folded)?(?: and (?:columns?|fields?|function) |$))/gs),
+  ].map(([, name = '']) => name);
+  // `outbox` is recorded without its quotes, and the entries of `outboxes` with them.
+  const isOurs = (name: string, label: string): boolean =>
+    `.${label}`.toLowerCase().endsWith(`.${name}`.toLowerCase()) ||
+    [name, `*.${name}`].some((text) => new TablePattern(text, '', true).matchesLabel(label));
+  return names.length > 0 && !names.some((name) => labels.some((label) => isOurs(name, label)));
 }
 
 function describeKey(outbox: Pick<OutboxTable, 'key' | 'selectors'>): string {

@@ -61,6 +61,7 @@ export class Pruning {
       offsets,
       checkpoints: deadLetters?.checkpoints,
       history: this.#history,
+      keyMappings: deadLetters?.keyMappings?.(),
       lists: options.history && deadLetters?.idLists?.(),
     };
     this.#registry = new PipelineRegistry(stores, this.#names);

@@ -1,8 +1,10 @@
 import {
   readPart,
+  StrandlineError,
   type CheckpointStore,
   type HistoryStore,
   type IdListStore,
+  type KeyMappingStore,
   type Offset,
   type OffsetStore,
   type RegisteredPipeline,
@@ -29,6 +31,7 @@ export interface RegistryStores {
   readonly offsets: OffsetStore;
   readonly checkpoints?: CheckpointStore | undefined;
   readonly history?: HistoryStore | undefined;
+  readonly keyMappings?: KeyMappingStore | undefined;
   /** Only if the pruning pipeline records a history. */
   readonly lists?: IdListStore | undefined;
 }
@@ -70,6 +73,16 @@ export class PipelineRegistry {
     const hasNotes = ((await history?.state(pipeline)) ?? null) !== null;
     const { servers } = await HistoryNotes.read(hasNotes ? lists : undefined, pipeline);
     return [...servers, ...(await this.#pastIdentities(pipeline))];
+  }
+
+  /** The description that a pipeline has recorded of its tables and keys. Null if there is none, or this user cannot read it. */
+  async keyMappingOf(pipeline: string): Promise<string | null> {
+    try {
+      return (await this.#stores.keyMappings?.load(pipeline, { readOnly: true })) ?? null;
+    } catch (error) {
+      if (error instanceof StrandlineError && !error.transient) return null;
+      throw error;
+    }
   }
 
   /** The identities that a pipeline had, as far as its history and its replaced offset go back. */

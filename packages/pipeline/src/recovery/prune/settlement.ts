@@ -2,7 +2,7 @@ import type { HeldBack, OutboxPruner, Position } from '@strandline/core';
 import { pause } from '@strandline/core/timing';
 import { blockers, leftBehind } from './blockers.js';
 import type { PruneTracker } from '../../status/prune-status.js';
-import type { PipelineRegistry } from './registry.js';
+import type { KnownPipeline, PipelineRegistry } from './registry.js';
 
 /** Milliseconds between polls of the offsets. */
 const MIN_POLL_INTERVAL = 100;
@@ -66,8 +66,18 @@ export class Settlement {
     const found = which === 'all' ? await registry.all() : await registry.known();
     if (which === 'all') this.#listedAt = now;
     const required = [...names, ...(await leftBehind(pruner, registry, found, pipeline))];
-    const heldBack = await blockers(pruner, end, found, required);
+    const relevant: KnownPipeline[] = [];
+    for (const one of found)
+      if (required.includes(one.pipeline) || !(await this.#isAccountedFor(one))) relevant.push(one);
+    const heldBack = await blockers(pruner, end, relevant, required);
     tracker.set({ heldBack });
     return heldBack;
+  }
+
+  /** Of an older release's pipeline with its own offset store and no history, the registry knows only the name. */
+  async #isAccountedFor({ pipeline, offset, identity }: KnownPipeline): Promise<boolean> {
+    const { pruner, registry } = this.#options;
+    if (offset !== null || Object.keys(identity).length > 0) return false;
+    return (await pruner.isAccountedFor?.(pipeline, await registry.keyMappingOf(pipeline))) ?? false;
   }
 }
