@@ -1,6 +1,7 @@
 import { DEAD_LETTER_SCHEMA, tablesOf, type Choice, type TableName } from '@strandline/source-kit/setup';
 import { quoteTable } from '@strandline/sql';
 import type pg from 'pg';
+import { readDumpRoles, type DumpRole } from '../catalog/dump-roles.js';
 import {
   readDatabasePrivileges,
   readRole,
@@ -33,6 +34,7 @@ export interface Needs extends Pick<DatabasePrivileges, 'mayConnect' | 'mayReadL
   readonly hasSlot: boolean;
   /** The schema of the SQL store. */
   readonly store: StorePrivileges | null;
+  readonly dumpRoles: readonly DumpRole[];
   /** With pruning: the tables and partitions that lack its index. */
   readonly unindexed: readonly (Leaf & Pick<TablePrivileges, 'owner'>)[];
 }
@@ -58,6 +60,7 @@ export async function readNeeds(sql: pg.Client, choice: Choice): Promise<Needs> 
     publication: await readPublication(sql, name),
     hasSlot: (await readSlot(sql, name)) !== null,
     store: await readStorePrivileges(sql, DEAD_LETTER_SCHEMA, grantee),
+    dumpRoles: await readDumpRoles(sql, DEAD_LETTER_SCHEMA, choice.role),
     unindexed: choice.prune === undefined ? [] : await readUnindexed(sql, tables, choice.prune.createdAt),
   };
 }

@@ -8,6 +8,7 @@ import {
 } from '@strandline/source-kit/setup';
 import { distinctOwners } from '../catalog/owners.js';
 import type { StoreRole } from '../catalog/privileges.js';
+import { outboxDumpSteps, storeDumpSteps } from './dump-steps.js';
 import { deferred, ownerOf, roleAdministrator, SESSION, step, superuser } from './executors.js';
 import type { Needs } from './needs.js';
 import { pruneGrantSteps, pruneIndexSteps } from './prune-steps.js';
@@ -15,7 +16,7 @@ import { publicationSteps } from './publication-steps.js';
 import { roleSteps, rowSecuritySteps } from './role-steps.js';
 import type { SetupServer } from './server.js';
 import { settingSteps } from './setting-steps.js';
-import { sharingSteps } from './shared-store.js';
+import { joinSteps, sharingSteps } from './shared-store.js';
 
 /**
  * The statements that create the missing objects and privileges, in the order in which they must run. A step that
@@ -28,6 +29,7 @@ export function plan(server: SetupServer, needs: Needs, choice: Choice): Step[] 
     hasRole || one.by !== null ? one : { ...one, ...deferred(server, one, 'once the new role exists') };
   return [
     ...tableSteps(needs, choice),
+    ...outboxDumpSteps(needs, choice),
     ...settingSteps(server, needs),
     ...forRole,
     ...[
@@ -124,10 +126,15 @@ function schemaSteps(server: SetupServer, { store }: Needs, { deadLetters }: Cho
   ];
 }
 
-function storeSteps(server: SetupServer, { store }: Needs, { role, deadLetters }: Choice): Step[] {
+function storeSteps(server: SetupServer, needs: Needs, { role, deadLetters }: Choice): Step[] {
   if (!deadLetters) return [];
+  const { store, dumpRoles } = needs;
   const creator = server.mayCreateInDatabase ? SESSION : ownerOf('database', server.databaseOwner);
   const owner = store === null ? creator : ownerOf('schema', store.owner);
+  const roles = storeRoles(server, needs, role);
+  const sharing = sharingSteps(server, roles, owner);
+  const dumping = storeDumpSteps(server, dumpRoles, roles, owner);
+  const needsMembership = dumping.length > 0 || (roles.length > 1 && sharing.length > 0);
   return [
     ...(store?.mayCreate === true
       ? []
@@ -138,15 +145,17 @@ function storeSteps(server: SetupServer, { store }: Needs, { role, deadLetters }
             owner,
           ),
         ]),
-    ...sharingSteps(server, storeRoles(server, store, role), owner),
+    ...(needsMembership ? joinSteps(server, roles) : []),
+    ...sharing,
+    ...dumping,
   ];
 }
 
 /** The store's roles, once the pipeline's role exists. */
-function storeRoles(server: SetupServer, store: Needs['store'], role: string): readonly StoreRole[] {
-  if (store === null) return [];
-  const { roles, usesTables } = store;
+function storeRoles(server: SetupServer, { store, role: found }: Needs, role: string): readonly StoreRole[] {
+  const { roles = [], usesTables = true } = store ?? {};
   if (roles.some(({ name }) => name === role)) return roles;
-  const access = server.isSuperuser ? 'member' : server.mayCreateRoles ? 'grantable' : 'none';
+  const isGrantable = found?.isAdministered ?? server.mayCreateRoles;
+  const access = server.isSuperuser || server.user === role ? 'member' : isGrantable ? 'grantable' : 'none';
   return [...roles, { name: role, access, usesTables, sharedBy: [] }];
 }

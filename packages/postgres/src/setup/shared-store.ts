@@ -43,10 +43,15 @@ export function sharingSteps(server: SetupServer, roles: readonly StoreRole[], o
         ),
       );
   }
+  return steps;
+}
+
+/** Makes the session's user a member of the store's roles, if it can then share the tables of all. */
+export function joinSteps({ user }: SetupServer, roles: readonly StoreRole[]): Step[] {
   const toJoin = roles.filter(({ access }) => access === 'grantable');
-  if (roles.length === 1 || steps.length === 0 || toJoin.length === 0 || by !== SESSION) return steps;
+  if (toJoin.length === 0 || roles.some(({ access }) => access === 'none')) return [];
   const why = 'Only a member of a role can share its tables. You can revoke this afterwards.';
-  return [step(`grant ${listOf(toJoin)} to ${quoteName(user)};`, why, SESSION), ...steps];
+  return [step(`grant ${listOf(toJoin)} to ${quoteName(user)};`, why, SESSION)];
 }
 
 function listOf(roles: readonly StoreRole[]): string {

@@ -61,6 +61,7 @@ const NOTHING: Needs = {
   publication: null,
   hasSlot: false,
   store: null,
+  dumpRoles: [],
   unindexed: [],
   tables: [UNPREPARED_TABLE],
 };
