@@ -63,10 +63,12 @@ test.each<DatabaseKind>(['postgres', 'mysql', 'mariadb'])(
     );
 
     const done = await project.command('destroy', '--yes');
-    expect(done, done.stderr).toMatchObject({ code: 1, stderr: '' });
-    expect(done.stdout.match(/^denied .*/gm)).toHaveLength(1);
+    // Only the publication is out of the role's reach.
+    const denied = kind === 'postgres' ? 1 : 0;
+    expect(done, done.stderr).toMatchObject({ code: denied, stderr: '' });
+    expect(done.stdout.match(/^denied .*/gm) ?? []).toHaveLength(denied);
     expect(readdirSync(project.offsetsDirectory)).toEqual([]);
-    await db.run(/^ {2}(.*;)$/m.exec(done.stdout)?.[1] ?? 'no statement was printed');
+    if (denied > 0) await db.run(/^ {2}(.*;)$/m.exec(done.stdout)?.[1] ?? 'no statement was printed');
     const repeated = await project.command('destroy', '--yes', '--json');
     expect(repeated.code).toBe(0);
     expect(JSON.parse(repeated.stdout)).toMatchObject({ items: [] });

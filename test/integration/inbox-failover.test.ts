@@ -50,7 +50,7 @@ test.each(databaseKinds)(
     await expect(sibling(outboxEvent('5'), old)).rejects.toMatchObject(CHANGED);
     await expect(handle(outboxEvent('5'), old)).rejects.toMatchObject(CHANGED);
     expect([await database.counter('k'), await database.records()]).toEqual([5, 5]);
-    expect(warnings).toEqual([expect.stringContaining('shares the deadLetters database')]);
+    expect(warnings).toEqual([expect.stringContaining('is on the server of deadLetters')]);
     await handle(outboxEvent('5'), context({ sessionId: 'new' }));
     await expect(handle(outboxEvent('6'), old)).rejects.toMatchObject(CHANGED);
     await unchecked(outboxEvent('6'), old);

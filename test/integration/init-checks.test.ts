@@ -5,6 +5,7 @@ import { databaseKinds, runSql, TestLog, type DatabaseKind } from '@strandline/t
 import pg from 'pg';
 import { deadLetters, definePipeline, memoryOffsets, mysql, postgres, type Pipeline } from 'strandline';
 import { describe, expect, test } from 'vitest';
+import { DEAD_LETTER_TABLES } from '../../packages/mysql/src/setup/plan.js';
 import { shop, type Shop } from './foreign-outbox.js';
 import { InitFolder } from './init-folder.js';
 import { CONFIG } from './strandline-command.js';
@@ -80,7 +81,11 @@ class Project extends InitFolder {
     const pipeline = definePipeline({
       ...{ name: this.db.name, offsets: memoryOffsets(), log, history: {}, handle: () => undefined },
       source: isPostgres ? postgres(options) : mysql(options),
-      deadLetters: deadLetters(isPostgres ? { postgres: { url }, schema: 'strandline' } : { mysql: { url } }),
+      deadLetters: deadLetters(
+        isPostgres
+          ? { postgres: { url }, schema: 'strandline' }
+          : { mysql: { url }, schema: `strandline_${this.db.name}` },
+      ),
     });
     pipeline.finished.catch(() => undefined);
     this.#pipelines.push(pipeline);
@@ -320,9 +325,13 @@ describe.each(['mysql', 'mariadb'] as const)('tables that %s hides from the user
     await using project = await Project.create(kind);
     const { name, role } = project.db;
     await project.init('--apply');
-    await project.db.run(`revoke update on ${name}.strandline_history from ${role}`);
-    await project.db.run(`revoke create on ${name}.strandline_id_lists from ${role}`);
-    await project.db.run(`revoke insert on ${name}.strandline_starts from ${role}`);
+    const own = `strandline_${name}`;
+    await project.db.run(`revoke all on \`${own.replaceAll('_', '\\_')}\`.* from ${role}`);
+    for (const table of [...DEAD_LETTER_TABLES, 'strandline_starts'])
+      await project.db.run(`grant create, select, insert, update, delete on ${own}.${table} to ${role}`);
+    await project.db.run(`revoke update on ${own}.strandline_history from ${role}`);
+    await project.db.run(`revoke create on ${own}.strandline_id_lists from ${role}`);
+    await project.db.run(`revoke insert on ${own}.strandline_starts from ${role}`);
     expect(names(await project.failures()).toSorted()).toEqual([
       'history-tables',
       'mysql-start-record',

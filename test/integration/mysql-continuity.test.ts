@@ -73,7 +73,7 @@ describe.each(['mysql', 'mariadb'] as const)('a stock %s, set up by init', (kind
 
   test('a first start that cannot be recorded does not happen', async () => {
     await using app = await InitProject.create(await stock(kind));
-    await app.sql(`revoke insert on strandline_starts from ${app.name}`);
+    await app.sql(`revoke insert on strandline_${app.name}.strandline_starts from ${app.name}`);
     await app.start();
     await app.followSql(await app.failure('MYSQL_OFFSET_MISSING'));
     await app.insert(1);

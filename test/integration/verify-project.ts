@@ -93,7 +93,7 @@ export class VerifyProject implements AsyncDisposable {
 
   /** The name of a table of the SQL store. */
   table(name: string): string {
-    return `${this.isPostgres ? 'strandline.' : ''}strandline_${name}`;
+    return `${this.isPostgres ? 'strandline' : `strandline_${this.name}`}.strandline_${name}`;
   }
 
   /** Copies the tables of the SQL store. The returned function puts the copy back, in one transaction. */

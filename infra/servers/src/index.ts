@@ -7,13 +7,14 @@ export {
   type PostgresServer,
 } from './postgres/postgres.js';
 export { createDatabase, dropDatabase } from './postgres/postgres-databases.js';
-export { dumpPostgres, upgradePostgres } from './postgres/postgres-tools.js';
+export { dumpPostgres, runPostgresTool, upgradePostgres } from './postgres/postgres-tools.js';
 export type { PostgresOptions } from './postgres/postgres-options.js';
 export { startRedis, redisUrlVariable, type RedisServer } from './redis/redis.js';
 export type { RedisOptions } from './redis/redis-options.js';
 export { startSentinelGroup, type SentinelGroup } from './redis/sentinel.js';
 export { prepareMysql, startMysql, mysqlUrlVariable } from './mysql/mysql.js';
 export { binlogTool, type BinlogTool } from './mysql/binlog-tool.js';
+export { mysqlDump } from './mysql/dump-tool.js';
 export type { MysqlServer } from './mysql/mysql-server.js';
 export { lowestReaderId, type MysqlOptions } from './mysql/mysql-options.js';
 export {

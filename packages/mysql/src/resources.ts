@@ -1,7 +1,8 @@
 import type { PipelineResource, ResourcesRequest, SourceResources } from '@strandline/core';
 import { tableNameOf, type OutboxTable } from '@strandline/source-kit';
 import { backquoteTable, mysqlErrorKind, mysqlLiteral, type MysqlClient } from '@strandline/sql';
-import { readEntry, tableType } from './catalog/definitions.js';
+import { readEntry } from './catalog/definitions.js';
+import { findStartTables } from './catalog/own-database.js';
 import { readFacts, readLogin } from './catalog/server.js';
 import { databaseAnchor } from './catalog/source-tables.js';
 import type { QualifiedName } from './catalog/sql-tokens.js';
@@ -40,7 +41,10 @@ export function findResources(
         'Stop every process of the pipeline first.',
       );
     }
-    return { resources: await startRecord(connector, sql, table, pipeline), isSameLog };
+    const resources: PipelineResource[] = [];
+    for (const starts of (await findStartTables(sql, table.schema)).existing)
+      resources.push(...(await startRecord(connector, sql, starts, table, pipeline)));
+    return { resources, isSameLog };
   });
 }
 
@@ -56,11 +60,10 @@ async function nameOf(sql: MysqlClient, outbox: OutboxTable | null): Promise<Qua
 async function startRecord(
   connector: Connector,
   sql: MysqlClient,
+  table: QualifiedName,
   outbox: QualifiedName,
   pipeline: string,
 ): Promise<PipelineResource[]> {
-  const table = { schema: outbox.schema, name: 'strandline_starts' };
-  if ((await tableType(sql, table)) === null) return [];
   const rows = `from ${backquoteTable(table)} where pipeline = ${mysqlLiteral(pipeline)} and outbox = ${mysqlLiteral(outbox.name)}`;
   if ((await queryRows(sql, `select 1 ${rows}`)).length === 0) return [];
   const remove = (): Promise<'removed' | 'denied'> =>

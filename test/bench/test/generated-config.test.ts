@@ -1,3 +1,4 @@
+import { ownDatabaseOf } from '@strandline/mysql/setup';
 import { runInNewContext } from 'node:vm';
 import { expect, test } from 'vitest';
 import { configText } from '../../../packages/cli/src/init/config-text.js';
@@ -23,6 +24,7 @@ test.each([
     flavour,
     choice: CHOICE,
     offsets: { redis: 'redis://127.0.0.1' },
+    storeSchema: flavour === 'postgres' ? 'strandline' : ownDatabaseOf('shop'),
     webhook: false,
     key: { why: 'is the key', alternatives: [] },
     onGap: chooseOnGap(CHOICE, []),

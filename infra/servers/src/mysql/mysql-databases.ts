@@ -43,13 +43,14 @@ export async function createMysqlDatabase(serverUrl: string, name: string): Prom
 
 /**
  * Drops a database with everyone who is connected to it: an open transaction would make the drop wait, and a reader of
- * the binlog would stay.
+ * the binlog would stay. The database that `strandline init` creates beside it goes too.
  */
 export async function dropMysqlDatabase(serverUrl: string, name: string): Promise<void> {
   await withConnection(serverUrl, async (connection) => {
     const sessions = (await sessionsOf(connection)).filter(({ database }) => database === name);
     for (const { id } of sessions) await endSession(connection, id);
-    await connection.query(`DROP DATABASE IF EXISTS ${mysql.escapeId(name, true)}`);
+    for (const one of [name, `strandline_${name}`].filter(({ length }) => length <= 64))
+      await connection.query(`DROP DATABASE IF EXISTS ${mysql.escapeId(one, true)}`);
   });
 }
 

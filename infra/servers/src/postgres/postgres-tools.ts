@@ -65,6 +65,15 @@ export async function dumpPostgres(
   }
 }
 
+/** Runs a client program of this version, such as `pg_dump`, and returns what it prints. */
+export async function runPostgresTool(
+  version: string,
+  program: string,
+  args: readonly string[],
+): Promise<string> {
+  return runProgram({ file: path.join(await binOf(version), program), args }, tmpdir());
+}
+
 async function binOf(version: string): Promise<string> {
   return path.dirname((await locatePostgres(version)).postgres);
 }

@@ -1,10 +1,5 @@
 import { formatJsonPath, formatTableName } from '@strandline/source-kit';
-import {
-  DEAD_LETTER_SCHEMA,
-  type Choice,
-  type ServerKind,
-  type MappedField,
-} from '@strandline/source-kit/setup';
+import type { Choice, ServerKind, MappedField } from '@strandline/source-kit/setup';
 import type { KeyChoice } from './guess/key.js';
 import type { GapChoice } from './guess/on-gap.js';
 import { DEFAULT_KEEP } from './options.js';
@@ -16,6 +11,8 @@ export interface ConfigRequest {
   readonly flavour: ServerKind;
   readonly choice: Choice;
   readonly offsets: OffsetsChoice;
+  /** The schema or database of the SQL store, unless it is the connection's. */
+  readonly storeSchema?: string | null;
   /** Generate a webhook handler instead of a stub. */
   readonly webhook: boolean;
   readonly relay?: RelayChoice | null;
@@ -134,10 +131,13 @@ function offsetsLines(offsets: OffsetsChoice): string {
   offsets: fileOffsets({ directory: ${text(offsets.directory)} }),`;
 }
 
-function letterLines({ choice, deletesRows = false }: ConfigRequest, source: 'postgres' | 'mysql'): string {
+function letterLines(
+  { choice, deletesRows = false, storeSchema = null }: ConfigRequest,
+  source: 'postgres' | 'mysql',
+): string {
   if (!choice.deadLetters)
     return '  // Without deadLetters, an event that keeps failing halts its key and holds back the log.';
-  const schema = source === 'postgres' ? `, schema: ${text(DEAD_LETTER_SCHEMA)}` : '';
+  const schema = storeSchema === null ? '' : `, schema: ${text(storeSchema)}`;
   return `  // Stores an event that keeps failing, and the later events of its key. Other keys continue.
   deadLetters: deadLetters({ ${source}: { url }${schema} }),
   // A row that cannot be mapped, such as one without a key, is stored there too. 'stop' would stop all keys at it.

@@ -6,6 +6,7 @@ import {
   type ConnectionTarget,
   type Database,
   type Step,
+  type StorePlace,
   type Survey,
   type TableFacts,
 } from '@strandline/source-kit/setup';
@@ -60,12 +61,13 @@ export async function init(
   const isChosen = options.table !== undefined || options.createTable === true;
   const survey = isChosen ? found : await withSamples(found, sample);
   const decision = await decide(survey, options, asker, sample);
-  const steps = await stepsFor(database, decision, connection);
+  const store = await database.storePlace(decision.choice);
+  const steps = await stepsFor(database, decision, connection, store);
   const colors = colorsFor(streams.stdout);
   const print = (text: string): Promise<void> =>
     options.json === true ? Promise.resolve() : written(streams.stdout, text);
 
-  const planned = reportOf({ options, connection, survey, decision, steps: steps.map(undone) });
+  const planned = reportOf({ options, connection, survey, decision, store, steps: steps.map(undone) });
   await print(foundText(planned, colors));
   const runnable = steps.filter(({ by }) => by === null);
   if (options.apply !== true && runnable.length > 0) await print(stepsText(planned.steps, colors));
@@ -168,9 +170,10 @@ async function stepsFor(
   database: Database,
   { choice, tables }: Decision,
   connection: ConnectionTarget,
+  store: StorePlace,
 ): Promise<readonly Step[]> {
   const first = tables.flatMap(({ obstacle }): Step[] => (obstacle === null ? [] : [obstacleStep(obstacle)]));
-  return [...first, ...(await database.missing(choice, await savedIdentity(connection, choice.name)))];
+  return [...first, ...(await database.missing(choice, await savedIdentity(connection, store, choice.name)))];
 }
 
 async function asksToRun(
@@ -214,10 +217,11 @@ interface Planned {
   readonly connection: ConnectionTarget;
   readonly survey: Survey;
   readonly decision: Decision;
+  readonly store: StorePlace;
   readonly steps: readonly ReportedStep[];
 }
 
-function reportOf({ options, connection, survey, decision, steps }: Planned): InitReport {
+function reportOf({ options, connection, survey, decision, store, steps }: Planned): InitReport {
   const { choice, offsets, webhook, relay, key, candidate, tables } = decision;
   const { flavour, version, user, tableCount } = survey;
   const isOther = (table: TableFacts): boolean => tableText(table) !== tableText(choice.table);
@@ -227,6 +231,7 @@ function reportOf({ options, connection, survey, decision, steps }: Planned): In
     flavour,
     choice,
     offsets,
+    storeSchema: store.schema,
     webhook: webhook !== null,
     relay,
     key,
@@ -236,7 +241,7 @@ function reportOf({ options, connection, survey, decision, steps }: Planned): In
   });
   return {
     server: { flavour, version, target: connection.target, user, tables: tableCount },
-    notes: survey.notes,
+    notes: [...survey.notes, ...store.notes],
     pipeline: choice.name,
     outbox: outboxReport(decision),
     preview: candidate === null ? null : previewOf(candidate.table, choice.mapping),

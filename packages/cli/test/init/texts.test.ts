@@ -27,6 +27,7 @@ const REQUEST: ConfigRequest = {
   flavour: 'postgres',
   choice: CHOICE,
   offsets: { directory: './offsets' },
+  storeSchema: 'strandline',
   webhook: false,
   key: {
     why: 'orders the events of each aggregate',

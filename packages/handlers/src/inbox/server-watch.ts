@@ -111,8 +111,8 @@ export class ServerWatch {
     session.server = CHANGED;
     ctx.log.warn(
       { before: first, now: server },
-      'The database of the inbox has failed over or restarted. Recent effects may have been lost, unless the inbox shares ' +
-        'the deadLetters database: only then does the pipeline deliver their events again.',
+      'The database of the inbox has failed over or restarted. Recent effects may have been lost, unless the inbox is on ' +
+        'the server of deadLetters: only then does the pipeline deliver their events again.',
     );
     throw serverChangedError();
   }

@@ -35,7 +35,7 @@ export interface MysqlSourceOptions extends ReaderOptions {
    */
   readonly start?: 'now' | 'earliest' | 'snapshot';
   /**
-   * Like `start`, but it applies only once: the start is recorded in the table `strandline_starts` beside the outbox, and
+   * Like `start`, but it applies only once: the start is recorded in the table `strandline_starts`, and
    * from then on a missing offset is an error (`MYSQL_OFFSET_MISSING`). `start` overrides it.
    */
   readonly firstStart?: 'now' | 'earliest' | 'snapshot';

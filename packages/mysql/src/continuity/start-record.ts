@@ -1,5 +1,5 @@
 import { backquoteTable, mysqlErrorKind, mysqlLiteral, quoteTable, type MysqlClient } from '@strandline/sql';
-import { tableType } from '../catalog/definitions.js';
+import { findStartTables, type StartTables } from '../catalog/own-database.js';
 import type { Anchor } from '../catalog/source-tables.js';
 import { MysqlSourceError } from '../config/errors.js';
 import { RESNAPSHOT, setOffset } from '../config/remedies.js';
@@ -7,17 +7,26 @@ import { isTransient } from '../connection/connect-errors.js';
 import { queryRows } from '../connection/connection.js';
 
 /**
- * A row in the outbox's database which records that a pipeline has started. The server does not track binlog readers, so
- * only this row distinguishes a first start from a lost offset. It is replicated and backed up with the outbox.
+ * A row on the outbox's server which records that a pipeline has started. The server does not track binlog readers, so
+ * only this row distinguishes a first start from a lost offset. It is replicated with the outbox.
  */
 export class StartRecord {
   readonly #sql: MysqlClient;
-  readonly #table: { readonly schema: string; readonly name: string };
+  readonly #table: StartTables['target'];
+  readonly #existing: StartTables['existing'];
   readonly #pipeline: string;
   /** The primary key, as SQL literals. */
   readonly #key: string;
 
-  constructor(sql: MysqlClient, outbox: Anchor, pipeline: string) {
+  private constructor(sql: MysqlClient, { existing, target }: StartTables, outbox: Anchor, pipeline: string) {
+    this.#sql = sql;
+    this.#table = target;
+    this.#existing = existing;
+    this.#pipeline = pipeline;
+    this.#key = `${mysqlLiteral(pipeline)}, ${mysqlLiteral(outbox.name)}`;
+  }
+
+  static async find(sql: MysqlClient, outbox: Anchor, pipeline: string): Promise<StartRecord> {
     if (outbox.schema === '') {
       throw new MysqlSourceError(
         'MYSQL_CONFIG',
@@ -25,18 +34,17 @@ export class StartRecord {
         'Name a database that will not be dropped in the URL (mysql://host/database).',
       );
     }
-    this.#sql = sql;
-    this.#table = { schema: outbox.schema, name: 'strandline_starts' };
-    this.#pipeline = pipeline;
-    this.#key = `${mysqlLiteral(pipeline)}, ${mysqlLiteral(outbox.name)}`;
+    return new StartRecord(sql, await findStartTables(sql, outbox.schema), outbox, pipeline);
   }
 
   /** When the pipeline first started; null if it never did. */
   async startedAt(): Promise<string | null> {
-    if ((await tableType(this.#sql, this.#table)) === null) return null;
-    const query = `select started_at from ${quoteTable(this.#table)} where (pipeline, outbox) = (${this.#key})`;
-    const [row] = await queryRows(this.#sql, query);
-    return row === undefined ? null : `${String(row['started_at'])} UTC`;
+    for (const table of this.#existing) {
+      const query = `select started_at from ${quoteTable(table)} where (pipeline, outbox) = (${this.#key})`;
+      const [row] = await queryRows(this.#sql, query);
+      if (row !== undefined) return `${String(row['started_at'])} UTC`;
+    }
+    return null;
   }
 
   /**
@@ -46,7 +54,7 @@ export class StartRecord {
   async prepare(): Promise<void> {
     const sql = this.#sql;
     try {
-      if ((await tableType(sql, this.#table)) === null) await sql.run(this.#create());
+      if (this.#existing.length === 0) await sql.run(this.#create());
       await sql.run('start transaction');
       await sql.run(this.#insert());
     } catch (cause) {
@@ -65,7 +73,7 @@ export class StartRecord {
       // A read-only server refuses this.
       await sql.run('start transaction read write');
       await sql.run('rollback');
-      if ((await tableType(sql, this.#table)) === null) await check(this.#create());
+      if (this.#existing.length === 0) await check(this.#create());
       await check(`select 1 from ${quoteTable(this.#table)}`);
       await check(this.#insert());
     } catch (cause) {

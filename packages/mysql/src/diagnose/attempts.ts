@@ -98,7 +98,7 @@ export async function attempt(request: Attempts, queries: DiagnosticQueries): Pr
 
 function startRecordVerdict({ sql, facts, tables, pipeline }: Attempts): Promise<Verdict | null> {
   return verdictOf(facts, async () => {
-    await new StartRecord(sql, anchorOf(tables), pipeline).probe(facts.server.user);
+    await (await StartRecord.find(sql, anchorOf(tables), pipeline)).probe(facts.server.user);
     return `${facts.server.user} may record the first start`;
   });
 }

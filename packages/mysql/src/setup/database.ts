@@ -21,6 +21,7 @@ import {
   type Database,
   type SampleRow,
   type Step,
+  type StorePlace,
   type Survey,
   type TableFacts,
 } from '@strandline/source-kit/setup';
@@ -29,6 +30,7 @@ import { readAccountHosts } from '../catalog/privileges.js';
 import { queryRows } from '../connection/connection.js';
 import { findOtherPipeline } from '../continuity/other-pipeline.js';
 import { readNeeds, readServer } from './needs.js';
+import { readPlacement } from './placement.js';
 import { plan } from './plan.js';
 import { withReadSession, withWriteSession } from './session.js';
 import { surveyServer } from './survey.js';
@@ -61,6 +63,14 @@ export class MysqlDatabase implements Database {
     };
   }
 
+  storePlace(choice: Choice): Promise<StorePlace> {
+    return withReadSession(this.#connection, async (session) => {
+      const server = await readServer(session, this.#connection.target);
+      const { own, note } = await readPlacement(session, server, choice);
+      return { schema: own?.name ?? null, notes: note === undefined ? [] : [note] };
+    });
+  }
+
   async missing(choice: Choice, saved: SourceIdentity | null = null): Promise<readonly Step[]> {
     await checkSnapshotFilter(
       choice,
@@ -77,7 +87,8 @@ export class MysqlDatabase implements Database {
       const others =
         saved && (await findOtherPipeline(session, saved, { source: 'mysql', ...tableFieldsOf(choice) }));
       if (others !== null) throw nameInUse(choice, `its pipeline reads ${others}`);
-      return plan(server, await readNeeds(session, server, choice), choice);
+      const needs = await readNeeds(session, server, choice);
+      return plan(server, needs, choice, await readPlacement(session, server, choice));
     });
   }
 

@@ -14,15 +14,17 @@ import {
 } from '@strandline/source-kit/setup';
 import { withoutEscapes, type Scope } from '../catalog/privileges.js';
 import type { Needs, SetupServer } from './needs.js';
+import { STORE_PRIVILEGES, type Placement } from './placement.js';
 import { settingSteps } from './setting-steps.js';
 
 /** The steps that are still needed, in the order in which they must run. Makes no queries. */
-export function plan(server: SetupServer, needs: Needs, choice: Choice): Step[] {
+export function plan(server: SetupServer, needs: Needs, choice: Choice, placement: Placement): Step[] {
   return [
     ...tableSteps(server, needs, choice),
+    ...databaseSteps(server, placement),
     ...settingSteps(server),
     ...userSteps(server, needs),
-    ...wantedGrants(server, needs, choice).flatMap((wanted) => grantSteps(server, needs, wanted)),
+    ...wantedGrants(server, needs, choice, placement).flatMap((wanted) => grantSteps(server, needs, wanted)),
     ...indexSteps(server, needs, choice),
   ];
 }
@@ -50,6 +52,17 @@ function tableSteps(
   if (!create || hasTable) return [];
   const by = grants.has('CREATE', table) ? null : 'a user that may create tables in the database';
   return outboxTableSteps(flavour, table).map((step) => ({ ...step, by }));
+}
+
+function databaseSteps({ grants }: SetupServer, { own }: Placement): Step[] {
+  if (own === null || own.exists) return [];
+  return [
+    statement(
+      `create database if not exists ${backquoteName(own.name)};`,
+      "Holds Strandline's tables, out of reach of the application's migrations. Back it up and replicate it with the application's database.",
+      grants.has('CREATE', { schema: own.name, name: '*' }) ? null : 'a user that may create databases',
+    ),
+  ];
 }
 
 function createsUser({ grants }: SetupServer, { hasAccount }: Needs): boolean {
@@ -116,14 +129,25 @@ function grantSteps(server: SetupServer, needs: Needs, wanted: WantedGrant): Ste
   return isOptional ? steps.map(optional) : steps;
 }
 
-function wantedGrants(server: SetupServer, needs: Needs, choice: Choice): WantedGrant[] {
-  const { table, several, start, deadLetters } = choice;
+function wantedGrants(
+  server: SetupServer,
+  needs: Needs,
+  choice: Choice,
+  { own, starts }: Placement,
+): WantedGrant[] {
+  const { start, deadLetters } = choice;
+  const store =
+    own === null
+      ? DEAD_LETTER_TABLES.map((name) => tableTarget({ schema: server.database, name }))
+      : [databaseTarget(server, own.name)];
   const isMysql = server.flavour === 'mysql';
   const want = (isWanted: boolean, grant: WantedGrant): WantedGrant[] => (isWanted ? [grant] : []);
   const wildcards = wildcardsOf(choice);
   const listed = tablesOf(choice).filter((one) => !wildcards.some((pattern) => pattern.matches(one)));
   const matched = matchedDatabases(server, choice);
   const locked = [...matched, ...listed.map(({ schema }) => databaseTarget(server, schema))];
+  const mayLogIn =
+    server.database === '' || [...tablesOf(choice), starts].some(({ schema }) => schema === server.database);
   const missesNewTenants =
     server.grants.hasLiteralNames && wildcards.some(({ like }) => literalOf(like.schema) === null);
   const matchedWhy = missesNewTenants
@@ -153,14 +177,18 @@ function wantedGrants(server: SetupServer, needs: Needs, choice: Choice): Wanted
       target: GLOBAL,
       why: "Lets the user notice a tenant's database that it may not read.",
     }),
-    {
+    // A login to a database needs some privilege in it. This is the narrowest one that needs no existing table.
+    ...want(!mayLogIn, {
+      privileges: ['create'],
+      target: tableTarget({ schema: server.database, name: starts.name }),
+      why: 'Lets the user connect to this database, which has none of its tables.',
+    }),
+    // The grant on our own database covers this table.
+    ...want(!deadLetters || starts.schema !== own?.name, {
       privileges: ['create', 'select', 'insert'],
-      target: tableTarget({
-        schema: several === undefined ? table.schema : server.database,
-        name: 'strandline_starts',
-      }),
+      target: tableTarget(starts),
       why: 'Records the first start, so that a lost offset is not mistaken for a new pipeline.',
-    },
+    }),
     ...want(!isMysql, {
       privileges: ['replica monitor'],
       target: GLOBAL,
@@ -191,9 +219,9 @@ function wantedGrants(server: SetupServer, needs: Needs, choice: Choice): Wanted
       why: 'Optional: lets doctor check for how long the binlog is kept.',
       isOptional: true,
     }),
-    ...(deadLetters ? DEAD_LETTER_TABLES : []).map((name) => ({
-      privileges: ['create', 'select', 'insert', 'update', 'delete'],
-      target: tableTarget({ schema: server.database, name }),
+    ...(deadLetters ? store : []).map((target) => ({
+      privileges: STORE_PRIVILEGES,
+      target,
       why: 'For dead letters, history and pipeline state. The pipeline creates these tables itself.',
     })),
   ];
@@ -230,7 +258,7 @@ function distinct(targets: readonly Target[]): Target[] {
   return [...new Map(targets.map((target) => [target.on, target])).values()];
 }
 
-/** The tables that `deadLetters` creates beside the outbox, with its default prefix. */
+/** The tables that `deadLetters` creates, with its default prefix. In the application's database each needs a grant. */
 export const DEAD_LETTER_TABLES = [
   'strandline_dead_letters',
   'strandline_parked_keys',

@@ -15,12 +15,14 @@ export async function onlyOnce(live: LogOptions, open: StartRequest): Promise<St
   const { connector } = live;
   const table = anchorOf(live);
   const { pipeline } = open;
-  const startedAt = await withSession(connector, (sql) => new StartRecord(sql, table, pipeline).startedAt());
+  const startedAt = await withSession(connector, async (sql) =>
+    (await StartRecord.find(sql, table, pipeline)).startedAt(),
+  );
   if (startedAt !== null) throw offsetLost(pipeline, startedAt);
   const claim = (seed: OffsetSeed): Promise<Offset> =>
     withSession(connector, async (sql) => {
       endDryRun(open);
-      const record = new StartRecord(sql, table, pipeline);
+      const record = await StartRecord.find(sql, table, pipeline);
       await record.prepare();
       const offset = await open.claim(seed);
       await record.commit();
@@ -37,7 +39,7 @@ export async function recordLate(live: LogOptions, pipeline: string): Promise<vo
   const table = anchorOf(live);
   try {
     await withSession(connector, async (sql) => {
-      const record = new StartRecord(sql, table, pipeline);
+      const record = await StartRecord.find(sql, table, pipeline);
       if ((await record.startedAt()) !== null) return;
       await record.prepare();
       await record.commit();

@@ -2,6 +2,7 @@ import { describe, expect, test } from 'vitest';
 import type { Choice } from '@strandline/source-kit/setup';
 import { Grants } from '../../src/catalog/privileges.js';
 import type { Needs, SetupServer } from '../../src/setup/needs.js';
+import type { Placement } from '../../src/setup/placement.js';
 import { DEAD_LETTER_TABLES, plan } from '../../src/setup/plan.js';
 
 const GOOD = {
@@ -46,8 +47,16 @@ const CHOICE: Choice = {
   deadLetters: false,
 };
 
-function texts(facts: SetupServer, needs: Needs = NOTHING, choice: Partial<Choice> = {}): string[] {
-  return plan(facts, needs, { ...CHOICE, ...choice }).map(({ text, by }) =>
+/** As in a set-up of an earlier release. */
+const SHARED: Placement = { own: null, starts: { schema: 'my_shop', name: 'strandline_starts' } };
+
+function texts(
+  facts: SetupServer,
+  needs: Needs = NOTHING,
+  choice: Partial<Choice> = {},
+  placement = SHARED,
+): string[] {
+  return plan(facts, needs, { ...CHOICE, ...choice }, placement).map(({ text, by }) =>
     by === null ? text : `${text} [${by}]`,
   );
 }
@@ -86,6 +95,25 @@ describe('the plan for MySQL and MariaDB', () => {
           `grant create, select, insert, update, delete on \`my_shop\`.\`${name}\` to 'strandline'@'%';`,
       ),
     );
+  });
+
+  test("creates a database of our own, and grants nothing in the application's but the outbox", () => {
+    const name = 'strandline_my_shop';
+    const placement = { own: { name, exists: false }, starts: { schema: name, name: 'strandline_starts' } };
+    const made = (deadLetters: boolean): string[] =>
+      texts(server(), NOTHING, { deadLetters }, placement).filter((text) => text.includes('shop'));
+    const common = [
+      'create database if not exists `strandline_my_shop`;',
+      "grant select on `my_shop`.`outbox` to 'strandline'@'%';",
+    ];
+    expect(made(true)).toEqual([
+      ...common,
+      "grant create, select, insert, update, delete on `strandline\\_my\\_shop`.* to 'strandline'@'%';",
+    ]);
+    expect(made(false)).toEqual([
+      ...common,
+      "grant create, select, insert on `strandline_my_shop`.`strandline_starts` to 'strandline'@'%';",
+    ]);
   });
 
   test.each(['mysql', 'mariadb'] as const)('is empty on %s once its grants exist', (flavour) => {

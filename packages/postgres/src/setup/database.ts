@@ -3,6 +3,7 @@ import { codeOf, postgresErrorKind, postgresLiteral, quoteName, quoteTable } fro
 import type pg from 'pg';
 import {
   checkSnapshotFilter,
+  DEAD_LETTER_SCHEMA,
   QUERY_TIMEOUT,
   runSteps,
   SAMPLE_CELL_BYTES,
@@ -14,6 +15,7 @@ import {
   type Database,
   type SampleRow,
   type Step,
+  type StorePlace,
   type Survey,
   type TableFacts,
 } from '@strandline/source-kit/setup';
@@ -68,6 +70,10 @@ export class PostgresDatabase implements Database {
         () => null,
       ),
     };
+  }
+
+  storePlace(): Promise<StorePlace> {
+    return Promise.resolve({ schema: DEAD_LETTER_SCHEMA, notes: [] });
   }
 
   async missing(choice: Choice, saved: SourceIdentity | null = null): Promise<readonly Step[]> {

@@ -19,6 +19,14 @@ export const QUERY_TIMEOUT = 10_000;
 /** Milliseconds for a statement of the plan, which may have to wait for a lock. */
 export const STATEMENT_TIMEOUT = 60_000;
 
+/** Where the config puts the SQL store. */
+export interface StorePlace {
+  /** The option `schema` of `deadLetters`; null for the connection's own. */
+  readonly schema: string | null;
+  /** What the user should know about that. */
+  readonly notes: readonly string[];
+}
+
 /** The operations that `init` needs from a server. Each call opens its own connection, because prompts between calls can take minutes. */
 export interface Database {
   /**
@@ -29,6 +37,8 @@ export interface Database {
   survey(tables: readonly string[]): Promise<Survey>;
   /** The table with some of its rows. A user who may not read them gets a null sample and no error. */
   sample(table: TableFacts): Promise<TableFacts>;
+  /** Where the steps of `missing` put the SQL store. Read-only. */
+  storePlace(choice: Choice): Promise<StorePlace>;
   /**
    * The steps that the server still needs for a choice, in execution order. Read-only. Throws `SETUP_CHOICE` if the name is in use.
    *

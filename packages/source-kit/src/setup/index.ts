@@ -13,6 +13,7 @@ export {
 export {
   type ConnectionTarget,
   type Database,
+  type StorePlace,
   QUERY_TIMEOUT,
   STATEMENT_TIMEOUT,
   tableMatcher,

@@ -109,6 +109,7 @@ class Shop implements AsyncDisposable {
     await this.#admin[Symbol.asyncDispose]();
     await using server = await connectAdmin(this.#stage.database.url);
     await server.query(`drop database ${this.#name}${this.#isPostgres ? ' with (force)' : ''}`);
+    if (!this.#isPostgres) await server.query(`drop database strandline_${this.#name}`);
   }
 
   get #isPostgres(): boolean {

@@ -57,7 +57,7 @@ async function mysqlAdmin(url: string): Promise<AdminSession> {
     Number(await text(`select count(*) from information_schema.processlist where ${where}`));
   const gtids = (await text('select version()')).includes('MariaDB') ? 'gtid_binlog_pos' : 'gtid_executed';
   const history =
-    "information_schema.tables where table_schema = database() and table_name like 'strandline_history%'";
+    "information_schema.tables where table_schema = concat('strandline_', database()) and table_name like 'strandline_history%'";
   return {
     query,
     writes: async () => ({
@@ -68,7 +68,9 @@ async function mysqlAdmin(url: string): Promise<AdminSession> {
     connections: () => sessions("command <> 'Daemon'"),
     logReaders: () => sessions("command like 'Binlog Dump%'"),
     async historyBytes() {
-      await query(`analyze table ${await text(`select group_concat(table_name) from ${history}`)}`);
+      await query(
+        `analyze table ${await text(`select group_concat(table_schema, '.', table_name) from ${history}`)}`,
+      );
       return Number(await text(`select sum(data_length + index_length) from ${history}`));
     },
     [Symbol.asyncDispose]: () => client.end(),

@@ -11,7 +11,7 @@ const PASSWORD = 'bench';
 
 /**
  * Runs the statements of `strandline init --apply` for the table `outbox`, and returns the URL of the role that they create.
- * On Postgres they also create the store's schema and the publication `strandline_<name>`.
+ * They also create the store's schema or database, and on Postgres the publication `strandline_<name>`.
  *
  * @param url of the superuser
  */

@@ -1,3 +1,4 @@
+import { ownDatabaseOf } from '@strandline/mysql/setup';
 import { deadLetters, type PipelineOptions } from 'strandline';
 
 /** The options that `strandline init` writes besides the name, the stores, the source and the handler. A test compares them. */
@@ -11,9 +12,10 @@ export const GENERATED = {
 
 const STORE_SCHEMA = 'strandline';
 
-/** The argument of `deadLetters()` that `init` writes: the tables are in the source database. */
+/** The argument of `deadLetters()` that `init` writes: the tables are on the source's server. */
 export function generatedStore(url: string): Parameters<typeof deadLetters>[0] {
-  return url.startsWith('postgres') ? { postgres: { url }, schema: STORE_SCHEMA } : { mysql: { url } };
+  if (url.startsWith('postgres')) return { postgres: { url }, schema: STORE_SCHEMA };
+  return { mysql: { url }, schema: ownDatabaseOf(new URL(url).pathname.slice(1)) };
 }
 
 export function generatedOptions(url: string): typeof GENERATED & Pick<PipelineOptions, 'deadLetters'> {

@@ -83,7 +83,8 @@ function mysqlEffects(url: string): EffectsDatabase {
       const records = `create table strandline_inbox (inbox varchar(64) character set ascii collate ascii_bin not null,
         event binary(32) not null, recorded_at datetime(6) not null, primary key (inbox, event), key (inbox, recorded_at))`;
       const [rows] = await pool.query<({ name: string } & mysql.RowDataPacket)[]>(
-        "select table_name as name from information_schema.tables where table_schema = database() and table_name like 'strandline%'",
+        `select concat(table_schema, '.', table_name) as name from information_schema.tables
+          where table_schema in (database(), concat('strandline_', database())) and table_name like 'strandline%'`,
       );
       for (const sql of [dropTables(rows), TOTALS, SEEN, records]) await pool.query(sql);
     },

@@ -215,7 +215,8 @@ export class FailoverStage implements AsyncDisposable {
     await prepare?.(this);
     await using session = await this.#session();
     await changeOrder(session, PARKED_KEY);
-    const parkedKeys = `select 1 from ${isPostgres(this.#serverUrl) ? 'strandline.' : ''}strandline_parked_keys`;
+    const store = isPostgres(this.#serverUrl) ? 'strandline' : `strandline_${SHOP}`;
+    const parkedKeys = `select 1 from ${store}.strandline_parked_keys`;
     await this.until('the key is parked', async () => (await this.sql(parkedKeys)).length > 0);
     this.project.fixHandler();
     this.writer.start();
