@@ -30,7 +30,9 @@ export class IdJoin {
   readonly #rows: Spool;
   readonly #counts = REASONS.map(() => 0);
   #unmatched = new Uint8Array(0);
-  #joinedLines = 0;
+  #known = 0;
+  /** The sum of the hashes of the rows' ids, less that of the known ones. */
+  #balance = 0;
 
   constructor(limits: JoinLimits = LIMITS) {
     this.#limits = limits;
@@ -42,10 +44,17 @@ export class IdJoin {
     return this.#rows.count;
   }
 
+  /** Whether the known ids are just those of the rows, which makes a join needless. Other ids pass one time in 2^32. */
+  get isBalanced(): boolean {
+    return this.#known === this.rows && this.#balance === 0;
+  }
+
   async addRows(ids: readonly string[]): Promise<void> {
     for (const id of ids) {
       const json = JSON.stringify(id);
-      partitionOf(this.#partitions, json, 0).push(`${integerText(this.#rows.count)} ${json}`);
+      const hash = hashOf(json);
+      this.#balance = (this.#balance + hash) | 0;
+      partitionOf(this.#partitions, hash, 0).push(`${integerText(this.#rows.count)} ${json}`);
       this.#rows.push(json);
     }
     await spill([this.#rows, ...this.#partitions]);
@@ -55,27 +64,24 @@ export class IdJoin {
     const tag = String(~REASONS.indexOf(reason));
     for (const id of ids) {
       const json = JSON.stringify(id);
-      partitionOf(this.#partitions, json, 0).push(`${tag} ${json}`);
+      const hash = hashOf(json);
+      this.#balance = (this.#balance - hash) | 0;
+      partitionOf(this.#partitions, hash, 0).push(`${tag} ${json}`);
     }
+    this.#known += ids.length;
     await spill(this.#partitions);
   }
 
-  /** Resolves with the number of rows for each reason. It costs nothing if there was no input since the last call. */
+  /** Call it once, after all input. Resolves with the number of rows for each reason. */
   async join(signal: AbortSignal): Promise<Record<Reason, number>> {
-    const lines = this.#partitions.reduce((sum, { count }) => sum + count, 0);
-    if (lines !== this.#joinedLines) {
-      this.#unmatched = new Uint8Array(Math.ceil(this.rows / 8));
-      this.#counts.fill(0);
-      for (const partition of this.#partitions) await this.#join(partition, 1, signal);
-      this.#joinedLines = lines;
-    }
+    this.#unmatched = new Uint8Array(Math.ceil(this.rows / 8));
+    for (const partition of this.#partitions) await this.#join(partition, 1, signal);
     const [delivered = 0, deadLetters = 0, pending = 0, preexisting = 0] = this.#counts;
     return { delivered, deadLetters, pending, preexisting };
   }
 
   /** After `join`: the ids without a match, in the order in which they were added. */
   async *unmatched(pageSize: number): AsyncGenerator<readonly string[]> {
-    if (this.#unmatched.every((byte) => byte === 0)) return;
     let index = 0;
     let page: string[] = [];
     for await (const lines of this.#rows.read()) {
@@ -101,7 +107,7 @@ export class IdJoin {
     const subpartitions = this.#newPartitions();
     for await (const lines of partition.read()) {
       for (const line of lines)
-        partitionOf(subpartitions, line.slice(line.indexOf(' ') + 1), depth).push(line);
+        partitionOf(subpartitions, hashOf(line.slice(line.indexOf(' ') + 1)), depth).push(line);
       await spill(subpartitions);
     }
     for (const subpartition of subpartitions) await this.#join(subpartition, depth + 1, signal);
@@ -137,16 +143,24 @@ async function forEachLine(spool: Spool, visit: (tag: number, id: string) => voi
   }
 }
 
-/** By FNV-1a. Each depth uses another byte of the hash. */
-function partitionOf(partitions: readonly Spool[], id: string, depth: number): Spool {
+/** FNV-1a and the last step of MurmurHash3. Without that, the hashes of consecutive ids would have equal sums. */
+function hashOf(id: string): number {
   let hash = 0x81_1c_9d_c5;
   for (let index = 0; index < id.length; index += 1)
     hash = Math.imul(hash ^ id.charCodeAt(index), 0x01_00_01_93);
+  hash = Math.imul(hash ^ (hash >>> 16), 0x85_eb_ca_6b);
+  hash = Math.imul(hash ^ (hash >>> 13), 0xc2_b2_ae_35);
+  return hash ^ (hash >>> 16);
+}
+
+/** Each depth uses another byte of the hash. */
+function partitionOf(partitions: readonly Spool[], hash: number, depth: number): Spool {
   const partition = partitions[(hash >>> (8 * depth)) % PARTITIONS];
   invariant(partition !== undefined, 'a hash has no partition');
   return partition;
 }
 
+/** All at once, because they fill together, and beside a backlog each write waits for a long turn of the event loop. */
 async function spill(spools: readonly Spool[]): Promise<void> {
-  for (const spool of spools) await spool.spill();
+  await Promise.all(spools.filter(({ isFull }) => isFull).map((spool) => spool.spill()));
 }

@@ -79,8 +79,12 @@ export class Spool {
     this.count += 1;
   }
 
+  get isFull(): boolean {
+    return this.#length > this.#limit;
+  }
+
   async spill(): Promise<void> {
-    if (this.#length <= this.#limit) return;
+    if (!this.isFull) return;
     const lines = Buffer.from(this.#buffer.subarray(0, this.#length - 1));
     this.#length = 0;
     try {

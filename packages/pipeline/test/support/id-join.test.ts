@@ -45,6 +45,17 @@ test.each([
   await join.close();
 });
 
+test('no two pairs of neighbouring ids are taken for each other', async () => {
+  const balanced: number[] = [];
+  for (let n = 0; n < 300; n += 1) {
+    const join = new IdJoin();
+    await join.addRows([n, n + 3].map(String));
+    await join.addKnown('pending', (n % 100 === 0 ? [n + 3, n] : [n + 1, n + 2]).map(String));
+    if (join.isBalanced) balanced.push(n);
+  }
+  expect(balanced).toEqual([0, 100, 200]);
+});
+
 test('a temporary directory that cannot be written is a clear error', async () => {
   vi.stubEnv('TMPDIR', path.join(tmpdir(), 'does', 'not', 'exist'));
   const join = new IdJoin({ lines: 10, buffer: 0 });

@@ -201,8 +201,10 @@ export class Baseline {
       const sample = outbox && first.length > 0 ? await fingerprints(outbox, first) : undefined;
       const isExact =
         !outbox || scope !== 'all' || join.rows === 0 || (await this.#leaveOutUnread(join, outbox));
-      await join.join(this.#stopping.signal);
-      await writePages(lists, pipeline, list, join.unmatched(PAGE));
+      if (!join.isBalanced) {
+        await join.join(this.#stopping.signal);
+        await writePages(lists, pipeline, list, join.unmatched(PAGE));
+      }
       await lists.setNote(
         pipeline,
         list,
@@ -218,17 +220,11 @@ export class Baseline {
     const { config, pipeline, log } = this.#request;
     const { signal } = this.#stopping;
     const end = await outbox.logEnd();
-    let unread = 0;
-    const add = (ids: readonly string[]): Promise<void> => {
-      unread += ids.length;
-      return join.addKnown('pending', ids);
-    };
-    // In a new outbox every row waits in the log. What other tables wrote after the last one need not be decoded.
-    const isEnough = async (): Promise<boolean> =>
-      unread === join.rows && (await join.join(signal)).pending === join.rows;
+    const add = (ids: readonly string[]): Promise<void> => join.addKnown('pending', ids);
     for await (const page of this.#start?.ids() ?? []) await add(page);
     try {
-      await readUnreadIds(config, { pipeline, signal, log }, end, add, { isEnough });
+      // In a new outbox every row waits in the log. What other tables wrote after the last one need not be decoded.
+      await readUnreadIds(config, { pipeline, signal, log }, end, add, { isEnough: () => join.isBalanced });
       return true;
     } catch (error) {
       signal.throwIfAborted();

@@ -63,7 +63,7 @@ interface ReadOptions {
   /** Leaves out the events at such positions. */
   readonly skips?: ((position: Position) => boolean) | undefined;
   /** Asked after each batch of events. True ends the reading. */
-  readonly isEnough?: () => Promise<boolean>;
+  readonly isEnough?: () => boolean;
 }
 
 /** Reads up to `end`, and closes the reader. */
@@ -84,7 +84,7 @@ export async function readIds(
         );
       for (const state of ['pending', 'delivered'] as const)
         if (ids[state].length > 0) await onIds(ids[state], state);
-      if (events.length > 0 && (await isEnough?.()) === true) return;
+      if (isEnough?.() === true) return;
     }
   } finally {
     await reader.close();
