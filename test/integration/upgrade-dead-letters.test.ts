@@ -123,6 +123,21 @@ describe.each(databaseKinds)('dead-letter tables in %s', (kind) => {
     await expectUsable(db, withoutHistory);
   });
 
+  test.each(['dead_letters', 'parked_keys'])('that were in use do not get a new %s unasked', async (name) => {
+    await using db = await letterDatabase(kind);
+    await using store = closing(deadLetters(db.options()));
+    await runAll(db, [...golden.lettersDump, `alter table strandline_${name} rename to elsewhere`]);
+    await expect(store.claim(fence, 'w')).rejects.toMatchObject({
+      code: 'LETTERS_SCHEMA',
+      message: expect.stringContaining(`cannot find strandline_${name}`) as string,
+    });
+
+    const other = name === 'dead_letters' ? 'parked_keys' : 'dead_letters';
+    const { sql } = (await store.migrate?.({ apply: false })) ?? {};
+    await runAll(db, ['drop table elsewhere', `delete from strandline_${other}`, ...statementsOf(sql)]);
+    expect(await store.claim(fence, 'w')).toMatchObject({ keys: [] });
+  });
+
   test('of a newer version are not migrated, even where they look incomplete', async () => {
     await using db = await letterDatabase(kind);
     await using store = closing(deadLetters(db.options()));

@@ -35,6 +35,7 @@ export async function migrate(
 ): Promise<MigrationReport> {
   const report = await pendingMigrations(transactions, namespace, group);
   if (report.sql === '') return report;
+  await refuseLostTables(transactions, namespace, group, report.sql);
   try {
     await transactions.run(async (session) => {
       await checkDatabase(session, namespace);
@@ -54,6 +55,32 @@ export async function migrate(
       { cause },
     );
   }
+}
+
+/**
+ * The marker is created last, so if it has rows, a missing table was dropped or left behind in a move. An empty one in its place would
+ * let the events of a parked key pass their dead letters.
+ */
+async function refuseLostTables(
+  transactions: Transactions,
+  namespace: Namespace,
+  group: TableGroup,
+  sql: string,
+): Promise<void> {
+  if (group.hasEvents !== true) return;
+  const marker = group.tables.at(-1)?.name ?? '';
+  const lost = await transactions.read(async (session) => {
+    const { from, missingTables } = await planMigrations(session, schemaOf(namespace, group));
+    if (from === null || missingTables.length === 0) return [];
+    const { rows } = await session.run(`select 1 from ${tableName(namespace, marker)} limit 1`);
+    return rows.length === 0 ? [] : missingTables;
+  });
+  if (lost.length === 0) return;
+  throw new LettersError(
+    'LETTERS_SCHEMA',
+    `The ${group.name} tables at ${namespace.name} have been in use, but this user cannot find ${lost.join(' or ')}.`,
+    `Move or restore what is missing, or grant access to it. To continue without the parked events, empty the other of ${namespace.prefix}dead_letters and ${namespace.prefix}parked_keys, and run this SQL:\n${sql}`,
+  );
 }
 
 /** The group's tables that exist. Throws `LETTERS_SCHEMA` for tables of a newer version. */

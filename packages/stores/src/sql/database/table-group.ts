@@ -32,6 +32,8 @@ export interface TableGroup {
    * pipeline, and a column `version` whose default is the group's version.
    */
   readonly tables: readonly GroupTable[];
+  /** It has events that exist nowhere else, so a table that has disappeared is not created again. */
+  readonly hasEvents?: true;
   migrations(namespace: Namespace): readonly Migration[];
 }
 

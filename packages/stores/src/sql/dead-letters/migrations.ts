@@ -11,6 +11,7 @@ export const DEAD_LETTER_GROUP: BaseGroup = {
     { name: 'parked_keys', ofPipeline: ofOwner },
     { name: 'letter_owners' },
   ],
+  hasEvents: true,
   ddl: (namespace) => ddlOf(tablesOf(namespace)),
   migrations: (namespace) => migrationsOf(tablesOf(namespace)),
 };
