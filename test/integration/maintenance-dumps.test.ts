@@ -183,9 +183,11 @@ describe.each(['mysql', 'mariadb'] as const)('our tables on %s', (kind) => {
     await (await second.start()).stop();
     expect(await tablesIn(shop, shop.store)).toEqual([]);
 
-    // As docs/guides/backups.md says.
-    const renames = ALL.map((table) => `${name}.${table} to ${shop.store}.${table}`);
-    await runSql(url, `create database ${shop.store}`, `rename table ${renames.join()}`);
+    const guide = readFileSync(new URL('../../docs/guides/backups.md', import.meta.url), 'utf8');
+    const query = (/select concat[^]+?;$/m.exec(guide)?.[0] ?? '').replaceAll('shop', name);
+    await using sql = await mysql.createConnection(url);
+    const [renames] = await sql.query<mysql.RowDataPacket[][]>({ sql: query, rowsAsArray: true });
+    await runSql(url, `create database ${shop.store}`, ...renames.map(String));
     await service.init();
     await expectParked(service);
     expect(await tablesIn(shop, name)).toEqual(['outbox']);

@@ -117,8 +117,8 @@ export class IdReuse {
     const notes = await HistoryNotes.read(listsOf(config), config.name);
     const isNoted = notes.gaps.get(NOTE)?.isAccepted === false;
     const problem =
-      `New rows of ${table} have the ids of earlier events, such as ${id}, as happens after TRUNCATE. They were delivered with the ` +
-      'same idempotency keys, so a receiver that deduplicates by that key or by the id may have dropped them. An inbox tells them apart.';
+      `New rows of ${table} have the ids of earlier events, such as ${id}, as happens after TRUNCATE or when a dump is loaded. They were delivered with the ` +
+      'same idempotency keys, so a receiver that deduplicates by that key or by the id may have dropped them. An inbox has applied them as new events.';
     if (!isNoted || !this.#hasWarned) log.warn({ table, id, position }, `${problem} ${REMEDY}`);
     this.#hasWarned = true;
     if (isNoted) return;
