@@ -41,8 +41,9 @@ test.each(databaseKinds)(
       { error: { message: 'fetch failed; caused by no route to https://*' }, parked: 1 },
     ]);
     assert(pipeline.deadLetters !== null);
-    const messages = (await pipeline.deadLetters.list()).map(({ failure }) => failure?.error.message);
-    expect(messages).toContain('fetch failed; caused by no route to https://***@mail');
+    expect((await pipeline.deadLetters.list()).map(({ failure }) => failure?.error)).toContainEqual(
+      expect.objectContaining({ message: 'fetch failed', causes: 'no route to https://***@mail' }),
+    );
     expect(JSON.stringify(lines)).toContain('ECONNREFUSED 10.0.0.2');
     expect(JSON.stringify(lines)).not.toContain('hunter2');
     expect((await pipeline.deadLetters.retry({ error: 'ECONNREFUSED' })).toSorted()).toEqual([

@@ -44,6 +44,32 @@ export function withCauses(message: string, thrown: unknown): string {
   return (own === '' ? line.slice('; '.length) : line) + message.slice(own.length);
 }
 
+interface WithCauses {
+  readonly message: string;
+  readonly causes?: string;
+}
+
+/** The message of a dead letter's error as `withCauses` gives it. */
+export function joinCauses({ message, causes }: WithCauses): string {
+  if (causes === undefined) return message;
+  const own = firstLine(message);
+  return (own + CAUSED_BY).slice(own === '' ? '; '.length : 0) + causes + message.slice(own.length);
+}
+
+/** The reverse of `joinCauses`. A handler's own message may have the separator too, and then its stack has it. */
+export function splitCauses<Stored extends WithCauses & { readonly stack: string }>(
+  error: Stored,
+): Stored & WithCauses {
+  const line = firstLine(error.message);
+  const parts = (`; ${line}`.startsWith(CAUSED_BY) ? `; ${line}` : line).split(CAUSED_BY);
+  const first = (count: number): string => parts.slice(0, count).join(CAUSED_BY);
+  let own = parts.length;
+  while (own > 1 && !error.stack.includes(first(own).replace(/^; /, ''))) own -= 1;
+  if (own === parts.length) return error;
+  const message = first(own).replace(/^; (?=caused by )/, '') + error.message.slice(line.length);
+  return { ...error, message, causes: parts.slice(own).join(CAUSED_BY) };
+}
+
 /** The first line of a result of `withCauses`, cut to about this length. The root cause comes last, and keeps up to half. */
 export function cutChain(message: string, longest: number): string {
   const line = firstLine(message);

@@ -12,8 +12,9 @@ import type { Hazard } from './source.js';
 /** The stored part of a handler's error. It contains no payload. */
 export interface DeadLetterError {
   readonly name: string;
-  /** Its first line ends with the error's causes. */
   readonly message: string;
+  /** The error's causes on one line, with the root cause last. Absent if it has none. */
+  readonly causes?: string;
   readonly code: string | null;
   /** Stack of the error and of its causes. */
   readonly stack: string;

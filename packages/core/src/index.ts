@@ -64,7 +64,7 @@ export {
 } from './finding.js';
 export { timedBy, withAttempt, type FailedAttempts, type FailureHistory } from './failure-history.js';
 export type { KeyMapping, KeyMappingStore } from './key-mapping.js';
-export { causesOf, cut, cutChain, MAX_CAUSES, withCauses } from './causes.js';
+export { causesOf, cut, cutChain, joinCauses, MAX_CAUSES, splitCauses, withCauses } from './causes.js';
 export { copyEvent, originalOf } from './event-copy.js';
 export { EVENT_OVERHEAD, LazyEvent, NO_COLUMNS, type EventTexts } from './lazy-event.js';
 export type { BatchContext, HandlerContext, ReplayRun, RetryAfterOptions } from './handler-context.js';

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { withCauses } from '../src/causes.js';
+import { withCauses, joinCauses, splitCauses } from '../src/causes.js';
 import { shortError } from '../src/short-error.js';
 
 const refused = (address: string): Error =>
@@ -51,4 +51,18 @@ test('a summary keeps the root cause behind long messages', () => {
   const { message } = shortError(error);
   expect(message).toMatch(/^9 x+…; caused by connect ECONNREFUSED 10.0.0.7:443$/);
   expect(message.length).toBeLessThanOrEqual(121);
+});
+
+test.each([
+  ['no stock', undefined],
+  ['no stock\nsecond line', 'a; caused by b'],
+  ['late; caused by weather', undefined],
+  ['late; caused by weather', 'ETIMEDOUT'],
+  ['caused by me', undefined],
+  ['', 'ECONNREFUSED'],
+])('the message %j and the causes %j come apart again', (message, causes) => {
+  const error = { name: 'Error', code: null, stack: `Error: ${message}\n    at handle`, message, causes };
+  expect(splitCauses({ ...error, causes: undefined as never, message: joinCauses(error as never) })).toEqual(
+    error,
+  );
 });

@@ -1,4 +1,5 @@
 import {
+  joinCauses,
   identityOf as identityInPipeline,
   isOtherRow,
   recordOf,
@@ -215,7 +216,7 @@ export class DeadLetterRows {
     return [...letters].filter((letter) => {
       const { event, failure, parkedAt } = letter;
       const texts =
-        failure === null ? [] : [failure.error.name, failure.error.code ?? '', failure.error.message];
+        failure === null ? [] : [failure.error.name, failure.error.code ?? '', joinCauses(failure.error)];
       return (
         (key === undefined || event.key === key) &&
         (type === undefined || event.type === type) &&

@@ -9,9 +9,11 @@ export function errorText(error: {
 const BRIEF_LENGTH = 120;
 const CAUSED_BY = '; caused by ';
 
-/** The beginning of a stored error's message, and of its root cause, with which the first line ends. */
-export function briefErrorText(error: Parameters<typeof errorText>[0]): string {
+/** The beginning of a stored error's message, and of its root cause. */
+export function briefErrorText(
+  error: Parameters<typeof errorText>[0] & { readonly causes?: string | undefined },
+): string {
   const [line = ''] = error.message.split('\n', 1);
-  const [own = '', ...causes] = line.split(CAUSED_BY).map((part) => part.slice(0, BRIEF_LENGTH));
-  return errorText({ ...error, message: [own, ...causes.slice(-1)].join(CAUSED_BY) });
+  const parts = [line, ...(error.causes?.split(CAUSED_BY).slice(-1) ?? [])];
+  return errorText({ ...error, message: parts.map((part) => part.slice(0, BRIEF_LENGTH)).join(CAUSED_BY) });
 }

@@ -215,7 +215,7 @@ export const deadLetterSchema = z
         attempts: number,
         firstFailedAt: text,
         lastFailedAt: text,
-        error: errorSchema.extend({ stack: text }),
+        error: errorSchema.extend({ stack: text, causes: text.optional() }),
         history: historySchema,
       })
       .nullable(),

@@ -1,4 +1,5 @@
 import {
+  joinCauses,
   shortError,
   type DeadLetter,
   type FailureHistory,
@@ -128,7 +129,9 @@ export function deadLetterViewOf(letter: DeadLetter): DeadLetterView {
     attempts: failure?.attempts ?? 0,
     lastFailedAt: failure?.lastFailedAt ?? null,
     error:
-      failure === null ? null : shortError(Object.assign(new Error(failure.error.message), failure.error)),
+      failure === null
+        ? null
+        : shortError(Object.assign(new Error(), failure.error, { message: joinCauses(failure.error) })),
     history: failure?.history ?? [],
   };
 }

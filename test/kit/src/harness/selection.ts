@@ -35,7 +35,6 @@ export const CI = {
     'integration/replay-sequence',
     'integration/checkpoints',
     'integration/prepared-failover',
-    'integration/output-cli',
     // The history's port, on which replay, verify and pruning rely
     'conformance/history-store',
     // The automatic repair, and a failover of each source

@@ -44,12 +44,12 @@ export interface LetterSummary extends Pick<DeadLetter, 'id' | 'place' | 'state'
   readonly position: string;
   readonly attempts: number;
   readonly lastFailedAt: string | null;
-  readonly error: { readonly name: string; readonly code: string | null; readonly message: string } | null;
+  readonly error: Omit<Failure['error'], 'stack'> | null;
 }
 
 export function letterSummary(letter: DeadLetter): LetterSummary {
   const { id, place, state, reason, parkedAt, event, failure } = letter;
-  const { name, code, message } = failure?.error ?? {};
+  const { name, code, message, causes } = failure?.error ?? {};
   return {
     id,
     place,
@@ -63,7 +63,14 @@ export function letterSummary(letter: DeadLetter): LetterSummary {
     attempts: failure?.attempts ?? 0,
     lastFailedAt: failure?.lastFailedAt ?? null,
     error:
-      name === undefined ? null : { name, code: code ?? null, message: withoutCredentials(message ?? '') },
+      name === undefined
+        ? null
+        : {
+            name,
+            code: code ?? null,
+            message: withoutCredentials(message ?? ''),
+            ...(causes !== undefined && { causes }),
+          },
   };
 }
 

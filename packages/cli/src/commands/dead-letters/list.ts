@@ -1,4 +1,4 @@
-import { cutChain, type DeadLetter, type DeadLetterFilter } from '@strandline/core';
+import { joinCauses, cutChain, type DeadLetter, type DeadLetterFilter } from '@strandline/core';
 import type { DeadLetterClient } from '@strandline/pipeline';
 import type { PipelineOptions } from '../../command-kit/options.js';
 import { written } from '../../output/streams.js';
@@ -74,6 +74,6 @@ function row(letter: LetterSummary): string[] {
 
 function line(error: LetterSummary['error']): string {
   if (error === null) return '';
-  const text = `${error.name}${error.code === null ? '' : ` ${error.code}`}: ${error.message}`;
+  const text = `${error.name}${error.code === null ? '' : ` ${error.code}`}: ${joinCauses(error)}`;
   return cutChain(text, MAX_ERROR_LENGTH);
 }

@@ -4,6 +4,7 @@ import {
   isUndeliverable,
   shortError,
   readThrown,
+  splitCauses,
   timedBy,
   withAttempt,
   withCauses,
@@ -25,12 +26,12 @@ const MAX_STACK_LENGTH = 16_384;
 export function deadLetterError(thrown: unknown): DeadLetterError {
   const { isError, name, message, code } = readThrown(thrown);
   const text = isError ? message : textOf(thrown);
-  return {
+  return splitCauses({
     name: isError ? name : 'Error',
     message: withCauses(cut(text, MAX_MESSAGE_LENGTH), thrown),
     code,
     stack: cut(stacks(thrown, text).join('\ncaused by '), MAX_STACK_LENGTH),
-  };
+  });
 }
 
 /** A thrown value that is not an error is stored as its string form, which the handler controls. */

@@ -1,6 +1,8 @@
 import {
   identityOf,
+  joinCauses,
   restoreEvent,
+  splitCauses,
   type DeadLetter,
   type Failure,
   type FailureHistory,
@@ -103,7 +105,8 @@ export function toFailureColumns(failure: Failure | null): Value[] {
   const { error, attempts, firstFailedAt, lastFailedAt, history } = failure;
   return [
     toStored(error.name),
-    toStored(error.message),
+    // With its causes, so that the filters and the overview cover them.
+    toStored(joinCauses(error)),
     toStoredOrNull(error.code),
     toStored(error.stack),
     attempts,
@@ -148,12 +151,12 @@ function eventOf(row: Row): OutboxEvent {
 export function failureOf(row: Row): Failure | null {
   if (row['attempts'] === null) return null;
   return {
-    error: {
+    error: splitCauses({
       name: textOf(row, 'error_name'),
       message: textOf(row, 'error_message'),
       code: textOrNull(row, 'error_code'),
       stack: textOf(row, 'error_stack'),
-    },
+    }),
     attempts: integerOf(row, 'attempts'),
     firstFailedAt: textOf(row, 'first_failed_at'),
     lastFailedAt: textOf(row, 'last_failed_at'),

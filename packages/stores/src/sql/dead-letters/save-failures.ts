@@ -1,3 +1,4 @@
+import { joinCauses } from '@strandline/core';
 import type { DeadLetter, Failure, DeadLetterResult } from '@strandline/core';
 import type { SqlSession, Value } from '../database/dialect.js';
 import { marks } from '../database/insert.js';
@@ -65,6 +66,6 @@ function isSame(known: Failure | null, failure: Failure): boolean {
     known !== null &&
     known.attempts === failure.attempts &&
     known.lastFailedAt === failure.lastFailedAt &&
-    known.error.message === failure.error.message
+    joinCauses(known.error) === joinCauses(failure.error)
   );
 }
