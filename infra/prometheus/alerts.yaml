@@ -1,4 +1,4 @@
-# Alert rules for Strandline pipelines; see docs/reference/observing.md. Adjust the durations and thresholds to the delay
+# Alert rules for Strandline pipelines; see docs/guides/monitoring.md. Adjust the durations and thresholds to the delay
 # that your events can tolerate.
 groups:
   - name: strandline

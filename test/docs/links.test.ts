@@ -19,7 +19,7 @@ test('every relative link leads to a file, and every anchor to a heading', () =>
 });
 
 test('the link check finds a missing file and a missing anchor, also in tables', () => {
-  const text = '[a](installing.md#installing) ![b](gone.png)\n\n| c |\n| - |\n| [d](installing.md#gone) |\n';
+  const text = '[a](installing.md#bundling) ![b](gone.png)\n\n| c |\n| - |\n| [d](installing.md#gone) |\n';
   expect(brokenLinks(parsePage('docs/example.md', text))).toEqual([
     'docs/example.md: gone.png',
     'docs/example.md: installing.md#gone',

@@ -15,7 +15,7 @@ import { OUTBOX_COLUMNS } from './init-services.js';
 
 const START = { postgres: startPostgres, mysql: startMysql, mariadb: startMariadb } as const;
 const RETRYING = 'cannot open the pipeline; retrying';
-/** The peak in docs/reference/connections.md, and a few that are just being replaced. */
+/** The peak in docs/guides/connections.md, and a few that are just being replaced. */
 const MOST_CONNECTIONS = 12;
 
 /** Some of these locks stop a whole server. */

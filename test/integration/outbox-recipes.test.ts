@@ -1,22 +1,9 @@
-import { readFile } from 'node:fs/promises';
-import path from 'node:path';
 import { outboxDdl, type Dialect } from '@strandline/outbox';
 import { testDatabase, testMysqlDatabase } from '@strandline/test-kit';
 import { describe, expect, test } from 'vitest';
+import { readPage } from '../docs/pages.js';
 
-const page = await readFile(
-  path.resolve(import.meta.dirname, '../../docs/reference/outbox-table.md'),
-  'utf8',
-);
-
-interface Block {
-  readonly language: string;
-  readonly text: string;
-}
-
-const blocks: readonly Block[] = [...page.matchAll(/^```(\w+)\n([\s\S]*?)^```$/gm)].map(
-  ([, language = '', text = '']) => ({ language, text }),
-);
+const { blocks } = readPage('examples/producers/README.md');
 
 const HEAD = /insert into strandline_outbox \(([^)]*)\)\s+values \(/g;
 
@@ -124,7 +111,9 @@ test.each(['mysql', 'mariadb'] as const)('the recipes of the documentation run o
 });
 
 describe('the table of the documentation is the one that outboxDdl makes', () => {
-  const tables = blocks.filter(({ language }) => language === 'sql').map(({ text }) => text);
+  const tables = readPage('docs/guides/producers.md')
+    .blocks.map(({ text }) => text)
+    .filter((text) => text.startsWith('create table'));
   const plain = (sql: string): string =>
     sql
       .replaceAll(/if not exists |\s*;\s*/g, '')

@@ -13,7 +13,7 @@ export const EXEMPTIONS = {
   repeatedSuspect: {
     page: 'docs/reference/promises.md',
     sentence:
-      'During the [search for an event that crashes the process](failure-handling.md#events-that-crash-the-process), an event settles only when the SQL store has recorded the end of its call.',
+      'During the search for an event that crashes the process, an event settles only when the SQL store has recorded the end of its call.',
   },
   repeatedSuffix: {
     page: 'docs/reference/promises.md',
@@ -27,8 +27,7 @@ export const EXEMPTIONS = {
   },
   needsOperator: {
     page: 'docs/reference/promises.md',
-    sentence:
-      'A parked or halted key waits for an operator, unless a [retry schedule](failure-handling.md#slow-retry-schedule) applies to it.',
+    sentence: 'A parked or halted key waits for an operator, unless a retry schedule applies to it.',
   },
   fullWindow: {
     page: 'docs/reference/promises.md',
@@ -77,9 +76,9 @@ export const EXEMPTIONS = {
       'An owner that is frozen, or cannot reach the store of the pause and holds, applies a new one only when it has read it.',
   },
   raisedThreshold: {
-    page: 'docs/reference/failure-handling.md',
+    page: 'docs/reference/promises.md',
     sentence:
-      'Each reopening then takes ten times as many new keys, until 10 calls in a row have succeeded or no new key has failed for 10 seconds. An outage of fewer keys during that time does not open it, so they use up their attempts.',
+      'each reopening takes ten times as many new keys, until 10 calls in a row have succeeded or no new key has failed for 10 seconds. An outage of fewer keys during that time does not open it, so they use up their attempts.',
   },
 
   // Recovery
@@ -90,7 +89,7 @@ export const EXEMPTIONS = {
   deletedWithoutTrace: {
     page: 'docs/reference/promises.md',
     sentence:
-      'An event that the history never recorded, and whose row was deleted, is reported only if [something shows](verify.md#answers) that the outbox deletes its rows.',
+      'An event that the history never recorded, and whose row was deleted, is reported only if something shows that the outbox deletes its rows.',
   },
   disguisedRow: {
     page: 'docs/reference/promises.md',
@@ -98,14 +97,14 @@ export const EXEMPTIONS = {
       'Of a row that is older than the history, or was undeliverable and has expired, only the id is kept, so a new row that takes this id can pass for the old one.',
   },
   takenForSkipped: {
-    page: 'docs/reference/verify.md',
+    page: 'docs/reference/promises.md',
     sentence:
-      'An omitted row can pass for one of them if `offsets set` has left a gap that no table mark follows, and the pipeline then only warns.',
+      "After `offsets set` has skipped rows, a row that a new server's log omits can pass for one of them, and the pipeline then only warns.",
   },
   uncheckedLog: {
-    page: 'docs/reference/verify.md',
+    page: 'docs/reference/promises.md',
     sentence:
-      'The check covers the log after the offset, so a replay is safer than moving the offset back over a change of server.',
+      '**Replay instead of moving the offset back** over a change of server, because only the log after the offset is checked against the table.',
   },
   undeletedRow: {
     page: 'docs/reference/promises.md',
@@ -132,27 +131,27 @@ export const EXEMPTIONS = {
       'A failover, restore or truncation while a command runs can make its answer out of date, or make it wait for commits that were lost.',
   },
   acceptedLoss: {
-    page: 'docs/reference/promises.md',
-    sentence: 'A possible loss that an operator has accepted is not reported again.',
+    page: 'docs/guides/verify.md',
+    sentence: 'Then run `strandline verify --accept`, so that the possible loss is not reported again.',
   },
   keylessRow: {
     page: 'docs/reference/promises.md',
     sentence: 'A parked row whose key is unknown is ordered with no key until it gets one.',
   },
   confirmedRepair: {
-    page: 'docs/reference/verify.md',
+    page: 'docs/guides/verify.md',
     sentence:
-      'The repair asks first if it gives up a log or moves to [another database](../runbooks/major-upgrade.md), may deliver a row twice or after newer events of its key',
+      'The repair asks first if it gives up a log or moves to another database, or may deliver a row twice or after newer events of its key.',
   },
   lateInReplay: {
-    page: 'docs/reference/replay.md',
+    page: 'docs/reference/promises.md',
     sentence:
       'A row that a repair has warned of as following newer events can be replayed behind them, also if the handler had got it earlier.',
   },
   unplacedLoss: {
-    page: 'docs/reference/replay.md',
+    page: 'docs/reference/promises.md',
     sentence:
-      'Commits that the database lost are left out, if their positions show it: a row of a snapshot or repair has none, and after a move the former log cannot be asked where it forked.',
+      'A replay leaves out the commits that the database lost, unless they were delivered by a snapshot or a repair, or before a move to another database.',
   },
   restoredSetOffset: {
     page: 'docs/reference/promises.md',
@@ -162,30 +161,30 @@ export const EXEMPTIONS = {
   unnoticedRestore: {
     page: 'docs/reference/promises.md',
     sentence:
-      "If the two differ at a start, or the store's server has changed, the pipeline resumes from the checkpoint, and so repeats the events whose dead letters, history or inbox effects may be gone.",
+      "If the offset and the checkpoint differ at a start, or the SQL store's server has changed or restarted, the pipeline resumes from the checkpoint. That repeats the events whose dead letters, history or inbox effects may be gone.",
   },
   lostHold: {
     page: 'docs/reference/promises.md',
     sentence: 'One that no running owner had applied yet is lost unnoticed.',
   },
   forgottenNeighbour: {
-    page: 'docs/reference/pruning.md',
+    page: 'docs/guides/cleaning-up.md',
     sentence:
-      "They are recognized by the pruning pipeline's history and by the offset that its move replaced. List them in `pipelines` if neither names the server that they last read.",
+      'After the outbox has moved to another server, also list the pipelines that have not followed yet, because the pruner may not recognize them.',
   },
   prunedUnderOldId: {
-    page: 'docs/reference/pruning.md',
+    page: 'docs/guides/cleaning-up.md',
     sentence: 'Ids must not be reused.',
   },
   unreplayableRange: {
-    page: 'docs/reference/replay.md',
+    page: 'docs/guides/replay.md',
     sentence:
-      '**A missing row, or a gap that neither the log nor a [repair](verify.md) covers,** gives `REPLAY_INCOMPLETE`.',
+      'A range with missing events is refused before anything is delivered, unless you add `--allow-incomplete`.',
   },
 
   // Rebuilds
   ranMeanwhile: {
-    page: 'docs/runbooks/stuck-key.md',
+    page: 'docs/guides/operating.md',
     sentence:
       'If the key is being delivered, a skip or discard takes up to two seconds to stop it. Events that ran meanwhile count as handled.',
   },

@@ -30,7 +30,7 @@ const KINDS = { group: 0, transaction: 1 } as const;
 
 /**
  * Sends requests to the brokers of a cluster, with the library's wire format and connections. The library's producer
- * and consumer are not used, because their retries can reorder records (`docs/reference/kafka.md`).
+ * and consumer are not used, because their retries can reorder records (`packages/kafka/README.md`).
  *
  * Responses are returned with their error codes, because a code's meaning depends on the request. Failures throw a
  * `KafkaError`. The transient `KAFKA_UNREACHABLE` means that no response arrived: the request may still have taken

@@ -119,7 +119,7 @@ describe('a batch', () => {
   });
 });
 
-/** Compared through the library's reader, because its writer is wrong above 2^31 (`docs/reference/kafka.md`). */
+/** Compared through the library's reader, because its writer is wrong above 2^31 (`packages/kafka/README.md`). */
 test('the library reads the varints that the relay writes', () => {
   const numbers = fc.oneof(fc.integer(), fc.integer({ min: -(2 ** 51), max: 2 ** 51 }));
   fc.assert(

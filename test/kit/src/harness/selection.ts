@@ -97,7 +97,13 @@ export const PARTS: Readonly<Record<string, Part>> = {
   orms: {
     about: 'writing events with drivers and ORMs',
     files: ['outbox-*'],
-    concerns: ['packages/outbox/', 'test/integration/outbox-libraries/', 'docs/guides/', ...SOURCES],
+    concerns: [
+      'packages/outbox/',
+      'test/integration/outbox-libraries/',
+      'docs/guides/',
+      'examples/producers/',
+      ...SOURCES,
+    ],
   },
   browser: {
     about: 'the console in Chromium',
