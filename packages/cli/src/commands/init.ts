@@ -12,8 +12,13 @@ prints the flag to add. The password can come from --url, DATABASE_URL, DATABASE
 never printed or written to the config.
 
 A <field> is a column (order_id), a JSON path in a column (payload.order.id), or a binary column shown as a UUID or text (id:uuid, key:text).
+Fields that you do not give are detected.
 
-With --apply it then runs the checks of doctor as the pipeline's role, and says whether the setup is finished.
+With --apply it then runs the checks of doctor as the pipeline's role, and says whether the setup is finished. Statements
+that this user may not run are manual steps: do them in the order printed. In the JSON a step has "text", "why", "by" (what a
+manual step requires, or null), "as" (a role that can run it), "optional" and "done".
+
+For a second pipeline on the same database, give another --name and --role, and in the same folder also --out and --variables.
 
 Exit codes:
   0    the config exists; with --apply, the statements that this user may run have run. Manual steps may remain, and Redis

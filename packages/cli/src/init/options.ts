@@ -57,12 +57,12 @@ export function withInitOptions(command: Command): Command {
   return command
     .option(
       '--url <url>',
-      'database URL of a user that can inspect and set up the server (default: DATABASE_URL)',
+      'database URL of a user that can inspect and set up the server; other users can see a command line, so prefer the variable (default: DATABASE_URL or DATABASE_URL_FILE)',
     )
     .addOption(
       new Option(
         '--table <name>',
-        "outbox table, or a pattern such as 'tenant_*.outbox'; repeat it for several tables",
+        "outbox table, or a pattern such as 'tenant_*.outbox'; repeat it for several tables with the same columns (default: detected)",
       )
         .argParser(several)
         .conflicts('createTable'),
@@ -91,10 +91,10 @@ export function withInitOptions(command: Command): Command {
     .option('--no-dead-letters', 'configure no dead-letter or history tables')
     .option(
       '--prune [age]',
-      `delete delivered outbox rows of this age, or ${DEFAULT_KEEP} (default: keep all rows)`,
+      `delete delivered outbox rows of this age, or ${DEFAULT_KEEP}, and add the grant and index for that (default: ask, or keep all rows)`,
     )
     .addOption(
-      new Option('--start <where>', 'where the first start begins')
+      new Option('--start <where>', 'where the first start begins; earliest is for MySQL and MariaDB')
         .choices(['now', 'snapshot', 'earliest'])
         .default('now'),
     )
@@ -104,8 +104,16 @@ export function withInitOptions(command: Command): Command {
         "start with a snapshot of the rows that match, such as 'processed_at is null'",
       ).implies({ start: 'snapshot' }),
     )
-    .option('--snapshot-order <column>', 'the order of the snapshot; repeat it for several columns', several)
-    .option('--role <name>', 'database user that the pipeline connects as', DEFAULT_ROLE)
+    .option(
+      '--snapshot-order <column>',
+      'the order of the snapshot; repeat it for several columns (default: a serial or time column)',
+      several,
+    )
+    .option(
+      '--role <name>',
+      'database user that the pipeline connects as; it may exist already',
+      DEFAULT_ROLE,
+    )
     .option('--out <file>', 'config file to write, in TypeScript or JavaScript', DEFAULT_CONFIG_FILE)
     .option('--force', 'overwrite an existing config, and update the URLs in the env file')
     .option(
