@@ -1,35 +1,35 @@
 import { StrandlineError } from '@strandline/core';
 
 export type CliErrorCode =
-  /** No config file was found. */
+  /** No config file was found. Run `strandline init`, or pass `--config`. */
   | 'CLI_CONFIG_MISSING'
-  /** The config file loads, but its default export is not a pipeline. */
+  /** The config file does not define a valid pipeline. Export a pipeline, or a list of them, as the default export. */
   | 'CLI_CONFIG_INVALID'
-  /** The config file can't be read, compiled or run. */
+  /** The config file cannot be read, compiled or run. Fix the error shown. `--verbose` prints its stack. */
   | 'CLI_CONFIG_FAILED'
-  /** The config has no such pipeline, or several to choose from. */
+  /** The config has no such pipeline, or has several to choose from. Pass `--pipeline` with one of the listed names. */
   | 'CLI_PIPELINE'
-  /** The pipeline has no dead-letter store. */
+  /** The pipeline has no dead-letter store. Add `deadLetters` to its config. */
   | 'CLI_NO_DEAD_LETTERS'
-  /** A destructive command needs confirmation, but has neither `--yes` nor a terminal. */
+  /** The command needs confirmation, and there is no terminal. Pass `--yes`. */
   | 'CLI_CONFIRMATION'
-  /** The user declined the confirmation, or interrupted the command. */
+  /** The confirmation was declined or interrupted, and nothing was changed. Run the command again and type `yes`. */
   | 'CLI_CANCELLED'
-  /** No such dead letter or bookmark exists, or the key is not held. */
+  /** The dead letter, bookmark or hold does not exist. List them, and check the id or name. */
   | 'CLI_NOTHING_FOUND'
-  /** The given date or time does not exist. */
+  /** The time is invalid. Use one of the accepted forms. */
   | 'CLI_TIME'
-  /** A file given as an argument cannot be read. */
+  /** A file named in the arguments cannot be read. Check the path and its permissions. */
   | 'CLI_FILE'
-  /** The result cannot be written to stdout. */
+  /** The result cannot be written to stdout. Changes that the command made remain. Free space on the disk, or send the output elsewhere. */
   | 'CLI_OUTPUT'
-  /** The admin server does not respond. */
+  /** The admin server did not answer. Check its address, and that the process runs with `--admin`. */
   | 'CLI_NO_ANSWER'
-  /** `init` cannot infer a value, and neither a flag nor a terminal can supply it. */
+  /** `init` needs an answer, and there is no terminal. Pass the flag that the message names. */
   | 'CLI_INIT_MISSING'
-  /** `init` cannot read or write a file, or the file has conflicting content. */
+  /** `init` cannot read or write a file, or the file has other contents. Check the path and free space, or use `--out` or `--force`. */
   | 'CLI_INIT_FILE'
-  /** After `init --apply`, a check of the database fails. */
+  /** After `init --apply`, a check of the database fails. Apply the printed remedies, and run `strandline doctor`. */
   | 'CLI_INIT_CHECKS';
 
 export class CliError extends StrandlineError<CliErrorCode> {

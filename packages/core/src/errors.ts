@@ -14,7 +14,7 @@ export interface ErrorDetails {
 
 /**
  * The base class of Strandline's errors. The message gives the cause and then the remedy. `code` is stable,
- * and docs/reference/errors.md lists every value.
+ * and docs/reference/errors.md lists every value with the doc comment above it.
  */
 export class StrandlineError<Code extends string = string> extends Error {
   static {
@@ -46,7 +46,10 @@ export class StrandlineError<Code extends string = string> extends Error {
   }
 }
 
-/** Another process now owns the pipeline. Running handlers must end, and no new ones may start. */
+/**
+ * Another process now owns the pipeline or partition. Running handlers must end, and this process becomes a standby. If it
+ * recurs, check the network and look for a blocked event loop.
+ */
 export class OwnershipLostError extends StrandlineError<'OWNERSHIP_LOST'> {
   static {
     recognizeAcrossCopies(this, 'OwnershipLostError');
@@ -84,7 +87,7 @@ export function isRefusal(error: unknown): boolean {
   }
 }
 
-/** A broken invariant of our own: the process must not go on. */
+/** An internal check failed, so the process must not go on. The saved offset is intact. Restart, and report the bug. */
 export class InvariantError extends StrandlineError<'INVARIANT'> {
   override readonly name = 'InvariantError';
   constructor(problem: string) {

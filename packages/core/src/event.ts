@@ -2,11 +2,14 @@ import type { Position } from './position.js';
 
 /** The transaction that an event was committed in. */
 export interface Transaction {
-  /** The server's transaction id as decimal text (Postgres: the 32-bit xid, unsigned). */
+  /** The server's transaction id as text. Postgres: the 32-bit xid, unsigned. MySQL and MariaDB: the GTID, or else `file:offset`. */
   readonly id: string;
   /** The 1-based index of the event among the outbox rows of its transaction. */
   readonly ordinal: number;
-  /** The commit time by the server's clock, ISO 8601 UTC with microseconds. */
+  /**
+   * The commit time by the server's clock, ISO 8601 UTC with microseconds. The binlog has whole seconds. On Kafka it is the
+   * record's timestamp.
+   */
   readonly commitTime: string;
 }
 
@@ -43,10 +46,11 @@ export interface OutboxEvent {
   readonly headersText: string | null;
   /** Further mapped columns (`outbox.columns`), as the server's own text. */
   readonly columns: Readonly<Record<string, string | null>>;
-  /** The event's position in the source's log. */
+  /** The event's position in the source's log, such as `16/B374D848:3` on Postgres, or partition and offset on Kafka: `3:1042`. */
   readonly position: Position;
   /** The table with its schema (`public.outbox`), or the message prefix of a tableless outbox. */
   readonly table: string;
+  /** The transaction that inserted the row. On Kafka it is the record itself. */
   readonly transaction: Transaction;
   /** The approximate size of the event in memory, which counts against `window.bytes`. */
   readonly bytes: number;

@@ -22,6 +22,7 @@ export type Verdict = Pick<Finding, 'result' | 'found' | 'remedy'>;
 
 /** One check: a judgement of facts that were gathered before. */
 export interface Check<Facts> {
+  /** The stable name. A doc comment above it states the condition for a pass, which docs/reference/doctor.md lists. */
   readonly check: string;
   readonly why: string;
   /** Null where there is nothing to judge: on a server that has no such thing, or before the first start. */

@@ -24,7 +24,7 @@ export interface HandlerContext {
    * of the live pipeline, and for those it is false.
    */
   readonly replay: boolean;
-  /** Null outside a replay, and in one that an older release began. Events that a rebuild has left to the live pipeline have its run. */
+  /** Null outside a replay, or if the replay's offset records no run. Events that a rebuild has left to the live pipeline have its run. */
   readonly replayRun?: ReplayRun | null;
   /**
    * Identifies the ownership session, or the attempt at a replay, that makes this call. A new one begins from the saved
@@ -36,7 +36,10 @@ export interface HandlerContext {
    * during shutdown. The event is settled only if the handler still succeeds.
    */
   readonly signal: AbortSignal;
-  /** 1 for the first call, 2 for the first retry, and so on; in a batch, the highest of its keys. A restart resets it. */
+  /**
+   * 1 for the first call, 2 for the first retry, and so on; in a batch, the highest of its keys. First attempts and retries
+   * never share a batch. A restart resets it.
+   */
   readonly attempt: number;
   /** A logger that carries key, position and attempt. For a batch of several keys it carries only the attempt. */
   readonly log: Logger;
@@ -47,6 +50,7 @@ export interface HandlerContext {
    * differently the next time: use `idempotencyKeyOf`.
    */
   readonly idempotencyKey: string;
+  /** The `idempotencyKey` of one event of a batch. */
   idempotencyKeyOf(event: OutboxEvent): string;
   /**
    * Events committed before this time are settled and saved, and the log will not deliver them again. ISO 8601 UTC, by
@@ -54,18 +58,18 @@ export interface HandlerContext {
    */
   readonly settledBefore: string | null;
   /**
-   * If this attempt fails, delays the next one by at least `delay`, as a `Retry-After` header asks. The
-   * attempt counts, unless `rateLimited` is given.
+   * If this attempt fails, delays the next one by at least `delay`, as a `Retry-After` header asks. The attempt counts, unless
+   * the second argument is `{ rateLimited: 'key' }` or `{ rateLimited: 'pipeline' }`.
    */
   retryAfter(delay: Duration, options?: RetryAfterOptions): void;
 }
 
 /** The second argument of a batch handler. */
 export interface BatchContext extends HandlerContext {
-  /** True with `batch: { across: 'keys' }`: the batch may hold events of several keys. */
+  /** In a batch: true with `across: 'keys'`, where it may hold events of several keys. */
   readonly acrossKeys: boolean;
   /**
-   * Reports that one event has failed, as if a handler of single events had thrown `error`. The later events of its key
+   * In a batch, reports that one event has failed, as if a handler of single events had thrown `error`. The later events of its key
    * are delivered again, so do not apply them. If the handler then returns, all other events are settled. If it throws,
    * none is, and the others are delivered again without spending an attempt.
    *

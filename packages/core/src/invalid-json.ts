@@ -12,6 +12,7 @@ export class InvalidJsonError extends SyntaxError {
     recognizeAcrossCopies(this, 'InvalidJsonError');
   }
 
+  /** The payload or headers are not valid JSON. Not retried. Fix the producer and skip the event, or read `event.payloadText`. */
   readonly code = 'EVENT_JSON';
   readonly remedy: string;
 

@@ -2,23 +2,21 @@ import { isPermanent } from './invalid-json.js';
 
 /** When a failed event is retried. Times are in milliseconds. */
 export interface RetryPolicy {
-  /** The total number of handler calls, including the first. `Infinity` never gives up. */
+  /** The total number of handler calls, including the first. `Infinity` never gives up. Default 10. */
   readonly attempts: number;
   /** Give up once this much time has passed since the first failure, whatever `attempts` allows. */
   readonly maxElapsed: number;
   readonly initialDelay: number;
   readonly maxDelay: number;
+  /** The growth of the backoff with each attempt, from 1 to 100. Default 2. */
   readonly factor: number;
   /**
-   * `full` draws the delay evenly between zero and the exponential ceiling, which spreads the retries of many
+   * `full` (default) draws the delay evenly between zero and the exponential ceiling, which spreads the retries of many
    * keys that failed together (AWS Architecture Blog, "Exponential Backoff And Jitter"); `none` takes the
    * ceiling itself.
    */
   readonly jitter: 'full' | 'none';
-  /**
-   * Whether an error may be retried. By default every error except `PermanentError` is. If this function
-   * throws, the error is retried.
-   */
+  /** Whether an error may be retried. If this function throws, it is. Default: every error except a `PermanentError`. */
   readonly retryable?: ((error: unknown) => boolean) | undefined;
 }
 

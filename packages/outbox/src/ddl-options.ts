@@ -3,6 +3,7 @@ import { DIALECTS, tableName, type Dialect, type TableName } from './dialect.js'
 import { parsed, PRESET_TABLE } from './options.js';
 
 export interface DdlOptions {
+  /** The database to write the DDL for. `createOutbox` takes it from its executor. */
   readonly dialect: Dialect;
   /** A table name or `schema.table` (MySQL: `database.table`), case-sensitive. Default `strandline_outbox`. */
   readonly table?: string;

@@ -1,20 +1,22 @@
 /**
  * The error codes of this package. All except `OUTBOX_NOT_PARTITIONED` are thrown before any statement is sent, so the
  * application's transaction is unaffected. Database errors pass through unchanged, so existing retry logic still works.
- *
- * - `OUTBOX_CONFIG`: invalid options, or an executor that does not support the operation.
- * - `OUTBOX_EVENT`: the event's id, type, headers or columns are invalid.
- * - `OUTBOX_KEY`: the key is missing, too long, or would not be read back unchanged.
- * - `OUTBOX_PAYLOAD`: part of the payload would be lost or changed in JSON.
- * - `OUTBOX_PAYLOAD_TOO_LARGE`: the payload exceeds `limits.payload`.
- * - `OUTBOX_NOT_PARTITIONED`: the table is missing or not partitioned.
  */
 export type OutboxErrorCode =
+  /** An option is invalid, or the executor does not support the operation. Correct the argument that the message names. */
   | 'OUTBOX_CONFIG'
+  /** A field of the event is invalid, or its headers are too large. Correct the field, or raise `limits.headers`. */
   | 'OUTBOX_EVENT'
+  /** The key is missing, too long, or would not be read back unchanged. Pass a key that meets the rule in the message. */
   | 'OUTBOX_KEY'
+  /** Part of the payload would be lost or changed in the configured format. Correct the payload or `payloadFormat`. */
   | 'OUTBOX_PAYLOAD'
+  /** The payload exceeds `limits.payload`. Store the data elsewhere and send a reference, or raise the limit. */
   | 'OUTBOX_PAYLOAD_TOO_LARGE'
+  /**
+   * Partition maintenance was called on a table that is not partitioned by day. Create the table with `partitioned: true`, or
+   * correct its name.
+   */
   | 'OUTBOX_NOT_PARTITIONED';
 
 /** What an error carries beside its message. Never a payload, never a header. */

@@ -8,16 +8,18 @@ export type ColumnValue = string | number | bigint | boolean | null;
 
 /** An event to write to the outbox. */
 export interface NewEvent {
-  /** Default: a new UUIDv7. Must be a UUID in the table of the `strandline` preset. */
+  /** The event's id. It must be a UUID in the table of the `strandline` preset. Default: a new UUIDv7. */
   readonly id?: string;
-  /** The business key. Events with the same key are handled in commit order. */
+  /** The business key: a string, a safe integer, a bigint, or an array of these. Events with the same key are handled in commit order. */
   readonly key: EventKey;
   /** The event type, such as `order.paid`. Required unless the table has no type column. */
   readonly type?: string;
   /**
-   * A JSON-serializable value, a string or bytes, according to `payloadFormat`. Null or undefined is stored as NULL.
+   * A JSON value, a string or bytes, according to `payloadFormat`. Null or undefined is stored as NULL. A part that JSON would
+   * drop or change, such as NaN, a Map or a bigint, is refused.
    */
   readonly payload?: Payload;
+  /** Stored as a JSON object. */
   readonly headers?: Readonly<Record<string, unknown>>;
   /** Values for additional columns, by name. All events of one call must set the same columns. */
   readonly columns?: Readonly<Record<string, ColumnValue>>;

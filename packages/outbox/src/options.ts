@@ -11,8 +11,11 @@ export interface OutboxColumns {
   readonly id?: string;
   /** One column, or one for each part of a composite key. */
   readonly key: string | readonly string[];
+  /** The column for the event's type. */
   readonly type?: string;
+  /** The column for the payload. */
   readonly payload?: string;
+  /** The column for the headers. */
   readonly headers?: string;
 }
 
@@ -21,13 +24,13 @@ type Size = number | `${number}${'' | ' '}${'B' | 'kB' | `${'K' | 'M' | 'G'}${'B
 
 /** Limits on the size of an event. */
 export interface EventLimits {
-  /** Bytes, default 1 MiB. */
+  /** In bytes, up to 512 MiB. Default 1 MiB. */
   readonly payload?: Size;
-  /** Bytes of JSON, default 64 KiB. */
+  /** In bytes of JSON. Default 64 KiB. */
   readonly headers?: Size;
-  /** Characters, default 255, the width of the column on MySQL. */
+  /** In characters. Default 255, the width of the column on MySQL. */
   readonly key?: number;
-  /** Characters, default 255. */
+  /** In characters. Default 255. */
   readonly type?: number;
 }
 
@@ -37,14 +40,18 @@ export type PayloadFormat = 'json' | 'text' | 'bytes';
 export interface InsertOptions {
   /** A table name or `schema.table` (MySQL: `database.table`), case-sensitive. Default `strandline_outbox`. */
   readonly table?: string;
-  /** Default: the columns that `outboxDdl` creates. */
+  /** The columns of your own table. Default: those that `outboxDdl` creates. */
   readonly columns?: OutboxColumns;
-  /** Default `json`. With `text` and a JSON column, pass valid JSON; this preserves numbers of any length. */
+  /**
+   * `json` (default) serializes the payload, `bytes` writes a Buffer, and `text` writes a string unchanged. With `text` and a
+   * JSON column, pass valid JSON; this preserves numbers of any length.
+   */
   readonly payloadFormat?: PayloadFormat;
+  /** An event beyond a limit is refused before any SQL is sent. */
   readonly limits?: EventLimits;
   /**
    * The `traceparent` and `tracestate` headers to add, or false for none. Default: those of the active OpenTelemetry
-   * span, if an SDK is registered. An event that already has a `traceparent` header keeps it.
+   * span, if an SDK is registered. An event that already has a `traceparent` header keeps it. Invalid values are left out.
    */
   readonly trace?: GivenTrace | false;
 }

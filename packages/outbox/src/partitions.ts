@@ -9,7 +9,7 @@ import { restPartition } from './ddl.js';
 export interface PartitionOptions {
   /** The table name that was passed to `outboxDdl` or `createOutbox`. */
   readonly table?: string;
-  /** The number of UTC days after today to create partitions for. Default 7, at most 366. */
+  /** The number of UTC days after today to create partitions for, at most 366. Default 7. */
   readonly days?: number;
 }
 

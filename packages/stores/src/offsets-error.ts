@@ -1,21 +1,21 @@
 import { StrandlineError, type ErrorDetails } from '@strandline/core';
 
-/**
- * The error codes of the offset stores. The first two are transient.
- *
- * - `OFFSETS_UNAVAILABLE`: Redis is unreachable, times out or cannot write; or the disk is full or not writable.
- * - `OFFSETS_READONLY`: the Redis node was demoted to a replica. The store reconnects.
- * - `OFFSETS_AUTH`: the Redis credentials are wrong or missing, or the user lacks a permission.
- * - `OFFSETS_CORRUPT`: this release cannot read a stored record.
- * - `OFFSETS_CONFIG`: the options or the pipeline's name are invalid, or the server is not of the configured kind.
- * - `OFFSETS_CLOSED`: the call came after `close()`, or was interrupted by it.
- */
+/** The error codes of the offset stores. The first two are transient. */
 export type OffsetsErrorCode =
+  /**
+   * The store is unreachable, out of space, or short of replicas. Fix the store. The pipeline retries, and pauses after one
+   * window of events.
+   */
   | 'OFFSETS_UNAVAILABLE'
+  /** The Redis server is a replica. The store reconnects; if it persists, connect to the primary or use Sentinel. */
   | 'OFFSETS_READONLY'
+  /** Redis rejected the login or a command. Check the credentials and the ACL. */
   | 'OFFSETS_AUTH'
+  /** A key or file is damaged, belongs to another program, or is from a newer release. Follow the message. */
   | 'OFFSETS_CORRUPT'
+  /** An option or the pipeline's name is invalid, or the server is not of the configured kind. Correct what the message names. */
   | 'OFFSETS_CONFIG'
+  /** The call came after `close()`, or was interrupted by it. Create a new store. */
   | 'OFFSETS_CLOSED';
 
 const transientCodes: ReadonlySet<OffsetsErrorCode> = new Set(['OFFSETS_UNAVAILABLE', 'OFFSETS_READONLY']);

@@ -80,7 +80,7 @@ const auditRoute = createRoute({
   method: 'get',
   path: '/audit',
   tags: ['audit'],
-  summary: 'List the changes made through this process',
+  summary: 'List the last 1,000 changes made through this process',
   request: { query: z.object({ limit: z.coerce.number().int().min(1).max(1_000).optional() }) },
   responses: jsonResponses(z.object({ entries: z.array(auditSchema) }), 'Newest first'),
 });

@@ -71,7 +71,7 @@ export function addKeys(api: Api, deps: ApiDependencies): void {
         position: positionText.optional(),
       },
       response: z.object({ key: z.string(), position: z.string(), outcome: z.enum(['done', 'under way']) }),
-      description: 'The outcome',
+      description: 'The outcome. With position, nothing is done unless that event is still first',
       run: ({ control }, { key, ...which }) => control[name](key, which),
     });
   }
@@ -123,7 +123,7 @@ export function addErrorGroups(api: Api, deps: ApiDependencies): void {
     tag,
     summary: 'Failing and parked keys, grouped by error',
     response: errorGroupsSchema,
-    description: 'The largest groups first',
+    description: 'The largest groups first. Beyond 50 groups or 20,000 parked keys, partial is true',
     run: (pipeline) => pipeline.errors(),
   });
   addChange(api, deps, {

@@ -67,6 +67,7 @@ const INVALID_JSON: Problem = {
 };
 
 const UNEXPECTED: Problem = {
+  /** The request failed with an unexpected error. See the log of that process. */
   code: 'ADMIN_UNEXPECTED',
   problem: 'The request failed with an unexpected error.',
   remedy: 'See the log of this process for details.',

@@ -28,11 +28,17 @@ export interface AccessRules {
 export interface Refusal {
   readonly status: 400 | 401 | 403 | 415;
   readonly code:
+    /** A loopback server was addressed by another host name. Use `localhost`, `127.0.0.1` or `[::1]`. */
     | 'ADMIN_HOST'
+    /** The request lacks a valid token. Send `Authorization: Bearer <token>`. */
     | 'ADMIN_TOKEN'
+    /** The wait token was sent to another route. Send the admin token. */
     | 'ADMIN_TOKEN_SCOPE'
+    /** The request came from a page of another origin. Use the console, or a client that is not a browser. */
     | 'ADMIN_ORIGIN'
+    /** The server was started with `--admin-read-only`. Use the command line, or restart without that flag. */
     | 'ADMIN_READ_ONLY'
+    /** A change was not sent as JSON. Send `Content-Type: application/json`. */
     | 'ADMIN_CONTENT_TYPE';
   readonly problem: string;
   readonly remedy: string;

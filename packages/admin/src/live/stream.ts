@@ -127,6 +127,7 @@ class Reader {
 }
 
 const FULL = {
+  /** The live stream has its maximum number of clients. Close a console tab, or poll `/api/v1/pipelines`. */
   code: 'ADMIN_BUSY',
   problem: `The live stream already has its maximum of ${String(MAX_READERS)} clients.`,
   remedy: 'Close a console tab, or poll /api/v1/pipelines instead.',

@@ -6,14 +6,16 @@ import { examine } from '../inspect/examine.js';
 import { createLog, parseLevel } from '../output/log.js';
 
 export interface AdminSettings {
+  /** The pipelines to report on and control. */
   readonly pipelines: readonly Pipeline[];
   /** Where to listen: `9464` (loopback only), `127.0.0.1:9464` or `0.0.0.0:9464`. */
   readonly address: Address | string;
-  /** Default: JSON lines on stderr, as `strandline run` writes them. */
+  /** The server's logger. Default: JSON lines on stderr, as `strandline run` writes them. */
   readonly log?: Logger;
   /**
-   * The bearer token for the console and API. Without one, they are served only on a loopback address. Default: the
-   * value of `STRANDLINE_ADMIN_TOKEN`, or the contents of the file named by `STRANDLINE_ADMIN_TOKEN_FILE`.
+   * The bearer token for the console and API: printable ASCII without spaces. Without one, they are served only on a loopback
+   * address. Default: the value of `STRANDLINE_ADMIN_TOKEN`, or the contents of the file named by
+   * `STRANDLINE_ADMIN_TOKEN_FILE`.
    */
   readonly token?: string;
   /**

@@ -46,6 +46,7 @@ async function compareTables(url: string, { several, role }: Choice): Promise<re
   return [
     {
       place: 'source',
+      /** On MySQL and MariaDB, the role sees every matching table that the administrator sees. Only `init` makes this check. */
       check: 'init-tables',
       result: 'fail',
       found: `${role} cannot see ${listTables(unseen.map(tableText))}`,

@@ -20,6 +20,7 @@ export interface InboxFacts {
 
 const INBOX_CHECKS: readonly Check<InboxFacts>[] = [
   {
+    /** The table has the expected definition, or can be created. */
     check: 'inbox-table',
     why: 'No event can be handled without the inbox table.',
     judge: ({ table, ddl, create, state }: InboxFacts): Verdict | null => {
@@ -46,6 +47,7 @@ const INBOX_CHECKS: readonly Check<InboxFacts>[] = [
     },
   },
   {
+    /** The user may select, insert and delete. */
     check: 'inbox-privileges',
     why: 'The inbox inserts and reads records, and deletes expired ones.',
     judge: ({ table, state }: InboxFacts): Verdict | null => {

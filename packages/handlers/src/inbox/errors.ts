@@ -1,24 +1,24 @@
 import { PermanentError, StrandlineError, type ErrorDetails } from '@strandline/core';
 
-/**
- * The error codes of this package.
- *
- * - `INBOX_CONFIG`: an option is invalid, or the pool is not supported.
- * - `INBOX_SCHEMA`: the table is missing and cannot be created, or has the wrong definition. The message has the DDL.
- * - `INBOX_COMMIT`: the connection was lost during COMMIT, so the outcome is unknown. The retry finds the record or not.
- * - `INBOX_ROLLED_BACK`: the server rolled the transaction back, and the effect caught the error and continued.
- * - `INBOX_POOL_EXHAUSTED`: the effect timed out while others waited for a connection of the pool, perhaps the effect itself.
- * - `INBOX_SERVER_CHANGED`: the database failed over or restarted, so earlier effects may be gone. The pipeline ends its
- *   session without counting an attempt.
- * - `INBOX_ENDED`: the effect ended the transaction itself, so part of its work may be committed. This is a
- *   `PermanentError`, because a retry could apply that part twice.
- */
+/** The error codes of this package. */
 export type InboxErrorCode =
+  /** An argument of `inbox()` or `batchInbox()` is invalid, or the pool is not supported. Correct what the message names. */
   | 'INBOX_CONFIG'
+  /** The table is missing and cannot be created, or has the wrong definition. Run the DDL in the message as a privileged user. */
   | 'INBOX_SCHEMA'
+  /** The connection was lost during the commit. No action is needed: the retry runs the effect only if it did not commit. */
   | 'INBOX_COMMIT'
+  /** The server rolled the transaction back, and the effect swallowed the error. Let the error propagate, or use a savepoint. */
   | 'INBOX_ROLLED_BACK'
+  /**
+   * The effect timed out while its pool had no free connection. Run the effect's queries on `tx` or on a second pool, or
+   * enlarge the pool.
+   */
   | 'INBOX_POOL_EXHAUSTED'
+  /**
+   * The database failed over or restarted, so earlier effects may be gone. The pipeline begins a new session by itself, and
+   * counts no attempt.
+   */
   | 'INBOX_SERVER_CHANGED';
 
 const TRANSIENT: ReadonlySet<InboxErrorCode> = new Set([
@@ -38,6 +38,10 @@ export class InboxError extends StrandlineError<InboxErrorCode> {
 
 /** The effect committed or rolled back the inbox's transaction. */
 export class InboxEndedError extends PermanentError {
+  /**
+   * The effect ended the transaction itself, so part of its work may be committed. Not retried, because that could apply it
+   * twice. Remove the statement, and check the data before you retry.
+   */
   readonly code = 'INBOX_ENDED';
 
   constructor(cause?: unknown) {

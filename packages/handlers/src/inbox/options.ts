@@ -9,13 +9,14 @@ export interface InboxOptions {
    * inboxes of one pipeline need different names.
    */
   readonly name?: string;
-  /** A table name or `schema.table` (MySQL: `database.table`), case-sensitive. Default `strandline_inbox`. */
+  /** A table name or `schema.table` (MySQL: `database.table`), case-sensitive. Pipelines can share it. Default `strandline_inbox`. */
   readonly table?: string;
-  /** Whether to create a missing table on first use. Default true. */
+  /** Whether to create a missing table on first use. Otherwise `INBOX_SCHEMA` contains the DDL. Default true. */
   readonly create?: boolean;
   /**
-   * A record is deleted once the saved offset is this far past it. Default one day. It must exceed the longest time that a
-   * process can be suspended with handlers in flight, and the clock difference between the two databases.
+   * A record is deleted once the saved offset is this far past it: from one second to one year. Default one day. It must
+   * exceed the longest time that a process can be suspended with handlers in flight, and the clock difference between the two
+   * databases.
    */
   readonly keep?: Duration;
   /**

@@ -6,6 +6,7 @@ import { isPrivateAddress } from './private-address.js';
 
 export class PrivateAddressError extends Error {
   override readonly name = 'PrivateAddressError';
+  /** The connection-level error behind `WEBHOOK_PRIVATE_ADDRESS`, with the same remedy. */
   readonly code = 'PRIVATE_ADDRESS';
   constructor(readonly address: string) {
     super(`${address} is a private address.`);

@@ -38,6 +38,7 @@ export async function diagnose(options: ValidOptions, signal: AbortSignal): Prom
 
 const RECEIVER_CHECKS: readonly Check<Receiver>[] = [
   {
+    /** The receiver accepts connections, and its certificate is valid for two more weeks. */
     check: 'webhook-reachable',
     why: 'Events wait, or are parked, while the receiver is unreachable.',
     judge: ({ url, proxy, probed: { failure, remedy, expiresIn } }) => {
@@ -65,6 +66,7 @@ const RECEIVER_CHECKS: readonly Check<Receiver>[] = [
     },
   },
   {
+    /** The receiver's address is allowed. If `url` is a function, private addresses are refused. */
     check: 'webhook-address',
     why: 'With refusePrivateAddresses, a receiver at a private address gets no events.',
     judge: ({ url, proxy, probed: { addresses }, options: { refusePrivateAddresses } }) => {
@@ -79,6 +81,7 @@ const RECEIVER_CHECKS: readonly Check<Receiver>[] = [
     },
   },
   {
+    /** Requests are encrypted and the certificate is verified, or they stay on this host. */
     check: 'webhook-tls',
     why: 'Without TLS, anyone on the network path can read payloads and headers.',
     judge: ({ url, proxy, probed: { addresses }, options: { tls } }) => {
@@ -123,6 +126,7 @@ const ANY_ORIGIN_CHECKS: readonly Check<ValidOptions>[] = [
 
 const SENDER_CHECKS: readonly Check<ValidOptions>[] = [
   {
+    /** `HTTP_PROXY` and `HTTPS_PROXY` are not set while the `proxy` option is missing. */
     check: 'webhook-proxy',
     why: 'A network that requires a proxy usually blocks direct connections.',
     judge: ({ proxy, refusePrivateAddresses }) => {
@@ -131,6 +135,7 @@ const SENDER_CHECKS: readonly Check<ValidOptions>[] = [
     },
   },
   {
+    /** Events are signed with a secret of at least 24 bytes. */
     check: 'webhook-secret',
     why: 'The signature lets the receiver reject forged requests.',
     judge: ({ signers }) => {

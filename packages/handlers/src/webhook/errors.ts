@@ -1,36 +1,44 @@
 import { PermanentError, StrandlineError, type ErrorDetails } from '@strandline/core';
 
 /**
- * The error codes of this package. No message contains a payload, a header value, a secret, a URL's path or query, or any
- * part of a response except its status.
- *
- * - `WEBHOOK_CONFIG`: an option is invalid.
- * - `WEBHOOK_URL`: the `url` function returned an invalid or disallowed URL.
- * - `WEBHOOK_PAYLOAD`: a JSON payload is invalid, or the event's metadata is too large for HTTP headers.
- * - `WEBHOOK_FORWARD`: a header or column in `forward` cannot be read, or is too large.
- * - `WEBHOOK_STATUS`: the receiver answered with an error status.
- * - `WEBHOOK_REJECTED`: the receiver listed the event in a failure report.
- * - `WEBHOOK_REPORT`: the receiver's failure report is incomplete or malformed.
- * - `WEBHOOK_REDIRECT`: the receiver answered with a redirect.
- * - `WEBHOOK_TIMEOUT`: the connection or the response timed out.
- * - `WEBHOOK_CONNECT`: the host is unknown, or the connection was refused or closed before the response.
- * - `WEBHOOK_PROXY`: the proxy is unreachable, or refused the credentials or the tunnel.
- * - `WEBHOOK_TLS`: one side does not trust the other's certificate.
- * - `WEBHOOK_PRIVATE_ADDRESS`: the receiver has a private address, and `refusePrivateAddresses` is set.
+ * The error codes of this package. No message contains a payload, a header value, a secret, a URL's path or query, or any part
+ * of a response except its status.
  */
 export type WebhookErrorCode =
+  /** An option of `webhook()` or `webhookBatch()` is invalid. Correct the option that the message names. */
   | 'WEBHOOK_CONFIG'
+  /** The `url` function returned an invalid URL, or one outside `origins`. Not retried. Correct the function, or add the origin. */
   | 'WEBHOOK_URL'
+  /**
+   * The payload is not JSON, or the event's fields are too long for HTTP headers. Not retried. Fix the producer or
+   * `payloadFormat`, or use `body: 'envelope'`.
+   */
   | 'WEBHOOK_PAYLOAD'
+  /**
+   * A forwarded column is not mapped: add it to `outbox.columns`. Or the event's headers are invalid or too large, which is
+   * not retried: correct `forward` or the producer.
+   */
   | 'WEBHOOK_FORWARD'
+  /** The receiver answered with an error status. It is retried unless it is in `permanent`. Check the receiver's log. */
   | 'WEBHOOK_STATUS'
+  /** The receiver listed the event in its failure report. Check the receiver's log. The event is retried unless it was marked permanent. */
   | 'WEBHOOK_REJECTED'
+  /** The receiver's failure report is malformed or incomplete. Fix the receiver. The whole request is retried. */
   | 'WEBHOOK_REPORT'
+  /** The receiver answered with a redirect, which is neither followed nor retried. Set `url` to the final address. */
   | 'WEBHOOK_REDIRECT'
+  /** Connecting or the response took too long. Check the receiver, or raise `connectTimeout` or `timeout`. */
   | 'WEBHOOK_TIMEOUT'
+  /** The connection failed, or broke before the response. Check that the receiver is up and reachable. */
   | 'WEBHOOK_CONNECT'
+  /**
+   * The proxy is unreachable, or refused the credentials or the tunnel. Check the proxy's URL, its credentials, and that it
+   * allows the receiver.
+   */
   | 'WEBHOOK_PROXY'
+  /** The TLS handshake or certificate check failed. Check the receiver's certificate, and `tls.ca`, `tls.cert` and `tls.key`. */
   | 'WEBHOOK_TLS'
+  /** The host has a private address, and `refusePrivateAddresses` is set. Not retried. Use a public receiver, or unset the option. */
   | 'WEBHOOK_PRIVATE_ADDRESS';
 
 /** A delivery failure that a retry may fix, or an invalid option. */

@@ -6,7 +6,7 @@ type ForwardedNames = readonly string[] | Readonly<Record<string, string>>;
 
 /** The event's headers and columns that the receiver gets. */
 export interface WebhookForwardOptions {
-  /** Members of `event.headers`. A header that an event lacks is left out. */
+  /** Members of `event.headers`: a list, or a map to HTTP names such as `{ tenant: 'x-tenant' }`. One that an event lacks is left out. */
   readonly headers?: ForwardedNames;
   /** Members of `event.columns`, which the source lists in `outbox.columns`. NULL is left out. */
   readonly columns?: ForwardedNames;

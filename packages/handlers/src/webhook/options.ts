@@ -16,7 +16,7 @@ import { signerOf, type Signer } from './signature.js';
 import { tlsSettings, type WebhookTlsOptions } from './tls.js';
 
 interface CommonWebhookOptions {
-  /** An http or https URL, or a function that returns one for each event. Put credentials in `headers`, not in the URL. */
+  /** An http or https URL, or a synchronous function that returns one for each event. Put credentials in `headers`, not in the URL. */
   readonly url: string | ((event: OutboxEvent) => string);
   /**
    * The signing secret: `whsec_` and 24 to 64 random bytes in base64 (HMAC-SHA256), or `whsk_` and an Ed25519 key in base64.
@@ -36,12 +36,16 @@ interface CommonWebhookOptions {
   readonly refusePrivateAddresses?: boolean;
   /**
    * The URL of an HTTP proxy, such as `http://user:password@proxy:3128`, or `'env'` to follow `HTTP_PROXY`, `HTTPS_PROXY` and
-   * `NO_PROXY`. Default: direct connections, with a warning if those variables are set. `false` turns the warning off.
+   * `NO_PROXY`. If it is unset while those variables are set, there is a warning, which `false` turns off. Default: direct
+   * connections.
    */
   readonly proxy?: string | false | undefined;
   /** Applies to the receiver, also through a proxy. */
   readonly tls?: WebhookTlsOptions;
-  /** The maximum number of connections for each origin. Default: one for each concurrent request. */
+  /**
+   * The maximum number of connections for each origin. Waiting for one does not count against `timeout`. Default: one for each
+   * concurrent request.
+   */
   readonly connections?: number;
   /** The time allowed for connecting, TLS included. Default 10 s. */
   readonly connectTimeout?: Duration;

@@ -5,11 +5,13 @@ import type { TlsSettings } from './connector.js';
 
 /** Certificates and keys are PEM text. `env('HOOK_CA')` reads the file that `HOOK_CA_FILE` names. */
 export interface WebhookTlsOptions {
-  /** The certificate authorities to trust instead of Node's. */
+  /** The certificate authorities to trust instead of Node's, as PEM text. */
   readonly ca?: string | readonly string[];
-  /** The client certificate and its chain, for mutual TLS. */
+  /** The client certificate and its chain as PEM text, for mutual TLS. */
   readonly cert?: string;
+  /** The client certificate's key, as PEM text. */
   readonly key?: string;
+  /** The passphrase of `key`. */
   readonly passphrase?: string;
   /** The name to verify in the receiver's certificate. Default: the URL's host. */
   readonly servername?: string;

@@ -20,8 +20,12 @@ export interface ClusterOptions {
   readonly brokers: string | readonly string[];
   /** Named in the brokers' logs and quotas. Default `strandline`. */
   readonly clientId?: string;
-  /** Default: none. `true` for TLS with the system's CAs, or options of Node's `tls.connect`. */
+  /** `true` for TLS with the system's CAs, or options of Node's `tls.connect`. */
   readonly tls?: boolean | TlsOptions;
+  /**
+   * `{ mechanism, username, password }` for `PLAIN`, `SCRAM-SHA-256` and `SCRAM-SHA-512`, or
+   * `{ mechanism: 'OAUTHBEARER', token }`. Each credential may be a function.
+   */
   readonly sasl?: SaslOptions;
   /** Time allowed for connecting. Default 5 s. */
   readonly connectTimeout?: Duration;

@@ -25,6 +25,7 @@ export async function diagnose(options: ValidOptions, signal: AbortSignal): Prom
 const CLUSTER_CHECKS: readonly Check<ClusterFacts | { readonly failure: string; readonly remedy: string }>[] =
   [
     {
+      /** A broker answers and accepts the credentials. */
       check: 'relay-reachable',
       why: 'While no broker is reachable, events wait and the log is not read.',
       judge: (facts) =>
@@ -38,6 +39,7 @@ const CLUSTER_CHECKS: readonly Check<ClusterFacts | { readonly failure: string; 
 
 const OPTION_CHECKS: readonly Check<ValidOptions>[] = [
   {
+    /** Traffic is encrypted, or stays on this host. */
     check: 'relay-encrypted',
     why: 'Without TLS, anyone on the network path can read events and passwords.',
     judge: ({ cluster: { tls, brokers, sasl } }) => {
@@ -59,6 +61,7 @@ const OPTION_CHECKS: readonly Check<ValidOptions>[] = [
     },
   },
   {
+    /** The topic is known in advance. If a function chooses it, this is reported in place of the checks of the topic. */
     check: 'relay-rule',
     why: 'An event fails if its topic does not exist.',
     judge: ({ topic }) =>
@@ -68,6 +71,7 @@ const OPTION_CHECKS: readonly Check<ValidOptions>[] = [
 
 const TOPIC_CHECKS: readonly Check<Topic>[] = [
   {
+    /** The topic exists. */
     check: 'relay-topic',
     why: 'The relay does not create topics.',
     judge: ({ topic, view }) =>
@@ -79,6 +83,7 @@ const TOPIC_CHECKS: readonly Check<Topic>[] = [
         : pass(`${topic} has ${String(view.partitions.length)} partitions`),
   },
   {
+    /** The user may write to the topic. */
     check: 'relay-privilege',
     why: 'Without the WRITE permission, the broker rejects events.',
     judge: ({ topic, view, writable }) => {
@@ -92,6 +97,7 @@ const TOPIC_CHECKS: readonly Check<Topic>[] = [
     },
   },
   {
+    /** The topic has three replicas and needs two acknowledgements, so it tolerates one broker outage. */
     check: 'relay-replicas',
     why: 'Acknowledged events are lost if every broker that holds them is lost, and the database may have released its log by then.',
     judge: ({ topic, view, settings }) => {
@@ -118,6 +124,7 @@ const TOPIC_CHECKS: readonly Check<Topic>[] = [
     },
   },
   {
+    /** The topic accepts the largest batch that the relay sends. */
     check: 'relay-message-size',
     why: "An event above the topic's size limit fails permanently.",
     judge: ({ topic, view, settings, options: { maxBatch } }) => {

@@ -1,23 +1,20 @@
 import { PermanentError, StrandlineError, type ErrorDetails } from '@strandline/core';
 
-/**
- * The error codes of this package. No message contains a payload or a header value.
- *
- * - `RELAY_CONFIG`: an option is invalid.
- * - `RELAY_TOPIC`: the `topic` option gives no valid topic name for the event.
- * - `RELAY_RECORD`: the `key` or `headers` function returned an invalid value.
- * - `RELAY_TOO_LARGE`: the record exceeds `maxRequestBytes` or the broker's limit.
- * - `RELAY_REFUSED`: the broker rejected the record as invalid.
- * - `RELAY_TOPIC_MISSING`: the topic does not exist.
- * - `RELAY_PRIVILEGE`: the user may not write to the topic.
- */
+/** The error codes of this package. No message contains a payload or a header value. */
 export type RelayErrorCode =
+  /** An option of `relayKafka()` is invalid. Correct the option that the message names. */
   | 'RELAY_CONFIG'
+  /** `topic` gives the event no valid name: 1 to 249 of `a-z A-Z 0-9 . _ -`. Not retried. Correct the option. */
   | 'RELAY_TOPIC'
+  /** The `key` or `headers` function returned an invalid value. Not retried. Correct that function. */
   | 'RELAY_RECORD'
+  /** The record exceeds a size limit. Not retried. Raise `maxRequestBytes` and the topic's `max.message.bytes`, or write less. */
   | 'RELAY_TOO_LARGE'
+  /** The broker rejected the record. Not retried. Check the topic's compaction, timestamp and compression settings. */
   | 'RELAY_REFUSED'
+  /** The topic does not exist. Create it; the relay never does. */
   | 'RELAY_TOPIC_MISSING'
+  /** The user may not write to the topic. Grant `WRITE` and `DESCRIBE` on it. */
   | 'RELAY_PRIVILEGE';
 
 /** A failure to publish that a retry may fix, or an invalid option. */

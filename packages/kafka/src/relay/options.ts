@@ -23,11 +23,11 @@ export interface RelayKafkaOptions extends ClusterOptions {
    */
   readonly topic?: TopicRule;
   /**
-   * The record key, which decides the partition. Default: the event's key. A business key stays in order only if all its
-   * events have the same record key and topic.
+   * The record key, which decides the partition as in the Java client. Default: the event's key. A business key stays in order
+   * only if all its events have the same record key and topic.
    */
   readonly key?: (event: OutboxEvent) => string;
-  /** Headers to add to, or to replace, `id`, `position`, `eventType`, `traceparent` and `tracestate`. */
+  /** Returns headers to add to, or to replace, `id`, `position`, `eventType`, `traceparent` and `tracestate`. Null removes one. */
   readonly headers?: HeadersRule;
   /** `string` (default) writes the key as it is; `json` writes it as a JSON string. */
   readonly keyConverter?: Converter;
@@ -35,16 +35,16 @@ export interface RelayKafkaOptions extends ClusterOptions {
   readonly valueConverter?: Converter;
   /** Whether a blank payload becomes a tombstone. Default false. NULL also does with the `string` converter. */
   readonly tombstoneOnEmptyPayload?: boolean;
-  /** The record's timestamp: the commit time (default), or the time of sending. */
+  /** The record's timestamp: `commit` (default) for the commit time, or `send` for the time of sending. */
   readonly timestamp?: 'commit' | 'send';
   /**
-   * Lets the brokers refuse a former owner's requests after a takeover. The user needs WRITE on this id. Default
-   * `strandline-<pipeline>`; `false` turns fencing off.
+   * Lets the brokers refuse a former owner's requests after a takeover; `false` turns that off. The user needs WRITE on this
+   * id. No transactions are used, and a replay uses no id. Default `strandline-<pipeline>`.
    */
   readonly transactionalId?: string | false;
-  /** Default `none`. `zstd` needs Node 22.15. */
+  /** The compression of record batches. `zstd` needs Node 22.15. Default `none`. */
   readonly compression?: Compression;
-  /** How long to wait for more events before sending. Default 0: events that arrive during a request share the next one. */
+  /** How long to wait for more events before sending. Events that arrive during a request always share the next one. Default 0. */
   readonly linger?: Duration;
   /** The limits of one partition's record batch, before compression. Default 10,000 events and 1,000,000 bytes. */
   readonly maxBatch?: { readonly events?: number; readonly bytes?: Size };

@@ -20,39 +20,42 @@ type ParsedField = string | { readonly path: JsonPath };
  * partition.
  */
 export interface RecordOptions {
-  /** The event's id, which handlers deduplicate on; default: the header `id`. A record without it has topic, partition and offset as its id. */
+  /**
+   * The header, or the path in the value, with the id that handlers deduplicate on. A record without it has topic, partition
+   * and offset as its id, such as `orders/3/1042`. Default `id`.
+   */
   readonly id?: RecordField;
-  /** The event's type; default: the header `eventType`, as `relayKafka` writes it. */
+  /** The header, or the path in the value, with the event's type. Default `eventType`, as `relayKafka` writes it. */
   readonly type?: RecordField;
-  /** How `event.payload` is made from the value: `json` (default), `text`, or `bytes`. */
+  /** How `event.payload` is made from the value. A tombstone gives null. Default `json`. */
   readonly payloadFormat?: 'json' | 'text' | 'bytes';
 }
 
 export interface KafkaOptions extends ClusterOptions {
+  /** The topic to read. */
   readonly topic: string;
   /** The consumer group. Default `strandline-<pipeline>`. */
   readonly group?: string;
   /**
-   * How partitions are assigned. With `consumer` (KIP-848, Kafka 4.0) the broker assigns them. With `classic`
-   * the members do, cooperatively, so that other partitions keep running. Default `auto`: `consumer` if the
-   * brokers support it.
+   * How partitions are assigned. With `consumer` (KIP-848, Kafka 4.0) the broker assigns them. With `classic` the members do,
+   * cooperatively, so that other partitions keep running. `auto` (default) is `consumer` if the brokers support it.
    */
   readonly groupProtocol?: 'auto' | 'consumer' | 'classic';
   /**
-   * A unique name that this process keeps across restarts (static membership). Its partitions are not
-   * reassigned during an outage shorter than the session timeout. Default: none, so other processes take over
-   * immediately.
+   * A unique name that this process keeps across restarts (static membership). Its partitions are not reassigned during an
+   * outage shorter than the session timeout. Without it, other processes take over immediately.
    */
   readonly instanceId?: string;
-  readonly record?: RecordOptions;
   /**
-   * Where a new pipeline starts: at the oldest record (`earliest`, default), or at the end of the topic
-   * (`now`).
+   * How a record becomes an event. Its key is `event.key`, and its headers are `event.headers`, where the last of one name
+   * wins. Bytes that are not UTF-8 become `0x` and hexadecimal digits.
    */
+  readonly record?: RecordOptions;
+  /** Where a new pipeline starts: `earliest` (default) at the oldest record, or `now` at one moment for all partitions. */
   readonly start?: 'earliest' | 'now';
   /** `committed` (default) excludes records of open and aborted transactions. `uncommitted` includes them. */
   readonly isolation?: 'committed' | 'uncommitted';
-  /** A record without a key: stop with an error (`reject`, default), or give it a strand of its own (`unordered`). */
+  /** For a record without a key, `reject` (default) makes it undeliverable, and `unordered` gives it a strand of its own. */
   readonly nullKey?: 'reject' | 'unordered';
   /**
    * How long this process may go without contact with the group coordinator. It releases its partitions at
@@ -66,13 +69,13 @@ export interface KafkaOptions extends ClusterOptions {
    * draining: a partition is kept until its handlers have ended.
    */
   readonly rebalanceTimeout?: Duration;
-  /** The most bytes fetched per partition and request. A larger record is fetched alone. Default 1 MiB. */
+  /** The most bytes fetched per partition and request. A larger record batch is fetched alone. Default 1 MiB. */
   readonly fetchBytes?: Size;
   /** The read-ahead buffer of each partition. Fetching pauses when it is full. Default 4 MiB. */
   readonly bufferBytes?: Size;
   /**
-   * The most bytes of settled ranges saved in the commit metadata. Default 4,096, like the broker's
-   * `offset.metadata.max.bytes`.
+   * The most bytes of settled ranges saved in the commit metadata. It must not exceed the broker's
+   * `offset.metadata.max.bytes`. Default 4,096.
    */
   readonly metadataBytes?: Size;
 }

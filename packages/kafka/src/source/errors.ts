@@ -3,21 +3,35 @@ import { StrandlineError } from '@strandline/core';
 /** The Kafka source's error codes, in addition to the connection errors. They are stable. */
 export type KafkaSourceErrorCode =
   | 'KAFKA_CONFIG'
-  /** The group uses another protocol, or the brokers permanently rejected this member. */
+  /**
+   * The group rejected this process, or still has members during `destroy`. Check `group`, `groupProtocol`, `instanceId` and
+   * `sessionTimeout`.
+   */
   | 'KAFKA_GROUP'
-  /** The topic was recreated, or the offset belongs to another cluster. */
+  /** The topic was recreated, or the offset belongs to another cluster. Correct the brokers or topic, or run `strandline offsets reset`. */
   | 'KAFKA_OFFSET_FOREIGN'
-  /** Records after the saved offset were deleted. */
+  /**
+   * Records were deleted before they were handled. Raise the topic's retention, republish them, and run
+   * `strandline offsets set earliest`.
+   */
   | 'KAFKA_HISTORY_GONE'
-  /** The partition ends before the saved offset: acknowledged records were lost. */
+  /**
+   * The partition lost acknowledged records, as in an unclean leader election. Republish them, and set the offset as the
+   * message describes.
+   */
   | 'KAFKA_LOG_TRUNCATED'
-  /** A record cannot be converted to an event. */
+  /** A record's value is not UTF-8, or a JSON path in it is unreadable. Correct `record`, or skip the event. */
   | 'KAFKA_RECORD'
+  /** A record has no key. Set `nullKey: 'unordered'`, or skip the event. */
   | 'KAFKA_NULL_KEY'
-  /** A record batch is corrupt, or has an unsupported format or compression. */
+  /**
+   * A record batch is corrupt, or has an unsupported format or compression. Make an intact replica the leader, or set the
+   * offset past the batch.
+   */
   | 'KAFKA_BATCH'
+  /** A position is malformed. Write the partition and offset, such as `3:1042`. */
   | 'KAFKA_POSITION'
-  /** The start time or position is invalid. */
+  /** The start time is invalid. Use ISO 8601. */
   | 'KAFKA_START';
 
 export class KafkaSourceError extends StrandlineError<KafkaSourceErrorCode> {

@@ -17,14 +17,15 @@ import { MysqlSourceError } from './errors.js';
 
 /** The options of `mysql()`. Give `outbox`, `outboxes` or both. */
 export interface MysqlSourceOptions extends ReaderOptions {
-  /** `mysql://user:password@host:port/database`. */
+  /** `mysql://user:password@host:port/database`, with its TLS parameters. Give this or `connection`. */
   readonly url?: string;
   /** mysql2 connection options, instead of `url`. */
   readonly connection?: ConnectionOptions;
+  /** The outbox table and its columns. Give this, `outboxes` or both. */
   readonly outbox?: OutboxTableOptions | undefined;
   /**
    * Several tables on one binlog connection, in commit order: one mapping or a list, each for a table, a list of tables
-   * or a pattern such as `tenant_*.outbox`. Their `event.id` is `database.table:id`. It can be given beside `outbox`.
+   * or a pattern such as `tenant_*.outbox`. Their `event.id` is `database.table:id`.
    */
   readonly outboxes?: OutboxesOptions | readonly OutboxesOptions[];
   /**
@@ -36,7 +37,7 @@ export interface MysqlSourceOptions extends ReaderOptions {
   readonly start?: 'now' | 'earliest' | 'snapshot';
   /**
    * Like `start`, but it applies only once: the start is recorded in the table `strandline_starts`, and
-   * from then on a missing offset is an error (`MYSQL_OFFSET_MISSING`). `start` overrides it.
+   * from then on a missing offset is an error (`MYSQL_OFFSET_MISSING`). `start` overrides it. A new pipeline needs one of the two.
    */
   readonly firstStart?: 'now' | 'earliest' | 'snapshot';
   /**
@@ -45,11 +46,12 @@ export interface MysqlSourceOptions extends ReaderOptions {
    * collation. Change it only while no key is parked or held.
    */
   readonly foldKeys?: boolean;
-  /** The replica id of this reader; by default derived from the pipeline's name. */
+  /** The replica id of this reader. Default: derived from the pipeline's name. */
   readonly serverId?: number;
   /**
-   * `full` (default) requires binlog_row_metadata = FULL, which puts column names in the binlog. `minimal`
-   * reads them from the current table definition, and checks it against each table map.
+   * `full` (default) requires binlog_row_metadata = FULL, which puts column names in the binlog. `minimal` reads them from the
+   * current table definition, and checks it against each table map. Altering the table can then stop the pipeline, and
+   * `outboxes` cannot be used.
    */
   readonly metadata?: 'full' | 'minimal';
   /**

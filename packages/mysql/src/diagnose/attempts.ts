@@ -62,36 +62,42 @@ export async function attempt(request: Attempts, queries: DiagnosticQueries): Pr
   await sql.run(`set session lock_wait_timeout = ${String(Math.floor(DIAGNOSTIC_TIMEOUT / 1_000))}`);
   return queries.attempt([
     {
+      /** With `firstStart` and no offset, the user can create and write `strandline_starts`. */
       check: 'mysql-start-record',
       why: 'With firstStart, the first start is recorded in the table strandline_starts.',
       isDue: isFirst && config.start === null && config.firstStart !== undefined,
       run: () => startRecordVerdict(request),
     },
     {
+      /** The user can see every table that matches `outboxes`. */
       check: 'mysql-hidden-tables',
       why: 'A start snapshot, verify, a repair and prune cover only the tables that this user can see.',
       isDue: true,
       run: () => hiddenVerdict(request, takesSnapshot || readsTable),
     },
     {
+      /** The user can read every outbox table. */
       check: 'mysql-select',
       why: 'A start snapshot, verify, a repair, a replay and prune query the outbox.',
       isDue: hasTables && (readsTable || takesSnapshot),
       run: () => selectVerdict(request, mapped),
     },
     {
+      /** For a start snapshot, every table has a unique order, and the server accepts `snapshotWhere`. */
       check: 'mysql-snapshot',
       why: 'The start snapshot needs an order for the existing rows, and a filter that the server accepts.',
       isDue: hasTables && takesSnapshot,
       run: () => snapshotVerdict(request, mapped),
     },
     {
+      /** For a start snapshot on MySQL, the user has `LOCK TABLES` in the database of every table. */
       check: 'mysql-lock-tables',
       why: "start: 'snapshot' locks the table briefly.",
       // MariaDB reports the binlog position of a snapshot without a lock.
       isDue: hasTables && takesSnapshot && facts.server.flavour !== 'mariadb',
       run: () => lockVerdict(request, mapped),
     },
+    /** The outbox is empty, `prune` is set and the user may delete, or the largest table shows signs of deletes. Never fails. */
     { check: 'mysql-outbox-growth', why: GROWTH_WHY, isDue: hasTables, run: () => growthOf(request, mapped) },
   ]);
 }

@@ -11,6 +11,7 @@ import type { MysqlFacts } from './facts.js';
  */
 export const BINLOG_CHECKS: readonly Check<MysqlFacts>[] = [
   {
+    /** `log_bin` is on. */
     check: 'mysql-binlog',
     why: 'The pipeline reads its events from the binlog.',
     judge: ({ server, service }: MysqlFacts): Verdict | null =>
@@ -19,6 +20,7 @@ export const BINLOG_CHECKS: readonly Check<MysqlFacts>[] = [
         : fail('binary logging is disabled', adviceFor({ ...server, service }).binlog),
   },
   {
+    /** `binlog_format` is `ROW`. */
     check: 'mysql-binlog-format',
     why:
       'Only ROW format logs the inserted rows. An outbox write from a session ' +
@@ -26,31 +28,37 @@ export const BINLOG_CHECKS: readonly Check<MysqlFacts>[] = [
     judge: (facts: MysqlFacts): Verdict | null => setting(facts, 'binlog_format'),
   },
   {
+    /** `binlog_row_image` is `FULL`. */
     check: 'mysql-row-image',
     why: 'Unless it is FULL, columns that an insert omits may be missing from the binlog.',
     judge: (facts: MysqlFacts): Verdict | null => setting(facts, 'binlog_row_image'),
   },
   {
+    /** `binlog_row_metadata` is `FULL`. With `metadata: 'minimal'`, another value is only a warning. */
     check: 'mysql-row-metadata',
     why: 'FULL writes column names to the binlog. Without them, altering the table can stop the pipeline.',
     judge: (facts: MysqlFacts): Verdict | null => setting(facts, 'binlog_row_metadata'),
   },
   {
+    /** `gtid_mode` is `ON` on MySQL, and `wsrep_gtid_mode` on a Galera node. */
     check: 'mysql-gtid',
     why: 'Without GTIDs that all servers share, a position is valid on this server only, so the pipeline cannot resume from it after a failover.',
     judge: gtidVerdict,
   },
   {
+    /** `binlog-do-db` and `binlog-ignore-db` do not exclude the outbox's database. */
     check: 'mysql-binlog-filters',
     why: 'A database excluded by binlog-do-db or binlog-ignore-db is not written to the binlog.',
     judge: filtersVerdict,
   },
   {
+    /** The server is not a replica or Galera node, or logs what it replicates. */
     check: 'mysql-replica-updates',
     why: 'A replica with log_replica_updates = OFF does not log what it replicates.',
     judge: replicaVerdict,
   },
   {
+    /** Parallel appliers preserve the order of commits. */
     check: 'mysql-commit-order',
     why: "The pipeline delivers a key's events in the order of the binlog that it reads, on a replica and after its promotion.",
     judge: commitOrderVerdict,

@@ -42,6 +42,7 @@ export async function diagnose(
 /** One finding for all tables of `outboxes`: the most serious problem. */
 function outboxesCheck(tables: MatchedTables | null): Check<MysqlFacts> {
   return {
+    /** Every entry of `outboxes` matches a visible table, and each table fits its mapping. */
     check: 'mysql-outboxes',
     why: 'Every table of outboxes must fit its mapping.',
     judge: (facts) => tables && outboxesVerdict(tables, facts),

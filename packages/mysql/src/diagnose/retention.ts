@@ -8,6 +8,7 @@ const SHORT = 3 * 86_400;
 
 export const RETENTION_CHECKS: readonly Check<MysqlFacts>[] = [
   {
+    /** The binlog is kept for at least three days, and twice the pipeline's lag. On RDS and Aurora this is `binlog retention hours`. */
     check: 'mysql-binlog-age',
     why:
       'The server deletes old binlog files whether or not they were read. ' +
@@ -15,6 +16,7 @@ export const RETENTION_CHECKS: readonly Check<MysqlFacts>[] = [
     judge: ageVerdict,
   },
   {
+    /** `max_binlog_total_size` (MariaDB 11.4 and newer) is not set. */
     check: 'mysql-binlog-size',
     why: 'With a size limit, a burst of writes can purge binlog files that have not been read.',
     // From 11.4 on, MariaDB can also purge by size.
@@ -30,11 +32,13 @@ export const RETENTION_CHECKS: readonly Check<MysqlFacts>[] = [
     },
   },
   {
+    /** A dry run of a start succeeds. A missing offset may be reported by `mysql-start`. */
     check: 'mysql-offset',
     why: 'A start checks that it can read every event after the offset, and stops otherwise. This is the same check.',
     judge: (facts: MysqlFacts): Verdict | null => (lacksStart(facts) ? null : facts.start.verdict),
   },
   {
+    /** A pipeline without an offset has `firstStart` or `start`. One with an offset does not have `start: 'now'`. */
     check: 'mysql-start',
     why:
       'The server does not track binlog readers, so a lost offset looks like ' +

@@ -14,10 +14,12 @@ import { isSupported, isWritable, productName } from '../catalog/server.js';
 import { changeSetting } from '../config/advice.js';
 import type { MysqlFacts } from './facts.js';
 
+/** New connections reach the same server. */
 export const ADDRESS_CHECK: Check<MysqlFacts> = balanceCheck('mysql-address');
 
 export const SERVER_CHECKS: readonly Check<MysqlFacts>[] = [
   {
+    /** The server is MySQL 8.0, MariaDB 10.6 or newer. */
     check: 'mysql-version',
     why: 'Strandline reads the binlog formats of MySQL 8.0 to 9.x and MariaDB 10.6 to 11.x.',
     judge: ({ server, service }: MysqlFacts): Verdict | null => {
@@ -28,6 +30,7 @@ export const SERVER_CHECKS: readonly Check<MysqlFacts>[] = [
     },
   },
   {
+    /** The server accepts writes. A working replica gives a warning, and a member that has left its group fails. */
     check: 'mysql-primary',
     why: "On a replica, events arrive later, and the reported lag and positions are the replica's.",
     judge: ({ server: { variables, host }, receivesWrites }: MysqlFacts): Verdict | null => {
@@ -46,19 +49,23 @@ export const SERVER_CHECKS: readonly Check<MysqlFacts>[] = [
   },
   ADDRESS_CHECK,
   {
+    /** The server's clock is within one second of this machine's. */
     check: 'mysql-clock',
     why: CLOCK_WHY,
     judge: ({ server }: MysqlFacts): Verdict | null => clockVerdict(server.clock),
   },
   {
+    /** The pipeline's session timeouts take effect. A proxy can ignore them. */
     check: 'mysql-session-limits',
     why:
       'The pipeline sets these timeouts for its sessions. ' +
       'If a proxy ignores them, the server can close a session that is waiting.',
     judge: sessionLimits,
   },
+  /** The account allows enough connections. */
   { check: 'mysql-connections', why: CONNECTIONS_WHY, judge: connections },
   {
+    /** Always. It reports which connection holds the pipeline's lock. */
     check: 'mysql-owner',
     why: "One process holds the pipeline's lock and delivers events. The others stand by.",
     judge: ({ owner: asked }: MysqlFacts): Verdict | null => {
@@ -70,6 +77,7 @@ export const SERVER_CHECKS: readonly Check<MysqlFacts>[] = [
     },
   },
   {
+    /** `serverId` differs from that of the server and its registered replicas. Other Strandline readers do not register. */
     check: 'mysql-server-id',
     why: 'Two binlog readers with the same server id keep disconnecting each other.',
     judge: serverIdVerdict,

@@ -14,6 +14,7 @@ function ofTable(
 
 export const TABLE_CHECKS: readonly Check<MysqlFacts>[] = [
   {
+    /** The outbox exists, is visible to the user, and is InnoDB. */
     check: 'mysql-table',
     why: 'Outbox inserts must commit and roll back with the business data, which needs InnoDB.',
     judge: ({ table, server }: MysqlFacts): Verdict | null => {
@@ -24,6 +25,7 @@ export const TABLE_CHECKS: readonly Check<MysqlFacts>[] = [
     },
   },
   {
+    /** Every mapped column exists, with a supported type and character set. */
     check: 'mysql-columns',
     why: 'Every mapped column must exist, with a supported type and character set.',
     judge: ofTable(({ columns }) =>
@@ -33,11 +35,13 @@ export const TABLE_CHECKS: readonly Check<MysqlFacts>[] = [
     ),
   },
   {
+    /** The id has a unique constraint. */
     check: 'mysql-id',
     why: 'Handlers deduplicate on event.id, so two events with the same id look like a redelivery.',
     judge: ofTable(idVerdict),
   },
   {
+    /** The key columns are `NOT NULL`, or `nullKey` is `'unordered'`. */
     check: 'mysql-key',
     why: 'A row without a key is undeliverable (MYSQL_NULL_KEY).',
     judge: ofTable(keyVerdict),
@@ -97,16 +101,19 @@ function keyVerdict({ nullable }: TableState, { config: { outbox, nullKey } }: M
 
 export const PRIVILEGE_CHECKS: readonly Check<MysqlFacts>[] = [
   {
+    /** The user has `REPLICATION SLAVE`. */
     check: 'mysql-replication-slave',
     why: 'Streaming the binlog needs this privilege.',
     judge: (facts: MysqlFacts): Verdict | null => granted(facts, 'REPLICATION SLAVE'),
   },
   {
+    /** The user has `REPLICATION CLIENT`, or `BINLOG MONITOR` on MariaDB. */
     check: 'mysql-replication-client',
     why: 'Reading the binlog position and listing binlog files need this privilege.',
     judge: (facts: MysqlFacts): Verdict | null => granted(facts, 'REPLICATION CLIENT'),
   },
   {
+    /** For the first start, the user can list prepared XA transactions and there are none. */
     check: 'mysql-undecided-xa',
     why: 'An XA transaction that is prepared before the first start and commits after it would never be delivered.',
     judge: xaVerdict,

@@ -6,13 +6,15 @@ import { MAX_TIMEOUT } from './validation.js';
 /** Batches of up to `max` consecutive events of one key. */
 export interface PerKeyBatchOptions {
   readonly across?: undefined;
+  /** The most events in a batch, up to 100,000. Required without `across`. */
   readonly max: number;
 }
 
 /** Batches with the events of many keys. `concurrency` and `rateLimit` then count batches. */
 export interface CrossKeyBatchOptions {
+  /** Fills a batch from many keys. Without it, a batch has consecutive events of one key, and only `max` may be set. */
   readonly across: 'keys';
-  /** The most events in a batch. Default 500. */
+  /** Default 500 with `across`. */
   readonly max?: number;
   /** The most `event.bytes` in a batch. A larger event is a batch of its own. Default 4 MiB. */
   readonly maxBytes?: Size;

@@ -4,13 +4,14 @@ import { z } from 'zod';
 import { MAX_TIMEOUT } from './validation.js';
 
 export interface BreakerOptions {
-  /** The breaker opens when this many keys have failed with no success in between. Default 10. */
+  /** The breaker opens when this many keys have failed with no success in between: 2 to 10,000. Default 10. */
   readonly keys?: number;
   /** The longest time between probes. Default 1 s, or `retry.maxDelay` if that is less. */
   readonly maxProbeDelay?: Duration;
   /**
-   * The time after which an open breaker gives up, and the retry policy applies until a call succeeds. Default 12 hours.
-   * An explicit `retry.attempts` or `retry.maxElapsed` shortens it to the time that those retries would take.
+   * The time after which an open breaker gives up, and the retry policy applies until a call succeeds. It may be `Infinity`.
+   * Default 12 hours. An explicit `retry.attempts` or `retry.maxElapsed` shortens it to the time that those retries would
+   * take.
    */
   readonly maxOpen?: Duration;
 }

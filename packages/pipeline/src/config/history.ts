@@ -4,11 +4,11 @@ import { z } from 'zod';
 
 /** Records every event in the `deadLetters` database, so that it can be replayed after the log is gone. */
 export interface HistoryOptions {
-  /** How long an event stays replayable, from when it was recorded. Default: 7 days. */
+  /** How long an event stays replayable, from when it was recorded. At least 1 s. Default: 7 days. */
   readonly retention?: Duration;
   /**
-   * Also keeps payloads, types, headers and mapped columns. Needed when outbox rows are deleted or updated within the
-   * retention, and when there is no outbox table. Default false: a replay reads them from the row.
+   * Also keeps payloads, types, headers and mapped columns, which a replay otherwise reads from the row. Needed when outbox
+   * rows are deleted or updated within the retention, and when there is no outbox table. Default false.
    */
   readonly payloads?: boolean;
 }

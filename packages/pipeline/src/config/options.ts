@@ -49,22 +49,19 @@ export interface RetryOptions extends Partial<Omit<RetryPolicy, 'maxElapsed' | '
 }
 
 export interface ParkingOptions {
-  /**
-   * The most dead letters per key (default 100,000) and in total (default 1,000,000). At a limit the key
-   * halts.
-   */
+  /** At either limit, only the affected keys halt. Give both. Default: 100,000 per key and 1,000,000 in all. */
   readonly limits: DeadLetterLimits;
   /** How often to poll for released keys. Default 1 s. */
   readonly poll: Duration;
   /**
-   * Keys that are out of retries are tried again after `initialDelay`, doubling up to `maxDelay`; null for never. Default:
-   * 30 s to 15 min for retryable errors only, unless `onFailure`, `retry.attempts` or `retry.maxElapsed` is set. A
-   * schedule that is set here also releases keys parked by permanent errors.
+   * Keys that are out of retries are tried again after `initialDelay`, doubling up to `maxDelay`; null for never. A schedule
+   * that is set here also releases keys parked by permanent errors. Default: 30 s to 15 min for retryable errors, unless
+   * `onFailure`, `retry.attempts` or `retry.maxElapsed` is set.
    */
   readonly schedule: { readonly initialDelay: Duration; readonly maxDelay: Duration } | null;
   /**
-   * Handler calls for dead letters that may run at once, in addition to `concurrency`. By default dead letters share
-   * `concurrency` with live events.
+   * Handler calls for dead letters that may run at once, in addition to `concurrency`; up to 1,000. Default: dead letters
+   * share `concurrency` with live events.
    */
   readonly concurrency: number;
   /** Starts with a changed key mapping although dead letters wait. The error `PIPELINE_KEY_MAPPING` gives the value. */
@@ -96,12 +93,13 @@ export interface ReplayStart {
 
 interface CommonOptions {
   /**
-   * 1 to 50 of a-z, 0-9, - and _. It names the offset, and by default the slot and publication, so it must
-   * not change between runs.
+   * 1 to 50 of a-z, 0-9, - and _, beginning with a letter or digit. It names the offset, and by default the slot and
+   * publication, so it must not change between runs.
    */
   readonly name: string;
   /** Where events come from: `postgres()`, `mysql()`, `kafka()` or your own source. */
   readonly source: Source | PartitionedSource;
+  /** Where the offset is saved: `redisOffsets()`, `fileOffsets()`, `memoryOffsets()` for tests, or your own store. */
   readonly offsets: OffsetStore;
   /**
    * Selects the events to handle, also in replays: a function that returns a boolean, or `{ types }`. Other events move the
@@ -110,32 +108,32 @@ interface CommonOptions {
    */
   readonly filter?: FilterOption;
   /**
-   * How many keys run at once in this process. Default: the handler's own default, such as 1,000 for
-   * `relayKafka`; otherwise 32, multiplied by the number of `threads`. With batches across keys it counts
-   * batches, and defaults to 8, or 2 per thread if that is more.
+   * How many keys run at once in this process, up to 100,000. With batches across keys it counts batches, and defaults to 8,
+   * or 2 per thread if that is more. Default: 32 per thread, or a ready-made handler's own, such as 1,000 for `relayKafka`.
    */
   readonly concurrency?: number;
-  /**
-   * Default: 10 attempts, from 100 ms up to 30 s, doubling, full jitter, for every error but a `PermanentError`.
-   */
+  /** How a failed event is retried. Default: 10 attempts, with a backoff from 100 ms to 30 s. */
   readonly retry?: RetryOptions;
   /**
    * The circuit breaker pauses dispatch while many keys fail and none succeeds, so that an outage spends no attempts.
    * Default: on.
    */
   readonly breaker?: boolean | BreakerOptions;
-  /** The most handler calls per second in this process, including retries, dead letters and replays. Default: no limit. */
+  /**
+   * The most handler calls per second in this process, including retries, dead letters and replays. A batch is one call.
+   * Default: no limit.
+   */
   readonly rateLimit?: number;
   /**
    * The policy for an event that is out of retries.
    *
-   * - `park` (default with `deadLetters`): it and the later events of its key wait in the dead-letter table,
+   * - `park`: it and the later events of its key wait in the dead-letter table,
    * in order, until the key is released.
    * - `skip`: only this event goes to the dead-letter table, and the key continues.
-   * - `halt` (default without `deadLetters`): the key stops and holds back the offset, until `control.retry`
+   * - `halt`: the key stops and holds back the offset, until `control.retry`
    * or a restart.
    *
-   * If unset, keys are also retried according to `parking.schedule`.
+   * If unset, keys are also retried according to `parking.schedule`. Default: `park` with `deadLetters`, otherwise `halt`.
    */
   readonly onFailure?: FailurePolicy;
   /** Where parked and skipped events are kept, such as `deadLetters({ postgres: { url } })`. */
@@ -150,16 +148,18 @@ interface CommonOptions {
   /** The most events of one key in the window. Default: the whole window. */
   readonly maxPerKey?: number;
   /**
-   * The behaviour at `maxPerKey`. `pause` (default) stops reading the log until the key has fewer events. `park` stores
-   * its further events in the dead-letter table and handles them from there in order, so other keys continue. With
-   * `deadLetters`, slow, failing and held keys overflow automatically, unless `maxPerKey` or `'pause'` is set.
+   * The behaviour at `maxPerKey`. `pause` (default) stops reading the log until the key has fewer events. `park` stores its
+   * further events in the dead-letter table and handles them from there in order, so other keys continue. With `deadLetters`,
+   * slow, failing and held keys overflow automatically, unless `maxPerKey` or `'pause'` is set.
    */
   readonly overflow?: 'pause' | 'park';
-  /**
-   * The limit on unsettled events (default 10,000) and their size (default 64 MiB). At the limit, reading
-   * pauses and `status().paused` says why.
-   */
-  readonly window?: { readonly events?: number; readonly bytes?: Size };
+  /** The limit on unsettled events in memory. At the limit, reading pauses and `status().paused` says why. */
+  readonly window?: {
+    /** The most events, up to 10,000,000. Default 10,000. */
+    readonly events?: number;
+    /** The most bytes. An event takes its text plus about 400 bytes. Default 64 MiB. */
+    readonly bytes?: Size;
+  };
   /**
    * How often the offset is saved. Events settled since the last save are redelivered after a crash. Default
    * 100 ms.
@@ -173,8 +173,8 @@ interface CommonOptions {
    */
   onReplayStart?(start: ReplayStart): unknown;
   /**
-   * What `replay` does if it would call `onReplayStart` without restoring all that the hook may clear. Default `warn`;
-   * `strandline init` writes `refuse`. A rebuild always refuses.
+   * What `replay` does if it would call `onReplayStart` without restoring all that the hook may clear. Default `warn`.
+   * `strandline init` writes `refuse`, and a rebuild always refuses.
    */
   readonly onPartialReplay?: 'warn' | 'refuse';
   /** Records every event, for replays beyond the log and for `verify`. Needs `deadLetters`. Default: off. */
@@ -203,9 +203,9 @@ interface CommonOptions {
    */
   readonly log?: Logger;
   /**
-   * How keys appear in log lines, including those of `ctx.log`: `plain` (default), `hashed`, `{ secret }`
-   * (hashed with your secret, for keys that can be guessed) or `none`. The key is also replaced in error
-   * messages.
+   * How keys appear in log lines, including those of `ctx.log`: `plain` (default), `hashed` (16 hex digits of an HMAC-SHA-256
+   * with the pipeline's name), `{ secret }` (with your secret of at least 8 characters, for keys that can be guessed) or
+   * `none`. The key is also replaced in error messages.
    */
   readonly logKeys?: LogKeys;
 }
@@ -215,6 +215,7 @@ export interface PipelineOptions extends CommonOptions {
   readonly batch?: undefined;
   /** Named alternative handlers that a replay can select. */
   readonly handlers?: Readonly<Record<string, Handler>>;
+  /** Called with `(event, ctx)`. The event is settled when the call succeeds, and retried when it throws. */
   handle(event: OutboxEvent, ctx: HandlerContext): unknown;
 }
 
@@ -224,6 +225,7 @@ export interface BatchPipelineOptions extends CommonOptions {
   readonly batch: BatchOptions;
   /** Named alternative handlers that a replay can select. */
   readonly handlers?: Readonly<Record<string, BatchHandler<BatchContext>>>;
+  /** With `batch`, it is called with `(events, ctx)`. */
   handle(events: readonly OutboxEvent[], ctx: BatchContext): unknown;
 }
 
@@ -233,11 +235,11 @@ export interface ThreadedPipelineOptions extends CommonOptions {
    * Runs handlers in worker threads: their number, or detailed options. Keys are assigned to threads by hash.
    */
   readonly threads: number | ThreadsOptions;
-  /** Passes an array of events to the handlers: of one key (`{ max }`), or of many keys of one thread (`{ across: 'keys' }`). */
+  /** With `threads`, a batch has the keys of one thread. */
   readonly batch?: BatchOptions;
   /** Named alternative handlers that a replay can select. */
   readonly handlers?: Readonly<Record<string, URL>>;
-  /** The handler's module, such as `new URL('./handler.js', import.meta.url)`. */
+  /** With `threads`, it is the URL of a module whose default export is the handler: `new URL('./handler.js', import.meta.url)`. */
   readonly handle: URL;
 }
 

@@ -8,18 +8,17 @@ export interface PruneOptions {
   /** The minimum age of a deleted row, by the server's clock. With 0, a row is deleted once every pipeline has settled it. */
   readonly keep: Duration;
   /**
-   * The column with a row's creation time, default `created_at`: timestamptz, timestamp or datetime (read as
-   * UTC), or bigint (milliseconds since 1970). Use `{ id: 'uuidv7' }` or `{ id: 'ulid' }` if the primary key
-   * contains the time.
+   * The column with a row's creation time: timestamptz, timestamp or datetime (read as UTC), or bigint (milliseconds since
+   * 1970). Use `{ id: 'uuidv7' }` or `{ id: 'ulid' }` if the primary key contains the time. Default `created_at`.
    */
   readonly createdAt?: RowTime;
-  /** The interval between rounds, default 1 minute. A round deletes every eligible row. */
+  /** The interval between rounds. A round deletes every eligible row. Default 1 minute. */
   readonly every?: Duration;
-  /** The most rows that one transaction deletes, default 1,000. */
+  /** The most rows that one transaction deletes, up to 5,000. Default 1,000. */
   readonly chunk?: number;
-  /** The target duration of one transaction, default 250 ms. After a slower one the chunk size is halved. */
+  /** The target duration of one transaction. A slower one halves the next chunk, and a faster one grows it. Default 250 ms. */
   readonly longest?: Duration;
-  /** The fraction of time spent deleting, default 0.25. */
+  /** The fraction of time spent deleting. Default 0.25. */
   readonly duty?: number;
   /** Pipelines that must have an offset in the store, or nothing is deleted. This protects the rows of a pipeline whose offset was lost. */
   readonly pipelines?: readonly string[];
@@ -27,9 +26,9 @@ export interface PruneOptions {
   readonly ignoreSlots?: readonly string[];
   /** MySQL and MariaDB: connection strings of replicas whose lag counts. */
   readonly replicas?: readonly string[];
-  /** Pruning pauses while a replica lags by more than this time (default 10 s) or this much log (default 64 MiB). */
+  /** Pruning pauses while a replica lags by more than this time or this much log. Default: 10 s and 64 MiB. */
   readonly replicaLag?: { readonly time?: Duration; readonly bytes?: Size };
-  /** Pruning pauses while more than this many database sessions are active, default 64. */
+  /** Pruning pauses while more database sessions than this are active (`Threads_running` on MySQL). Default 64. */
   readonly activeSessions?: number;
 }
 

@@ -5,19 +5,22 @@ import { MAX_TIMEOUT } from './validation.js';
 
 /** The threads that handlers run in. */
 export interface ThreadsOptions {
-  /** The number of threads. Each has its own heap; more threads than cores do not help. */
+  /** The number of threads, up to 256. Each has its own heap; more threads than cores do not help. */
   readonly count: number;
   /**
-   * A thread whose event loop is blocked for this long during a call is terminated and replaced. At least 100 ms.
-   * Default: `handlerTimeout` plus one second, or no limit without `handlerTimeout`.
+   * A thread whose event loop is blocked for this long during a call is terminated and replaced, and the call fails with
+   * `THREAD_HUNG`. At least 100 ms. Default: `handlerTimeout` plus one second, or no limit without `handlerTimeout`.
    */
   readonly hangTimeout?: Duration;
   /**
-   * How long a handler may keep running after `ctx.signal` aborts. Its thread is then replaced, and the thread's other
-   * calls are repeated. Default: no limit.
+   * How long a handler may keep running after `ctx.signal` aborts. Its thread is then replaced, the call fails with
+   * `THREAD_UNHEEDING`, and the thread's other calls are repeated. Default: no limit.
    */
   readonly abortTimeout?: Duration;
-  /** Heap limits of each thread, as in `new Worker`; plain numbers are mebibytes. A thread that reaches one is replaced. */
+  /**
+   * Heap limits of each thread, as in `new Worker`, such as `{ maxOldGenerationSizeMb: 512 }`. Plain numbers are mebibytes. A
+   * thread that reaches one is replaced. Default: Node's.
+   */
   readonly resourceLimits?: {
     readonly maxOldGenerationSizeMb?: Size;
     readonly maxYoungGenerationSizeMb?: Size;

@@ -73,6 +73,7 @@ const TURN_ON = 'Add history: {} to definePipeline({ … }). It needs deadLetter
 
 const CHECKS: readonly Check<BookmarkFacts>[] = [
   {
+    /** Every bookmark is still usable. It also reports how long a new one lasts. */
     check: 'pipeline-bookmarks',
     why: 'A replay needs the events after its bookmark, from the history or from the log.',
     judge: (facts) => {
@@ -97,6 +98,7 @@ const CHECKS: readonly Check<BookmarkFacts>[] = [
     },
   },
   {
+    /** The history stores payloads, or an outbox table has them. */
     check: 'pipeline-history-payloads',
     why: 'Without payloads in the history, a replay reads them from the outbox rows.',
     judge: ({ history, hasTable, isPartitioned }) => {

@@ -84,21 +84,25 @@ export async function diagnoseStores(
   return findingsOf(
     [
       {
+        /** The stores agree on where to resume. If one has lost writes that the checkpoint covers, it warns. */
         check: 'pipeline-checkpoint',
         why: "A start compares the offset with the SQL store's checkpoint, to find out whether either has lost writes.",
         judge: () => checkpoint,
       },
       {
+        /** The key mapping gives waiting dead letters the keys that they were stored with. */
         check: 'pipeline-key-mapping',
         why: 'Dead letters hold back only events with the same key, so a start refuses a mapping that changes their keys.',
         judge: () => mapping,
       },
       {
+        /** Before the first start with `startFrom`: the other pipeline has a history, and the same mapping. */
         check: 'pipeline-start-from',
         why: 'A new pipeline with startFrom needs the history of the other pipeline, and the same outbox mapping.',
         judge: () => origin,
       },
       {
+        /** With `history`, each table can have a mark, so that a repair need not read all of it. */
         check: 'pipeline-repair-cost',
         why: 'After a lost log or a change of server, delivery waits while the outbox is compared with the history.',
         judge: () => cost,

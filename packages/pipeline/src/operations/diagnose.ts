@@ -19,6 +19,7 @@ const HEAP_PER_WINDOW = 4;
 
 export const PIPELINE_CHECKS: readonly Check<PipelineFacts>[] = [
   {
+    /** `window.bytes` is at most a quarter of this process's heap limit. */
     check: 'pipeline-window',
     why:
       'During a backlog the window fills up, and parsed payloads add ' +
@@ -36,6 +37,7 @@ export const PIPELINE_CHECKS: readonly Check<PipelineFacts>[] = [
 ];
 
 const TEMPORARY_FILES: Check<PipelineFacts> = {
+  /** With `history`, the temporary directory is writable. `verify` needs it for a large outbox. */
   check: 'pipeline-temporary-files',
   why: 'Verify and a repair compare the ids of a large outbox in temporary files.',
   judge: (): Verdict => {

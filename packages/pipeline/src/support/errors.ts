@@ -2,98 +2,131 @@ import { PermanentError, readThrown, StrandlineError } from '@strandline/core';
 
 /** The error codes of this package. They are stable, so scripts and alerts may match on them. */
 export type PipelineErrorCode =
+  /** An option is invalid, or an environment variable is not set. Correct the option that the message names. */
   | 'PIPELINE_CONFIG'
-  /** The call is not valid in the pipeline's state, such as a second `start()`. */
+  /** The call is not valid in the pipeline's state, such as a second `start()`. Call `definePipeline()` again. */
   | 'PIPELINE_STATE'
-  /** The offset cannot be changed while the pipeline is running. */
+  /** The command needs a stopped pipeline. Stop every process, standbys included. After a crash, wait a few seconds. */
   | 'PIPELINE_RUNNING'
-  /** `destroy` could not remove something. It can be repeated. */
+  /** `strandline destroy` could not remove a resource. Fix the cause and run it again. It continues with what is left. */
   | 'PIPELINE_DESTROY'
-  /** There is no offset, or no change to undo. */
+  /** There is no offset to reset or export, or no change to undo. Check the pipeline name with `strandline offsets show`. */
   | 'PIPELINE_NO_OFFSET'
-  /** Another process changed the offset during the command. */
+  /** Another process changed the offset during the command. Stop all processes, check the offset, and run the command again. */
   | 'PIPELINE_OFFSET_MOVED'
-  /** The position is invalid or outside the log. */
+  /**
+   * The position or time is invalid or outside the log, or has no undeliverable event to skip. `strandline offsets show` gives
+   * the log's range.
+   */
   | 'PIPELINE_POSITION'
-  /** The text is not an offset export of this pipeline. */
+  /** The input is not an offset export of this pipeline. Import the output of `strandline offsets export`. */
   | 'PIPELINE_IMPORT'
-  /** The key or event is not pending in this process. */
+  /** The key or event is not pending in this process. Refresh the list. With Kafka, ask the process that owns the partition. */
   | 'PIPELINE_KEY_UNKNOWN'
-  /** The key's state does not allow the command. */
+  /** The key's state does not allow the command. The message names the state and the command to use instead. */
   | 'PIPELINE_KEY_STATE'
-  /** The key's handler did not finish in time. Nothing was changed. */
+  /** The key's handler did not finish in time, and nothing was changed. Hold the key, and try again when the call has ended. */
   | 'PIPELINE_KEY_BUSY'
-  /** This process does not own the pipeline, so it has no live keys. */
+  /** The request needs live events, and this process is not the owner. Send it to the owner, which `strandline status` names. */
   | 'PIPELINE_NOT_OWNER'
-  /** Parking and skipping need `deadLetters`. */
+  /** Parking and skipping need a dead-letter table. Hold the key instead, or configure `deadLetters`. */
   | 'PIPELINE_NO_LETTERS'
-  /** The dead-letter table is full, or rejected the event. */
+  /** The dead-letter table is full or rejected the event. Retry or discard dead letters, or raise `parking.limits`. */
   | 'PIPELINE_LETTERS_FULL'
-  /** The key mapping has changed while dead letters wait under the old keys. */
+  /** The key mapping changed while dead letters wait under the old keys. Resolve them with the old mapping first. */
   | 'PIPELINE_KEY_MAPPING'
-  /** A key, name or note is too long, too many keys are held, or a query is invalid. */
+  /** A key, name, note or query is invalid, or a limit on held keys or dead letters is reached. The message gives the limit. */
   | 'PIPELINE_CONTROL'
-  /** Concurrent changes kept the pause or a hold from being saved. */
+  /** Concurrent changes kept the pause or hold from being saved. Run the command again. */
   | 'PIPELINE_CONTROLS_MOVED'
-  /** The pipeline's offset belongs to another source than the config's. */
+  /**
+   * The saved offset belongs to another source than the config's, or that cannot be checked. Correct the connection, or give
+   * each environment its own pipeline name or `keyPrefix`.
+   */
   | 'PIPELINE_IDENTITY'
-  /** The SQL store lacks the checkpoint that the offset depends on, and the pipeline cannot resume at an earlier one. */
+  /**
+   * The SQL store was restored or emptied, and the pipeline cannot resume from it. Correct `deadLetters`, or restore a newer
+   * backup. Otherwise run the command in the message.
+   */
   | 'PIPELINE_STORE_BEHIND'
-  /** After a change of server, the table has rows that the log omits, or the log has other events at the same positions. */
+  /** After a change of server, the log omits rows or has them at other positions. Run `strandline verify --repair`. */
   | 'PIPELINE_LOG_INCOMPLETE'
-  /** Too many calls of `waitFor` are waiting. Transient. */
+  /** 10,000 calls of `waitFor` are already waiting. Transient. Try again later, or use a shorter timeout. */
   | 'PIPELINE_WAITERS'
-  /** The pipeline cannot start from the history that `startFrom` names. */
+  /** The pipeline in `startFrom` has no history or another mapping, or the range lacks events. Follow the message. */
   | 'PIPELINE_START_FROM'
-  /** The bookmark name is invalid or taken. */
+  /** The bookmark name is invalid or taken. Choose another name, or delete the existing bookmark. */
   | 'PIPELINE_BOOKMARK'
-  /** A batch handler read a property that only a single event has. */
+  /**
+   * A batch handler read `ctx.idempotencyKey`, or passed `ctx.fail` an event from outside its batch. Use
+   * `ctx.idempotencyKeyOf(event)`, and report only the batch's own events.
+   */
   | 'PIPELINE_BATCH'
-  /** The pipeline's `filter` returned something other than a boolean. */
+  /** `filter` returned something other than a boolean. Make it synchronous and return true or false, then retry the event. */
   | 'PIPELINE_FILTER'
+  /** An event was undeliverable, and its row cannot be read again. Skip its dead letter. */
   | 'PIPELINE_UNDELIVERABLE'
-  /** The abort reason when a handler exceeds `handlerTimeout`. */
+  /**
+   * The call exceeded `handlerTimeout`. This is the abort reason of `ctx.signal`. Pass `ctx.signal` to what the handler
+   * awaits, or raise the timeout.
+   */
   | 'HANDLER_TIMEOUT'
-  /** The process crashed repeatedly while handling this event. */
+  /** The process crashed repeatedly on this event, which was then parked. Fix the crash, then run `strandline dead-letters retry`. */
   | 'HANDLER_CRASH'
-  /** The handler module cannot be loaded in a thread, or exports no function. */
+  /**
+   * A thread cannot load the handler module, or Strandline is bundled. Make the handler the module's default export, and keep
+   * `strandline` out of the bundle.
+   */
   | 'THREAD_MODULE'
-  /** The thread exited while handling this event. */
+  /** The thread exited during the call. Look for an uncaught exception, `process.exit()` or an exhausted heap. */
   | 'THREAD_DIED'
-  /** The handler blocked its thread's event loop. */
+  /** The handler blocked its thread for longer than `threads.hangTimeout`. Look for an infinite loop, or raise the limit. */
   | 'THREAD_HUNG'
-  /** The handler ignored its abort signal, and its thread was terminated. */
+  /** The handler ignored its abort signal for longer than `threads.abortTimeout`. Pass `ctx.signal` to what the handler awaits. */
   | 'THREAD_UNHEEDING'
-  /** A write to the history was committed after it had timed out. Transient. */
+  /** A write to the history was committed after it had timed out. It is retried automatically. */
   | 'HISTORY_CHANGED'
-  /** Neither the log nor the history has all events of the range. */
+  /**
+   * The range lacks events, or would not restore what `onReplayStart` clears. Repair the gap, choose another range, or use
+   * `strandline rebuild`, as the message says.
+   */
   | 'REPLAY_INCOMPLETE'
-  /** The pipeline lacks an input of `verify`: the history, an outbox table, or an offset in the log. */
+  /** The pipeline lacks the history, an outbox table or a usable offset. The message says what to add. */
   | 'VERIFY_UNAVAILABLE'
-  /** A repair would discard a log, or deliver rows out of order or twice, and was not confirmed. */
+  /** A repair would discard a log, or may deliver rows twice or out of order. Read the `risks`, and pass a `review` function. */
   | 'VERIFY_CONFIRMATION'
-  /** The offset is in a repair whose list of rows is gone. */
+  /**
+   * The list of a repair's rows is gone from the SQL store. Check that `deadLetters` names the same database. Otherwise run
+   * the commands in the message.
+   */
   | 'VERIFY_PLAN_LOST'
+  /** A temporary file cannot be written. Set `TMPDIR` to a directory with about 150 bytes free per outbox row. */
   | 'VERIFY_TEMPORARY_FILES'
-  /** The options of a replay or tail are invalid. */
+  /** An option of the rebuild, replay or tail is invalid, or the config lacks what it needs. Correct the option that the message names. */
   | 'REPLAY_CONFIG'
-  /** The bookmark does not exist. */
+  /** The bookmark does not exist. Check the name with `strandline bookmark list`. */
   | 'REPLAY_BOOKMARK'
-  /** The replay ends before its start, or past the end of the log. */
+  /** The range ends before it begins, past the end of the log, or inside a snapshot. Correct `--from` and `--to`. */
   | 'REPLAY_RANGE'
-  /** An interrupted replay with this name has other options. */
+  /**
+   * An interrupted replay has this name and other options, or its keys were released. Repeat the original request, use another
+   * `--as`, or pass `--restart`.
+   */
   | 'REPLAY_UNFINISHED'
-  /** The name belongs to a pipeline's offset. */
+  /** The name belongs to a pipeline's offset. Choose another name with `--as`. */
   | 'REPLAY_NAME'
-  /** A replay with this name is already running, or another process took it over. */
+  /** A replay with this name is running, or its keys were taken over or released. Wait for it, or choose another name. */
   | 'REPLAY_TAKEN'
-  /** Live handlers of the replayed keys did not end in time. */
+  /**
+   * Live handlers of the replayed keys did not end in time, or an operator holds keys. Wait for the slow calls that
+   * `strandline status` lists, or release the keys.
+   */
   | 'REPLAY_BUSY'
-  /** `onReplayStart` has failed: nothing was replayed. */
+  /** `onReplayStart` threw. Nothing was replayed. Fix the hook, and start the replay again. */
   | 'REPLAY_HOOK'
-  /** The database of an inbox failed over or restarted during the replay, which has to be restarted. */
+  /** The inbox's database failed over or restarted during the replay. Start the replay again with `--restart`. */
   | 'REPLAY_EFFECTS_LOST'
-  /** A handler failed permanently, which stopped the replay. */
+  /** The handler failed permanently, which stopped the replay. Fix the cause and repeat the command. It resumes at that event. */
   | 'REPLAY_FAILED';
 
 export class PipelineError extends StrandlineError<PipelineErrorCode> {

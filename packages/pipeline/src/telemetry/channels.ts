@@ -91,16 +91,21 @@ export interface ThreadMessage extends PipelineLabels {
  * and payloads, and the listener decides what leaves the process.
  */
 export interface StrandlineEvents {
-  /** A handler is about to be called. The message's `within` can wrap the call in the listener's context. */
+  /** A handler is about to be called. The message's `within(run)` wraps the call, and `whenEnded(listener)` reports its end. */
   readonly 'strandline:turn:start': HandlerCall;
   /** The call has ended, and `outcome` says how. The events that it settled are already counted. */
   readonly 'strandline:turn:end': HandlerCall;
   /** The duration of a handler call, sampled at up to two calls per millisecond. */
   readonly 'strandline:turn:timed': Timing;
+  /** Events were read from the log. */
   readonly 'strandline:batch:admitted': BatchMessage;
+  /** An offset commit has ended. */
   readonly 'strandline:commit:end': CommitMessage;
+  /** The pipeline changed state. */
   readonly 'strandline:state:change': StateMessage;
+  /** Reading was paused. */
   readonly 'strandline:pause:begin': PauseMessage;
+  /** Reading was resumed. */
   readonly 'strandline:pause:end': ResumeMessage;
   /**
    * The key's events now go to the dead-letter table, because one failed permanently or the key overflowed.
@@ -108,14 +113,19 @@ export interface StrandlineEvents {
   readonly 'strandline:key:parked': KeyMessage;
   /** All dead letters of the key were handled, and it is live again. */
   readonly 'strandline:key:released': KeyMessage;
+  /** Dead letters were stored. */
   readonly 'strandline:letters:stored': DeadLettersMessage;
+  /** A call has exceeded `handlerTimeout`. */
   readonly 'strandline:stuck:begin': StuckMessage;
+  /** A call that exceeded `handlerTimeout` has ended. */
   readonly 'strandline:stuck:end': StuckMessage;
+  /** This process became the owner. */
   readonly 'strandline:ownership:gained': OwnershipMessage;
+  /** This process is no longer the owner. */
   readonly 'strandline:ownership:lost': OwnershipLostMessage;
   /** The source reconnected. Published about a second later. */
   readonly 'strandline:source:reconnected': ReconnectMessage;
-  /** A handler thread ended unexpectedly, and is being replaced. */
+  /** A handler thread ended unexpectedly, and is being replaced. `thread` counts from 1, and is 0 in quarantine. */
   readonly 'strandline:thread:lost': ThreadMessage;
 }
 

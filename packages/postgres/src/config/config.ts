@@ -24,16 +24,17 @@ export type ConnectionConfig = pg.ClientConfig;
  * JSON object; these name its fields.
  */
 export interface OutboxMessageOptions {
+  /** The prefix of the messages to read. */
   readonly prefix: string;
-  /** Default `id`. */
+  /** The field of the message's JSON object that holds the id. Default `id`. */
   readonly id?: string;
-  /** Default `key`. */
+  /** The field that holds the key. Default `key`. */
   readonly key?: string;
-  /** Default `type`. */
+  /** The field that holds the type. Default `type`. */
   readonly type?: string;
-  /** Default `payload`. */
+  /** The field that holds the payload. Default `payload`. */
   readonly payload?: string;
-  /** Default `headers`. */
+  /** The field that holds the headers. Default `headers`. */
   readonly headers?: string;
 }
 
@@ -44,8 +45,8 @@ export interface OutboxMessageOptions {
  */
 export interface RetentionOptions {
   /**
-   * The most WAL to retain, whatever its age; checked every two seconds. Without `age`, this much is
-   * retained.
+   * The most WAL to retain, whatever its age; checked every two seconds. Without `age`, this much is retained. The server
+   * needs disk space for twice as much.
    */
   readonly bytes?: Size;
   /** How long settled WAL is retained. The time restarts when the pipeline does. */
@@ -54,36 +55,35 @@ export interface RetentionOptions {
 
 export interface PostgresOptions extends ReaderOptions {
   /**
-   * `postgres://user:password@host:port/database`. It must be a direct connection, not a pooler, and may list
-   * several hosts.
+   * `postgres://user:password@host:port/database`, with its TLS parameters. Give this or `connection`. It must be a direct
+   * connection, not a pooler, and may list several hosts.
    */
   readonly url?: string;
   /** Options of the `pg` client, instead of `url`. */
   readonly connection?: ConnectionConfig;
+  /** The outbox table and its columns. Give at least one of `outbox`, `outboxes` and `messages`. */
   readonly outbox?: OutboxTableOptions | undefined;
   /**
    * Several tables on one slot, in commit order: one mapping or a list, each for a table, a list of tables or a pattern
-   * such as `tenant_*.outbox`. Their `event.id` is `schema.table:id`. It can be given beside `outbox`.
+   * such as `tenant_*.outbox`. Their `event.id` is `schema.table:id`.
    */
   readonly outboxes?: OutboxesOptions | readonly OutboxesOptions[];
+  /** Reads events that were written with `pg_logical_emit_message(true, prefix, json)`, and need no table. */
   readonly messages?: OutboxMessageOptions;
-  /**
-   * Where a new pipeline starts: with new commits (`now`, default), or with the table's existing rows and
-   * then new commits (`snapshot`).
-   */
+  /** Where a new pipeline starts: `now` (default) with new commits, or `snapshot` with the table's existing rows first. */
   readonly start?: 'now' | 'snapshot';
-  /** Default `strandline_<pipeline>`. */
+  /** The replication slot. Default `strandline_<pipeline>`. */
   readonly slot?: string;
-  /** Default `strandline_<pipeline>`. */
+  /** The publication. Default `strandline_<pipeline>`. */
   readonly publication?: string;
-  /** Create the publication and the slot on the first start (default), or only check them. */
+  /** Whether to create the publication and the slot at the first start. Otherwise they are only checked. Default true. */
   readonly create?: boolean;
   /**
    * Accepts a publication with a row filter, when other pipelines handle the excluded rows. By default a
    * filter is rejected, because those rows would be lost. It cannot be combined with `start: 'snapshot'`.
    */
   readonly filtered?: boolean;
-  /** Keeps settled log for bookmarks and replays; by default nothing is kept. */
+  /** Keeps settled WAL for bookmarks and replays. Default: none is kept. */
   readonly retention?: RetentionOptions;
 }
 

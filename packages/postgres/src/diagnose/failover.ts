@@ -6,6 +6,10 @@ import { changeSetting, enableSlotSync } from '../config/advice.js';
 /** Whether the pipeline would survive the next failover, and whether the last one left a slot behind. */
 export const FAILOVER_CHECKS: readonly Check<PostgresFacts>[] = [
   {
+    /**
+     * If the server has standbys, the slot would survive a failover (PostgreSQL 17), or `onGap` is `'repair'`. Standbys in the
+     * URL must have a synchronized copy.
+     */
     check: 'postgres-slot-failover',
     why:
       'Only a synchronized failover slot (PostgreSQL 17) survives the promotion of a standby. ' +
@@ -13,6 +17,7 @@ export const FAILOVER_CHECKS: readonly Check<PostgresFacts>[] = [
     judge: failoverVerdict,
   },
   {
+    /** If the server has standbys, commits wait for one. `synchronized_standby_slots` withholds no events, here or after a promotion. */
     check: 'postgres-standby-slots',
     why:
       'Unless commits wait for a standby, a failover can discard events that were already handled. ' +
@@ -20,6 +25,7 @@ export const FAILOVER_CHECKS: readonly Check<PostgresFacts>[] = [
     judge: standbySlotsVerdict,
   },
   {
+    /** No standby in the URL has a slot left from its time as the primary. A slot that a tool such as Patroni may maintain is a warning. */
     check: 'postgres-slot-leftover',
     why:
       'A slot left on a former primary retains all WAL there, and blocks slot synchronization. ' +

@@ -26,6 +26,10 @@ export function diagnoseGrowth(
   queries: DiagnosticQueries,
 ): Promise<readonly Finding[]> {
   return queries.attempt([
+    /**
+     * The outbox is empty, `prune` is set and the role may delete, or the server has counted a delete for every ten inserts.
+     * Never fails.
+     */
     { check: 'postgres-outbox-growth', why: GROWTH_WHY, isDue: true, run: () => judge(sql, request) },
   ]);
 }

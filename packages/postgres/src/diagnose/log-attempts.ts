@@ -39,6 +39,7 @@ export async function attemptLog(
   const spare = server.maxSlots - used - (ours === null ? 1 : 0);
   return queries.attempt([
     {
+      /** Before the first start, the role can create a logical slot. */
       check: 'postgres-stream',
       why: 'The first start creates a logical replication slot.',
       // The last free slot is left to a pipeline that may be starting.
@@ -46,12 +47,14 @@ export async function attemptLog(
       run: () => streamVerdict(sql, request, signal),
     },
     {
+      /** With `history` or `prune`, the role may copy a slot, and one is free for the copy. */
       check: 'postgres-replay',
       why: "A replay and verify read the unsettled log from a temporary copy of the pipeline's slot.",
       isDue: readsTable,
       run: () => replayVerdict(sql, request, facts, spare),
     },
     {
+      /** With `history` or `prune`, the role may call `pg_logical_emit_message`. */
       check: 'postgres-verify',
       why: 'Verify and prune commit an empty logical message, so that the end of the log can be read.',
       isDue: readsTable,

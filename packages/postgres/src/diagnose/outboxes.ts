@@ -22,6 +22,7 @@ import type { PostgresFacts } from './facts.js';
 import type { SessionRequest } from '../continuity/session-request.js';
 
 const CHECK = {
+  /** Every entry of `outboxes` matches a table. Each table fits its mapping and is published, and new ones are published automatically. */
   check: 'postgres-outboxes',
   why: 'Every table of outboxes must fit its mapping, and be in the publication before its first insert.',
 };

@@ -22,11 +22,13 @@ function ofPublication(
 
 export const PUBLICATION_CHECKS: readonly Check<PostgresFacts>[] = [
   {
+    /** The publication exists, or the role may create it. */
     check: 'postgres-publication',
     why: 'The slot sends only the tables in the publication. A publication created after the slot does not cover the log that the slot has retained.',
     judge: publicationVerdict,
   },
   {
+    /** The publication publishes inserts. */
     check: 'postgres-publication-inserts',
     why: 'Only published inserts become events.',
     judge: ofPublication(({ name, inserts, updates, deletes, truncates, owner }) => {
@@ -44,11 +46,13 @@ export const PUBLICATION_CHECKS: readonly Check<PostgresFacts>[] = [
     }),
   },
   {
+    /** The publication contains the table, and publishes partitions under the root's name. */
     check: 'postgres-publication-table',
     why: 'Rows of a table outside the publication are not streamed.',
     judge: ofPublication(tableInPublication),
   },
   {
+    /** The publication has no row filter, or `filtered` is set. */
     check: 'postgres-publication-rows',
     why: 'Rows excluded by a row filter are never delivered.',
     judge: ofPublication((publication, table, { config }) => {
@@ -62,6 +66,7 @@ export const PUBLICATION_CHECKS: readonly Check<PostgresFacts>[] = [
     }),
   },
   {
+    /** The publication's column list has every mapped column. */
     check: 'postgres-publication-columns',
     why: "Columns missing from the publication's column list are not streamed.",
     judge: ofPublication((publication, table, { config }) => {

@@ -38,6 +38,7 @@ export async function attemptReads(
   if (tables.length === 0) return [];
   const selected = await queries.attempt([
     {
+      /** The role can read every outbox table, and row security hides nothing. Tables of `outboxes` that nothing queries get a warning. */
       check: 'postgres-select',
       why: 'A start snapshot, verify, a repair, a replay and prune query the outbox, and must see every row.',
       isDue: true,
@@ -49,6 +50,7 @@ export async function attemptReads(
   ]);
   const snapshot = await queries.attempt([
     {
+      /** For a start snapshot, every table has an order, and the server accepts `snapshotWhere`. */
       check: 'postgres-snapshot',
       why: 'The start snapshot needs an order for the existing rows, and a filter that the server accepts.',
       isDue: takesSnapshot && selected[0]?.result === 'pass',

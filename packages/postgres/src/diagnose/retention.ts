@@ -9,6 +9,7 @@ const LONG_TRANSACTION = 600;
 /** Checks the limits on the WAL that the slot retains, and the transactions that make it retain more. */
 export const RETENTION_CHECKS: readonly Check<PostgresFacts>[] = [
   {
+    /** `max_slot_wal_keep_size` is unlimited. A limit protects the disk, but can invalidate the slot. */
     check: 'postgres-slot-limit',
     why: LOST_SLOT_WHY,
     judge: ({ server, service }: PostgresFacts): Verdict | null => {
@@ -24,16 +25,19 @@ export const RETENTION_CHECKS: readonly Check<PostgresFacts>[] = [
     },
   },
   {
+    /** Neither `idle_replication_slot_timeout` nor the provider drops inactive slots. */
     check: 'postgres-slot-idle',
     why: LOST_SLOT_WHY,
     judge: idleVerdict,
   },
   {
+    /** No writing transaction has been open for ten minutes. */
     check: 'postgres-open-transactions',
     why: 'An open transaction makes the server retain WAL, blocks the creation of a slot, and delays its own events.',
     judge: openVerdict,
   },
   {
+    /** No prepared transaction has been waiting for ten minutes. */
     check: 'postgres-prepared-transactions',
     why: 'An abandoned prepared transaction retains WAL and blocks the creation of a slot indefinitely.',
     judge: preparedVerdict,

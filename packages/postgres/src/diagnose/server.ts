@@ -23,10 +23,12 @@ import {
   enableLogicalWal,
 } from '../config/advice.js';
 
+/** New connections reach the same server. */
 export const ADDRESS_CHECK: Check<PostgresFacts> = balanceCheck('postgres-address');
 
 export const SERVER_CHECKS: readonly Check<PostgresFacts>[] = [
   {
+    /** The server is PostgreSQL 14 or newer. */
     check: 'postgres-version',
     why: 'Strandline needs logical messages, publish_via_partition_root and pg_current_snapshot, which require PostgreSQL 14.',
     judge: ({ server: { version, versionText }, service }: PostgresFacts): Verdict | null =>
@@ -35,6 +37,7 @@ export const SERVER_CHECKS: readonly Check<PostgresFacts>[] = [
         : fail(`PostgreSQL ${versionText}`, 'Upgrade the server to PostgreSQL 14 or newer.'),
   },
   {
+    /** The server is not a standby. */
     check: 'postgres-primary',
     why: 'A standby can neither create a publication nor show when a transaction becomes visible.',
     judge: ({ server }: PostgresFacts): Verdict | null =>
@@ -43,6 +46,7 @@ export const SERVER_CHECKS: readonly Check<PostgresFacts>[] = [
         : pass('the server is a primary'),
   },
   {
+    /** The connection is direct. A PgBouncer that passes replication on gives a warning. */
     check: 'postgres-pooler',
     why: 'Logical replication needs a direct connection to the server for as long as the pipeline runs.',
     judge: ({
@@ -63,6 +67,7 @@ export const SERVER_CHECKS: readonly Check<PostgresFacts>[] = [
   },
   ADDRESS_CHECK,
   {
+    /** `wal_level` is `logical`. */
     check: 'postgres-wal-level',
     why: 'Inserted rows can be decoded from the WAL only with wal_level = logical.',
     judge: ({ server, service }: PostgresFacts): Verdict | null => {
@@ -73,6 +78,7 @@ export const SERVER_CHECKS: readonly Check<PostgresFacts>[] = [
     },
   },
   {
+    /** The database is UTF8. Other encodings are converted, and SQL_ASCII can stop the stream. */
     check: 'postgres-encoding',
     why: 'Strandline reads text as UTF-8, and text in other encodings may not convert.',
     judge: ({ server: { encoding } }: PostgresFacts): Verdict | null =>
@@ -87,6 +93,7 @@ export const SERVER_CHECKS: readonly Check<PostgresFacts>[] = [
           ),
   },
   {
+    /** The role can open a replication connection. */
     check: 'postgres-replication',
     why: 'Reading the WAL needs the replication privilege.',
     judge: ({ replication, server: { role }, service }: PostgresFacts): Verdict | null => {
@@ -98,24 +105,29 @@ export const SERVER_CHECKS: readonly Check<PostgresFacts>[] = [
     },
   },
   {
+    /** The server's clock is within one second of this machine's, allowing for the round trip. */
     check: 'postgres-clock',
     why: CLOCK_WHY,
     judge: ({ server }: PostgresFacts): Verdict | null => clockVerdict(server.clock),
   },
   {
+    /** The pipeline's sessions have no timeouts. A proxy can drop the options that disable them. */
     check: 'postgres-session-limits',
     why:
       'Timeouts on the database or role would abort the start snapshot and ' +
       "the pipeline's sessions, so the pipeline disables them for itself.",
     judge: sessionLimits,
   },
+  /** The role and the database allow enough connections. */
   { check: 'postgres-connections', why: CONNECTIONS_WHY, judge: connections },
   {
+    /** `wal_sender_timeout` is finite and longer than `silenceTimeout`. */
     check: 'postgres-wal-sender-timeout',
     why: 'The server disconnects a silent reader after this timeout. A standby process cannot take over before then.',
     judge: walSenderTimeout,
   },
   {
+    /** If `synchronous_standby_names` has `*`, a standby is connected. */
     check: 'postgres-synchronous',
     why: "The pipeline never counts as a synchronous standby, so '*' needs a real one.",
     judge: ({

@@ -23,8 +23,10 @@ function ofSlot(
 }
 
 export const SLOT_CHECKS: readonly Check<PostgresFacts>[] = [
+  /** The slot exists if the pipeline has run, and is not invalidated or close to it. It also reports retained WAL. */
   { check: 'postgres-slot', why: LOST_SLOT_WHY, judge: slotVerdict },
   {
+    /** The slot is logical and permanent, belongs to this database, and uses pgoutput without `two_phase`. */
     check: 'postgres-slot-kind',
     why: 'The pipeline needs a permanent logical slot in its own database, with the pgoutput plugin and without two_phase.',
     judge: ofSlot((slot, { slotName }) => {
@@ -39,6 +41,7 @@ export const SLOT_CHECKS: readonly Check<PostgresFacts>[] = [
     }),
   },
   {
+    /** No other program is reading the slot. */
     check: 'postgres-slot-reader',
     why: 'A slot has one reader. Another program would advance it past events that this pipeline has not read.',
     judge: ofSlot(({ reader, isInThisDatabase }, { namePrefix, slotName }) => {
@@ -55,11 +58,13 @@ export const SLOT_CHECKS: readonly Check<PostgresFacts>[] = [
     }),
   },
   {
+    /** A dry run of a start succeeds. A missing or invalidated slot is reported by `postgres-slot`. */
     check: 'postgres-offset',
     why: 'A start checks that it can read every event after the offset, and stops otherwise. This is the same check.',
     judge: (facts: PostgresFacts): Verdict | null => (isSlotGone(facts) ? null : facts.start.verdict),
   },
   {
+    /** A replication slot is free for the first start. */
     check: 'postgres-slots-free',
     why: 'The first start needs a free replication slot.',
     judge: ({ slots, server, service }: PostgresFacts): Verdict | null => {
@@ -72,6 +77,7 @@ export const SLOT_CHECKS: readonly Check<PostgresFacts>[] = [
     },
   },
   {
+    /** One WAL sender is free for the pipeline, and one more for a standby. */
     check: 'postgres-senders-free',
     why: 'Each pipeline, replay and standby server needs one WAL sender.',
     judge: ({ slots, server, service }: PostgresFacts): Verdict | null => {

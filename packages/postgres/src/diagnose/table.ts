@@ -24,31 +24,37 @@ function ofTable(judge: (outbox: Outbox) => Verdict | null): (facts: PostgresFac
 
 export const TABLE_CHECKS: readonly Check<PostgresFacts>[] = [
   {
+    /** The outbox exists and is logged, and no table inherits from it. */
     check: 'postgres-table',
     why: "Every insert into the outbox must be written to the WAL under the table's own name.",
     judge: (facts: PostgresFacts): Verdict | null => tableVerdict(facts),
   },
   {
+    /** Every mapped column exists and can be streamed. */
     check: 'postgres-columns',
     why: 'The pipeline stops with PG_COLUMN_MISSING if a mapped column is not in the stream.',
     judge: ofTable(columnsVerdict),
   },
   {
+    /** The headers column can hold a JSON object. */
     check: 'postgres-headers',
     why: 'Headers are read as a JSON object.',
     judge: ofTable(headersVerdict),
   },
   {
+    /** The id has a unique constraint. */
     check: 'postgres-id',
     why: 'Handlers deduplicate on event.id, so two events with the same id look like a redelivery.',
     judge: ofTable(idVerdict),
   },
   {
+    /** The key columns are `NOT NULL`, or `nullKey` is `'unordered'`. */
     check: 'postgres-key',
     why: 'A row without a key is undeliverable (PG_NULL_KEY).',
     judge: ofTable(keyVerdict),
   },
   {
+    /** No publication makes updates or deletes of the outbox fail. */
     check: 'postgres-replica-identity',
     why:
       'Postgres rejects updates and deletes on a table without a replica identity ' +

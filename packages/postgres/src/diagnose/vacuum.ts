@@ -10,6 +10,7 @@ const HARMLESS_DEAD_ROWS = 10_000;
 /** An outbox is a queue: as many rows are deleted as are inserted. */
 export const VACUUM_CHECKS: readonly Check<PostgresFacts>[] = [
   {
+    /** Autovacuum is on for the outbox, and dead rows do not outnumber live ones. */
     check: 'postgres-outbox-vacuum',
     why: 'Deleted rows stay in the table and its indexes until they are vacuumed. Without vacuum, an outbox grows large and slow.',
     judge: ({ vacuum, table: asked, service }: PostgresFacts): Verdict | null => {

@@ -4,13 +4,14 @@ import { formatJsonPath, parseJsonPath, type JsonPath } from './json-path.js';
 
 /** A value inside a column, or a binary column shown as a UUID or as text. */
 export interface ColumnField {
+  /** The column's name. A field without `path` and `as` can be written as this name alone. */
   readonly column: string;
   /**
    * A path into the JSON in the column: `order.id`, `args[0].id`, `["name.with.dots"]`, or a list of names and indexes.
    * It also descends into JSON that is stored as a string or as base64.
    */
   readonly path?: string | JsonPath | undefined;
-  /** Shows a binary value as a UUID or, for a key or a type, as UTF-8 text, instead of in hexadecimal. */
+  /** Shows a binary value as a UUID or, for a key or a type, as UTF-8 text. Bytes that are neither stay hexadecimal. */
   readonly as?: 'uuid' | 'text' | undefined;
 }
 

@@ -13,27 +13,33 @@ export type OutboxKey = string | readonly string[] | KeyFunction;
 
 /** The outbox table, and how its columns map to event fields. */
 export interface OutboxTableOptions {
-  /** The table layout of a known framework. Options given here override it. */
+  /** The table layout of a known framework. Options given here override it, and you must give a `table` or `key` that it lacks. */
   readonly preset?: OutboxPreset;
   /**
    * `outbox`, found on the search path (Postgres) or in the connection's database (MySQL), or `schema.outbox`; exact,
-   * not folded to lower case. A name that contains a dot needs double quotes: `"cap.published"`.
+   * not folded to lower case. A name that contains a dot needs double quotes: `"cap.published"`. Required without a preset.
    */
   readonly table?: string;
-  /** The unique id of an event, which handlers deduplicate on. */
+  /** The unique id of an event, which handlers deduplicate on. It must never be NULL. Required without a preset. */
   readonly id?: OutboxField;
-  /** One field, several, or a function of the row. A key of several fields is the JSON array of their texts. */
+  /**
+   * One field, several, or a function of the row that returns a string or null. A key of several fields is the JSON array of
+   * their texts. Required without a preset.
+   */
   readonly key?: OutboxField | readonly OutboxField[] | KeyFunction;
+  /** The event's type. Without it, `event.type` is null. */
   readonly type?: OutboxField;
+  /** The payload. Without it, `event.payload` is null. */
   readonly payload?: OutboxField;
   /**
-   * Overrides the column's type: `json` parses a text or binary column, `auto` parses it only in rows that hold a JSON
-   * object or array, and `text` leaves the server's text unparsed.
+   * Overrides the column's type: `json` parses a text or binary column, `auto` parses it only in rows that hold a JSON object
+   * or array, and `text` leaves the server's text unparsed. Default: JSON columns are parsed, text is a string, and binary is
+   * a `Buffer`.
    */
   readonly payloadFormat?: 'json' | 'text' | 'auto';
   /** A field that holds a JSON object. Null removes the preset's. */
   readonly headers?: OutboxField | null;
-  /** More columns for `event.columns`. */
+  /** More columns for `event.columns`, as text. */
   readonly columns?: readonly string[];
   /**
    * The columns by which `start: 'snapshot'` orders the existing rows. Default: the id, if it is an integer.

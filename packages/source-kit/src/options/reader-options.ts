@@ -5,17 +5,21 @@ import { z } from 'zod';
 /** Options that every source has. */
 export interface ReaderOptions {
   /**
-   * `committed` (default): an event is delivered once other sessions can see its transaction. `logged`: it is
-   * delivered immediately, so a handler that queries the database may not find the transaction's rows yet.
+   * `committed` (default): an event is delivered once other sessions can see its transaction. `logged`: it is delivered
+   * immediately, so a handler that queries the database may not find the transaction's rows yet. On MySQL with
+   * `gtid_mode = OFF`, `committed` needs an index on the id column and `binlog_order_commits = ON`.
    */
   readonly visibility?: 'committed' | 'logged';
-  /** A row without a key: stop with an error (`reject`, default), or give it a strand of its own (`unordered`). */
+  /** For a row without a key, `reject` (default) makes it undeliverable, and `unordered` gives it a strand of its own. */
   readonly nullKey?: 'reject' | 'unordered';
-  /** When another process of this pipeline owns the log: wait as a standby (default), or fail. */
+  /** When another process of this pipeline owns the log, `wait` (default) stands by, and `fail` throws. */
   readonly standby?: 'wait' | 'fail';
   /** Time allowed for connecting. Default 10 s. */
   readonly connectTimeout?: Duration;
-  /** A connection that receives nothing for this long is closed and reopened. Default 30 s. */
+  /**
+   * A connection that receives nothing for this long is reopened, unless the Postgres WAL sender is seen at work, which is
+   * reported as `SOURCE_WITHHOLDING`. At least 1 s. Default 30 s.
+   */
   readonly silenceTimeout?: Duration;
   /** Backoff between reconnection attempts. Default: from 100 ms up to 10 s. */
   readonly reconnect?: { readonly initialDelay?: Duration; readonly maxDelay?: Duration };

@@ -3,21 +3,24 @@ import { ConnectionError, connectionLimitRemedy, messageOf } from '@strandline/s
 
 /** Every code that `init` and the databases' setup code raise. */
 export type SetupErrorCode =
-  /** The connection string is invalid, or names no user or database. */
+  /** The URL given to `init` is malformed, or names no user or database. Correct it. */
   | 'SETUP_URL'
-  /** The server is unreachable or does not answer in time. */
+  /** The server is unreachable or timed out. Check the host, port and network. */
   | 'SETUP_UNREACHABLE'
-  /** The server refused the login. */
+  /** The server refused the login or the database. Check the credentials and the database name. */
   | 'SETUP_LOGIN'
-  /** The server cannot serve a pipeline, because it is a standby or too old. */
+  /** The server is a standby, or is too old. Connect to a supported primary. */
   | 'SETUP_SERVER'
-  /** No table matches the name, or the tables do not share the mapped columns. */
+  /** The table does not exist or cannot be an outbox, or the tables differ in columns. Correct `--table`, or pass `--create-table`. */
   | 'SETUP_TABLE'
-  /** The table has no such column, or no sample row has the JSON path. */
+  /** The table has no such column, or no sample row has the JSON path. Correct the flag that names it. */
   | 'SETUP_COLUMN'
-  /** A flag has an invalid value, or does not apply to this server. */
+  /**
+   * A flag's value is invalid or does not apply to this server, or the pipeline name is in use. Correct the flag that the
+   * message names.
+   */
   | 'SETUP_CHOICE'
-  /** The server refused a setup statement. The report shows which have run. */
+  /** The server rejected a setup statement. Others may have run. Run it as a privileged user, and run `init` again. */
   | 'SETUP_STATEMENT';
 
 export class SetupError extends StrandlineError<SetupErrorCode> {

@@ -1,11 +1,13 @@
 import { StrandlineError, type ErrorDetails } from '@strandline/core';
 
 type ConnectionErrorCode =
-  /** The URL is malformed, or has a security parameter that cannot be honoured. */
+  /** The URL is malformed, or has a security parameter that cannot be honoured. Correct the part that the message names. */
   | 'SQL_URL'
+  /** The TLS handshake or certificate check failed. Correct the TLS parameter that the message names. */
   | 'SQL_TLS'
+  /** The login was refused, or the password function threw. Check the credentials and the service that issues them. */
   | 'SQL_LOGIN'
-  /** No listed host is reachable and in the requested role. */
+  /** No listed Postgres host is reachable in the required role. Check the hosts and `target_session_attrs`. */
   | 'SQL_NO_HOST';
 
 /** A failure to connect. Each package reports its `problem` and `remedy` under one of its own public codes. */

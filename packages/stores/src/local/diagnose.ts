@@ -47,6 +47,7 @@ const DURABILITY_REASON =
 
 export const FILE_CHECKS: readonly Check<DirectoryFacts>[] = [
   {
+    /** The directory exists or can be created, and is writable. */
     check: 'file-directory',
     why: 'Every commit writes a new file to this directory.',
     judge: ({ directory, nearest, isWritable }: DirectoryFacts): Verdict | null => {
@@ -58,8 +59,10 @@ export const FILE_CHECKS: readonly Check<DirectoryFacts>[] = [
       );
     },
   },
+  /** On Linux, it is on a local disk: not a network or memory file system, or a container's own layer. */
   { check: 'file-system', why: DURABILITY_REASON, judge: fileSystemVerdict },
   {
+    /** At least 64 MiB are free. */
     check: 'file-space',
     why: 'Offsets cannot be saved on a full disk. The pipeline continues for one window, then pauses.',
     judge: ({ free, directory }: DirectoryFacts): Verdict | null => {
@@ -126,6 +129,7 @@ async function nearestOf(directory: string): Promise<string> {
 
 const MEMORY_CHECKS: readonly Check<null>[] = [
   {
+    /** Never. It warns that offsets are lost when the process ends. */
     check: 'memory-offsets',
     why: DURABILITY_REASON,
     judge: (): Verdict =>

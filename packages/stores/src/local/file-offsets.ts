@@ -28,7 +28,7 @@ import { readReplaced, replace } from './replace.js';
 import { directoriesIn } from './atomic-files.js';
 
 export interface FileOffsetsOptions {
-  /** A directory on a local disk. It is created if it is missing. */
+  /** A directory on a local disk, for pipelines that run on one machine. It is created if it is missing. */
   readonly directory: string;
 }
 

@@ -50,23 +50,26 @@ export type RedisConnection = Omit<RedisOptions, (typeof reservedConnectionOptio
 
 /** A Redis Cluster: its seed nodes and ioredis cluster options. */
 export interface RedisCluster {
+  /** The seed nodes. */
   readonly nodes: readonly ClusterNode[];
+  /** Cluster options of ioredis, such as `natMap`. */
   readonly options?: Omit<ClusterOptions, (typeof reservedClusterOptions)[number]>;
 }
 
 export interface RedisOffsetsOptions {
   /** `redis://[user:password@]host[:port][/db]`, or `rediss://…` for TLS. */
   readonly url?: string;
-  /** Settings that `url` lacks. They also apply to sentinels and to each node of a cluster. */
+  /** Options of ioredis, such as `tls`, or `sentinels` and `name` for Sentinel. They also apply to sentinels and cluster nodes. */
   readonly connection?: RedisConnection;
+  /** Connects to a Redis Cluster. */
   readonly cluster?: RedisCluster;
-  /** The first part of each key. Default `strandline`: `strandline:{<pipeline>}:offset`, `…:bookmarks`, `…:instances`. */
+  /** The first part of each key, as in `strandline:{<pipeline>}:offset`. Give each environment its own. Default `strandline`. */
   readonly keyPrefix?: string;
   /** How long `load` and `claim` wait for a connection. Default 5 s. */
   readonly connectTimeout?: Duration;
   /** Time allowed for each command, and how long `commit` waits for a connection. Default 2 s. */
   readonly commandTimeout?: Duration;
-  /** An offset counts as saved only when `count` replicas acknowledge it within `timeout` (Redis `WAIT`). */
+  /** An offset counts as saved only when `count` replicas acknowledge it within `timeout` (Redis `WAIT`). Not with `cluster`. */
   readonly replicas?: { readonly count: number; readonly timeout: Duration };
 }
 

@@ -215,6 +215,7 @@ export class SqlDeadLetters implements DeadLetterStore {
     const address = { address: this.name, isBalanced: await this.#database.primary.isBalanced() };
     const writable = [
       ...findingsOf([WRITABLE_CHECK], refusal),
+      /** New connections reach the same server. */
       ...findingsOf([balanceCheck('letters-address')], address),
     ];
     // The other checks try writes, so each would only repeat this finding.

@@ -134,6 +134,7 @@ class MemoryLog implements MemorySource {
     }
     if (from.identity['log'] === this.#identity['log']) return Number(from.after);
     throw new StrandlineError(
+      /** In a test, the saved offset belongs to another `memorySource()`. Reuse the same source, or use a new offset store. */
       'MEMORY_IDENTITY',
       'The saved position belongs to another source.',
       'Reuse the same memorySource(), or use a new offset store.',

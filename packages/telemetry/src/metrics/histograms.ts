@@ -21,7 +21,7 @@ export const HANDLER_DURATION: HistogramSpec = {
   unit: 's',
   labels: ['kind'],
   buckets: BUCKETS,
-  help: 'Duration of handler calls, whatever their outcome. Sampled: at most two calls per millisecond',
+  help: 'Duration of handler calls by kind (live, letter or replay), whatever their outcome. Sampled: at most two calls per millisecond',
 };
 
 export const COMMIT_TO_HANDLER: HistogramSpec = {

@@ -302,7 +302,7 @@ const GAUGES: readonly Instrument[] = [
     kind: 'gauge',
     unit: '{key}',
     labels: ['state'],
-    help: 'Keys by state. live counts every key with events in memory',
+    help: 'Keys by state. live counts every key with events in memory, and full those at the dead-letter limit',
     read: (snapshot) => {
       if (!isOwner(snapshot)) return [];
       const { strands: live, running, stuck, backoff, exhausted, halted, held, parked } = snapshot.status;

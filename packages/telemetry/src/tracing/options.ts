@@ -8,7 +8,7 @@ import { TracingError } from './errors.js';
 export interface TracingOptions {
   /** The pipelines to trace. Default: all pipelines in the process. */
   readonly pipelines?: readonly Pipeline[];
-  /** Default: the tracer named `strandline` from the registered provider. */
+  /** The tracer to use. Default: the one named `strandline` from the registered provider. */
   readonly tracer?: Tracer;
   /**
    * The share of events to trace, from 0 to 1. Default 1. It is applied at the first attempt, before a span is created,
@@ -22,7 +22,7 @@ export interface TracingOptions {
    */
   readonly producer?: 'link' | 'parent';
   /**
-   * Also drops the handler's own spans when its event is not traced. By default each of them starts a new trace,
+   * Also drops the handler's own spans when its event is not traced. Otherwise each of them starts a new trace,
    * subject to the SDK's sampler. Costs about a third of a microsecond per untraced call.
    */
   readonly suppress?: boolean;

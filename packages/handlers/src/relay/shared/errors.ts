@@ -3,24 +3,23 @@ import { PermanentError, StrandlineError } from '@strandline/core';
 /**
  * The error codes of the broker relays. No message contains a payload, a header value or a credential. A client's error is
  * never kept as a `cause`, because it may contain the request.
- *
- * - `BROKER_CONFIG`: an option is invalid, or names a queue or topic that is not FIFO.
- * - `BROKER_CLIENT`: the broker's client library is not installed.
- * - `BROKER_UNAVAILABLE`: the connection failed or the broker did not answer, so the message may have been stored.
- * - `BROKER_PRIVILEGE`: the broker refused the login or the operation.
- * - `BROKER_UNROUTABLE`: no queue, topic, exchange, binding or stream takes the message.
- * - `BROKER_REJECTED`: the broker did not accept the message.
- * - `BROKER_MESSAGE`: the options give no valid subject, routing key or headers for the event.
- * - `BROKER_TOO_LARGE`: the message exceeds a size limit.
  */
 export type BrokerErrorCode =
+  /** An option of a broker relay is invalid, or the queue or topic is not FIFO. Correct the option that the message names. */
   | 'BROKER_CONFIG'
+  /** The broker's client library is not installed. Run the `npm install` command in the message. */
   | 'BROKER_CLIENT'
+  /** The connection failed or no acknowledgement came, so the message may have been stored. Delivery resumes when the broker is back. */
   | 'BROKER_UNAVAILABLE'
+  /** The broker refused the login or the operation. Correct the credentials, or grant the permission. */
   | 'BROKER_PRIVILEGE'
+  /** No queue, topic, exchange, binding or stream takes the message. Create it; the relay never does. */
   | 'BROKER_UNROUTABLE'
+  /** The broker did not accept the message, as when a queue is full. Remove the cause that the message names. */
   | 'BROKER_REJECTED'
+  /** The event has no valid subject, routing key or headers. Correct the option, and retry the event. */
   | 'BROKER_MESSAGE'
+  /** The message exceeds a size limit. Raise the limit and retry the event, or skip it. */
   | 'BROKER_TOO_LARGE';
 
 /** A failure to publish that a retry may fix, an invalid option, or a missing client library. */

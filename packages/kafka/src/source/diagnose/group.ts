@@ -13,6 +13,7 @@ const MIN_RETENTION = 10_080;
 
 export const GROUP_CHECKS: readonly Check<KafkaFacts>[] = [
   {
+    /** The group uses the configured protocol, or does not exist yet. */
     check: 'kafka-group',
     why: 'All members of a group must use the same protocol, unless the broker migrates the group to the newer one.',
     judge: ({ groupType, group, supportsConsumerProtocol, config }: KafkaFacts): Verdict => {
@@ -29,6 +30,7 @@ export const GROUP_CHECKS: readonly Check<KafkaFacts>[] = [
     },
   },
   {
+    /** The group's `consumer.session.timeout.ms`, or else the broker's default, is at least `sessionTimeout`. */
     check: 'kafka-session',
     why: 'A disconnected process must stop its handlers before the broker reassigns its partitions.',
     judge: ({ groupSettings, brokerSettings, config, group }: KafkaFacts): Verdict => {
@@ -46,6 +48,7 @@ export const GROUP_CHECKS: readonly Check<KafkaFacts>[] = [
     },
   },
   {
+    /** `offsets.retention.minutes` is at least a week. */
     check: 'kafka-offsets-retention',
     why:
       'Kafka deletes the offsets of a group that has been empty for this ' +
@@ -63,6 +66,7 @@ export const GROUP_CHECKS: readonly Check<KafkaFacts>[] = [
     },
   },
   {
+    /** `offset.metadata.max.bytes` is at least `metadataBytes`. */
     check: 'kafka-metadata',
     why: 'Settled ranges above the watermark are saved in the commit metadata if they fit, and otherwise in the offset store.',
     judge: ({ brokerSettings, config }: KafkaFacts): Verdict | null => {

@@ -20,6 +20,7 @@ import { TOPIC_CHECKS, TOPIC_SETTINGS } from './topic.js';
 
 const CLUSTER_CHECKS: readonly Check<KafkaFacts>[] = [
   {
+    /** The brokers support the configured `groupProtocol`. */
     check: 'kafka-version',
     why: 'The brokers must support the configured groupProtocol: the consumer protocol (KIP-848) or the classic one.',
     judge: ({ supportsConsumerProtocol, brokers, config }: KafkaFacts): Verdict => {

@@ -19,6 +19,7 @@ const RETENTION_WARNING = 0.5;
 
 export const TOPIC_CHECKS: readonly Check<KafkaFacts>[] = [
   {
+    /** The topic exists. */
     check: 'kafka-topic',
     why: 'Strandline does not create the topic, because the partition count cannot change without moving keys.',
     judge: ({ topic, config }: KafkaFacts): Verdict => {
@@ -32,6 +33,7 @@ export const TOPIC_CHECKS: readonly Check<KafkaFacts>[] = [
     },
   },
   {
+    /** Every partition has a leader. */
     check: 'kafka-leaders',
     why: 'A partition without a leader cannot be read or written.',
     judge: ofTopic((topic) => {
@@ -45,6 +47,7 @@ export const TOPIC_CHECKS: readonly Check<KafkaFacts>[] = [
     }),
   },
   {
+    /** All replicas are in sync. */
     check: 'kafka-in-sync',
     why: LOST,
     judge: ofTopic((topic) => {
@@ -59,6 +62,7 @@ export const TOPIC_CHECKS: readonly Check<KafkaFacts>[] = [
     }),
   },
   {
+    /** The replication factor is at least 3. */
     check: 'kafka-replication',
     why: LOST,
     judge: ofTopic((topic) => {
@@ -72,6 +76,7 @@ export const TOPIC_CHECKS: readonly Check<KafkaFacts>[] = [
     }),
   },
   {
+    /** `min.insync.replicas` is at least 2, and below the replication factor. */
     check: 'kafka-min-in-sync',
     why:
       'With acks=all, this many replicas must store a write. ' +
@@ -85,6 +90,7 @@ export const TOPIC_CHECKS: readonly Check<KafkaFacts>[] = [
     }),
   },
   {
+    /** `unclean.leader.election.enable` is false. */
     check: 'kafka-unclean-election',
     why:
       'An out-of-sync leader reuses the offsets of lost records: ' +
@@ -99,6 +105,7 @@ export const TOPIC_CHECKS: readonly Check<KafkaFacts>[] = [
     ),
   },
   {
+    /** The topic is not compacted. */
     check: 'kafka-cleanup',
     why: 'Compaction keeps only the last record of each key, even if earlier ones have not been handled.',
     judge: ofSettings((settings, _, name) => {
@@ -109,11 +116,13 @@ export const TOPIC_CHECKS: readonly Check<KafkaFacts>[] = [
     }),
   },
   {
+    /** `retention.ms` is more than twice the pipeline's lag. */
     check: 'kafka-retention',
     why: 'Kafka deletes old records whether or not they were handled. The pipeline then stops with KAFKA_HISTORY_GONE.',
     judge: retentionVerdict,
   },
   {
+    /** The topic still has every unhandled record. */
     check: 'kafka-history',
     why: 'The pipeline cannot run if records were deleted before they were handled.',
     judge: ({ offsets, config }: KafkaFacts): Verdict | null => {

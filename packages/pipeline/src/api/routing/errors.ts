@@ -1,11 +1,16 @@
 import type { StandardSchemaV1 } from '@standard-schema/spec';
 import { cut, PermanentError, type OutboxEvent } from '@strandline/core';
 
+type EventErrorCode =
+  /** The payload does not match its route's schema. Not retried. Fix the schema and retry the event, or fix the producer and skip it. */
+  | 'EVENT_PAYLOAD'
+  /** The event's type has no route. Not retried. Add a route or set `unknown: 'ignore'`, then retry the event. */
+  | 'EVENT_TYPE';
+
 /** An event that a router cannot hand to a handler. It is permanent, because the event cannot change. */
 export class InvalidEventError extends PermanentError {
   constructor(
-    /** `EVENT_PAYLOAD`: the payload does not match its schema. `EVENT_TYPE`: the type has no route. */
-    readonly code: 'EVENT_PAYLOAD' | 'EVENT_TYPE',
+    readonly code: EventErrorCode,
     problem: string,
     readonly remedy: string,
   ) {

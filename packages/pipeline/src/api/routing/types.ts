@@ -27,7 +27,7 @@ export type Routes<Schemas, Before extends readonly unknown[] = []> = {
 export interface RouteOptions<Before extends readonly unknown[] = []> {
   /**
    * The policy for an event whose type has no route, or that has no type. `fail`: it fails permanently with
-   * `EVENT_TYPE`. `ignore`: it is settled. A function handles it. There is no default.
+   * `EVENT_TYPE`. `ignore`: it is settled. A function handles it.
    */
   readonly unknown: 'fail' | 'ignore' | RouteHandler<Before, OutboxEvent>;
 }

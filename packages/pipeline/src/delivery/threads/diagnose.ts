@@ -14,6 +14,7 @@ interface ThreadFacts {
 
 const THREAD_CHECKS: readonly Check<ThreadFacts>[] = [
   {
+    /** The handler module loads in a thread and exports a function, which is not called. */
     check: 'threads-module',
     why: 'The pipeline does not start if its threads cannot load the handler.',
     judge: ({ module, failure }) =>
@@ -25,6 +26,7 @@ const THREAD_CHECKS: readonly Check<ThreadFacts>[] = [
           ),
   },
   {
+    /** There are no more threads than cores. */
     check: 'threads-count',
     why: 'More threads than cores use more memory without adding throughput.',
     judge: ({ count, cores }) => {

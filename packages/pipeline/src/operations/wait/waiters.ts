@@ -14,7 +14,7 @@ export interface WaitOptions {
   readonly key: string | number | bigint;
   /** As `event.id` has it: the id of the outbox row, which with `outboxes` begins with its table. */
   readonly id: string | number | bigint;
-  /** Default 10 s. With 0, the stores are asked once. */
+  /** How long to wait. With 0, the stores are asked once. Default 10 s. */
   readonly timeout?: Duration | undefined;
   /** Ends the wait, which then rejects with the signal's reason. */
   readonly signal?: AbortSignal | undefined;

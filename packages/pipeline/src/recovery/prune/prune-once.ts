@@ -12,6 +12,7 @@ export interface PruneRequest extends Partial<PruneOptions> {
   readonly dryRun?: boolean;
   /** How long to wait for other readers to settle the old rows. Default 10 s. */
   readonly patience?: Duration;
+  /** Ends the pruning when it aborts. */
   readonly signal?: AbortSignal;
 }
 

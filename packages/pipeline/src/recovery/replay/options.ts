@@ -24,12 +24,14 @@ export type LogTarget =
 
 /** Selects events. */
 export interface EventFilter {
+  /** Only the events of this key. */
   readonly key?: string | undefined;
+  /** Only the events of this type. */
   readonly type?: string | undefined;
 }
 
 export interface ReplayOptions extends EventFilter {
-  /** Replays the events after this point, or from the oldest available one. */
+  /** Replays the events after this point, or from the oldest available one. A `time` is `7d`, `2h ago`, a local time or ISO 8601. */
   readonly from: LogTarget | 'earliest';
   /**
    * Replays up to this point, inclusive. `now` (default) is the end of the log when the replay first starts.

@@ -56,6 +56,7 @@ export interface VerifyOptions {
   readonly onMissing?: ((rows: readonly MissingRow[]) => unknown) | undefined;
   /** Accepts the doubts that are found: later comparisons no longer report them. A gap must be repaired first. */
   readonly accept?: boolean | undefined;
+  /** Cancels the comparison when it aborts. */
   readonly signal?: AbortSignal | undefined;
 }
 

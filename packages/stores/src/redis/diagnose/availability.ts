@@ -11,6 +11,7 @@ const SLOW = 100;
 /** Checks that the server accepts this user's commits, and quickly enough. */
 export const AVAILABILITY_CHECKS: readonly Check<RedisFacts>[] = [
   {
+    /** The server is Redis 7.0 or newer, or Valkey. */
     check: 'redis-version',
     why: 'The scripts that fence a former owner require Redis 7.0 or newer.',
     judge: ofInfo((info) => {
@@ -21,6 +22,7 @@ export const AVAILABILITY_CHECKS: readonly Check<RedisFacts>[] = [
     }),
   },
   {
+    /** The server is a primary. */
     check: 'redis-role',
     why: 'Only a primary accepts writes.',
     judge: ofInfo((info) => {
@@ -33,6 +35,7 @@ export const AVAILABILITY_CHECKS: readonly Check<RedisFacts>[] = [
     }),
   },
   {
+    /** A cluster is configured with `cluster`, and its state is ok. */
     check: 'redis-cluster',
     why: 'A cluster with unassigned slots rejects writes, and only a cluster client can reach keys on all nodes.',
     judge: ofInfo((info, { cluster, options }) => {
@@ -50,16 +53,19 @@ export const AVAILABILITY_CHECKS: readonly Check<RedisFacts>[] = [
     }),
   },
   {
+    /** The user may run the store's commands, according to `ACL DRYRUN`. */
     check: 'redis-commands',
     why: 'The offset store needs these commands to save offsets, bookmarks and process status.',
     judge: commands,
   },
   {
+    /** Commits wait for a replica if there is one, and as many are connected as commits or the server require. */
     check: 'redis-replicas',
     why: 'A failover loses commits that the replica had not received.',
     judge: ofInfo(replicas),
   },
   {
+    /** A round trip takes less than 100 ms, and less than a quarter of `commandTimeout`. */
     check: 'redis-latency',
     why: 'Each commit takes one round trip. The slower it is, the more events are redelivered after a crash.',
     judge: ({ roundTrip, options: { commandTimeout } }: RedisFacts): Verdict | null => {
@@ -73,6 +79,7 @@ export const AVAILABILITY_CHECKS: readonly Check<RedisFacts>[] = [
     },
   },
   {
+    /** The server's clock is within one second of this machine's. */
     check: 'redis-clock',
     why: CLOCK_WHY,
     judge: ({ clock, user }: RedisFacts): Verdict | null =>

@@ -16,6 +16,7 @@ export function ofInfo(
 /** Checks that a saved offset cannot be lost. */
 export const DURABILITY_CHECKS: readonly Check<RedisFacts>[] = [
   {
+    /** The user may run `INFO`, which most other checks need. */
     check: 'redis-info',
     why: DURABILITY_REASON,
     judge: ({ info, user }: RedisFacts): Verdict | null =>
@@ -27,12 +28,15 @@ export const DURABILITY_CHECKS: readonly Check<RedisFacts>[] = [
         : pass('INFO is allowed'),
   },
   {
+    /** The eviction policy cannot remove an offset. */
     check: 'redis-eviction',
     why: 'Redis must not evict offsets when it runs low on memory.',
     judge: ofInfo(eviction),
   },
+  /** The append-only file is on, and the last writes of it and of snapshots succeeded. */
   { check: 'redis-persistence', why: DURABILITY_REASON, judge: ofInfo(persistence) },
   {
+    /** Less than 90% of `maxmemory` is in use. */
     check: 'redis-memory',
     why: 'Redis rejects writes when its memory is full. The pipeline continues for one window, then pauses.',
     judge: ofInfo((info) => {

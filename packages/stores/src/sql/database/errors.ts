@@ -1,20 +1,20 @@
 import { StrandlineError, type ErrorDetails } from '@strandline/core';
 import { BLOCKED_REMEDY, connectionLimitRemedy } from '@strandline/sql';
 
-/**
- * The error codes of the SQL store.
- *
- * - `LETTERS_CONFIG`: the options, credentials or database name are wrong. It is `transient` while credentials may rotate.
- * - `LETTERS_UNAVAILABLE`: the database is unreachable, timed out or cannot write. Calls are atomic and can be retried.
- * - `LETTERS_SCHEMA`: the tables cannot be created, have another version, or may not be used by this user.
- * - `LETTERS_REFUSED`: the database refuses this call. Unless that is `transient`, it never accepts it, as when it is too large.
- * - `LETTERS_CLOSED`: the call came after `close()`, or was interrupted by it.
- */
+/** The error codes of the SQL store. */
 export type LettersErrorCode =
+  /** An option of `deadLetters()`, the credentials or the database name are wrong. Correct them. Transient while credentials may rotate. */
   | 'LETTERS_CONFIG'
+  /** The database is unreachable, locked or cannot write. Check it. Calls are atomic and are retried; keys that need it wait. */
   | 'LETTERS_UNAVAILABLE'
+  /** The tables are missing, inaccessible or of another version. Restore a lost table. Otherwise run what `strandline migrate` prints. */
   | 'LETTERS_SCHEMA'
+  /**
+   * The database rejected a statement, usually for its size. Transient for an unknown error code. Raise its limits, such as
+   * `max_allowed_packet`, or check its log.
+   */
   | 'LETTERS_REFUSED'
+  /** The call came after `close()`, or was interrupted by it. Create a new store. */
   | 'LETTERS_CLOSED';
 
 /** An error from the dead-letter store. Neither it nor its `cause` contains credentials or payloads. */

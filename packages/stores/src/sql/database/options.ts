@@ -13,13 +13,14 @@ import { z } from 'zod';
 import { configError, LettersError } from './errors.js';
 
 export interface DeadLettersOptions {
+  /** A Postgres database. Give this or `mysql`. It also holds the history, the pause, holds and status reports. */
   readonly postgres?: {
     /** `postgres://user:password@host:port/database`. It may point to a connection pooler. */
     readonly url?: string;
     /** Instead of `url`: options of the `pg` client. */
     readonly connection?: ClientConfig;
   };
-  /** MySQL or MariaDB. */
+  /** A MySQL or MariaDB database, in place of `postgres`. */
   readonly mysql?: {
     /** `mysql://user:password@host:port/database`. */
     readonly url?: string;

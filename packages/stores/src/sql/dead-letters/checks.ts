@@ -45,6 +45,7 @@ const MAX_WAIT = 86_400;
 
 /** Judges the server's reason for refusing a write, or null. */
 export const WRITABLE_CHECK: Check<string | null> = {
+  /** The server accepts a read-write transaction. If it does not, the other checks of the store are omitted. */
   check: 'letters-writable',
   why: 'The pipeline writes dead letters, history and checkpoints to this database, and cannot start or save its offset without it.',
   judge: (refusal: string | null): Verdict =>
@@ -58,6 +59,7 @@ export const WRITABLE_CHECK: Check<string | null> = {
 
 export const LETTERS_CHECKS: readonly Check<LettersFacts>[] = [
   {
+    /** The database's encoding can store any Unicode text. */
     check: 'letters-database',
     why: 'A dead letter must store its event without changing any character.',
     judge: ({ database }: LettersFacts): Verdict | null => {
@@ -68,6 +70,7 @@ export const LETTERS_CHECKS: readonly Check<LettersFacts>[] = [
     },
   },
   {
+    /** The tables exist and are usable, or can be created. */
     check: 'letters-tables',
     why: 'Events that fail permanently are stored in these tables. Without them, a failed key keeps the offset from advancing.',
     judge: ({ tables: asked }: LettersFacts): Verdict | null => {
@@ -87,6 +90,7 @@ export const LETTERS_CHECKS: readonly Check<LettersFacts>[] = [
     },
   },
   {
+    /** Less than 80% of `parking.limits` is used. */
     check: 'letters-limits',
     why: 'A key that reaches a limit halts and keeps the offset from advancing.',
     judge: ({ held: asked, limits }: LettersFacts): Verdict | null => {
@@ -103,6 +107,7 @@ export const LETTERS_CHECKS: readonly Check<LettersFacts>[] = [
     },
   },
   {
+    /** No key has been parked for a day. */
     check: 'letters-waiting',
     why: 'New events of a parked key wait behind its dead letters.',
     judge: ({ held: asked }: LettersFacts): Verdict | null => {

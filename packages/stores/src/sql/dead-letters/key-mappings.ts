@@ -7,6 +7,7 @@ import { hashOf, toStored } from '../database/text.js';
 const TABLE = 'key_mappings';
 
 export const KEY_MAPPING_GROUP: FeatureGroup = {
+  /** The table that records the key mapping exists or can be created. */
   name: 'key-mapping',
   lock: 'strandline key mappings',
   why: 'Without this table, a changed key mapping is detected reliably only while the outbox still has the rows of the dead letters.',

@@ -33,6 +33,7 @@ const ofOwner = (namespace: Namespace): string =>
   `pipeline = (select id from ${tableName(namespace, OWNERS)} where pipeline_hash = ?)`;
 
 export const HISTORY_GROUP: FeatureGroup = {
+  /** With `history`, its tables are usable or can be created. */
   name: 'history',
   lock: 'strandline history',
   why: 'The offset only advances past events that the history has recorded.',

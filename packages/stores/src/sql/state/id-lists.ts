@@ -10,6 +10,7 @@ const TABLE = 'id_lists';
 const NOTE = -1;
 
 export const ID_LIST_GROUP: FeatureGroup = {
+  /** With `history`, the table of id lists that `verify` needs is usable or can be created. */
   name: 'verify',
   lock: 'strandline verify',
   why: 'verify must know which outbox rows predate the history, and a repair which rows it has to deliver.',

@@ -3,6 +3,7 @@ import type { FeatureGroup } from '../database/group-access.js';
 import { createTables, tableName, type Namespace } from '../database/table-group.js';
 
 export const STATE_GROUP: FeatureGroup = {
+  /** The tables for the pause, holds and status reports exist or can be created. */
   name: 'state',
   lock: 'strandline state',
   why: 'Without these tables, pause, holds and process status stay in the offset store, including keys and error messages.',
