@@ -1,6 +1,4 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
-import { readFileSync } from 'node:fs';
-import path from 'node:path';
 import { PermanentError, type OutboxEvent } from '@strandline/core';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { definePipeline } from '../../src/api/define-pipeline.js';
@@ -308,16 +306,6 @@ describe('the other channels', () => {
     );
     expect(published.of('strandline:turn:timed').every(({ sinceCommit }) => sinceCommit === null)).toBe(true);
     expect(pipeline.totals()).toMatchObject({ admitted: 0, settled: 0 });
-  });
-
-  it('are exactly those in docs/reference/observing.md', () => {
-    published = recordChannels('orders');
-    const text = readFileSync(
-      path.resolve(import.meta.dirname, '../../../../docs/reference/observing.md'),
-      'utf8',
-    );
-    const written = [...text.matchAll(/^\| `(strandline:[a-z:]+)`/gm)].map(([, name]) => name);
-    expect(written).toEqual(Object.keys(CHANNELS));
   });
 
   it('have no subscribers after all listeners have ended', async () => {

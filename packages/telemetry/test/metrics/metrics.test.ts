@@ -338,7 +338,7 @@ describe('metrics for OpenTelemetry', () => {
   });
 });
 
-describe('documentation and dashboards', () => {
+describe('dashboards and alerts', () => {
   const names = [...INSTRUMENTS, ...HISTOGRAMS].map(({ name }) => name);
   const series = new Set([
     ...names,
@@ -356,17 +356,5 @@ describe('documentation and dashboards', () => {
     const used = namesIn(file);
     expect(used.length).toBeGreaterThan(5);
     expect(used.filter((name) => !series.has(name))).toEqual([]);
-  });
-
-  it('the table of docs/reference/observing.md has each of them, with its kind and its labels', () => {
-    const rows = readFileSync(path.join(root, 'docs/reference/observing.md'), 'utf8')
-      .split('\n')
-      .map((line) => /^\| `(strandline_\w+)` +\| (\w+) +\| (.*?) +\|/.exec(line))
-      .flatMap((match) => (match === null ? [] : [match.slice(1)]));
-    const written = (labels: readonly string[]): string => labels.map((label) => `\`${label}\``).join(', ');
-    expect(rows).toEqual([
-      ...INSTRUMENTS.map(({ name, kind, labels }) => [name, kind, written(labels)]),
-      ...HISTOGRAMS.map(({ name, labels }) => [name, 'histogram', written(labels)]),
-    ]);
   });
 });

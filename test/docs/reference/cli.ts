@@ -1,14 +1,11 @@
+import { addCommands, createProgram } from '@strandline/cli/main';
 import type { Command } from 'commander';
-import { expect, test } from 'vitest';
-import { addCommands, createProgram } from '../src/main.js';
-import { LOG_TARGET_HELP } from '../src/command-kit/log-target.js';
+import { LOG_TARGET_HELP } from '../../../packages/cli/src/command-kit/log-target.js';
+import { page } from './markdown.js';
 
 const SHARED_OPTIONS = ['--config', '--pipeline', '--verbose'];
 
-const INTRODUCTION = `# Command line
-
-This page is generated from \`--help\`. To update it, run \`npx vitest run packages/cli/test/reference.test.ts -u\`.
-
+const INTRODUCTION = `
 Every command takes \`-h, --help\` and \`--dotenv <file>\`. Commands marked _Loads the config_ also take:
 
 - \`-c, --config <file>\`: the config file. The default is the same as for [\`run\`](#strandline-run).
@@ -20,7 +17,7 @@ pass \`--yes\`. Scripts should rely on exit codes, error codes and \`--json\`, b
 
 A command that cannot write its whole result, as on a full disk, exits with 1 and \`CLI_OUTPUT\`. A reader that closes the pipe, as
 \`head\` does, is no failure: \`dead-letters export\` and the commands that repeat stop there, and the others finish with their usual exit
-code. A failure of stderr [never stops a command](observing.md#a-full-or-unread-log).
+code. A failure of stderr never stops a command.
 
 ## Points in the log
 
@@ -57,9 +54,8 @@ function* sections(command: Command, path: string): Generator<string> {
   for (const child of command.commands) yield* sections(child, `${path} ${child.name()}`);
 }
 
-test('docs/reference/cli.md has the help of every command', async () => {
+export async function cliPage(): Promise<string> {
   const program = createProgram(process, () => undefined);
   await addCommands(program, process);
-  const page = [INTRODUCTION, ...sections(program, program.name())].join('\n');
-  await expect(page).toMatchFileSnapshot('../../../docs/reference/cli.md');
-});
+  return page('Command line', INTRODUCTION, ...sections(program, program.name()));
+}

@@ -1,0 +1,56 @@
+import { page, sections } from './markdown.js';
+import { commentsAbove } from './sources.js';
+
+const INTRODUCTION = `
+Match on an error's \`code\`: the wording of messages can change. A \`StrandlineError\` also has a \`remedy\`, often with the exact
+command, and where known \`position\`, \`key\` and \`cause\`. Its message never contains a password or a payload. \`transient\` says that the
+same call may succeed later: a pipeline reports such an error at start-up, and retries it afterwards. Even a start retries one that is
+\`blocked\`, as by a lock. The errors of handlers fail one call and do not stop the pipeline. The \`SQL_\` codes mostly appear as a
+\`cause\`.
+
+Several entries refer to two procedures:
+
+- **Recover the gap.** The log no longer has every undelivered row. With \`history\`, \`strandline verify --repair\` delivers the missing
+  rows. Without it, take a new start snapshot, which delivers the whole table again.
+- **Skip the event.** Unless \`onUndeliverable\` is \`'park'\`, an undeliverable event stops every start. The error prints the
+  \`strandline offsets skip\` command that passes it.
+`;
+
+const HEADINGS = {
+  Pipeline: /^(PIPELINE_|OWNERSHIP_|HISTORY_|INVARIANT)/,
+  Handlers: /^(EVENT|HANDLER|THREAD)_/,
+  'Replay and verify': /^(REPLAY|VERIFY)_/,
+  'Postgres source': /^PG_/,
+  'MySQL and MariaDB source': /^MYSQL_/,
+  'Database connections': /^SQL_/,
+  Kafka: /^KAFKA_/,
+  'Offset stores': /^(OFFSETS|MEMORY)_/,
+  'Dead-letter store': /^LETTERS_/,
+  Inbox: /^INBOX_/,
+  Webhook: /^(WEBHOOK_|PRIVATE_ADDRESS)/,
+  'Kafka relay': /^RELAY_/,
+  'Broker relays': /^BROKER_/,
+  'Outbox writer': /^OUTBOX_/,
+  'Command line': /^(CLI|SETUP)_/,
+  'Admin API and telemetry': /^(ADMIN|METRICS|TRACING)_/,
+};
+
+/**
+ * A package's union of codes, an error class with fixed codes, or a refusal of the admin API. `ER_` codes imitate the
+ * MySQL driver, and are reported under one of ours.
+ */
+const DECLARATION =
+  /\btype \w*ErrorCode =(?:\/\*[^]*?\*\/|[^;])*;|\breadonly code(?: =|:) '(?!ER_)[\w' |]+|StrandlineError(?:<|\(\s*(?:\/\*.*\*\/\s*)?)'[^>,]+|'ADMIN_\w+'/g;
+const CODE = /(?<=')[A-Z][A-Z_\d]+(?=')/g;
+
+export function errorsPage(sources: readonly string[]): string {
+  const codes = sources
+    .flatMap((text) => text.match(DECLARATION) ?? [])
+    .flatMap((text) => text.match(CODE) ?? []);
+  const comments = commentsAbove(new Set(codes), sources);
+  return page(
+    'Error codes',
+    INTRODUCTION,
+    ...sections(HEADINGS, ['Code', 'Meaning, and what to do'], comments),
+  );
+}
