@@ -16,6 +16,8 @@ const INTRODUCTION = `
 - Cross-site browser requests are rejected, and changes must be sent as JSON. \`--admin-read-only\` rejects every change.
 - Health checks and \`/metrics\` are exempt. They contain no keys or payloads.
 
+## Audit log
+
 Every requested change goes to \`/audit\` and the log, with the unverified name in \`by\`, the client address and the outcome. Rejected
 requests go only to the log, at most once per error code every ten seconds.
 

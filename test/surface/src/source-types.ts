@@ -18,7 +18,6 @@ export interface Member {
 
 /** Aliases that say more than their definitions. */
 const NAMED = new Set(['Duration', 'Size', 'Position']);
-const SPELLED_OUT = ts.TypeFormatFlags.InTypeAlias | ts.TypeFormatFlags.UseSingleQuotesForStringLiteralType;
 const OPTIONS = /Options|Settings|Definition|Request/;
 
 /** Reads types and their doc comments from the sources. For speed it loads no dependency, so their types have only names. */
@@ -143,10 +142,12 @@ export class SourceTypes {
     if (ts.isTypeLiteralNode(node))
       return [`{ ${node.members.map(({ name }) => name?.getText()).join(', ')} }`];
     if (ts.isTypeReferenceNode(node)) return this.#describeReference(node);
-    if (ts.isIndexedAccessTypeNode(node))
-      return this.#checker
-        .typeToString(this.#checker.getTypeAtLocation(node), undefined, SPELLED_OUT)
-        .split(' | ');
+    if (ts.isIndexedAccessTypeNode(node)) {
+      const type = this.#checker.getTypeAtLocation(node);
+      return (type.isUnion() ? type.types : [type]).map((each) =>
+        this.#checker.typeToString(each).replaceAll('"', "'"),
+      );
+    }
     const inner = typeNodeOf(node);
     return inner === undefined && ts.isTypeNode(node) ? [node.getText()] : this.#describe(inner);
   }

@@ -30,7 +30,8 @@ export function addKeyEvents(api: Api, deps: ApiDependencies): void {
     summary: "A key's events in the history table, without payloads",
     query: { key: keyText, limit: z.coerce.number().int().min(1).max(1_000).optional() },
     response: keyEventsSchema,
-    description: 'The newest events (100 by default), oldest first, each with its outcome',
+    description:
+      'The newest events (100 by default), oldest first: delivered, pending, parked, skipped or filtered',
     run: (pipeline, { key, limit }) => {
       const history = historyOf(pipeline);
       if (history !== null) return history.ofKey(key, { limit });
