@@ -32,7 +32,10 @@ export interface MemoryOffsetsOptions {
   readonly storage?: Map<string, Offset>;
 }
 
-/** Stores offsets in memory, for tests. They are lost when the process exits. */
+/**
+ * Stores offsets in memory, for tests. They are lost when the process exits. With `start: 'snapshot'` each new process delivers the
+ * existing rows again; on Postgres, drop the slot first, or a pipeline with `deadLetters` resumes from its checkpoint.
+ */
 export function memoryOffsets(options: MemoryOffsetsOptions = {}): OffsetStore & AsyncDisposable {
   return new MemoryOffsets(options.storage ?? new Map<string, Offset>());
 }
