@@ -109,7 +109,9 @@ function lifetimeText(view: BookmarkView | null): string {
       'the config, and start the pipeline before you create a bookmark.'
     );
   if (usableUntil === null) return 'It stays usable as long as the server keeps its log.';
-  const left = durationText(Math.max(0, Math.ceil((Date.parse(usableUntil) - Date.now()) / 60_000) * 60));
+  const seconds = Math.max(0, (Date.parse(usableUntil) - Date.now()) / 1_000);
+  // A week of retention should not read as 6 d 23 h because the command took a moment.
+  const left = durationText(seconds < 3_000 ? Math.round(seconds) : Math.ceil(seconds / 60) * 60);
   const by = keptBy === 'history' ? 'history.retention' : "the log's retention";
   return `It stays usable until ${usableUntil} (${left}), according to ${by}.`;
 }

@@ -80,7 +80,8 @@ export async function rebuild(
     streams.stderr.write(planText(plan, options.handler));
     if (options.restart !== true && (await pipeline.offsets.load(plan.name)) !== null)
       streams.stderr.write(
-        `Warning: ${plan.name} is unfinished. This command continues it, and may not clear or deliver again what it has finished. ` +
+        `Warning: ${plan.name} is unfinished. If it was for other keys, this command is refused: name it with --as. ` +
+          'Otherwise this command continues it, and may not clear or deliver again what it has finished. ' +
           'If the handler has changed since, add --restart.\n',
       );
     await confirm(`Rebuild the projection of ${pipeline.name}?`, options.yes, streams);
