@@ -1,6 +1,6 @@
 import { startAdmin, type Admin, type AdminSettings } from 'strandline/admin';
 import { deadLetters, definePipeline, mysql, PermanentError, postgres, redisOffsets } from 'strandline';
-import type { HandlerContext, OutboxEvent, Pipeline, Source } from 'strandline';
+import type { HandlerContext, OutboxEvent, Pipeline, PipelineOptions, Source } from 'strandline';
 import {
   TestLog,
   testOutbox,
@@ -17,6 +17,10 @@ const LATER = 3_600_000;
 /** What would run if the page took it for markup. */
 export const HOSTILE = '<script>alert(1)</script><img src="x" onerror="alert(2)">';
 const PAYLOAD = JSON.stringify({ note: HOSTILE, total: 12345678901234567890n.toString(), items: [1, 2] });
+
+export type Retry = NonNullable<PipelineOptions['retry']>;
+/** Too short for the circuit breaker, which is therefore off. */
+const FAST_RETRY: Retry = { attempts: 1_000, initialDelay: 1, maxDelay: 1, jitter: 'none' };
 
 export interface Handled {
   readonly key: string;
@@ -40,15 +44,19 @@ export class ConsoleStage implements AsyncDisposable {
   readonly refused = new Set<string>();
   /** Keys whose handler does not end before this does. */
   readonly slow = new Map<string, Promise<void>>();
+  /** Every key fails. */
+  isDown = false;
   readonly pipeline: Pipeline;
+  readonly #retry: Retry;
   readonly #opened: AsyncDisposable[] = [];
 
-  static async open(kind: DatabaseKind): Promise<ConsoleStage> {
+  static async open(kind: DatabaseKind, retry: Retry = FAST_RETRY): Promise<ConsoleStage> {
     const [outbox, redis] = await Promise.all([testOutbox(kind), testRedis()]);
-    return new ConsoleStage(kind, outbox, redis);
+    return new ConsoleStage(kind, outbox, redis, retry);
   }
 
-  private constructor(kind: DatabaseKind, outbox: TestOutbox, redis: TestRedis) {
+  private constructor(kind: DatabaseKind, outbox: TestOutbox, redis: TestRedis, retry: Retry) {
+    this.#retry = retry;
     this.kind = kind;
     this.outbox = outbox;
     this.redis = redis;
@@ -63,7 +71,7 @@ export class ConsoleStage implements AsyncDisposable {
       source: this.#source(name),
       offsets: redisOffsets({ url: this.redis.url, keyPrefix: this.redis.prefix }),
       deadLetters: deadLetters(this.kind === 'postgres' ? { postgres: { url } } : { mysql: { url } }),
-      retry: { attempts: 1_000, initialDelay: 1, maxDelay: 1, jitter: 'none' },
+      retry: this.#retry,
       history: {},
       window: { bytes: 256 * 1024 * 1024 },
       log: this.log,
@@ -123,6 +131,7 @@ export class ConsoleStage implements AsyncDisposable {
   async #handle({ key, id }: OutboxEvent, ctx: HandlerContext): Promise<void> {
     const { replay, attempt } = ctx;
     if (!replay) {
+      if (this.isDown) throw new TypeError('fetch failed', { cause: new Error('ECONNREFUSED') });
       if (this.refused.has(key)) throw new PermanentError(`the carrier refuses ${key}`);
       if (this.broken.has(key)) {
         if (attempt >= 3) ctx.retryAfter(LATER);

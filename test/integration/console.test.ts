@@ -2,7 +2,7 @@ import { testBrowser, waitUntil, type TestBrowser } from '@strandline/test-kit';
 import type { Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { button, dialog, fitsOnPhone, heading, openConsole, panel, SOON } from './console-page.js';
-import { ConsoleStage, HOSTILE } from './console-stage.js';
+import { ConsoleStage, HOSTILE, type Retry } from './console-stage.js';
 
 let browser: TestBrowser;
 beforeAll(async () => {
@@ -14,9 +14,9 @@ let stage: ConsoleStage;
 let url: string;
 
 /** The tests of a group share one running pipeline. */
-function useStage(kind: 'postgres' | 'mysql'): void {
+function useStage(kind: 'postgres' | 'mysql', retry?: Retry): void {
   beforeAll(async () => {
-    stage = await ConsoleStage.open(kind);
+    stage = await ConsoleStage.open(kind, retry);
     ({ url } = await stage.serve());
     await stage.pipeline.start();
   });
@@ -34,11 +34,11 @@ describe('the console', () => {
     const { page } = opened;
     const concern = page.getByRole('listitem').filter({ hasText: 'order-42' });
     await concern.getByText('TypeError: the carrier answered 503 after 3 s').waitFor(SOON);
-    await concern.getByText(/failing for .+, 3 attempts/).waitFor();
-    await concern
-      .getByText(/Blocks 2 later events of this key and the offset .+ behind.+ Next retry in/)
-      .waitFor();
-    expect(await concern.getByRole('button').allTextContents()).toEqual(['Retry now', 'Park']);
+    await concern.getByText(/Its handler failed 3 times/).waitFor();
+    await concern.getByText(/blocks 2 later events of this key and the offset .+ behind/).waitFor();
+    await concern.getByText(/^Yes, it is retried in/).waitFor();
+    await concern.getByText(/then press “Retry now”$/).waitFor();
+    expect(await concern.getByRole('button').allTextContents()).toEqual(['Retry now']);
 
     await concern.getByRole('link', { name: 'order-42', exact: true }).click();
     await heading(page, 'Key order-42').waitFor();
@@ -172,6 +172,36 @@ describe('the console', () => {
     await closed;
     expect(changes).toEqual(['letters/discard']);
     expect(await stage.letters('dead-4')).toBe(1);
+    expect(await opened.faults.all()).toEqual([]);
+  });
+});
+
+describe('the console in an outage', () => {
+  useStage('postgres', {});
+
+  test('shows one problem with its cause, and only the keys that were stuck before', async () => {
+    await stage.park('refused');
+    await stage.pipeline.control.hold('kept');
+    stage.isDown = true;
+    await stage.outbox.insert(Array.from({ length: 23 }, (_, n) => ({ key: `victim-${String(n)}` })));
+    await using opened = await openConsole(browser, url);
+    const { page } = opened;
+    const problems = panel(page, 'Problems').getByRole('listitem');
+    await problems.getByText('Cause: TypeError: fetch failed; caused by ECONNREFUSED').waitFor(SOON);
+    expect(await problems.allTextContents()).toEqual([
+      expect.stringContaining('No action needed here'),
+      expect.stringMatching(/1 key parked.*press “Retry all”/),
+    ]);
+    await expect
+      .poll(() => panel(page, 'Stuck keys').getByRole('link').allTextContents(), SOON)
+      .toEqual(['refused', 'kept']);
+    expect(await page.getByRole('main').textContent()).not.toMatch(/strandline |at least/);
+    stage.isDown = false;
+    await waitUntil('delivery resumes', () => stage.handled.length === 23);
+    await button(page, 'Release kept').click();
+    stage.refused.clear();
+    await button(page, 'Retry dead letters: refused').click();
+    await panel(page, 'Stuck keys').waitFor({ ...SOON, state: 'detached' });
     expect(await opened.faults.all()).toEqual([]);
   });
 });

@@ -52,6 +52,9 @@ test.each<DatabaseKind>(['postgres', 'mysql', 'mariadb'])(
     const status = await folder.ask(['status']);
     expect(status.code).toBe(1);
     expect(status.stdout).toContain('3 keys parked');
+    const answers =
+      /key bob \(parked\)\n.*no account for bob in event 3\n +Resumes by itself: +No\n.*retry .*--key bob\n/;
+    expect(status.stdout).toMatch(answers);
     const codes = [
       { code: 'NOTHING_SUCCEEDS', severity: 'critical' },
       { code: 'KEYS_PARKED', severity: 'warning' },
@@ -70,6 +73,8 @@ test.each<DatabaseKind>(['postgres', 'mysql', 'mariadb'])(
     expect(await api('/errors')).toMatchObject({ groups: [{ parked: 3 }], partial: false });
 
     const listing = (await folder.ask(['dead-letters', 'list'])).stdout;
+    expect(listing).toMatch(answers);
+    expect((await folder.ask(['dead-letters', 'list', '--state', 'held'])).stdout).toBe(listing);
     const [short = ''] = /k+…[0-9a-f]{16}/.exec(listing) ?? [];
     expect(short).toHaveLength(64);
     expect(await api(`/key?key=${encodeURIComponent(short)}`)).toMatchObject({

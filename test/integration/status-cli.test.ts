@@ -150,7 +150,7 @@ describe.each(['postgres', 'mysql'] as const)('strandline status on %s', (kind) 
         new RegExp(`^orders {2}running on \\S+ \\(pid ${String(first.child.pid)}\\) since `),
       );
       expect(shown.stdout).toMatch(/slow +event \d+ +attempt 1 +for /);
-      expect(shown.stdout).toMatch(/bad +backoff, 1 attempt in .*TypeError E_STOCK: no stock/);
+      expect(shown.stdout).toMatch(/key bad \(retrying\)\n.*failed once.*TypeError E_STOCK: no stock/);
       expect(shown.stdout + JSON.stringify(busy)).not.toContain(SECRET);
       expect(shown.stdout).not.toContain('\u001b');
 

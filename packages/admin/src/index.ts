@@ -7,6 +7,8 @@ export type {
   FindingResponse,
   KeyResponse,
   KeyEventsResponse,
+  KeyWaitResponse,
+  QuestionLabels,
   DeadLetterResponse,
   DeadLetterCountsResponse,
   OffsetResponse,
@@ -17,6 +19,7 @@ export type {
   ReplayResponse,
   StrandResponse,
   StrandListResponse,
+  StuckKeysResponse,
 } from './api/response-types.js';
 export { AdminError, type AdminErrorCode } from './errors.js';
 export type { PipelineHealth } from './health/verdict.js';

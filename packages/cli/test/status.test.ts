@@ -187,11 +187,13 @@ describe('pauses and holds', () => {
     expect(report.problems).toEqual([
       'the pipeline was paused by ann@shop-1 at 2026-01-01T00:00:00.000Z: the bank has called. To resume it, run ' +
         'strandline resume',
-      '12 keys held: held events wait until they are released. See strandline keys list, then strandline keys release',
+      '12 keys held: held events wait until they are released. When a key may continue, run strandline keys release',
     ]);
     expect(report).toMatchObject({ pausedBy: order, heldKeys: { count: 12 } });
-    expect(text(report)).toContain('key 9  by ann@shop-1 at 2026-01-01T00:00:00.000Z: the bank has called\n');
-    expect(text(report)).toContain('(and 2 more keys: strandline keys list)');
+    expect(text(report)).toMatch(
+      /key key 9 \(held\)\n.*ann@shop-1 has held it since 2026\S+ the bank has called\n.* No\n.*keys release 'key 9'\n/,
+    );
+    expect(text(report)).toContain('(and 2 more held keys: strandline keys list)');
     expect(text(report)).toContain('0 waiting, 0 retrying, 2 held');
   });
 
@@ -436,14 +438,14 @@ describe('obstacles to delivery', () => {
     expect(shown).toContain('100.5/s read, 90/s settled\n');
     expect(shown).toMatch(/slow\\u001b\[2J +event 1 +attempt 2 +for 1 h 1 min, stuck\n/);
     expect(shown).toMatch(
-      /bad +backoff, 4 attempts in 12.3 s +next in 1.5 s +2 events +TypeError: no stock\n/,
+      /key bad \(retrying\)\n +Why it waits: +Its handler failed 4 times. Last error: TypeError: no stock\n +Resumes by itself: +Yes, it is retried in 2 s\n +What to do: /,
     );
     expect(shown).toMatch(/hot +512 events\n/);
     expect(shown).not.toContain('\u001b');
     expect(report.problems).toEqual([
-      '2 keys parked: parked events are not delivered. See strandline dead-letters list, then strandline retry-all',
-      '1 key halted: the offset cannot advance. Fix the cause, then run strandline retry-all',
-      '1 key reached the dead-letter limit: the offset cannot advance. Retry or discard dead letters',
+      '2 keys parked: parked events are not delivered. Fix the cause. For keys that do not resume by themselves, run strandline retry-all',
+      '1 key halted: the offset cannot advance. Fix the cause. For keys that do not resume by themselves, run strandline retry-all',
+      '1 key reached the dead-letter limit: the offset cannot advance. Fix the cause, then run strandline retry-all. Or discard dead letters, or raise parking.limits',
     ]);
   });
 
@@ -534,6 +536,41 @@ describe('trends', () => {
     expect(await codes({ trends: { ...trends, stalledAfter: 60 } })).toEqual([]);
     expect(await codes({ parked: 2, overflowing: 2 })).toEqual(['info KEYS_CATCHING_UP']);
   });
+});
+
+test('an outage is printed as one problem, and JSON keeps its consequences', async () => {
+  const trends = {
+    stalledAfter: 5,
+    stalledFor: 9,
+    breakerOpenFor: 9,
+    failingFor: 9,
+    logGrowingFor: 9,
+    pendingGrowingFor: 0,
+  };
+  const error = { name: 'TypeError', code: null, message: 'fetch failed; caused by ECONNREFUSED' };
+  const outage: InstanceDetails = {
+    ...details,
+    trends,
+    breaker: { state: 'open', since: 'noon', nextProbeAt: 'one', throttledUntil: null },
+    outageError: error,
+    retrying: 23,
+    failing: [{ key: 'victim', state: 'backoff', events: 2, attempt: 1, age: 9, nextTryIn: 1, error }],
+    hot: [{ key: 'victim', events: 2 }],
+  };
+  const report = await reported({ instances: [instance('a', 'running', { epoch: 3, details: outage })] });
+  expect(report.problemDetails.map(({ code }) => code)).toEqual([
+    'BREAKER_OPEN',
+    'STALLED',
+    'BACKLOG_GROWING',
+    'KEYS_FAILING',
+  ]);
+  expect(report.problems.at(-1)).toMatch(/^23 keys failing/);
+  expect(text(report)).not.toContain('victim');
+  expect(text(report).split('  ! ').slice(1)).toEqual([
+    expect.stringMatching(
+      /^the destination is failing.*\n +Cause: TypeError: fetch failed; caused by ECONNREFUSED\n +No action needed here/,
+    ),
+  ]);
 });
 
 describe('--watch', () => {

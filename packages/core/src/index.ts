@@ -176,4 +176,9 @@ export {
 } from './undeliverable.js';
 export { isReloadable, registerReloadable, reloadable, reloadableOptions } from './reloadable.js';
 export type { PipelineResource, ResourcesRequest, SourceResources } from './resources.js';
-export type { DeadLetterFailure, DeadLetterOutcome, DeadLetterOverview } from './letter-overview.js';
+export type {
+  DeadLetterFailure,
+  DeadLetterOutcome,
+  DeadLetterOverview,
+  WaitingKey,
+} from './letter-overview.js';

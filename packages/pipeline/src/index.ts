@@ -55,6 +55,10 @@ export { mergeDetails } from './status/aggregate.js';
 export { NO_DETAILS } from './status/observer.js';
 export type { Problem, ProblemCode, Severity } from './status/problem-codes.js';
 export { parkedKeysOf, problemsOf, type StoreFacts } from './status/problems.js';
+export { rootCausesOf, type RootCause } from './status/root-causes.js';
+export { errorText } from './status/error-text.js';
+export { KeyExplainer, type KeySources, type StuckKey } from './status/key-facts.js';
+export { QUESTIONS, type KeyActions, type KeyWait } from './status/key-wait.js';
 export { TrendMonitor } from './status/trends.js';
 export { hashedKey } from './telemetry/logger.js';
 export { definePipeline } from './api/define-pipeline.js';
@@ -87,7 +91,7 @@ export {
   type ParsedTime,
   type TimeProblem,
 } from './recovery/replay/time.js';
-export { splitHolds, type ReplayHoldView } from './delivery/state/replay-holds.js';
+export { REPLAY_PROCESS, splitHolds, type ReplayHoldView } from './delivery/state/replay-holds.js';
 export type { PauseReason, PipelineState } from './telemetry/states.js';
 export type { KeyView, DeadLetterView, WaitingEvent } from './status/key-view.js';
 export type { StrandList, StrandQuery, StrandSort } from './status/strand-list.js';
@@ -95,7 +99,7 @@ export type { StrandView } from './status/strand-view.js';
 export type { PartitionStatus, PipelineStatus, StartFromStatus } from './status/status.js';
 export type { StoredReason, Totals } from './telemetry/counters.js';
 export type { ThreadsOptions, ThreadsStatus } from './config/threads.js';
-export { shortKey } from './support/short-key.js';
+export { isSameKey, shortKey } from './support/short-key.js';
 export type { DestroyItem, DestroyOptions } from './operations/destroy/destroy.js';
 export type { ErrorGroup, ErrorGroups } from './operations/error-groups.js';
 export type { RetriedKeys } from './operations/retry-all.js';

@@ -151,6 +151,7 @@ export type {
   DeadLetterFailure,
   DeadLetterOutcome,
   DeadLetterOverview,
+  WaitingKey,
   EventContent,
   HistoryEntry,
   HistoryFence,

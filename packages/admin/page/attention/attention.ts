@@ -1,28 +1,26 @@
 import type { PipelineResponse, StrandResponse } from '@strandline/admin';
-import { errorText } from '../text/errors.ts';
+import { withButtons } from '../text/buttons.ts';
 import { amount } from '../text/numbers.ts';
-import { due, seconds, span } from '../text/times.ts';
+import { seconds, span } from '../text/times.ts';
 
-/** One line of the overview: a problem of the pipeline, or a key behind it. */
+/** A problem of the pipeline, in the console's words. */
 export interface Concern {
-  /** A problem's severity, or a key's state. */
-  readonly label: string;
-  /** Null for a problem. */
-  readonly strand: StrandResponse | null;
+  readonly severity: string;
+  /** Its code, and those of its consequences. */
+  readonly codes: readonly string[];
   readonly what: string;
   /** The error behind it. */
   readonly why: string | null;
   /** What to do, or what happens next. */
   readonly next: string;
-  /** The view with the details. */
-  readonly leadsTo: 'key' | 'oldest' | 'failing' | 'held' | 'letters' | 'health';
+  /** The view with the details; null for an outage, where there is nothing to look for. */
+  readonly leadsTo: 'oldest' | 'failing' | 'held' | 'letters' | 'health' | null;
 }
 
-export const MAX_LISTED_KEYS = 6;
+const OUTAGES: readonly string[] = ['BREAKER_OPEN', 'INBOX_UNAVAILABLE', 'THROTTLED'];
 
 /** The view that has more about a problem. The default is the health view. */
 const VIEWS: Readonly<Record<string, Concern['leadsTo']>> = {
-  BREAKER_OPEN: 'failing',
   NOTHING_SUCCEEDS: 'failing',
   KEYS_FAILING: 'failing',
   KEYS_HALTED: 'failing',
@@ -36,51 +34,20 @@ const VIEWS: Readonly<Record<string, Concern['leadsTo']>> = {
   DEAD_LETTERS_FULL: 'letters',
 };
 
-/**
- * The pipeline's problems as the server reports them, followed by the keys behind them.
- *
- * @param strands keys whose head has failed, or whose handler has timed out
- * @param now milliseconds since 1970
- */
-export function concernsOf(
-  { health, look }: PipelineResponse,
-  strands: readonly StrandResponse[],
-  now: number,
-): Concern[] {
-  const problems = health.problems.map(({ code, severity, message, action }): Concern => ({
-    label: severity,
-    strand: null,
+export function concernsOf({ rootCauses }: PipelineResponse): Concern[] {
+  return rootCauses.map(({ code, consequences, severity, message, error, action }) => ({
+    severity,
+    codes: [code, ...consequences],
     what: sentence(message),
-    why: code === 'FAILED' && look.error !== null ? errorText(look.error) : null,
-    next: sentence(action),
-    leadsTo: VIEWS[code] ?? 'health',
+    why: error,
+    next: sentence(withButtons(action)),
+    leadsTo: OUTAGES.includes(code) ? null : (VIEWS[code] ?? 'health'),
   }));
-  return [...problems, ...strands.slice(0, MAX_LISTED_KEYS).map((strand) => ofStrand(strand, now))];
 }
 
-function ofStrand(strand: StrandResponse, now: number): Concern {
-  const { state, turn, attempts, firstFailedAt, lastError, nextTryAt } = strand;
-  const failing =
-    firstFailedAt === null
-      ? ''
-      : `failing for ${span(now - Date.parse(firstFailedAt))}, ${amount(attempts, 'attempt')}`;
-  const what =
-    turn?.stuck === true
-      ? `handler has been running for ${span(turn.runningFor)}, longer than handlerTimeout`
-      : (STATE_TEXTS[state]?.(failing) ?? failing);
-  const holdsUp = blockedText(strand);
-  const next = [holdsUp && `Blocks ${holdsUp}.`, nextTryAt && `Next retry ${due(nextTryAt, now)}.`]
-    .filter(Boolean)
-    .join(' ');
-  const label = ['ready', 'running', 'backoff'].includes(state) ? 'failing' : state;
-  return { label, strand, what, why: lastError && errorText(lastError), next, leadsTo: 'key' };
+export function isOutage({ rootCauses }: PipelineResponse): boolean {
+  return rootCauses.some(({ code }) => OUTAGES.includes(code));
 }
-
-const STATE_TEXTS: Readonly<Record<string, (failing: string) => string>> = {
-  halted: (failing) => `${failing}; waiting for a slow retry, if configured, or an operator`,
-  exhausted: (failing) => `${failing}; waiting to be stored as a dead letter`,
-  held: () => 'held by an operator or a replay',
-};
 
 /** Describes the events and the offset that the first event of a strand blocks. */
 export function blockedText({ holdsUp: { behind, watermark } }: StrandResponse): string | null {
@@ -97,17 +64,26 @@ export function verdictOf(pipeline: PipelineResponse): {
   readonly tone: 'good' | 'warn' | 'bad' | 'calm';
   readonly text: string;
 } {
-  const problems = pipeline.health.problems.filter(({ severity }) => severity !== 'info');
+  const problems = pipeline.rootCauses.filter(
+    ({ code, severity }) => severity !== 'info' || OUTAGES.includes(code),
+  );
   const [worst] = problems;
-  if (worst?.severity === 'critical')
+  const others = problems.filter(({ code }) => !OUTAGES.includes(code));
+  if (worst?.code === 'PAUSED')
+    return { tone: worst.severity === 'critical' ? 'bad' : 'warn', text: 'Paused by an operator' };
+  if (others[0]?.severity === 'critical')
     return {
       tone: 'bad',
       text:
-        worst.code === 'BREAKER_OPEN'
-          ? 'The destination is failing: delivery resumes when it recovers'
+        worst?.code === 'NOTHING_SUCCEEDS'
+          ? 'No events are being delivered'
           : 'The pipeline needs attention now',
     };
-  if (worst?.code === 'PAUSED') return { tone: 'warn', text: 'Paused by an operator' };
+  if (isOutage(pipeline))
+    return {
+      tone: worst?.severity === 'critical' ? 'bad' : 'warn',
+      text: `Waiting for an outage to end${others.length === 0 ? '' : `; ${amount(others.length, 'other problem needs', 'other problems need')} attention`}`,
+    };
   if (worst !== undefined)
     return { tone: 'warn', text: `${amount(problems.length, 'problem needs', 'problems need')} attention` };
   if (pipeline.state === 'standby')

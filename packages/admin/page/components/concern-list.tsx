@@ -1,85 +1,94 @@
 import type { JSX } from 'preact';
-import type { Concern } from '../attention/attention.ts';
+import type { PipelineResponse, StuckKeysResponse } from '@strandline/admin';
+import { retryAll } from '../actions/pipelines.ts';
+import { blockedText, concernsOf, type Concern } from '../attention/attention.ts';
 import { DEFAULT_FILTER, href, type Route } from '../routing/route.ts';
 import { StateBadge, toneOf } from './badge.tsx';
-import { KeyActions } from './key-actions.tsx';
-import { Panel } from './panel.tsx';
+import { ChangeButton } from './button.tsx';
+import { AdvisedButton } from './key-actions.tsx';
+import { KeyAnswers } from './key-answers.tsx';
 import { UntrustedText, KeyText } from './text.tsx';
 
+/** A pipeline's problems without their consequences. `codes` adds what an alert may have matched. */
 export function ConcernList({
   pipeline,
-  concerns,
+  codes = false,
 }: {
-  readonly pipeline: string;
-  readonly concerns: readonly Concern[];
-}): JSX.Element | null {
-  if (concerns.length === 0) return null;
-  return (
-    <Panel title="Needs attention">
-      <ul class="concerns">
-        {concerns.map((concern, at) => (
-          <ConcernItem
-            key={`${concern.strand?.key ?? ''} ${String(at)}`}
-            pipeline={pipeline}
-            concern={concern}
-          />
-        ))}
-      </ul>
-    </Panel>
-  );
-}
-
-function ConcernItem({
-  pipeline,
-  concern,
-}: {
-  readonly pipeline: string;
-  readonly concern: Concern;
+  readonly pipeline: PipelineResponse;
+  readonly codes?: boolean;
 }): JSX.Element {
-  const { label, what, why, next, strand } = concern;
-  const key = strand?.key ?? null;
+  const { name } = pipeline;
   return (
-    <li class={toneOf(label)}>
-      <div class="concern-text">
-        <p>
-          <StateBadge state={label} />{' '}
-          {key !== null && (
-            <>
-              <a href={href({ view: 'key', pipeline, key })}>
-                <KeyText text={key} />
-              </a>{' '}
-            </>
-          )}
-          <UntrustedText text={what} />
-        </p>
-        {why !== null && (
-          <p class="why">
-            <UntrustedText text={why.slice(0, 500)} />
-          </p>
-        )}
-        {next !== '' && <p class="dim">{next}</p>}
-      </div>
-      <span class="tools">
-        {strand !== null && <KeyActions pipeline={pipeline} strand={strand} held={strand.held} brief />}
-        <a class="button plain" href={href(routeOf(pipeline, concern))} aria-label={`View: ${key ?? what}`}>
-          View
-        </a>
-      </span>
-    </li>
+    <ul class="concerns">
+      {concernsOf(pipeline).map(({ severity, what, why, next, leadsTo, ...concern }, at) => (
+        <li key={at} class={toneOf(severity)}>
+          <div class="concern-text">
+            <p>
+              <StateBadge state={severity} /> <UntrustedText text={what} />
+            </p>
+            {why !== null && (
+              <p class="why">
+                <UntrustedText text={`Cause: ${why}`} />
+              </p>
+            )}
+            <p>{next}</p>
+            {codes && <code class="dim">{concern.codes.join(', ')}</code>}
+          </div>
+          <span class="tools">
+            {next.includes('“Retry all”') && (
+              <ChangeButton onPress={() => retryAll(name)}>Retry all</ChangeButton>
+            )}
+            {leadsTo !== null && (
+              <a class="button plain" href={href(routeOf(name, leadsTo))} aria-label={`View: ${what}`}>
+                View
+              </a>
+            )}
+          </span>
+        </li>
+      ))}
+    </ul>
   );
 }
 
-function routeOf(pipeline: string, { leadsTo, strand }: Concern): Route {
-  switch (leadsTo) {
-    case 'key':
-      return { view: 'key', pipeline, key: strand?.key ?? '' };
-    case 'oldest':
-    case 'failing':
-    case 'held':
-      return { view: 'keys', pipeline, list: leadsTo, search: '' };
-    case 'letters':
-      return { view: 'letters', pipeline, filter: DEFAULT_FILTER };
-    case 'health':
-      return { view: 'health', pipeline };
-  }
+export function StuckKeyList({
+  pipeline,
+  stuck: { keys, more },
+}: {
+  readonly pipeline: string;
+  readonly stuck: StuckKeysResponse;
+}): JSX.Element {
+  return (
+    <ul class="concerns">
+      {keys.map(({ key, strand, ...wait }) => {
+        const blocked = strand && blockedText(strand);
+        return (
+          <li key={key} class={wait.resumesByItself ? 'calm' : 'warn'}>
+            <div class="concern-text">
+              <p>
+                <StateBadge state={wait.state} />{' '}
+                <a href={href({ view: 'key', pipeline, key })}>
+                  <KeyText text={key} />
+                </a>
+                {blocked !== null && <span class="dim"> blocks {blocked}</span>}
+              </p>
+              <KeyAnswers wait={wait} />
+            </div>
+            <span class="tools">
+              <AdvisedButton pipeline={pipeline} name={key} strand={strand} wait={wait} />
+            </span>
+          </li>
+        );
+      })}
+      {more && (
+        <li class="dim">
+          The others are under “Keys” and “Dead letters”, and all holds under “Health and owners”.
+        </li>
+      )}
+    </ul>
+  );
+}
+
+function routeOf(pipeline: string, view: NonNullable<Concern['leadsTo']>): Route {
+  if (view === 'letters') return { view, pipeline, filter: DEFAULT_FILTER };
+  return view === 'health' ? { view, pipeline } : { view: 'keys', pipeline, list: view, search: '' };
 }

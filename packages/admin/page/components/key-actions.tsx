@@ -1,5 +1,6 @@
 import type { JSX } from 'preact';
-import type { StrandResponse } from '@strandline/admin';
+import type { KeyWaitResponse, StrandResponse } from '@strandline/admin';
+import { retryDeadLetters } from '../actions/dead-letters.ts';
 import { holdKey, parkHead, releaseKey, retryHead, skipHead, type KeyHead } from '../actions/keys.ts';
 import { visible } from '../text/visible.ts';
 import { ChangeButton } from './button.tsx';
@@ -7,41 +8,89 @@ import { ChangeButton } from './button.tsx';
 /** The states in which a key's first event can be retried early. */
 export const RETRIABLE: readonly string[] = ['backoff', 'halted'];
 
-/** The action buttons of a live key. `brief` shows only those most needed in an incident. */
+/** The action buttons of a live key. */
 export function KeyActions({
   pipeline,
   strand,
   held,
-  brief = false,
 }: {
   readonly pipeline: string;
   readonly strand: StrandResponse;
   readonly held: boolean;
-  readonly brief?: boolean;
 }): JSX.Element {
   const head: KeyHead = { pipeline, key: strand.key, position: strand.head.position };
   const label = visible(strand.key, 60);
   return (
     <span class="tools">
-      {RETRIABLE.includes(strand.state) && (
-        <ChangeButton kind="main" label={`Retry now: ${label}`} onPress={() => retryHead(head)}>
-          Retry now
-        </ChangeButton>
+      {(strand.lastError !== null || RETRIABLE.includes(strand.state)) && (
+        <RetryButton pipeline={pipeline} strand={strand} />
       )}
-      {brief && held ? (
-        <HoldButton pipeline={pipeline} name={strand.key} held />
-      ) : (
-        <ChangeButton label={`Park ${label}`} onPress={() => parkHead(head)}>
-          Park
-        </ChangeButton>
-      )}
-      {!brief && (
-        <ChangeButton kind="danger" label={`Skip the first event of ${label}`} onPress={() => skipHead(head)}>
-          Skip
-        </ChangeButton>
-      )}
-      {!brief && <HoldButton pipeline={pipeline} name={strand.key} held={held} />}
+      <ChangeButton label={`Park ${label}`} onPress={() => parkHead(head)}>
+        Park
+      </ChangeButton>
+      <ChangeButton kind="danger" label={`Skip the first event of ${label}`} onPress={() => skipHead(head)}>
+        Skip
+      </ChangeButton>
+      <HoldButton pipeline={pipeline} name={strand.key} held={held} />
     </span>
+  );
+}
+
+/** The button that the advice for a key names. */
+export function AdvisedButton({
+  pipeline,
+  name,
+  strand,
+  wait: { action },
+}: {
+  readonly pipeline: string;
+  readonly name: string;
+  readonly strand: StrandResponse | null;
+  readonly wait: KeyWaitResponse;
+}): JSX.Element | null {
+  if (action.includes('“Release”')) return <HoldButton pipeline={pipeline} name={name} held />;
+  if (action.includes('“Retry now”')) return strand && <RetryButton pipeline={pipeline} strand={strand} />;
+  return action.includes('“Retry dead letters”') ? (
+    <RetryStoredButton pipeline={pipeline} name={name} />
+  ) : null;
+}
+
+/** It stays, disabled, during an attempt. */
+function RetryButton({
+  pipeline,
+  strand: { key, state, head },
+}: {
+  readonly pipeline: string;
+  readonly strand: StrandResponse;
+}): JSX.Element {
+  return (
+    <ChangeButton
+      kind="main"
+      label={`Retry now: ${visible(key, 60)}`}
+      disabled={!RETRIABLE.includes(state)}
+      onPress={() => retryHead({ pipeline, key, position: head.position })}
+    >
+      Retry now
+    </ChangeButton>
+  );
+}
+
+/** Skipped dead letters stay skipped. */
+export function RetryStoredButton({
+  pipeline,
+  name,
+}: {
+  readonly pipeline: string;
+  readonly name: string;
+}): JSX.Element {
+  return (
+    <ChangeButton
+      kind="main"
+      label={`Retry dead letters: ${visible(name, 60)}`}
+      onPress={() => retryDeadLetters(pipeline, { key: name, state: 'waiting' }, 1)}
+    >
+      Retry dead letters
+    </ChangeButton>
   );
 }
 

@@ -1,6 +1,7 @@
 import type { JSX } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import { dismiss, notices, type Notice } from '../state/notices.ts';
+import { withButtons } from '../text/buttons.ts';
 import { Button } from './button.tsx';
 import { UntrustedText } from './text.tsx';
 
@@ -27,7 +28,7 @@ function NoticeItem({
         {undo !== null && until !== null && <SecondsLeft until={until} />}
         {problem !== null && (
           <p>
-            <UntrustedText text={`${problem.message} ${problem.remedy}`} />{' '}
+            <UntrustedText text={`${problem.message} ${withButtons(problem.remedy)}`} />{' '}
             <code class="dim">{problem.code}</code>
           </p>
         )}

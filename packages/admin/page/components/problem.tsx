@@ -1,5 +1,6 @@
 import type { JSX } from 'preact';
 import type { Problem } from '../api/problem.ts';
+import { withButtons } from '../text/buttons.ts';
 import { UntrustedText } from './text.tsx';
 
 export function ProblemBox({ problem }: { readonly problem: Problem | null }): JSX.Element | null {
@@ -13,7 +14,7 @@ export function ProblemBox({ problem }: { readonly problem: Problem | null }): J
         <code class="dim">{problem.code}</code>
       </p>
       <p>
-        <UntrustedText text={problem.remedy} />
+        <UntrustedText text={withButtons(problem.remedy)} />
       </p>
     </div>
   );

@@ -9,7 +9,8 @@ export type Route =
 export const KEY_LISTS = ['oldest', 'failing', 'slowest', 'busiest', 'stuck', 'held'] as const;
 export type KeyList = (typeof KEY_LISTS)[number];
 
-export const LETTER_STATES = ['waiting', 'skipped', 'discarded', 'handled'] as const;
+/** `unresolved` is waiting or skipped, as in `strandline dead-letters list`. */
+export const LETTER_STATES = ['waiting', 'skipped', 'unresolved', 'discarded', 'handled'] as const;
 
 export interface DeadLetterFilterForm {
   readonly key: string;

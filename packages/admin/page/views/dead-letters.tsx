@@ -47,7 +47,7 @@ export function DeadLettersView({
   }, [name, about]);
   const query = queryOfFilter(filter);
   const { data, problem, refresh } = usePolled(`letters ${name} ${about}`, (signal) =>
-    get<DeadLetterPage>(pipelinePath(name, '/letters'), { ...query, limit }, signal),
+    loadLetters(name, query, limit, signal),
   );
   const letters = data?.letters ?? [];
   const keys = [...new Set(letters.map(({ event }) => event.key))];
@@ -125,7 +125,9 @@ export function DeadLettersView({
         <Choice
           label="State"
           value={filter.state}
-          options={LETTER_STATES.map((state) => [state, state] as const)}
+          options={LETTER_STATES.map(
+            (state) => [state, state === 'unresolved' ? 'unresolved (waiting or skipped)' : state] as const,
+          )}
           onChange={(state) => {
             set({ state });
           }}
@@ -207,6 +209,20 @@ export function DeadLettersView({
       )}
     </>
   );
+}
+
+async function loadLetters(
+  pipeline: string,
+  query: Omit<DeadLetterQuery, 'all'>,
+  limit: number,
+  signal: AbortSignal,
+): Promise<DeadLetterPage> {
+  const load = (state: string | undefined): Promise<DeadLetterPage> =>
+    get(pipelinePath(pipeline, '/letters'), { ...query, state, limit }, signal);
+  if (query.state !== 'unresolved') return load(query.state);
+  const [waiting, skipped] = await Promise.all([load('waiting'), load('skipped')]);
+  const letters = [...waiting.letters, ...skipped.letters].sort((a, b) => Number(a.id) - Number(b.id));
+  return { ...waiting, letters: letters.slice(0, limit) };
 }
 
 function isAll({ key, type, error, age }: DeadLetterFilterForm): boolean {

@@ -13,14 +13,21 @@ import { count } from '../text/numbers.ts';
 /** Milliseconds between requests, each of which reads the errors of all parked keys. */
 const POLL_INTERVAL = 5_000;
 
-/** Failing and parked keys by error, with one button for all of them. */
-export function ErrorGroups({ pipeline }: { readonly pipeline: string }): JSX.Element | null {
+/** Failing and parked keys by error, with one button for all of them. The keys that an outage makes retry are left out. */
+export function ErrorGroups({
+  pipeline,
+  isOutage,
+}: {
+  readonly pipeline: string;
+  readonly isOutage: boolean;
+}): JSX.Element | null {
   const { data } = usePolled(
     `errors ${pipeline}`,
     (signal) => get<ErrorGroupsResponse>(pipelinePath(pipeline, '/errors'), {}, signal),
     POLL_INTERVAL,
   );
-  if (data === null || data.groups.length === 0) return null;
+  const groups = data?.groups.filter(({ halted, parked }) => !isOutage || halted + parked > 0) ?? [];
+  if (data === null || groups.length === 0) return null;
   return (
     <Panel
       title="Errors"
@@ -43,7 +50,7 @@ export function ErrorGroups({ pipeline }: { readonly pipeline: string }): JSX.El
             </tr>
           </thead>
           <tbody>
-            {data.groups.map(({ error, retrying, halted, parked, keys: [key = ''] }) => (
+            {groups.map(({ error, retrying, halted, parked, keys: [key = ''] }) => (
               <tr key={JSON.stringify(error)}>
                 <td class="wide">
                   <UntrustedText text={errorText(error)} />

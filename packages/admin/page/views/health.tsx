@@ -9,6 +9,7 @@ import { releaseKey } from '../actions/keys.ts';
 import { get, pipelinePath } from '../api/client.ts';
 import { Badge, StateBadge } from '../components/badge.tsx';
 import { Button, ChangeButton } from '../components/button.tsx';
+import { ConcernList } from '../components/concern-list.tsx';
 import { PageTitle } from '../components/page-title.tsx';
 import { Facts, EmptyState, Panel } from '../components/panel.tsx';
 import { ProblemBox } from '../components/problem.tsx';
@@ -16,6 +17,7 @@ import { UntrustedText, KeyText } from '../components/text.tsx';
 import { href } from '../routing/route.ts';
 import { now } from '../state/live.ts';
 import { usePolled } from '../state/polled.ts';
+import { withButtons } from '../text/buttons.ts';
 import { amount, bytes, count } from '../text/numbers.ts';
 import { ago, clock } from '../text/times.ts';
 import { visible } from '../text/visible.ts';
@@ -47,11 +49,7 @@ export function HealthView({ pipeline }: { readonly pipeline: PipelineResponse }
           </Badge>{' '}
           {health.delivering === false && <Badge tone="bad">not delivering</Badge>}
         </p>
-        {health.problems.map(({ code, severity, message, action }) => (
-          <p key={code}>
-            <StateBadge state={severity} /> <code>{code}</code> {message}. <span class="dim">{action}.</span>
-          </p>
-        ))}
+        <ConcernList pipeline={pipeline} codes />
       </Panel>
       <Doctor pipeline={name} />
       <Panel title="Offset and log">
@@ -119,7 +117,7 @@ function Finding({
       )}
       {remedy !== null && result !== 'pass' && (
         <pre class="remedy" tabIndex={0} aria-label={`Remedy for ${check}`}>
-          <UntrustedText text={remedy} />
+          <UntrustedText text={withButtons(remedy)} />
         </pre>
       )}
     </li>

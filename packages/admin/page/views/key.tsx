@@ -1,11 +1,10 @@
 import type { JSX } from 'preact';
 import type { KeyResponse, PipelineResponse } from '@strandline/admin';
-import { retryDeadLetters } from '../actions/dead-letters.ts';
 import { get, pipelinePath } from '../api/client.ts';
 import { blockedText } from '../attention/attention.ts';
 import { StateBadge } from '../components/badge.tsx';
-import { ChangeButton } from '../components/button.tsx';
-import { HoldButton, KeyActions } from '../components/key-actions.tsx';
+import { HoldButton, KeyActions, RetryStoredButton } from '../components/key-actions.tsx';
+import { KeyAnswers } from '../components/key-answers.tsx';
 import { PageTitle } from '../components/page-title.tsx';
 import { Facts, Panel } from '../components/panel.tsx';
 import { ProblemBox } from '../components/problem.tsx';
@@ -16,7 +15,6 @@ import { usePolled } from '../state/polled.ts';
 import { amount, count } from '../text/numbers.ts';
 import { ago, clock, due, span } from '../text/times.ts';
 import { visible } from '../text/visible.ts';
-import { summaryOf, type KeySummary } from './key-summary.ts';
 import { RecordedEvents } from './recorded-events.tsx';
 import { Timeline } from './timeline.tsx';
 import { WaitingEvents } from './waiting-events.tsx';
@@ -57,11 +55,7 @@ function Tools({ pipeline, data, letters }: KeyProps): JSX.Element {
   const { key, strand, held } = data;
   return (
     <>
-      {letters > 0 && (
-        <ChangeButton kind="main" onPress={() => retryDeadLetters(pipeline, { key }, 1)}>
-          Retry dead letters
-        </ChangeButton>
-      )}
+      {letters > 0 && <RetryStoredButton pipeline={pipeline} name={key} />}
       {strand === null ? (
         <HoldButton pipeline={pipeline} name={key} held={held !== null} />
       ) : (
@@ -72,12 +66,15 @@ function Tools({ pipeline, data, letters }: KeyProps): JSX.Element {
 }
 
 function KeyDetails({ pipeline, data, letters }: KeyProps): JSX.Element {
-  const { key, owned, strand, parked, held, paused, lettersError } = data;
+  const { key, owned, strand, parked, held, paused, lettersError, wait } = data;
   const holdsUp = strand === null ? null : blockedText(strand);
-  const summary = summaryOf(data);
   return (
     <>
-      <Summary {...summary} />
+      {wait !== null && (
+        <Panel title={`This key is ${wait.state}`}>
+          <KeyAnswers wait={wait} />
+        </Panel>
+      )}
       {!owned && (
         <p class="notice-line">
           Another process owns the pipeline, or this key’s partition. Open its console for the live state.
@@ -95,7 +92,7 @@ function KeyDetails({ pipeline, data, letters }: KeyProps): JSX.Element {
       <Panel title="Current state">
         <Facts
           facts={[
-            ['State', <StateBadge state={summary.state} />],
+            ['State', <StateBadge state={wait?.state ?? strand?.state ?? 'idle'} />],
             [
               'Held by',
               held === null ? (
@@ -146,20 +143,5 @@ function KeyDetails({ pipeline, data, letters }: KeyProps): JSX.Element {
       </Panel>
       <WaitingEvents pipeline={pipeline} data={data} />
     </>
-  );
-}
-
-/** Why the key is not being delivered, and what to do about it. */
-function Summary({ state, failure, next }: KeySummary): JSX.Element | null {
-  if (failure === null && next === null) return null;
-  return (
-    <Panel title={state === 'parked' ? 'This key is parked' : 'This key is waiting'}>
-      {failure !== null && (
-        <p class="why last-error">
-          <UntrustedText text={`Event ${failure.event} failed with ${failure.error}`} />
-        </p>
-      )}
-      {next !== null && <p>{next}</p>}
-    </Panel>
   );
 }

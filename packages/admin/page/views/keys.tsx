@@ -7,18 +7,19 @@ import { blockedText } from '../attention/attention.ts';
 import { StateBadge } from '../components/badge.tsx';
 import { Button, ChangeButton } from '../components/button.tsx';
 import { Field } from '../components/field.tsx';
-import { RETRIABLE } from '../components/key-actions.tsx';
+import { AdvisedButton, RETRIABLE } from '../components/key-actions.tsx';
+import { KeyAnswers } from '../components/key-answers.tsx';
 import { PageTitle } from '../components/page-title.tsx';
 import { EmptyState } from '../components/panel.tsx';
 import { ProblemBox } from '../components/problem.tsx';
-import { UntrustedText, KeyText } from '../components/text.tsx';
+import { KeyText } from '../components/text.tsx';
 import { DEFAULT_FILTER, href, KEY_LISTS, type KeyList, type Route } from '../routing/route.ts';
 import { useCursor } from '../keyboard/cursor.ts';
-import { now, readOnly } from '../state/live.ts';
+import { readOnly } from '../state/live.ts';
 import { go, replaceRoute } from '../routing/current-route.ts';
 import { usePolled } from '../state/polled.ts';
 import { amount, count } from '../text/numbers.ts';
-import { due, span } from '../text/times.ts';
+import { span } from '../text/times.ts';
 
 const LISTS: Readonly<
   Record<KeyList, { readonly title: string; readonly query: Query; readonly none: string }>
@@ -27,7 +28,7 @@ const LISTS: Readonly<
   failing: { title: 'Failing', query: { sort: 'failing' }, none: 'No keys are failing.' },
   slowest: { title: 'Slowest', query: { sort: 'slowest' }, none: 'No handlers are running.' },
   busiest: { title: 'Busiest', query: { sort: 'depth' }, none: 'No keys have pending events.' },
-  stuck: { title: 'Stuck', query: { state: 'stuck' }, none: 'No handlers have exceeded handlerTimeout.' },
+  stuck: { title: 'Hung', query: { state: 'stuck' }, none: 'No handlers have exceeded handlerTimeout.' },
   held: { title: 'Held', query: { state: 'held' }, none: 'No held keys have pending events.' },
 };
 
@@ -188,7 +189,7 @@ function Row({
   readonly strand: StrandResponse;
   readonly chosen: boolean;
 }): JSX.Element {
-  const { key, state, depth, age } = strand;
+  const { key, state, depth, age, wait } = strand;
   return useMemo(
     () => (
       <tr data-row={key} class={chosen ? 'chosen' : ''} aria-selected={chosen}>
@@ -196,9 +197,14 @@ function Row({
           <a href={href({ view: 'key', pipeline, key })}>
             <KeyText text={key} />
           </a>
+          {wait && (
+            <div>
+              <AdvisedButton pipeline={pipeline} name={key} strand={strand} wait={wait} />
+            </div>
+          )}
         </td>
         <td>
-          <StateBadge state={state} />
+          <StateBadge state={wait?.state ?? state} />
         </td>
         <td class="number" data-label="Events">
           {count(depth)}
@@ -215,20 +221,14 @@ function Row({
   );
 }
 
-function StrandDetails({ strand }: { readonly strand: StrandResponse }): JSX.Element | null {
-  const { lastError, attempts, nextTryAt, turn } = strand;
+function StrandDetails({ strand }: { readonly strand: StrandResponse }): JSX.Element {
+  const { turn, wait = null } = strand;
   const holdsUp = strand.holdsUp.watermark === null ? null : blockedText(strand);
   return (
     <>
-      {turn !== null && <span>running for {span(turn.runningFor)} </span>}
-      {lastError !== null && (
-        <span class="why">
-          {amount(attempts, 'attempt')},{' '}
-          <UntrustedText text={`${lastError.code ?? lastError.name}: ${lastError.message.slice(0, 160)}`} />
-        </span>
-      )}
-      {nextTryAt !== null && <span class="dim"> · next retry {due(nextTryAt, now.peek())}</span>}
-      {holdsUp !== null && <span class="dim"> · blocks {holdsUp}</span>}
+      {wait !== null && <KeyAnswers wait={wait} />}
+      {turn !== null && <span> Running for {span(turn.runningFor)}.</span>}
+      {holdsUp !== null && <span class="dim"> Blocks {holdsUp}.</span>}
     </>
   );
 }

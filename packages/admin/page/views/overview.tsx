@@ -1,16 +1,15 @@
 import type { JSX } from 'preact';
-import type { PipelineResponse, StrandListResponse, PipelineDetailsResponse } from '@strandline/admin';
+import type { PipelineResponse, StuckKeysResponse, PipelineDetailsResponse } from '@strandline/admin';
 import { pausePipeline, resumePipeline } from '../actions/pipelines.ts';
 import { get, pipelinePath } from '../api/client.ts';
-import { concernsOf, MAX_LISTED_KEYS, verdictOf } from '../attention/attention.ts';
+import { isOutage, verdictOf } from '../attention/attention.ts';
 import { StateBadge } from '../components/badge.tsx';
 import { ChangeButton } from '../components/button.tsx';
-import { ConcernList } from '../components/concern-list.tsx';
+import { ConcernList, StuckKeyList } from '../components/concern-list.tsx';
 import { PageTitle } from '../components/page-title.tsx';
 import { Facts, Panel } from '../components/panel.tsx';
 import { KeyText, UntrustedText } from '../components/text.tsx';
 import { href } from '../routing/route.ts';
-import { now } from '../state/live.ts';
 import { usePolled } from '../state/polled.ts';
 import { bytes, count, percent } from '../text/numbers.ts';
 import { seconds } from '../text/times.ts';
@@ -21,18 +20,9 @@ import { OverviewCharts } from './overview-charts.tsx';
 /** The first view of a pipeline: its status, its problems with their causes and actions, and recent charts. */
 export function OverviewView({ pipeline }: { readonly pipeline: PipelineResponse }): JSX.Element {
   const { name, state, look } = pipeline;
-  const owned = state === 'running';
-  const { data } = usePolled(`trouble ${name} ${String(owned)}`, async (signal) => {
-    if (!owned) return [];
-    const path = pipelinePath(name, '/strands');
-    const [failing, stuck] = await Promise.all([
-      get<StrandListResponse>(path, { sort: 'failing', limit: MAX_LISTED_KEYS }, signal),
-      get<StrandListResponse>(path, { state: 'stuck', limit: MAX_LISTED_KEYS }, signal),
-    ]);
-    const keys = new Set(stuck.strands.map(({ key }) => key));
-    return [...stuck.strands, ...failing.strands.filter(({ key }) => !keys.has(key))];
-  });
-  const concerns = concernsOf(pipeline, data ?? [], now.value);
+  const { data: stuck } = usePolled(`stuck ${name}`, (signal) =>
+    get<StuckKeysResponse>(pipelinePath(name, '/stuck-keys'), {}, signal),
+  );
   const verdict = verdictOf(pipeline);
   return (
     <>
@@ -52,8 +42,17 @@ export function OverviewView({ pipeline }: { readonly pipeline: PipelineResponse
       </PageTitle>
       <p class={`verdict ${verdict.tone}`}>{verdict.text}</p>
       {state === 'standby' && <OwnerLine pipeline={name} />}
-      <ConcernList pipeline={name} concerns={concerns} />
-      <ErrorGroups pipeline={name} />
+      {pipeline.rootCauses.length > 0 && (
+        <Panel title="Problems">
+          <ConcernList pipeline={pipeline} />
+        </Panel>
+      )}
+      {stuck !== null && stuck.keys.length > 0 && (
+        <Panel title="Stuck keys">
+          <StuckKeyList pipeline={name} stuck={stuck} />
+        </Panel>
+      )}
+      <ErrorGroups pipeline={name} isOutage={isOutage(pipeline)} />
       <OverviewCharts pipeline={name} />
       <Panel title="Current state">
         <Facts

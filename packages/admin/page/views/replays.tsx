@@ -12,6 +12,7 @@ import { ProblemBox } from '../components/problem.tsx';
 import { UntrustedText } from '../components/text.tsx';
 import { now, readOnly } from '../state/live.ts';
 import { usePolled } from '../state/polled.ts';
+import { withButtons } from '../text/buttons.ts';
 import { amount, bytes, count, percent, rate } from '../text/numbers.ts';
 import { ago, clock, span } from '../text/times.ts';
 import { ReplayForm } from './replay-form.tsx';
@@ -184,7 +185,7 @@ function ReplayRow({
       )}
       {error !== null && (
         <p class="why">
-          <UntrustedText text={`${error.problem} ${error.remedy}`} />
+          <UntrustedText text={`${error.problem} ${withButtons(error.remedy)}`} />
         </p>
       )}
       {state === 'running' && (

@@ -1,3 +1,4 @@
+import { explainerOf, stuckKeysOf, withWaits } from './key-waits.js';
 import {
   addChange,
   keyText,
@@ -15,6 +16,7 @@ import {
   payloadSchema,
   strandListSchema,
   errorGroupsSchema,
+  stuckKeysSchema,
 } from './schemas.js';
 
 const STATES = ['ready', 'running', 'stuck', 'backoff', 'exhausted', 'halted', 'held'] as const;
@@ -91,7 +93,18 @@ function addReads(api: Api, deps: ApiDependencies): void {
     },
     response: strandListSchema,
     description: 'One page of keys',
-    run: (pipeline, input) => pipeline.strands(input),
+    run: async (pipeline, input) => {
+      const list = await pipeline.strands(input);
+      return { ...list, strands: await withWaits(pipeline, list.strands) };
+    },
+  });
+  addRead(api, deps, {
+    path: '/stuck-keys',
+    tag,
+    summary: 'List some keys that are stuck for a reason of their own, and not for an outage or a pause',
+    response: stuckKeysSchema,
+    description: 'Those that need an operator first',
+    run: stuckKeysOf,
   });
   addRead(api, deps, {
     path: '/key',
@@ -100,7 +113,10 @@ function addReads(api: Api, deps: ApiDependencies): void {
     query: { key: keyText },
     response: keySchema,
     description: 'The key',
-    run: (pipeline, { key }) => pipeline.key(key),
+    run: async (pipeline, { key }) => {
+      const [view, explainer] = await Promise.all([pipeline.key(key), explainerOf(pipeline, [key])]);
+      return { ...view, wait: explainer.of(key, view.strand ?? undefined) };
+    },
   });
   addRead(api, deps, {
     path: '/payload',

@@ -1,5 +1,11 @@
 import type { DeadLetterCounts } from '@strandline/core';
-import { splitHolds, type Pipeline, type DeadLetterClient } from '@strandline/pipeline';
+import {
+  NO_DETAILS,
+  rootCausesOf,
+  splitHolds,
+  type Pipeline,
+  type DeadLetterClient,
+} from '@strandline/pipeline';
 import { historyOf } from './key-events.js';
 import {
   jsonResponses,
@@ -30,6 +36,8 @@ export function pipelineView(
 ): z.infer<typeof pipelineSchema> {
   const { name, source, offsets, deadLetters } = pipeline;
   const { state, epoch, savedWatermark, window } = pipeline.status();
+  const look = { ...pipeline.details() };
+  const verdict = health(pipeline);
   return {
     name,
     source: source.name,
@@ -40,9 +48,10 @@ export function pipelineView(
     epoch,
     savedWatermark,
     window,
-    look: { ...pipeline.details() },
+    look,
     sample: history.of(name).at(-1) ?? null,
-    health: health(pipeline),
+    health: verdict,
+    rootCauses: rootCausesOf(verdict.problems, { ...NO_DETAILS, ...look }),
   };
 }
 

@@ -1,5 +1,5 @@
 import type { z } from '@hono/zod-openapi';
-import type { InstanceDetails } from '@strandline/pipeline';
+import type { InstanceDetails, QUESTIONS } from '@strandline/pipeline';
 import type { keyEventsSchema } from './key-events.js';
 import type { pipelineDetailsSchema } from './pipelines.js';
 import type { problemSchema } from './problem.js';
@@ -9,6 +9,7 @@ import type {
   errorGroupsSchema,
   findingSchema,
   keySchema,
+  keyWaitSchema,
   deadLetterCountsSchema,
   deadLetterSchema,
   offsetSchema,
@@ -17,6 +18,7 @@ import type {
   replaySchema,
   strandListSchema,
   strandSchema,
+  stuckKeysSchema,
 } from './schemas.js';
 
 /** The API's response types, for TypeScript clients such as the console. */
@@ -27,6 +29,9 @@ export type PipelineDetailsResponse = WithDetails<z.infer<typeof pipelineDetails
 export type StrandResponse = z.infer<typeof strandSchema>;
 export type StrandListResponse = z.infer<typeof strandListSchema>;
 export type KeyResponse = z.infer<typeof keySchema>;
+export type KeyWaitResponse = z.infer<typeof keyWaitSchema>;
+export type StuckKeysResponse = z.infer<typeof stuckKeysSchema>;
+export type QuestionLabels = typeof QUESTIONS;
 export type ErrorGroupsResponse = z.infer<typeof errorGroupsSchema>;
 export type KeyEventsResponse = z.infer<typeof keyEventsSchema>;
 export type PayloadResponse = z.infer<typeof payloadSchema>;

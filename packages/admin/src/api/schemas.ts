@@ -20,22 +20,23 @@ const historySchema = z
 export const controlSchema = z.object({ by: text, at: text, note: text }).openapi('Order');
 export const heldKeySchema = controlSchema.extend({ key: text }).openapi('HeldKey');
 
+const reportedProblemSchema = z.object({
+  code: text,
+  severity: z.enum(['critical', 'warning', 'info']),
+  message: text,
+  action: text,
+  causedBy: text
+    .optional()
+    .openapi({ description: 'The code of the problem that this one only follows from' }),
+});
+
 const healthSchema = z
   .object({
     pipeline: text,
     state: text,
     ready: z.boolean(),
     advancing: z.boolean(),
-    problems: z
-      .array(
-        z.object({
-          code: text,
-          severity: z.enum(['critical', 'warning', 'info']),
-          message: text,
-          action: text,
-        }),
-      )
-      .readonly(),
+    problems: z.array(reportedProblemSchema).readonly(),
     reasons: z.array(text).readonly(),
     delivering: z.boolean().optional(),
     succeeded: number.optional(),
@@ -93,6 +94,10 @@ export const pipelineSchema = z
     look: detailsSchema,
     sample: sampleSchema.nullable().openapi({ description: 'The latest sample' }),
     health: healthSchema,
+    rootCauses: z
+      .array(reportedProblemSchema.extend({ error: text.nullable(), consequences: z.array(text).readonly() }))
+      .readonly()
+      .openapi({ description: 'The problems without their consequences, and with the errors behind them' }),
   })
   .openapi('Pipeline');
 
@@ -107,6 +112,15 @@ export const instanceSchema = z
     reportedAt: text,
   })
   .openapi('Instance');
+
+/** Why a key waits, whether it resumes by itself, and what to do in the console. */
+export const keyWaitSchema = z.object({
+  state: text,
+  why: text,
+  resumesByItself: z.boolean(),
+  resumes: text,
+  action: text,
+});
 
 export const strandSchema = z
   .object({
@@ -127,6 +141,7 @@ export const strandSchema = z
       behind: number,
       watermark: z.object({ spans: number, unsettled: number }).nullable(),
     }),
+    wait: keyWaitSchema.nullable().optional(),
   })
   .openapi('Strand');
 
@@ -134,10 +149,18 @@ export const strandListSchema = z
   .object({ strands: z.array(strandSchema), next: text.nullable(), live: number, looked: number })
   .openapi('StrandList');
 
+export const stuckKeysSchema = z
+  .object({
+    keys: z.array(keyWaitSchema.extend({ key: text, strand: strandSchema.nullable() })),
+    more: z.boolean(),
+  })
+  .openapi('StuckKeys');
+
 export const keySchema = z
   .object({
     key: text,
     owned: z.boolean(),
+    wait: keyWaitSchema.nullable(),
     strand: strandSchema.nullable(),
     waiting: z.array(
       z.object({ id: text, type: text.nullable(), position: text, committedAt: text, inFlight: z.boolean() }),

@@ -1,8 +1,8 @@
-import type { PipelineResponse, StrandResponse } from '@strandline/admin';
+import type { PipelineResponse } from '@strandline/admin';
 import { describe, expect, test } from 'vitest';
-import { concernsOf, blockedText, MAX_LISTED_KEYS, verdictOf } from '../../page/attention/attention.ts';
-
-const NOW = Date.parse('2026-05-01T12:00:00Z');
+import { concernsOf, verdictOf } from '../../page/attention/attention.ts';
+import { withButtons } from '../../page/text/buttons.ts';
+import { PROBLEMS } from '../../../pipeline/src/status/problem-codes.js';
 
 function pipeline(
   change: { look?: Partial<PipelineResponse['look']> } & Partial<Omit<PipelineResponse, 'look'>> = {},
@@ -19,6 +19,7 @@ function pipeline(
     window: { events: 1_000, bytes: 1_000_000 },
     sample: null,
     history: false,
+    rootCauses: [],
     health: { pipeline: 'orders', state: 'running', ready: true, advancing: true, reasons: [], problems: [] },
     look: {
       repairing: false,
@@ -73,80 +74,42 @@ function pipeline(
   };
 }
 
-function strand(change: Partial<StrandResponse>): StrandResponse {
-  return {
-    key: '42',
-    state: 'backoff',
-    held: false,
-    depth: 3,
-    age: 60_000,
-    attempts: 4,
-    head: { id: '1', type: null, position: '0/1:1', committedAt: '2026-05-01T11:58:00Z' },
-    firstFailedAt: '2026-05-01T11:59:00Z',
-    lastFailedAt: '2026-05-01T11:59:59Z',
-    lastError: { name: 'TypeError', code: null, message: 'not yet' },
-    history: [],
-    nextTryAt: '2026-05-01T12:00:10Z',
-    turn: null,
-    holdsUp: { behind: 2, watermark: null },
-    ...change,
-  };
-}
-
 type Problem = PipelineResponse['health']['problems'][number];
 
 function having(...problems: [string, Problem['severity']][]): PipelineResponse {
-  const { health } = pipeline();
-  const error = { name: 'E', code: 'PG_SLOT_LOST', message: 'gone' };
-  const listed = problems.map(([code, severity]) => ({ code, severity, message: 'it is so', action: 'Act' }));
-  return pipeline({ health: { ...health, problems: listed }, look: { error } });
+  const rest = { message: 'it is so', action: 'Run strandline doctor', error: 'E: gone', consequences: [] };
+  return pipeline({ rootCauses: problems.map(([code, severity]) => ({ code, severity, ...rest })) });
 }
 
 describe('the overview', () => {
-  test('lists the problems of the server with their actions, and then six keys', () => {
-    const strands = Array.from({ length: MAX_LISTED_KEYS + 1 }, (_, at) => strand({ key: String(at) }));
-    const troubled = having(['FAILED', 'critical'], ['KEYS_PARKED', 'warning'], ['NEWER_CODE', 'info']);
-    const concerns = concernsOf(troubled, strands, NOW);
-    expect(concerns).toHaveLength(3 + MAX_LISTED_KEYS);
-    expect(concerns.slice(0, 3)).toMatchObject([
-      { label: 'critical', what: 'It is so.', why: 'PG_SLOT_LOST: gone', next: 'Act.' },
-      { label: 'warning', why: null, leadsTo: 'letters' },
-      { label: 'info', leadsTo: 'health' },
+  test('lists the problems of the server with their errors and actions', () => {
+    const troubled = having(['BREAKER_OPEN', 'critical'], ['KEYS_PARKED', 'warning'], ['NEWER_CODE', 'info']);
+    expect(concernsOf(troubled)).toMatchObject([
+      { severity: 'critical', what: 'It is so.', why: 'E: gone', leadsTo: null },
+      { severity: 'warning', next: 'See “Doctor checks” under “Health and owners”.', leadsTo: 'letters' },
+      { severity: 'info', leadsTo: 'health' },
     ]);
   });
 
-  test('shows which key is failing, why, since when, and what it blocks', () => {
-    const holdsUp = { behind: 2, watermark: { spans: 60_000, unsettled: 5 } };
-    const [concern] = concernsOf(pipeline(), [strand({ holdsUp })], NOW);
-    expect(concern).toMatchObject({ what: 'failing for 1 min, 4 attempts', why: 'TypeError: not yet' });
-    expect(concern?.next).toMatch(
-      /^Blocks 2 later events of this key and the offset \(1 min behind, 5 unsettled events\)\. Next retry in/,
-    );
-    expect(blockedText(strand({ holdsUp: { behind: 0, watermark: null } }))).toBeNull();
-  });
-
-  test('shows for how long a timed-out handler has run', () => {
-    const turn = { events: 1, runningFor: 90_000, stuck: true };
-    const none = { firstFailedAt: null, lastFailedAt: null, lastError: null, nextTryAt: null };
-    const [concern] = concernsOf(pipeline(), [strand({ state: 'stuck', turn, ...none })], NOW);
-    expect(concern).toMatchObject({
-      what: 'handler has been running for 1 min 30 s, longer than handlerTimeout',
-      why: null,
-    });
+  test('names no command in the advice for a problem that it can show', () => {
+    const actions = Object.values(PROBLEMS)
+      .filter(([, condition]) => !condition.includes('Only in `status`'))
+      .map(([, , action]) => withButtons(action));
+    expect(actions.filter((action) => action.includes('strandline'))).toEqual([]);
   });
 
   test.each([
-    ['backoff', 'failing', 'failing for 1 min, 4 attempts'],
+    ['Wait until it is stored, then run strandline dead-letters retry.', 'then press “Retry dead letters”'],
     [
-      'halted',
-      'halted',
-      'failing for 1 min, 4 attempts; waiting for a slow retry, if configured, or an operator',
+      'Use strandline dead-letters retry, skip or discard.',
+      'Retry, skip or discard them under “Dead letters”.',
     ],
-    ['exhausted', 'exhausted', 'failing for 1 min, 4 attempts; waiting to be stored as a dead letter'],
-    ['held', 'held', 'held by an operator or a replay'],
-    ['unknown', 'unknown', 'failing for 1 min, 4 attempts'],
-  ])('describes a key in the state %s', (state, label, what) => {
-    expect(concernsOf(pipeline(), [strand({ state })], NOW)).toMatchObject([{ label, what }]);
+    ['To give it up, run strandline dead-letters skip.', 'up, press “Skip first dead letter”'],
+    ['strandline dead-letters list --state waiting --older-than 24h', 'open “Dead letters”'],
+    ['Resume it, or abandon it with: strandline keys release replay:a', 'with “Abandon the replay”'],
+  ])('names a button in: %s', (remedy, shown) => {
+    expect(withButtons(remedy)).toContain(shown);
+    expect(withButtons(remedy)).not.toMatch(/strandline|--/);
   });
 
   test.each<[PipelineResponse, string, string]>([
@@ -155,7 +118,13 @@ describe('the overview', () => {
     [pipeline({ state: 'standby' }), 'calm', 'Standby'],
     [having(['PAUSED', 'warning']), 'warn', 'Paused by an operator'],
     [having(['KEYS_PARKED', 'warning'], ['KEYS_HELD', 'warning']), 'warn', '2 problems need attention'],
-    [having(['BREAKER_OPEN', 'critical']), 'bad', 'The destination is failing'],
+    [having(['BREAKER_OPEN', 'critical']), 'bad', 'Waiting for an outage to end'],
+    [having(['THROTTLED', 'info']), 'warn', 'Waiting for an outage to end'],
+    [
+      having(['BREAKER_OPEN', 'warning'], ['KEYS_HELD', 'warning']),
+      'warn',
+      '1 other problem needs attention',
+    ],
     [having(['STALLED', 'critical']), 'bad', 'needs attention now'],
   ])('verdict %#', (data, tone, text) => {
     expect(verdictOf(data)).toEqual({ tone, text: expect.stringContaining(text) as string });

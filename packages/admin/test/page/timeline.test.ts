@@ -1,6 +1,5 @@
 import { expect, test } from 'vitest';
 import type { KeyResponse } from '@strandline/admin';
-import { summaryOf } from '../../page/views/key-summary.ts';
 import { mergeAttempts, timelineOf } from '../../page/views/timeline-entries.ts';
 
 const TIMEOUT = { name: 'Error', code: 'TIMEOUT', message: 'no answer' };
@@ -18,6 +17,7 @@ function keyWith(...happenings: KeyResponse['happenings']): KeyResponse {
   return {
     key: '42',
     owned: true,
+    wait: null,
     strand: null,
     waiting: [],
     parked: null,
@@ -73,29 +73,10 @@ const LETTERS = [
   letter(1, 'failed', REFUSED),
   ...Array.from({ length: 11 }, (_, n) => letter(n + 2, 'behind')),
 ];
-const PARKED = { notStored: 0, releasing: false, overflowing: false, full: false };
 
 test('dead letters that were stored for the same reason are one entry', () => {
   expect(timelineOf({ ...keyWith(), letters: LETTERS }).map(({ text }) => text)).toEqual([
     '11 dead letters for events 2 to 12, stored because an earlier event of the key is parked',
     'dead letter for event 1, stored because its handler failed permanently',
   ]);
-});
-
-test('the summary of a parked key has its error and the next action', () => {
-  expect(summaryOf({ ...keyWith(), parked: PARKED, letters: LETTERS })).toEqual({
-    state: 'parked',
-    failure: { event: '1', error: 'REFUSED: no stock' },
-    next: expect.stringContaining('Retry dead letters') as string,
-  });
-});
-
-test.each<[string, Partial<KeyResponse>]>([
-  ['idle', {}],
-  ['releasing', { parked: { ...PARKED, releasing: true }, letters: LETTERS }],
-  ['overflowing', { parked: { ...PARKED, overflowing: true } }],
-  ['overflowing', { owned: false, letters: [letter(1, 'overflow', TIMEOUT)] }],
-  ['parked', { owned: false, letters: LETTERS }],
-])('a key is shown as %s', (state, parts) => {
-  expect(summaryOf({ ...keyWith(), ...parts }).state).toBe(state);
 });

@@ -15,6 +15,7 @@ import {
   type PipelineOptions,
 } from '../command-kit/options.js';
 import type { CommandRunner } from '../command-kit/runner.js';
+import { explainKeys } from '../inspect/explain-keys.js';
 import { written } from '../output/streams.js';
 import { amount, printable, table, json } from '../output/text.js';
 
@@ -60,7 +61,9 @@ async function answer(history: HistoryClient, pipeline: Pipeline, options: Histo
     return options.json === true ? json({ pipeline: name, ...coverage }) : coverageText(name, coverage);
   }
   const events = await history.ofKey(options.key, { limit: options.limit });
-  return options.json === true ? json({ pipeline: name, ...events }) : eventsText(name, events);
+  if (options.json === true) return json({ pipeline: name, ...events });
+  const isPending = events.events.some(({ state }) => state === 'pending');
+  return eventsText(name, events) + (await explainKeys(pipeline)([options.key], isPending));
 }
 
 function eventsText(pipeline: string, { key, events, more }: KeyEvents): string {

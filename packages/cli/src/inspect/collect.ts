@@ -7,6 +7,7 @@ import {
   type LogState,
   type Offset,
   type OffsetStore,
+  type WaitingKey,
 } from '@strandline/core';
 import type { Pipeline, DeadLetterClient } from '@strandline/pipeline';
 import { createLog } from '../output/log.js';
@@ -26,6 +27,8 @@ export interface PipelineSnapshot {
   readonly letters: QueryResult<DeadLetterCounts> | null;
   /** Keys that wait for an operator or a scheduled retry; null or absent when it is not known. */
   readonly parkedKeys?: number | null;
+  /** Some of the keys that have dead letters; null or absent when they are not known. */
+  readonly stored?: readonly WaitingKey[] | null;
 }
 
 /** Queries the offset store, the source and the dead-letter table concurrently. Read-only. */
@@ -35,7 +38,7 @@ export async function collectState({
   source,
   deadLetters,
 }: Pipeline): Promise<PipelineSnapshot> {
-  const [offset, instances, bookmarks, controls, log, letters, parked] = await Promise.all([
+  const [offset, instances, bookmarks, controls, log, letters, parked, waiting] = await Promise.all([
     query(() => offsets.load(name)),
     query(() => offsets.instances.list(name)),
     query(() => offsets.bookmarks.list(name)),
@@ -43,13 +46,26 @@ export async function collectState({
     query((signal) => source.inspect({ pipeline: name, signal, log: createLog('silent') })),
     deadLetters === null ? null : query(() => deadLetters.counts()),
     query(async () => (deadLetters as Partial<DeadLetterClient> | null)?.parkedKeys?.()),
+    query(async () => deadLetters?.waitingKeys?.()),
   ]);
   const parkedKeys = valueOf(parked) ?? null;
-  return { pipeline: name, at: Date.now(), offset, instances, bookmarks, controls, log, letters, parkedKeys };
+  const stored = valueOf(waiting) ?? null;
+  return {
+    pipeline: name,
+    at: Date.now(),
+    offset,
+    instances,
+    bookmarks,
+    controls,
+    log,
+    letters,
+    parkedKeys,
+    stored,
+  };
 }
 
 /** An offset store of an older release has no controls. */
-async function controlsOf(offsets: OffsetStore, name: string): Promise<Controls> {
+export async function controlsOf(offsets: OffsetStore, name: string): Promise<Controls> {
   const { controls } = offsets as Partial<OffsetStore>;
   return controls === undefined ? NO_CONTROLS : controls.load(name);
 }

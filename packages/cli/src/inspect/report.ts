@@ -1,5 +1,6 @@
 import type { HeldKey, DeadLetterCounts, Order } from '@strandline/core';
 import {
+  KeyExplainer,
   mergeDetails,
   problemsOf,
   shortKey,
@@ -7,7 +8,9 @@ import {
   type InstanceDetails,
   type Problem,
   type ReplayHoldView,
+  type StuckKey,
 } from '@strandline/pipeline';
+import { commandsFor } from '../output/key-wait.js';
 import { sortInstances, type Instances } from './instances.js';
 import { lagOf, type Lag } from './lag.js';
 import type { PipelineSnapshot } from './collect.js';
@@ -48,6 +51,8 @@ export interface StatusReport extends Instances {
   /** The replays that keep live events waiting. */
   readonly replayHolds: readonly ReplayHoldView[] | null;
   readonly unasked: readonly FailedQuery[];
+  /** A sample of the keys that are stuck for a reason of their own. */
+  readonly stuckKeys: readonly StuckKey[];
   /** All problems with their codes, the worst first. */
   readonly problemDetails: readonly Problem[];
   /** The critical problems and warnings, as sentences. Any of them makes the exit code 1. */
@@ -109,7 +114,12 @@ export function reportOf(snapshot: PipelineSnapshot): StatusReport {
   const problems = problemDetails
     .filter(({ severity }) => severity !== 'info')
     .map(({ message, action }) => `${message.replace(/\.$/, '')}. ${action}`);
-  return { ...rest, problemDetails, problems };
+  const isStopped = problemDetails.some(({ code }) => code === 'NO_OWNER');
+  const sources = { details, isStopped, controls, stored: snapshot.stored ?? null, now: at };
+  const stuckKeys = new KeyExplainer(sources, commandsFor)
+    .stuck()
+    .map((one) => ({ ...one, key: shortKey(one.key) }));
+  return { ...rest, stuckKeys, problemDetails, problems };
 }
 
 /** Merges the details that the owners report. Null if none has readable details. */

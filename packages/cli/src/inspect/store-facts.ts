@@ -1,5 +1,5 @@
 import type { Order } from '@strandline/core';
-import type { InstanceDetails, ReplayHoldView, StoreFacts } from '@strandline/pipeline';
+import { errorText, type ReplayHoldView, type StoreFacts } from '@strandline/pipeline';
 import { orderText } from '../output/text.js';
 import type { Instances } from './instances.js';
 import type { FailedQuery } from './query.js';
@@ -74,8 +74,4 @@ export function partitionsText(partitions: readonly number[]): string {
   }
   const texts = runs.map(([from, to]) => (from === to ? String(from) : `${String(from)}-${String(to)}`));
   return `${partitions.length === 1 ? 'partition' : 'partitions'} ${texts.join(', ')}`;
-}
-
-export function errorText({ name, code, message }: NonNullable<InstanceDetails['error']>): string {
-  return `${name}${code === null ? '' : ` ${code}`}${message === '' ? '' : `: ${message}`}`;
 }

@@ -1,4 +1,5 @@
 import type { Order } from '@strandline/core';
+import { REPLAY_PROCESS } from '@strandline/pipeline';
 
 /** Control and bidirectional characters. A key must not be able to move the cursor or reorder text in a terminal. */
 const CONTROLS = /[\u0000-\u001f\u007f-\u009f\u200e\u200f\u2028-\u202e\u2066-\u2069]/g;
@@ -34,7 +35,7 @@ export function json(value: unknown): string {
   return `${JSON.stringify(value)}\n`;
 }
 
-/** The author, time and note of a pause or hold, in one line. */
+/** The author, time and note of a pause or hold, in one line. A replay's note is its saved state, and not for people. */
 export function orderText({ by, at, note }: Order): string {
-  return printable(`by ${by} at ${at}${note === '' ? '' : `: ${note}`}`);
+  return printable(`by ${by} at ${at}${note === '' || by.startsWith(REPLAY_PROCESS) ? '' : `: ${note}`}`);
 }

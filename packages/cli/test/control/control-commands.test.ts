@@ -82,13 +82,27 @@ describe('keys', () => {
     expect(here.wrote.stdout.split('\n')).toEqual([
       'Key 7 of pipeline orders is now held. This takes effect within two seconds. Running handlers finish.',
       'Key 42\\u001b[2J of pipeline orders was already held by ann at 2026-01-01T00:00:00.000Z: the bank has called',
-      'KEY          BY   SINCE                     NOTE',
-      '42\\u001b[2J  ann  2026-01-01T00:00:00.000Z  the bank has called',
-      'orders: 1 held key',
+      'key 42\\u001b[2J (held)',
+      '  Why it waits:       ann has held it since 2026-01-01T00:00:00.000Z: the bank has called',
+      '  Resumes by itself:  No',
+      "  What to do:         When it may continue, run strandline keys release '42\\u001b[2J'",
+      'orders: 1 held key. For other stuck keys, see strandline status.',
       'Released key 42\\u001b[2J of pipeline orders. It had been held by ann at 2026-01-01T00:00:00.000Z: the bank has called',
       '',
     ]);
     await expect(release(here.at, '8', {})).rejects.toMatchObject({ code: 'CLI_NOTHING_FOUND' });
+  });
+
+  test("that a replay holds are shown without the replay's saved state", async () => {
+    const entry = { ...order, by: 'replay process 1 on shop-1', note: '{"from":"0/1"}' };
+    const here = at({ held: ['replay:again', 'replay:fix:42'].map((key) => ({ ...entry, key })) });
+    await list(here.at, {});
+    await release(here.at, 'replay:again', {});
+    expect(here.wrote.stdout).toMatch(/^all keys \(held\)\n.*The replay again holds it\n/);
+    expect(here.wrote.stdout).toMatch(
+      /key 42 \(held\)\n.*The replay fix holds it\n[^]*keys release replay:fix:42\n/,
+    );
+    expect(here.wrote.stdout).not.toContain('{');
   });
 
   test('support --json', async () => {

@@ -23,7 +23,7 @@ const parsed = (text: string): Record<string, unknown> => JSON.parse(text) as Re
 describe('list', () => {
   test('prints waiting and skipped dead letters in table order, without payloads, passwords or control characters', async () => {
     const { at, wrote } = clientWith(LETTERS);
-    await list(at, { state: 'held', limit: 50 });
+    await list(at, { state: 'unresolved', limit: 50 });
     const lines = wrote.stdout.split('\n');
     expect(lines[0]).toMatch(/^NUMBER {2}KEY +EVENT {2}TYPE +STATE +REASON +ATTEMPTS {2}PARKED AT +ERROR$/);
     expect(lines.slice(1, 5).map((line) => line.split(/ +/).slice(0, 3))).toEqual([
@@ -39,7 +39,7 @@ describe('list', () => {
   });
 
   test.each([
-    ['held', ['1', '3', '4', '5']],
+    ['unresolved', ['1', '3', '4', '5']],
     ['waiting', ['1', '4', '5']],
     ['discarded', ['6']],
     ['all', ['1', '2', '3', '4', '5', '6']],
@@ -54,16 +54,16 @@ describe('list', () => {
 
   test('paginates, and prints how to get the next page', async () => {
     const { at, wrote } = clientWith(LETTERS);
-    await list(at, { state: 'held', limit: 3 });
+    await list(at, { state: 'unresolved', limit: 3 });
     expect(wrote.stdout).toContain('3 dead letters shown; next page: --after 4\n');
     const second = clientWith(LETTERS);
-    await list(second.at, { state: 'held', limit: 3, after: '4', json: true });
+    await list(second.at, { state: 'unresolved', limit: 3, after: '4', json: true });
     expect(parsed(second.wrote.stdout)).toMatchObject({ letters: [{ id: '5' }], next: null });
   });
 
   test('succeeds when there are no dead letters', async () => {
     const { at, wrote } = clientWith([]);
-    await list(at, { state: 'held', limit: 3 });
+    await list(at, { state: 'unresolved', limit: 3 });
     expect(wrote.stdout).toBe(
       '0 dead letters shown\norders: 0 dead letters waiting in 0 keys, 0 skipped events\n',
     );
@@ -125,7 +125,7 @@ describe('show', () => {
 describe('export', () => {
   test('prints one full line per held dead letter, and the counts on stderr', async () => {
     const { at, wrote } = clientWith(LETTERS);
-    await exportLetters(at, { state: 'held' });
+    await exportLetters(at, { state: 'unresolved' });
     const lines = wrote.stdout.trimEnd().split('\n').map(parsed);
     expect(lines.map(({ id }) => id)).toEqual(['1', '3', '4', '5']);
     expect(lines[0]).toMatchObject({

@@ -66,7 +66,7 @@ describe('the arguments of dead-letters', () => {
   test.each([
     ['a number that is none', ['list', '--limit', '0'], 'Use a whole number from 1 to 999999.'],
     ['a time that is none', ['list', '--older-than', '10'], 'Use a number with ms, s, m, h or d'],
-    ['a state that is none', ['list', '--state', 'gone'], 'Allowed choices are held, waiting, skipped'],
+    ['a state that is none', ['list', '--state', 'gone'], 'Allowed choices are unresolved, waiting, skipped'],
     [
       'a state that can not be retried',
       ['retry', '--state', 'handled'],

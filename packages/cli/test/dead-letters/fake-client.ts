@@ -143,6 +143,6 @@ export function clientWith(letters: DeadLetter[], typed?: string): FakeClientWit
     return stream;
   };
   const streams = { stdin, stdout: output('stdout'), stderr: output('stderr') };
-  const at: DeadLetterContext = { pipeline: 'orders', client, streams };
+  const at: DeadLetterContext = { pipeline: 'orders', client, streams, explain: () => Promise.resolve('') };
   return { at, client, wrote };
 }

@@ -1,5 +1,7 @@
 import {
+  joinCauses,
   requireDuration,
+  shortError,
   type DeadLetter,
   type DeadLetterStoreClient,
   type DeadLetterStore,
@@ -12,7 +14,9 @@ import {
   type DeadLetterOutcome,
   type DeadLetterOverview,
   type MigrationReport,
+  type WaitingKey,
 } from '@strandline/core';
+import { LISTED_KEYS } from '../status/notable-keys.js';
 import { PipelineError } from '../support/errors.js';
 import type { EventName } from '../support/handled-events.js';
 import { sum, sumFields } from '../support/sums.js';
@@ -51,6 +55,11 @@ export interface DeadLetterClient {
   counts(): Promise<DeadLetterCounts>;
   /** The number of keys that wait for an operator or a scheduled retry. Keys that are released or overflowing do not count. */
   parkedKeys(): Promise<number>;
+  /**
+   * Why and until when these keys have waiting dead letters. Without `keys`, ten keys of each partition, those that wait for
+   * an operator first. Absent from older releases, which a config may import.
+   */
+  waitingKeys?(keys?: readonly string[]): Promise<readonly WaitingKey[]>;
   /**
    * Releases the keys of the matching dead letters, or all keys without a filter, and returns the keys.
    * Skipped dead letters wait again, after the other dead letters of their key.
@@ -108,6 +117,19 @@ export class DeadLetterOperations implements DeadLetterClient {
 
   async parkedKeys(): Promise<number> {
     return sum(await this.query((overview, name) => overview.parkedKeys(name)));
+  }
+
+  async waitingKeys(keys?: readonly string[]): Promise<readonly WaitingKey[]> {
+    if (keys?.length === 0) return [];
+    const found = await this.#each(
+      (client, name) =>
+        client.overview?.waitingKeys?.(name, keys ?? null, keys?.length ?? LISTED_KEYS) ??
+        listedKeys(client, name, keys),
+    );
+    // A stored message can be long, and may quote a URL with a password.
+    return found
+      .flat()
+      .map((one) => ({ ...one, error: one.error && shortError(Object.assign(new Error(), one.error)) }));
   }
 
   /** Returns one result for each partition. */
@@ -263,6 +285,24 @@ async function listedOutcomes(
     }
   }
   return found;
+}
+
+async function listedKeys(
+  client: DeadLetterStoreClient,
+  pipeline: string,
+  keys: readonly string[] | undefined,
+): Promise<WaitingKey[]> {
+  const first = new Map<string, DeadLetter>();
+  for (const filter of keys?.map((key) => ({ key })) ?? [{}])
+    for (const letter of await listing(client, pipeline, { ...filter, state: 'waiting' })(null))
+      if (letter.place < (first.get(letter.event.key)?.place ?? Infinity))
+        first.set(letter.event.key, letter);
+  return [...first].slice(0, keys?.length ?? LISTED_KEYS).map(([key, { reason, failure, parkedAt }]) => ({
+    key,
+    reason,
+    error: failure && { ...failure.error, message: joinCauses(failure.error) },
+    releaseAt: reason === 'overflow' ? parkedAt : null,
+  }));
 }
 
 function listing(

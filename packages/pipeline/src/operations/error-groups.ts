@@ -54,7 +54,7 @@ export async function errorGroups(
     );
     for (const [index, strand] of failing.entries()) {
       if (index % CHUNK === CHUNK - 1) await yieldToEventLoop();
-      if (strand.length === 0 || Number.isNaN(strand.firstFailedAt)) continue;
+      if (strand.length === 0 || strand.state === 'held' || Number.isNaN(strand.firstFailedAt)) continue;
       const { key, id } = strand.head.event;
       const { name, code } = shortError(strand.lastError);
       const message = withCauses(readThrown(strand.lastError).message, strand.lastError);

@@ -91,6 +91,10 @@ const detailsSchema = z.object({
   storeHazard: hazardSchema.optional(),
   /** An inbox defers its events, because it cannot use its database. */
   inboxUnavailable: z.literal(true).optional(),
+  /** No call has had another outcome since the destination asked all keys to wait. */
+  throttled: z.literal(true).optional(),
+  /** The latest error of an open breaker, a rate limit or an unavailable inbox. */
+  outageError: errorSchema.optional(),
   /** See `PipelineStatus.notOpened` and `Restarts.count`. */
   notOpened: text.nullable().optional(),
   restarts: number.optional(),
@@ -157,8 +161,14 @@ const detailsSchema = z.object({
       age: number,
       nextTryIn: number.nullable(),
       error: errorSchema,
+      /** It kept failing while other keys succeeded, so an outage does not explain it. */
+      alone: z.literal(true).optional(),
     }),
   ),
+  /** How many keys are failing, and neither halted nor held. Older versions do not report it. */
+  retrying: number.optional(),
+  /** Keys whose handler has deferred an event that has not failed. */
+  deferred: z.array(z.object({ key: text, nextTryIn: number })).optional(),
   /** The keys with the most events in this process. */
   hot: z.array(z.object({ key: text, events: number })),
   /** Keys that wait for an operator or a scheduled retry. */

@@ -11,7 +11,7 @@ import {
   MAX_REASON_LENGTH,
   type InstanceDetails,
 } from './instance-details.js';
-import { LISTED_KEYS, notableKeys, seconds } from './notable-keys.js';
+import { LISTED_KEYS, notableKeys, seconds, type FailureNotes } from './notable-keys.js';
 import type { PruneStatus } from './prune-status.js';
 import { RateMeter } from './rates.js';
 import { NO_COUNTS, NO_DEAD_LETTERS, NO_REPAIRS } from './status.js';
@@ -89,6 +89,8 @@ export class Observer {
     } = session.stream.status();
     const { fullKeys, releasing, overflowing, heldReleased, lettersAvailable, suspecting } =
       deadLetters?.status() ?? NO_DEAD_LETTERS;
+    const { gate } = session.dispatcher;
+    const { outageError } = gate;
     const hung = session.counters.hung.list();
     return {
       ...executor.counts(),
@@ -97,7 +99,7 @@ export class Observer {
       hung: hung.length,
       hungFor: seconds(hung[0]?.age ?? 0),
       breaker: breakerOf(session),
-      ...notableKeys(keysOf(session), now),
+      ...notableKeys(keysOf(session), now, notesOf(session)),
       paused: session.backpressure.reason,
       watermark: cut(executor.progress.watermark, MAX_POSITION_LENGTH),
       settledBefore,
@@ -112,7 +114,9 @@ export class Observer {
         ...(failure !== undefined && { failure }),
         ...(hazard && { hazard }),
       },
-      ...(session.dispatcher.gate.awaitsInbox && { inboxUnavailable: true }),
+      ...(gate.awaitsInbox && { inboxUnavailable: true }),
+      ...(gate.wasThrottled && { throttled: true }),
+      ...(outageError && { outageError }),
       offsetsAvailable: committer.available,
       ...(!committer.available && committer.awaitsSqlStore && { sqlStoreUnwritable: true }),
       lettersAvailable,
@@ -157,7 +161,16 @@ function* keysOf({ executor, deadLetters }: SessionView): Generator<FailingKey> 
   yield* deadLetters?.failingKeys() ?? [];
 }
 
-/** Without the error: a report may be stored where error texts must not be. */
+function notesOf({ executor: { strands }, dispatcher, halted }: SessionView): FailureNotes {
+  return {
+    retryAt: (key) => halted.retryAt(strands.get(key)),
+    failsAlone(key) {
+      const strand = strands.get(key);
+      return strand !== undefined && dispatcher.gate.failsAlone(strand.head.event);
+    },
+  };
+}
+
 function breakerOf({ dispatcher }: SessionView): InstanceDetails['breaker'] {
   const { state, since, nextProbeAt, throttledUntil } = dispatcher.gate.status();
   return { state, since, nextProbeAt, throttledUntil };

@@ -8,61 +8,196 @@ export interface Problem {
   readonly message: string;
   /** The next step for an operator. */
   readonly action: string;
+  /** Present if it only follows from this other problem of the list. */
+  readonly causedBy?: ProblemCode;
 }
 
 export type ProblemCode = keyof typeof PROBLEMS;
 
-/** Each code's highest severity and usual action. */
+/** The problems during which all keys wait for a service, and spend no attempts. */
+export type OutageCode = 'BREAKER_OPEN' | 'INBOX_UNAVAILABLE' | 'THROTTLED';
+
+export const NO_ACTION_HERE = 'No action needed here';
+
+const NO_ACTION = 'No action needed';
+const RETRY_ALL = 'Fix the cause. For keys that do not resume by themselves, run strandline retry-all';
+const DOCTOR = 'Run strandline doctor';
+
+/**
+ * Each code's highest severity, its condition in Markdown, and its usual action. docs/reference/problems.md is generated
+ * from this table. The console names a button in place of each command: see its text/buttons.ts.
+ */
 export const PROBLEMS = {
-  FAILED: ['critical', 'Follow the remedy in its log, then restart it'],
-  NOT_RUNNING: ['critical', 'If it is not starting or stopping on purpose, read its log'],
-  REOPENING: ['critical', 'If this lasts, run strandline doctor'],
-  REPAIRING: ['critical', 'Wait: delivery resumes when the missing rows are known'],
-  SOURCE_UNREACHABLE: ['critical', 'Check its server, the network and the credentials'],
-  SOURCE_READ_ONLY: ['critical', 'Point the address at the primary, or start replication on this server'],
-  OFFSETS_UNREACHABLE: ['critical', 'Check the offset store and its credentials'],
+  FAILED: [
+    'critical',
+    'The pipeline stopped with an error.',
+    'Follow the remedy in its log, then restart it',
+  ],
+  NOT_RUNNING: [
+    'critical',
+    'The process is starting, stopping or stopped. Not in `status`.',
+    'If it is not starting or stopping on purpose, read its log',
+  ],
+  REOPENING: [
+    'critical',
+    'The process lost ownership, cannot open the pipeline, or keeps starting over.',
+    'If this lasts, run strandline doctor',
+  ],
+  REPAIRING: [
+    'critical',
+    'An automatic repair, or the check of a new server, is looking for missing rows.',
+    'Wait: delivery resumes when the missing rows are known',
+  ],
+  SOURCE_UNREACHABLE: [
+    'critical',
+    'The source is reconnecting. If its server answers with an error, the message has the code.',
+    'Check its server, the network and the credentials',
+  ],
+  SOURCE_READ_ONLY: [
+    'critical',
+    "The source's server accepts no writes and replicates none, as after a switchover that the address did not follow.",
+    'Point the address at the primary, or start replication on this server',
+  ],
+  OFFSETS_UNREACHABLE: [
+    'critical',
+    'The offset or the status report cannot be saved.',
+    'Check the offset store and its credentials',
+  ],
   SOURCE_WITHHOLDING: [
     'critical',
-    'Start a missing standby, or correct the setting as strandline doctor shows. For a silent WAL sender, see its wait_event in pg_stat_activity',
+    'Postgres waits for a standby: `synchronized_standby_slots` lists a slot without a reader, or `synchronous_standby_names` has `*` and no standby is connected. Or its WAL sender is busy, but silent for longer than `silenceTimeout`: a large transaction passes by itself, and a session that blocks the sender must be ended.',
+    'Start a missing standby, or run strandline doctor for the setting to correct. For a silent WAL sender, see its wait_event in pg_stat_activity',
   ],
-  BREAKER_OPEN: ['critical', 'Repair the destination; delivery resumes when a probe succeeds'],
+  BREAKER_OPEN: [
+    'critical',
+    'An outage: `breaker.keys` keys have failed, and none succeeds. Only probes are sent, for at most `breaker.maxOpen`. A warning until it has lasted for the limit.',
+    `${NO_ACTION_HERE}: delivery resumes by itself when the destination works again`,
+  ],
   NOTHING_SUCCEEDS: [
     'critical',
-    'See the errors in strandline status or strandline dead-letters list, fix the cause, then run strandline retry-all',
+    'For the limit, events have failed or become dead letters, and no handler has succeeded. Ignored and filtered events count as neither. One parked key causes this only if its events keep arriving and are all the traffic. A warning if several events were skipped and none has ever succeeded.',
+    RETRY_ALL,
   ],
-  STALLED: ['critical', 'Find the key of the oldest event with strandline status'],
+  STALLED: [
+    'critical',
+    'Events have waited for the limit and none has settled, in the pipeline or in one partition. This includes a forgotten pause or hold.',
+    'See why the key of the oldest event waits',
+  ],
   BACKLOG_GROWING: [
     'critical',
+    'Events have arrived faster than they were handled for the limit. A shorter burst and a start snapshot do not count. A longer burst does, also while its log is still being read. A warning if stuck keys can explain it.',
     'Speed up the handler, use batches, or raise concurrency if many keys are waiting',
   ],
-  NO_OWNER: ['critical', 'Start it with strandline run'],
+  NO_OWNER: [
+    'critical',
+    'No process holds the pipeline or reports that it does. Only in `status`.',
+    'Start it with strandline run',
+  ],
   OWNER_NOT_REPORTING: [
     'critical',
+    'A process holds the slot or lock, but does not report: it is starting, is frozen, or cannot write to its stores. Only in `status`.',
     'If this outlasts a start or a takeover, read its log, and check that it can write to its stores',
   ],
-  PARTITIONS_UNOWNED: ['critical', 'If this outlasts a rebalance, check the logs of the processes'],
-  QUERY_FAILED: ['warning', 'Run strandline doctor'],
-  REPORT_UNREADABLE: ['warning', 'Run the command from the same release as the owner'],
-  SOURCE_UNSAFE: ['warning', 'Run strandline doctor'],
+  PARTITIONS_UNOWNED: [
+    'critical',
+    'Some partitions have no owner. Only in `status`.',
+    'If this outlasts a rebalance, check the logs of the processes',
+  ],
+  QUERY_FAILED: ['warning', 'The command cannot query a store or the source. Only in `status`.', DOCTOR],
+  REPORT_UNREADABLE: [
+    'warning',
+    "The owner's report has an unknown format. Only in `status`.",
+    'Run the command from the same release as the owner',
+  ],
+  SOURCE_UNSAFE: [
+    'warning',
+    'Events arrive through a pooler or a replica that reorders commits, or the address of the source or the SQL store is balanced over several servers.',
+    DOCTOR,
+  ],
   INBOX_UNAVAILABLE: [
     'warning',
-    'See the reason in the log; delivery resumes when its pool can log in to a writable primary',
+    "An outage: an inbox's database is read-only, is unreachable or refuses the login.",
+    `${NO_ACTION_HERE}: delivery resumes by itself when the inbox can log in to a writable primary`,
   ],
-  PAUSED: ['warning', 'To resume it, run strandline resume'],
-  REPLAY_HOLD: ['warning', 'If it has stopped, resume it, or find its hold with strandline keys list'],
-  CATCHING_UP: ['warning', 'Do not read its projection yet. Parked keys must be retried or skipped first'],
-  KEYS_HELD: ['warning', 'See strandline keys list, then strandline keys release'],
-  KEYS_PARKED: ['warning', 'See strandline dead-letters list, then strandline retry-all'],
-  KEYS_HALTED: ['warning', 'Fix the cause, then run strandline retry-all'],
-  KEYS_FAILING: ['warning', 'See the errors in strandline status; retries continue automatically'],
-  HANDLERS_HUNG: ['warning', 'Restart the process if they do not return'],
-  DEAD_LETTERS_FULL: ['warning', 'Retry or discard dead letters'],
-  DEAD_LETTERS_UNREACHABLE: ['warning', 'Check its database'],
-  SQL_STORE_UNWRITABLE: ['warning', 'See the error in the log, then run strandline doctor'],
-  GAP_REPAIRED: ['info', 'If no failover explains the gap, retain more log'],
-  READING_PAUSED: ['info', 'Reading resumes automatically'],
-  BREAKER_RECOVERING: ['info', 'No action is needed'],
-  THROTTLED: ['info', 'Calls resume automatically'],
-  CRASH_SEARCH: ['info', 'The search ends automatically'],
-  KEYS_CATCHING_UP: ['info', 'No action is needed'],
-} as const satisfies Record<string, readonly [Severity, string]>;
+  PAUSED: ['warning', 'An operator paused the pipeline.', 'To resume it, run strandline resume'],
+  REPLAY_HOLD: [
+    'warning',
+    'A replay holds live events. Health reports the hold of a single key as `KEYS_HELD`.',
+    'If it has stopped, resume it. To find its hold and abandon it, see strandline keys list',
+  ],
+  CATCHING_UP: [
+    'warning',
+    'A pipeline with `startFrom` has not caught up yet.',
+    'Do not read its projection yet. Parked keys must be retried or skipped first',
+  ],
+  KEYS_HELD: [
+    'warning',
+    'Keys are held. Health counts only those with events.',
+    'When a key may continue, run strandline keys release',
+  ],
+  KEYS_PARKED: [
+    'warning',
+    'Keys wait in the dead-letter table for an operator or a scheduled retry. Keys that are being delivered from there do not count.',
+    RETRY_ALL,
+  ],
+  KEYS_HALTED: ['warning', 'Keys are out of retries, and hold back the offset.', RETRY_ALL],
+  KEYS_FAILING: [
+    'warning',
+    'An event has been retried for the limit. Until then, info.',
+    'Retries continue by themselves. If the error is not temporary, fix its cause',
+  ],
+  HANDLERS_HUNG: [
+    'warning',
+    'Handler calls are still running after `handlerTimeout`, or after 30 seconds without one.',
+    'Restart the process if they do not return',
+  ],
+  DEAD_LETTERS_FULL: [
+    'warning',
+    'Keys have reached `parking.limits`, and hold back the offset.',
+    'Fix the cause, then run strandline retry-all. Or discard dead letters, or raise parking.limits',
+  ],
+  DEAD_LETTERS_UNREACHABLE: ['warning', 'The owner cannot use the dead-letter table.', 'Check its database'],
+  SQL_STORE_UNWRITABLE: [
+    'warning',
+    'A checkpoint, or three status reports in a row, did not reach the SQL store. Reports go to the offset store meanwhile, without keys and error messages.',
+    'See the error in the log, then run strandline doctor',
+  ],
+  GAP_REPAIRED: [
+    'info',
+    'A gap was repaired automatically in the last 24 hours.',
+    'If no failover explains the gap, retain more log',
+  ],
+  READING_PAUSED: ['info', 'Backpressure has paused reading.', 'Reading resumes by itself'],
+  BREAKER_RECOVERING: ['info', 'Delivery is ramping up after an outage.', NO_ACTION],
+  THROTTLED: [
+    'info',
+    'An outage: the destination has asked all keys to wait, as with a 429.',
+    `${NO_ACTION_HERE}: delivery resumes by itself when the destination accepts calls again`,
+  ],
+  CRASH_SEARCH: ['info', 'Events run one at a time, to find the one that crashes the process.', NO_ACTION],
+  KEYS_CATCHING_UP: [
+    'info',
+    'Released or overflowing keys are being delivered from the dead-letter table.',
+    NO_ACTION,
+  ],
+} as const satisfies Record<string, readonly [Severity, string, string]>;
+
+const BACKLOG: readonly ProblemCode[] = ['STALLED', 'BACKLOG_GROWING', 'READING_PAUSED', 'KEYS_CATCHING_UP'];
+const FAILURES: readonly ProblemCode[] = [...BACKLOG, 'KEYS_FAILING'];
+const OUTAGE: readonly ProblemCode[] = [...FAILURES, 'NOTHING_SUCCEEDS', 'BREAKER_RECOVERING'];
+
+/** The problems that follow from another one. If several causes are present, the first one here takes them. */
+export const CONSEQUENCES: readonly (readonly [ProblemCode, readonly ProblemCode[]])[] = [
+  ['PAUSED', [...FAILURES, 'NOTHING_SUCCEEDS']],
+  ['BREAKER_OPEN', [...OUTAGE, 'THROTTLED']],
+  ['INBOX_UNAVAILABLE', OUTAGE],
+  ['THROTTLED', OUTAGE],
+  ['NOTHING_SUCCEEDS', FAILURES],
+];
+
+const ORDER: readonly Severity[] = ['critical', 'warning', 'info'];
+
+/** The worst first. */
+export function bySeverity(a: Pick<Problem, 'severity'>, b: Pick<Problem, 'severity'>): number {
+  return ORDER.indexOf(a.severity) - ORDER.indexOf(b.severity);
+}

@@ -1,7 +1,15 @@
 import { byReplay, entryKey } from '../delivery/state/replay-holds.js';
 import { NO_TRENDS, type InstanceDetails } from './instance-details.js';
+import type { KeyFacts } from './key-wait.js';
 import { LISTED_KEYS } from './notable-keys.js';
-import { PROBLEMS, type Problem, type ProblemCode, type Severity } from './problem-codes.js';
+import {
+  bySeverity,
+  CONSEQUENCES,
+  NO_ACTION_HERE,
+  PROBLEMS,
+  type Problem,
+  type ProblemCode,
+} from './problem-codes.js';
 import type { PipelineStatus, StartFromStatus } from './status.js';
 
 /** The state of a pipeline, as far as the caller can see it. A problem's message has a key only if `stores` has it. */
@@ -32,8 +40,6 @@ export interface StoreFacts {
   readonly unownedPartitions: string | null;
 }
 
-const ORDER: readonly Severity[] = ['critical', 'warning', 'info'];
-
 /** Milliseconds. */
 const REPAIR_SHOWN_FOR = 86_400_000;
 
@@ -52,7 +58,7 @@ const READING_PAUSED: Readonly<Record<string, string>> = {
   offsets: 'reading is paused until the offset can be saved',
 };
 
-/** The problems of a pipeline, the worst first. Health checks, `strandline status` and the console all show this list. */
+/** The problems of a pipeline, the worst first. Health checks list them all, and `rootCausesOf` folds them for a person. */
 export function problemsOf(facts: ProblemFacts): Problem[] {
   const { details, stores } = facts;
   const keys = [...keyProblems(facts)];
@@ -71,7 +77,28 @@ export function problemsOf(facts: ProblemFacts): Problem[] {
       : []),
     ...(details === null ? [] : notices(details)),
   ];
-  return problems.sort((a, b) => ORDER.indexOf(a.severity) - ORDER.indexOf(b.severity));
+  const causes = CONSEQUENCES.filter(([cause]) => problems.some(({ code }) => code === cause));
+  return problems.sort(bySeverity).map((one) => {
+    const [causedBy] = causes.find(([, consequences]) => consequences.includes(one.code)) ?? [];
+    return causedBy === undefined ? one : { ...one, causedBy };
+  });
+}
+
+/** The outage that all keys wait for, if there is one. */
+export function outageOf(details: InstanceDetails): KeyFacts['outage'] {
+  const { breaker, outageError: error = null } = details;
+  if (breaker?.state === 'open') return { code: 'BREAKER_OPEN', error };
+  if (awaitsInbox(details)) return { code: 'INBOX_UNAVAILABLE', error };
+  return isThrottled(details) ? { code: 'THROTTLED', error } : undefined;
+}
+
+function awaitsInbox({ inboxUnavailable, unsettled, releasing, overflowing }: InstanceDetails): boolean {
+  return inboxUnavailable === true && unsettled + releasing + overflowing > 0;
+}
+
+/** A rate limit also lasts through the calls that find out whether it has ended. */
+function isThrottled({ breaker, throttled, retrying = 0 }: InstanceDetails): boolean {
+  return typeof breaker?.throttledUntil === 'string' || (throttled === true && retrying > 0);
 }
 
 /** Keys that wait for an operator or a scheduled retry. `parked` also counts those that only pass through the table. */
@@ -136,7 +163,7 @@ function* readinessProblems(details: InstanceDetails, facts: ProblemFacts): Gene
     yield problem('SOURCE_WITHHOLDING', `the database withholds all events: ${source.withheld}`);
   for (const hazard of [source?.hazard, details.storeHazard])
     if (hazard !== undefined) yield problem('SOURCE_UNSAFE', hazard.problem, { action: hazard.remedy });
-  if (details.inboxUnavailable === true && details.unsettled + details.releasing + details.overflowing > 0)
+  if (awaitsInbox(details))
     yield problem('INBOX_UNAVAILABLE', 'an inbox cannot write to its database: its events wait');
   const action = 'Make the SQL store writable: the offset is saved only after its checkpoint';
   if (!details.offsetsAvailable)
@@ -167,18 +194,19 @@ function* deliveryProblems(details: InstanceDetails, areKeysBlocked: boolean): G
     trends ?? NO_TRENDS;
   const lasts = (duration: number): boolean => duration > 0 && duration >= stalledAfter;
   if (lasts(breakerOpenFor))
-    yield problem('BREAKER_OPEN', `the circuit breaker has been open for ${span(breakerOpenFor)}`);
+    yield problem(
+      'BREAKER_OPEN',
+      `the destination is failing: the circuit breaker has been open for ${span(breakerOpenFor)}`,
+    );
   else if (breaker?.state === 'open')
-    yield problem('BREAKER_OPEN', 'the circuit breaker is open: calls fail across keys', {
+    yield problem('BREAKER_OPEN', 'the destination is failing: the circuit breaker is open', {
       severity: 'warning',
     });
   if (lasts(failingFor) && !lasts(breakerOpenFor))
     yield problem(
       'NOTHING_SUCCEEDS',
       `no event has succeeded for ${span(failingFor)}: events are failing, or waiting as dead letters`,
-      details.paused === 'operator' || details.paused === 'replay'
-        ? { action: 'End the pause or the replay first' }
-        : {},
+      adviceWithoutSuccess(details),
     );
   else if (succeeded === 0 && skippedEvents > 1)
     yield problem('NOTHING_SUCCEEDS', `no event has succeeded, and ${String(skippedEvents)} were skipped`, {
@@ -195,6 +223,17 @@ function* deliveryProblems(details: InstanceDetails, areKeysBlocked: boolean): G
     const action = 'Resolve the other warnings first: events are probably collecting behind blocked keys';
     yield problem('BACKLOG_GROWING', message, areKeysBlocked ? { severity: 'warning', action } : {});
   }
+}
+
+function adviceWithoutSuccess(details: InstanceDetails): Partial<Problem> {
+  const { paused, retrying = 0, halted, hung, skippedEvents } = details;
+  if (paused === 'operator' || paused === 'replay') return { action: 'End the pause or the replay first' };
+  // An outage of too few keys to open the breaker. One key alone is more likely to have a bad event.
+  return retrying > 1 && halted + hung + skippedEvents + parkedKeysOf(details) === 0
+    ? {
+        action: `${NO_ACTION_HERE} while the keys are retried: delivery resumes by itself when the error stops`,
+      }
+    : {};
 }
 
 function catchingUp({ pipeline, remaining }: StartFromStatus): Problem {
@@ -260,23 +299,17 @@ function* keyProblems({ details, stores }: ProblemFacts): Generator<Problem> {
   const retrying = failing.filter(({ state }) => state !== 'halted' && state !== 'held');
   const [longest] = retrying;
   if (longest !== undefined) {
-    const keys = Math.max(retrying.length, details.backoff + details.exhausted);
+    const keys = details.retrying ?? Math.max(retrying.length, details.backoff + details.exhausted);
     const isBrief = longest.age < (details.trends ?? NO_TRENDS).stalledAfter;
-    // The report names only the first few.
-    const message = `${failing.length < LISTED_KEYS ? '' : 'at least '}${count(keys, 'key')} failing, the longest for ${span(longest.age)}`;
+    // The report of an older release has no count, and names only the first few.
+    const isExact = details.retrying === undefined ? failing.length < LISTED_KEYS : !details.partial;
+    const message = `${isExact ? '' : 'at least '}${count(keys, 'key')} failing, the longest for ${span(longest.age)}`;
     yield problem('KEYS_FAILING', message, isBrief ? { severity: 'info' } : {});
   }
 }
 
-function* notices({
-  breaker,
-  paused,
-  suspecting,
-  releasing,
-  overflowing,
-  heldReleased,
-  lastRepair,
-}: InstanceDetails): Generator<Problem> {
+function* notices(details: InstanceDetails): Generator<Problem> {
+  const { breaker, paused, suspecting, releasing, overflowing, heldReleased, lastRepair } = details;
   if (lastRepair !== null && Date.now() - Date.parse(lastRepair.at) < REPAIR_SHOWN_FOR) {
     const { at, code, rows } = lastRepair;
     yield problem(
@@ -288,8 +321,8 @@ function* notices({
   if (reading !== undefined) yield problem('READING_PAUSED', reading);
   if (breaker?.state === 'recovering')
     yield problem('BREAKER_RECOVERING', 'the circuit breaker has closed, and delivery is ramping up');
-  if (typeof breaker?.throttledUntil === 'string')
-    yield problem('THROTTLED', `the destination asked to wait until ${breaker.throttledUntil}`);
+  if (isThrottled(details))
+    yield problem('THROTTLED', `the destination asked to wait until ${breaker?.throttledUntil ?? 'now'}`);
   if (suspecting)
     yield problem(
       'CRASH_SEARCH',
@@ -305,7 +338,7 @@ function* notices({
 }
 
 function problem(code: ProblemCode, message: string, overrides: Partial<Problem> = {}): Problem {
-  const [severity, action] = PROBLEMS[code];
+  const [severity, , action] = PROBLEMS[code];
   return { code, severity, message, action, ...overrides };
 }
 

@@ -89,7 +89,7 @@ export function viewOf(strand: Strand, snapshot: ViewSnapshot): StrandView {
     lastFailedAt: at(lastFailedAt),
     lastError: Number.isNaN(firstFailedAt) ? null : shortError(strand.lastError),
     history: timedBy(strand.failureHistory, when),
-    nextTryAt: at(dueAt),
+    nextTryAt: at(state === 'halted' ? session.halted.retryAt(strand) : dueAt),
     turn: call === undefined ? null : callOf(call, wall),
     holdsUp: {
       behind: length - Math.max(1, call === undefined ? 1 : strand.inFlight),

@@ -1,9 +1,7 @@
-import { readFileSync } from 'node:fs';
 import { PermanentError } from '@strandline/core';
 import { expect, test } from 'vitest';
 import { route } from '../../src/api/routing/route.js';
 import { readInstanceDetails } from '../../src/status/instance-details.js';
-import { PROBLEMS } from '../../src/status/problem-codes.js';
 import { problemsOf } from '../../src/status/problems.js';
 import { advanceUntil, OutageHarness, pass } from '../helpers/outage-harness.js';
 
@@ -77,13 +75,4 @@ test('a released key that fails again is counted once, as retrying', async () =>
   await pass(2_500);
   expect((await harness.pipeline.errors()).groups).toMatchObject([{ parked: 0, retrying: 1 }]);
   expect(await problemsAfter(harness, () => [])).not.toContain('warning KEYS_PARKED');
-});
-
-test('the reference lists every code with its severity', () => {
-  const page = readFileSync(new URL('../../../../docs/reference/problems.md', import.meta.url), 'utf8');
-  const listed = [...page.matchAll(/^\| `([A-Z_]+)` +\| (\w+)/gm)].map(([, code, severity]) => [
-    code,
-    severity,
-  ]);
-  expect(listed).toEqual(Object.entries(PROBLEMS).map(([code, [severity]]) => [code, severity]));
 });

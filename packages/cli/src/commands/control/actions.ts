@@ -1,11 +1,17 @@
 import { hostname, userInfo } from 'node:os';
-import type { HeldKey } from '@strandline/core';
-import { shortKey, type ControlClient, type CommandOptions } from '@strandline/pipeline';
+import {
+  KeyExplainer,
+  shortKey,
+  splitHolds,
+  type ControlClient,
+  type CommandOptions,
+} from '@strandline/pipeline';
 import { CliError } from '../../errors.js';
 import type { PipelineOptions } from '../../command-kit/options.js';
 import type { CommandContext } from '../../command-kit/runner.js';
+import { commandsFor, waitText } from '../../output/key-wait.js';
 import { written, type Streams } from '../../output/streams.js';
-import { amount, json, printable, table, orderText } from '../../output/text.js';
+import { amount, json, printable, orderText } from '../../output/text.js';
 
 export type ControlContext = CommandContext<ControlClient>;
 
@@ -13,8 +19,6 @@ export interface AttributionOptions extends PipelineOptions {
   readonly by?: string;
   readonly note?: string;
 }
-
-const HEAD = ['KEY', 'BY', 'SINCE', 'NOTE'];
 
 const SOON = ' This takes effect within two seconds. Running handlers finish.';
 
@@ -73,12 +77,22 @@ export async function list(
   { pipeline, client, streams }: ControlContext,
   options: PipelineOptions,
 ): Promise<void> {
-  const { paused, held: whole } = await client.controls();
+  const controls = await client.controls();
+  const { paused, held: whole } = controls;
   const held = whole.map((one) => ({ ...one, key: shortKey(one.key) }));
-  const rows = held.length === 0 ? '' : table([HEAD, ...held.map(row)]);
+  const { operators, replays } = splitHolds(whole);
+  const explainer = new KeyExplainer(
+    { controls, details: null, stored: null, isStopped: false, now: Date.now() },
+    commandsFor,
+  );
+  const explained = (key: string | null): string => {
+    const wait = explainer.of(key ?? '');
+    return wait === null ? '' : waitText({ ...wait, key });
+  };
   const text = [
     ...(paused === null ? [] : [`Pipeline ${pipeline} was paused ${orderText(paused)}\n`]),
-    `${rows}${pipeline}: ${amount(held.length, 'held key')}`,
+    ...[...new Set([...operators, ...replays].map(({ key }) => key))].map(explained),
+    `${pipeline}: ${amount(held.length, 'held key')}. For other stuck keys, see strandline status.`,
   ].join('');
   await answer(streams, options, { pipeline, paused, held }, text);
 }
@@ -98,10 +112,6 @@ function userName(): string {
   } catch {
     return 'unknown';
   }
-}
-
-function row({ key, by, at, note }: HeldKey): string[] {
-  return [key, by, at, note].map(printable);
 }
 
 async function answer(

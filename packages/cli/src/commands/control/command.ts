@@ -49,7 +49,7 @@ export function addControl(program: Command, runner: CommandRunner): void {
     );
 
   withJson(withPipeline(keys.command('list')))
-    .description('list held keys, with who held them, when and why')
+    .description('list held keys: who holds them and why, and how they resume')
     .action((options: PipelineOptions) => runner.run(options, spec, (context) => list(context, options)));
 }
 

@@ -8,6 +8,7 @@ import {
   type PipelineOptions,
 } from '../../command-kit/options.js';
 import type { CommandRunner } from '../../command-kit/runner.js';
+import { explainKeys } from '../../inspect/explain-keys.js';
 import { exportLetters, type ExportOptions } from './export.js';
 import { list, type ListOptions } from './list.js';
 import { withFilter, withState, type DeadLetterContext } from './options.js';
@@ -18,6 +19,7 @@ import { discard, skip, type KeyOptions } from './skip-discard.js';
 const HELP = `
 These commands need only access to the dead-letter table; the pipeline may be running or stopped. A running pipeline
 picks up released keys within parking.poll (default 1 s). Only show and export print payloads.
+list and show also say why each key waits, whether it resumes by itself, and what to do.
 
 Exit codes:
   0    success
@@ -36,7 +38,7 @@ export function addDeadLetters(program: Command, runner: CommandRunner): void {
     confirms?: string,
   ): Promise<void> =>
     runner.run(options, { needs: 'deadLetters', keepLogLevel: true, confirms }, async (context, [pipeline]) =>
-      command(context, await withFullKey(pipeline, options)),
+      command({ ...context, explain: explainKeys(pipeline) }, await withFullKey(pipeline, options)),
     );
 
   withState(withFilter(withJson(withPipeline(group.command('list')))))

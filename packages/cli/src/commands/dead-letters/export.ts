@@ -2,7 +2,13 @@ import type { PipelineOptions } from '../../command-kit/options.js';
 import { writtenToReader } from '../../output/streams.js';
 import { amount, json } from '../../output/text.js';
 import { letterRecord, countsLine } from './letter-record.js';
-import { filterOf, HELD, type DeadLetterContext, type FilterOptions, type StateOption } from './options.js';
+import {
+  filterOf,
+  UNRESOLVED,
+  type DeadLetterContext,
+  type FilterOptions,
+  type StateOption,
+} from './options.js';
 
 export interface ExportOptions extends PipelineOptions, FilterOptions {
   readonly state: StateOption;
@@ -16,10 +22,10 @@ export async function exportLetters(
 ): Promise<void> {
   const { state, limit = Infinity } = options;
   const filter = filterOf(options);
-  const query = state === 'held' || state === 'all' ? filter : { ...filter, state };
+  const query = state === 'unresolved' || state === 'all' ? filter : { ...filter, state };
   let count = 0;
   for await (const letter of client.export(query)) {
-    if (state === 'held' && !HELD.includes(letter.state)) continue;
+    if (state === 'unresolved' && !UNRESOLVED.includes(letter.state)) continue;
     if (count >= limit) break;
     if (!(await writtenToReader(streams.stdout, json(letterRecord(letter))))) return;
     count += 1;

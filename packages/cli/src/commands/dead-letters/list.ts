@@ -4,7 +4,13 @@ import type { PipelineOptions } from '../../command-kit/options.js';
 import { written } from '../../output/streams.js';
 import { amount, json, printable, table } from '../../output/text.js';
 import { letterSummary, countsLine, type LetterSummary } from './letter-record.js';
-import { filterOf, HELD, type DeadLetterContext, type FilterOptions, type StateOption } from './options.js';
+import {
+  filterOf,
+  UNRESOLVED,
+  type DeadLetterContext,
+  type FilterOptions,
+  type StateOption,
+} from './options.js';
 
 export interface ListOptions extends PipelineOptions, FilterOptions {
   readonly state: StateOption;
@@ -13,12 +19,13 @@ export interface ListOptions extends PipelineOptions, FilterOptions {
 }
 
 const MAX_ERROR_LENGTH = 100;
+const MAX_EXPLAINED = 10;
 
 const HEAD = ['NUMBER', 'KEY', 'EVENT', 'TYPE', 'STATE', 'REASON', 'ATTEMPTS', 'PARKED AT', 'ERROR'];
 
 /** Prints the matching dead letters, oldest first, without payloads. */
 export async function list(
-  { pipeline, client, streams }: DeadLetterContext,
+  { pipeline, client, streams, explain }: DeadLetterContext,
   options: ListOptions,
 ): Promise<void> {
   const letters = await matching(client, options);
@@ -32,15 +39,19 @@ export async function list(
   const rows = letters.length === 0 ? '' : table([HEAD, ...letters.map(row)]);
   const more = next === null ? '' : `; next page: --after ${next}`;
   const shown = `${amount(letters.length, 'dead letter')} shown${more}\n`;
-  await written(streams.stdout, rows + shown + countsLine(pipeline, counts));
+  const waiting = [...new Set(letters.filter(({ state }) => state === 'waiting').map(({ key }) => key))];
+  const answers = await explain(waiting.slice(0, MAX_EXPLAINED));
+  const others = waiting.length - MAX_EXPLAINED;
+  const rest = others > 0 ? `(and ${amount(others, 'more key')}: add --key to see why one waits)\n` : '';
+  await written(streams.stdout, rows + answers + rest + shown + countsLine(pipeline, counts));
 }
 
 async function matching(client: DeadLetterClient, options: ListOptions): Promise<LetterSummary[]> {
   const filter = filterOf(options);
   const { state } = options;
-  if (state !== 'held') return pages(client, state === 'all' ? filter : { ...filter, state }, options);
+  if (state !== 'unresolved') return pages(client, state === 'all' ? filter : { ...filter, state }, options);
   const found: LetterSummary[] = [];
-  for (const one of HELD) found.push(...(await pages(client, { ...filter, state: one }, options)));
+  for (const one of UNRESOLVED) found.push(...(await pages(client, { ...filter, state: one }, options)));
   found.sort((a, b) => compareNumbers(a.id, b.id));
   return found.slice(0, options.limit);
 }

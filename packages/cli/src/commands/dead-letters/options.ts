@@ -3,8 +3,9 @@ import type { DeadLetterClient } from '@strandline/pipeline';
 import { Option, type Command } from 'commander';
 import { parseDuration } from '../../command-kit/options.js';
 import type { CommandContext } from '../../command-kit/runner.js';
+import type { ExplainKeys } from '../../inspect/explain-keys.js';
 
-export type DeadLetterContext = CommandContext<DeadLetterClient>;
+export type DeadLetterContext = CommandContext<DeadLetterClient> & { readonly explain: ExplainKeys };
 
 export interface FilterOptions {
   readonly key?: string;
@@ -14,10 +15,10 @@ export interface FilterOptions {
   readonly olderThan?: number;
 }
 
-/** A state, or `held` for the two that an operator can act on: waiting and skipped. */
-export type StateOption = DeadLetterState | 'held' | 'all';
+/** A state, or `unresolved` for the two that an operator can act on: waiting and skipped. */
+export type StateOption = DeadLetterState | 'unresolved' | 'all';
 
-export const HELD: readonly DeadLetterState[] = ['waiting', 'skipped'];
+export const UNRESOLVED: readonly DeadLetterState[] = ['waiting', 'skipped'];
 
 export function withFilter(command: Command): Command {
   return command
@@ -33,10 +34,15 @@ export function withFilter(command: Command): Command {
 }
 
 export function withState(command: Command): Command {
+  const option = new Option(
+    '--state <state>',
+    'only this state; unresolved means waiting or skipped, and held is its former name',
+  ).choices(['unresolved', ...UNRESOLVED, 'handled', 'discarded', 'all', 'held']);
+  const check = option.parseArg?.bind(option);
   return command.addOption(
-    new Option('--state <state>', 'only this state; held means waiting or skipped')
-      .choices(['held', ...HELD, 'handled', 'discarded', 'all'])
-      .default('held'),
+    option
+      .default('unresolved')
+      .argParser((value) => (value === 'held' ? 'unresolved' : check?.(value, value))),
   );
 }
 

@@ -1,5 +1,5 @@
-import type { FailureHistory, ShortError } from '@strandline/core';
-import { shortKey } from '@strandline/pipeline';
+import type { FailureHistory } from '@strandline/core';
+import { errorText, shortKey } from '@strandline/pipeline';
 import { CliError } from '../../errors.js';
 import type { PipelineOptions } from '../../command-kit/options.js';
 import { written } from '../../output/streams.js';
@@ -8,7 +8,7 @@ import { letterRecord, countsLine, type LetterRecord } from './letter-record.js'
 import type { DeadLetterContext } from './options.js';
 
 export async function show(
-  { pipeline, client, streams }: DeadLetterContext,
+  { pipeline, client, streams, explain }: DeadLetterContext,
   id: string,
   options: PipelineOptions,
 ): Promise<void> {
@@ -25,7 +25,7 @@ export async function show(
   const text =
     options.json === true
       ? json({ pipeline, counts, letter })
-      : `${describe(letter)}\n${countsLine(pipeline, counts)}`;
+      : `${describe(letter)}\n${await explain(found.state === 'waiting' ? [found.event.key] : [])}${countsLine(pipeline, counts)}`;
   await written(streams.stdout, text);
 }
 
@@ -74,10 +74,6 @@ function attempts(history: FailureHistory): string {
 
 function span(first: number, last: number): string {
   return first === last ? String(first) : `${String(first)}–${String(last)}`;
-}
-
-function errorText({ name, code, message }: ShortError): string {
-  return [code === null ? name : `${name} ${code}`, message].filter(Boolean).join(': ');
 }
 
 function section(name: string, text: string): string[] {

@@ -27,7 +27,7 @@ Exit codes:
 
 export function addStatus(program: Command, runner: CommandRunner): void {
   withJson(withPipeline(program.command('status')))
-    .description('show the owner, lag and problems of each pipeline')
+    .description('show the owner, lag, stuck keys and problems of each pipeline')
     .option('-w, --watch', 'refresh every second until Ctrl-C')
     .addHelpText('after', HELP)
     .action((options: StatusOptions) =>

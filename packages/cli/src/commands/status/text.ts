@@ -1,13 +1,15 @@
 import { bytesText, durationText } from '@strandline/core';
-import { parkedKeysOf, type InstanceDetails } from '@strandline/pipeline';
+import { parkedKeysOf, rootCausesOf, type InstanceDetails, type RootCause } from '@strandline/pipeline';
 import type { Ansis } from 'ansis';
-import { amount, printable, table, orderText } from '../../output/text.js';
+import { waitText } from '../../output/key-wait.js';
+import { amount, printable, table } from '../../output/text.js';
 import type { Instance } from '../../inspect/instances.js';
 import { detailsOf, type StatusReport } from '../../inspect/report.js';
-import { errorText, partitionsText } from '../../inspect/store-facts.js';
+import { partitionsText } from '../../inspect/store-facts.js';
 
 const UNKNOWN = 'unknown';
 const LONGEST_POSITION = 60;
+const LISTED_KEYS = 10;
 
 const PAUSES: Readonly<Record<string, string>> = {
   window: 'the window is full of unsettled events',
@@ -24,15 +26,8 @@ const PRUNING: Readonly<Record<string, string>> = {
   failed: 'will retry in the next round',
 };
 
-/** The next attempt of a failing key that is not in backoff, by its state. */
-const UNTIMED_RETRY: Readonly<Record<string, string>> = {
-  ready: 'queued',
-  running: 'in progress',
-  halted: 'awaits a slow retry or an operator',
-};
-
 export function statusText(report: StatusReport, colors: Ansis): string {
-  const { pipeline, owners, standbys, others, offset, bookmarks, problems } = report;
+  const { pipeline, owners, standbys, others, offset, bookmarks, stuckKeys, problemDetails } = report;
   const details = detailsOf(report);
   const facts: (readonly [string, string])[] = [
     ...sharingOf(owners),
@@ -50,10 +45,11 @@ export function statusText(report: StatusReport, colors: Ansis): string {
   return [
     `${colors.bold(printable(pipeline))}  ${ownerText(owners, colors)}\n`,
     table(facts.map(([name, text]) => [`  ${name}`, printable(text)])),
-    ...(details === null ? [] : keysOf(details)),
+    ...(details === null ? [] : busyKeys(details)),
     ...section('held back by', details?.prune?.heldBack ?? [], ({ who, why }) => [who, why]),
-    ...heldOf(report),
-    ...problems.map((problem) => `  ${colors.red('!')} ${printable(problem)}\n`),
+    ...stuckKeys.map((one) => waitText(one, '  ')),
+    ...moreKeys(report),
+    ...rootCausesOf(problemDetails, details).flatMap((problem) => problemLines(problem, colors)),
   ].join('');
 }
 
@@ -212,7 +208,9 @@ function pruneOf(details: InstanceDetails | null): (readonly [string, string])[]
   return [['prune', text]];
 }
 
-function keysOf({ turns, failing, hot, parkedKeys, fullKeys, partial }: InstanceDetails): string[] {
+/** In an outage every key is slow and has a backlog, so these lists would only name its victims. */
+function busyKeys({ turns, hot, partial, outageError }: InstanceDetails): string[] {
+  if (outageError !== undefined) return [];
   return [
     ...section('slowest', turns, ({ key, id, attempt, age, stuck }) => [
       key,
@@ -220,29 +218,33 @@ function keysOf({ turns, failing, hot, parkedKeys, fullKeys, partial }: Instance
       `attempt ${String(attempt)}`,
       `for ${durationText(age)}${stuck ? ', stuck' : ''}`,
     ]),
-    ...section('failing', failing, ({ key, state, events, attempt, age, nextTryIn, error }) => [
-      key,
-      `${state}, ${amount(attempt, 'attempt')} in ${durationText(age)}`,
-      nextTryIn === null
-        ? (UNTIMED_RETRY[state] ?? 'no retry scheduled')
-        : `next in ${durationText(nextTryIn)}`,
-      amount(events, 'event'),
-      errorText(error),
-    ]),
     ...section('hottest', hot, ({ key, events }) => [key, amount(events, 'event')]),
-    ...section('parked', parkedKeys, (key) => [key]),
-    ...section('at the dead-letter limit', fullKeys, (key) => [key]),
     ...(partial ? ['  (only the oldest live keys were inspected)\n'] : []),
   ];
 }
 
-function heldOf({ heldKeys }: StatusReport): string[] {
-  if (heldKeys === null) return [];
-  const { first, count } = heldKeys;
-  const more = count - first.length;
+/** Each list of the report ends at ten keys. The problems have the true numbers. */
+function moreKeys({ stuckKeys, heldKeys, parkedKeys }: StatusReport): string[] {
+  const more = (count: number, state: string, command: string): string[] => {
+    const rest = count - stuckKeys.filter((one) => one.state === state).length;
+    return count > LISTED_KEYS && rest > 0
+      ? [`  (and ${amount(rest, `more ${state} key`)}: ${command})\n`]
+      : [];
+  };
   return [
-    ...section('held', first, ({ key, ...order }) => [key, orderText(order)]),
-    ...(more === 0 ? [] : [`  (and ${amount(more, 'more key', 'more keys')}: strandline keys list)\n`]),
+    ...more(parkedKeys ?? 0, 'parked', 'strandline dead-letters list'),
+    ...more(heldKeys?.count ?? 0, 'held', 'strandline keys list'),
+  ];
+}
+
+/** A rate limit is no reason to exit with 1, but it is the reason why nothing moves. */
+function problemLines({ code, severity, message, action, error }: RootCause, colors: Ansis): string[] {
+  if (severity === 'info' && code !== 'THROTTLED') return [];
+  const lines = [message.replace(/\.$/, ''), ...(error === null ? [] : [`Cause: ${error}`]), action].map(
+    printable,
+  );
+  return [
+    `  ${severity === 'info' ? ' ' : colors.red('!')} ${lines.join(error === null ? '. ' : '\n    ')}\n`,
   ];
 }
 

@@ -61,6 +61,8 @@ const TIME_FIELDS = new Set([
   'rates',
   'trends',
   'problems',
+  'why',
+  'resumes',
 ]);
 
 function withoutTime(report: StatusReport): unknown {

@@ -26,6 +26,9 @@ export interface GateCharge extends FailureCharge {
 /** Milliseconds. An inbox that cannot use its database defers its events more often than this. */
 const INBOX_WAIT_SHOWN_FOR = 2_000;
 
+/** A call that an outage has cut off also fails before another one succeeds, but it spends only an attempt or two. */
+const ATTEMPTS_ALONE = 3;
+
 /** A session's access to the destination. The dispatcher asks it before each handler call, and reports the outcome. */
 export class CallGate {
   /** The breaker's record of each event that has failed. */
@@ -40,6 +43,12 @@ export class CallGate {
   #probes = 0;
   #inboxRefusedAt = -Infinity;
   #hasSucceededSince = true;
+  /** The number of the call that has succeeded last. */
+  #lastSuccess = 0;
+  #wasThrottled = false;
+  /** What the latest call that met an outage has thrown. */
+  #outageError: unknown;
+  #inboxError: unknown;
   /** The key that an operator wants probed. */
   #urgent: string | null = null;
 
@@ -61,7 +70,30 @@ export class CallGate {
     return !this.#hasSucceededSince || performance.now() - this.#inboxRefusedAt < INBOX_WAIT_SHOWN_FOR;
   }
 
-  inboxRefused(): void {
+  /** The destination has asked all keys to wait, and no call has had another outcome since. */
+  get wasThrottled(): boolean {
+    return this.#wasThrottled;
+  }
+
+  /** Null unless there is an outage. Keys that fail alone are probes too, but their errors are not its cause. */
+  get outageError(): ShortError | null {
+    if (this.isPaused || this.#wasThrottled)
+      return this.#outageError === undefined ? this.status().lastError : shortError(this.#outageError);
+    return this.awaitsInbox && this.#inboxError !== undefined ? shortError(this.#inboxError) : null;
+  }
+
+  /** Whether the event has kept failing while other calls succeeded. */
+  failsAlone(event: OutboxEvent): boolean {
+    const head = this.heads.get(event);
+    return (
+      head !== undefined &&
+      (head.isPoison || (head.attempts >= ATTEMPTS_ALONE && head.firstCall <= this.#lastSuccess))
+    );
+  }
+
+  /** @param cause undefined if the inbox has not tried its database for this event */
+  inboxRefused(cause: unknown): void {
+    this.#inboxError = cause ?? this.#inboxError;
     this.#inboxRefusedAt = performance.now();
     this.#hasSucceededSince = false;
   }
@@ -134,6 +166,8 @@ export class CallGate {
   /** @param event the first one of a batch */
   succeeded(event: OutboxEvent, { call, attempt, didWork }: CallContext): void {
     this.#hasSucceededSince = true;
+    this.#wasThrottled = false;
+    if (didWork) this.#lastSuccess = call;
     const head = attempt > 1 ? this.heads.get(event) : undefined;
     // An ignored event that has failed before depends on something that works again, such as the database of an inbox.
     if (didWork || head !== undefined) this.#destination.succeeded(call, head);
@@ -147,6 +181,7 @@ export class CallGate {
 
   /** A timeout counts towards opening the breaker at once, because the handler may never end. */
   timedOut(event: OutboxEvent, { call }: CallContext, error: unknown): void {
+    this.#outageError = error;
     this.#destination.failed(call, event.key, this.#headOf(event), error);
   }
 
@@ -169,6 +204,8 @@ export class CallGate {
     if (isEvidence) this.#destination.ended(ctx.call);
     else this.withdrawn(ctx);
     const isOutage = isEvidence && this.#destination.failed(ctx.call, key, head, error);
+    this.#wasThrottled = ctx.rateLimited === 'pipeline';
+    if (this.#wasThrottled || (isOutage && !this.failsAlone(strand.head.event))) this.#outageError = error;
     // A key that a refusal has parked is released again if the breaker opens, but a skip cannot be undone.
     const mustBeSure = isEvidence && this.#trial !== null && this.#destination.isSuspect(head);
     const retryable = isTransient || isOutage || mustBeSure;

@@ -8,6 +8,8 @@ interface Halt {
   /** How often this head has been halted before. */
   readonly rounds: number;
   readonly timer: NodeJS.Timeout;
+  /** On the monotonic clock. */
+  readonly dueAt: number;
 }
 
 /** The `halt` failure policy. A key halted by a retryable error is tried again on the slow schedule, if there is one. */
@@ -57,6 +59,12 @@ export class HaltedKeys {
     this.#context.advance();
   };
 
+  /** When a halted strand is retried; NaN if it waits for an operator. */
+  retryAt(strand: Strand | undefined): number {
+    const halt = strand && this.#halts.get(strand.head);
+    return halt !== undefined && this.#timers.has(halt.timer) ? halt.dueAt : NaN;
+  }
+
   stop(): void {
     this.#stopped = true;
     for (const timer of this.#timers) clearTimeout(timer);
@@ -76,7 +84,7 @@ export class HaltedKeys {
       resume();
     }, delay);
     this.#timers.add(timer);
-    this.#halts.set(head, { rounds, timer });
+    this.#halts.set(head, { rounds, timer, dueAt: performance.now() + delay });
     return delay;
   }
 

@@ -52,7 +52,7 @@ export class Outcomes {
     const { executor, counters, gate, happenings, log } = this.#context;
     const delay = deferralOf(thrown);
     if (delay !== null) {
-      if (isInboxWait(thrown)) gate.inboxRefused();
+      if (isInboxWait(thrown)) gate.inboxRefused((thrown as Error).cause);
       gate.withdrawn(ctx);
       this.defer(strand, delay);
       ctx.watched?.end('put-back', null);

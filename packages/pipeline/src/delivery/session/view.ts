@@ -2,6 +2,7 @@ import type { Executor, SourceStream } from '@strandline/core';
 import type { DeadLetterQueue } from '../dead-letters/dead-letter-queue.js';
 import type { CallGate } from '../engine/call-gate.js';
 import type { Committer } from '../engine/committer.js';
+import type { HaltedKeys } from '../engine/halted-keys.js';
 import type { InFlight } from '../engine/in-flight.js';
 import type { Counters } from '../../telemetry/counters.js';
 import type { HungCalls } from '../../telemetry/hung-calls.js';
@@ -17,8 +18,9 @@ export interface SessionView {
   readonly backpressure: View<Backpressure, 'reason'>;
   readonly dispatcher: {
     readonly inFlight: View<InFlight, 'calls' | 'stuck'>;
-    readonly gate: View<CallGate, 'status' | 'awaitsInbox'>;
+    readonly gate: View<CallGate, 'status' | 'awaitsInbox' | 'wasThrottled' | 'outageError' | 'failsAlone'>;
   };
+  readonly halted: View<HaltedKeys, 'retryAt'>;
   readonly committer: View<Committer, 'watermark' | 'unsaved' | 'available' | 'awaitsSqlStore'>;
   readonly deadLetters: View<DeadLetterQueue, 'status' | 'stateOf' | 'failingKeys'> | null;
 }

@@ -1,5 +1,12 @@
-import type { DeadLetterFailure, DeadLetterOutcome, DeadLetterOverview } from '@strandline/core';
+import type {
+  DeadLetterFailure,
+  DeadLetterOutcome,
+  DeadLetterOverview,
+  ShortError,
+  WaitingKey,
+} from '@strandline/core';
 import { chunksOf } from '../database/chunks.js';
+import type { Row } from '../database/dialect.js';
 import { marks } from '../database/insert.js';
 import { integerOf, textOf, textOrNull } from '../database/row.js';
 import type { Tables } from './tables.js';
@@ -41,11 +48,32 @@ export class SqlLetterOverview implements DeadLetterOverview {
       id: String(row['id']),
       key: textOf(row, 'event_key'),
       eventId: textOf(row, 'event_id'),
-      error: {
-        name: textOf(row, 'error_name'),
-        code: textOrNull(row, 'error_code'),
-        message: textOrNull(row, 'error_message') ?? '',
-      },
+      error: errorOf(row),
+    }));
+  }
+
+  async waitingKeys(
+    pipeline: string,
+    only: readonly string[] | null,
+    limit: number,
+  ): Promise<readonly WaitingKey[]> {
+    const { letters, keys } = this.#tables;
+    const hashes = only?.map((key) => hashOf(pipeline, key)) ?? [];
+    const order = 'order by release_at is null desc, release_at desc, k.key_hash';
+    const rows = await this.#transactions.rows(
+      `select l.event_key, l.reason, l.error_name, l.error_code, l.error_message, release_at
+        from (select key_hash, release_at from ${keys} k where ${this.#ofPipeline} and waiting > 0
+          ${only === null ? '' : `and key_hash in (${marks(hashes.length)})`} ${order} limit ?) k
+        join ${letters} l on l.id =
+          (select f.id from ${letters} f where f.key_hash = k.key_hash and f.state = 'waiting' order by f.place limit 1)
+        ${order}`,
+      [hashOf(pipeline), ...hashes, limit],
+    );
+    return rows.map((row) => ({
+      key: textOf(row, 'event_key'),
+      reason: textOf(row, 'reason'),
+      error: row['error_name'] === null ? null : errorOf(row),
+      releaseAt: textOrNull(row, 'release_at'),
     }));
   }
 
@@ -91,4 +119,12 @@ export class SqlLetterOverview implements DeadLetterOverview {
     }
     return null;
   }
+}
+
+function errorOf(row: Row): ShortError {
+  return {
+    name: textOf(row, 'error_name'),
+    code: textOrNull(row, 'error_code'),
+    message: textOrNull(row, 'error_message') ?? '',
+  };
 }

@@ -12,7 +12,12 @@ import {
 /** A thrown value in the JSON form in which it is sent between threads. */
 type ThrownRecord =
   | { readonly kind: 'value'; readonly value: unknown }
-  | { readonly kind: 'deferral'; readonly delay: number; readonly isInbox?: true }
+  | {
+      readonly kind: 'deferral';
+      readonly delay: number;
+      readonly isInbox?: true;
+      readonly cause?: ThrownRecord | undefined;
+    }
   | {
       readonly kind: 'error';
       readonly permanent: boolean;
@@ -47,11 +52,16 @@ export function decodeThrown(text: string): unknown {
 
 function recordOf(thrown: unknown, left: { causes: number }): ThrownRecord {
   const delay = deferralOf(thrown);
-  if (delay !== null) return { kind: 'deferral', delay, ...(isInboxWait(thrown) && { isInbox: true }) };
   const { isError, name, message, stack, cause, errors } = readThrown(thrown);
-  if (!isError) return { kind: 'value', value: plain(thrown) };
   const follow = (next: unknown): ThrownRecord[] =>
     next === undefined || (left.causes -= 1) < 0 ? [] : [recordOf(next, left)];
+  if (delay !== null)
+    return {
+      kind: 'deferral',
+      delay,
+      ...(isInboxWait(thrown) && { isInbox: true, cause: follow(cause)[0] }),
+    };
+  if (!isError) return { kind: 'value', value: plain(thrown) };
   return {
     kind: 'error',
     permanent: isPermanent(thrown),
@@ -68,7 +78,9 @@ function recordOf(thrown: unknown, left: { causes: number }): ThrownRecord {
 function fromRecord(record: ThrownRecord): unknown {
   if (record.kind === 'value') return record.value;
   if (record.kind === 'deferral')
-    return record.isInbox ? inboxWait(record.delay) : new DeferError(record.delay);
+    return record.isInbox
+      ? inboxWait(record.delay, record.cause && fromRecord(record.cause))
+      : new DeferError(record.delay);
   const { permanent, name, message, code, stack, fields, cause, errors } = record;
   const options = cause === null ? undefined : { cause: fromRecord(cause) };
   const error = permanent ? new PermanentError(message, options) : new Error(message, options);

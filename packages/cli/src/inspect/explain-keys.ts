@@ -1,0 +1,38 @@
+import { KeyExplainer, type Pipeline } from '@strandline/pipeline';
+import { commandsFor, waitText } from '../output/key-wait.js';
+import { controlsOf } from './collect.js';
+import { sortInstances } from './instances.js';
+import { query, valueOf } from './query.js';
+import { detailsOf } from './report.js';
+
+/** Milliseconds. The answers only add to a command's result, which must not wait long for a store that it does not need. */
+const TIMEOUT = 2_000;
+
+/**
+ * The three answers for each of the keys that is waiting, as text.
+ *
+ * @param arePending the keys are known to have events that are not handled
+ */
+export type ExplainKeys = (keys: readonly string[], arePending?: boolean) => Promise<string>;
+
+export function explainKeys(pipeline: Pipeline): ExplainKeys {
+  const { name, offsets, deadLetters } = pipeline;
+  const read = async <T>(ask: () => Promise<T>): Promise<T | null> => valueOf(await query(ask, TIMEOUT));
+  return async (keys, arePending = false) => {
+    if (keys.length === 0) return '';
+    const [reports, controls, stored] = await Promise.all([
+      read(() => offsets.instances.list(name)),
+      read(() => controlsOf(offsets, name)),
+      read(async () => (await deadLetters?.waitingKeys?.(keys)) ?? null),
+    ]);
+    const instances = sortInstances(reports ?? [], null);
+    const isStopped = reports?.length === 0;
+    const sources = { details: detailsOf(instances), isStopped, controls, stored, now: Date.now() };
+    const explainer = new KeyExplainer(sources, commandsFor);
+    const texts = keys.map((key) => {
+      const wait = explainer.of(key, arePending ? 'pending' : undefined);
+      return wait === null ? '' : waitText({ key, ...wait });
+    });
+    return texts.join('');
+  };
+}

@@ -1,0 +1,170 @@
+import { durationText, type Order, type ShortError } from '@strandline/core';
+import { errorText } from './error-text.js';
+import { NO_ACTION_HERE, type OutageCode } from './problem-codes.js';
+
+/** A key's first event in the owner's memory. Durations are in seconds. */
+export interface LiveFacts {
+  /** A `StrandState`, or one of another release. */
+  readonly state: string;
+  readonly attempt: number;
+  readonly error: ShortError | null;
+  readonly nextTryIn: number | null;
+  /** For how long its handler call has run, if that is hung. */
+  readonly hungFor: number | null;
+}
+
+/** A key's first waiting dead letter. */
+interface StoredFacts {
+  /** A `DeadLetterReason`. */
+  readonly reason: string;
+  readonly error: ShortError | null;
+  /** Seconds until its release: 0 if it is released, and null if it waits for an operator. */
+  readonly releaseIn: number | null;
+}
+
+/** Everything that can keep a key waiting. Absent means that it does not apply. */
+export interface KeyFacts {
+  readonly live?: LiveFacts | undefined;
+  /** `unknown`: the key needs the dead-letter table, which could not be read. */
+  readonly stored?: StoredFacts | 'unknown' | undefined;
+  /** The table has no room for its further events. */
+  readonly isFull?: boolean;
+  /** `unknown`: it is held, and the holds could not be read. */
+  readonly held?: Order | 'unknown' | undefined;
+  /** The name of the replay that holds it. */
+  readonly replay?: string | undefined;
+  readonly isPaused?: boolean;
+  readonly isStopped?: boolean;
+  readonly outage?: { readonly code: OutageCode; readonly error: ShortError | null } | undefined;
+}
+
+/** How the reader does each thing: a clause that names a command or a button, such as `press “Release”`. */
+export type KeyActions = Readonly<
+  Record<'retry' | 'retryStored' | 'skipStored' | 'release' | 'abandon' | 'resume' | 'start', string>
+>;
+
+/** The three answers about a key that is not being delivered. The texts may change between releases. */
+export interface KeyWait {
+  /** A short name, such as `parked` or `held`. */
+  readonly state: string;
+  readonly why: string;
+  readonly resumesByItself: boolean;
+  /** The same in words, with the time or the condition. */
+  readonly resumes: string;
+  /** A command ends its line, so that it can be copied. */
+  readonly action: string;
+}
+
+export const QUESTIONS = { why: 'Why it waits', resumes: 'Resumes by itself', action: 'What to do' } as const;
+
+const OUTAGES: Readonly<Record<OutageCode, string>> = {
+  BREAKER_OPEN: 'The destination is failing for all keys',
+  INBOX_UNAVAILABLE: 'Its inbox cannot use its database',
+  THROTTLED: 'The destination has asked all keys to wait',
+};
+
+const PARKED_BECAUSE: Readonly<Record<string, string>> = {
+  undeliverable: 'Its row cannot be turned into an event',
+  crash: 'Its handler crashed the process',
+  operator: 'An operator parked it',
+};
+
+const NOTHING = 'Nothing';
+const FIX_IF_LASTING = 'Nothing, if the error is temporary. Otherwise fix its cause';
+
+/**
+ * Says why a key waits, whether it resumes by itself, and what to do. Null if nothing is in its way. The console, the
+ * commands and the manual all take their words from here.
+ *
+ * Several things can be in a key's way, and the first one below is told. A hold comes early, because its note may be a
+ * reason not to retry. All that need a person come before those that pass, so that a "yes" is true.
+ */
+export function waitOf(facts: KeyFacts, actions: KeyActions): KeyWait | null {
+  const { live, stored, held, replay, outage } = facts;
+  const letter = stored === 'unknown' ? undefined : stored;
+  const error = live?.error ?? letter?.error ?? null;
+  const answer = (
+    state: string,
+    why: string,
+    when: string | null,
+    action: string,
+    cause = error,
+  ): KeyWait => ({
+    state,
+    why: cause === null ? why : `${why}. Last error: ${errorText(cause)}`,
+    resumesByItself: when !== null,
+    resumes: when === null ? 'No' : `Yes, ${when}`,
+    action: action.charAt(0).toUpperCase() + action.slice(1),
+  });
+  const retryIn = (seconds: number | null): string =>
+    `it is retried ${seconds === null || seconds < 1 ? 'now' : `in ${durationText(Math.round(seconds))}`}`;
+  const parked = (): KeyWait => {
+    const { reason = '', releaseIn = null } = letter ?? {};
+    const isCrash = letter?.error?.code === 'HANDLER_CRASH';
+    const because = PARKED_BECAUSE[isCrash ? 'crash' : reason] ?? 'Its handler failed';
+    const full = facts.isFull === true ? ', and the dead-letter table is full' : '';
+    const fix = reason === 'undeliverable' ? 'Correct the row or the mapping' : 'Fix the cause';
+    const action =
+      releaseIn === null
+        ? `${fix}, then ${actions.retryStored}\nTo give the event up, ${actions.skipStored}`
+        : `${FIX_IF_LASTING}, then ${actions.retryStored}`;
+    return answer('parked', because + full, releaseIn === null ? null : retryIn(releaseIn), action);
+  };
+  const halted = (seconds: number | null): KeyWait =>
+    answer(
+      'halted',
+      'Its handler failed, and it holds back the offset',
+      seconds === null ? null : retryIn(seconds),
+      `${seconds === null ? 'Fix the cause' : FIX_IF_LASTING}, then ${actions.retry}`,
+    );
+
+  if (typeof live?.hungFor === 'number') {
+    const why = `Its handler has not returned for ${durationText(Math.round(live.hungFor))}`;
+    return answer(
+      'hung',
+      why,
+      null,
+      'Restart the process, unless the handler returns. Pass ctx.signal to its calls',
+    );
+  }
+  if (held !== undefined) {
+    const who = held === 'unknown' ? 'An operator or a replay' : held.by;
+    const detail = held === 'unknown' ? '' : ` since ${held.at}${held.note === '' ? '' : `: ${held.note}`}`;
+    return answer('held', `${who} has held it${detail}`, null, `When it may continue, ${actions.release}`);
+  }
+  if (stored === 'unknown' || live?.state === 'exhausted') {
+    const why = 'It needs the dead-letter table, which has not answered';
+    return answer(live?.state ?? 'parked', why, null, 'If this lasts, check the database of that table');
+  }
+  if (live?.state === 'halted' && live.nextTryIn === null) return halted(null);
+  if (letter?.releaseIn === null && live === undefined) return parked();
+  if (live === undefined && letter === undefined && replay === undefined) return null;
+  if (facts.isPaused === true)
+    return answer('paused', 'An operator paused the pipeline', null, actions.resume);
+  if (replay !== undefined) {
+    const action = `Nothing while the replay runs. If it has stopped, start it again\nTo abandon it, ${actions.abandon}`;
+    return answer('held', `The replay ${replay} holds it`, 'when the replay has finished', action);
+  }
+  if (facts.isStopped === true)
+    return answer('stopped', 'No process is running the pipeline', null, actions.start);
+  if (live?.state === 'halted') return halted(live.nextTryIn);
+  if (letter !== undefined && letter.releaseIn !== 0 && live === undefined) return parked();
+  if (outage !== undefined)
+    return answer('waiting', OUTAGES[outage.code], 'when the outage ends', NO_ACTION_HERE, outage.error);
+  if (live !== undefined && live.error !== null) {
+    const why = `Its handler failed ${live.attempt === 1 ? 'once' : `${String(live.attempt)} times`}`;
+    // A key that is retried from the table is not in memory between its attempts, where a command could reach it.
+    const action = letter === undefined ? `${FIX_IF_LASTING}, then ${actions.retry}` : FIX_IF_LASTING;
+    return answer('retrying', why, retryIn(live.nextTryIn), action);
+  }
+  if (live?.state === 'backoff')
+    return answer('deferred', 'Its handler asked to wait', retryIn(live.nextTryIn), NOTHING);
+  if (letter === undefined) return null;
+  if (letter.error !== null)
+    return answer('retrying', 'Its first dead letter has failed', retryIn(null), FIX_IF_LASTING);
+  const [state, why] =
+    letter.reason === 'overflow'
+      ? ['overflowing', 'It fell behind, so its events pass through the dead-letter table']
+      : ['releasing', 'It was retried, and is catching up from the dead-letter table'];
+  return answer(state, why, 'its events are being delivered in order', NOTHING);
+}
