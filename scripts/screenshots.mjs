@@ -23,14 +23,14 @@ const NIGHT = Date.parse('2026-03-08T03:00:00Z');
 const OVERVIEW = '#/order-mails/overview';
 /** A picture each: its address, and what is done there first. */
 const PICTURES = [
-  { name: 'overview', at: OVERVIEW, viewport: { width: 1280, height: 1300 } },
-  { name: 'overview-dark', at: OVERVIEW, colorScheme: 'dark' },
-  { name: 'keys', at: '#/order-mails/keys?list=failing', viewport: { width: 1280, height: 800 } },
+  { name: 'overview', at: OVERVIEW, viewport: { width: 1280, height: 1330 } },
   { name: 'key', at: '#/order-mails/key?key=58', first: showPayload },
-  { name: 'letters', at: '#/order-mails/letters', first: openLetter },
-  { name: 'replays', at: '#/order-mails/replays' },
-  { name: 'health', at: '#/order-mails/health', first: untilDoctorAnswers },
-  { name: 'phone', at: OVERVIEW, viewport: { width: 360, height: 740 } },
+  {
+    name: 'outage',
+    at: OVERVIEW,
+    viewport: { width: 1280, height: 800 },
+    before: (shop) => shop.breakDown(),
+  },
 ];
 
 say(`Running the demo shop for ${String(RUN / 1_000)} seconds …`);
@@ -39,8 +39,9 @@ await mkdir(FOLDER, { recursive: true });
 await using(openShop(), async (shop) => {
   await shop.run(startedAt + RUN);
   await using(testBrowser(), async (browser) => {
-    for (const { colorScheme, viewport = { width: 1280, height: 1000 }, ...picture } of PICTURES) {
-      const options = { origin: shop.url, colorScheme, viewport };
+    for (const { before, viewport = { width: 1280, height: 1000 }, ...picture } of PICTURES) {
+      await before?.(shop);
+      const options = { origin: shop.url, viewport };
       await using(browser.open(options), (opened) => take(picture, opened));
     }
   });
@@ -49,7 +50,6 @@ say(`Saved the screenshots in ${path.relative(root, FOLDER)}.`);
 
 async function take({ name, at, first }, { page, faults }) {
   await page.addInitScript(shiftClock, NIGHT - startedAt);
-  await page.route('**/api/v1/pipelines/order-mails', nameProcess);
   await page.goto(`/${at}`);
   await page.locator('h1').waitFor();
   await first?.(page);
@@ -84,35 +84,9 @@ function shiftClock(shift) {
   });
 }
 
-/** The process has another number at each run, and each machine another name. */
-async function nameProcess(route) {
-  const answer = await (await route.fetch()).json();
-  await route.fulfill({
-    json: { ...answer, instances: answer.instances.map((one) => ({ ...one, host: 'shop-1', pid: 4711 })) },
-  });
-}
-
 async function showPayload(page) {
   await page
     .getByRole('button', { name: /^Show the payload/ })
     .first()
     .click();
-}
-
-async function openLetter(page) {
-  await page
-    .getByRole('button', { name: /^Open the dead letter/ })
-    .first()
-    .click();
-  await page
-    .getByRole('button', { name: /^Show the payload/ })
-    .first()
-    .click();
-}
-
-async function untilDoctorAnswers(page) {
-  await page
-    .getByText(/checks/)
-    .first()
-    .waitFor();
 }

@@ -13,6 +13,8 @@ const TYPES = ['OrderPlaced', 'OrderPaid', 'OrderPacked', 'OrderShipped'];
 /** Milliseconds between two transactions, and rows of one. */
 const EVERY = 100;
 const ROWS = 6;
+/** Milliseconds. */
+const OUTAGE = 20_000;
 const quiet = () => undefined;
 const SILENT = { debug: quiet, info: quiet, warn: quiet, error: quiet, child: () => SILENT };
 
@@ -27,7 +29,8 @@ export async function openShop() {
     `CREATE TABLE outbox (id bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY, order_id bigint NOT NULL,
        type text NOT NULL, payload jsonb NOT NULL)`,
   );
-  const pipeline = pipelineOn(url, directory);
+  const mailer = { hasTroubles: true, isDown: false };
+  const pipeline = pipelineOn(url, directory, mailer);
   const admin = await startAdmin({ pipelines: [pipeline], address: '0', log: SILENT, token: '' });
   await pipeline.start();
   const closing = new AbortController();
@@ -37,6 +40,17 @@ export async function openShop() {
     async run(until) {
       traffic = run({ pool, url: admin.url, until, closed: closing.signal });
       await Promise.race([traffic, delay(until - Date.now())]);
+    },
+    /** Ends the troubles of single orders, and resolves when the mail service has been down for a while. */
+    async breakDown() {
+      const post = poster(admin.url);
+      mailer.hasTroubles = false;
+      await post('keys/release', { key: '203' });
+      await delay(HANDLER_TIMEOUT);
+      await post('retry-all', {});
+      await delay(5_000);
+      mailer.isDown = true;
+      await delay(OUTAGE);
     },
     async [Symbol.asyncDispose]() {
       closing.abort();
@@ -50,7 +64,7 @@ export async function openShop() {
   };
 }
 
-function pipelineOn(url, directory) {
+function pipelineOn(url, directory, mailer) {
   const troubles = new HandlerFaults();
   return definePipeline({
     name: 'order-mails',
@@ -66,7 +80,9 @@ function pipelineOn(url, directory) {
     log: SILENT,
     async handle({ key, id }, { attempt, signal, replay }) {
       await delay(3 + ((Number(id) * 7) % 29));
-      if (!replay) await troubles.inject(key, attempt, signal);
+      if (!replay && mailer.hasTroubles) await troubles.inject(key, attempt, signal);
+      if (mailer.isDown)
+        throw new TypeError('fetch failed', { cause: new Error('connect ECONNREFUSED 10.0.0.7:443') });
     },
   });
 }
