@@ -282,7 +282,10 @@ describe('a pipeline on a topic of Kafka', () => {
     // Processes are reported once a second.
     const status = await waitUntil('the report is new enough', async () => {
       const { stdout } = await folder.ask(['status']);
-      return /streaming, 0 records to read\n.* parked:\n +bad\n/s.test(stdout) && stdout;
+      return (
+        /streaming, 0 records to read\n +work +0 events.* 2 parked,.* key bad \(parked\)\n/s.test(stdout) &&
+        stdout
+      );
     });
     expect(status).toMatch(/ running +partitions 0-1: /);
     expect(status).toMatch(/ parked +2 dead letters waiting in 1 key, 0 skipped events, 1 key parked\n/);
