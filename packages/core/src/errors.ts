@@ -87,6 +87,18 @@ export function isRefusal(error: unknown): boolean {
   }
 }
 
+/**
+ * Whether a relay knows that the error is no fault of the event, because its broker is unreachable, full or without a leader.
+ * It is marked by a plain field, which a copy from a thread keeps. Never throws.
+ */
+export function isKnownOutage(error: unknown): boolean {
+  try {
+    return error instanceof Error && 'isKnownOutage' in error && error.isKnownOutage === true;
+  } catch {
+    return false;
+  }
+}
+
 /** An internal check failed, so the process must not go on. The saved offset is intact. Restart, and report the bug. */
 export class InvariantError extends StrandlineError<'INVARIANT'> {
   override readonly name = 'InvariantError';

@@ -30,6 +30,7 @@ export type {
 export { CLOCK_WHY, clockVerdict, type ClockReading } from './clock-difference.js';
 export {
   invariant,
+  isKnownOutage,
   isRefusal,
   InvariantError,
   OwnershipLostError,

@@ -1,5 +1,6 @@
 import {
   FailingHead,
+  isKnownOutage,
   isRetryable,
   isSameError,
   PROBE_RULES,
@@ -19,7 +20,7 @@ import { isRefused } from './refusals.js';
 import type { SkipTrial } from './skip-trial.js';
 
 export interface GateCharge extends FailureCharge {
-  /** An outage or a rate limit caused the failure, so it has spent no attempt. */
+  /** The breaker or a rate limit explains the failure, so it has spent no attempt and needs no warning of its own. */
   readonly excused: boolean;
 }
 
@@ -28,6 +29,9 @@ const INBOX_WAIT_SHOWN_FOR = 2_000;
 
 /** A call that an outage has cut off also fails before another one succeeds, but it spends only an attempt or two. */
 const ATTEMPTS_ALONE = 3;
+
+/** During a known outage, a key's backoff stops growing at that of this attempt: 3.2 s on default settings. */
+const OUTAGE_BACKOFF_STEPS = 6;
 
 /** A session's access to the destination. The dispatcher asks it before each handler call, and reports the outcome. */
 export class CallGate {
@@ -210,6 +214,11 @@ export class CallGate {
     const mustBeSure = isEvidence && this.#trial !== null && this.#destination.isSuspect(head);
     const retryable = isTransient || isOutage || mustBeSure;
     if (countsEveryCall) return { retryable, attempts: attempt, excused: false };
+    // The breaker excuses nothing while few keys fail or others succeed, as when one queue of several is full.
+    if (isEvidence && isKnownOutage(error)) {
+      const steps = isOutage ? 0 : Math.min(attempt, OUTAGE_BACKOFF_STEPS, retry.attempts - 1);
+      return { retryable, attempts: steps, excused: isOutage };
+    }
     const isOnTrial =
       isOutage && this.#destination.isOpen && this.#trial?.failed(strand, hasSuccessor) === true;
     const excused = retryable && (isOutage || ctx.rateLimited !== null) && !isOnTrial;

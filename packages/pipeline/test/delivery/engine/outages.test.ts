@@ -14,6 +14,45 @@ async function downWith(
   return harness;
 }
 
+describe('an outage that a relay reports', () => {
+  const full = Object.assign(new Error('the queue is full'), { isKnownOutage: true });
+
+  it.each([
+    [1, 'park'],
+    [3, 'skip'],
+    [50, 'skip'],
+  ] as const)('over %i keys spends no attempt with onFailure %s', async (keys, onFailure) => {
+    const harness = await OutageHarness.start({ onFailure });
+    harness.behave = () => {
+      throw full;
+    };
+    harness.append(keysOf('k', keys));
+    harness.append(keysOf('k', keys));
+    await pass(600_000);
+    expect(harness.pipeline.status()).toMatchObject({ parked: 0, settled: 0 });
+    expect(harness.calls.length).toBeLessThan(1_500);
+    expect(harness.openings).toBe(keys < 10 ? 0 : 1);
+    harness.behave = () => undefined;
+    await pass(5_000);
+    expect([harness.handled.length, harness.parked, harness.isInOrder]).toEqual([2 * keys, 0, true]);
+  });
+
+  it('for some keys lets the others go on, and parks none', async () => {
+    const harness = await OutageHarness.start({});
+    harness.behave = ({ key }) => {
+      if (key.startsWith('full')) throw full;
+    };
+    for (let round = 1; round <= 10; round += 1) {
+      harness.append([...keysOf('full', 30), ...keysOf('k', 30)]);
+      await pass(30_000);
+      expect([harness.handled.length, harness.parked]).toEqual([30 * round, 0]);
+    }
+    harness.behave = () => undefined;
+    await pass(5_000);
+    expect([harness.handled.length, harness.isInOrder]).toEqual([600, true]);
+  });
+});
+
 describe('an outage', () => {
   it.each([10, 3_000])('over %i keys costs few calls, parks nothing, and ends by itself', async (keys) => {
     const harness = await downWith(keys);
