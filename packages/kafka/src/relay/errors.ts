@@ -1,4 +1,4 @@
-import { PermanentError, StrandlineError, type ErrorDetails } from '@strandline/core';
+import { PermanentError, readThrown, StrandlineError, type ErrorDetails } from '@strandline/core';
 
 /** The error codes of this package. No message contains a payload or a header value. */
 export type RelayErrorCode =
@@ -15,7 +15,9 @@ export type RelayErrorCode =
   /** The topic does not exist. Create it; the relay never does. */
   | 'RELAY_TOPIC_MISSING'
   /** The user may not write to the topic. Grant `WRITE` and `DESCRIBE` on it. */
-  | 'RELAY_PRIVILEGE';
+  | 'RELAY_PRIVILEGE'
+  /** No broker acknowledged the record within `handlerTimeout`. It spends no attempt. Check the brokers and the partitions. */
+  | 'RELAY_UNAVAILABLE';
 
 /** A failure to publish that a retry may fix, or an invalid option. */
 export class RelayError extends StrandlineError<RelayErrorCode> {
@@ -57,6 +59,32 @@ export function notAllowed(topic: string): RelayError {
     `This user may not write to the topic ${topic}.`,
     'Grant the user WRITE and DESCRIBE on the topic.',
   );
+}
+
+/** What an operator calls the state that a broker's error code reports. */
+const CAUSES: readonly (readonly [code: RegExp, cause: string])[] = [
+  [/LEADER/, 'a partition has no leader'],
+  [/NOT_ENOUGH_REPLICAS/, 'a partition has too few replicas in sync'],
+  [/STORAGE/, "a broker's disk is full or has failed"],
+  [/THROTTLING/, 'a quota throttles this producer'],
+];
+
+/**
+ * The error of a call whose signal has aborted. The producer waits only for the brokers, so a call that has run out of time
+ * has met an outage, and its event spends no attempt.
+ *
+ * @param code why the producer waits, if it knows
+ */
+export function abortError(reason: unknown, code: string | null): unknown {
+  if (readThrown(reason).code !== 'HANDLER_TIMEOUT') return reason;
+  const cause =
+    CAUSES.find(([pattern]) => pattern.test(code ?? ''))?.[1] ?? 'no broker has accepted the record';
+  const error = new RelayError(
+    'RELAY_UNAVAILABLE',
+    `Kafka is unavailable: ${cause} (${code ?? 'no answer within handlerTimeout'}).`,
+    "Check the brokers and the topic's partitions. Delivery resumes by itself.",
+  );
+  return Object.assign(error, { isKnownOutage: true });
 }
 
 export function rejectionError(

@@ -1,4 +1,5 @@
 import {
+  isKnownOutage,
   originalOf,
   type BatchContext,
   type HandlerContext,
@@ -70,7 +71,8 @@ export function relayKafka(options: RelayKafkaOptions): KafkaRelay {
   ): Promise<void> => {
     if (ctx.acrossKeys === true && ctx.fail !== undefined) {
       const failures = await publishBatch(producer, valid, ctx, batch);
-      if (failures.length > 0) ctx.signal.throwIfAborted();
+      // Events that an outage has held past the timeout keep its error, so that they spend no attempt.
+      if (!failures.every(({ error }) => isKnownOutage(error))) ctx.signal.throwIfAborted();
       for (const { event, error } of failures) ctx.fail(event, error);
       return;
     }

@@ -101,6 +101,27 @@ test('a missing leader is logged once, and so is the recovery', async () => {
   expect(log.lines.map((line) => line.split(' ')[0])).toEqual(['warn', 'info']);
 });
 
+test.each([
+  ['no leader', 'LEADER_NOT_AVAILABLE', false],
+  ['too few replicas', 'NOT_ENOUGH_REPLICAS', false],
+  ['disk is full', 'KAFKA_STORAGE_ERROR', true],
+])('a call that times out names the outage: %s', async (cause, code, acrossKeys) => {
+  await using broker = await ScriptedBroker.start();
+  const relay = relayTo(broker);
+  broker.isLed = code !== 'LEADER_NOT_AVAILABLE';
+  broker.produce = () => code;
+  const timeout = new AbortController();
+  const errors: unknown[] = [];
+  const fail = (_: unknown, error: unknown): void => void errors.push(error);
+  const ctx = { ...context({ signal: timeout.signal }), acrossKeys, fail };
+  const call = relay(acrossKeys ? [event()] : event(), ctx).catch((error: unknown) => errors.push(error));
+  await vi.waitUntil(() => relay.status()[0]?.trouble?.code === code, 30_000);
+  timeout.abort(Object.assign(new Error(), { code: 'HANDLER_TIMEOUT' }));
+  await call;
+  expect(errors).toMatchObject([{ code: 'RELAY_UNAVAILABLE', isKnownOutage: true }]);
+  expect(String(errors[0])).toContain(cause);
+});
+
 test('a relay that is closed with a request in flight disconnects, and does not reconnect', async () => {
   await using broker = await ScriptedBroker.start();
   const { produce } = broker;

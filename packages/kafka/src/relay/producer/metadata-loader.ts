@@ -5,6 +5,7 @@ import type { ClusterView } from '../../client/metadata.js';
 import { backoff } from './backoff.js';
 import type { CallContext } from './submission.js';
 import type { Topics, TopicQueues } from './topics.js';
+import { abortError } from '../errors.js';
 import type { OutageLog } from './outage-log.js';
 
 /** Milliseconds after which metadata is refreshed even without an error, as in the Java client. */
@@ -78,11 +79,12 @@ export class MetadataLoader {
   }
 
   async #pause(topic: string, attempt: number, signal: AbortSignal): Promise<void> {
+    const { code } = this.#outage;
     try {
       await sleep(backoff(attempt), undefined, { signal });
     } catch {
       this.#outage.forget(topic);
-      throw signal.reason;
+      throw abortError(signal.reason, code);
     }
   }
 }

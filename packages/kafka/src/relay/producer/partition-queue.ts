@@ -113,11 +113,11 @@ export class PartitionQueue {
    * Fails the submissions whose signal has aborted, among those that began in sweep `newest` or earlier. Signals are
    * polled because creating and listening to one per event would cost more than publishing the event.
    */
-  sweep(newest: number): void {
+  sweep(newest: number, errorOf: (reason: unknown) => unknown = (reason) => reason): void {
     for (const submission of this.#waiting()) {
       if (submission.since > newest) return;
       const { signal } = submission.context;
-      if (signal.aborted) submission.fail(signal.reason);
+      if (signal.aborted) submission.fail(errorOf(signal.reason));
     }
   }
 

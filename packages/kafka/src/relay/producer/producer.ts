@@ -9,7 +9,7 @@ import { backoff } from './backoff.js';
 import { MetadataLoader } from './metadata-loader.js';
 import type { ProducerIdentity, PartitionQueue } from './partition-queue.js';
 import { Fenced, nextIdentity } from './producer-id.js';
-import { rejectionError } from '../errors.js';
+import { abortError, rejectionError } from '../errors.js';
 import { requestsOf, type Request } from './requests.js';
 import { Submission, type PendingCount, type OnFailure, type CallContext } from './submission.js';
 import type { ProducerStatus } from './status.js';
@@ -69,6 +69,8 @@ export class Producer {
   #identifiedAt = 0;
   #identifying = false;
   #failedIdRequests = 0;
+  /** The latest response has asked for a pause. */
+  #isThrottled = false;
   #isScheduled = false;
   #isClosed = false;
 
@@ -109,7 +111,8 @@ export class Producer {
   }
 
   sweep(newest: number): void {
-    for (const queue of this.#topics.all()) queue.sweep(newest);
+    const code = this.#outage.code ?? (this.#isThrottled ? 'THROTTLING_QUOTA_EXCEEDED' : null);
+    for (const queue of this.#topics.all()) queue.sweep(newest, (reason) => abortError(reason, code));
   }
 
   status(): ProducerStatus {
@@ -156,7 +159,7 @@ export class Producer {
   ): void {
     this.#loadTopic(topic, records.length, context)
       .then((queues) => {
-        context.signal.throwIfAborted();
+        if (context.signal.aborted) throw abortError(context.signal.reason, null);
         this.#enqueue(queues, records, context, resolve, reject, first);
       })
       .catch((error: unknown) => {
@@ -228,6 +231,7 @@ export class Producer {
         purpose: 'produce',
       });
       throttled = response.throttleTimeMs;
+      this.#isThrottled = throttled > 0;
       const resultOf = resultsOf(response);
       for (const queue of queues) this.#settle(queue, resultOf(queue));
     } catch (error) {
