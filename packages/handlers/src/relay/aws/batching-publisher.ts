@@ -1,5 +1,5 @@
 import type { HandlerContext } from '@strandline/core';
-import { BrokerError, BrokerRefusedError, unavailable } from '../shared/errors.js';
+import { BrokerError, BrokerRefusedError, OutageError, unavailable } from '../shared/errors.js';
 import type { Message } from '../shared/message.js';
 import type { Publisher } from '../shared/relay.js';
 import { entryOf, type Entry } from './entry.js';
@@ -114,9 +114,7 @@ export class BatchingPublisher implements Publisher {
 /** The services reject a whole request for some faults of a single entry. */
 function mayConcernOneEntry(error: unknown): boolean {
   if (error instanceof BrokerRefusedError) return true;
-  return (
-    error instanceof BrokerError && error.code === 'BROKER_REJECTED' && !(error instanceof ThrottledError)
-  );
+  return error instanceof BrokerError && error.code === 'BROKER_REJECTED' && !(error instanceof OutageError);
 }
 
 function fail({ ctx, reject }: Waiting, error: unknown): void {

@@ -1,7 +1,14 @@
-import { BrokerError, BrokerRefusedError, reasonOf, tooLarge, unavailable } from '../shared/errors.js';
+import {
+  BrokerError,
+  BrokerRefusedError,
+  OutageError,
+  reasonOf,
+  tooLarge,
+  unavailable,
+} from '../shared/errors.js';
 
 /** The service has limited the rate of requests, which is no fault of an event. */
-export class ThrottledError extends BrokerError {}
+export class ThrottledError extends OutageError {}
 
 /** A failed entry of a batch request, which the service reports under HTTP status 200. */
 export interface FailedEntry {
@@ -23,7 +30,7 @@ export function requestError(destination: string, operation: string, error: unkn
   const { httpStatusCode: status = 0 } =
     (error as { $metadata?: { httpStatusCode?: number } }).$metadata ?? {};
   // Only these statuses say that nothing was stored.
-  if (status < 400 || status >= 500)
+  if (status < 400 || (status >= 500 && !THROTTLED.test(error.name)))
     return unavailable(destination, status === 0 ? reasonOf(error) : `HTTP ${String(status)}`);
   const code = status === 413 ? 'RequestTooLong' : status === 429 ? 'Throttled' : error.name;
   return (
@@ -35,22 +42,29 @@ export function requestError(destination: string, operation: string, error: unkn
 /** Classifies the failure of one entry. */
 export function entryError(destination: string, operation: string, failed: FailedEntry): Error {
   const { Code: code = 'no code', Message: text = '', SenderFault: isSenderFault = false } = failed;
-  const Rejection = isSenderFault ? BrokerRefusedError : BrokerError;
+  const Rejection = isSenderFault ? BrokerRefusedError : OutageError;
   return (
     knownError(destination, operation, code, text) ??
     new Rejection('BROKER_REJECTED', `${destination} rejected the message (${code}).`, LOOK_UP)
   );
 }
 
+const THROTTLED = /Throttl|LimitExceeded|TooManyRequests|SlowDown/i;
 const LOOK_UP = "Look up that code in the service's API reference, and correct the cause.";
 
 /** The service's text is not passed on, because it can quote the message. */
 function knownError(destination: string, operation: string, code: string, text: string): Error | null {
-  if (/Throttl|RequestLimitExceeded/i.test(code))
+  if (THROTTLED.test(code))
     return new ThrottledError(
       'BROKER_REJECTED',
       `${destination} throttles requests (${code}).`,
       'Delivery continues at a lower rate. For a higher one, enable high throughput for FIFO.',
+    );
+  if (code.includes('OverLimit'))
+    return new OutageError(
+      'BROKER_REJECTED',
+      `${destination} is full (${code}).`,
+      'Let consumers delete messages, or ask AWS for a higher quota. Delivery resumes by itself.',
     );
   if (/Denied|Authoriz|Token|Signature|Security|^KMS/i.test(code))
     return new BrokerError(

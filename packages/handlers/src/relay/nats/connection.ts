@@ -1,25 +1,23 @@
-import type { JetStreamClient, StreamConfig } from '@nats-io/jetstream';
+import type { ConsumerConfig, JetStreamClient, StreamConfig } from '@nats-io/jetstream';
 import type { MsgHdrs, NatsConnection as Client } from '@nats-io/transport-node';
 import { addressOf } from '../shared/address.js';
 import type { Message } from '../shared/message.js';
 import { loginOf } from '../shared/options.js';
 import type { Connection } from '../shared/reconnecting-publisher.js';
-import { natsError, noStream } from './failures.js';
+import { hasNoResponders, natsError, noLeader, noLeaderOrStream, noStream } from './failures.js';
 import { SUBJECT, type NatsClient, type ValidOptions } from './options.js';
+import { Requests, type StreamPublisher } from './requests.js';
 
-export type Stream = Pick<
-  StreamConfig,
-  'name' | 'storage' | 'retention' | 'num_replicas' | 'no_ack' | 'sealed'
-> & {
-  readonly consumers: number;
-};
+export type Stream = StreamConfig & { readonly consumers: number };
 
 /** A connection that publishes to JetStream. */
 export class NatsConnection implements Connection {
+  readonly causeOfSilence = 'the stream has no leader, or the connection is dead';
   readonly #options: ValidOptions;
   readonly #library: NatsClient;
   readonly #client: Client;
   readonly #jetstream: JetStreamClient;
+  readonly #publisher: StreamPublisher;
   #isClosed = false;
 
   /** @throws BrokerError */
@@ -40,6 +38,12 @@ export class NatsConnection implements Connection {
     this.#library = library;
     this.#client = client;
     this.#jetstream = library.jetstream(client as never) as JetStreamClient;
+    const prefix = options.connection?.['inboxPrefix'];
+    // A client that the user passes may wrap `publish`, as for tracing.
+    this.#publisher =
+      options.client === undefined
+        ? new Requests(client, typeof prefix === 'string' && prefix !== '' ? prefix : '_INBOX')
+        : this.#jetstream;
   }
 
   get isOpen(): boolean {
@@ -59,13 +63,13 @@ export class NatsConnection implements Connection {
     // A stream deduplicates across its subjects, and a handler may relay one event to several of them.
     const msgID = `${id}:${address}`;
     // The publisher's own timer comes first, because it also detects a dead connection.
-    return this.#jetstream.publish(address, body ?? '', { msgID, headers, timeout: 2 * timeout }).then(
-      ({ seq }) => {
+    return this.#publisher.publish(address, body ?? '', { msgID, headers, timeout: 2 * timeout }).then(
+      ({ seq = 0 }) => {
         // Any subscriber can reply. A cluster also reports a duplicate with 0 while the original is not yet stored.
         if (!(seq > 0)) throw noStream(broker);
       },
-      (error: unknown) => {
-        throw natsError(broker, error);
+      async (error: unknown) => {
+        throw hasNoResponders(error) ? await this.#whyUnheard(address) : natsError(broker, error);
       },
     );
   }
@@ -81,9 +85,34 @@ export class NatsConnection implements Connection {
     }
   }
 
+  /** The durable consumers of a stream. The others, such as that of a tool that watches, come and go. */
+  async consumers(stream: string): Promise<ConsumerConfig[]> {
+    try {
+      const manager = await this.#jetstream.jetstreamManager(false);
+      const durable: ConsumerConfig[] = [];
+      for await (const { config } of manager.consumers.list(stream))
+        if (config.durable_name !== undefined) durable.push(config);
+      return durable;
+    } catch (error) {
+      throw natsError(this.#options.broker, error);
+    }
+  }
+
   close(): void {
     this.#isClosed = true;
     this.#client.close().catch(() => undefined);
+  }
+
+  /** Only a stream's leader listens on its subjects, so a stream without one looks like no stream. */
+  async #whyUnheard(subject: string): Promise<Error> {
+    const { broker } = this.#options;
+    try {
+      const manager = await this.#jetstream.jetstreamManager(false);
+      const [stream] = await manager.streams.names(subject).next();
+      return stream === undefined ? noStream(broker) : noLeader(broker, stream);
+    } catch {
+      return noLeaderOrStream(broker);
+    }
   }
 }
 

@@ -11,6 +11,7 @@ import { ROUTING_KEY, type RabbitmqClient, type ValidOptions } from './options.j
 const MAX_HEADER_BYTES = 60_000;
 /** Milliseconds in which the broker can answer a graceful close. */
 const CLOSE_TIMEOUT = 1_000;
+const ALARM = 'it is full: a memory or disk alarm blocks publishers';
 const CONTENT_TYPES = {
   json: 'application/json',
   text: 'text/plain',
@@ -37,6 +38,12 @@ export class RabbitmqConnection implements Connection {
   constructor(options: ValidOptions, previous: RabbitmqConnection | null) {
     this.#options = options;
     this.#maxBytes = (previous === null ? null : sizeLimitIn(previous.#error)) ?? Infinity;
+  }
+
+  get causeOfSilence(): string {
+    return this.isBlocked
+      ? ALARM
+      : 'the queue has no leader, the broker throttles, or the connection is dead';
   }
 
   /** @throws BrokerError */
@@ -97,7 +104,7 @@ export class RabbitmqConnection implements Connection {
         `${String(MAX_HEADER_BYTES)} bytes of headers`,
         'Remove the large one with the option headers',
       );
-    if (this.isBlocked) throw unavailable(broker, 'a memory or disk alarm blocks publishers');
+    if (this.isBlocked) throw unavailable(broker, ALARM);
     // Without `mandatory`, the broker confirms a message that it has routed nowhere.
     const properties = {
       mandatory: true,

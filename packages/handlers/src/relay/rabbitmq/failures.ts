@@ -1,4 +1,4 @@
-import { BrokerError, reasonOf, unavailable } from '../shared/errors.js';
+import { BrokerError, OutageError, reasonOf, unavailable } from '../shared/errors.js';
 import type { ValidOptions } from './options.js';
 
 /** Classifies the error with which a connection or its channel has ended. amqplib has some reply codes only in its text. */
@@ -43,9 +43,9 @@ export function unroutable({ exchange, queue }: ValidOptions): BrokerError {
 }
 
 export function rejected({ broker }: ValidOptions): BrokerError {
-  return new BrokerError(
+  return new OutageError(
     'BROKER_REJECTED',
-    `${broker} rejected the message, because a queue is full or has failed.`,
-    "Let consumers empty the queue, or raise its length limit. The broker's log shows a failure.",
+    `${broker} rejected the message, because a queue is full, has no leader or has failed.`,
+    "Let consumers empty the queue, or raise its length limit. The broker's log shows a failure. Delivery resumes by itself.",
   );
 }

@@ -44,9 +44,14 @@ export class BrokerRefusedError extends PermanentError {
   }
 }
 
+/** The broker is unreachable, full, throttling or without a leader. That is no fault of an event, so it spends no attempt. */
+export class OutageError extends BrokerError {
+  readonly isKnownOutage = true;
+}
+
 /** @param broker its name and address, without credentials */
 export function unavailable(broker: string, reason: string): BrokerError {
-  return new BrokerError(
+  return new OutageError(
     'BROKER_UNAVAILABLE',
     `${broker} is unavailable (${reason}).`,
     'Check that the broker is running and that this host can reach it. Delivery resumes by itself.',

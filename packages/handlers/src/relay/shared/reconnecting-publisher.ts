@@ -1,7 +1,7 @@
 import type { HandlerContext } from '@strandline/core';
 import { Renewal } from '@strandline/core/timing';
 import { withDeadline } from './deadline.js';
-import { timedOut } from './errors.js';
+import { unavailable } from './errors.js';
 import type { Message } from './message.js';
 import type { Publisher } from './relay.js';
 
@@ -11,6 +11,8 @@ export interface Connection {
   readonly isOpen: boolean;
   /** True while the broker has announced that it reads no messages, so that its silence is no sign of a lost connection. */
   readonly isBlocked?: boolean;
+  /** The likely cause if a message gets no answer now. */
+  readonly causeOfSilence?: string;
   send(message: Message): Promise<void>;
   close(): void;
 }
@@ -79,7 +81,8 @@ export class ReconnectingPublisher implements Publisher {
       this.#unanswered += 1;
       const before = this.#acknowledged;
       const timer = setTimeout(() => {
-        reject(timedOut(this.#broker, this.#timeout));
+        const cause = connection.causeOfSilence ?? 'the connection is dead';
+        reject(unavailable(this.#broker, `no answer within ${String(this.#timeout)} ms: ${cause}`));
         // A connection can die without an error. If other messages were acknowledged, only this one's queue is stuck.
         if (this.#acknowledged === before && connection.isBlocked !== true) connection.close();
       }, this.#timeout);
