@@ -1,12 +1,13 @@
 import { writeFileSync } from 'node:fs';
 import { pathToFileURL } from 'node:url';
-import { uniqueName } from '@strandline/test-kit';
+import { freePort } from '@strandline/servers';
+import { uniqueName, waitUntil } from '@strandline/test-kit';
 import { NatsBroker } from '@strandline/test-kit/brokers';
 import { relayNats } from 'strandline';
 import { runPipeline, testContext, testEvent } from 'strandline/testing';
 import { expect, test } from 'vitest';
 import { CommandFolder } from '../integration/strandline-command.js';
-import { diagnose, relaySuite, versionsOf } from './relay-suite.js';
+import { complaints, diagnose, expectOutage, relaySuite, versionsOf } from './relay-suite.js';
 
 const broker = relaySuite(() => NatsBroker.start());
 
@@ -93,4 +94,105 @@ test('a relay runs in threads', async () => {
   const events = [1, 2, 3].flatMap((version) => ['a', 'b'].map((key) => ({ key, payload: { version } })));
   await runPipeline({ threads: 1, batch: { across: 'keys' }, handle: pathToFileURL(file) }, events);
   expect(versionsOf(await destination.receive())).toEqual({ a: [1, 2, 3], b: [1, 2, 3] });
+});
+
+const SAFE = { ack_policy: 'explicit', max_ack_pending: 1 } as const;
+
+test.each([
+  ['>', [{ to: '0.*' }, { to: '1.>' }], /^$/],
+  ['*', [], /^fail broker-destination no stream captures/],
+  ['0.*', [{ to: '0.*' }], /^fail broker-destination no stream captures \w+\.1\.\*/],
+  ['*.a', [], /^warn broker-destination .*only some keys/],
+  [
+    '>',
+    [{ to: '0.*' }, { to: '1' }],
+    /^warn broker-consumer-order subjects without a durable consumer: \w+\.1\.\*$/,
+  ],
+  ['>', [{ to: '>', max_ack_pending: 2 }], /^warn broker-consumer-order .*later messages pass.*: c0$/],
+  ['>', [{ to: '>', max_deliver: 5 }], /^warn broker-consumer-order .*max_deliver.*: c0$/],
+  ['>', [{ to: '>' }, { to: '1.*' }], /^warn broker-consumer-order .*overlap.*: c0, c1$/],
+])(
+  'doctor judges two partitions in a stream of %s with the consumers %j',
+  async (subjects, given, expected) => {
+    const name = uniqueName();
+    await broker().withManager(async ({ streams, consumers }) => {
+      await streams.add({ name, subjects: [`${name}.${subjects}`] });
+      for (const [index, { to, ...config }] of given.entries())
+        await consumers.add(name, {
+          ...SAFE,
+          ...config,
+          durable_name: `c${String(index)}`,
+          filter_subject: `${name}.${to}`,
+        });
+    });
+    const relay = relayNats({
+      url: broker().server.url,
+      subject: `${name}.\${partition}.\${key}`,
+      partitions: 2,
+    });
+    expect((await complaints(relay)).replace(/^warn broker-durable .*replicas: 1\n?/m, '')).toMatch(expected);
+  },
+);
+
+test('doctor warns of a limit that drops messages', async () => {
+  expect(await complaints(await relayToStream({ max_msgs: 5 }))).toContain(
+    'drops its oldest messages at max_msgs',
+  );
+});
+
+test.each([{ max_msgs: 1 }, { max_bytes: 15_000 }])(
+  'a stream that is full at %j is an outage',
+  async (limit) => {
+    const name = uniqueName();
+    await broker().withManager(({ streams }) =>
+      streams.add({ name, subjects: [name], discard: 'new', ...limit }),
+    );
+    await expectOutage(relayNats({ url: broker().server.url, subject: name }), /is full \(maximum/, () =>
+      broker().withManager(({ streams }) => streams.update(name, { max_msgs: -1, max_bytes: -1 })),
+    );
+  },
+);
+
+test("the server's storage limit is an outage", async () => {
+  await using small = await NatsBroker.start('jetstream { max_file_store: 15000 }');
+  await small.withManager(({ streams }) => streams.add({ name: 'orders', subjects: ['orders'] }));
+  await expectOutage(relayNats({ url: small.server.url, subject: 'orders' }), /is full/);
+});
+
+test('a stream without a leader is an outage', async () => {
+  const ports = [await freePort(), await freePort()];
+  const routes = ports.map((port) => `"nats://127.0.0.1:${String(port)}"`).join();
+  const start = (port = 0): Promise<NatsBroker> =>
+    NatsBroker.start(
+      `server_name: n${String(port)}\ncluster { name: test, listen: "127.0.0.1:${String(port)}", routes: [${routes}] }`,
+    );
+  await using first = await start(ports[0]);
+  await using second = await start(ports[1]);
+  const stream = { name: 'orders', subjects: ['orders'], num_replicas: 2 };
+  const create = (): Promise<unknown> =>
+    first.withManager(({ streams }) => streams.add(stream)).catch(() => null);
+  await waitUntil('the cluster has formed', create, { everyMs: 200, deadlineMs: 60_000 });
+  await second.server.kill();
+  const relay = relayNats({ url: first.server.url, subject: 'orders', timeout: 500 });
+  await expectOutage(relay, /no leader/, () => second.server.start());
+});
+
+test('a user that may only publish to one subject is told so, and needs no more', async () => {
+  const permissions =
+    'permissions { publish: ["orders.a", "$JS.API.INFO", "$JS.API.STREAM.CREATE.*"], subscribe: ["_INBOX.>", "own.>"] }';
+  await using strict = await NatsBroker.start(
+    `authorization { users: [{ user: test, password: $PASSWORD, ${permissions} }] }`,
+  );
+  await strict.withManager(({ streams }) => streams.add({ name: 'orders', subjects: ['orders.*'] }));
+  const send = async (key: string, inboxPrefix: string): Promise<void> => {
+    const relay = relayNats({
+      url: strict.server.url,
+      subject: 'orders.${key}',
+      connection: { inboxPrefix },
+    });
+    await relay(testEvent({ key }), testContext()).finally(() => relay.close());
+  };
+  await send('a', 'own');
+  await expect(send('b', 'own')).rejects.toMatchObject({ code: 'BROKER_PRIVILEGE' });
+  await expect(send('a', 'other')).rejects.toMatchObject({ code: 'BROKER_PRIVILEGE' });
 });

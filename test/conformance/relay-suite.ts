@@ -56,7 +56,7 @@ function firstArrivals(messages: readonly Received[]): Received[] {
   return messages.filter(({ headers }) => seen.size < seen.add(headers['idempotencyKey']).size);
 }
 
-/** The payload, decoded as the reference describes. */
+/** The payload, decoded as the guide describes. */
 function payloadOf({ headers, body }: Received): Buffer | null {
   const encoding = headers['payloadEncoding'];
   if (encoding === 'null') return null;
@@ -72,6 +72,43 @@ export async function diagnose(relay: BrokerRelay): Promise<Record<string, Findi
     log: new TestLog(),
   });
   return Object.fromEntries(findings.map((finding) => [finding.check, finding]));
+}
+
+/** The findings other than passes, as lines. */
+export async function complaints(relay: BrokerRelay): Promise<string> {
+  const signal = new AbortController().signal;
+  const findings = await relay.diagnose({ pipeline: 'test', signal, log: new TestLog() });
+  return findings
+    .flatMap(({ result, check, found }) => (result === 'pass' ? [] : `${result} ${check} ${found}`))
+    .join('\n');
+}
+
+/**
+ * Expects that two keys wait through more failures than they have attempts, with the cause in the status, and are delivered
+ * after `mend`.
+ */
+export async function expectOutage(
+  handle: BrokerRelay,
+  cause: RegExp,
+  mend?: () => Promise<unknown>,
+): Promise<void> {
+  const events = [1, 2].flatMap((version) =>
+    ['a', 'b'].map((key) => ({ key, payload: { version, pad: 'x'.repeat(10_000) } })),
+  );
+  const source = memorySource(events);
+  await using pipeline = await startPipeline({ source, handle, retry: QUICK_RETRIES });
+  await waitUntil(
+    `a key has failed more than ten times, with ${String(cause)}`,
+    () =>
+      pipeline
+        .details()
+        .failing.some(({ attempt, error }) => attempt > 11 && cause.test(JSON.stringify(error))),
+    { deadlineMs: 60_000 },
+  );
+  expect(pipeline.totals().exhausted).toBe(0);
+  if (mend === undefined) return;
+  await mend();
+  await untilSettled(pipeline, events.length);
 }
 
 async function startPipeline(

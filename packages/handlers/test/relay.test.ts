@@ -34,6 +34,18 @@ test.each([
   [relayRabbitmq, { url: 'amqp://h', queue: 'q', copyHeaders: ['BCC'] }, 'relayRabbitmq.copyHeaders'],
   [relayNats, { url: 'nats://h', subject: 'orders.*' }, 'relayNats.subject'],
   [relayNats, { url: 'nats://h', subject: 'orders.${id}' }, 'no placeholder other than'],
+  [relayNats, { url: 'nats://h', subject: 'o.${partition}' }, 'only with the option partitions'],
+  [relayNats, { url: 'nats://h', subject: 'o.${key}', partitions: 2 }, 'must be a text with ${partition}'],
+  [relayNats, { url: 'nats://h', subject: () => 'o', partitions: 2 }, 'must be a text with ${partition}'],
+  [relayNats, { url: 'nats://h', subject: 'o.${partition}-${key}', partitions: 2 }, 'must have a dot'],
+  [relayNats, { url: 'nats://h', subject: '${type}.${partition}', partitions: 2 }, 'before ${type}'],
+  [relayNats, { url: 'nats://h', subject: 'o.${partition}', partitions: 0 }, 'relayNats.partitions'],
+  [relayRabbitmq, { url: 'amqp://h', queue: 'q', partitions: 2 }, 'relayRabbitmq.partitions'],
+  [
+    relayRabbitmq,
+    { url: 'amqp://h', exchange: 'e', routingKey: '${key}', partitions: 2 },
+    'relayRabbitmq.routingKey',
+  ],
 ])('invalid options are named, without secrets: %#', (factory, options, text) => {
   expect(() => factory(options as never)).toThrow(text);
   expect(() => factory(options as never)).not.toThrow('hunter2');
@@ -68,6 +80,29 @@ test('throttling slows the pipeline down', async () => {
   const ctx = testContext();
   await expect(relayWith(() => Promise.reject(throttled))(testEvent(), ctx)).rejects.toThrow('throttles');
   expect(ctx.retries).toMatchObject([{ rateLimited: 'pipeline' }]);
+});
+
+test.each([
+  ['ThrottlingException', 503, 'throttles'],
+  ['KMS.ThrottlingException', 400, 'throttles'],
+  ['OverLimit', 403, 'is full'],
+  ['ServiceUnavailable', 503, 'is unavailable'],
+])('the request error %s is an outage', async (name, httpStatusCode, cause) => {
+  const relay = relayWith(() =>
+    Promise.reject(Object.assign(new Error(), { name, $metadata: { httpStatusCode } })),
+  );
+  const error: unknown = await relay(testEvent(), testContext()).catch((thrown: unknown) => thrown);
+  expect(error).toMatchObject({ isKnownOutage: true });
+  expect(String(error)).toContain(cause);
+});
+
+test.each([
+  ['InternalError', false],
+  ['Throttled', true],
+  ['OverLimit', true],
+])('the entry error %s is an outage', async (Code, SenderFault) => {
+  const relay = relayWith(() => ({ Failed: [{ Id: '0', Code, SenderFault }] }));
+  await expect(relay(testEvent(), testContext())).rejects.toMatchObject({ isKnownOutage: true });
 });
 
 test('a request has at most ten entries, and one for each key', async () => {

@@ -14,13 +14,19 @@ export function prepareNats(): Promise<(args: readonly string[]) => Program> {
   });
 }
 
-/** One NATS server with JetStream, whose streams survive a kill. */
-export async function startNats(): Promise<LocalBroker> {
+/**
+ * One NATS server with JetStream, whose streams survive a kill.
+ *
+ * @param settings further lines of its configuration, in which `$PASSWORD` is that of the user `test`
+ */
+export async function startNats(settings = ''): Promise<LocalBroker> {
   const nats = await prepareNats();
   const password = randomBytes(12).toString('hex');
   return startBroker('NATS', nats(['--version']), (port, data) => ({
     url: `nats://test:${password}@127.0.0.1:${String(port)}`,
     program: nats(['-c', 'nats.conf', '-js', '-sd', data, '-a', '127.0.0.1', '-p', String(port)]),
-    files: { 'nats.conf': `authorization { user: test, password: "${password}" }\n` },
+    files: {
+      'nats.conf': `PASSWORD: "${password}"\nauthorization { user: test, password: $PASSWORD }\n${settings}\n`,
+    },
   }));
 }

@@ -3,7 +3,7 @@ import type { Choice, ServerKind, MappedField } from '@strandline/source-kit/set
 import type { KeyChoice } from './guess/key.js';
 import type { GapChoice } from './guess/on-gap.js';
 import { DEFAULT_KEEP } from './options.js';
-import { BROKERS, type RelayChoice } from './relay.js';
+import { BROKERS, expectedTopology, type RelayChoice } from './relay.js';
 
 export type OffsetsChoice = { readonly redis: string } | { readonly directory: string };
 
@@ -176,13 +176,17 @@ function handleLines(webhook: boolean): string {
   },`;
 }
 
-function relayLines({ broker, options, packages }: RelayChoice): string {
+function relayLines(relay: RelayChoice): string {
+  const { broker, options, packages } = relay;
+  const topology = expectedTopology(relay);
   const { factory, option, variable, comment: explanation } = BROKERS[broker];
   const fields = [
     `${option}: env(${text(variable)})`,
-    ...Object.entries(options).map(([name, value]) => `${name}: ${text(value)}`),
+    ...Object.entries(options).map(
+      ([name, value]) => `${name}: ${typeof value === 'string' ? text(value) : String(value)}`,
+    ),
   ];
-  return `  // ${explanation}
+  return `  // ${explanation}${topology === null ? '' : `\n  // ${comment(topology)}`}
   // The relay needs the broker's client: npm install ${packages}
   handle: ${factory}({ ${fields.join(', ')} }),`;
 }

@@ -35,6 +35,7 @@ import {
   type InitReport,
   type ReportedStep,
 } from './report.js';
+import { expectedTopology } from './relay.js';
 import { savedIdentity } from './saved-identity.js';
 import { tableText } from './table-text.js';
 import { terminalAsker, type Asker } from './asker.js';
@@ -227,6 +228,7 @@ function reportOf({ options, connection, survey, decision, store, steps }: Plann
   const isOther = (table: TableFacts): boolean => tableText(table) !== tableText(choice.table);
   const onGap = chooseOnGap(choice, candidate === null ? [] : [candidate.table, ...tables.filter(isOther)]);
   const { deletesRows } = onGap;
+  const topology = relay && expectedTopology(relay);
   const text = configText({
     flavour,
     choice,
@@ -241,7 +243,7 @@ function reportOf({ options, connection, survey, decision, store, steps }: Plann
   });
   return {
     server: { flavour, version, target: connection.target, user, tables: tableCount },
-    notes: [...survey.notes, ...store.notes],
+    notes: [...survey.notes, ...store.notes, ...(topology === null ? [] : [topology])],
     pipeline: choice.name,
     outbox: outboxReport(decision),
     preview: candidate === null ? null : previewOf(candidate.table, choice.mapping),

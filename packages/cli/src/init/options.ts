@@ -87,7 +87,7 @@ export function withInitOptions(command: Command): Command {
     .option('--exchange <name>', 'RabbitMQ exchange (default: the pipeline name)')
     .addOption(new Option('--queue <name>', 'RabbitMQ queue, instead of an exchange').conflicts('exchange'))
     .addOption(handler('--nats <url>', 'relay to NATS JetStream at this nats:// URL'))
-    .option('--subject <template>', "NATS subject (default: '<pipeline>.${key}')")
+    .option('--subject <template>', "NATS subject (default: '<pipeline>.${partition}')")
     .option('--no-dead-letters', 'configure no dead-letter or history tables')
     .option(
       '--prune [age]',

@@ -46,13 +46,19 @@ export type BrokerName = keyof typeof BROKERS;
 
 export const BROKER_NAMES = Object.keys(BROKERS) as readonly BrokerName[];
 
+/** The number that the topologies in docs/guides/brokers.md have. */
+const PARTITIONS = 4;
+
+/** The options that flags or answers give. */
+type Names = Readonly<Record<string, string>>;
+
 /** The relay of a generated config. */
 export interface RelayChoice {
   readonly broker: BrokerName;
   /** The URL or ARN, which the config reads from the broker's variable. */
   readonly address: string;
-  /** The options that the config has as text. */
-  readonly options: Readonly<Record<string, string>>;
+  /** The options that the config has as literals. */
+  readonly options: Readonly<Record<string, string | number | boolean>>;
   /** The arguments of `npm install`. */
   readonly packages: string;
 }
@@ -82,9 +88,9 @@ export async function decideRelay(
 ): Promise<RelayChoice> {
   const { factory, option, example } = BROKERS[broker];
   const relays = await import('@strandline/handlers/relay');
-  const problemOf = (address: string, options: RelayChoice['options']): string | null => {
+  const problemOf = (address: string, names: Names): string | null => {
     try {
-      relays[factory]({ [option]: address, ...options } as never);
+      relays[factory]({ [option]: address, ...completed(broker, names) } as never);
       return null;
     } catch (error) {
       const { message, remedy } = error as Relays.BrokerError;
@@ -104,17 +110,36 @@ export async function decideRelay(
   const problem = problemOf(address, options);
   if (problem !== null)
     throw new SetupError('SETUP_CHOICE', problem, `Correct the flags, as in --${broker} ${example}.`);
-  return { broker, address, options, packages: relays.CLIENT_PACKAGES[factory] };
+  return { broker, address, options: completed(broker, options), packages: relays.CLIENT_PACKAGES[factory] };
 }
 
-function optionsOf(
-  broker: BrokerName,
-  { exchange, queue, subject }: InitOptions,
-  pipeline: string,
-): RelayChoice['options'] {
-  if (broker === 'nats') return { subject: subject ?? `${pipeline}.\${key}` };
+function optionsOf(broker: BrokerName, { exchange, queue, subject }: InitOptions, pipeline: string): Names {
+  if (broker === 'nats') return { subject: subject ?? `${pipeline}.\${partition}` };
   if (broker === 'rabbitmq') return queue === undefined ? { exchange: exchange ?? pipeline } : { queue };
   return {};
+}
+
+function completed(broker: BrokerName, names: Names): RelayChoice['options'] {
+  if (broker === 'sns') return { escapeQuotes: true };
+  const isPartitioned = 'exchange' in names || names['subject']?.includes('${partition}') === true;
+  return isPartitioned ? { ...names, partitions: PARTITIONS } : names;
+}
+
+/** What the user must create on the broker for a partitioned relay. Null for any other. */
+export function expectedTopology({ options }: RelayChoice): string | null {
+  const { exchange, subject, partitions } = options;
+  if (typeof partitions !== 'number') return null;
+  const last = String(partitions - 1);
+  const filter = (partition: string): string =>
+    String(subject)
+      .replaceAll('${partition}', partition)
+      .replace(/[^.]*\$\{type\}.*/, '>')
+      .replaceAll(/[^.]*\$\{key\}[^.]*/g, '*');
+  const topology =
+    exchange === undefined
+      ? `one stream, and a consumer for each of the subjects ${filter('0')} to ${filter(last)}`
+      : `the direct exchange ${String(exchange)}, and a queue for each of the routing keys 0 to ${last}`;
+  return `The relay expects ${topology}. See docs/guides/brokers.md.`;
 }
 
 /** The address with placeholders for its secrets. The user of a NATS URL can be a token. */

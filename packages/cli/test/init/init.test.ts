@@ -159,7 +159,7 @@ describe('interactive prompts', () => {
       '',
     );
     const { relay } = await decide(SURVEY, OPTIONS, asker);
-    expect(relay).toMatchObject({ broker: 'nats', options: { subject: 'shop.${key}' } });
+    expect(relay).toMatchObject({ broker: 'nats', options: { subject: 'shop.${partition}', partitions: 4 } });
     expect(relay && shownAddress(relay)).toBe('nats://<login>@h');
   });
 

@@ -12,8 +12,8 @@ export class NatsBroker implements TestBroker {
   readonly tooManyBytes = 1024 * 1024;
   readonly server: LocalBroker;
 
-  static async start(): Promise<NatsBroker> {
-    return new NatsBroker(await startNats());
+  static async start(settings?: string): Promise<NatsBroker> {
+    return new NatsBroker(await startNats(settings));
   }
 
   private constructor(server: LocalBroker) {

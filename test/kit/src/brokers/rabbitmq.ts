@@ -32,7 +32,7 @@ export class RabbitmqBroker implements TestBroker {
     }
   }
 
-  /** The topology of the guide: a consistent-hash exchange, and quorum queues with a single active consumer. */
+  /** A consistent-hash exchange, which takes any routing key, and quorum queues with a single active consumer. */
   async destination(): Promise<Destination> {
     const exchange = uniqueName();
     const queues = [`${exchange}-0`, `${exchange}-1`];

@@ -31,8 +31,12 @@ export class References {
     return text.replaceAll(MARK, (mark, index: string) => this.#found[Number(index)] ?? mark);
   }
 
-  /** Replaces the marks in one string. Throws `PIPELINE_CONFIG` for a variable that is not set. */
-  resolve(text: string, path: FieldPath): string {
+  /**
+   * Replaces the marks in one string. Throws `PIPELINE_CONFIG` for a variable that is not set.
+   *
+   * @param hasPartitions the string's mapping has the field `partitions`
+   */
+  resolve(text: string, path: FieldPath, hasPartitions: boolean): string {
     const resolved = text.replaceAll(MARK, (mark, index: string) => {
       const reference = this.#found[Number(index)] ?? mark;
       if (reference.startsWith('$$')) return reference.slice(1);
@@ -45,6 +49,13 @@ export class References {
         );
       // The relays have their own placeholders.
       if (ADDRESS_FIELDS.includes(path.at(-1)) && (name === 'type' || name === 'key')) return reference;
+      // A file from before that option may have a variable of this name.
+      if (
+        ADDRESS_FIELDS.includes(path.at(-1)) &&
+        name === 'partition' &&
+        (hasPartitions || (fallback === undefined && env(name, '') === ''))
+      )
+        return reference;
       if (path.includes('topic') && (name === 'type' || name === 'aggregate')) return reference;
       const value = env(name, fallback);
       this.expansions.set(value, reference);

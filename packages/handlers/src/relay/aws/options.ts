@@ -19,13 +19,17 @@ export interface AwsRelayOptions extends BrokerRelayOptions {
   /**
    * Your own client, in place of `region`, `endpoint` and `credentials`. The relay does not destroy it. In a bundle, pass
    * `new SQS()` or `new SNS()`: with `SQSClient` or `SNSClient`, the relay loads the commands from the installed package.
+   * Default: a client of the installed package.
    */
   readonly client?: AwsClient;
-  /** Default: the region in the queue's URL or the topic's ARN, or else the SDK's own configuration. */
+  /** The AWS region. Default: the one in the queue's URL or the topic's ARN, or else the SDK's, such as `AWS_REGION`. */
   readonly region?: string;
-  /** The URL of a private endpoint or an emulator. */
+  /** The URL of a private endpoint or an emulator. Default: the SDK's, or the origin of a queue URL that is not a public one. */
   readonly endpoint?: string;
-  /** Default: the SDK's credential chain, which reads `AWS_ACCESS_KEY_ID`, profiles and roles. */
+  /**
+   * `accessKeyId`, `secretAccessKey` and optionally `sessionToken`. Default: the SDK's credential chain, which reads
+   * `AWS_ACCESS_KEY_ID`, profiles and roles.
+   */
   readonly credentials?: {
     readonly accessKeyId: string;
     readonly secretAccessKey: string;

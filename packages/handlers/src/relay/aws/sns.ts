@@ -1,8 +1,8 @@
 import type { Finding } from '@strandline/core';
 import { z } from 'zod';
 import { BrokerError } from '../shared/errors.js';
-import { fail, pass, unchecked, warn } from '../shared/findings.js';
-import { UNSAFE_TEXT } from '../shared/message.js';
+import { fail, pass, unchecked, warn, warnings } from '../shared/findings.js';
+import { UNSAFE_QUOTED, UNSAFE_TEXT } from '../shared/message.js';
 import { parseOptions } from '../shared/options.js';
 import { orderedRelay, type BrokerRelay } from '../shared/relay.js';
 import { AWS_CONCURRENCY, BatchingPublisher } from './batching-publisher.js';
@@ -12,6 +12,12 @@ import { AwsService, type Destination } from './service.js';
 export interface RelaySnsOptions extends AwsRelayOptions {
   /** The ARN of a FIFO topic, such as `arn:aws:sns:eu-west-1:123456789012:orders.fifo`. */
   readonly topicArn: string;
+  /**
+   * Percent-encodes double quotes and backslashes in all attributes, because SNS is reported to withhold a message that has one
+   * from subscriptions with a filter policy. The attribute `headers` then begins with `%` and must be decoded before it is
+   * parsed, and a trace context with those characters is left out. `init` sets it. Default false.
+   */
+  readonly escapeQuotes?: boolean;
 }
 
 interface Attributed {
@@ -26,6 +32,7 @@ const schema = awsSchema.safeExtend({
   topicArn: z
     .string()
     .regex(/^arn:[\w-]+:sns:[\w-]+:\d+:[\w.-]+$/, 'must be like arn:aws:sns:REGION:ACCOUNT:NAME.fifo'),
+  escapeQuotes: z.boolean().default(false),
 });
 
 /**
@@ -36,12 +43,12 @@ const schema = awsSchema.safeExtend({
  */
 export function relaySns(options: RelaySnsOptions): BrokerRelay {
   const valid = parseOptions('relaySns', schema, options);
-  const { topicArn: TopicArn, maxBytes = 256 * 1024 } = valid;
+  const { topicArn: TopicArn, escapeQuotes, maxBytes = 256 * 1024 } = valid;
   const [, , , region, , name = ''] = TopicArn.split(':');
   const topic: Destination = { service: 'SNS', name, label: `The SNS topic ${name}`, defaults: { region } };
   return orderedRelay(valid, {
     concurrency: AWS_CONCURRENCY,
-    unsafe: UNSAFE_TEXT,
+    unsafe: escapeQuotes ? UNSAFE_QUOTED : UNSAFE_TEXT,
     createPublisher: () =>
       new BatchingPublisher(new AwsService(topic, valid), {
         name: 'PublishBatch',
@@ -56,7 +63,7 @@ export function relaySns(options: RelaySnsOptions): BrokerRelay {
           })),
         }),
       }),
-    diagnose: async () => diagnose(new AwsService(topic, valid), topic, TopicArn),
+    diagnose: async () => diagnose(new AwsService(topic, valid), topic, TopicArn, escapeQuotes),
   });
 }
 
@@ -64,6 +71,7 @@ async function diagnose(
   service: AwsService,
   { name }: Destination,
   TopicArn: string,
+  escapeQuotes: boolean,
 ): Promise<readonly Finding[]> {
   const findings: Finding[] = [];
   try {
@@ -76,7 +84,7 @@ async function diagnose(
     );
     const subscriptions = await service.call<Subscriptions>('ListSubscriptionsByTopic', { TopicArn });
     const hasArchive = Attributes['ArchivePolicy']?.includes('Retention') === true;
-    findings.push(...(await checkSubscriptions(service, name, subscriptions, hasArchive)));
+    findings.push(...(await checkSubscriptions(service, name, subscriptions, hasArchive, escapeQuotes)));
   } catch (error) {
     // A role that may only publish is valid.
     if (!(error instanceof BrokerError && error.message.includes('(AuthorizationError'))) throw error;
@@ -96,6 +104,7 @@ async function checkSubscriptions(
   name: string,
   { Subscriptions = [] }: Subscriptions,
   hasArchive: boolean,
+  escapeQuotes: boolean,
 ): Promise<Finding[]> {
   const confirmed = Subscriptions.filter(({ SubscriptionArn = '' }) => SubscriptionArn.startsWith('arn:'));
   const remedy = 'Subscribe an SQS FIFO queue, with RawMessageDelivery=true.';
@@ -105,22 +114,42 @@ async function checkSubscriptions(
         ? warn('routing', `${name} has no subscription, so messages reach only its archive`, remedy)
         : fail('routing', `${name} has no subscription, so SNS would accept events and drop them`, remedy),
     ];
-  const standard = confirmed.filter(({ Endpoint = '' }) => !Endpoint.endsWith('.fifo')).length;
-  let wrapped = 0;
-  for (const { SubscriptionArn } of confirmed) {
+  const described: Readonly<Record<string, string>>[] = [];
+  for (const { SubscriptionArn, Endpoint = '' } of confirmed) {
     const { Attributes } = await service.call<Attributed>('GetSubscriptionAttributes', { SubscriptionArn });
-    if (Attributes?.['RawMessageDelivery'] !== 'true') wrapped += 1;
+    described.push({ ...Attributes, Endpoint });
   }
+  const those = (attribute: string, test: (value: string) => boolean): string[] =>
+    described.flatMap((one) =>
+      test(one[attribute] ?? '') ? (one['Endpoint']?.split(':').at(-1) ?? '') : [],
+    );
+  const isSet = (policy: string): boolean => policy.includes(':');
   return [
-    wrapped === 0
-      ? pass('routing', `subscriptions of ${name}: ${String(confirmed.length)}`)
-      : warn(
-          'routing',
-          `subscriptions that get the body and headers inside an SNS envelope: ${String(wrapped)}`,
-          remedy,
-        ),
-    standard === 0
-      ? pass('order', 'every subscriber is a FIFO queue')
-      : warn('order', `subscribers that are not FIFO queues: ${String(standard)}`, remedy),
+    ...warnings('routing', `subscriptions of ${name}: ${String(confirmed.length)}`, [
+      [
+        those('RawMessageDelivery', (value) => value !== 'true'),
+        'subscribers that get the body and headers inside an SNS envelope',
+        remedy,
+      ],
+      escapeQuotes
+        ? [
+            those('FilterPolicy', (policy) => /\\["\\]/.test(policy)),
+            'subscribers whose filter policy has a quote or backslash, which no attribute has with escapeQuotes',
+            'In a policy on attributes, write %22 for a double quote and %5C for a backslash.',
+          ]
+        : [
+            those('FilterPolicy', isSet),
+            'subscribers with a filter policy, from which SNS may withhold events that have headers or a quote in their key',
+            'Have consumers decode the attribute headers if it begins with %, and then set escapeQuotes: true.',
+          ],
+    ]),
+    ...warnings('order', 'every subscriber is a FIFO queue', [
+      [those('Endpoint', (arn) => !arn.endsWith('.fifo')), 'subscribers that are not FIFO queues', remedy],
+      [
+        those('RedrivePolicy', isSet),
+        'subscribers with a dead-letter queue, whose messages are passed by later ones of their key',
+        'Watch that queue, and replay the keys of its messages.',
+      ],
+    ]),
   ];
 }

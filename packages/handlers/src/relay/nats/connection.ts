@@ -56,8 +56,8 @@ export class NatsConnection implements Connection {
   }
 
   send({ event, id, headers: fields, body }: Message): Promise<void> {
-    const { broker, subject, timeout } = this.#options;
-    const address = addressOf(event, subject, SUBJECT);
+    const { broker, subject, partitions, timeout } = this.#options;
+    const address = addressOf(event, subject, SUBJECT, partitions);
     const headers = this.#library.headers() as MsgHdrs;
     for (const name in fields) headers.append(name, fields[name] ?? '');
     // A stream deduplicates across its subjects, and a handler may relay one event to several of them.

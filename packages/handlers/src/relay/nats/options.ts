@@ -1,5 +1,11 @@
 import { z } from 'zod';
-import { addressOption, type AddressRule, type AddressSyntax } from '../shared/address.js';
+import {
+  addressOption,
+  checkPartitions,
+  partitionsOption,
+  type AddressRule,
+  type AddressSyntax,
+} from '../shared/address.js';
 import {
   clientOption,
   commonFields,
@@ -24,13 +30,27 @@ export interface RelayNatsOptions extends BrokerRelayOptions {
    * `user:password@` or a `token@`.
    */
   readonly url: string;
-  /** The subject, such as `'orders.${key}'`. A stream must capture it. */
+  /**
+   * The subject, which a stream must capture: a function of the event, or a template such as `'orders.${partition}'` with
+   * `${partition}`, `${key}` and `${type}`. An event without a type fails permanently with `${type}`. The SHA-256 in
+   * hexadecimal replaces a key or type unless it is 1 to 128 letters, digits and `_-:@/=+`; a type may also have backslashes
+   * and inner dots.
+   */
   readonly subject: AddressRule;
-  /** The contents of a `.creds` file. */
+  /**
+   * Spreads the keys over this many partitions, from 1 to 1,024. `${partition}` in `subject` is the first 8 hexadecimal digits
+   * of the key's SHA-256, modulo this number. Changing it moves keys, so first stop the pipeline and let consumers finish.
+   * Default: no partitions.
+   */
+  readonly partitions?: number;
+  /** The contents of a `.creds` file. Default: none. */
   readonly credentials?: string;
-  /** Further options of the client's `connect`, such as `tls` or `inboxPrefix`. */
+  /** Further options of the client's `connect`, such as `tls` or `inboxPrefix`, except `reconnect`. Default: none. */
   readonly connection?: Readonly<Record<string, unknown>>;
-  /** Default: the installed packages. Pass `{ connect, headers, jetstream }` in a bundle. */
+  /**
+   * The functions `{ connect, headers, jetstream }` of the NATS packages. Pass them in a bundle. The relay then publishes
+   * through `jetstream`, which is slower. Default: the installed packages.
+   */
   readonly client?: NatsClient;
 }
 
@@ -40,6 +60,7 @@ export interface ValidOptions extends CommonOptions {
   /** The broker's name and address, for messages. */
   readonly broker: string;
   readonly subject: AddressRule;
+  readonly partitions?: number | undefined;
   readonly credentials?: string | undefined;
   readonly connection?: Readonly<Record<string, unknown>> | undefined;
   readonly client?: NatsClient | undefined;
@@ -57,22 +78,34 @@ export const SUBJECT: AddressSyntax = {
 
 const urlsIn = (text: string): string[] => text.split(/,\s*(?=\w+:\/\/)/);
 
-const schema = z.strictObject({
-  ...commonFields,
-  url: z
-    .string()
-    .refine(
-      (text) => urlsIn(text).every((url) => isUrl(url, ['nats:', 'tls:'])),
-      'must be nats:// or tls:// URLs, separated by commas',
+const schema = z
+  .strictObject({
+    ...commonFields,
+    url: z
+      .string()
+      .refine(
+        (text) => urlsIn(text).every((url) => isUrl(url, ['nats:', 'tls:'])),
+        'must be nats:// or tls:// URLs, separated by commas',
+      ),
+    subject: addressOption(SUBJECT),
+    partitions: partitionsOption,
+    credentials: z.string().min(1).optional(),
+    connection: z.record(z.string(), z.unknown()).optional(),
+    client: clientOption<NatsClient>(
+      ['connect', 'headers', 'jetstream'],
+      'must have the functions connect, headers and jetstream',
     ),
-  subject: addressOption(SUBJECT),
-  credentials: z.string().min(1).optional(),
-  connection: z.record(z.string(), z.unknown()).optional(),
-  client: clientOption<NatsClient>(
-    ['connect', 'headers', 'jetstream'],
-    'must have the functions connect, headers and jetstream',
-  ),
-});
+  })
+  .superRefine(({ subject, partitions }, context) => {
+    checkPartitions(subject, partitions, SUBJECT, context);
+    // A type can be several tokens, and a filter can skip only a fixed number.
+    if (typeof subject === 'string' && /\$\{type\}.*\$\{partition\}/.test(subject))
+      context.addIssue({
+        code: 'custom',
+        path: ['subject'],
+        message: 'must have ${partition} before ${type}',
+      });
+  });
 
 /** @throws BrokerError `BROKER_CONFIG` */
 export function validate(options: RelayNatsOptions): ValidOptions {

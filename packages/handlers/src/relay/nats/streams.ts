@@ -1,15 +1,18 @@
 import type { Finding } from '@strandline/core';
+import { templatesOf } from '../shared/address.js';
 import { BrokerError } from '../shared/errors.js';
-import { fail, pass, unchecked, warn } from '../shared/findings.js';
+import { fail, listed, pass, unchecked, warn } from '../shared/findings.js';
 import type { NatsConnection, Stream } from './connection.js';
+import { judgeConsumers } from './consumers.js';
 import type { ValidOptions } from './options.js';
+import { covers, overlaps, patternOf } from './subjects.js';
 
 const SAFE_REPLICAS = 3;
 
-/** Checks the streams that capture the relay's subjects. */
+/** Checks the streams that capture the relay's subjects, and their consumers. */
 export async function checkStreams(
   connection: NatsConnection,
-  { subject }: ValidOptions,
+  { subject, partitions }: ValidOptions,
 ): Promise<Finding[]> {
   if (typeof subject !== 'string')
     return [
@@ -19,14 +22,9 @@ export async function checkStreams(
         'Make sure that a stream captures each of its results.',
       ),
     ];
-  // A type can be several tokens.
-  const pattern = subject.replace(/[^.]*\$\{type\}.*/, '>').replaceAll(/[^.]*\$\{key\}[^.]*/g, '*');
-  let streams: Stream[];
-  try {
-    streams = await connection.streams(pattern);
-  } catch (error) {
-    // A user that may only publish is valid.
-    if (!(error instanceof BrokerError && error.code === 'BROKER_PRIVILEGE')) throw error;
+  const pattern = patternOf(subject);
+  const streams = await unlessDenied(connection.streams(pattern));
+  if (streams === null)
     return [
       unchecked(
         'destination',
@@ -34,7 +32,6 @@ export async function checkStreams(
         'Allow it to publish to $JS.API.STREAM.LIST.',
       ),
     ];
-  }
   if (streams.length === 0)
     return [
       fail(
@@ -43,18 +40,65 @@ export async function checkStreams(
         `Create a stream with the subject ${pattern} and file storage.`,
       ),
     ];
-  const found = `streams with subjects in ${pattern}: ${streams.map(({ name }) => name).join(', ')}`;
+  const patterns = templatesOf(subject, partitions).map(patternOf);
+  const consumers = await unlessDenied(Promise.all(streams.map(({ name }) => connection.consumers(name))));
   return [
-    streams.length === 1
-      ? pass('destination', found)
-      : warn(
-          'destination',
-          found,
-          'Capture all events of a key in one stream, because streams have no common order.',
-        ),
+    judgeSubjects(streams, subject, patterns),
     ...streams.flatMap(judgeRetention),
     ...streams.map(judgeStorage),
+    ...streams.flatMap(judgeLimits),
+    ...(consumers === null
+      ? [
+          unchecked(
+            'order',
+            'this user may not list consumers',
+            'Allow it to publish to $JS.API.CONSUMER.LIST.*.',
+          ),
+        ]
+      : judgeConsumers(consumers.flat(), patterns)),
   ];
+}
+
+/** A user that may only publish is valid. */
+async function unlessDenied<T>(request: Promise<T>): Promise<T | null> {
+  try {
+    return await request;
+  } catch (error) {
+    if (error instanceof BrokerError && error.code === 'BROKER_PRIVILEGE') return null;
+    throw error;
+  }
+}
+
+/** @param patterns the subjects of each partition */
+function judgeSubjects(streams: readonly Stream[], template: string, patterns: readonly string[]): Finding {
+  const pattern = patternOf(template);
+  const capturing = (part: string, test: typeof overlaps): number =>
+    streams.filter(({ subjects = [] }) => subjects.some((own) => test(own, part))).length;
+  const widen = `Give one stream the subject ${pattern}.`;
+  const missed = patterns.filter((part) => capturing(part, overlaps) === 0);
+  if (missed.length > 0) return fail('destination', `no stream captures ${listed(missed)}`, widen);
+  const found = `streams with subjects in ${pattern}: ${streams.map(({ name }) => name).join(', ')}`;
+  if (patterns.some((part) => capturing(part, overlaps) > 1))
+    return warn(
+      'destination',
+      found,
+      'Capture all events of a key in one stream, because streams have no common order.',
+    );
+  // A stream may well list the types, which are not known here.
+  return template.includes('${type}') || patterns.every((part) => capturing(part, covers) > 0)
+    ? pass('destination', found)
+    : warn('destination', `${found}; they capture only some keys`, widen);
+}
+
+function judgeLimits({ name, discard, ...limits }: Stream): Finding[] {
+  const dropping = [
+    discard === 'old' && limits.max_msgs > 0 && 'max_msgs',
+    discard === 'old' && limits.max_bytes > 0 && 'max_bytes',
+    !limits.discard_new_per_subject && limits.max_msgs_per_subject > 0 && 'max_msgs_per_subject',
+  ].filter(Boolean);
+  if (dropping.length === 0) return [];
+  const found = `${name} drops its oldest messages at ${dropping.join(' and ')}, even if no consumer has read them`;
+  return [warn('durable', found, 'Use workqueue retention with discard new, or remove the limit.')];
 }
 
 function judgeRetention({ name, retention, consumers }: Stream): Finding[] {

@@ -95,8 +95,8 @@ export class RabbitmqConnection implements Connection {
   }
 
   send({ event, id, headers, body }: Message): Promise<void> {
-    const { broker, exchange, routingKey } = this.#options;
-    const address = addressOf(event, routingKey, ROUTING_KEY);
+    const { broker, exchange, routingKey, partitions } = this.#options;
+    const address = addressOf(event, routingKey, ROUTING_KEY, partitions);
     const content = Buffer.isBuffer(body) ? body : Buffer.from(body ?? '');
     if (content.length > this.#maxBytes) throw bodyTooLarge(this.#maxBytes);
     if (sizeOf(headers) > MAX_HEADER_BYTES)

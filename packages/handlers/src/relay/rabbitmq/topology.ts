@@ -1,22 +1,11 @@
 import { unescape } from 'node:querystring';
 import type { Finding } from '@strandline/core';
 import { reasonOf } from '../shared/errors.js';
-import { fail, pass, unchecked, warn } from '../shared/findings.js';
+import { unchecked } from '../shared/findings.js';
 import { loginOf } from '../shared/options.js';
+import { judgeBindings, type Binding } from './bindings.js';
 import type { ValidOptions } from './options.js';
-
-interface Binding {
-  readonly destination: string;
-  readonly destination_type: string;
-  readonly routing_key: string;
-}
-
-interface Queue {
-  readonly name: string;
-  readonly durable: boolean;
-  readonly auto_delete: boolean;
-  readonly arguments: Readonly<Record<string, unknown>>;
-}
+import { judgeQueues, type Queue } from './queues.js';
 
 /** Reads `/api/<kind>/<virtual host>/<path>`. */
 type Read = <T>(kind: 'exchanges' | 'queues', path: string) => Promise<T>;
@@ -42,7 +31,7 @@ export async function checkTopology(options: ValidOptions, signal: AbortSignal):
     const queues = bindings.flatMap((binding) =>
       binding.destination_type === 'queue' ? binding.destination : [],
     );
-    return [judgeBindings(options, type, bindings), ...(await checkQueues([...new Set(queues)], read))];
+    return [...judgeBindings(options, type, bindings), ...(await checkQueues([...new Set(queues)], read))];
   } catch (error) {
     return [unchecked(subject, `the management API at ${api.origin} failed (${reasonOf(error)})`, REMEDY)];
   }
@@ -74,48 +63,7 @@ function reader(api: URL, amqp: URL, signal: AbortSignal): Read {
   };
 }
 
-function judgeBindings(
-  { exchange, routingKey }: ValidOptions,
-  type: string,
-  bindings: readonly Binding[],
-): Finding {
-  const remedy = `Bind a durable queue to ${exchange}.`;
-  if (bindings.length === 0) return fail('routing', `the exchange ${exchange} has no binding`, remedy);
-  const found = `bindings of the ${type} exchange ${exchange}: ${String(bindings.length)}`;
-  if (type === 'direct' && typeof routingKey === 'string') {
-    const other = "Set routingKey to the key of a binding, or to '${type}' with a binding for each type.";
-    if (routingKey.includes('${key}'))
-      return warn('routing', `${found}; each event key would need its own`, other);
-    if (!routingKey.includes('${') && !bindings.some((binding) => binding.routing_key === routingKey))
-      return fail('routing', `${found}; none has the routing key ${routingKey}`, other);
-  }
-  return pass('routing', found);
-}
-
 async function checkQueues(names: readonly string[], read: Read): Promise<Finding[]> {
   if (names.length === 0) return [];
-  const queues = await Promise.all(names.map((name) => read<Queue>('queues', encodeURIComponent(name))));
-  const those = (test: (queue: Queue) => boolean): string =>
-    queues.flatMap((queue) => (test(queue) ? queue.name : [])).join(', ');
-  const transient = those((queue) => !queue.durable || queue.auto_delete);
-  const shared = those(
-    ({ arguments: given }) =>
-      given['x-single-active-consumer'] !== true && given['x-queue-type'] !== 'stream',
-  );
-  return [
-    transient === ''
-      ? pass('durable', 'every queue is durable')
-      : warn(
-          'durable',
-          `not durable, or deleted automatically: ${transient}`,
-          'Declare durable queues, such as quorum queues.',
-        ),
-    shared === ''
-      ? pass('order', 'every queue has a single active consumer')
-      : warn(
-          'order',
-          `several consumers would share the events of a key in: ${shared}`,
-          'Declare the queues with x-single-active-consumer: true, or run one consumer for each.',
-        ),
-  ];
+  return judgeQueues(await Promise.all(names.map((name) => read<Queue>('queues', encodeURIComponent(name)))));
 }

@@ -48,6 +48,23 @@ export function unchecked(subject: Subject, reason: string, remedy: string): Fin
   return warn(subject, `could not be checked: ${reason}`, remedy);
 }
 
+/** The queues, consumers or partitions that have a fault, and what to say about them. */
+export type Fault = readonly [names: readonly (string | number)[], found: string, remedy: string];
+
+const NAMES_SHOWN = 10;
+
+export function listed(names: Fault[0]): string {
+  const more = names.length - NAMES_SHOWN;
+  return names.slice(0, NAMES_SHOWN).join(', ') + (more > 0 ? ` and ${String(more)} more` : '');
+}
+
+/** A warning for each fault that anything has, or else one pass. */
+export function warnings(subject: Subject, passed: string, faults: readonly Fault[]): Finding[] {
+  const found = faults.filter(([names]) => names.length > 0);
+  if (found.length === 0) return [pass(subject, passed)];
+  return found.map(([names, fault, remedy]) => warn(subject, `${fault}: ${listed(names)}`, remedy));
+}
+
 const SUBJECTS: Partial<Record<BrokerError['code'], Subject>> = {
   BROKER_CLIENT: 'client',
   BROKER_CONFIG: 'fifo',

@@ -20,6 +20,9 @@ export const UNSAFE_TEXT = /[%\p{Cc}\p{Cs}\ufffe\uffff]+|^ | $/gu;
 /** The same for a broker whose headers are ASCII. */
 export const UNSAFE_ASCII = /[^\x20-\x24\x26-\x7e]+|^ | $/gu;
 
+/** `UNSAFE_TEXT`, and the two characters that JSON would escape. With this, no header at all has one of those. */
+export const UNSAFE_QUOTED = /[%"\\\p{Cc}\p{Cs}\ufffe\uffff]+|^ | $/gu;
+
 /**
  * @param unsafe the characters to percent-encode in header values
  * @throws BrokerRefusedError `BROKER_MESSAGE`. An error of the `headers` function is passed on.
@@ -46,6 +49,7 @@ export function messageOf(
   const hasHeaders = event.headersText !== null && event.headersText !== '{}';
   if (hasHeaders) headers['headers'] = asciiJson(event.headersText);
   Object.assign(headers, traceContext(event.columns), hasHeaders && traceContext(headersOf(event)));
+  if (unsafe === UNSAFE_QUOTED) removeQuotes(headers);
   for (const name of options.copyHeaders) {
     const value = headerOf(event, name);
     if (value !== null) headers[name] = text(value);
@@ -69,6 +73,16 @@ function deduplicationId(event: OutboxEvent, pipeline: string, run: string | nul
     'sha256',
     JSON.stringify([pipeline, run, event.key, identityOf(event)]) + (event.payloadText ?? ''),
   );
+}
+
+/** For the headers that are otherwise sent as they are. An idempotency key never has a quote or a backslash. */
+function removeQuotes(headers: Record<string, string>): void {
+  const { headers: json, traceparent = '', tracestate = '' } = headers;
+  // No JSON begins with %, so the first character tells a consumer whether to decode.
+  if (json !== undefined) headers['headers'] = json.replace(/^.|[%"\\]/g, percentEncoded);
+  // Tracing libraries do not decode, and any hop may drop a trace context.
+  if (/["\\]/.test(traceparent + tracestate)) delete headers['tracestate'];
+  if (/["\\]/.test(traceparent)) delete headers['traceparent'];
 }
 
 function percentEncoded(text: string): string {

@@ -7,9 +7,12 @@ import type { RelayName } from './peers.js';
 
 /** The options that all broker relays have. */
 export interface BrokerRelayOptions {
-  /** Names of event headers to send as message headers of their own, for the broker's filters. All of them are in `headers`. */
+  /**
+   * Names of event headers to send as message headers of their own, for the broker's filters. All of them are in the header
+   * `headers`. Default: none.
+   */
   readonly copyHeaders?: readonly string[];
-  /** Returns message headers to add or replace. Null removes one. */
+  /** Returns message headers to add or replace. Null removes one. Default: none. */
   readonly headers?: (event: OutboxEvent) => Readonly<Record<string, string | null>>;
   /** How long to wait for a connection, and for the acknowledgement of a message. Default 10 s. */
   readonly timeout?: Duration;
