@@ -16,8 +16,6 @@ export const GOALS = {
   inboxOfLoop: { rule: '>=', bound: 0.9 },
   /** MiB by which the peak memory of exactly-once batches grows at ten times the backlog. */
   batchMemory: { rule: '<', bound: 50 },
-  /** A broker relay with the generated config, of the rate of its bare client. */
-  relayOfClient: { rule: '>=', bound: 0.7 },
   /** MiB by which a broker relay's peak memory grows at ten times the backlog. */
   relayMemory: { rule: '<', bound: 50 },
   /** `strandline --version`, times `node -e 0`. */

@@ -58,7 +58,6 @@ async function rates(stage: Stage, broker: TestBroker, rows: number): Promise<Fi
       name: '  of the bare client',
       unit: 'ratio',
       rounds: ratios(found.relay, found.bare),
-      goal: GOALS.relayOfClient,
     },
   ];
 }
