@@ -190,7 +190,7 @@ test('a user that may only publish to one subject is told so, and needs no more'
       subject: 'orders.${key}',
       connection: { inboxPrefix },
     });
-    await relay(testEvent({ key }), testContext()).finally(() => relay.close());
+    await relay(testEvent({ key }), testContext()).finally(() => void relay.close());
   };
   await send('a', 'own');
   await expect(send('b', 'own')).rejects.toMatchObject({ code: 'BROKER_PRIVILEGE' });

@@ -17,10 +17,12 @@ export function prepareElasticmq(): Promise<(...args: string[]) => Program> {
   });
 }
 
-/** ElasticMQ, as an emulator of SQS. It keeps nothing across a kill. */
-export async function startElasticmq(): Promise<LocalBroker> {
+/** ElasticMQ, as an emulator of SQS. Unless it is `persistent`, it keeps nothing across a kill. */
+export async function startElasticmq({
+  persistent = false,
+}: { readonly persistent?: boolean } = {}): Promise<LocalBroker> {
   const java = await prepareElasticmq();
-  return startBroker('ElasticMQ', java('--dry-run'), (port) => ({
+  return startBroker('ElasticMQ', java('--dry-run'), (port, data) => ({
     url: `http://127.0.0.1:${String(port)}`,
     program: java('-Dconfig.file=elasticmq.conf'),
     files: {
@@ -28,6 +30,7 @@ export async function startElasticmq(): Promise<LocalBroker> {
 node-address { host = "127.0.0.1", port = ${String(port)} }
 rest-sqs { bind-hostname = "127.0.0.1", bind-port = ${String(port)}, sqs-limits = strict }
 rest-stats.enabled = false
+messages-storage { enabled = ${String(persistent)}, uri = "jdbc:h2:${data}/messages;WRITE_DELAY=0" }
 `,
     },
   }));

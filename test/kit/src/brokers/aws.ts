@@ -114,8 +114,8 @@ export class SqsBroker extends AwsBroker {
   readonly factory = 'relaySqs';
   readonly tooManyBytes = 1024 * 1024;
 
-  static async start(): Promise<SqsBroker> {
-    return new SqsBroker(await startElasticmq());
+  static async start(options?: Parameters<typeof startElasticmq>[0]): Promise<SqsBroker> {
+    return new SqsBroker(await startElasticmq(options));
   }
 
   async destination(): Promise<Destination> {

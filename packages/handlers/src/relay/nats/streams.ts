@@ -73,7 +73,7 @@ async function unlessDenied<T>(request: Promise<T>): Promise<T | null> {
 function judgeSubjects(streams: readonly Stream[], template: string, patterns: readonly string[]): Finding {
   const pattern = patternOf(template);
   const capturing = (part: string, test: typeof overlaps): number =>
-    streams.filter(({ subjects = [] }) => subjects.some((own) => test(own, part))).length;
+    streams.filter(({ subjects }) => subjects.some((own) => test(own, part))).length;
   const widen = `Give one stream the subject ${pattern}.`;
   const missed = patterns.filter((part) => capturing(part, overlaps) === 0);
   if (missed.length > 0) return fail('destination', `no stream captures ${listed(missed)}`, widen);

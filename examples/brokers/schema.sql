@@ -1,0 +1,9 @@
+create table applied_events (idempotency_key text primary key);
+
+create table order_events (
+  sequence bigint generated always as identity primary key,
+  key text not null,
+  type text,
+  payload text,
+  headers json
+);

@@ -1,0 +1,14 @@
+import { readdirSync, readFileSync } from 'node:fs';
+import path from 'node:path';
+import { expect, test } from 'vitest';
+import { readPage, root } from './pages.js';
+
+const FOLDER = path.join(root, 'examples/brokers');
+const FILES = readdirSync(FOLDER).filter((name) => /\.(mjs|sql)$/.test(name));
+
+// The long suite runs the files, so a reader who pastes the guide gets what was tested.
+test.each(FILES)('the guide to brokers has %s as it is', (name) => {
+  const blocks = readPage('docs/guides/brokers.md').blocks.map(({ text }) => text);
+  const block = blocks.find((text) => text.split('\n', 1).join().endsWith(` ${name}`));
+  expect(block?.replace(/.*\n/, '')).toBe(readFileSync(path.join(FOLDER, name), 'utf8').trimEnd());
+});
