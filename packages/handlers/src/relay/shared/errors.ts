@@ -15,7 +15,7 @@ export type BrokerErrorCode =
   | 'BROKER_PRIVILEGE'
   /** No queue, topic, exchange, binding or stream takes the message. Create it; the relay never does. */
   | 'BROKER_UNROUTABLE'
-  /** The broker did not accept the message, as when a queue is full. Remove the cause that the message names. */
+  /** The broker did not accept the message. If it is full, throttling or without a leader, no attempt is spent. Remove the cause. */
   | 'BROKER_REJECTED'
   /** The event has no valid subject, routing key or headers. Correct the option, and retry the event. */
   | 'BROKER_MESSAGE'

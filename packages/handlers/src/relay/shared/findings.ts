@@ -2,29 +2,49 @@ import type { Finding } from '@strandline/core';
 import type { BrokerError } from './errors.js';
 
 const CHECKS = {
-  client: { check: 'broker-client', why: "The relay publishes through the broker's own client library." },
+  client: {
+    /** The client library is installed. Only a failure is reported. */
+    check: 'broker-client',
+    why: "The relay publishes through the broker's own client library.",
+  },
   reachable: {
+    /** The broker answers and accepts the login. For SQS and SNS, only a failure is reported. */
     check: 'broker-reachable',
     why: 'While the broker is unreachable or refuses this user, events wait in the log.',
   },
   encrypted: {
+    /** Traffic to RabbitMQ or NATS is encrypted, or stays on this host. */
     check: 'broker-encrypted',
     why: 'Without TLS, anyone on the network path can read events and passwords.',
   },
   destination: {
+    /** The queue, topic or exchange exists, or one stream captures the subjects of every partition. */
     check: 'broker-destination',
     why: 'The relay does not create queues, topics, exchanges or streams.',
   },
-  fifo: { check: 'broker-fifo', why: 'Only a FIFO queue or topic keeps the order of a key.' },
+  fifo: {
+    /** The SQS queue or SNS topic is FIFO. */
+    check: 'broker-fifo',
+    why: 'Only a FIFO queue or topic keeps the order of a key.',
+  },
   routing: {
+    /**
+     * Each key reaches one queue: every partition is bound once, the exchange does not hash, the stream has no interest retention,
+     * or the topic has subscriptions with raw delivery whose filter policies fit `escapeQuotes`. RabbitMQ needs its management API.
+     */
     check: 'broker-routing',
     why: 'A message that the broker passes to nobody fails, or is dropped.',
   },
   durable: {
+    /** RabbitMQ's queues are durable, or the stream has file storage and three replicas, and no limit drops messages. */
     check: 'broker-durable',
     why: 'An acknowledged event is settled. If the broker loses it, only a replay delivers it again.',
   },
   order: {
+    /**
+     * No message can pass another: RabbitMQ's queues have a single active consumer and a large finite delivery limit, each NATS
+     * partition has one consumer with one pending message and unlimited deliveries, or AWS's queues are FIFO without a redrive policy.
+     */
     check: 'broker-consumer-order',
     why: "The broker's settings decide whether consumers keep the order of a key.",
   },
