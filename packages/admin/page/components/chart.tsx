@@ -107,7 +107,7 @@ function optionsFor(
     },
     axes: [
       { ...axis, space: 90, size: 30, values: (_, ticks) => ticks.map((tick) => CLOCK.format(tick * 1_000)) },
-      { ...axis, size: 62, values: (_, ticks) => ticks.map((tick) => format(tick)) },
+      { ...axis, size: 78, values: (_, ticks) => ticks.map((tick) => format(tick)) },
     ],
     series: [
       {},
