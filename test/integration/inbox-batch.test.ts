@@ -42,6 +42,23 @@ describe.each(databaseKinds)('%s: an inbox of batches', (kind) => {
     expect([await db.counter('k'), await db.records()]).toEqual([7, 7]);
   });
 
+  test('takes the single event of a pipeline without batch as a batch of one', async () => {
+    await using db = await InboxDatabase.create(kind);
+    const { given, effect } = batches(db);
+    const handle = db.batchHandler(effect);
+    for (const id of ['1', '2', '1']) await handle(outboxEvent(id) as never, context());
+    expect([given, await db.counter('k')]).toEqual([[['1'], ['2']], 2]);
+  });
+
+  test('is the remedy when an inbox of single events is given a batch', async () => {
+    await using db = await InboxDatabase.create(kind);
+    const handle = db.handler(increment(db.isPostgres));
+    await expect(handle(events('1', '2') as never, context())).rejects.toMatchObject({
+      code: 'INBOX_CONFIG',
+      remedy: expect.stringContaining('batchInbox') as string,
+    });
+  });
+
   test('finds a duplicate that follows many new events', async () => {
     await using db = await InboxDatabase.create(kind);
     const given: string[][] = [];

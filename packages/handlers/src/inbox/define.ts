@@ -1,8 +1,9 @@
 import type { BatchContext, Finding, HandlerContext, HandlerParts, OutboxEvent } from '@strandline/core';
 import type { Pool as MysqlPool, PoolConnection } from 'mysql2/promise';
 import type { Pool as PostgresPool, PoolClient } from 'pg';
+import { asBatch } from '../as-batch.js';
 import { runBatch } from './batch.js';
-import { configError } from './errors.js';
+import { configError, givenBatchError } from './errors.js';
 import { Inbox } from './inbox.js';
 import { MysqlDatabase } from './mysql.js';
 import { validate, type InboxOptions } from './options.js';
@@ -48,14 +49,16 @@ export function inbox<Tx extends PoolClient | PoolConnection>(
 ): (event: OutboxEvent, ctx: HandlerContext) => Promise<void> {
   const opened = open<Tx>(pool, effect, options);
   const handle = (event: OutboxEvent, ctx: HandlerContext): Promise<void> =>
-    opened.run([event], ctx, (tx) => effect(tx, event, ctx));
+    Array.isArray(event)
+      ? Promise.reject(givenBatchError())
+      : opened.run([event], ctx, (tx) => effect(tx, event, ctx));
   return Object.assign(handle, lifecycleOf(opened, pool, options));
 }
 
 /**
  * `inbox` for a pipeline with `batch`: one transaction for the events of a batch that are not recorded yet. If the effect
  * calls `ctx.fail`, the transaction is rolled back, and the effect runs again without the failed events and the later
- * events of their keys.
+ * events of their keys. In a pipeline without `batch`, each event is a batch of one.
  */
 export function batchInbox(
   pool: PostgresPool,
@@ -74,7 +77,7 @@ export function batchInbox<Tx extends PoolClient | PoolConnection>(
 ): (events: readonly OutboxEvent[], ctx: HandlerContext) => Promise<void> {
   const opened = open<Tx>(pool, effect, options);
   const handle = (events: readonly OutboxEvent[], ctx: HandlerContext): Promise<void> =>
-    runBatch(opened, events, ctx, effect);
+    runBatch(opened, asBatch(events), ctx, effect);
   return Object.assign(handle, lifecycleOf(opened, pool, options));
 }
 

@@ -56,6 +56,14 @@ export function configError(problem: string): InboxError {
   return new InboxError('INBOX_CONFIG', problem, 'Correct the arguments of inbox(pool, effect, { … }).');
 }
 
+export function givenBatchError(): InboxError {
+  return new InboxError(
+    'INBOX_CONFIG',
+    'The pipeline has the option batch, but inbox() handles single events.',
+    'Use batchInbox(), or remove the option.',
+  );
+}
+
 /** @param ddl the statements that create the table */
 export function schemaError(problem: string, ddl: readonly string[], cause?: unknown): InboxError {
   return new InboxError(

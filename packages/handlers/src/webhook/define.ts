@@ -1,6 +1,8 @@
 import type { HandlerContext, HandlerParts, Logger, OutboxEvent } from '@strandline/core';
+import { asBatch } from '../as-batch.js';
 import { BatchDelivery, type BatchSender } from './batch-delivery.js';
 import { diagnose } from './diagnose.js';
+import { givenBatchError } from './errors.js';
 import { messageOf } from './message.js';
 import {
   validate,
@@ -31,6 +33,7 @@ export function webhook(options: WebhookOptions): WebhookHandler {
   const sender = new Sender(valid);
   return Object.assign(
     async (event: OutboxEvent, ctx: HandlerContext): Promise<void> => {
+      if (Array.isArray(event)) throw givenBatchError();
       await sender.post(messageOf(event, targetOf(event, valid), valid, ctx), event, ctx);
     },
     lifecycleOf(valid, sender),
@@ -46,7 +49,7 @@ export function webhookBatch(options: BatchWebhookOptions): BatchWebhookHandler 
   const shared: BatchSender = { options: valid, sender: new Sender(valid), accepted: new WeakSet() };
   return Object.assign(
     (events: readonly OutboxEvent[], ctx: HandlerContext): Promise<void> =>
-      new BatchDelivery(shared, ctx).send(events),
+      new BatchDelivery(shared, ctx).send(asBatch(events)),
     lifecycleOf(valid, shared.sender),
   );
 }

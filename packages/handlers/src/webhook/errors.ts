@@ -79,3 +79,11 @@ export function asRefusal(error: WebhookRefusedError): WebhookRefusedError {
 export function configError(problem: string): WebhookError {
   return new WebhookError('WEBHOOK_CONFIG', problem, 'Correct the options of webhook({ … }).');
 }
+
+export function givenBatchError(): WebhookError {
+  return new WebhookError(
+    'WEBHOOK_CONFIG',
+    'The pipeline has the option batch, but webhook() posts single events.',
+    'Use webhookBatch(), or remove the option.',
+  );
+}

@@ -3,7 +3,12 @@ import { execFile } from 'node:child_process';
 import type { ServerResponse } from 'node:http';
 import { promisify } from 'node:util';
 import { afterEach, describe, expect, it } from 'vitest';
-import { webhookBatch, type BatchWebhookHandler, type BatchWebhookOptions } from '../../src/webhook/index.js';
+import {
+  webhook,
+  webhookBatch,
+  type BatchWebhookHandler,
+  type BatchWebhookOptions,
+} from '../../src/webhook/index.js';
 import { context, event, failureOf, type TestContext } from './fixtures.js';
 import { TestReceiver } from './test-receiver.js';
 
@@ -45,6 +50,31 @@ function acrossKeys(attempt = 1): TestContext & BatchContext & { failed: Map<str
 const entry = (id: string, permanent?: boolean): object => ({
   idempotencyKey: `shop/public.outbox/${id}`,
   permanent,
+});
+
+describe('a handler that does not fit the option batch', () => {
+  it('posts a single event as a batch of one, and fails if that is reported', async () => {
+    await using receiver = await TestReceiver.listen();
+    const handle = handlerFor(receiver);
+    await handle(event({ id: 'a1' }) as never, context());
+    expect(requestsTo(receiver)).toEqual(['a1']);
+
+    receiver.react = (_, response) =>
+      response.writeHead(409, REPORT).end(JSON.stringify({ failed: [entry('a2')] }));
+    await expect(handle(event({ id: 'a2' }) as never, context())).rejects.toMatchObject({
+      code: 'WEBHOOK_REJECTED',
+    });
+  });
+
+  it('posts nothing if it is for single events and is given a batch', async () => {
+    await using receiver = await TestReceiver.listen();
+    const handle = webhook({ url: receiver.url(), secret: null });
+    await expect(handle(batchOf('a1', 'a2') as never, context())).rejects.toMatchObject({
+      code: 'WEBHOOK_CONFIG',
+    });
+    await handle.close();
+    expect(receiver.received).toEqual([]);
+  });
 });
 
 describe('a failure report', () => {
