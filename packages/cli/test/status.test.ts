@@ -187,7 +187,7 @@ describe('pauses and holds', () => {
     expect(report.problems).toEqual([
       'the pipeline was paused by ann@shop-1 at 2026-01-01T00:00:00.000Z: the bank has called. To resume it, run ' +
         'strandline resume',
-      '12 keys held: held events wait until they are released. When a key may continue, run strandline keys release',
+      '12 keys held: held events wait until they are released. For who holds each key and how to release it, see strandline keys list',
     ]);
     expect(report).toMatchObject({ pausedBy: order, heldKeys: { count: 12 } });
     expect(text(report)).toMatch(

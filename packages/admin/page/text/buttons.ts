@@ -3,7 +3,6 @@ const BUTTONS: readonly (readonly [RegExp, string])[] = [
   [/run strandline retry-all/gi, 'press “Retry all”'],
   [/run strandline resume/gi, 'press “Resume the pipeline” on the overview'],
   [/run strandline doctor/gi, 'see “Doctor checks” under “Health and owners”'],
-  [/run strandline keys release/g, 'press “Release”'],
   [/see strandline keys list, then strandline keys release/gi, 'press “Release” under “Health and owners”'],
   [/with:? strandline keys release replay:\S+/g, 'with “Abandon the replay” under “Health and owners”'],
   [/with strandline keys release/g, 'with “Release” under “Health and owners”'],

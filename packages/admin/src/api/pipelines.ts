@@ -61,7 +61,15 @@ export const pipelineDetailsSchema = pipelineSchema.extend({
     paused: controlSchema.nullable(),
     held: z.array(heldKeySchema),
     replayHolds: z
-      .array(z.object({ replay: z.string(), key: z.string().nullable(), entry: z.string(), at: z.string() }))
+      .array(
+        z.object({
+          replay: z.string(),
+          key: z.string().nullable(),
+          entry: z.string(),
+          at: z.string(),
+          stopped: z.literal(true).optional(),
+        }),
+      )
       .readonly(),
   }),
   letters: deadLetterCountsSchema.nullable(),

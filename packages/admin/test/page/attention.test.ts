@@ -106,7 +106,7 @@ describe('the overview', () => {
     ],
     ['To give it up, run strandline dead-letters skip.', 'up, press “Skip first dead letter”'],
     ['strandline dead-letters list --state waiting --older-than 24h', 'open “Dead letters”'],
-    ['Resume it, or abandon it with: strandline keys release replay:a', 'with “Abandon the replay”'],
+    ['Run it again, or abandon it with: strandline keys release replay:a', 'with “Abandon the replay”'],
   ])('names a button in: %s', (remedy, shown) => {
     expect(withButtons(remedy)).toContain(shown);
     expect(withButtons(remedy)).not.toMatch(/strandline|--/);

@@ -28,7 +28,8 @@ const HELP = `
 With --key, lists the recorded events of that key, oldest first. Without it, lists the ranges of the log that are recorded.
 It changes nothing, and the pipeline need not be running.
 
-An event is delivered, pending, parked, skipped (its dead letter was skipped or discarded) or filtered.
+An event is delivered, pending, parked (any waiting dead letter), skipped (its dead letter was skipped or discarded) or
+filtered. It is recorded a few seconds after it, or any later event, has settled.
 
 Exit codes:
   0    success, even if the key has no events
@@ -63,7 +64,7 @@ async function answer(history: HistoryClient, pipeline: Pipeline, options: Histo
   const events = await history.ofKey(options.key, { limit: options.limit });
   if (options.json === true) return json({ pipeline: name, ...events });
   const isPending = events.events.some(({ state }) => state === 'pending');
-  return eventsText(name, events) + (await explainKeys(pipeline)([options.key], isPending));
+  return eventsText(name, events) + (await explainKeys(pipeline)([options.key], isPending || 'maybe'));
 }
 
 function eventsText(pipeline: string, { key, events, more }: KeyEvents): string {

@@ -11,9 +11,9 @@ const TIMEOUT = 2_000;
 /**
  * The three answers for each of the keys that is waiting, as text.
  *
- * @param arePending the keys are known to have events that are not handled
+ * @param arePending whether the keys have events that are not handled. With `maybe`, the answers for such events are added.
  */
-export type ExplainKeys = (keys: readonly string[], arePending?: boolean) => Promise<string>;
+export type ExplainKeys = (keys: readonly string[], arePending?: boolean | 'maybe') => Promise<string>;
 
 export function explainKeys(pipeline: Pipeline): ExplainKeys {
   const { name, offsets, deadLetters } = pipeline;
@@ -30,8 +30,12 @@ export function explainKeys(pipeline: Pipeline): ExplainKeys {
     const sources = { details: detailsOf(instances), isStopped, controls, stored, now: Date.now() };
     const explainer = new KeyExplainer(sources, commandsFor);
     const texts = keys.map((key) => {
-      const wait = explainer.of(key, arePending ? 'pending' : undefined);
-      return wait === null ? '' : waitText({ key, ...wait });
+      const wait = explainer.of(key, arePending === true ? 'pending' : undefined);
+      if (wait !== null) return waitText({ key, ...wait });
+      const newer = arePending === 'maybe' ? explainer.of(key, 'pending') : null;
+      return newer === null
+        ? ''
+        : `Events that wait may not be recorded yet. If it has any:\n${waitText({ key, ...newer })}`;
     });
     return texts.join('');
   };

@@ -37,10 +37,12 @@ export function storeFactsOf(report: ReportFacts, isOwned: boolean): StoreFacts 
   const waiting = isOwned ? 'not reporting' : unlocked;
   const failed = hasNoOwner ? others.filter(({ state }) => state === 'failed') : [];
   return {
-    errors: unasked.map(({ place, code, message }) => ({
-      store: STORE_NAMES[place],
-      error: code === null ? message : `${code}: ${message}`,
-    })),
+    errors: unasked
+      .filter((one) => !repeats(one, unasked))
+      .map(({ place, code, message }) => ({
+        store: STORE_NAMES[place],
+        error: code === null ? message : `${code}: ${message}`,
+      })),
     pausedBy: pausedBy && orderText(pausedBy),
     heldKeys: heldKeys?.count ?? null,
     replayHolds: replayHolds ?? [],
@@ -53,6 +55,12 @@ export function storeFactsOf(report: ReportFacts, isOwned: boolean): StoreFacts 
     hasUnreadableOwner: owners.some(({ details }) => details === null),
     unownedPartitions: unowned(report),
   };
+}
+
+/** The pause and the reports are read through the offset store, but are kept in the SQL store. */
+function repeats({ place, code }: FailedQuery, all: readonly FailedQuery[]): boolean {
+  const isOfSqlStore = place === 'offsets' && code?.startsWith('LETTERS_') === true;
+  return isOfSqlStore && all.some((other) => other.place === 'deadLetters');
 }
 
 /** Partitions that no process reports as its own. */

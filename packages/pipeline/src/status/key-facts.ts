@@ -1,4 +1,5 @@
 import type { Controls, WaitingKey } from '@strandline/core';
+import { LEFT_OUT } from '../delivery/state/redact.js';
 import { splitHolds, type ReplayHoldView } from '../delivery/state/replay-holds.js';
 import { canonicalKey } from '../support/short-key.js';
 import { HUNG_AFTER } from '../telemetry/hung-calls.js';
@@ -68,12 +69,16 @@ export class KeyExplainer {
     const { details, controls, stored } = this.#sources;
     // A report may have digests in place of keys. The holds have the real names.
     const reported = this.#reported.filter(([, { state }]) => state !== 'held' || controls === null);
+    const abandoned = [...this.#replays.values()].flatMap(({ key, stopped }) => (stopped && key) ?? []);
     const names = new Set(reported.map(([key]) => key));
     const others = [
       ...(stored?.map(({ key }) => key) ?? [...(details?.parkedKeys ?? []), ...(details?.fullKeys ?? [])]),
       ...[...this.#held.values()].slice(0, LISTED_KEYS).map(({ key }) => key),
+      ...abandoned.slice(0, LISTED_KEYS),
     ].filter((key) => !names.has(canonicalKey(key)) && names.add(canonicalKey(key)));
     const isOwn = (key: string, { state }: KeyWait): boolean => {
+      // While the SQL store is away, reports go to the offset store without their keys.
+      if (key === LEFT_OUT) return false;
       // An outage keeps a parked key released once its scheduled retry has begun.
       if (state === 'waiting' || state === 'paused') return hasFailed(this.#stored.get(canonicalKey(key)));
       // Calls that time out are what opens the breaker.
@@ -100,6 +105,7 @@ export class KeyExplainer {
       isFull: details?.fullKeys.includes(name) === true,
       held: this.#held.get(name) ?? (isHeld ? 'unknown' : undefined),
       replay: replay?.replay,
+      hasReplayStopped: replay?.stopped === true,
       isPaused: controls === null ? details?.paused === 'operator' : controls.paused !== null,
       isStopped,
       outage,

@@ -33,6 +33,8 @@ export interface KeyFacts {
   readonly held?: Order | 'unknown' | undefined;
   /** The name of the replay that holds it. */
   readonly replay?: string | undefined;
+  /** That replay has ended unfinished. */
+  readonly hasReplayStopped?: boolean;
   readonly isPaused?: boolean;
   readonly isStopped?: boolean;
   readonly outage?: { readonly code: OutageCode; readonly error: ShortError | null } | undefined;
@@ -134,7 +136,16 @@ export function waitOf(facts: KeyFacts, actions: KeyActions): KeyWait | null {
   }
   if (stored === 'unknown' || live?.state === 'exhausted') {
     const why = 'It needs the dead-letter table, which has not answered';
-    return answer(live?.state ?? 'parked', why, null, 'If this lasts, check the database of that table');
+    const action = 'If this lasts, check the database of that table';
+    return {
+      ...answer(live?.state ?? 'parked', why, null, action),
+      resumes: 'Unknown until the table answers',
+    };
+  }
+  if (replay !== undefined && facts.hasReplayStopped === true) {
+    const why = `The replay or rebuild ${replay} has stopped before it finished`;
+    const action = `Start the same replay or rebuild again\nTo abandon it, even half rebuilt, ${actions.abandon}`;
+    return answer('held', why, null, action);
   }
   if (live?.state === 'halted' && live.nextTryIn === null) return halted(null);
   if (letter?.releaseIn === null && live === undefined) return parked();
@@ -142,7 +153,7 @@ export function waitOf(facts: KeyFacts, actions: KeyActions): KeyWait | null {
   if (facts.isPaused === true)
     return answer('paused', 'An operator paused the pipeline', null, actions.resume);
   if (replay !== undefined) {
-    const action = `Nothing while the replay runs. If it has stopped, start it again\nTo abandon it, ${actions.abandon}`;
+    const action = `Nothing while the replay runs. If its process is gone for over a minute, start it again\nTo abandon it, ${actions.abandon}`;
     return answer('held', `The replay ${replay} holds it`, 'when the replay has finished', action);
   }
   if (facts.isStopped === true)

@@ -123,7 +123,7 @@ export const PROBLEMS = {
   REPLAY_HOLD: [
     'warning',
     'A replay holds live events. Health reports the hold of a single key as `KEYS_HELD`.',
-    'If it has stopped, resume it. To find its hold and abandon it, see strandline keys list',
+    'If it has stopped, start it again. To find its hold and abandon it, see strandline keys list',
   ],
   CATCHING_UP: [
     'warning',
@@ -133,7 +133,7 @@ export const PROBLEMS = {
   KEYS_HELD: [
     'warning',
     'Keys are held. Health counts only those with events.',
-    'When a key may continue, run strandline keys release',
+    'For who holds each key and how to release it, see strandline keys list',
   ],
   KEYS_PARKED: [
     'warning',

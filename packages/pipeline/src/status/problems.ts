@@ -264,7 +264,7 @@ function* keyProblems({ details, stores }: ProblemFacts): Generator<Problem> {
     const keys =
       others.length > 0 ? count(others.length + 1, 'key') : key === null ? 'all keys' : `key ${key}`;
     const message = `the replay ${replay} has held ${keys} since ${at}: live events wait until it has finished`;
-    const action = `If it has stopped, resume it, or abandon it with strandline keys release ${others.length > 0 ? entryKey(replay, undefined) : entry}`;
+    const action = `If it has stopped, start it again, or abandon it with strandline keys release ${others.length > 0 ? entryKey(replay, undefined) : entry}`;
     yield problem('REPLAY_HOLD', message, { action });
   }
   if (stores === undefined && details?.paused === 'replay')

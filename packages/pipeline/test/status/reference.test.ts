@@ -74,6 +74,7 @@ const CASES: readonly KeyFacts[] = [
   stored('overflow', 0),
   stored('failed', 0),
   { ...live(), replay: 'NAME' },
+  { replay: 'NAME', hasReplayStopped: true },
   stored('failed', 30),
   live({ state: 'halted', nextTryIn: 30 }),
   ...['failed', 'undeliverable', 'crash', 'operator'].map((reason) => stored(reason)),

@@ -1,5 +1,6 @@
 import { DeferError, inboxWait, PermanentError } from '@strandline/core';
 import { describe, expect, test } from 'vitest';
+import { ENDED_REPLAY } from '../../src/delivery/state/replay-holds.js';
 import { readInstanceDetails } from '../../src/status/instance-details.js';
 import { KeyExplainer } from '../../src/status/key-facts.js';
 import { waitOf, type KeyActions, type KeyFacts } from '../../src/status/key-wait.js';
@@ -154,4 +155,17 @@ test.each<[KeyFacts, string]>([
   const stored = { reason: 'failed', error: null, releaseIn: 30 };
   expect(waitOf({ stored }, ACTIONS)?.resumes).toBe('Yes, it is retried in 30 s');
   expect(waitOf({ stored, ...facts }, ACTIONS)).toMatchObject({ state, resumesByItself: false });
+});
+
+test.each([
+  ['runs', 'replay process 1 on here', true, true],
+  ['has ended, and the owner will finish it', ENDED_REPLAY, true, true],
+  ['was interrupted', ENDED_REPLAY, false, false],
+])('the key of a replay that %s', (_, by, automatic, resumesByItself) => {
+  const held = [{ key: 'replay:again:42', by, at: 'noon', note: JSON.stringify({ automatic }) }];
+  const controls = { revision: 1, paused: null, held };
+  const sources = { details: null, isStopped: false, controls, stored: [], now: 0 };
+  const explainer = new KeyExplainer(sources, () => ACTIONS);
+  expect(explainer.of('42')).toMatchObject({ state: 'held', resumesByItself });
+  expect(explainer.stuck().map(({ key }) => key)).toEqual(resumesByItself ? [] : ['42']);
 });

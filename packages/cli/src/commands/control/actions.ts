@@ -69,7 +69,11 @@ export async function release(
       `Key ${JSON.stringify(key)} of pipeline ${pipeline} is not held.`,
       'List held keys with strandline keys list. To release a parked key, use strandline dead-letters retry.',
     );
-  const text = `Released key ${printable(key)} of pipeline ${pipeline}. It had been held ${orderText(was)}`;
+  const [replay] = splitHolds([{ ...was, key }]).replays;
+  const text =
+    replay === undefined
+      ? `Released key ${printable(key)} of pipeline ${pipeline}. It had been held ${orderText(was)}`
+      : `Released key ${printable(key)} of pipeline ${pipeline}, which abandons the replay ${replay.replay}. If it had cleared a projection, rebuild that with --restart.`;
   await answer(streams, options, { pipeline, was, changed }, text);
 }
 

@@ -17,6 +17,9 @@ const ENTRY = /^replay:([a-z0-9_-]+)(?::(.*))?$/s;
 /** Distinguishes such an entry from an operator's hold of a business key with the same form. */
 export const REPLAY_PROCESS = 'replay process ';
 
+/** The `by` of a hold whose replay has ended unfinished. */
+export const ENDED_REPLAY: string = `${REPLAY_PROCESS}(ended)`;
+
 export function entryKey(replay: string, key: string | undefined): string {
   return key === undefined ? `replay:${replay}` : `replay:${replay}:${key}`;
 }
@@ -49,6 +52,8 @@ export interface ReplayHoldView {
   readonly entry: string;
   /** ISO 8601 UTC. */
   readonly at: string;
+  /** The replay has failed or was interrupted, and the owner will not finish it. */
+  readonly stopped?: true;
 }
 
 /** Separates the keys that operators hold from the holds of replays, which are stored among them. */
@@ -63,6 +68,7 @@ export function splitHolds(held: readonly HeldKey[]): {
       key,
       entry: entry.key,
       at: entry.at,
+      ...(entry.by === ENDED_REPLAY && !entry.note.includes('"automatic":true') && { stopped: true }),
     })),
   };
 }

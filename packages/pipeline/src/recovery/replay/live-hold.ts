@@ -4,6 +4,7 @@ import type { HeldKey, Logger } from '@strandline/core';
 import { pause } from '@strandline/core/timing';
 import { eventsIn, NOT_CALLED, type AnyHandler } from '../../delivery/engine/handlers.js';
 import {
+  ENDED_REPLAY,
   entryKey,
   REPLAY_PROCESS,
   replayHoldOf,
@@ -255,7 +256,7 @@ export class LiveHold {
     return this.#end((entry) => {
       const isClean = isSaved && !this.#isSpoiled && noteOf(entry)?.spoiledBy === this.#by;
       const change = { automatic: automatic && this.#isResumable, ...(isClean && { spoiledBy: undefined }) };
-      return [{ ...withNote(entry, change), by: `${REPLAY_PROCESS}(ended)` }];
+      return [{ ...withNote(entry, change), by: ENDED_REPLAY }];
     }).catch(this.#notUpdated);
   }
 
@@ -270,7 +271,7 @@ export class LiveHold {
     const { request } = this.#options;
     const isOneKey = request.keys === undefined && !this.#entries.has(undefined);
     const shown = entryKey(request.name, isOneKey ? '<key>' : undefined);
-    return `Resume it, or abandon it with: strandline keys release ${shown}`;
+    return `Run it again, or abandon it with: strandline keys release ${shown}`;
   }
 
   #overlaps({ key, entry }: ReplayHold): boolean {
