@@ -17,7 +17,7 @@ export async function apply(headers, body) {
       // Your effect goes here.
       const event = decode(headers, body);
       const effect = 'insert into order_events (key, type, payload, headers) values ($1, $2, $3, $4)';
-      await client.query(effect, [event.key, event.type, event.payload?.toString(), event.headers]);
+      await client.query(effect, [event.key, event.type, event.payload, event.headers]);
     }
     await client.query('commit');
   } catch (error) {

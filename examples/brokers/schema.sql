@@ -4,6 +4,6 @@ create table order_events (
   sequence bigint generated always as identity primary key,
   key text not null,
   type text,
-  payload text,
+  payload bytea, -- convert_from(payload, 'utf8') gives a text payload
   headers json
 );

@@ -37,7 +37,7 @@ const GATES = `
   create sequence failures;
   create function gate() returns trigger language plpgsql as $$ begin
     perform pg_advisory_xact_lock_shared(tg_argv[0]::int);
-    if (new.payload::json->>'version')::int % ${String(ROUND)} = 2 and exists (select from broken where key = new.key) then
+    if (convert_from(new.payload, 'utf8')::json->>'version')::int % ${String(ROUND)} = 2 and exists (select from broken where key = new.key) then
       raise 'failure %', nextval('failures');
     end if;
     return new;
@@ -150,7 +150,7 @@ class Consumers {
     const count = String(this.#version * KEYS.length);
     await this.until(`all is applied after ${after}`, `select from order_events having count(*) >= ${count}`);
     const { rows } = await this.#db.pool.query<{ key: string; versions: number[] }>(
-      `select key, array_agg((payload::json->>'version')::int order by sequence) as versions from order_events group by key`,
+      `select key, array_agg((convert_from(payload, 'utf8')::json->>'version')::int order by sequence) as versions from order_events group by key`,
     );
     const versions = Array.from({ length: this.#version }, (_, index) => index + 1);
     expect(Object.fromEntries(rows.map((row) => [row.key, row.versions])), after).toEqual(

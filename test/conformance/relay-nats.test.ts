@@ -108,6 +108,7 @@ test.each([
     [{ to: '0.*' }, { to: '1' }],
     /^warn broker-consumer-order subjects without a durable consumer: \w+\.1\.\*$/,
   ],
+  ['>', [{ to: '0.*' }, { to: '1.a' }], /^warn broker-consumer-order subjects without .*: \w+\.1\.\*$/],
   ['>', [{ to: '>', max_ack_pending: 2 }], /^warn broker-consumer-order .*later messages pass.*: c0$/],
   ['>', [{ to: '>', max_deliver: 5 }], /^warn broker-consumer-order .*max_deliver.*: c0$/],
   ['>', [{ to: '>' }, { to: '1.*' }], /^warn broker-consumer-order .*overlap.*: c0, c1$/],

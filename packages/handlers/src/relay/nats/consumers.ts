@@ -1,17 +1,23 @@
 import type { ConsumerConfig } from '@nats-io/jetstream';
 import type { Finding } from '@strandline/core';
 import { warnings } from '../shared/findings.js';
-import { overlaps } from './subjects.js';
+import { covers, overlaps } from './subjects.js';
 
 /**
  * Judges whether the durable consumers that read the relay's subjects get each key's events in order.
  *
  * @param patterns the subjects of each partition, or all subjects without partitions
+ * @param hasTypes the subjects have the event's type, whose values the filters may well list
  */
-export function judgeConsumers(all: readonly ConsumerConfig[], patterns: readonly string[]): Finding[] {
+export function judgeConsumers(
+  all: readonly ConsumerConfig[],
+  patterns: readonly string[],
+  hasTypes: boolean,
+): Finding[] {
   const reads = (consumer: ConsumerConfig, pattern: string): boolean =>
     filtersOf(consumer).some((filter) => overlaps(filter, pattern));
   const consumers = all.filter((one) => patterns.some((pattern) => reads(one, pattern)));
+  const filters = consumers.flatMap(filtersOf);
   const those = (test: (consumer: ConsumerConfig) => boolean): string[] =>
     consumers.filter(test).map(({ durable_name: name = '' }) => name);
   const isShared = (one: ConsumerConfig): boolean =>
@@ -21,9 +27,11 @@ export function judgeConsumers(all: readonly ConsumerConfig[], patterns: readonl
     `consumers, each with one unacknowledged message at most: ${String(consumers.length)}`,
     [
       [
-        patterns.filter((pattern) => !consumers.some((one) => reads(one, pattern))),
+        patterns.filter(
+          (pattern) => !filters.some((filter) => (hasTypes ? overlaps : covers)(filter, pattern)),
+        ),
         'subjects without a durable consumer',
-        'Create one for each, with that filter and max_ack_pending 1.',
+        "Create one for each, with that filter and max_ack_pending 1, or give the relay's subject and partitions the consumers' form.",
       ],
       [
         those((one) => one.max_ack_pending !== 1 || one.ack_policy === 'none'),

@@ -55,7 +55,7 @@ export async function checkStreams(
             'Allow it to publish to $JS.API.CONSUMER.LIST.*.',
           ),
         ]
-      : judgeConsumers(consumers.flat(), patterns)),
+      : judgeConsumers(consumers.flat(), patterns, subject.includes('${type}'))),
   ];
 }
 
