@@ -86,6 +86,7 @@ export function mergeDetails(all: readonly InstanceDetails[]): InstanceDetails {
     retrying: sumOrNull(all.map(({ retrying }) => retrying ?? null)) ?? undefined,
     deferred: known(all, 'deferred').flat().slice(0, LISTED_KEYS),
     outageError: known(all, 'outageError')[0],
+    givesUp: known(all, 'givesUp')[0],
     ...(all.some(({ throttled }) => throttled) && { throttled: true }),
     hot: largest(known(all, 'hot').flat(), 'events'),
     parkedKeys: all.flatMap(({ parkedKeys }) => parkedKeys).slice(0, LISTED_KEYS),

@@ -95,6 +95,8 @@ const detailsSchema = z.object({
   throttled: z.literal(true).optional(),
   /** The latest error of an open breaker, a rate limit or an unavailable inbox. */
   outageError: errorSchema.optional(),
+  /** The config makes the last retry final, `always` or only `outside outages`. */
+  givesUp: text.optional(),
   /** See `PipelineStatus.notOpened` and `Restarts.count`. */
   notOpened: text.nullable().optional(),
   restarts: number.optional(),
@@ -163,6 +165,8 @@ const detailsSchema = z.object({
       error: errorSchema,
       /** It kept failing while other keys succeeded, so an outage does not explain it. */
       alone: z.literal(true).optional(),
+      /** A relay knows that its error is the broker's outage. */
+      outage: z.literal(true).optional(),
     }),
   ),
   /** How many keys are failing, and neither halted nor held. Older versions do not report it. */

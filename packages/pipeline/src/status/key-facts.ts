@@ -6,7 +6,7 @@ import { HUNG_AFTER } from '../telemetry/hung-calls.js';
 import type { InstanceDetails } from './instance-details.js';
 import { waitOf, type KeyActions, type KeyFacts, type KeyWait, type LiveFacts } from './key-wait.js';
 import { LISTED_KEYS } from './notable-keys.js';
-import { outageOf } from './problems.js';
+import { isLimited, outageOf } from './problems.js';
 import type { StrandView } from './strand-view.js';
 
 /** What a console or a command has read about a pipeline's keys. Null where it could not. */
@@ -99,6 +99,9 @@ export class KeyExplainer {
     const failsAlone = details?.failing.some((one) => one.key === name && one.alone === true) === true;
     const outage = details === null || failsAlone ? undefined : outageOf(details);
     const isHeld = live?.state === 'held' && replay === undefined && details?.paused !== 'operator';
+    // The report names only a few failing keys, so the others are recognized by their error.
+    const awaitsBroker =
+      details?.failing.some((one) => one.outage === true && one.error.code === live?.error?.code) === true;
     const facts: KeyFacts = {
       live,
       stored: this.#storedFacts(name),
@@ -109,6 +112,8 @@ export class KeyExplainer {
       isPaused: controls === null ? details?.paused === 'operator' : controls.paused !== null,
       isStopped,
       outage,
+      awaitsBroker,
+      isLimited: isLimited(details, outage !== undefined || awaitsBroker),
     };
     return waitOf(facts, this.#actions(key, replay?.entry ?? ''));
   }

@@ -1,6 +1,6 @@
 import { durationText, type Order, type ShortError } from '@strandline/core';
 import { errorText } from './error-text.js';
-import { NO_ACTION_HERE, type OutageCode } from './problem-codes.js';
+import { FIX_IN_TIME, NO_ACTION_HERE, type OutageCode } from './problem-codes.js';
 
 /** A key's first event in the owner's memory. Durations are in seconds. */
 export interface LiveFacts {
@@ -37,6 +37,10 @@ export interface KeyFacts {
   readonly hasReplayStopped?: boolean;
   readonly isPaused?: boolean;
   readonly isStopped?: boolean;
+  /** Its error is that of a broker's outage, which may concern only some keys. */
+  readonly awaitsBroker?: boolean;
+  /** A limit in the config gives its event up after the last retry. */
+  readonly isLimited?: boolean;
   readonly outage?: { readonly code: OutageCode; readonly error: ShortError | null } | undefined;
 }
 
@@ -160,10 +164,16 @@ export function waitOf(facts: KeyFacts, actions: KeyActions): KeyWait | null {
     return answer('stopped', 'No process is running the pipeline', null, actions.start);
   if (live?.state === 'halted') return halted(live.nextTryIn);
   if (letter !== undefined && letter.releaseIn !== 0 && live === undefined) return parked();
-  if (outage !== undefined)
-    return answer('waiting', OUTAGES[outage.code], 'when the outage ends', NO_ACTION_HERE, outage.error);
+  const [ends, meanwhile] =
+    facts.isLimited === true
+      ? ['if the outage ends before its retries run out', FIX_IN_TIME]
+      : ['when the outage ends', NO_ACTION_HERE];
+  if (outage !== undefined) return answer('waiting', OUTAGES[outage.code], ends, meanwhile, outage.error);
+  if (facts.awaitsBroker === true)
+    return answer('retrying', 'Its broker is unreachable, full or without a leader', ends, meanwhile);
   if (live !== undefined && live.error !== null) {
     const why = `Its handler failed ${live.attempt === 1 ? 'once' : `${String(live.attempt)} times`}`;
+    if (facts.isLimited === true) return answer('retrying', why, retryIn(live.nextTryIn), FIX_IN_TIME);
     // A key that is retried from the table is not in memory between its attempts, where a command could reach it.
     const action = letter === undefined ? `${FIX_IF_LASTING}, then ${actions.retry}` : FIX_IF_LASTING;
     return answer('retrying', why, retryIn(live.nextTryIn), action);

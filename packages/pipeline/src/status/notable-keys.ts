@@ -1,4 +1,4 @@
-import { shortError } from '@strandline/core';
+import { isKnownOutage, shortError } from '@strandline/core';
 import type { FailingKey } from '../delivery/dead-letters/dead-letter-queue.js';
 import type { InstanceDetails } from './instance-details.js';
 import { canonicalKey } from '../support/short-key.js';
@@ -64,6 +64,7 @@ export function notableKeys(strands: Iterable<FailingKey>, now: number, notes?: 
       nextTryIn: nextTryIn(strand),
       error: shortError(strand.lastError),
       ...(notes?.failsAlone(strand.key) === true && { alone: true as const }),
+      ...(isKnownOutage(strand.lastError) && { outage: true as const }),
     })),
     retrying,
     deferred,

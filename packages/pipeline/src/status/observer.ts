@@ -90,7 +90,7 @@ export class Observer {
     const { fullKeys, releasing, overflowing, heldReleased, lettersAvailable, suspecting } =
       deadLetters?.status() ?? NO_DEAD_LETTERS;
     const { gate } = session.dispatcher;
-    const { outageError } = gate;
+    const { outageError, givesUp } = gate;
     const hung = session.counters.hung.list();
     return {
       ...executor.counts(),
@@ -117,6 +117,7 @@ export class Observer {
       ...(gate.awaitsInbox && { inboxUnavailable: true }),
       ...(gate.wasThrottled && { throttled: true }),
       ...(outageError && { outageError }),
+      ...(givesUp && { givesUp }),
       offsetsAvailable: committer.available,
       ...(!committer.available && committer.awaitsSqlStore && { sqlStoreUnwritable: true }),
       lettersAvailable,

@@ -18,6 +18,8 @@ export type ProblemCode = keyof typeof PROBLEMS;
 export type OutageCode = 'BREAKER_OPEN' | 'INBOX_UNAVAILABLE' | 'THROTTLED';
 
 export const NO_ACTION_HERE = 'No action needed here';
+/** Replaces that advice where the config makes the last retry final. */
+export const FIX_IN_TIME = 'Fix the cause soon: the config gives an event up when its retries run out';
 
 const NO_ACTION = 'No action needed';
 const RETRY_ALL = 'Fix the cause. For keys that do not resume by themselves, run strandline retry-all';
@@ -71,7 +73,7 @@ export const PROBLEMS = {
   BREAKER_OPEN: [
     'critical',
     'An outage: `breaker.keys` keys have failed, and none succeeds. Only probes are sent, for at most `breaker.maxOpen`. A warning until it has lasted for the limit.',
-    `${NO_ACTION_HERE}: delivery resumes by itself when the destination works again`,
+    `${NO_ACTION_HERE}: delivery resumes by itself once the cause is fixed`,
   ],
   NOTHING_SUCCEEDS: [
     'critical',

@@ -5,6 +5,7 @@ import { LISTED_KEYS } from './notable-keys.js';
 import {
   bySeverity,
   CONSEQUENCES,
+  FIX_IN_TIME,
   NO_ACTION_HERE,
   PROBLEMS,
   type Problem,
@@ -90,6 +91,16 @@ export function outageOf(details: InstanceDetails): KeyFacts['outage'] {
   if (breaker?.state === 'open') return { code: 'BREAKER_OPEN', error };
   if (awaitsInbox(details)) return { code: 'INBOX_UNAVAILABLE', error };
   return isThrottled(details) ? { code: 'THROTTLED', error } : undefined;
+}
+
+/** Whether a limit in the config gives a failing event up. */
+export function isLimited(details: InstanceDetails | null, isOutage: boolean): boolean {
+  return isOutage ? details?.givesUp === 'always' : details?.givesUp !== undefined;
+}
+
+/** Whether all the failing keys that the report names wait for their broker. */
+export function awaitsBroker({ failing }: InstanceDetails): boolean {
+  return failing.length > 0 && failing.every(({ outage }) => outage === true);
 }
 
 function awaitsInbox({ inboxUnavailable, unsettled, releasing, overflowing }: InstanceDetails): boolean {
@@ -193,13 +204,16 @@ function* deliveryProblems(details: InstanceDetails, areKeysBlocked: boolean): G
   const { stalledAfter, stalledFor, breakerOpenFor, failingFor, logGrowingFor, pendingGrowingFor } =
     trends ?? NO_TRENDS;
   const lasts = (duration: number): boolean => duration > 0 && duration >= stalledAfter;
+  const advice = isLimited(details, true) ? { action: FIX_IN_TIME } : {};
   if (lasts(breakerOpenFor))
     yield problem(
       'BREAKER_OPEN',
       `the destination is failing: the circuit breaker has been open for ${span(breakerOpenFor)}`,
+      advice,
     );
   else if (breaker?.state === 'open')
     yield problem('BREAKER_OPEN', 'the destination is failing: the circuit breaker is open', {
+      ...advice,
       severity: 'warning',
     });
   if (lasts(failingFor) && !lasts(breakerOpenFor))
@@ -229,11 +243,19 @@ function adviceWithoutSuccess(details: InstanceDetails): Partial<Problem> {
   const { paused, retrying = 0, halted, hung, skippedEvents } = details;
   if (paused === 'operator' || paused === 'replay') return { action: 'End the pause or the replay first' };
   // An outage of too few keys to open the breaker. One key alone is more likely to have a bad event.
-  return retrying > 1 && halted + hung + skippedEvents + parkedKeysOf(details) === 0
-    ? {
-        action: `${NO_ACTION_HERE} while the keys are retried: delivery resumes by itself when the error stops`,
-      }
+  const isOutage = retrying > 1 || awaitsBroker(details);
+  return isOutage && halted + hung + skippedEvents + parkedKeysOf(details) === 0
+    ? adviceInOutage(details)
     : {};
+}
+
+/** For an outage that the circuit breaker does not cover. */
+function adviceInOutage(details: InstanceDetails): Partial<Problem> {
+  return {
+    action: isLimited(details, awaitsBroker(details))
+      ? FIX_IN_TIME
+      : `${NO_ACTION_HERE} while the keys are retried: delivery resumes by itself when the error stops`,
+  };
 }
 
 function catchingUp({ pipeline, remaining }: StartFromStatus): Problem {
@@ -304,7 +326,10 @@ function* keyProblems({ details, stores }: ProblemFacts): Generator<Problem> {
     // The report of an older release has no count, and names only the first few.
     const isExact = details.retrying === undefined ? failing.length < LISTED_KEYS : !details.partial;
     const message = `${isExact ? '' : 'at least '}${count(keys, 'key')} failing, the longest for ${span(longest.age)}`;
-    yield problem('KEYS_FAILING', message, isBrief ? { severity: 'info' } : {});
+    yield problem('KEYS_FAILING', message, {
+      ...(awaitsBroker(details) && adviceInOutage(details)),
+      ...(isBrief && { severity: 'info' }),
+    });
   }
 }
 

@@ -2,7 +2,7 @@ import type { ShortError } from '@strandline/core';
 import { errorText } from './error-text.js';
 import type { InstanceDetails } from './instance-details.js';
 import { bySeverity, type Problem, type ProblemCode } from './problem-codes.js';
-import { outageOf } from './problems.js';
+import { awaitsBroker, outageOf } from './problems.js';
 
 /** A problem as a person reads it. Unlike a `Problem` it may quote a handler's error, so it is not for health output. */
 export interface RootCause extends Problem {
@@ -34,7 +34,7 @@ function errorBehind(code: ProblemCode, details: InstanceDetails): ShortError | 
   if (code === 'FAILED') return details.error;
   const outage = outageOf(details);
   if (code === outage?.code) return outage.error;
-  if (code !== 'NOTHING_SUCCEEDS') return null;
+  if (code !== 'NOTHING_SUCCEEDS' && !(code === 'KEYS_FAILING' && awaitsBroker(details))) return null;
   // The keys of an outage that is too small to open the breaker have the same error, apart from their own names.
   const [first, ...others] = details.failing.map(({ error }) => error);
   return first !== undefined && others.every(({ name, code }) => name === first.name && code === first.code)

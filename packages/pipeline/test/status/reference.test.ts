@@ -73,6 +73,8 @@ const CASES: readonly KeyFacts[] = [
   { stored: { reason: 'failed', error, releaseIn: 0 } },
   stored('overflow', 0),
   stored('failed', 0),
+  { ...live(), awaitsBroker: true },
+  { ...live({ state: 'backoff', attempt: 3, error, nextTryIn: 8 }), isLimited: true },
   { ...live(), replay: 'NAME' },
   { replay: 'NAME', hasReplayStopped: true },
   stored('failed', 30),

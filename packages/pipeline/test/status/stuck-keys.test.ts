@@ -110,6 +110,42 @@ describe('an outage', () => {
     expect(causes[0]?.action).toMatch(/^No action needed here/);
     expect(stuck.map(({ resumesByItself }) => resumesByItself)).toEqual([true, true, true]);
   });
+
+  const full = Object.assign(new Error('the queue is full'), { code: 'FULL', isKnownOutage: true });
+
+  test.each([
+    [23, REFUSED, { retry: { maxElapsed: 80_000 } }, /^Fix the cause soon/],
+    [2, full, { retry: { maxElapsed: 80_000 }, onFailure: 'skip' }, /^Fix the cause soon/],
+    [2, REFUSED, { onFailure: 'skip' }, /^Fix the cause soon/],
+    [1, full, { onFailure: 'skip' }, /^No action needed here/],
+    [23, REFUSED, { onFailure: 'park' }, /^No action needed here/],
+  ] as const)(
+    'of %i keys with %s and %j says whether events will be given up',
+    async (count, error, options, action) => {
+      const harness = await OutageHarness.start(options);
+      harness.pipeline.setStalledAfter?.(2_000);
+      harness.behave = () => Promise.reject(error);
+      harness.append(keys(count));
+      await pass(5_000);
+      const { causes, explainer } = await seen(harness);
+      expect(causes.map((one) => one.action)).toEqual([expect.stringMatching(action)]);
+      expect(explainer.of('key 0', 'pending')?.action).toMatch(action);
+    },
+  );
+
+  test("of one partition's queue names its cause while other keys succeed", async () => {
+    const harness = await OutageHarness.start();
+    harness.pipeline.setStalledAfter?.(2_000);
+    harness.behave = ({ key }) => (key === 'fine' ? undefined : Promise.reject(full));
+    harness.append(keys(3));
+    for (let round = 0; round < 20; round += 1) {
+      harness.append(['fine']);
+      await pass(500);
+    }
+    const { causes, stuck } = await seen(harness);
+    expect(causes).toMatchObject([{ code: 'KEYS_FAILING', error: 'Error FULL: the queue is full' }]);
+    for (const { action } of [...causes, ...stuck]) expect(action).toMatch(/^No action needed here/);
+  });
 });
 
 test.each([

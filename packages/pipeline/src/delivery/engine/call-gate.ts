@@ -86,6 +86,16 @@ export class CallGate {
     return this.awaitsInbox && this.#inboxError !== undefined ? shortError(this.#inboxError) : null;
   }
 
+  /**
+   * When an event that keeps failing is given up for good, by a limit in the config: `always`, or only if no outage excuses
+   * it. Null if its key is retried for ever.
+   */
+  get givesUp(): 'always' | 'outside outages' | null {
+    const { recovery, onFailure, retry, countsEveryCall } = this.#config;
+    if (recovery.slowRetry !== null && onFailure !== 'skip') return null;
+    return countsEveryCall || retry.maxElapsed < Infinity ? 'always' : 'outside outages';
+  }
+
   /** Whether the event has kept failing while other calls succeeded. */
   failsAlone(event: OutboxEvent): boolean {
     const head = this.heads.get(event);

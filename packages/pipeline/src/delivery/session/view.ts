@@ -18,7 +18,10 @@ export interface SessionView {
   readonly backpressure: View<Backpressure, 'reason'>;
   readonly dispatcher: {
     readonly inFlight: View<InFlight, 'calls' | 'stuck'>;
-    readonly gate: View<CallGate, 'status' | 'awaitsInbox' | 'wasThrottled' | 'outageError' | 'failsAlone'>;
+    readonly gate: View<
+      CallGate,
+      'status' | 'awaitsInbox' | 'wasThrottled' | 'outageError' | 'failsAlone' | 'givesUp'
+    >;
   };
   readonly halted: View<HaltedKeys, 'retryAt'>;
   readonly committer: View<Committer, 'watermark' | 'unsaved' | 'available' | 'awaitsSqlStore'>;
