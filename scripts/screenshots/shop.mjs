@@ -76,7 +76,7 @@ function pipelineOn(url, directory, mailer) {
     offsets: fileOffsets({ directory }),
     deadLetters: deadLetters({ postgres: { url } }),
     handlerTimeout: HANDLER_TIMEOUT,
-    retry: { attempts: 100, maxDelay: 30_000 },
+    retry: { attempts: Infinity, maxDelay: 30_000 },
     log: SILENT,
     async handle({ key, id }, { attempt, signal, replay }) {
       await delay(3 + ((Number(id) * 7) % 29));

@@ -173,9 +173,9 @@ export function waitOf(facts: KeyFacts, actions: KeyActions): KeyWait | null {
     return answer('retrying', 'Its broker is unreachable, full or without a leader', ends, meanwhile);
   if (live !== undefined && live.error !== null) {
     const why = `Its handler failed ${live.attempt === 1 ? 'once' : `${String(live.attempt)} times`}`;
-    if (facts.isLimited === true) return answer('retrying', why, retryIn(live.nextTryIn), FIX_IN_TIME);
+    const fix = facts.isLimited === true ? 'Fix the cause soon, before its retries run out' : FIX_IF_LASTING;
     // A key that is retried from the table is not in memory between its attempts, where a command could reach it.
-    const action = letter === undefined ? `${FIX_IF_LASTING}, then ${actions.retry}` : FIX_IF_LASTING;
+    const action = letter === undefined ? `${fix}, then ${actions.retry}` : fix;
     return answer('retrying', why, retryIn(live.nextTryIn), action);
   }
   if (live?.state === 'backoff')

@@ -19,7 +19,7 @@ export type OutageCode = 'BREAKER_OPEN' | 'INBOX_UNAVAILABLE' | 'THROTTLED';
 
 export const NO_ACTION_HERE = 'No action needed here';
 /** Replaces that advice where the config makes the last retry final. */
-export const FIX_IN_TIME = 'Fix the cause soon: the config gives an event up when its retries run out';
+export const FIX_IN_TIME = 'Fix the cause soon: the config limits the retries, and onFailure then applies';
 
 const NO_ACTION = 'No action needed';
 const RETRY_ALL = 'Fix the cause. For keys that do not resume by themselves, run strandline retry-all';

@@ -117,6 +117,7 @@ describe('an outage', () => {
     [23, REFUSED, { retry: { maxElapsed: 80_000 } }, /^Fix the cause soon/],
     [2, full, { retry: { maxElapsed: 80_000 }, onFailure: 'skip' }, /^Fix the cause soon/],
     [2, REFUSED, { onFailure: 'skip' }, /^Fix the cause soon/],
+    [2, REFUSED, { retry: { attempts: Infinity } }, /^(No action needed here|Nothing, if)/],
     [1, full, { onFailure: 'skip' }, /^No action needed here/],
     [23, REFUSED, { onFailure: 'park' }, /^No action needed here/],
   ] as const)(

@@ -93,7 +93,8 @@ export class CallGate {
   get givesUp(): 'always' | 'outside outages' | null {
     const { recovery, onFailure, retry, countsEveryCall } = this.#config;
     if (recovery.slowRetry !== null && onFailure !== 'skip') return null;
-    return countsEveryCall || retry.maxElapsed < Infinity ? 'always' : 'outside outages';
+    if (countsEveryCall || retry.maxElapsed < Infinity) return 'always';
+    return retry.attempts < Infinity ? 'outside outages' : null;
   }
 
   /** Whether the event has kept failing while other calls succeeded. */
