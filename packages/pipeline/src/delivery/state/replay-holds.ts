@@ -18,7 +18,7 @@ const ENTRY = /^replay:([a-z0-9_-]+)(?::(.*))?$/s;
 export const REPLAY_PROCESS = 'replay process ';
 
 /** The `by` of a hold whose replay has ended unfinished. */
-export const ENDED_REPLAY: string = `${REPLAY_PROCESS}(ended)`;
+export const ENDED_REPLAY = 'replay process (ended)';
 
 export function entryKey(replay: string, key: string | undefined): string {
   return key === undefined ? `replay:${replay}` : `replay:${replay}:${key}`;
