@@ -20,7 +20,7 @@ function ofOwner(namespace: Namespace): string {
   return `pipeline = (select id from ${tableName(namespace, 'letter_owners')} where pipeline_hash = ?)`;
 }
 
-/** The last migration's number is `VERSION`. docs/reference/upgrading.md explains how to add one. */
+/** The last migration's number is `VERSION`. docs/reference/upgrading.md lists it among the stored formats. */
 function migrationsOf(tables: Tables): readonly Migration[] {
   const { dialect, prefix, letters } = tables;
   return [
