@@ -236,7 +236,9 @@ describe('opening a log reader', () => {
   });
 
   test('refuses a time before the retained log, and warns if it cannot tell', async () => {
-    await using app = await App.create();
+    // The answer depends on the last checkpoint, which the other tests of a shared server move.
+    await using server = await startPostgres({ exclusive: true });
+    await using app = await App.create(server.url);
     const pipeline = await withHistory(app, 10);
     await app.db.pool.query('CHECKPOINT');
     const time = new Date(Date.now() - HOUR).toISOString();
