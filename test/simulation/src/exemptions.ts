@@ -47,6 +47,11 @@ export const EXEMPTIONS = {
     page: 'docs/reference/promises.md',
     sentence: 'The keys of a batch wait for its call, and for the calls that split it after a failure.',
   },
+  retriedWhole: {
+    page: 'docs/reference/promises.md',
+    sentence:
+      "With `onFailure: 'skip'` and batches of one key, a healthy event behind a bad one of its key waits for two rounds of retries: the batch's, and then the bad event's.",
+  },
   crashSearch: {
     page: 'docs/reference/promises.md',
     sentence: 'During the search for an event that crashes the process, each call holds up all other keys.',

@@ -285,7 +285,10 @@ export class World {
   async #burstIsPassed(): Promise<void> {
     const { poisonKeys, isPoison, needOperator } = this.destination;
     const { rows } = this.log;
-    const allowed = ISOLATED + PER_WINDOW * Math.ceil(rows.length / this.scenario.options.window);
+    const { options, burst, batching } = this.scenario;
+    const isBatchOfOneKey = options.batch > 1 && (batching?.acrossKeys ?? null) === null;
+    const rounds = exempt('retriedWhole', isBatchOfOneKey && burst?.onlyFirst === true) ? 2 : 1;
+    const allowed = rounds * ISOLATED + PER_WINDOW * Math.ceil(rows.length / options.window);
     const healthy = rows.filter((row) => !isPoison(row));
     const waiting = (): Row | undefined => healthy.find((row) => !this.promises.hasSucceeded(row));
     await this.#until(() => waiting() === undefined, allowed);
