@@ -515,6 +515,14 @@ describe('the dead-letter table', () => {
     ]);
     expect(text(report)).toMatch(/stored +1 key parked, 1 key being delivered\n/);
   });
+
+  test('is not called the offset store when the pause cannot be read from it', () => {
+    const away = { error: { code: 'LETTERS_UNAVAILABLE', message: 'It is unreachable.' } };
+    const { problems } = reportOf({ ...seen, letters: away, controls: away });
+    expect(problems.filter((one) => one.startsWith('cannot query'))).toEqual([
+      expect.stringMatching(/^cannot query the dead-letter table/),
+    ]);
+  });
 });
 
 describe('trends', () => {

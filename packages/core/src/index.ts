@@ -183,3 +183,4 @@ export type {
   DeadLetterOverview,
   WaitingKey,
 } from './letter-overview.js';
+export { eventsIn } from './events-in.js';

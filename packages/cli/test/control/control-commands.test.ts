@@ -102,6 +102,7 @@ describe('keys', () => {
     expect(here.wrote.stdout).toMatch(
       /key 42 \(held\)\n.*The replay fix holds it\n[^]*keys release replay:fix:42\n/,
     );
+    expect(here.wrote.stdout).toContain('which abandons the replay again');
     expect(here.wrote.stdout).not.toContain('{');
   });
 

@@ -1,7 +1,13 @@
-import type { BatchContext, Finding, HandlerContext, HandlerParts, OutboxEvent } from '@strandline/core';
+import {
+  eventsIn,
+  type BatchContext,
+  type Finding,
+  type HandlerContext,
+  type HandlerParts,
+  type OutboxEvent,
+} from '@strandline/core';
 import type { Pool as MysqlPool, PoolConnection } from 'mysql2/promise';
 import type { Pool as PostgresPool, PoolClient } from 'pg';
-import { asBatch } from '../as-batch.js';
 import { runBatch } from './batch.js';
 import { configError, givenBatchError } from './errors.js';
 import { Inbox } from './inbox.js';
@@ -77,7 +83,7 @@ export function batchInbox<Tx extends PoolClient | PoolConnection>(
 ): (events: readonly OutboxEvent[], ctx: HandlerContext) => Promise<void> {
   const opened = open<Tx>(pool, effect, options);
   const handle = (events: readonly OutboxEvent[], ctx: HandlerContext): Promise<void> =>
-    runBatch(opened, asBatch(events), ctx, effect);
+    runBatch(opened, eventsIn(events), ctx, effect);
   return Object.assign(handle, lifecycleOf(opened, pool, options));
 }
 

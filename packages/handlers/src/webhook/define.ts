@@ -1,5 +1,10 @@
-import type { HandlerContext, HandlerParts, Logger, OutboxEvent } from '@strandline/core';
-import { asBatch } from '../as-batch.js';
+import {
+  eventsIn,
+  type HandlerContext,
+  type HandlerParts,
+  type Logger,
+  type OutboxEvent,
+} from '@strandline/core';
 import { BatchDelivery, type BatchSender } from './batch-delivery.js';
 import { diagnose } from './diagnose.js';
 import { givenBatchError } from './errors.js';
@@ -49,7 +54,7 @@ export function webhookBatch(options: BatchWebhookOptions): BatchWebhookHandler 
   const shared: BatchSender = { options: valid, sender: new Sender(valid), accepted: new WeakSet() };
   return Object.assign(
     (events: readonly OutboxEvent[], ctx: HandlerContext): Promise<void> =>
-      new BatchDelivery(shared, ctx).send(asBatch(events)),
+      new BatchDelivery(shared, ctx).send(eventsIn(events)),
     lifecycleOf(valid, shared.sender),
   );
 }

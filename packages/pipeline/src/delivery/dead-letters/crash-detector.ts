@@ -1,6 +1,13 @@
-import { identityOf, readThrown, type CrashRecord, type OutboxEvent, type Strand } from '@strandline/core';
+import {
+  eventsIn,
+  identityOf,
+  readThrown,
+  type CrashRecord,
+  type OutboxEvent,
+  type Strand,
+} from '@strandline/core';
 import { within } from '@strandline/core/timing';
-import { eventsIn, NOT_CALLED, type AnyHandler } from '../engine/handlers.js';
+import { NOT_CALLED, type AnyHandler } from '../engine/handlers.js';
 import type { SessionContext } from '../engine/session-context.js';
 import { HandlerCrashError } from '../../support/errors.js';
 import { RECORD_WAIT, type DeadLetterTable } from './table.js';

@@ -1,4 +1,5 @@
 import {
+  eventsIn,
   isPermanent,
   originalOf,
   readThrown,
@@ -12,7 +13,6 @@ import {
 } from '@strandline/core';
 import { PipelineError } from '../../support/errors.js';
 import { retryDelayOf, CallContext, type HandlerScope, type RetryDelay } from './handler-context.js';
-import { eventsIn } from './handlers.js';
 
 /** An event that the handler has given to `ctx.fail`, with its own retry delay or else that of the call. */
 export interface ReportedFailure extends RetryDelay {

@@ -12,10 +12,6 @@ export const NOT_CALLED = Symbol('not called');
 /** A handler of single events or of batches, as the engine calls it. `config.batch` decides which it receives. */
 export type AnyHandler = (input: OutboxEvent | readonly OutboxEvent[], ctx: HandlerContext) => unknown;
 
-export function eventsIn(input: OutboxEvent | readonly OutboxEvent[]): readonly OutboxEvent[] {
-  return 'key' in input ? [input] : input;
-}
-
 /** Calls the handler with some of the events of its input, unless there are none. */
 export function handleOnly(
   handle: AnyHandler,

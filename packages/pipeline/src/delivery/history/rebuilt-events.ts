@@ -1,9 +1,9 @@
 import { hash, randomUUID } from 'node:crypto';
-import { callRecordOf, type IdListStore, type OutboxEvent, type Position } from '@strandline/core';
+import { eventsIn, callRecordOf, type IdListStore, type OutboxEvent, type Position } from '@strandline/core';
 import { isLogPosition } from '../../support/position.js';
 import { callInParts } from '../engine/call-in-parts.js';
 import { CallContext } from '../engine/handler-context.js';
-import { eventsIn, handleOnly, type AnyHandler } from '../engine/handlers.js';
+import { handleOnly, type AnyHandler } from '../engine/handlers.js';
 import { checksumOf } from './entries.js';
 
 const LIST = 'rebuilt:';

@@ -1,4 +1,5 @@
-import { eventsIn, handleOnly, NOT_CALLED, type AnyHandler } from '../../delivery/engine/handlers.js';
+import { eventsIn } from '@strandline/core';
+import { handleOnly, NOT_CALLED, type AnyHandler } from '../../delivery/engine/handlers.js';
 
 /**
  * Runs the start hook of each key just before its first event, and keeps a failure from spreading. After one, the keys that

@@ -1,9 +1,9 @@
-import { isUndeliverable, type LogReader, type OutboxEvent, type Position } from '@strandline/core';
+import { eventsIn, isUndeliverable, type LogReader, type OutboxEvent, type Position } from '@strandline/core';
 import { pause } from '@strandline/core/timing';
 import type { PipelineConfig } from '../../config/config.js';
 import { callInParts } from '../../delivery/engine/call-in-parts.js';
 import { CallContext } from '../../delivery/engine/handler-context.js';
-import { eventsIn, handleOnly, type AnyHandler } from '../../delivery/engine/handlers.js';
+import { handleOnly, type AnyHandler } from '../../delivery/engine/handlers.js';
 import { listsOf } from '../../delivery/history/notes.js';
 import { LEFT, markOf, RebuiltEvents } from '../../delivery/history/rebuilt-events.js';
 import { errorFields } from '../../support/error-fields.js';

@@ -1,8 +1,8 @@
 import { randomUUID } from 'node:crypto';
 import { hostname } from 'node:os';
-import type { HeldKey, Logger } from '@strandline/core';
+import { eventsIn, type HeldKey, type Logger } from '@strandline/core';
 import { pause } from '@strandline/core/timing';
-import { eventsIn, NOT_CALLED, type AnyHandler } from '../../delivery/engine/handlers.js';
+import { NOT_CALLED, type AnyHandler } from '../../delivery/engine/handlers.js';
 import {
   ENDED_REPLAY,
   entryKey,
