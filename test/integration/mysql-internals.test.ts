@@ -1,3 +1,4 @@
+import type { Socket } from 'node:net';
 import type { OutboxEvent } from '@strandline/core';
 import {
   asReader,
@@ -161,4 +162,32 @@ test('a pipeline that has worked stops at a changed library without retrying', a
   await db.pool.query(`kill ${String(connection.threadId)}`);
   await expect(pipeline.finished).rejects.toMatchObject({ code: 'MYSQL_LIBRARY' });
   expect(instances).toHaveLength(dumps + 1);
+});
+
+// MySQL's KILL CONNECTION closes the descriptor under a thread that is sending, which then writes to the next client.
+test('a dump is ended by closing its socket and interrupting it, never by KILL CONNECTION', async () => {
+  const kills: string[] = [];
+  const dumps: { threadId: number; socket: Socket }[] = [];
+  changeZongji((zongji) => {
+    const { threadId, stream } = zongji['connection'] as { threadId: number; stream: Socket };
+    dumps.push({ threadId, socket: stream });
+    const control = zongji['ctrlConnection'] as { query(sql: unknown, ...rest: unknown[]): unknown };
+    const query = control.query.bind(control);
+    control.query = (sql, ...rest) => {
+      if (typeof sql === 'string' && /^kill/i.test(sql)) kills.push(sql);
+      return query(sql, ...rest);
+    };
+  });
+  await using pipeline = pipelineOf([], new TestLog());
+  await pipeline.start();
+  await pipeline.stop();
+
+  expect(dumps.length, "the stream, and those that read a file's creation time").toBeGreaterThan(1);
+  expect(kills).toEqual(dumps.map(({ threadId }) => `kill query ${String(threadId)}`));
+  expect(dumps.filter(({ socket }) => !socket.destroyed)).toEqual([]);
+  await db.waitFor(
+    'the server has ended the dumps',
+    'select count(*) = 0 from information_schema.processlist where id in (?)',
+    [dumps.map(({ threadId }) => threadId)],
+  );
 });

@@ -10,6 +10,7 @@ import {
   internalsOf,
   isPaused,
   libraryChanged,
+  stopDump,
   stopGtidTracking,
   withLoggedColumns,
   type RawConnection,
@@ -153,7 +154,7 @@ export class BinlogConnection {
     if (this.#ended) return;
     this.#ended = true;
     clearInterval(this.#timer);
-    this.#zongji.stop();
+    stopDump(this.#zongji);
     this.#listener.ended(error);
     this.#failed(error);
   }

@@ -2,6 +2,7 @@
  * Everything that this package uses of zongji and mysql2 beyond their documented interfaces. zongji is pinned, but it
  * accepts any newer mysql2 for its own connections. So each dump first checks the objects that zongji has really made.
  */
+import type { Socket } from 'node:net';
 import { isDeepStrictEqual } from 'node:util';
 import type ZongJi from '@vlasky/zongji';
 import type { Connection } from 'mysql2';
@@ -142,6 +143,28 @@ export function clearPaused(connection: RawConnection): void {
 export function stopGtidTracking(zongji: RawZongji): void {
   zongji._executedGtids = null;
   zongji._seedGtidsFromStream = false;
+}
+
+interface ZongjiConnections {
+  readonly connection: (Connection & { readonly stream: Socket }) | null;
+  readonly ctrlConnection: Connection | null;
+}
+
+/**
+ * Stops zongji, at any stage, without its KILL of the dump's connection. MySQL would close the descriptor while the dump's
+ * thread may be about to write to it, and binlog data would reach whichever client connects next. After KILL QUERY the
+ * thread closes the descriptor itself. The closed socket ends a dump that is blocked in a write.
+ */
+export function stopDump(zongji: ZongJi): void {
+  const { connection, ctrlConnection } = zongji as unknown as ZongjiConnections;
+  if (connection?.threadId) {
+    ctrlConnection?.query(`kill query ${String(connection.threadId)}`, () => undefined);
+    // zongji kills only a connection that has an id.
+    connection.threadId = 0;
+  }
+  zongji.stop();
+  // mysql2 only half-closes the socket, which a dump does not notice.
+  connection?.stream.destroy();
 }
 
 export const PACKET_HEADER_LENGTH = 4;
